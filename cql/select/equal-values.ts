@@ -29,6 +29,8 @@ export class SizedBuffers {
 
 export class EqualValues {
   readonly #terms: readonly RequiredTerm[]
+  /** Under the semantics 'sql', an empty text is a key like any other. */
+  readonly #mayBeEmpty: boolean
   /**
    * For each column, the operations that validate a bind variable's bytes in place, or null if the term must be
    * evaluated.
@@ -39,8 +41,9 @@ export class EqualValues {
   readonly #starts: Int32Array
   readonly #lengths: Int32Array
 
-  private constructor(terms: readonly RequiredTerm[]) {
+  private constructor(terms: readonly RequiredTerm[], mayBeEmpty: boolean) {
     this.#terms = terms
+    this.#mayBeEmpty = mayBeEmpty
     this.#operations = terms.map(({ marker, receiver }) =>
       marker < 0 || canonicalFormOf(receiver.type) !== null ? null : operationsOf(receiver.type),
     )
@@ -50,13 +53,13 @@ export class EqualValues {
   }
 
   /** Returns null unless every restriction has the form `column = term`. */
-  static of(restrictions: readonly Restriction[]): EqualValues | null {
+  static of(restrictions: readonly Restriction[], mayBeEmpty = false): EqualValues | null {
     const terms: RequiredTerm[] = []
     for (const restriction of restrictions) {
       if (restriction.kind !== "eq" || restriction.term === null) return null
       terms.push(restriction.term)
     }
-    return new EqualValues(terms)
+    return new EqualValues(terms, mayBeEmpty)
   }
 
   /**
@@ -66,7 +69,7 @@ export class EqualValues {
   key(values: BoundValues, buffers: SizedBuffers | null = null): Buffer {
     const size = this.#locate(values)
     const count = this.#terms.length
-    if (size === 0 && count === 1) throw new EmptyKeyError()
+    if (size === 0 && count === 1 && !this.#mayBeEmpty) throw new EmptyKeyError()
     const total = count === 1 ? size : size + KEY_OVERHEAD * count
     if (total > MAX_SIZE) throw keyTooLong(total, this.#lengths)
     const key = buffers === null ? Buffer.allocUnsafe(total) : buffers.get(total)

@@ -224,7 +224,13 @@ export class SelectRun implements SourceReader, SourceSink {
     const range = where.token === null ? FULL_RANGE : boundTokenRange(where.token, values)
     if (range === null) return []
     if (where.keys === null) return [{ kind: "range", range }]
-    return boundKeys(where.keys, where.token === null ? null : range, values, table.keyForms.partition).map((key) => ({
+    return boundKeys(
+      where.keys,
+      where.token === null ? null : range,
+      values,
+      table.keyForms.partition,
+      table.semantics === "sql",
+    ).map((key) => ({
       kind: "key",
       key,
     }))

@@ -43,6 +43,7 @@ export function boundKeys(
   token: TokenRange | null,
   values: BoundValues,
   forms: KeyForms["partition"] = null,
+  mayBeEmpty = false,
 ): Buffer[] {
   let tuples: Buffer[][] = [[]]
   for (const restriction of restrictions) {
@@ -50,7 +51,7 @@ export function boundKeys(
     checkProduct(tuples.length, options.length, "partition key")
     tuples = combinations(tuples, options, (tuple, option) => [...tuple, option])
   }
-  const keys = tuples.map((tuple) => checkedKey(normalizePartitionKey(forms, tuple)))
+  const keys = tuples.map((tuple) => checkedKey(normalizePartitionKey(forms, tuple), mayBeEmpty))
   if (token === null) return keys
   return keys.filter((key) => {
     const { high, low } = tokenOf(key)
@@ -108,11 +109,11 @@ function keyOptions(restriction: KeyRestriction, values: BoundValues): readonly 
  * Serializes a key into a new buffer, so that it outlives the request's. Throws Cassandra's errors for empty and
  * oversized keys.
  */
-function checkedKey(parts: readonly Buffer[]): Buffer {
+function checkedKey(parts: readonly Buffer[], mayBeEmpty: boolean): Buffer {
   const lengths = parts.map((part) => part.length)
   if (lengths.some((length) => length > MAX_KEY_SIZE)) throw keyTooLong(0, lengths)
   const key = serializePartitionKey(parts)
-  if (key.length === 0) throw new EmptyKeyError()
+  if (key.length === 0 && !mayBeEmpty) throw new EmptyKeyError()
   if (key.length > MAX_KEY_SIZE) throw keyTooLong(key.length, lengths)
   return parts.length === 1 ? Buffer.from(key) : key
 }

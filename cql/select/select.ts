@@ -118,7 +118,7 @@ export function compileSelect(select: SelectStatement, given: CompileContext): S
       equalKey:
         where.keys === null || where.token !== null || table.keyForms.partition !== null
           ? null
-          : EqualValues.of(where.keys),
+          : EqualValues.of(where.keys, table.semantics === "sql"),
       equalClustering: where.clustering.length === 0 ? null : EqualValues.of(where.clustering),
       ann,
       ...compileSort(clauses, context, extensions),
