@@ -11,6 +11,7 @@ import type { CompactionRecord } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import { decodeClustering } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
+import { typeName } from "../../data/types/type-name.ts"
 import type { NodePorts, NodeStore } from "../../node/ports.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
@@ -65,7 +66,7 @@ export class PurgeCheck {
       const started = new Map<string, { readonly table: TableSchema; readonly before: Promise<Contents | null> }>()
       const purging = (table: TableSchema, beforeSeconds: number): void => {
         parts.events.purging?.(table, beforeSeconds)
-        if (table.keyspace === "ks" && table.options.gcGraceSeconds > 0)
+        if (table.keyspace === "ks" && table.options.gcGraceSeconds > 0 && hasIntKey(table))
           started.set(table.name, { table, before: this.#read(machine, table) })
       }
       const compacted = (record: CompactionRecord): void => {
@@ -161,4 +162,9 @@ export class PurgeCheck {
     }
     return new Map(readResponse(writer.out.take()).map((partition) => [partition.key.readInt32BE(), partition]))
   }
+}
+
+/** The model's tables and its view have such keys. An extension's tables may have any, and the model lacks their rows. */
+function hasIntKey({ partitionKey, clustering }: TableSchema): boolean {
+  return [...partitionKey, ...clustering].every(({ type }) => typeName(type) === "int")
 }
