@@ -90,7 +90,14 @@ export class Expressions {
     const random = this.#random
     const other = oneIn(random, 2) ? pick(random, CONSTANTS[type]) : this.value(scope, type, depth)
     const own: Record<Type, string[]> = {
-      int: [`(${sql} + ${other})`, `(${sql} * 2)`, `(${sql} % 3)`, `abs(${sql})`, `(${sql} / nullif(${other}, 0))`],
+      int: [
+        `(${sql} + ${other})`,
+        `(${sql} * 0.7)::int`,
+        `(${sql} * 2)`,
+        `(${sql} % 3)`,
+        `abs(${sql})`,
+        `(${sql} / nullif(${other}, 0))`,
+      ],
       decimal: [`(${sql} * ${other})`, `(${sql} - 1)`, `round(${sql})`, `round(${sql} / 3, 2)`],
       double: [`(${sql} + ${other})`, `floor(${sql})`, `(${sql} / 2)`],
       text: [`lower(${sql})`, `(${sql} || ${other})`, `left(${sql}, 1)`, `concat(${sql}, ${other})`],

@@ -239,6 +239,10 @@ class Compilation implements Sources, Stages {
   }
 
   #noteDifferences(selects: Parameters<typeof differencesIn>[0], views: CompiledView["views"]): void {
+    assert(
+      selects.every(({ source }) => source.table.semantics === this.semantics),
+      "every source resolves expressions under the view's semantics",
+    )
     if (this.semantics === "cql") pushAll(this.#differences, differencesIn(selects, views, this.schema))
   }
 

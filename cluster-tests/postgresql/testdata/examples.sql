@@ -110,3 +110,4 @@ SELECT DISTINCT paid, product NOT IN (SELECT id FROM products ORDER BY cost, id 
 SELECT at FROM posts, unnest(tags) AS tag ORDER BY at LIMIT 3
 SELECT p.id, x.category FROM posts p LEFT JOIN products x ON coalesce(p.score, 10) = x.stock
 SELECT p.id, c.name FROM posts p LEFT JOIN customers c ON c.id = CASE WHEN p.at < now() - interval '330 days' THEN p.score END
+SELECT (id * 0.7)::int AS rounded FROM posts, unnest(tags) AS tag

@@ -109,7 +109,7 @@ class ViewWorkload implements Extension {
 
   async check(): Promise<void> {
     const set = this.#set
-    this.#operator.world.note("compare the views with SQLite")
+    this.#operator.world.note("compare the views with the oracle")
     await set.create(this.#late)
     await this.#compare(() => set.expectCleanScrub())
     await this.#operator.passTime(EXPIRY_MS)

@@ -1,7 +1,7 @@
 // UNNEST, hop() and tumble(). The view is compiled like any other, against a table that has one row for each element:
 // the element's columns are added, and its path extends the primary key. Groups and rankings therefore need no cases of
 // their own.
-import { resolveTable } from "../../../data/resolve-schema.ts"
+import { resolveTable, underSemantics } from "../../../data/resolve-schema.ts"
 import type { ColumnDescriptor, Schema, TableDescriptor, TableSchema } from "../../../data/schema.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { ELEMENT_PATH, ELEMENT_VALUE, WINDOW_END } from "../../../data/view-shape.ts"
@@ -23,7 +23,7 @@ export function unnested(
   const { type } = checkedArgument(clause, new ViewSource(from, schema, null))
   const { columns, ...hop } = elementsOf(clause, type)
   return {
-    table: resolveTable(widened(from, columns)),
+    table: underSemantics(resolveTable(widened(from, columns)), from.semantics),
     unnesting: {
       ...hop,
       columns: columns.filter(({ id }) => id !== WINDOW_END).toSorted((a, b) => a.id - b.id),
