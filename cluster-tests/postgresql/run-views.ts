@@ -68,22 +68,23 @@ export async function runViews(
   return outcomes
 }
 
-/** Checks that a condition on a column, which may select by the view's key, finds the same rows as a scan. */
+/** Checks that a condition on each column, which may select by the view's key, finds the same rows as a scan. */
 async function expectLookups(session: Session, view: string, random: Random): Promise<void> {
   const all = await session.allPages(`SELECT * FROM ${view}`)
   if (all.rows.length === 0) return
-  const [rows, row, column] = [rowsOf(all), random.below(all.rows.length), random.below(all.rows[0]!.length)]
-  const { name, type } = all.metadata!.columns[column]!
-  const value = all.rows[row]![column] ?? null
-  // Numbers that differ only beyond the precision of a double would look equal here.
-  if (type.kind !== "native" || (type.name === "decimal" && value !== null && value.length > 10)) return
-  const text = `SELECT * FROM ${view} WHERE "${name}" ${value === null ? "IS NULL" : "= ?"}`
-  const found = await session.rows(text, { values: value === null ? [] : [value] })
-  expectRows(
-    text,
-    found,
-    rows.filter((each) => each[name] === rows[row]![name]),
-  )
+  const [rows, row] = [rowsOf(all), random.below(all.rows.length)]
+  for (const [column, { name, type }] of all.metadata!.columns.entries()) {
+    const value = all.rows[row]![column] ?? null
+    // Numbers that differ only beyond the precision of a double would look equal here.
+    if (type.kind !== "native" || (type.name === "decimal" && value !== null && value.length > 10)) continue
+    const text = `SELECT * FROM ${view} WHERE "${name}" ${value === null ? "IS NULL" : "= ?"}`
+    const found = await session.rows(text, { values: value === null ? [] : [value] })
+    expectRows(
+      text,
+      found,
+      rows.filter((each) => each[name] === rows[row]![name]),
+    )
+  }
 }
 
 /** Checks that REPAIR finds nothing, that SUBSCRIBE starts with every row, and that DESCRIBE's statement is valid. */

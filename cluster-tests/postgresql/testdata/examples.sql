@@ -111,3 +111,8 @@ SELECT at FROM posts, unnest(tags) AS tag ORDER BY at LIMIT 3
 SELECT p.id, x.category FROM posts p LEFT JOIN products x ON coalesce(p.score, 10) = x.stock
 SELECT p.id, c.name FROM posts p LEFT JOIN customers c ON c.id = CASE WHEN p.at < now() - interval '330 days' THEN p.score END
 SELECT (id * 0.7)::int AS rounded FROM posts, unnest(tags) AS tag
+SELECT p.author, o.id FROM (SELECT author, count(*) AS n FROM posts GROUP BY author) p JOIN orders o ON p.n = greatest(o.shop, (-3))
+SELECT DISTINCT ON (a) a, a AS b, quantity, count(at) OVER () AS n FROM (SELECT CASE WHEN product <> customer THEN (id <> 1) END AS a, quantity, at FROM orders) t ORDER BY 1, 2 DESC, 3, n
+SELECT step, count(*) AS n FROM (SELECT quantity - lag(quantity, 2) OVER (ORDER BY shop, id) AS step FROM orders) t GROUP BY step
+SELECT DISTINCT id, near FROM (SELECT id, sum(quantity) OVER (PARTITION BY shop ORDER BY price DESC, id ROWS BETWEEN 1 PRECEDING AND 2 FOLLOWING) AS near FROM orders) t WHERE near > 2
+SELECT id, lead(quantity) OVER (ORDER BY id, shop) AS next, lag(price) OVER (ORDER BY shop, id) AS before FROM orders WHERE quantity > 1 OR price IS NULL

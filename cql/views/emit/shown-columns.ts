@@ -8,7 +8,7 @@ import { columnNode, selectorName } from "../../terms/expression-tree.ts"
 import { isSameExpression } from "../bind/join-keys.ts"
 import type { Layout } from "../place/layout.ts"
 import { Join, fullNameOf } from "../plan/join.ts"
-import { keyValue, nullableKey, wrappedIn } from "../plan/nullable-keys.ts"
+import { keyValue, sortsNullsFirst, wrappedIn } from "../plan/nullable-keys.ts"
 import type { Scan } from "../plan/scan.ts"
 import { scanOf } from "../plan/selection.ts"
 
@@ -41,7 +41,7 @@ export function wrappedColumnsOf(layout: Layout, inherited: (scan: Scan) => Wrap
   const { source, groups } = layout
   const valueIn = (node: Selectable): WrappedValue | null => {
     const value = wrappedIn(node)
-    if (value !== null) return { value, ...(isSameExpression(node, nullableKey(value)) ? {} : { nullsFirst: true }) }
+    if (value !== null) return { value, ...(sortsNullsFirst(node) ? { nullsFirst: true } : {}) }
     if (node.kind !== "column" || groups !== undefined) return null
     const { side = 0, column = node } = source instanceof Join ? source.named(node.name) : {}
     const scan = source instanceof Join ? (source.inputs[side] as Scan) : scanOf(source)

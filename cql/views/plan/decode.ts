@@ -8,7 +8,7 @@
 // A plain UNION ALL is only the Union. The Project below an Aggregate names the columns of the stored rows. A `spelling`
 // is the stored text. A column that the view selects twice under its own name is listed twice.
 import { joinSides } from "../../../data/join-sides.ts"
-import { resolveTable } from "../../../data/resolve-schema.ts"
+import { resolveTable, underSemantics } from "../../../data/resolve-schema.ts"
 import type {
   ColumnSchema,
   TableDescriptor,
@@ -75,9 +75,9 @@ function decode(table: TableDescriptor, byId: TableLookup): Operator {
 function selectOf(table: TableSchema, byId: TableLookup): Project {
   const view = table.view as ViewDescriptor
   const { written, whereClause, join } = view
-  const scan = scanOf(byId(written?.from ?? view.baseTable), byId)
+  const scan = scanOf(byId(written?.from ?? view.baseTable), table, byId)
   if (written !== undefined) {
-    const from = join === undefined ? withUnnest(scan, view) : joinOf(table.descriptor, join, byId)
+    const from = join === undefined ? withUnnest(scan, view) : joinOf(table, join, byId)
     return project(from, { selectors: written.selectors, whereClause })
   }
   // RENAME leaves the names in a hidden part as they are.
@@ -88,9 +88,10 @@ function selectOf(table: TableSchema, byId: TableLookup): Project {
   return new Project(filtered(scan, whereClause, outputs), outputs, view.includeAllColumns)
 }
 
-function scanOf(table: TableDescriptor, byId: TableLookup, alias?: string): Scan {
+/** Expressions over the scan follow the semantics of `reader`, as they did when it was compiled. */
+function scanOf(table: TableDescriptor, reader: TableSchema, byId: TableLookup, alias?: string): Scan {
   const branches = table.view?.union === undefined ? [] : [table, ...hiddenPartIds(table.view).map(byId)]
-  return new Scan(shownTable(resolveTable(table)), alias, branches)
+  return new Scan(underSemantics(shownTable(resolveTable(table)), reader.semantics), alias, branches)
 }
 
 function withUnnest(scan: Scan, { written, unnest }: ViewDescriptor): Operator {
@@ -116,11 +117,11 @@ function withUnnest(scan: Scan, { written, unnest }: ViewDescriptor): Operator {
   return new Unnest(scan, clause, { ...scan.table, clustering, columns, columnByName })
 }
 
-function joinOf(table: TableDescriptor, join: ViewJoin, byId: TableLookup): Join {
+function joinOf(table: TableSchema, join: ViewJoin, byId: TableLookup): Join {
   const texts = ["", join.on, ...(join.further ?? []).map(({ on }) => on)]
-  const sides = joinSides(table)
+  const sides = joinSides(table.descriptor)
   return new Join(
-    sides.map(({ base, alias }) => scanOf(byId(base), byId, alias)),
+    sides.map(({ base, alias }) => scanOf(byId(base), table, byId, alias)),
     sides.map(({ alias, isOuter }, at) => ({ alias, isOuter, on: conditionsIn(texts[at]).map(withFullNames) })),
   )
 }

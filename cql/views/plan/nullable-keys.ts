@@ -44,6 +44,10 @@ export function isNullableKey(node: Selectable): node is Extract<Selectable, { k
   return node.kind === "function" && [NULLS_LAST_KEY, NULLS_FIRST_KEY].includes(node.name.name)
 }
 
+export function sortsNullsFirst(key: Selectable): boolean {
+  return isNullableKey(key) && key.name.name === NULLS_FIRST_KEY
+}
+
 export function keyNameOf(column: string): string {
   return `${column}$key`
 }
