@@ -18,6 +18,7 @@ import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import { viewParts } from "../../data/view-parts.ts"
 import { inputDepths } from "../views/stages/stage-inputs.ts"
+import { reachOf } from "../views/stages/window-reach.ts"
 
 /** Returns the rows in the order in which a change passes the tables. They include stages that other views share. */
 export function viewCosts(view: TableSchema, schema: Schema): ExplainRow[] {
@@ -62,6 +63,9 @@ function stageWork(source: TableSchema, depth: number, schema: Schema): string {
   const [top] = operators
   const rows = operators.some((each) => each instanceof Join) ? "joined row" : "row"
   if (top instanceof Window) {
+    const reach = reachOf(source)
+    if (reach !== null)
+      return `Computes the window functions of the row and ${reach.before + reach.after} of its neighbours, and rewrites those that changed`
     const among = top.ranking.partitionBy.length === 0 ? "of the whole view" : same
     if (top.ranking.limit === undefined)
       return `Computes the window functions of all ${rows}s ${among}, and rewrites those that changed`

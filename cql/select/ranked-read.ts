@@ -4,6 +4,7 @@
 // - A scan reads the first rows of many partitions with one command. Their number for each partition is the DEPTH. A
 //   partition that needs more, because of ties or the view's WHERE, is finished with commands of its own. If that
 //   happens often, the depth grows.
+// - If every result depends only on nearby rows, a forward read of a partition computes each slice on its own.
 // - A reversed read keeps the last rows of a forward pass, as many as fit in memory, and repeats that for earlier rows.
 import { partitionPoint } from "../../data/arrays.ts"
 import { componentCount, componentEnd } from "../../data/comparator.ts"
@@ -15,7 +16,14 @@ import { type Link, PartitionRows, compareRows, linkAfter } from "./partition-ro
 import { RankCounter, type RankPosition, withResults } from "./rank-counter.ts"
 import type { RankingPlan } from "./ranking-plan.ts"
 import type { Reads, RowSource } from "./row-source.ts"
-import { LimitedOutput, type Partition, type SourcePage, type SourceRow, readPage } from "./source-pages.ts"
+import {
+  LimitedOutput,
+  type Partition,
+  type SourcePage,
+  type SourceRow,
+  clusteringOf,
+  readPage,
+} from "./source-pages.ts"
 import { WindowFrames } from "./window-frames.ts"
 
 /** A scan would rather read this many unneeded rows than send another command. */
@@ -38,6 +46,8 @@ interface Pass {
   readonly head?: Pick<SourcePage, "rows" | "hasMore">
   readonly after?: Uint8Array | null
   readonly before?: Uint8Array | null
+  /** Limits the pass to one of the command's slices. */
+  readonly slice?: ClusteringSlice
 }
 
 export class RankedRead {
@@ -48,6 +58,8 @@ export class RankedRead {
   readonly #onRow: (position: RankPosition) => void
   /** True if every input row takes a rank of its own, so that the view's limit is a number of input rows. */
   readonly #isExact: boolean
+  /** True if the slices are computed without the rows between them. */
+  readonly #seeks: boolean
   /** The part of each partition that the input is asked for. */
   #head: readonly ClusteringSlice[] | null
 
@@ -65,6 +77,7 @@ export class RankedRead {
     this.#output = new LimitedOutput(command, sink)
     this.#onRow = onRow
     this.#isExact = plan.ranking.function === "row_number" && plan.condition === null && plan.frames.length === 0
+    this.#seeks = plan.isLocal && command.slices !== null && command.target.kind === "partition" && !command.reversed
     // A frame may end after the slices.
     const slices = plan.frames.length === 0 ? command.slices : null
     this.#head = slices?.slice(-1).map((last) => ({ ...last, ...FROM_HEAD })) ?? null
@@ -79,6 +92,7 @@ export class RankedRead {
       const partition = { token: first.token, key: Buffer.from(first.key) }
       const from = after?.clustering ?? null
       if (reversed) yield* this.#backwards(partition, from)
+      else if (this.#seeks) yield* this.#eachSlice(partition, from === null ? null : Buffer.from(from))
       else yield* this.#compute(partition, { resumed, after: from }, this.#emit)
     }
     if (target.kind === "range") yield* this.#scan(after === null ? null : { ...after, clustering: null })
@@ -118,6 +132,29 @@ export class RankedRead {
     }
   }
 
+  *#eachSlice(partition: Partition, after: Buffer | null): Reads {
+    const command = this.#command
+    this.#output.enter(partition)
+    for (const slice of command.slices ?? []) {
+      if (this.#output.room === 0) return
+      if (after !== null && endsBefore(command, slice, after)) continue
+      const continues = after !== null && isInSlice(command.table, after, slice)
+      const clustering = continues ? after : yield* this.#rowBefore(slice)
+      // No result depends on the ranks, and moving frames have no snapshot.
+      const unused = { row_number: 1, rank: 1, dense_rank: 1, snapshot: Buffer.alloc(0) }
+      const resumed = clustering === null ? null : { key: partition.key, clustering, ...unused }
+      yield* this.#compute(partition, { resumed, after, slice }, this.#emit)
+    }
+  }
+
+  *#rowBefore({ start, startInclusive }: ClusteringSlice): Reads<Buffer | null> {
+    if (start.length === 0) return null
+    const slices = [{ ...FROM_HEAD, end: start, endInclusive: !startInclusive }]
+    const command = { ...this.#command, slices, reversed: true, after: null, limit: 1, perPartitionLimit: NO_LIMIT }
+    const { rows } = yield* readPage(this.#input, command, this.#plan.sizes.rankCommandBytes)
+    return rows[0] === undefined ? null : clusteringOf(rows[0])
+  }
+
   *#backwards(partition: Partition, from: Uint8Array | null): Reads {
     const output = this.#output
     const { table } = this.#command
@@ -152,7 +189,8 @@ export class RankedRead {
   *#compute(partition: Partition, pass: Pass, visit: Visitor): Reads<boolean> {
     const { resumed = null, head, after = null, before = null } = pass
     const plan = this.#plan
-    const { nowSeconds, reversed } = this.#command
+    const command = pass.slice === undefined ? this.#command : { ...this.#command, slices: [pass.slice] }
+    const { nowSeconds, reversed } = command
     const { key } = partition
     this.#output.enter(partition)
     const counter = new RankCounter(plan, key, resumed)
@@ -166,13 +204,11 @@ export class RankedRead {
       if (next === null) break
       link = next
       const { bytes, clustering } = next.row
-      if (isAfterSlices(this.#command, clustering) || (before !== null && compareRows(plan, clustering, before) >= 0))
-        break
+      if (isAfterSlices(command, clustering) || (before !== null && compareRows(plan, clustering, before) >= 0)) break
       const position = counter.count(next.row)
       if (position === null) continue
       if (frames !== null) yield* frames.moveTo(next.row)
-      if ((after !== null && compareRows(plan, clustering, after) <= 0) || !isInSlices(this.#command, clustering))
-        continue
+      if ((after !== null && compareRows(plan, clustering, after) <= 0) || !isInSlices(command, clustering)) continue
       const values = frames?.values() ?? NO_VALUES
       if (plan.filter?.holds(key, withResults(bytes, plan, position, values), 0, nowSeconds) === false) continue
       if (frames !== null && !reversed) position.snapshot = frames.snapshot()
@@ -184,7 +220,7 @@ export class RankedRead {
   #rowsOf(partition: Partition, counter: RankCounter): PartitionRows {
     const { sizes } = this.#plan
     // The size of the next page in each direction.
-    const limits = [0, SPARE_FRAME_ROWS]
+    const limits = [this.#seeks ? SPARE_FRAME_ROWS : 0, SPARE_FRAME_ROWS]
     const spare = this.#isExact ? 0 : this.#plan.frames.length === 0 ? SPARE_ROWS : SPARE_FRAME_ROWS
     const read = (clustering: Buffer | null, reversed: boolean): Reads<SourcePage> => {
       const wanted = limits[Number(reversed)] || this.#estimate(counter.ranksLeft, this.#output.room) + spare

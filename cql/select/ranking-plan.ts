@@ -17,6 +17,8 @@ export interface RankingPlan extends RowsPlan {
   /** The functions whose results the query or `filter` reads, so that rows need cells for them. */
   readonly ranks: readonly { readonly column: ColumnId; readonly function: RankingFunction }[]
   readonly frames: readonly FramePlan[]
+  /** True if those results can be computed from any row on, because they need no ranks and their frames all move. */
+  readonly isLocal: boolean
   /** False if the states of the frames would reveal masked values in the paging state. */
   readonly showsStates: boolean
 }
@@ -48,6 +50,11 @@ export function rankingPlan(
     filter: filter === null ? null : new ReadCondition(table, filter),
     ranks: read.has(ranking.column) ? [ranking, ...others] : others,
     frames: calls.flatMap((call) => (call.frame === undefined ? [] : framePlan(table, call, call.frame))),
+    isLocal:
+      ranking.limit === undefined &&
+      table.view?.join === undefined &&
+      !read.has(ranking.column) &&
+      calls.every(({ frame }) => frame !== undefined && frame.start !== null && frame.end !== null),
     countsGroups: calls.some(({ frame }) => frame?.unit === "groups"),
     showsStates: !calls.some(({ column, frame }) => frame?.start === null && isMasked(column)),
   }

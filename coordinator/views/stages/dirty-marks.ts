@@ -97,6 +97,10 @@ export class DirtyMarks {
     return this.#waiting.has(id) || this.#taken.has(id) || (this.buckets & bucketOf(token.high)) !== 0n
   }
 
+  hasGroupAt({ high, low }: Token): boolean {
+    return this.#all().some(({ token }) => token.high === high && token.low === low)
+  }
+
   hasRangeWith({ high, low }: Token): boolean {
     return this.#all().some(({ range }) => range !== null && rangeContains(range, high, low))
   }

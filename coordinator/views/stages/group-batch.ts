@@ -74,7 +74,7 @@ async function settleGroups(
   groups: readonly Mark[],
   replicas: StageReplicas,
 ): Promise<number> {
-  const extents = [extentOf(pages.result, groups)]
+  const extents = [await pages.rows.affected(extentOf(pages.result, groups))]
   const differing = new Set<GroupId>()
   let inputRows = 0
   for (let left = groups.length + EXTRA_PAGES; left > 0 && extents.length > 0; left--) {

@@ -3,6 +3,7 @@ import { joinSides, sideIndex } from "../../../data/join-sides.ts"
 import type { Schema, TableId, TableSchema, ViewDescriptor, ViewJoin } from "../../../data/schema.ts"
 import { rowsTable, shownTable } from "../../../data/shown-table.ts"
 import { viewParts } from "../../../data/view-parts.ts"
+import { reachOf } from "./window-reach.ts"
 
 export function sourceOf(schema: Schema, { descriptor }: TableSchema): TableSchema | null {
   return descriptor.stage === undefined ? null : schema.tableById(descriptor.stage.source)
@@ -10,12 +11,12 @@ export function sourceOf(schema: Schema, { descriptor }: TableSchema): TableSche
 
 /**
  * Returns the tables that a read of the view uses, each with its depth. A stored row affects only the result rows that
- * have its partition key and its first `depth` clustering values.
+ * have its partition key and its first `depth` clustering values, and those within its reach (window-reach.ts).
  */
 export function inputDepths(schema: Schema, source: TableSchema): Map<TableId, number> {
   const view = source.view as ViewDescriptor
   // Any row can change the ranks of all later ones.
-  const maxDepth = view.ranking === undefined ? shownTable(source).clustering.length : 0
+  const maxDepth = view.ranking === undefined || reachOf(source) !== null ? shownTable(source).clustering.length : 0
   const depths = new Map([source.id, ...viewParts(view).map(({ table }) => table)].map((id) => [id, maxDepth]))
   for (const [side, { table, isOuter }] of joinSides(source).entries()) {
     const depth = isOuter ? 0 : sharedPrefix(source, side, schema.tableById(table) as TableSchema)

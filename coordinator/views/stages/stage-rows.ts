@@ -20,13 +20,14 @@ import { type ReadTracker, TrackedSelect } from "../../reads/tracked-select.ts"
 import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
 import { ClockColumns, type TimedRow } from "./clock-columns.ts"
 import { resultClustering, sourceExtent } from "./result-keys.ts"
-import { type StageDeps, secondsOf } from "./stage-deps.ts"
+import { type StageDeps, msOf, secondsOf } from "./stage-deps.ts"
 import { sourceOf } from "./stage-inputs.ts"
 import { storedFailure } from "../../../cql/functions/failure-functions.ts"
 import { storesFailures } from "../../../cql/views/stored/failures.ts"
 import { pushAll } from "../../../data/arrays.ts"
 import { tolerantSchema } from "./tolerant-schema.ts"
 import { WindowBookmarks } from "./window-bookmarks.ts"
+import { type Reach, reachOf, widened } from "./window-reach.ts"
 
 /** The first page is small, because the size of the rows is not known yet. */
 const FIRST_PAGE_ROWS = 16
@@ -73,7 +74,8 @@ export class StageRows {
   readonly result: TableSchema
   /** The regular columns of the result table, in the order of their ids. Any column for failures is the last. */
   readonly columns: readonly ColumnSchema[]
-  /** Null unless the source is a window without a limit. */
+  readonly reach: Reach | null
+  /** Null unless the source is a window with neither a limit nor a reach. */
   readonly bookmarks: WindowBookmarks | null
   readonly #deps: StageDeps
   readonly #source: TableSchema
@@ -93,7 +95,9 @@ export class StageRows {
     this.#deps = deps
     this.#source = sourceOf(schema, result) as TableSchema
     const ranking = this.#source.view?.ranking
-    this.bookmarks = ranking !== undefined && ranking.limit === undefined ? new WindowBookmarks(result) : null
+    this.reach = reachOf(this.#source)
+    this.bookmarks =
+      ranking !== undefined && ranking.limit === undefined && this.reach === null ? new WindowBookmarks(result) : null
     this.#select = new StageSelect(this.#source, schema, deps.functions)
     this.#clock = new ClockColumns(this.#source, this.#select.names, (error) => this.#failureOf(error))
     const names = [...this.#select.names, ...this.#clock.names]
@@ -124,6 +128,22 @@ export class StageRows {
     await this.#deps.coordinator.readFrom(command, nodes, page)
     if (page.rows.length >= command.limit) page.end = page.rows.at(-1) ?? null
     return page
+  }
+
+  /** Returns all rows that the marked groups of the extent stand for. */
+  async affected(marked: Extent): Promise<Extent> {
+    if (this.reach === null) return marked
+    const { self, clock, coordinator } = this.#deps
+    const command = this.commandFor(marked, secondsOf(msOf(clock.nowMicros())))
+    return widened(this.result, marked, this.reach, async (slice, count, reversed) => {
+      const page = new StoredPage([])
+      await coordinator.readFrom(
+        { ...command, slices: [slice], reversed, limit: Math.min(count, NO_LIMIT) },
+        [self],
+        page,
+      )
+      return page.rows[count - 1]?.prefix ?? null
+    })
   }
 
   /** Runs the source's SELECT. `inputRows` is the number of stored rows that it took. */

@@ -28,6 +28,7 @@ import { inputDepths } from "./stage-inputs.ts"
 import { StagePages } from "./stage-pages.ts"
 import { StagePressure } from "./stage-pressure.ts"
 import { StageScan } from "./stage-scan.ts"
+import { reachOf } from "./window-reach.ts"
 
 /** Batches begin at multiples of this, so that a steady stream of marks is not taken one at a time. */
 const BATCH_INTERVAL_MS = 10
@@ -154,6 +155,7 @@ export class Stage implements StageParts {
   }
 
   isMarked({ token, key, prefix }: GroupPosition): boolean {
+    if (reachOf(this.source) !== null && this.marks.hasGroupAt(token)) return true
     const isAt = (depth: number): boolean => this.marks.has(groupId(key, prefix, depth), token)
     return [...this.#depths.values(), 0].some(isAt) || this.marks.hasRangeWith(token)
   }
