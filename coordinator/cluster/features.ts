@@ -21,10 +21,12 @@ export const FEATURE_LEVEL = {
   purgeProof: 5,
   /** The semantics 'sql', and all other views that use anything outside the lists in level-4-views.ts. */
   viewSemantics: 6,
+  /** The messages and metadata that make streaming, repair and membership changes cost only what they change. */
+  largeClusters: 7,
 } as const
 
 /** The level of this release. */
-export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.viewSemantics
+export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.largeClusters
 
 /** The error message for rejecting the operation `what` because the given member runs an older release. */
 export function outdatedMessage({ listenAddress, listenPort }: NodeDescriptor, what: string): string {
