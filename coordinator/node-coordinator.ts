@@ -99,6 +99,7 @@ export class NodeCoordinator implements Coordinator {
   readonly #indexReads: IndexReads
   readonly #nearestReads: NearestReads
   readonly #counters: CounterWrites
+  readonly #replica: Replica
   readonly #batches: BatchLog
   /** Runs conditional updates and serial reads. */
   readonly #paxos: PaxosProposer
@@ -143,8 +144,7 @@ export class NodeCoordinator implements Coordinator {
       this.read(command, consistency, sink, completion),
     )
     this.#groupReads = { deps, view, exchanges, latency, reads: this.#reads }
-    // The replica is not stored in a field, because it registers its own handlers with the router.
-    new Replica(deps, readLocally, () => acceptor.settled().then(deps.writesSettled), this.#local)
+    this.#replica = new Replica(deps, readLocally, () => acceptor.settled().then(deps.writesSettled), this.#local)
     this.#batches = new BatchLog(deps, view, this.#writes, this, batchTracker)
     this.#counters = new CounterWrites(deps, view, this.#requests, this.#writes)
     this.timestamps = new WriteTimestamps(deps.clock)
@@ -363,6 +363,7 @@ export class NodeCoordinator implements Coordinator {
 
   /** Stops all timers. Requests in flight never complete. */
   stop(): void {
+    this.#replica.stop()
     this.#batches.stop()
     this.watches.stop()
     this.#requests.stop()

@@ -27,6 +27,7 @@ import type { CoordinatorDeps } from "./requests/coordinator-deps.ts"
 import { FAILURE, Refusal, failureCodeOf } from "./requests/failure.ts"
 import { ENVELOPE_SIZE, type Message, type MessageHandler, type MessageRouter, VERB } from "./requests/messages.ts"
 import { READ_SIZE, pageBytesOfFlags } from "./reads/response-size.ts"
+import { BlockServer } from "./reads/block-server.ts"
 import { StreamingReadThrottle } from "./reads/streaming-read-throttle.ts"
 import { INCOMPLETE_FLAG, isIncompleteHere } from "./reads/incomplete-views.ts"
 import { writeNearest } from "./reads/nearest-response.ts"
@@ -92,6 +93,7 @@ export class Replica {
   readonly #local: LocalWrites
   readonly #readLocally: LocalStore["read"]
   readonly #bulk: StreamingReadThrottle
+  readonly #blocks: BlockServer
   readonly #writers: ResponseWriter[] = []
   /** The writes that are in the memtable and not yet acknowledged. */
   #applied: Requester[] = []
@@ -143,12 +145,26 @@ export class Replica {
     const read = traced((message) => void this.#read(message))
     const refuseRead = (message: Message, error: unknown): void => this.#refuse(message, VERB.readFailed, error)
     const slicer = new ReadTimeSlicer(deps, read, refuseRead)
-    this.#bulk = new StreamingReadThrottle(deps, (message) => this.#read(message), refuseRead, fence)
+    const blocks = (this.#blocks = new BlockServer(deps, (bytes) => this.#bulk.sent(bytes)))
+    const serveBulk = (message: Message): MaybePromise<void> =>
+      message.verb === VERB.blocks ? blocks.serve(message) : this.#read(message)
+    const refuseBulk = (message: Message, error: unknown): void =>
+      message.verb === VERB.blocks ? blocks.refuse(message, error) : refuseRead(message, error)
+    this.#bulk = new StreamingReadThrottle(deps, serveBulk, refuseBulk, fence)
+    const takeBulk: MessageHandler = (message) => this.#bulk.take(message)
+    deps.router.handle(
+      VERB.blocks,
+      afterCatchUp(deps, ({ epoch }) => epoch, deps.timeouts.writeMs, takeBulk, refuseBulk),
+    )
     handle(
       VERB.read,
       (message) => ((message.flags & READ_FLAG.bulk) === 0 ? slicer : this.#bulk).take(message),
       VERB.readFailed,
     )
+  }
+
+  stop(): void {
+    this.#blocks.stop()
   }
 
   #write(message: Message, verbSource: ApplySource): void {

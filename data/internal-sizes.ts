@@ -85,6 +85,11 @@ export const DEFAULT_SIZES = {
   /** Bytes of index entries that a sweep collects before it reads their rows, so that it reads each row once. */
   indexSweepBytes: 32 << 20,
 
+  /** A table of at least this size on a source is streamed as SSTable blocks, in pages and segments of about these sizes. */
+  streamBlocksFromBytes: 4 << 20,
+  streamBlockPageBytes: 512 << 10,
+  streamSegmentBytes: 1 << 30,
+  streamSegmentRows: 2_000_000,
   /** Rows per page when a range is streamed, for table data and for Paxos state. */
   streamPageRows: 10_000,
   paxosPageRows: 200,

@@ -6,11 +6,13 @@
 import { kindOfError } from "../runtime/bugs.ts"
 import { type Buffer, type MaybePromise, assert } from "../runtime/pure.ts"
 import { pushAll } from "../data/arrays.ts"
+import type { BlockStreams } from "../data/block-stream.ts"
 import type { RunningCompaction } from "../data/local-store.ts"
 import type { RangeDigestSpec, FileDigests } from "../data/range-digest.ts"
 import type { TableId } from "../data/schema.ts"
 import type { Token, TokenRange } from "../data/topology.ts"
 import type { CacheStats } from "./sstable/block-cache.ts"
+import { SSTABLE_VERSION } from "./sstable/sstable-format.ts"
 import type { CompactionOptions } from "./compaction/compaction-options.ts"
 import { UnknownTableError } from "./directory/errors.ts"
 import type { VerifiedFile } from "./jobs/verify.ts"
@@ -113,6 +115,17 @@ export class StoreOperations implements FileDigests {
       "a table that ingests rows has no views or indexes",
     )
     await this.#files.ingest(table, rows)
+  }
+
+  readonly blocks: BlockStreams = {
+    format: SSTABLE_VERSION,
+    flush: async (id) => {
+      await this.#table(id).deferred.settled()
+      await this.flush([id])
+    },
+    send: (id, range, limits) => this.#files.send(this.#table(id), range, limits),
+    receive: (id, range, comparedRows, claim = () => undefined) =>
+      this.#files.receive(this.#table(id), range, comparedRows, claim),
   }
 
   digestFiles(table: TableId, digestSpec: RangeDigestSpec, timeoutMs: number): ReturnType<typeof digestFiles> {

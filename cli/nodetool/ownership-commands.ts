@@ -1,7 +1,7 @@
 // The nodetool commands for the data that a node owns and streams (rebuild, cleanup, netstats), plus assassinate and
 // drain.
 import type { Command } from "commander"
-import type { CopyStats } from "../../coordinator/moves/table-copy.ts"
+import type { CopyStats } from "../../coordinator/moves/copy-plan.ts"
 import { type PrintingRequester, run, tableParameters } from "../../node/admin/admin-client.ts"
 import { sizeText } from "./text.ts"
 

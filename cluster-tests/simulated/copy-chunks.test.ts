@@ -1,7 +1,8 @@
-// Tests streaming a range in several chunks. One chunk is written while the next is read into the reused memory of an
+// Tests streaming the rows of a range in several chunks. One chunk is written while the next is read into the reused memory of an
 // earlier one.
 // @module-tag bulk
 import { expect, test, vi } from "vitest"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { operate, run, startMembers, untilMembers } from "./members.ts"
 
@@ -10,7 +11,8 @@ const ROWS = 150
 const valueOf = (c: number): Buffer => Buffer.alloc(500_000 - 1000 * (c % 50), c)
 
 test.each(["slow", "refused"])("all rows arrive when the write of the second chunk is %s", async (fate) => {
-  const cluster = await startMembers({ seed: 1, nodes: 2, factor: 1, configure: () => ({ tokensPerNode: 1 }) })
+  const sizes = { ...DEFAULT_SIZES, streamBlocksFromBytes: 1 << 30 }
+  const cluster = await startMembers({ seed: 1, nodes: 2, factor: 1, sizes, configure: () => ({ tokensPerNode: 1 }) })
   await run(cluster, 1, "CREATE TABLE ks.large (k int, c int, v blob, PRIMARY KEY (k, c))")
   for (let c = 0; c < ROWS; c++)
     await cluster.wait(

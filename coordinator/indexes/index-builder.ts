@@ -85,8 +85,8 @@ export class IndexBuilder {
     return table === null || index === undefined ? null : { table, index }
   }
 
-  /** Indexes all local rows. Resolves false if the index is dropped or the builder is stopped before it finishes. */
-  async build(id: TableId): Promise<boolean> {
+  /** Indexes the local rows. Resolves false if the index is dropped or the builder is stopped before it finishes. */
+  async build(id: TableId, range = FULL_RANGE): Promise<boolean> {
     const { clock, log } = this.#options
     // Yield first, so that the store learns of the index and the CREATE INDEX request can proceed.
     await clock.sleep(PAUSE_MS)
@@ -94,7 +94,7 @@ export class IndexBuilder {
     if (begun === null) return false
     const store = this.#options.store()
     const sink = new RowCollector()
-    const cursor = store.cursor(begun.table.id, FULL_RANGE, null)
+    const cursor = store.cursor(begun.table.id, range, null)
     const rowsPerStep = begun.index.sasi === null ? ROWS_PER_STEP : SASI_ROWS_PER_STEP
     let loggedCount = 0
     let count = 0
@@ -115,7 +115,7 @@ export class IndexBuilder {
       cursor.close()
     }
     await allDurable(store)
-    log(`Index ${begun.table.keyspace}.${begun.index.name} is built: ${count} rows`)
+    if (range === FULL_RANGE) log(`Index ${begun.table.keyspace}.${begun.index.name} is built: ${count} rows`)
     return true
   }
 

@@ -7,7 +7,7 @@
 import type { Epoch, TableId } from "../../data/schema.ts"
 import { formatToken, parseToken, unwrap } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
-import type { CopiedRange } from "./table-copy.ts"
+import type { CopiedRange } from "./copy-plan.ts"
 
 /** A small file that is replaced as a whole. */
 export interface CheckpointFile {

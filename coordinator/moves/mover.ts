@@ -19,7 +19,7 @@ import { OwnershipCopy, type OwnershipCopyPlan } from "./ownership-copy.ts"
 import { Rebuild, type RebuildOptions, type RebuildOutcome } from "./rebuild.ts"
 import { StepFailure } from "./step-failure.ts"
 import { type DiskSpace, withinDiskSpace } from "./stream-space.ts"
-import type { CopierDeps, CopyStats } from "./table-copy.ts"
+import type { CopierDeps, CopyStats } from "./copy-plan.ts"
 
 const CHECK_INTERVAL_MS = 400
 const RETRY_MS = 1000

@@ -12,7 +12,8 @@ import type { Checkpoint } from "./checkpoint.ts"
 import type { Sources } from "./copy-sources.ts"
 import { PageRetries } from "./page-retries.ts"
 import { copyProposals, reapplyCommits } from "./paxos-copy.ts"
-import { type CopierDeps, type CopyStats, RANGES_AT_ONCE, TableCopy } from "./table-copy.ts"
+import type { CopierDeps, CopyStats } from "./copy-plan.ts"
+import { RANGES_AT_ONCE, TableCopy } from "./table-copy.ts"
 
 const WAIT_MS = 200
 /** A wait for a source is logged only after this long, since all nodes look down just after this one has started. */

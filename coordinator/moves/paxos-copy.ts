@@ -12,7 +12,7 @@ import type { Schema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { CommittedUpdates, LatestProposals, type PaxosPage, paxosTable } from "../paxos/paxos-table.ts"
-import type { CopierDeps } from "./table-copy.ts"
+import type { CopierDeps } from "./copy-plan.ts"
 
 /**
  * Copies the latest proposals of a range from one source. Rejects with the source's RequestError or with a disk error.

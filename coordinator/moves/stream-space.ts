@@ -1,6 +1,6 @@
 // Stops a stream before it fills the disk. A node whose disk is completely full can neither store the metadata entry
 // that aborts the range movement, nor flush and remove what it has received.
-import type { CopierDeps } from "./table-copy.ts"
+import type { CopierDeps } from "./copy-plan.ts"
 
 /** The free space to reserve is this fraction of the node's SSTable bytes, clamped to the two bounds below. */
 const RESERVE_RATIO = 0.01
@@ -55,6 +55,10 @@ export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: ()
       files === null
         ? null
         : {
+            blocks: {
+              ...files.blocks,
+              receive: (table, range, comparedRows) => files.blocks.receive(table, range, comparedRows, claim),
+            },
             suspendPurging: (table) => files.suspendPurging(table),
             ingest: async (table, rows) => {
               claim(rows.reduce((sum, { memory }) => sum + memory.length, 0))

@@ -1,5 +1,5 @@
-// Streams token ranges of one table from their current owners to this node. The receiver pulls rows; no SSTables are
-// sent.
+// Streams token ranges of one table from their current owners to this node. Whatever cannot be streamed as SSTable
+// blocks (block-copy.ts) is pulled as rows:
 //
 // 1. Up to RANGES_AT_ONCE ranges are read concurrently, one page at a time (page-size.ts). Each source queues
 //    these reads and throttles them in favour of its clients (reads/streaming-read-throttle.ts), so this limit also
@@ -16,21 +16,18 @@
 // and has generated its view updates, on some existing replica. Views have no read repair: their sources' entries are
 // only merged, exactly as this node's store would merge them (docs/internals/views.md, section 8).
 import { ByteWriter } from "../../data/bytes.ts"
-import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
-import type { ReadCommand } from "../../data/read-command.ts"
-import type { TableId, TableSchema } from "../../data/schema.ts"
 import { equalTokens } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
-import type { Clock } from "../../runtime/clock.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import type { CopySession } from "../node-coordinator.ts"
 import type { ReadPosition } from "../reads/read-position.ts"
 import { ScanPage } from "../reads/scan-page.ts"
+import { BlockCopy } from "./block-copy.ts"
 import { CopiedPage, mutationsIn } from "./copied-page.ts"
+import type { CopiedRange, CopierDeps, CopyPlan, CopyStats, RowFiles } from "./copy-plan.ts"
 import { PageRetries, StreamStalledError } from "./page-retries.ts"
 import { PageSize } from "./page-size.ts"
 
@@ -38,74 +35,6 @@ export const RANGES_AT_ONCE = 8
 const RETRY_MS = 1000
 /** If choosing the sources takes this long, one of them was down, so the page's earlier failures no longer count. */
 const SOURCE_WAIT_MS = 100
-
-/** The interface of a store that can write streamed rows directly as SSTables, bypassing the commit log. */
-export interface RowFiles {
-  /**
-   * Suspends tombstone purging for the table, because a row that is still in transit would be resurrected if the
-   * tombstone that covers it were purged first. Call it before the first row is read, and call the returned function
-   * after the last row has arrived.
-   */
-  suspendPurging(table: TableId): () => void
-  ingest(
-    table: TableId,
-    rows: readonly { readonly memory: Uint8Array<SharedArrayBuffer>; isTruncatedOrDropped(): boolean }[],
-  ): Promise<void>
-}
-
-export interface CopierDeps {
-  readonly clock: Clock
-  readonly metadata: ClusterMetadata
-  readonly maxMutationBytes: number
-  readonly sizes: InternalSizes
-  /** See NodeCoordinator.readFrom. */
-  readFrom(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<void>
-  /** See NodeCoordinator.reconcile. */
-  reconcile(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<unknown>
-  /**
-   * Captures the current metadata epoch. Call it before reading rows, so that the session can discard them if the table
-   * is truncated or dropped before they are applied.
-   */
-  openSession(): CopySession
-  /** Null if the store cannot ingest rows as SSTables. */
-  readonly files: RowFiles | null
-  /** Resolves when all mutations applied so far are synced to disk. */
-  durable(): Promise<void>
-  readonly log: (line: string) => void
-}
-
-/** A token range that does not wrap around, with its streaming progress. */
-export interface CopiedRange {
-  readonly range: TokenRange
-  /** The range is copied and durable up to and including this token. */
-  upTo: Token
-}
-
-export interface CopyPlan {
-  readonly table: TableSchema
-  readonly ranges: readonly CopiedRange[]
-  /** The table's current schema, or null if it has been dropped. */
-  currentSchema(): TableSchema | null
-  /**
-   * Waits until enough sources are up, and returns them. The list is empty if the range has no owner left. Returns null
-   * if the copy is no longer needed.
-   */
-  sources(range: TokenRange): Promise<readonly NodeId[] | null>
-  /** Returns false once the copy is no longer needed. */
-  shouldContinue(): boolean
-  /** Saves the `upTo` of all ranges, and resolves when that is durable. */
-  saveProgress(): Promise<void>
-}
-
-/** The streaming progress of one table. Serialized as JSON for nodetool; property names are part of the format. */
-export interface CopyStats {
-  readonly keyspace: string
-  readonly table: string
-  rows: number
-  bytes: number
-  readonly ranges: number
-  rangesDone: number
-}
 
 interface ReadPage {
   readonly page: CopiedPage
@@ -124,7 +53,7 @@ export class TableCopy {
   readonly stats: CopyStats
   readonly #deps: CopierDeps
   readonly #plan: CopyPlan
-  readonly #remainingRanges: CopiedRange[]
+  #remainingRanges: CopiedRange[]
   /** The pages that are not durable yet. `#reached` holds the token that they reach in each range. */
   #chunk: ChunkPage[] = []
   #chunkBytes = 0
@@ -145,7 +74,7 @@ export class TableCopy {
     this.#deps = deps
     this.#pageSize = new PageSize(deps.sizes.streamPageRows)
     this.#plan = plan
-    this.#remainingRanges = ranges.filter(({ range, upTo }) => !equalTokens(range.end, upTo))
+    this.#remainingRanges = ranges.filter(isUnfinished)
     this.stats = {
       keyspace: table.keyspace,
       table: table.name,
@@ -160,8 +89,12 @@ export class TableCopy {
    * Resolves when all ranges are durable or the copy is no longer needed. Rejects on a disk error or a stalled page.
    */
   async run(): Promise<void> {
-    const end = this.#deps.files?.suspendPurging(this.#plan.table.id)
+    const { files } = this.#deps
+    const end = files?.suspendPurging(this.#plan.table.id)
     try {
+      if (files !== null)
+        await new BlockCopy(this.#deps, files.blocks, this.#plan, this.stats).run(this.#remainingRanges)
+      this.#remainingRanges = this.#remainingRanges.filter(isUnfinished)
       // Wait for all #work loops before throwing, so that none of them overlaps with a retry.
       await Promise.all(Array.from({ length: RANGES_AT_ONCE }, () => this.#work()))
       await this.#saving
@@ -323,6 +256,10 @@ export class TableCopy {
   #addressOf(node: NodeId): string {
     return this.#deps.metadata.current().nodes.get(node)?.listenAddress ?? `node ${node}`
   }
+}
+
+function isUnfinished({ range, upTo }: CopiedRange): boolean {
+  return !equalTokens(range.end, upTo)
 }
 
 /** The preceding token, but never one before `start`. */

@@ -1,4 +1,5 @@
 // The dependencies and settings from which a coordinator is constructed.
+import type { BlockStreams } from "../../data/block-stream.ts"
 import type { Consistency } from "../../cql/errors.ts"
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
@@ -117,6 +118,8 @@ export interface CoordinatorDeps {
    * without pauses.
    */
   readonly bulk?: { readonly bytesPerSecond: number; operations(): number }
+  /** Absent if the store has no SSTables. */
+  readonly blocks?: BlockStreams | undefined
   /** See TimedStore.writesSettled. If unset, writes are assumed never to wait in the store. */
   readonly writesSettled?: () => Promise<void>
   /** Overrides the limit on unacknowledged bytes per replica (writes/unanswered-writes.ts). */

@@ -57,6 +57,8 @@ export const VERB = {
   counterWrite: 15,
   counterAck: 16,
   counterFailed: 17,
+  blocks: 22,
+  blocksAnswer: 23,
   traced: 20,
   traceReport: 21,
   repairDigest: 26,

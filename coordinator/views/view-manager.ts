@@ -84,7 +84,7 @@ export class ViewManager {
   readonly #outbox: Outbox
   readonly #messenger: ViewMessenger
   readonly #builder: ViewBuilder
-  readonly #indexBuilder: IndexBuilder
+  readonly indexBuilder: IndexBuilder
   readonly #indexSweeper: IndexSweeper
   readonly #options: ViewManagerOptions
   readonly #maxOpen: number
@@ -152,7 +152,7 @@ export class ViewManager {
       failedRows: this.failedRows,
     })
     this.synchronous = new SynchronousViews({ clock, store, outbox: this.#outbox, dirty: this.dirty, quorums })
-    this.#indexBuilder = new IndexBuilder(options)
+    this.indexBuilder = new IndexBuilder(options)
     this.#indexSweeper = new IndexSweeper({ ...options, sizes })
   }
 
@@ -251,7 +251,7 @@ export class ViewManager {
     this.synchronous.follow(metadata.current())
     this.#outbox.start()
     this.#builder.start()
-    this.#indexBuilder.start()
+    this.indexBuilder.start()
     this.#indexSweeper.start()
   }
 
@@ -279,13 +279,13 @@ export class ViewManager {
 
   /** Rewrites the index entries of all rows while the index stays in use. `id` is that of the index's hidden table. */
   async rebuildIndex(id: TableId): Promise<void> {
-    await this.#indexBuilder.build(id)
+    await this.indexBuilder.build(id)
   }
 
   stop(): void {
     this.#unsubscribe?.()
     this.#builder.stop()
-    this.#indexBuilder.stop()
+    this.indexBuilder.stop()
     this.#indexSweeper.stop()
     this.#outbox.stop()
   }

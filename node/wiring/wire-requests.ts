@@ -3,6 +3,7 @@ import { dialectNamed } from "../../data/dialect.ts"
 import { compileStatement } from "../../cql/compile.ts"
 import type { ProtocolServer } from "../../cql/protocol/server.ts"
 import type { RequestHandler } from "../../cql/request.ts"
+import { BlockClient } from "../../coordinator/moves/block-client.ts"
 import { Mover } from "../../coordinator/moves/mover.ts"
 import { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
@@ -162,6 +163,7 @@ function wireCoordinator(
     maxMutationBytes: maxMutationBytes(config.storage),
     reportBug: bugs.report,
     bulk: { bytesPerSecond: config.storage.streamThroughputBytes, operations: () => local.operations() },
+    blocks: storage.store.operations?.blocks,
     writesSettled: () => local.writesSettled(),
     sizes,
     aggregateSizes: config.tuning?.aggregateSizes,
@@ -196,6 +198,15 @@ function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coo
     writesSettled: () => local.writesSettled(),
     openSession: () => coordinator.openCopySession(),
     files: operations ?? null,
+    blockClient: new BlockClient({
+      router: cluster.router,
+      metadata,
+      liveness: heartbeats,
+      clock,
+      random: base.ports.random,
+      reportBug: base.bugs.report,
+    }),
+    buildIndex: (index, range) => views.indexBuilder.build(index, range),
     durable: () => allDurable(store),
     checkpoint: stateFile(disk, config.dataDirectory, "copied"),
     rebuilding: stateFile(disk, config.dataDirectory, "rebuilding"),

@@ -110,7 +110,10 @@ export class CompactionRateLimiter {
         into.set(ahead.subarray(at - aheadAt, at - aheadAt + count))
         return count
       },
-      read: (into, at, done) => file.read(into, at, done),
+      read: (into, at, done) => {
+        this.#bytes += into.length
+        file.read(into, at, done)
+      },
       close: () => file.close(),
     }
   }

@@ -2,21 +2,25 @@
 // omits data that may be purged.
 import type { Clock } from "../../runtime/clock.ts"
 import type { Disk } from "../../runtime/disk.ts"
+import { assert } from "../../runtime/pure.ts"
 import type { PartitionMeasures } from "../../data/local-store.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
-import { MIN_TOKEN, rangeContains } from "../../data/token.ts"
+import { MIN_TOKEN } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { BlockCache } from "../sstable/block-cache.ts"
+import { copyOwned, isAllOwned } from "../compaction/cleanup.ts"
 import { CompactionOutput, type OutputSpec, type WrittenSSTable } from "../compaction/compaction-output.ts"
 import { type ArrivalSpec, EntryArrivals } from "../compaction/entry-arrivals.ts"
 import { type ForgottenRow, ForgottenRows } from "../compaction/forgotten-rows.ts"
 import { CompactionControl, CompactionRateLimiter } from "../compaction/compaction-rate-limiter.ts"
 import { type PurgeResult, type PurgeSpec, Purger } from "../compaction/purger.ts"
+import { removeQuietly, sstablePath } from "../directory/data-directory.ts"
 import { PartitionMerge } from "../merge/partition-merge.ts"
 import { PartitionWalk } from "../merge/partition-walk.ts"
 import { writerOptions } from "../sstable/sstable-output.ts"
 import { SSTableCursor } from "../sstable/sstable-source.ts"
+import { SSTableWriter } from "../sstable/sstable-writer.ts"
 import { SSTable } from "../sstable/sstable.ts"
 
 /** Inputs are read sequentially, so the cache needs only a few blocks for each. */
@@ -79,20 +83,11 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
   try {
     const counting = rateLimiter.counting(disk)
     const inputs = spec.inputs.map((path) => open(counting, path))
-    const newWalk = (): PartitionWalk<SSTableCursor> =>
-      new PartitionWalk(inputs.map((input) => new SSTableCursor(input, table)))
-    const isOwned =
-      spec.owned === undefined
-        ? null
-        : (high: number, low: number) => spec.owned?.some((range) => rangeContains(range, high, low)) === true
     const pause = async (): Promise<void> => {
       signal.throwIfAborted()
       await rateLimiter.pause()
     }
-    // Skip a cleanup that would remove nothing. Rewriting needs as much free space as the inputs take, which a node
-    // that aborts a range movement may not have.
-    if (isOwned !== null && (await isAllOwned(newWalk(), isOwned, pause)))
-      return { written: [], purged: null, merged: [], isUnchanged: true }
+    if (spec.owned !== undefined) return await cleanUp(spec, spec.owned, inputs, disk, pause)
     const purger =
       spec.purge === null
         ? null
@@ -105,7 +100,8 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
     const forgotten = spec.forgotten === undefined ? null : new ForgottenRows(table, spec.forgotten)
     const arrivals = spec.arrivals === undefined ? null : new EntryArrivals(table, spec.arrivals, inputs)
     output = new CompactionOutput(disk, spec.output, options, purger, table.dropped?.gone ?? null, forgotten, arrivals)
-    const merged = await mergeAll(newWalk(), table, output, isOwned, pause)
+    const walk = new PartitionWalk(inputs.map((input) => new SSTableCursor(input, table)))
+    const merged = await mergeAll(walk, table, output, pause)
     return { written: await output.finish(), purged: purger?.result() ?? null, merged }
   } catch (error) {
     output?.abandon()
@@ -115,34 +111,46 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
   }
 }
 
-async function isAllOwned(
-  walk: PartitionWalk<SSTableCursor>,
-  isOwned: (high: number, low: number) => boolean,
+async function cleanUp(
+  spec: CompactSpec,
+  owned: readonly TokenRange[],
+  [input, ...others]: readonly SSTable[],
+  disk: Disk,
   pause: () => Promise<void>,
-): Promise<boolean> {
-  walk.seek(MIN_TOKEN.high, MIN_TOKEN.low, null, false)
-  for (let count = 1; walk.next(); count++) {
-    if (!isOwned(walk.tokenHigh, walk.tokenLow)) return false
-    if (count % BATCH_SIZE === 0) await pause()
+): Promise<CompactResult> {
+  assert(input !== undefined && others.length === 0, "a cleanup has one input")
+  const nothing = { written: [], purged: null, merged: [] }
+  // Skip a cleanup that would remove nothing. Rewriting needs as much free space as the input takes, which a node that
+  // aborts a range movement may not have.
+  if (isAllOwned(input, resolveTable(spec.table), owned)) return { ...nothing, isUnchanged: true }
+  const { directory, firstNumber: number } = spec.output
+  const path = sstablePath(directory, number)
+  const options = {
+    ...writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes),
+    dictionary: input.dictionary,
   }
-  return true
+  const summary = await copyOwned(input, owned, () => new SSTableWriter(disk, path, options), pause).catch(
+    (error: unknown) => {
+      removeQuietly(disk, path)
+      throw error
+    },
+  )
+  if (summary === null) return nothing
+  const arrivals = spec.arrivals?.inputs[0]?.arrivals
+  const written = { number, summary, ...(arrivals === undefined ? {} : { arrivals }) }
+  return { written: [written], purged: null, merged: [summary.statistics.partitions] }
 }
 
 async function mergeAll(
   walk: PartitionWalk<SSTableCursor>,
   table: ReturnType<typeof resolveTable>,
   output: CompactionOutput,
-  isOwned: ((high: number, low: number) => boolean) | null,
   pause: () => Promise<void>,
 ): Promise<number[]> {
   const merge = new PartitionMerge()
   const merged: number[] = []
   walk.seek(MIN_TOKEN.high, MIN_TOKEN.low, null, false)
   for (let count = 1; walk.next(); count++) {
-    if (isOwned !== null && !isOwned(walk.tokenHigh, walk.tokenLow)) {
-      if (count % BATCH_SIZE === 0) await pause()
-      continue
-    }
     const sources = walk.sourceCount
     merged[sources - 1] = (merged[sources - 1] ?? 0) + 1
     if (output.isFull(walk.tokenHigh, walk.tokenLow)) await output.next()

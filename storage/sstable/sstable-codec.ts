@@ -129,7 +129,12 @@ export function extraOf(stored: Buffer): number {
  * Verifies the stored block's checksum and decompresses it into space reserved in the cache, including its extra bytes.
  * Returns the uncompressed size. Throws CorruptionError, which reports `offset`, the block's position in the file.
  */
-export function loadBlock(stored: Buffer, offset: number, dictionary: Buffer, cache: BlockCache): number {
+export function loadBlock(
+  stored: Buffer,
+  offset: number,
+  dictionary: Buffer,
+  cache: Pick<BlockCache, "reserve" | "reservedBytes" | "reservedAt">,
+): number {
   if (stored.length < STORED_BLOCK_HEADER_BYTES || crc32(stored.subarray(4)) !== stored.readUInt32BE(0)) {
     throw new CorruptionError("expected a block with a matching CRC", offset)
   }

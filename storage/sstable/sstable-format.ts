@@ -9,7 +9,8 @@
 //   summary       u32 crc of the rest, then an index entry for each index block, in the layout of an index block
 //   filter        u32 crc of the rest, then a filter block for the partitions after the last stored filter block
 //   statistics    u32 crc of the rest, JSON (SSTableStatistics)
-//   dictionary    u32 crc of the rest, the last 4 KiB of the first block; used by all blocks with codec 5
+//   dictionary    u32 crc of the rest, the last 4 KiB of the first block, or the dictionary of the file whose blocks were
+//                 copied; used by all blocks with codec 5
 //   filter directory
 //                 u32 crc of the rest, then for each filter block: i64 last token, u64 offset, u32 storedSize.
 //                 Absent (offset and length 0) if there is no filter block.

@@ -6,6 +6,8 @@
 // block is also in the summary. A search goes through the summary first, and then through one index block.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { TableSchema } from "../../data/schema.ts"
+import { MAX_TOKEN } from "../../data/token.ts"
+import type { Token, TokenRange } from "../../data/topology.ts"
 import { INDEX_FANOUT } from "./sstable-format.ts"
 import type { IndexBlock } from "./sstable-index-block.ts"
 
@@ -70,6 +72,26 @@ export class SSTableIndex {
     // partition.
     const entry = block.lowerBound(this.#guess(next, tokenHigh), tokenHigh, tokenLow, key)
     return this.#startsAt(block, entry, tokenHigh, tokenLow, key) ? first + entry : first + entry - 1
+  }
+
+  /**
+   * Returns the blocks that may have partitions of the range. Only the first and the last can have others. REQUIRES: the
+   * range does not wrap around.
+   */
+  blocksOf({ start, end }: TokenRange): { readonly first: number; readonly count: number } {
+    const first = this.#lastBlockUpTo(start)
+    return { first, count: this.#lastBlockUpTo(end) - first + 1 }
+  }
+
+  #lastBlockUpTo({ high, low }: Token): number {
+    if (low !== MAX_TOKEN.low) return this.startBlock(high, low + 1, null)
+    return high === MAX_TOKEN.high ? this.count - 1 : this.startBlock(high + 1, 0, null)
+  }
+
+  /** Returns the token of the partition with which the block begins. */
+  tokenAt(block: number): Token {
+    const [holder, entry] = [this.#of(block), block % INDEX_FANOUT]
+    return { high: holder.tokenHigh(entry), low: holder.tokenLow(entry) }
   }
 
   /** Whether the partition that starts in block `start` continues in the next block. This is rare. */

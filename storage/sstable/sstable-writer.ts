@@ -1,11 +1,12 @@
-// Writes one SSTable (sstable-format.ts). It runs in worker jobs, such as flushes and compactions.
+// Writes one SSTable (sstable-format.ts). It runs in flushes, compactions and streams.
 //
 // For each partition in token order, call `beginPartition`, and then `item` for its static row, range tombstones and
 // rows, in that order. Finally call `finish` or `abandon`.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { type AppendFile, type Disk, syncDirectory, syncFile } from "../../runtime/disk.ts"
-import { ByteWriter, writeInt32, writeUint16 } from "../../data/bytes.ts"
+import { ByteWriter, readUint16, writeInt32, writeUint16 } from "../../data/bytes.ts"
 import type { LargePartition, PartitionMeasures } from "../../data/local-store.ts"
+import { murmur3Token, tokenHigh as hashHigh, tokenLow as hashLow } from "../../data/murmur3.ts"
 import type { Deletion } from "../../data/row.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -45,6 +46,8 @@ export interface SSTableWriterOptions {
   /** Null if the table has no clustering columns. */
   readonly compareClustering: TableSchema["compareClustering"] | null
   readonly partitionLimits?: PartitionMeasures | null
+  /** The dictionary of the SSTable whose stored blocks are copied. */
+  readonly dictionary?: Buffer
 }
 
 export interface SSTableSummary {
@@ -71,7 +74,9 @@ export class SSTableWriter {
   readonly #indexEntries: number[] = []
   readonly #summary = new ByteWriter(4096)
   readonly #summaryEntries: number[] = []
-  #dictionary: Buffer | null = null
+  #dictionary: Buffer | null
+  /** True between `beginStoredBlock` and `endStoredBlock`. */
+  #isCopyingBlock = false
   #blocks = 0
   #offset = 0
   #unsynced = 0
@@ -87,6 +92,7 @@ export class SSTableWriter {
     this.#disk = disk
     this.#path = path
     this.#options = options
+    this.#dictionary = options.dictionary ?? null
     this.#statistics = new StatisticsCollector(options.compareClustering)
     const { partitionLimits = null } = options
     this.#large = partitionLimits === null ? null : new LargePartitions(partitionLimits)
@@ -122,6 +128,30 @@ export class SSTableWriter {
     block.copy(key, 0, key.length)
   }
 
+  /** Like `beginPartition`, with the header at offset `at` of another SSTable's block. */
+  copyHeader(bytes: Buffer, at: number): void {
+    const end = at + itemSize(bytes, at)
+    const key = end - readUint16(bytes, at + 6)
+    murmur3Token(bytes, key, end - key)
+    this.#begin(hashHigh, hashLow, bytes, key, end)
+    this.#block.copy(bytes, at, end)
+    if (bytes[at + 4] !== PARTITION_DELETED_FLAG) return
+    this.#statistics.deletion(deletionBefore(bytes, key))
+    this.#statistics.notOnlyRows()
+  }
+
+  /** Starts the copy of another SSTable's block. All its entries must follow, and then `endStoredBlock`. */
+  beginStoredBlock(): void {
+    if (this.#entryCount > 0) this.#endBlock()
+    this.#isCopyingBlock = true
+  }
+
+  /** Writes the block in its stored form, instead of compressing the entries again. */
+  endStoredBlock(stored: Buffer): void {
+    this.#isCopyingBlock = false
+    this.#endBlock(stored)
+  }
+
   /** Copies the encoded static row, range tombstone or row at offset `at` into the current partition. */
   item(bytes: Buffer, at: number): void {
     const flags = itemFlags(bytes, at)
@@ -131,7 +161,7 @@ export class SSTableWriter {
     this.#block.copy(bytes, at, at + itemSize(bytes, at))
     if (isRow) return this.#countRow(to)
     this.#statistics.notOnlyRows()
-    if ((flags & FLAG.range) !== 0) this.#statistics.deletion(rangeDeletion(bytes, at))
+    if ((flags & FLAG.range) !== 0) this.#statistics.deletion(deletionBefore(bytes, at + itemSize(bytes, at)))
     else this.#statistics.row(bytes, at)
   }
 
@@ -253,7 +283,7 @@ export class SSTableWriter {
    * entry gets these flags and the row's clustering.
    */
   #beginEntry(flags: number, row: Buffer | null, at: number): void {
-    if (this.#block.length >= this.#options.compression.blockBytes) this.#endBlock()
+    if (this.#block.length >= this.#options.compression.blockBytes && !this.#isCopyingBlock) this.#endBlock()
     if (this.#entryCount === 0) this.#beginIndexEntry(flags, row, at)
     this.#entryCount++
   }
@@ -289,15 +319,19 @@ export class SSTableWriter {
     this.#lastRowAt = -1
   }
 
-  #endBlock(): void {
+  #endBlock(stored: Buffer | null = null): void {
     this.#noteLastRow()
     const block = this.#block
     block.uint16(this.#entryCount)
     block.uint16(this.#partitionCount)
     this.#plainBytes += block.length
+    if (stored !== null) {
+      assert(stored.readUInt32BE(4) === block.length, "a copied block has all its entries")
+      this.#append(stored)
+    }
     this.#index.patchUint32(
       this.#storedSizeAt,
-      this.#store(block.view(), tableBytes(this.#entryCount, this.#partitionCount)),
+      stored?.length ?? this.#store(block.view(), tableBytes(this.#entryCount, this.#partitionCount)),
     )
     // The dictionary is a sample of the table's rows. With it, small blocks compress nearly as well as large ones.
     this.#dictionary ??= Buffer.from(block.buffer.subarray(Math.max(block.length - DICTIONARY_BYTES, 0), block.length))
@@ -368,8 +402,7 @@ function writeOffsets(out: ByteWriter, entries: readonly number[]): void {
   out.uint32(entries.length)
 }
 
-function rangeDeletion(bytes: Buffer, at: number): Deletion {
-  const end = at + itemSize(bytes, at)
+function deletionBefore(bytes: Buffer, end: number): Deletion {
   return {
     timestampHigh: bytes.readInt32BE(end - 12),
     timestampLow: bytes.readUInt32BE(end - 8),

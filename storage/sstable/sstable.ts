@@ -55,10 +55,11 @@ export class SSTable {
   #transientBlocks: CachedFile<SSTableBlock> | null = null
   readonly #indexBlocks: CachedFile<IndexBlock>
   readonly #filterBlocks: CachedFile<FilterBlock>
-  readonly #dictionary: Buffer
+  readonly dictionary: Buffer
   readonly #readPolicy: BlockingReadPolicy | null
   /** The number of asynchronous reads in flight. A retired file is closed when this reaches 0. */
   #reading = 0
+  #users = 1
   #isRetired = false
 
   private constructor(
@@ -76,7 +77,7 @@ export class SSTable {
     this.#maxClustering = clusteringOf(parts.statistics.maxClustering)
     this.#file = file
     this.#cache = cache
-    this.#dictionary = parts.dictionary
+    this.dictionary = parts.dictionary
     this.#readPolicy = readPolicy
     this.#indexBlocks = new CachedFile(parts.summary.entries.count)
     this.#filterBlocks = new CachedFile(parts.filterDirectory.count)
@@ -248,9 +249,38 @@ export class SSTable {
   }
 
   /**
+   * Reads data blocks as they are stored, without verifying or caching them: one from `first` on, or as many before `end`
+   * as fit. Rejects with CorruptFileError or DiskError.
+   */
+  async storedBlocks(first: number, end: number, maxBytes: number): Promise<Buffer[]> {
+    const offset = this.index.blockOffset(first)
+    const spans: (readonly [number, number])[] = []
+    for (let block = first; block < end; block++) {
+      const from = this.index.blockOffset(block) - offset
+      const to = from + this.index.storedSize(block)
+      if (to > maxBytes && block > first) break
+      spans.push([from, to])
+    }
+    const bytes = Buffer.allocUnsafeSlow(spans.at(-1)?.[1] ?? 0)
+    this.retain()
+    const read = await new Promise<Buffer>((resolve, reject) =>
+      this.#file.read(bytes, offset, (error, count) =>
+        error === null ? resolve(bytes.subarray(0, count)) : reject(withOffset(error, offset)),
+      ),
+    ).finally(() => this.retire())
+    return spans.map(([from, to]) => read.subarray(from, to))
+  }
+
+  /** Keeps the file open until one more call of `retire`. */
+  retain(): void {
+    this.#users++
+  }
+
+  /**
    * Drops the file's cached blocks, and closes it once the reads in flight have finished. No read may start afterwards.
    */
   retire(): void {
+    if (--this.#users > 0) return
     this.#isRetired = true
     this.#cache.forget(this.#blocks)
     if (this.#transientBlocks !== null) this.#cache.transient.forget(this.#transientBlocks)
@@ -324,7 +354,7 @@ export class SSTable {
     const cache = isTransient ? this.#cache.transient : this.#cache
     const blocks = isTransient ? (this.#transientBlocks ??= new CachedFile<SSTableBlock>()) : this.#blocks
     try {
-      const plainSize = decode(stored, size, offset, this.#dictionary, cache)
+      const plainSize = decode(stored, size, offset, this.dictionary, cache)
       const { reservedBytes, reservedAt } = cache
       const extra = extraOf(stored)
       makeTables(reservedBytes, reservedAt, plainSize, extra, offset)
@@ -339,7 +369,7 @@ export class SSTable {
   #cacheIndexBlock(index: number, stored: Buffer, size: number, offset: number): IndexBlock {
     try {
       const cache = this.#cache.index
-      const plainSize = decode(stored, size, offset, this.#dictionary, cache)
+      const plainSize = decode(stored, size, offset, this.dictionary, cache)
       const block = new IndexBlock(cache.reservedBytes, cache.reservedAt, plainSize, offset).check(offset)
       if (block.count !== this.index.countIn(index))
         throw new CorruptionError(`expected ${this.index.countIn(index)} index entries`, offset)
@@ -353,7 +383,7 @@ export class SSTable {
   #cacheFilterBlock(index: number, stored: Buffer, size: number, offset: number): FilterBlock {
     try {
       const cache = this.#cache.filters
-      const plainSize = decode(stored, size, offset, this.#dictionary, cache)
+      const plainSize = decode(stored, size, offset, this.dictionary, cache)
       const block = new FilterBlock(cache.reservedBytes, cache.reservedAt, plainSize)
       cache.put(this.#filterBlocks, index, block)
       return block

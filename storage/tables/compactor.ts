@@ -31,10 +31,11 @@ import type { ForgottenRow } from "../compaction/forgotten-rows.ts"
 import { CompactionControl } from "../compaction/compaction-rate-limiter.ts"
 import { purgeTimes } from "./purge-fence.ts"
 import { chooseCompaction, chooseMajor } from "../compaction/strategy.ts"
-import type { WriteThrottle } from "./write-throttle.ts"
+import { NORMAL_BACKLOG, type WriteThrottle } from "./write-throttle.ts"
 import { CompactionRunner, type CompactionTask } from "./compaction-runner.ts"
 
 const CHECK_EVERY_MS = 60_000
+const MAX_STREAMED_FILES = 512
 /** The periodic check yields to the event loop after this many tables, which take a few milliseconds. */
 const TABLES_PER_TURN = 200
 /** A compaction does not wait for others that are more than this many times as large, like those of the next tier. */
@@ -128,8 +129,6 @@ export class Compactor {
 
   /** Starts any compactions that the table needs, and updates its backlog. Call when the table has changed. */
   check(table: TableStore): void {
-    this.#wanted.add(table)
-    this.#startQueued()
     // A reserved table gets no automatic compactions, so throttling writes would not help it to catch up.
     const counted = this.#reserved.has(table) ? [] : this.#sstablesOf(table)
     this.setBacklog(
@@ -138,6 +137,8 @@ export class Compactor {
         ? 0
         : sstablesBehind(counted, compactionOptionsOf(table), this.#state.options.memtableSpaceBytes),
     )
+    this.#wanted.add(table)
+    this.#startQueued()
     if (table.sstablesBehind > 0) this.#overtake(table)
   }
 
@@ -274,6 +275,9 @@ export class Compactor {
   #choose(table: TableStore, mayCheckExpired = true): Choice | null {
     const options = compactionOptionsOf(table)
     if (!options.enabled || table.sstables.length === 0) return null
+    // Streamed files hardly overlap. Merging them as they arrive would rewrite each several times, without helping reads.
+    if (table.activeStreams > 0 && table.sstablesBehind < NORMAL_BACKLOG && table.sstables.length < MAX_STREAMED_FILES)
+      return null
     const { clock } = this.#state
     const nowMs = clock.monotonicMs()
     const everyMs =

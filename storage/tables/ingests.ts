@@ -59,41 +59,65 @@ export class Ingests {
     const mutations = rows.filter((each) => !each.isTruncatedOrDropped()).map(({ memory }) => memory)
     if (mutations.length === 0) return
     const number = this.#files.reserve(1)
-    let sstable: SSTable | null = null
-    let isLive = false
-    try {
+    await this.install(table, generation, [number], async () => {
       const path = sstablePath(await this.#files.directory(table), number)
       const { partitionLimits } = this.#state.options
       const spec = { table: table.schema.descriptor, mutations, spare: this.#spare.splice(0), path, partitionLimits }
       const { written, spare } = await this.#state.jobs.run("ingest", spec, this.#background.signal)
       this.#spare = [...spare]
       for (const large of written?.largePartitions ?? []) this.#state.events.largePartition?.(table.schema, path, large)
-      if (written === null || table.generation !== generation) return
-      sstable = this.#files.open(table, number)
-      isLive = await this.#install(table, generation, sstable)
+      return written !== null
+    })
+  }
+
+  /**
+   * Makes new SSTables live, after `write` has resolved with true. Removes them if that fails, or if the table has left
+   * the generation.
+   */
+  async install(
+    table: TableStore,
+    generation: number,
+    numbers: readonly number[],
+    write = async (): Promise<boolean> => true,
+  ): Promise<void> {
+    const sstables: SSTable[] = []
+    let isLive = false
+    try {
+      if (!(await write()) || table.generation !== generation) return
+      for (const number of numbers) sstables.push(this.#files.open(table, number))
+      isLive = await this.#commit(table, generation, sstables)
     } finally {
       if (!isLive) {
-        sstable?.retire()
-        this.#files.removals.add(table.id, number)
+        for (const sstable of sstables) sstable.retire()
+        for (const number of numbers) this.#files.removals.add(table.id, number)
         this.#files.removals.run()
       }
     }
   }
 
-  async #install(table: TableStore, generation: number, sstable: SSTable): Promise<boolean> {
+  async #commit(table: TableStore, generation: number, sstables: readonly SSTable[]): Promise<boolean> {
     // If the table was truncated, wait until the manifest records that. The first manifest change after a truncation
     // must set the table's new replay position, which an ingest does not know.
     while (!table.isTruncationDurable && !this.#background.isClosed) await this.#state.clock.sleep(TRUNCATION_WAIT_MS)
     if (this.#background.isClosed) throw this.#background.signal.reason as Error
     const arrivedBy = Math.ceil(this.#state.clock.nowMicros() / 1e6)
-    const entry: ManifestSSTable = { number: sstable.number, level: 0, arrivedBy, createdAt: arrivedBy }
+    const entries = sstables.map(({ number }): ManifestSSTable => ({
+      number,
+      level: 0,
+      arrivedBy,
+      createdAt: arrivedBy,
+    }))
     // The point of no return: nothing after it may fail.
-    if (!(await this.#files.commit(table, generation, { sstables: (old) => [entry, ...old] }))) return false
-    table.manifestEntries.set(entry.number, entry)
-    table.sstables = [sstable, ...table.sstables]
+    if (!(await this.#files.commit(table, generation, { sstables: (old) => [...entries, ...old] }))) return false
+    for (const entry of entries) table.manifestEntries.set(entry.number, entry)
+    table.sstables = [...sstables, ...table.sstables]
     table.changes++
     table.invalidateCaches()
     table.tombstones.clear()
+    table.watches.touchAll()
+    table.marks?.allWritten()
+    for (const cache of table.vectors) cache.release()
+    table.vectors = []
     return true
   }
 }

@@ -2,6 +2,7 @@
 // streamed data (ingests.ts), truncations and dropped tables. sstable-files.ts describes the order of steps that they
 // all follow.
 import { DiskError } from "../../runtime/disk.ts"
+import type { BlockStreams, IncomingSegment, OutgoingSegment } from "../../data/block-stream.ts"
 import type { LogPosition, RunningCompaction } from "../../data/local-store.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { MaybePromise } from "../../runtime/pure.ts"
@@ -10,6 +11,9 @@ import { Compactor } from "./compactor.ts"
 import { Flushes, RETRY_MS, durableBefore } from "./flushes.ts"
 import type { ManifestState } from "../directory/manifest.ts"
 import { type CopiedRows, Ingests } from "./ingests.ts"
+import { StoreClosedError } from "../directory/errors.ts"
+import { SegmentWriter } from "./incoming-segment.ts"
+import { openSegment } from "./outgoing-segment.ts"
 import { SSTableFiles } from "./sstable-files.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
@@ -79,7 +83,23 @@ export class TableFiles {
     await this.#compactor.cleanUp(table, owned)
   }
   suspendPurging(table: TableStore): () => void {
-    return this.#ingests.begin(table)
+    const end = this.#ingests.begin(table)
+    return () => {
+      end()
+      this.#compactor.check(table)
+    }
+  }
+  send(table: TableStore, range: TokenRange, limits: Parameters<BlockStreams["send"]>[2]): OutgoingSegment {
+    if (this.#background.isClosed) throw new StoreClosedError("the store is closed")
+    return openSegment(table.sstables, range, limits, this.#files.removals)
+  }
+  receive(table: TableStore, range: TokenRange, comparedRows: number, claim: (bytes: number) => void): IncomingSegment {
+    const { generation } = table
+    const install = async (numbers: readonly number[]): Promise<void> => {
+      await this.#ingests.install(table, generation, numbers)
+      this.#compactor.check(table)
+    }
+    return new SegmentWriter({ state: this.#state, files: this.#files, table, claim, install }, range, comparedRows)
   }
   async ingest(table: TableStore, rows: readonly CopiedRows[]): Promise<void> {
     await this.#ingests.ingest(table, rows)

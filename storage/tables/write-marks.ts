@@ -13,6 +13,10 @@ export class WriteMarks {
     this.#byBucket[(tokenHigh >> SHIFT) + BUCKETS / 2] = this.#current
   }
 
+  allWritten(): void {
+    this.#byBucket.fill(this.#current)
+  }
+
   /** Returns the buckets that were written since the call that returned `mark`, and a new mark. */
   since(mark: number): { readonly buckets: number[]; readonly mark: number } {
     const buckets = [...this.#byBucket.keys()].filter((bucket) => (this.#byBucket[bucket] as number) > mark)

@@ -19,7 +19,7 @@ import type { TableStore } from "./table-store.ts"
 /** The compaction throughput, in bytes per second, while compaction keeps up. */
 export const BASE_THROUGHPUT_BYTES = 64 << 20
 /** A backlog up to this size is normal: it results from one running compaction in each of four tiers. */
-const NORMAL_BACKLOG = 4
+export const NORMAL_BACKLOG = 4
 export const SLOW_FROM = 8
 const SSTABLES_PER_DOUBLING = 2
 const MAX_DOUBLINGS = 8

@@ -1,0 +1,151 @@
+// Streams token ranges of one table as SSTable blocks, one segment at a time (docs/internals/streaming.md). What it cannot
+// copy remains for the streaming of rows (table-copy.ts), which also reports a source that keeps failing.
+import type { BlockStreams, IncomingSegment } from "../../data/block-stream.ts"
+import { CorruptionError } from "../../data/bytes.ts"
+import { equalTokens } from "../../data/token.ts"
+import type { Token, TokenRange } from "../../data/topology.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
+import type { OpenedSegment } from "../requests/block-messages.ts"
+import { BlockRequestError } from "./block-client.ts"
+import type { CopiedRange, CopierDeps, CopyPlan, CopyStats } from "./copy-plan.ts"
+
+const SEGMENTS_AT_ONCE = 4
+const MAX_FAILURES = 3
+const RETRY_MS = 1000
+
+export class BlockCopy {
+  readonly #deps: CopierDeps
+  readonly #streams: BlockStreams
+  readonly #plan: CopyPlan
+  readonly #stats: CopyStats
+  /** The sources that have flushed the table. Whatever was written to them later is also sent to this node. */
+  readonly #flushed = new Set<NodeId>()
+  /** The lists of sources that have declined, or that have failed too often. */
+  readonly #givenUp = new Set<string>()
+  #saved: Promise<void> = Promise.resolve()
+  #failure: unknown = null
+  readonly #isWanted = (): boolean => this.#failure === null && this.#plan.shouldContinue()
+
+  constructor(deps: CopierDeps, streams: BlockStreams, plan: CopyPlan, stats: CopyStats) {
+    this.#deps = deps
+    this.#streams = streams
+    this.#plan = plan
+    this.#stats = stats
+  }
+
+  /** Advances the ranges as far as it can. Rejects on an error of this node's disk. REQUIRES: purging is suspended. */
+  async run(ranges: readonly CopiedRange[]): Promise<void> {
+    const left = ranges.values()
+    const work = async (): Promise<void> => {
+      for (const part of left) await this.#copy(part).catch((error: unknown) => void (this.#failure ??= error))
+    }
+    await Promise.all(Array.from({ length: SEGMENTS_AT_ONCE }, work))
+    if (this.#failure !== null) throw this.#failure
+  }
+
+  async #copy(part: CopiedRange): Promise<void> {
+    const { self, clock, log } = this.#deps
+    const { table } = this.#plan
+    for (let failures = 0; !equalTokens(part.upTo, part.range.end);) {
+      const rest = { start: part.upTo, end: part.range.end }
+      if (!this.#mayCopy(rest)) return
+      const sources = (await this.#plan.sources(rest)) ?? []
+      // A node that has the range already would store all of it a second time.
+      if (sources.length === 0 || sources.includes(self) || this.#givenUp.has(sources.join())) return
+      try {
+        const end = await this.#copySegment(rest, sources)
+        if (end === null) return
+        part.upTo = end
+        failures = 0
+        await (this.#saved = this.#saved.then(() => this.#plan.saveProgress()))
+      } catch (error) {
+        if (!this.#isWanted()) return
+        if (!isOfSource(error)) throw error
+        if (error instanceof BlockRequestError && error.isDeclined) this.#givenUp.add(sources.join())
+        else if (++failures < MAX_FAILURES) await clock.sleep(RETRY_MS)
+        else {
+          log(`Streaming ranges of ${table.keyspace}.${table.name} as rows instead of blocks: ${error.message}`)
+          this.#givenUp.add(sources.join())
+        }
+      }
+    }
+    this.#stats.rangesDone++
+  }
+
+  /** Blocks update no views, and indexes only afterwards, so a replica that already serves reads needs the rows. */
+  #mayCopy({ end }: TokenRange): boolean {
+    const { self, metadata } = this.#deps
+    const table = this.#plan.currentSchema()
+    if (table === null || !this.#isWanted() || metadata.outdatedMember(FEATURE_LEVEL.largeClusters) !== null)
+      return false
+    const isServing = metadata.current().placement(table.keyspace, end.high, end.low).read.includes(self)
+    return !isServing || table.views.length + table.indexes.length === 0
+  }
+
+  /** Resolves with the token up to which the range is durable, or with null if blocks can no longer be used. */
+  async #copySegment(rest: TokenRange, sources: readonly NodeId[]): Promise<Token | null> {
+    const { blockClient } = this.#deps
+    const { id: table } = this.#plan.table
+    const { format } = this.#streams
+    const session = this.#deps.openSession()
+    let range = rest
+    let incoming: IncomingSegment | null = null
+    try {
+      for (const node of sources) {
+        const isFirst: boolean = incoming === null
+        const request = { table, range, format, isFirst, flushes: !this.#flushed.has(node) }
+        const opened = await blockClient.open(node, request, this.#isWanted)
+        this.#flushed.add(node)
+        try {
+          range = opened.range
+          const rows = opened.slices.reduce((sum, slice) => sum + slice.rows, 1)
+          incoming ??= this.#streams.receive(table, range, sources.length > 1 ? rows : 0)
+          await this.#receive(node, opened, incoming, isFirst)
+        } finally {
+          blockClient.close(node, opened.id)
+        }
+      }
+      if (incoming === null || session.isTruncatedOrDropped(table) || !this.#mayCopy(range)) return null
+      await incoming.install()
+      this.#stats.rows += incoming.rows
+      this.#stats.bytes += incoming.bytes
+    } finally {
+      incoming?.close()
+    }
+    // The build of an index that is created from now on reads the new SSTables.
+    for (const index of this.#plan.currentSchema()?.indexes ?? [])
+      if (!(await this.#deps.buildIndex(index.table.id, range))) return null
+    return range.end
+  }
+
+  async #receive(
+    node: NodeId,
+    { id, slices }: OpenedSegment,
+    incoming: IncomingSegment,
+    isFirst: boolean,
+  ): Promise<void> {
+    for (const [index, slice] of slices.entries()) {
+      const read = (from: number): Promise<Buffer[]> => {
+        const page = this.#deps.blockClient.read(node, [id, index, from], this.#isWanted)
+        // The page is requested while the previous one is written, and is never awaited if that fails.
+        page.catch(() => undefined)
+        return page
+      }
+      await incoming.beginSlice(slice, isFirst)
+      for (let received = 0, page = read(0); received < slice.blocks;) {
+        const blocks = await page
+        received += blocks.length
+        if (received < slice.blocks) page = read(received)
+        await incoming.add(blocks)
+      }
+      await incoming.endSlice()
+    }
+  }
+}
+
+function isOfSource(error: unknown): error is Error {
+  return [BlockRequestError, MetadataUnavailableError, CorruptionError].some((type) => error instanceof type)
+}

@@ -1,0 +1,85 @@
+// What the streaming of one table needs, and what it reports.
+import type { BlockStreams } from "../../data/block-stream.ts"
+import type { InternalSizes } from "../../data/internal-sizes.ts"
+import type { RowSink } from "../../data/local-store.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
+import type { TableId, TableSchema } from "../../data/schema.ts"
+import type { Token, TokenRange } from "../../data/topology.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import type { CopySession } from "../node-coordinator.ts"
+import type { BlockClient } from "./block-client.ts"
+
+/** The interface of a store that can write streamed rows directly as SSTables, bypassing the commit log. */
+export interface RowFiles {
+  readonly blocks: BlockStreams
+  /**
+   * Suspends tombstone purging for the table, because a row that is still in transit would be resurrected if the
+   * tombstone that covers it were purged first. Call it before the first row is read, and call the returned function
+   * after the last row has arrived.
+   */
+  suspendPurging(table: TableId): () => void
+  ingest(
+    table: TableId,
+    rows: readonly { readonly memory: Uint8Array<SharedArrayBuffer>; isTruncatedOrDropped(): boolean }[],
+  ): Promise<void>
+}
+
+export interface CopierDeps {
+  readonly self: NodeId
+  readonly clock: Clock
+  readonly metadata: ClusterMetadata
+  readonly maxMutationBytes: number
+  readonly sizes: InternalSizes
+  /** See NodeCoordinator.readFrom. */
+  readFrom(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<void>
+  /** See NodeCoordinator.reconcile. */
+  reconcile(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<unknown>
+  /**
+   * Captures the current metadata epoch. Call it before reading rows, so that the session can discard them if the table
+   * is truncated or dropped before they are applied.
+   */
+  openSession(): CopySession
+  readonly blockClient: BlockClient
+  /** Durably indexes this node's rows in the range. Resolves with false if that was interrupted. */
+  buildIndex(index: TableId, range: TokenRange): Promise<boolean>
+  /** Null if the store cannot ingest rows as SSTables. */
+  readonly files: RowFiles | null
+  /** Resolves when all mutations applied so far are synced to disk. */
+  durable(): Promise<void>
+  readonly log: (line: string) => void
+}
+
+/** A token range that does not wrap around, with its streaming progress. */
+export interface CopiedRange {
+  readonly range: TokenRange
+  /** The range is copied and durable up to and including this token. */
+  upTo: Token
+}
+
+export interface CopyPlan {
+  readonly table: TableSchema
+  readonly ranges: readonly CopiedRange[]
+  /** The table's current schema, or null if it has been dropped. */
+  currentSchema(): TableSchema | null
+  /**
+   * Waits until enough sources are up, and returns them. The list is empty if the range has no owner left. Returns null
+   * if the copy is no longer needed.
+   */
+  sources(range: TokenRange): Promise<readonly NodeId[] | null>
+  /** Returns false once the copy is no longer needed. */
+  shouldContinue(): boolean
+  /** Saves the `upTo` of all ranges, and resolves when that is durable. */
+  saveProgress(): Promise<void>
+}
+
+/** The streaming progress of one table. Serialized as JSON for nodetool; property names are part of the format. */
+export interface CopyStats {
+  readonly keyspace: string
+  readonly table: string
+  rows: number
+  bytes: number
+  readonly ranges: number
+  rangesDone: number
+}

@@ -1,0 +1,51 @@
+// What a store offers for streaming a token range as the stored blocks of its SSTables. docs/internals/streaming.md has
+// the design. A SEGMENT is the part of a range that is copied, and becomes durable, as a unit.
+import type { Buffer } from "../runtime/pure.ts"
+import type { TableId } from "./schema.ts"
+import type { TokenRange } from "./topology.ts"
+
+/** The consecutive blocks of one SSTable that cover a segment. The first and the last may have other partitions too. */
+export interface FileSlice {
+  readonly blocks: number
+  /** An estimate. */
+  readonly rows: number
+  readonly dictionary: Uint8Array
+}
+
+/** A source's SSTables for a segment, as of one moment. They stay readable until `close`, whatever is compacted. */
+export interface OutgoingSegment {
+  readonly range: TokenRange
+  readonly slices: readonly FileSlice[]
+  /** Reads a slice from the given block on: one block, or as many as fit. Rejects with DiskError or CorruptFileError. */
+  read(slice: number, from: number, maxBytes: number): Promise<Buffer[]>
+  close(): void
+}
+
+/** Its methods throw DiskError. Whatever happens, `close` must follow. */
+export interface IncomingSegment {
+  /** The rows and the uncompressed bytes of the slices that have ended, without duplicates. */
+  readonly rows: number
+  readonly bytes: number
+  /** The slices of the first source must come first. Of later ones, only the entries that it lacked are kept. */
+  beginSlice(slice: FileSlice, isOfFirstSource: boolean): Promise<void>
+  /** Throws CorruptionError. */
+  add(blocks: readonly Buffer[]): Promise<void>
+  endSlice(): Promise<void>
+  /** Adds all slices to the table durably and at once, unless it was truncated or dropped since `receive`. */
+  install(): Promise<void>
+  close(): void
+}
+
+export interface BlockStreams {
+  /** Nodes exchange blocks only if this is equal. */
+  readonly format: number
+  /** Resolves when every write that was applied before the call is in an SSTable. */
+  flush(table: TableId): Promise<void>
+  /** Opens a range that does not wrap around, or with `limits`, a first part that has about that size. */
+  send(table: TableId, range: TokenRange, limits: { rows: number; bytes: number } | null): OutgoingSegment
+  /**
+   * `comparedRows` is about how many rows the first source has, or 0 if it is the only one. `claim` is called before bytes
+   * are written, and may throw.
+   */
+  receive(table: TableId, range: TokenRange, comparedRows: number, claim?: (bytes: number) => void): IncomingSegment
+}
