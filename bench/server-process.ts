@@ -138,6 +138,11 @@ async function stop(child: ChildProcess, directory: string | null): Promise<void
   if (directory !== null) rmSync(directory, { recursive: true, force: true })
 }
 
-export async function nodetool(address: string, ...args: string[]): Promise<void> {
-  await promisify(execFile)(process.execPath, [LAUNCHER, "nodetool", "--host", address, ...args])
+export function nodetool(address: string, ...args: string[]): Promise<void> {
+  return belvedere("nodetool", "--host", address, ...args)
+}
+
+/** Runs the `belvedere` command, and rejects if it fails. */
+export async function belvedere(...args: string[]): Promise<void> {
+  await promisify(execFile)(process.execPath, [LAUNCHER, ...args])
 }
