@@ -4,11 +4,12 @@
 // and its dependencies from Maven Central into node_modules/.cache. Data goes to a temporary directory. The node
 // listens on its own address, so it can run alongside a Belvedere cluster. Requires Java 17 (or 11), and Maven for the
 // first run. CASSANDRA_JAVA names another `java` program: Cassandra 3.11 needs Java 8, and 4.1 needs Java 11.
-import { type ChildProcess, execFileSync, spawn } from "node:child_process"
+import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
 import { existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { promisify } from "node:util"
 import { Connection, LoginRequiredError } from "../../cli/client/connection.ts"
 import type { DialectName } from "../../data/dialect.ts"
 
@@ -57,6 +58,8 @@ interface Tuning {
   readonly main?: string
   /** Defaults to Murmur3Partitioner. */
   readonly partitioner?: string
+  /** The address of a member of the cluster to join. By default the node starts a cluster of its own. */
+  readonly seed?: string
 }
 
 const QUICK_TO_START: Tuning = {
@@ -116,11 +119,12 @@ export class Cassandra {
 
   /**
    * Starts a node tuned for benchmarks, with the optimizing compiler, G1 and off-heap memtables. `heap` is the value
-   * for -Xmx.
+   * for -Xmx, and `more` is added to the tuning.
    */
-  static startForSpeed(address: string, heap: string): Promise<Cassandra> {
+  static startForSpeed(address: string, heap: string, more: Tuning = { settings: [], java: [] }): Promise<Cassandra> {
     return Cassandra.#start(address, false, {
-      settings: ["commitlog_segment_size: 32MiB", "memtable_allocation_type: offheap_objects"],
+      ...more,
+      settings: ["commitlog_segment_size: 32MiB", "memtable_allocation_type: offheap_objects", ...more.settings],
       java: [
         `-Xms${heap}`,
         `-Xmx${heap}`,
@@ -131,6 +135,7 @@ export class Cassandra {
         "-XX:InitiatingHeapOccupancyPercent=70",
         "-XX:+AlwaysPreTouch",
         "-XX:+PerfDisableSharedMem",
+        ...more.java,
       ],
     })
   }
@@ -149,8 +154,8 @@ export class Cassandra {
     const process = spawn(
       JAVA,
       [
-        ...tuning.java,
         ...javaArguments(directory, jars),
+        ...tuning.java,
         tuning.main ?? "org.apache.cassandra.service.CassandraDaemon",
       ],
       { stdio: ["ignore", output, output], cwd: directory },
@@ -164,6 +169,13 @@ export class Cassandra {
       throw error
     }
     return cassandra
+  }
+
+  /** Runs Cassandra's nodetool and returns its output. REQUIRES: the node was started with this local JMX port. */
+  async nodetool(jmxPort: number, args: readonly string[]): Promise<string> {
+    const java = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", `-Duser.home=${this.#directory}`]
+    const tool = ["org.apache.cassandra.tools.NodeTool", "--port", String(jmxPort), ...args]
+    return (await promisify(execFile)(JAVA, [...java, ...javaArguments(this.#directory, findJars()), ...tool])).stdout
   }
 
   async stop(): Promise<void> {
@@ -285,7 +297,7 @@ function settings(directory: string, address: string, logins: boolean, tuning: T
     `hints_directory: ${data}/hints`,
     `saved_caches_directory: ${data}/saved_caches`,
     `cdc_raw_directory: ${data}/cdc_raw`,
-    `seed_provider: [ { class_name: org.apache.cassandra.locator.SimpleSeedProvider, parameters: [ { seeds: "${address}" } ] } ]`,
+    `seed_provider: [ { class_name: org.apache.cassandra.locator.SimpleSeedProvider, parameters: [ { seeds: "${tuning.seed ?? address}" } ] } ]`,
     `listen_address: ${address}`,
     `rpc_address: ${address}`,
     "storage_port: 7000",
