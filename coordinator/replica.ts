@@ -308,7 +308,7 @@ export class Replica {
       // matters. A vector search also covers all ranges.
       const dependsOnAllRanges = table.kind === "index" || command.nearestKeys !== undefined
       const since = dependsOnAllRanges
-        ? lastRangeMovementEpoch(snapshot, table.keyspace)
+        ? snapshot.ownersEpoch(table.keyspace)
         : snapshot.placement(table.keyspace, token.high, token.low).since
       if (requester.epoch < Math.max(since, snapshot.truncationEpoch(tableId))) throw new Refusal(FAILURE.staleEpoch)
     }
@@ -387,9 +387,4 @@ function requesterOf({ from, requestId, epoch, timeoutMs, trace }: Message): Req
 function endTrace({ trace }: Pick<Requester, "trace">, activity: string): void {
   trace?.event(activity)
   trace?.end()
-}
-
-/** The epoch of the last ownership change of any range in the keyspace. */
-function lastRangeMovementEpoch(snapshot: Snapshot, keyspace: string): number {
-  return snapshot.ranges(keyspace).reduce((last, { placement }) => Math.max(last, placement.since), 0)
 }

@@ -57,6 +57,7 @@ export interface Snapshot {
   /** The object keeps its identity until roles change, so callers may compare it by reference. */
   readonly roles: RolesDescriptor
   readonly rolesEpoch: Epoch
+  /** The map keeps its identity until a node changes. */
   readonly nodes: ReadonlyMap<number, NodeDescriptor>
   /** The range movement in progress, or null if there is none. */
   readonly move: Move | null
@@ -72,6 +73,8 @@ export interface Snapshot {
    * allocation.
    */
   placement(keyspace: string, tokenHigh: number, tokenLow: number): Placement
+  /** The `since` of all placements of the keyspace. Unlike `placement`, this never has to compute the replicas. */
+  ownersEpoch(keyspace: string): Epoch
   /**
    * The keyspace's replication. An unknown keyspace is treated as LocalStrategy. While data moves after an ALTER
    * KEYSPACE, two replications apply; see `Replication.readers`.
@@ -82,7 +85,7 @@ export interface Snapshot {
    * for a built-in table. Writes stamped with an earlier epoch are discarded.
    */
   truncationEpoch(table: number): Epoch
-  /** Every range of the ring in token order with its placement. */
+  /** Every range of the ring in token order with its placement. Snapshots with the same ring share the array. */
   ranges(keyspace: string): readonly {
     readonly startHigh: number
     readonly startLow: number

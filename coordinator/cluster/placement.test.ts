@@ -146,3 +146,55 @@ test("every token has min(factor, nodes) distinct replicas, starting with the ow
     ),
   )
 })
+
+/** Cassandra's rule, as a separate walk from one token. `owners` has the nodes of all tokens, clockwise from there. */
+function walk(owners: readonly NodeDescriptor[], replication: Replication): number[] {
+  const met = [...new Set(owners)]
+  if (replication.kind === "simple") return met.slice(0, replication.factor).map((one) => one.node)
+  const chosen = [...replication.dataCenters].flatMap(([name, factor]) => {
+    const local = met.filter(({ dataCenter }) => dataCenter === name)
+    const firstOfRacks = local.filter((one) => local.find(({ rack }) => rack === one.rack) === one)
+    return [...firstOfRacks, ...local.filter((one) => !firstOfRacks.includes(one))].slice(0, factor)
+  })
+  return met.filter((one) => chosen.includes(one)).map((one) => one.node)
+}
+
+test("the replicas of every range equal those of a walk from its token", () => {
+  const member = fc.record({
+    tokens: fc.uniqueArray(fc.nat(40), { maxLength: 4 }),
+    dataCenter: fc.constantFrom("dc1", "dc1", "dc2"),
+    rack: fc.constantFrom("a", "a", "b", "c", "d"),
+    state: fc.constantFrom<NodeState>("normal", "normal", "joining", "leaving"),
+  })
+  const strategy = fc.oneof(
+    fc.nat(5).map(simple),
+    fc.tuple(fc.nat(6), fc.nat(3)).map(([dc1, dc2]) => network({ dc1: String(dc1), dc2: String(dc2) })),
+  )
+  const check = fc.property(fc.array(member, { maxLength: 14, size: "max" }), strategy, (members, replication) => {
+    const nodes = members.map((one, index) => node(index + 1, one.tokens, one))
+    for (const { endLow, placement } of ring(nodes, replication).ranges("ks")) {
+      const clockwise = nodes
+        .flatMap((owner) => owner.tokens.map((token) => ({ owner, distance: (Number(token) - endLow + 100) % 100 })))
+        .sort((a, b) => a.distance - b.distance)
+        .map(({ owner }) => owner)
+      const without = (state: NodeState): NodeDescriptor[] => clockwise.filter((one) => one.state !== state)
+      expect(placement.read).toEqual(walk(without("joining"), replication))
+      expect(placement.next.toSorted()).toEqual(walk(without("leaving"), replication).sort())
+    }
+  })
+  fc.assert(check, { numRuns: 500 })
+})
+
+test("keyspaces and snapshots share a ring until one of its inputs changes", () => {
+  const nodes = [node(1, [0]), node(2, [100])]
+  const replications = new Map(Object.entries({ a: simple(1), b: { ...simple(1), since: 5 } }))
+  const first = new TokenRing(nodes, replications, 7)
+  const rangesWith = (change: Partial<NodeDescriptor>, epoch = 7): unknown => {
+    const changed = nodes.map((one) => ({ ...one, ...change }))
+    return new TokenRing(changed, replications, epoch, false, first).ranges("a")
+  }
+  expect(first.ranges("b")).toBe(first.ranges("a"))
+  expect(rangesWith({ listenPort: 1 })).toBe(first.ranges("a"))
+  expect(rangesWith({ nextTokens: ["50"] })).not.toEqual(first.ranges("a"))
+  expect(rangesWith({}, 8)).not.toEqual(first.ranges("a"))
+})

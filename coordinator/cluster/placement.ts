@@ -1,5 +1,4 @@
-// The token ring, which maps a token to its replicas. It is built once per metadata snapshot and queried once per
-// request.
+// The token ring, which maps a token to its replicas. It is queried once per request.
 //
 // 1. A node owns several tokens. Each token ends the range that starts after the previous token.
 // 2. There are two rings: the current one (normal and leaving nodes) and the future one (normal and joining nodes).
@@ -8,23 +7,19 @@
 //    that is on both counts for both. After ALTER KEYSPACE, the current ring uses the previous replication options. In
 //    the switch step of a move (a range movement), reads use the future ring, and the current owners still receive
 //    writes (moves.ts).
-// 3. The replicas of every range are precomputed for each keyspace, and keyspaces with equal options share the result.
-//    A lookup is one binary search over two typed arrays and allocates nothing.
-//
-// SimpleStrategy takes the next nodes clockwise on the ring. NetworkTopologyStrategy takes, for each data centre, the
-// next nodes on racks not seen yet, and repeats a rack only when there are fewer racks than replicas (Cassandra's
-// rule).
+// 3. The replicas of all ranges of a keyspace are computed at the first lookup (replica-walk.ts). Keyspaces with equal
+//    options share the result, and so do later snapshots until the ring changes. A lookup is one binary search over two
+//    typed arrays and allocates nothing.
 //
 // `Placement.since` is the epoch of the last change to the whole ring or to the keyspace's options; it is not tracked
 // per range. After a topology change, a coordinator with older metadata therefore has to retry even for ranges that did
 // not move, which costs one round trip.
 import type { Epoch } from "../../data/schema.ts"
-import { compareInt64 } from "../../data/timestamp.ts"
-import { parseToken } from "../../data/token.ts"
 import type { NodeDescriptor, Placement } from "../../data/topology.ts"
-import { assert } from "../../runtime/pure.ts"
 import { weakensQuorums } from "./consistency.ts"
+import { replicasByToken } from "./replica-walk.ts"
 import { LOCAL_REPLICATION, type Replication } from "./replication.ts"
+import { type RingTokens, haveSameRing, ringTokens } from "./ring-tokens.ts"
 
 /** The placement of keyspaces that are local to each node (LocalStrategy and virtual). Compare it by identity. */
 export const LOCAL_PLACEMENT: Placement = { read: [], write: [], pending: [], next: [], since: 0 }
@@ -39,65 +34,56 @@ export interface PlacedRange {
   readonly placement: Placement
 }
 
+const NO_RANGES: readonly PlacedRange[] = []
+
 /** Sorted tokens and, at the same index, the placement of the range that the token ends. */
 interface KeyspaceRing {
-  readonly replication: Replication
   readonly high: Int32Array
   readonly low: Uint32Array
   readonly placements: readonly Placement[]
   /** The placement if all tokens have the same one, as on a single node. Lookups then skip the search. */
   readonly only: Placement | null
+  ranges: readonly PlacedRange[] | null
 }
 
-/** A token, as its high and low 32 bits, and the node that owns it. */
-interface OwnedToken {
-  readonly high: number
-  readonly low: number
-  readonly node: NodeDescriptor
-  /** Whether the token is on the current ring (`isCurrent`) and on the future ring (`isFuture`). */
-  readonly isCurrent: boolean
-  readonly isFuture: boolean
-}
-
-/** The precomputed replicas of every token range of every keyspace. Immutable. */
+/** The replicas of every token range of every keyspace. Its answers never change. */
 export class TokenRing {
+  readonly #nodes: readonly NodeDescriptor[]
+  readonly #replications: Map<string, Replication>
+  readonly #ringEpoch: Epoch
+  readonly #isSwitched: boolean
+  #tokens: RingTokens | null = null
   readonly #rings = new Map<string, KeyspaceRing>()
   /** The same rings, keyed by all of their inputs except the nodes, so that equal rings are built only once. */
   readonly #shared = new Map<string, KeyspaceRing>()
 
   /**
    * `replications` is keyed by keyspace name. `ringEpoch` is the epoch of the last change to any node's tokens, state,
-   * data centre or rack. `isSwitched` means that reads use the future owners. `previousRing` is an earlier TokenRing
-   * with the same nodes, whose rings are reused where their other inputs match.
+   * data centre or rack. `isSwitched` means that reads use the future owners. Whatever `previous` has computed from the
+   * same inputs is reused.
    */
   constructor(
-    nodes: Iterable<NodeDescriptor>,
+    nodes: readonly NodeDescriptor[],
     replications: ReadonlyMap<string, Replication>,
     ringEpoch: Epoch,
     isSwitched = false,
-    previousRing: TokenRing | null = null,
+    previous: TokenRing | null = null,
   ) {
-    const earlier = previousRing === null ? null : previousRing.#shared
-    let owned: OwnedToken[] | null = null
+    this.#nodes = nodes
+    this.#replications = new Map(replications)
+    this.#ringEpoch = ringEpoch
+    this.#isSwitched = isSwitched
+    if (previous !== null && haveSameRing(previous.#nodes, nodes)) this.#inherit(previous)
     for (const [keyspace, replication] of replications) {
-      const options = [replication, replication.readers].map(
-        (one) => one && [one.kind, one.factor, [...one.dataCenters].sort(), one.since],
-      )
-      const signature = JSON.stringify([ringEpoch, isSwitched, options])
-      let ring = this.#shared.get(signature) ?? earlier?.get(signature)
-      if (ring === undefined) {
-        owned ??= sortedTokens(nodes)
-        ring = buildRing(owned, replication, Math.max(ringEpoch, replication.since), isSwitched)
-      }
-      this.#shared.set(signature, ring)
-      this.#rings.set(keyspace, ring)
+      if (!this.#appliesAtOnce(keyspace, replication)) continue
+      this.#replications.set(keyspace, { ...replication, readers: null })
+      this.#rings.delete(keyspace)
     }
   }
 
   placement(keyspace: string, tokenHigh: number, tokenLow: number): Placement {
-    const ring = this.#rings.get(keyspace)
-    if (ring === undefined) return NO_PLACEMENT
-    if (ring.replication.kind === "local") return LOCAL_PLACEMENT
+    const ring = this.#ringOf(keyspace)
+    if (ring === null) return this.#replications.has(keyspace) ? LOCAL_PLACEMENT : NO_PLACEMENT
     if (ring.only !== null) return ring.only
     const { high, low, placements } = ring
     const count = placements.length
@@ -115,160 +101,104 @@ export class TokenRing {
   }
 
   ranges(keyspace: string): readonly PlacedRange[] {
-    const ring = this.#rings.get(keyspace)
-    if (ring === undefined || ring.replication.kind === "local") return []
-    const { high, low, placements } = ring
-    const count = placements.length
-    return placements.map((placement, index) => {
-      const before = index === 0 ? count - 1 : index - 1
-      return {
-        startHigh: high[before] as number,
-        startLow: low[before] as number,
-        endHigh: high[index] as number,
-        endLow: low[index] as number,
-        placement,
-      }
-    })
+    const ring = this.#ringOf(keyspace)
+    return ring === null ? NO_RANGES : (ring.ranges ??= rangesOf(ring))
   }
 
   replication(keyspace: string): Replication {
-    return this.#rings.get(keyspace)?.replication ?? LOCAL_REPLICATION
+    return this.#replications.get(keyspace) ?? LOCAL_REPLICATION
   }
-}
 
-function sortedTokens(nodes: Iterable<NodeDescriptor>): OwnedToken[] {
-  const owned: OwnedToken[] = []
-  for (const node of nodes) {
-    if (node.state === "left") continue
-    const { state, tokens, nextTokens = tokens } = node
-    for (const text of new Set([...tokens, ...nextTokens])) {
-      const token = parseToken(text)
-      assert(token !== null, `node ${node.node} has a token ${text}`)
-      owned.push({
-        ...token,
-        node,
-        isCurrent: state !== "joining" && tokens.includes(text),
-        isFuture: state !== "leaving" && nextTokens.includes(text),
-      })
+  ownersEpoch(keyspace: string): Epoch {
+    const replication = this.replication(keyspace)
+    return replication.kind === "local" ? 0 : this.#since(replication)
+  }
+
+  #inherit(previous: TokenRing): void {
+    this.#tokens = previous.#tokens
+    for (const replication of this.#replications.values()) {
+      const signature = this.#signature(replication)
+      const ring = previous.#shared.get(signature)
+      if (ring !== undefined) this.#shared.set(signature, ring)
     }
   }
-  // If two nodes have the same token, the node id breaks the tie, so that all nodes compute the same order.
-  return owned.sort((a, b) => compareInt64(a.high, a.low, b.high, b.low) || a.node.node - b.node.node)
-}
 
-function buildRing(
-  owned: readonly OwnedToken[],
-  replication: Replication,
-  since: Epoch,
-  isSwitched: boolean,
-): KeyspaceRing {
-  const [now, later] = [owned.filter(({ isCurrent }) => isCurrent), owned.filter(({ isFuture }) => isFuture)]
-  const [readRing, otherRing] = isSwitched ? [later, now] : [now, later]
-  const { readers } = replication
-  const moving = readers !== null || now.length !== owned.length || later.length !== owned.length
-  const placements: Placement[] = []
-  const interned = new Map<string, Placement>()
-  // Remove duplicates: a replacement node has the same tokens as the node that it replaces.
-  const tokens = owned.filter(
-    ({ high, low }, index) => owned[index - 1]?.high !== high || owned[index - 1]?.low !== low,
-  )
-  for (const { high, low } of tokens) {
-    const read = replicasOf(readRing, high, low, readers ?? replication)
-    const owners = moving ? replicasOf(otherRing, high, low, replication) : read
-    const others = owners.filter((node) => !read.includes(node))
-    const pending = isSwitched ? [] : others
-    const name = `${read.join()}/${owners.join()}`
-    let placement = interned.get(name)
-    if (placement === undefined) {
-      // If the range is not moving, `next` is the same array as `read`, so that callers can compare them by identity.
-      const next = others.length === 0 && owners.length === read.length ? read : owners
-      placement = { read, write: others.length === 0 ? read : [...read, ...others], pending, next, since }
-      interned.set(name, placement)
-    }
-    placements.push(placement)
+  /** Returns null for a local or unknown keyspace. */
+  #ringOf(keyspace: string): KeyspaceRing | null {
+    return this.#rings.get(keyspace) ?? this.#build(keyspace)
   }
-  const [first = null] = interned.size === 1 ? placements : []
-  // If ALTER KEYSPACE changes no replica set, as in a cluster with few nodes, the new factor applies to reads
-  // immediately, unless its smaller quorums could miss a write.
-  if (readers !== null && !isSwitched && placements.every(({ read, next }) => next === read)) {
-    const dataCenters = new Map(owned.map(({ node }) => [node.node, node.dataCenter]))
-    const isWeakened = [...interned.values()].some(({ read }) =>
-      weakensQuorums(
-        readers,
-        replication,
-        read.map((node) => dataCenters.get(node) ?? ""),
-      ),
+
+  #build(keyspace: string): KeyspaceRing | null {
+    const replication = this.replication(keyspace)
+    if (replication.kind === "local") return null
+    this.#tokens ??= ringTokens(this.#nodes)
+    const signature = this.#signature(replication)
+    const ring =
+      this.#shared.get(signature) ?? buildRing(this.#tokens, replication, this.#since(replication), this.#isSwitched)
+    this.#shared.set(signature, ring)
+    this.#rings.set(keyspace, ring)
+    return ring
+  }
+
+  #since(replication: Replication): Epoch {
+    return Math.max(this.#ringEpoch, replication.since)
+  }
+
+  #signature(replication: Replication): string {
+    const options = [replication, replication.readers].map(
+      (one) => one && [one.kind, one.factor, [...one.dataCenters].sort()],
     )
-    if (!isWeakened) return buildRing(owned, { ...replication, readers: null }, since, false)
+    return JSON.stringify([this.#since(replication), this.#isSwitched, options])
   }
-  return {
-    replication,
-    high: Int32Array.from(tokens, ({ high }) => high),
-    low: Uint32Array.from(tokens, ({ low }) => low),
-    placements,
-    only: first,
-  }
-}
 
-/** The replicas of the range that holds the token, in ring order. */
-function replicasOf(ring: readonly OwnedToken[], high: number, low: number, replication: Replication): number[] {
-  let first = ring.findIndex((owner) => compareInt64(owner.high, owner.low, high, low) >= 0)
-  if (first < 0) first = 0
-  const walk =
-    replication.kind === "simple" ? new SimpleWalk(replication.factor) : new NetworkTopologyWalk(ring, replication)
-  for (let step = 0; step < ring.length && !walk.done; step++)
-    walk.visit((ring[(first + step) % ring.length] as OwnedToken).node)
-  return walk.replicas
-}
-
-class SimpleWalk {
-  readonly replicas: number[] = []
-  readonly #factor: number
-
-  constructor(factor: number) {
-    this.#factor = factor
-  }
-  get done(): boolean {
-    return this.replicas.length >= this.#factor
-  }
-  visit(node: NodeDescriptor): void {
-    if (!this.replicas.includes(node.node)) this.replicas.push(node.node)
-  }
-}
-
-class NetworkTopologyWalk {
-  readonly replicas: number[] = []
   /**
-   * For each data centre that still needs replicas: how many are missing, how many times a rack may still be repeated,
-   * and the racks that already have a replica.
+   * If ALTER KEYSPACE changes no replica set, as in a cluster with few nodes, the new factor applies to reads
+   * immediately, unless its smaller quorums could miss a write.
    */
-  readonly #left = new Map<string, { missing: number; repeats: number; racks: Set<string> }>()
+  #appliesAtOnce(keyspace: string, replication: Replication): boolean {
+    const { readers } = replication
+    if (readers === null || this.#isSwitched) return false
+    const dataCenters = new Map(this.#nodes.map(({ node, dataCenter }) => [node, dataCenter]))
+    const dataCenterOf = (node: number): string => dataCenters.get(node) ?? ""
+    return (this.#ringOf(keyspace)?.placements ?? []).every(
+      ({ read, next }) => next === read && !weakensQuorums(readers, replication, read.map(dataCenterOf)),
+    )
+  }
+}
 
-  constructor(ring: readonly OwnedToken[], replication: Replication) {
-    for (const [dataCenter, factor] of replication.dataCenters) {
-      const nodes = new Set<number>()
-      const racks = new Set<string>()
-      for (const { node } of ring) {
-        if (node.dataCenter !== dataCenter) continue
-        nodes.add(node.node)
-        racks.add(node.rack)
-      }
-      const missing = Math.min(factor, nodes.size)
-      if (missing > 0) this.#left.set(dataCenter, { missing, repeats: factor - racks.size, racks: new Set() })
+function buildRing(tokens: RingTokens, replication: Replication, since: Epoch, isSwitched: boolean): KeyspaceRing {
+  const { high, low, firsts, current, future } = tokens
+  const [readRing, otherRing] = isSwitched ? [future, current] : [current, future]
+  const reads = replicasByToken(readRing, replication.readers ?? replication)
+  const others = replication.readers === null && current === future ? reads : replicasByToken(otherRing, replication)
+  const interned = new Map<string, Placement>()
+  const placements = firsts.map((index) => {
+    const read = reads[index] as readonly number[]
+    const other = others[index] as readonly number[]
+    // If the range is not moving, `next` is the same array as `read`, so that callers can compare them by identity.
+    const next = other.length === read.length && other.every((node) => read.includes(node)) ? read : other
+    const name = next === read ? read.join() : `${read.join()}/${next.join()}`
+    let placement = interned.get(name)
+    if (placement === undefined) interned.set(name, (placement = placementOf(read, next, since, isSwitched)))
+    return placement
+  })
+  return { high, low, placements, only: interned.size === 1 ? (placements[0] as Placement) : null, ranges: null }
+}
+
+function placementOf(read: readonly number[], next: readonly number[], since: Epoch, isSwitched: boolean): Placement {
+  const added = next === read ? NO_PLACEMENT.pending : next.filter((node) => !read.includes(node))
+  return { read, write: added.length === 0 ? read : [...read, ...added], pending: isSwitched ? [] : added, next, since }
+}
+
+function rangesOf({ high, low, placements }: KeyspaceRing): PlacedRange[] {
+  return placements.map((placement, index) => {
+    const before = (index === 0 ? placements.length : index) - 1
+    return {
+      startHigh: high[before] as number,
+      startLow: low[before] as number,
+      endHigh: high[index] as number,
+      endLow: low[index] as number,
+      placement,
     }
-  }
-  get done(): boolean {
-    return this.#left.size === 0
-  }
-  visit(node: NodeDescriptor): void {
-    const left = this.#left.get(node.dataCenter)
-    if (left === undefined || this.replicas.includes(node.node)) return
-    if (left.racks.has(node.rack)) {
-      if (left.repeats <= 0) return
-      left.repeats--
-    }
-    left.racks.add(node.rack)
-    this.replicas.push(node.node)
-    if (--left.missing === 0) this.#left.delete(node.dataCenter)
-  }
+  })
 }

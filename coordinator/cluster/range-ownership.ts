@@ -1,5 +1,6 @@
 import { int64Text } from "../../data/timestamp.ts"
 import type { Snapshot } from "./cluster-metadata.ts"
+import type { PlacedRange } from "./placement.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 /** Maps the end token of each range, in decimal, to the addresses of its replicas. Used by DESCRIBE CLUSTER. */
@@ -15,7 +16,12 @@ export function rangeOwnership(snapshot: Snapshot, keyspace: string): Map<string
   return ownership
 }
 
+const knownOwners = new WeakMap<readonly PlacedRange[], ReadonlySet<number>>()
+
 /** The nodes that receive writes for at least one range of the keyspace. */
 export function ownersOf(snapshot: Snapshot, keyspace: string): number[] {
-  return [...new Set(snapshot.ranges(keyspace).flatMap(({ placement }) => placement.write))]
+  const ranges = snapshot.ranges(keyspace)
+  const owners = knownOwners.get(ranges) ?? new Set(ranges.flatMap(({ placement }) => placement.write))
+  knownOwners.set(ranges, owners)
+  return [...owners]
 }

@@ -4,6 +4,7 @@ import { FULL_RANGE } from "../../data/token.ts"
 import type { Placement, TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Snapshot } from "./cluster-metadata.ts"
+import type { PlacedRange } from "./placement.ts"
 import { ringPieces } from "./ring-pieces.ts"
 
 export interface ReplicaSet {
@@ -19,18 +20,17 @@ export interface ReplicaSet {
   readonly moving: readonly NodeId[]
 }
 
-const known = new WeakMap<Snapshot, Map<string, ReplicaSet>>()
+const known = new WeakMap<readonly PlacedRange[], Map<NodeId, ReplicaSet>>()
 
 export function ownReplicaSet(snapshot: Snapshot, keyspace: string, self: NodeId): ReplicaSet {
-  const byName = known.get(snapshot) ?? new Map<string, ReplicaSet>()
-  const name = `${self} ${keyspace}`
-  const set = byName.get(name) ?? replicaSetOf(snapshot, keyspace, self)
-  known.set(snapshot, byName.set(name, set))
+  const ranges = snapshot.ranges(keyspace)
+  const byNode = known.get(ranges) ?? new Map<NodeId, ReplicaSet>()
+  const set = byNode.get(self) ?? replicaSetOf(ranges, self)
+  known.set(ranges, byNode.set(self, set))
   return set
 }
 
-function replicaSetOf(snapshot: Snapshot, keyspace: string, self: NodeId): ReplicaSet {
-  const all = snapshot.ranges(keyspace)
+function replicaSetOf(all: readonly PlacedRange[], self: NodeId): ReplicaSet {
   const own = all.filter(({ placement: { write } }) => write.length > 1 && write.includes(self))
   const pieces = ringPieces({ target: { kind: "range", range: FULL_RANGE }, after: null }, own, () => true)
   return {

@@ -18,6 +18,7 @@ import { resolveSchema } from "../../data/resolve-schema.ts"
 import { NO_ROLES, type RolesDescriptor, patchRoles } from "../../data/roles.ts"
 import { rolesAfterSchema } from "../../cql/permissions/resources.ts"
 import type { NodeDescriptor, Placement } from "../../data/topology.ts"
+import { type ViewBuild, buildsByView } from "./build-index.ts"
 import { type Change, type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
 import type { Move, Ownership } from "./move.ts"
 import { applyMove, atCopyStart, checkNoLostNodes } from "./moves.ts"
@@ -81,12 +82,6 @@ export interface Proposer {
    * The outcome by proposal number: the epoch at which it was applied, 0 if it was rejected, or -1 if it was cancelled.
    */
   readonly outcomes: Readonly<Record<string, number>>
-}
-
-export interface ViewBuild {
-  readonly view: TableId
-  readonly node: number
-  readonly status: "STARTED" | "SUCCESS"
 }
 
 export function emptyState(clusterName: string, clusterId = ""): MetadataState {
@@ -223,7 +218,8 @@ function buildsOfMembers(state: MetadataState, members: readonly number[]): View
   const built = [...viewsOf(state.schema).keys(), ...results].filter((view) => isBuilt(view, state))
   const newMembers = members.filter((member) => !state.nodes.some(({ node }) => node === member))
   const inherited = newMembers.flatMap((node) => built.map((view): ViewBuild => ({ view, node, status: "SUCCESS" })))
-  return [...state.viewBuilds.filter(({ node }) => members.includes(node)), ...inherited]
+  const remaining = new Set(members)
+  return [...state.viewBuilds.filter(({ node }) => remaining.has(node)), ...inherited]
 }
 
 function checkSchemaEpoch({ schemaEpoch }: MetadataState, expected: Epoch): void {
@@ -424,13 +420,9 @@ class StateSnapshot implements Snapshot {
   constructor(state: MetadataState, schema: Schema, previous: StateSnapshot | null) {
     this.state = state
     this.schema = schema
-    this.nodes = new Map(state.nodes.map((node) => [node.node, node]))
-    const builds = new Map<TableId, Map<number, "STARTED" | "SUCCESS">>()
-    for (const { view, node, status } of state.viewBuilds) {
-      const nodes = builds.get(view) ?? new Map<number, "STARTED" | "SUCCESS">()
-      builds.set(view, nodes.set(node, status))
-    }
-    this.viewBuilds = builds
+    this.nodes =
+      previous?.state.nodes === state.nodes ? previous.nodes : new Map(state.nodes.map((node) => [node.node, node]))
+    this.viewBuilds = buildsByView(state.viewBuilds)
     const replications = new Map<string, Replication>()
     for (const { name, replication } of schema.keyspaces.values()) {
       const readers = state.readReplications?.[name]
@@ -440,8 +432,8 @@ class StateSnapshot implements Snapshot {
         state.move?.step === "switch" && readers !== undefined ? [replication, readers] : [readers, replication]
       replications.set(name, parseReplication(other, since, read === undefined ? null : parseReplication(read, since)))
     }
-    const ofSameNodes = previous !== null && previous.state.nodes === state.nodes ? previous.#ring : null
-    this.#ring = new TokenRing(state.nodes, replications, state.ringEpoch, state.move?.step === "switch", ofSameNodes)
+    const earlier = previous === null ? null : previous.#ring
+    this.#ring = new TokenRing(state.nodes, replications, state.ringEpoch, state.move?.step === "switch", earlier)
   }
 
   get epoch(): Epoch {
@@ -479,6 +471,9 @@ class StateSnapshot implements Snapshot {
   }
   ranges(keyspace: string): readonly PlacedRange[] {
     return this.#ring.ranges(keyspace)
+  }
+  ownersEpoch(keyspace: string): Epoch {
+    return this.#ring.ownersEpoch(keyspace)
   }
   replication(keyspace: string): Replication {
     return this.#ring.replication(keyspace)

@@ -15,6 +15,7 @@
 import type { Epoch, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
 import type { ViewScope } from "../../data/view-scope.ts"
+import { type ViewBuild, buildsByView } from "./build-index.ts"
 import { parseReplication } from "./replication.ts"
 
 export const MAX_RUNNING_JOBS = 64
@@ -119,7 +120,7 @@ interface Cluster {
   readonly ringEpoch: Epoch
   readonly schema: SchemaDescriptor
   readonly nodes: readonly { readonly node: number; readonly dataCenter: string; readonly tokens: readonly unknown[] }[]
-  readonly viewBuilds: readonly { readonly view: TableId; readonly node: number; readonly status: string }[]
+  readonly viewBuilds: readonly ViewBuild[]
 }
 
 export function jobId(kind: JobOrder["kind"] | "build" | "scrub", number: number): string {
@@ -220,11 +221,8 @@ export function viewsOf(schema: SchemaDescriptor): Map<TableId, TableDescriptor>
 
 /** Whether every node that has tokens has finished building the view. */
 export function isBuilt(view: TableId, { nodes, viewBuilds }: Cluster): boolean {
-  return nodes.every(
-    ({ node, tokens }) =>
-      tokens.length === 0 ||
-      viewBuilds.some((build) => build.view === view && build.node === node && build.status === "SUCCESS"),
-  )
+  const statuses = buildsByView(viewBuilds).get(view)
+  return nodes.every(({ node, tokens }) => tokens.length === 0 || statuses?.get(node) === "SUCCESS")
 }
 
 /** The nodes that may hold data of the view. */

@@ -4,7 +4,7 @@
 // starts a new shard, and the old one keeps its value on the replicas that have it. This happens at every start (which
 // covers a lost or restored disk), after the store quarantines an unreadable SSTable, and after the node gains a range.
 // It may have owned that range before, and the data streamed back may lack its last updates.
-import { shardPath } from "../../data/counters.ts"
+import { isCounterTable, shardPath } from "../../data/counters.ts"
 import type { LocalStore } from "../../data/local-store.ts"
 import type { TableId } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -51,7 +51,8 @@ export class OwnShard {
 }
 
 function hasGainedRange(node: NodeId, keyspace: string, before: Snapshot, after: Snapshot): boolean {
-  if (before.placement(keyspace, 0, 0).since === after.placement(keyspace, 0, 0).since) return false
+  if (before.ownersEpoch(keyspace) === after.ownersEpoch(keyspace)) return false
+  if (![...(after.schema.keyspaces.get(keyspace)?.tables.values() ?? [])].some(isCounterTable)) return false
   const isReadAt = (snapshot: Snapshot, high: number, low: number): boolean =>
     snapshot.placement(keyspace, high, low).read.includes(node)
   return [...before.ranges(keyspace), ...after.ranges(keyspace)].some(

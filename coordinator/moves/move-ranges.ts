@@ -1,7 +1,7 @@
 // Computes which token ranges a node streams or keeps during a move (a range movement), and which nodes each step of
 // the move waits for. The steps (copy, switch, clean) are described in cluster/moves.ts.
 import { equalTokens } from "../../data/token.ts"
-import type { Token, TokenRange } from "../../data/topology.ts"
+import type { Placement, Token, TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import type { DroppedReplicas } from "../cluster/move.ts"
@@ -36,17 +36,32 @@ function rangesWhere(snapshot: Snapshot, keyspace: string, isWanted: (range: Pla
  *   the former factor. Older releases do not stream these, so `isLegacy` omits them.
  */
 export function missingRanges(snapshot: Snapshot, keyspace: string, node: NodeId, isLegacy = false): TokenRange[] {
+  return rangesWhere(snapshot, keyspace, ({ placement }) =>
+    receiversOf(snapshot, keyspace, placement, isLegacy).includes(node),
+  )
+}
+
+/** The nodes that must stream a range with this placement; see `missingRanges`. */
+function receiversOf(snapshot: Snapshot, keyspace: string, placement: Placement, isLegacy: boolean): readonly NodeId[] {
+  const { pending, read, next } = placement
   const replication = snapshot.replication(keyspace)
   const former = replication.readers
-  const dataCenterOf = (owner: NodeId): string => snapshot.nodes.get(owner)?.dataCenter ?? ""
-  return rangesWhere(snapshot, keyspace, ({ placement: { pending, read, next } }) => {
-    if (pending.includes(node)) return true
-    if (former === null || !next.includes(node)) return false
-    return (
-      read.some((owner) => !next.includes(owner)) ||
-      (!isLegacy && weakensQuorums(former, replication, read.map(dataCenterOf)))
-    )
-  })
+  if (former === null) return pending
+  const dataCenters = read.map((owner) => snapshot.nodes.get(owner)?.dataCenter ?? "")
+  const dropsReplica = read.some((owner) => !next.includes(owner))
+  return dropsReplica || (!isLegacy && weakensQuorums(former, replication, dataCenters)) ? next : pending
+}
+
+const knownReceivers = new WeakMap<readonly PlacedRange[], ReadonlySet<NodeId>>()
+
+/** The nodes that have `missingRanges`. Every node asks at every epoch of a move, so the answer is kept with the ring. */
+function allReceivers(snapshot: Snapshot, keyspace: string, isLegacy: boolean): ReadonlySet<NodeId> {
+  const ranges = snapshot.ranges(keyspace)
+  const known = isLegacy ? undefined : knownReceivers.get(ranges)
+  const nodes =
+    known ?? new Set(ranges.flatMap(({ placement }) => receiversOf(snapshot, keyspace, placement, isLegacy)))
+  if (!isLegacy) knownReceivers.set(ranges, nodes)
+  return nodes
 }
 
 /** The ranges for which the node receives writes, including its pending ranges. */
@@ -63,10 +78,8 @@ export function awaitedNodes(snapshot: Snapshot, isLegacy = false): readonly Nod
   if (move === null || move.step === "switch") return null
   const members = [...nodes.keys()].filter((node) => !isLost(snapshot, node))
   if (move.step === "clean") return members.filter((node) => node === move.node || nodes.get(node)?.tokens.length !== 0)
-  const keyspaces = [...schema.keyspaces.keys()]
-  const copying = members.filter((node) =>
-    keyspaces.some((keyspace) => missingRanges(snapshot, keyspace, node, isLegacy).length > 0),
-  )
+  const receivers = [...schema.keyspaces.keys()].map((keyspace) => allReceivers(snapshot, keyspace, isLegacy))
+  const copying = members.filter((node) => receivers.some((ofKeyspace) => ofKeyspace.has(node)))
   // A leaving node is awaited too, because it must deliver its hints, logged batches and pending view updates.
   return move.kind === "leave" && !copying.includes(move.node) ? [...copying, move.node] : copying
 }

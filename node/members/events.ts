@@ -130,6 +130,7 @@ function definitions(keyspace: KeyspaceSchema | undefined, other: KeyspaceSchema
  * once the node appears there.
  */
 export function topologyEvents(before: Snapshot, after: Snapshot): TopologyEvent[] {
+  if (before.nodes === after.nodes) return []
   const [old, now] = [ownersByAddress(before), ownersByAddress(after)]
   const events: TopologyEvent[] = []
   const addEvent = (

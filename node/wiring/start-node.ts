@@ -170,7 +170,7 @@ function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot)
     if (!wasJoining) parts.log.info("DECOMMISSIONED: this node no longer owns any data, and can be stopped")
     stopTransports(parts)
   }
-  setPeers(parts, snapshot)
+  if (snapshot.nodes !== before.nodes || snapshot.ringEpoch !== before.ringEpoch) setPeers(parts, snapshot)
   for (const event of schemaEvents(before, snapshot)) parts.protocol.broadcast(event)
   for (const event of topologyEvents(before, snapshot)) parts.protocol.broadcast(event)
   // Heartbeats carry the epoch, this node's position in the metadata log. Send one now, so that a node that is waiting

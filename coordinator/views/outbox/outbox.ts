@@ -587,6 +587,6 @@ export class Outbox {
  */
 function haveEqualOwners(next: Snapshot, previous: Snapshot): boolean {
   for (const name of next.schema.keyspaces.keys())
-    if (next.placement(name, 0, 0).since !== previous.placement(name, 0, 0).since) return false
+    if (next.ownersEpoch(name) !== previous.ownersEpoch(name)) return false
   return true
 }

@@ -1,0 +1,79 @@
+// Measures what grows with the number of nodes, on simulated nodes, which run the same code as real ones.
+//
+//   npm run bench -- membership [--part apply] [--nodes 32,320]
+//
+//   apply    CPU time for one node to commit and apply each step of a join, with all its subscribers
+import { parseArgs } from "node:util"
+import type { Change } from "../coordinator/cluster/cluster-metadata.ts"
+import type { NodeDescriptor } from "../data/topology.ts"
+import { describeSelf } from "../node/members/membership.ts"
+import type { Random } from "../runtime/random.ts"
+import { SimulatedCluster } from "../simulation/cluster/cluster.ts"
+import { configOf } from "../simulation/cluster/simulated-node.ts"
+import { median, printTable } from "./report.ts"
+
+type Row = Record<string, string | number>
+
+const TOKENS = 16
+const JOINS = 5
+const SCHEMA = [
+  "CREATE KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 3}",
+  "CREATE TABLE ks.t (k int PRIMARY KEY, v int)",
+  "CREATE TABLE ks.c (k int PRIMARY KEY, n counter)",
+  "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
+]
+const PARTS = { apply: { measure: applyJoins, nodes: "32,320" } }
+
+export async function benchMembership(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({ args: [...args], options: { part: { type: "string" }, nodes: { type: "string" } } })
+  const parts = Object.entries(PARTS).filter(([name]) => name === (values.part ?? name))
+  if (parts.length === 0) throw new Error(`--part must be one of ${Object.keys(PARTS).join(", ")}`)
+  for (const [, { measure, nodes }] of parts) {
+    const rows: Row[][] = []
+    for (const count of (values.nodes ?? nodes).split(",")) rows.push(await measure(Number(count)))
+    printTable(rows.flat())
+  }
+}
+
+/** Only the leader runs. The other members exist in its metadata, so that the time is that of one node. */
+async function applyJoins(nodes: number): Promise<Row[]> {
+  const cluster = await startWithSchema(1)
+  const { random } = cluster.simulation
+  for (let node = 2; node <= nodes; node++) await cluster.change({ kind: "node", node: member(node, random) })
+  const times = new Map<string, number[]>()
+  const timed = async (name: string, change: Change): Promise<void> => {
+    const beforeMs = threadCpuMs()
+    await cluster.change(change)
+    // The first request after a change computes the replicas, unless a subscriber has done so.
+    cluster.node(1).metadata.current().placement("ks", 0, 0)
+    times.set(name, [...(times.get(name) ?? []), threadCpuMs() - beforeMs])
+  }
+  for (let node = nodes + 1; node <= nodes + JOINS; node++) {
+    const descriptor = { ...member(node, random), state: "joining" } as const
+    await timed("begin a join", { kind: "beginMove", move: { kind: "join", node, replaced: 0 }, descriptor })
+    const move = cluster.state.move?.epoch ?? 0
+    await timed("switch reads", { kind: "nextStep", move, from: "copy" })
+    await timed("begin cleanup", { kind: "nextStep", move, from: "switch" })
+    await timed("a node has cleaned up", { kind: "stepDone", move, step: "clean", node })
+    await timed("end the join", { kind: "nextStep", move, from: "clean" })
+  }
+  return [...times].map(([change, ms]) => ({ change, nodes: String(nodes), ms: median(ms), most: Math.max(...ms) }))
+}
+
+async function startWithSchema(nodes: number): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes, inMemory: true, warned: () => undefined })
+  for (const statement of SCHEMA) await cluster.wait(cluster.client(1).query(statement))
+  await cluster.sleep(10_000)
+  return cluster
+}
+
+function member(node: number, random: Random): NodeDescriptor {
+  const token = (): string => String((BigInt(random.uint32() | 0) << 32n) + BigInt(random.uint32()))
+  const descriptor = describeSelf(configOf(node), random.uuid())
+  return { ...descriptor, rack: `rack${node % 10}`, tokens: Array.from({ length: TOKENS }, token) }
+}
+
+function threadCpuMs(): number {
+  const { user, system } = process.threadCpuUsage()
+  return (user + system) / 1000
+}
