@@ -1,30 +1,48 @@
-// Measures bootstrap: a fourth node joins three that hold data at replication factor 3. Reports the streaming rate and
-// the effect on client latency.
+// Measures bootstrap: a fourth node joins three that hold data at replication factor 3. Reports the CPU time of all nodes,
+// less that of adding the third node while the cluster was empty.
 //
-//   npm run bench -- join [--megabytes 500] [--row 500] [--view] [--rate 2000] [--address A]
+//   npm run bench -- join [--megabytes 500] [--row 500] [--view] [--rate 2000] [--cassandra] [--address A]
 //
-//   --megabytes  total size of the values in the table; the new node receives about three quarters
+//   --megabytes  total size of the random values in the table; the new node receives about three quarters
 //   --row        bytes per value
-//   --view       gives the table a materialized view
+//   --view       gives the table a materialized view of all columns, whose bytes are not counted
 //   --rate       QUORUM reads plus writes per second, measured before the join and during its first twenty seconds
+//   --cassandra  then measures Apache Cassandra in the same way
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
-import { allCpuUs } from "./cluster.ts"
+import { addressAfter } from "../node/local/local-cluster.ts"
+import { CassandraCluster } from "./cassandra-cluster.ts"
+import { allCpuUs, target } from "./cluster.ts"
 import { connectTo } from "./cql-connection.ts"
 import { type LoadResult, runLoad } from "./load.ts"
-import { type ServerProcess, startNode } from "./server-process.ts"
+import { type ServerProcess, nodetool, startNode } from "./server-process.ts"
 
 const NODES = 3
 const QUORUM = 4
+const ALL = 5
 const ADMIN_PORT = 7199
 const KEYS = 100_000
 const LOAD_SECONDS = 20
-const QUIET_US_PER_SECOND = 200_000
+const QUIET_US_PER_SECOND = 120_000
+const QUIET_SECONDS = 5
 const MAX_SETTLING_SECONDS = 600
 
-interface Member {
-  readonly state: string
-  readonly owns: number | null
+interface Workload {
+  readonly count: number
+  readonly bytes: number
+  readonly hasView: boolean
+  readonly rate: number
+}
+
+interface Subject {
+  readonly name: string
+  readonly nodes: readonly ServerProcess[]
+  /** Resolves when the new node serves clients. */
+  add(): Promise<unknown>
+  nodetool(index: number, ...args: string[]): Promise<unknown>
+  /** Resolves when the old nodes have deleted what they no longer own, or are doing so by themselves. */
+  cleanUp(): Promise<void>
+  fractionOfNewest(): Promise<number>
 }
 
 export async function benchJoin(args: readonly string[]): Promise<void> {
@@ -35,92 +53,124 @@ export async function benchJoin(args: readonly string[]): Promise<void> {
       row: { type: "string", default: "500" },
       view: { type: "boolean", default: false },
       rate: { type: "string", default: "0" },
+      cassandra: { type: "boolean", default: false },
       profile: { type: "string" },
       address: { type: "string", default: "127.0.85.1" },
     },
   })
-  const nodes: ServerProcess[] = []
-  const start = async (): Promise<void> => {
-    const last = values.address.split(".").slice(0, 3)
-    const address = [...last, Number(values.address.split(".")[3]) + nodes.length].join(".")
-    nodes.push(
-      await startNode(address, values.profile ?? null, [
-        ...(nodes.length === 0 ? ["--begin"] : []),
-        "--seeds",
-        `${values.address}:7000`,
-      ]),
-    )
-  }
-  try {
-    while (nodes.length < NODES) await start()
-    const [first] = nodes as [ServerProcess]
-    const bytes = Number(values.row)
-    const count = Math.ceil((Number(values.megabytes) * 1e6) / bytes)
-    await createSchema(first, values.view)
-    const target = {
-      address: first.address,
-      port: first.port,
-      connections: NODES,
-      consistency: QUORUM,
-      others: nodes.slice(1).map(({ address, pid }) => ({ address, pid })),
+  const bytes = Number(values.row)
+  const count = Math.ceil((Number(values.megabytes) * 1e6) / bytes)
+  const others = values.cassandra ? [cassandra(values.address)] : []
+  for (const subject of [belvedere(values.address, values.profile ?? null), ...others]) {
+    try {
+      await measure(subject, { count, bytes, hasView: values.view, rate: Number(values.rate) })
+    } finally {
+      await Promise.all(subject.nodes.map((node) => node.stop()))
     }
-    await runLoad({
-      ...target,
-      query: "INSERT INTO bench.rows (pk, k, c) VALUES (?, ?, ?)",
-      values: `s${count},k${KEYS},b${bytes}`,
-      count,
-      outstanding: 64,
-      seconds: 0,
-      warmSeconds: 0,
-    })
-    await untilQuiet(nodes)
-    const rate = Number(values.rate)
-    const load = (seconds: number): Promise<LoadResult[]> =>
-      Promise.all([
-        runLoad({
-          ...target,
-          query: "SELECT * FROM bench.rows WHERE pk = ?",
-          values: `k${count}`,
-          outstanding: 64,
-          rate: rate / 2,
-          seconds,
-          warmSeconds: 1,
-        }),
-        runLoad({
-          ...target,
-          query: "INSERT INTO bench.others (pk, c) VALUES (?, ?)",
-          values: `k${KEYS},b${bytes}`,
-          outstanding: 64,
-          rate: rate / 2,
-          seconds,
-          warmSeconds: 1,
-        }),
-      ])
-    // The first run only warms up the JIT compiler.
-    const before = rate === 0 ? [] : await load(LOAD_SECONDS).then(() => load(LOAD_SECONDS))
-    const cpuBefore = allCpuUs(nodes)
-    let during: Promise<LoadResult[]> = Promise.resolve([])
-    const seconds = await timeJoin(start, first, () => {
-      if (rate > 0) during = load(LOAD_SECONDS)
-    })
-    const [source, receiver] = [allCpuUs(nodes.slice(0, NODES)) - cpuBefore, allCpuUs(nodes.slice(NODES))]
-    const ownedFraction = (await membersOf(first)).at(-1)?.owns ?? Number.NaN
-    const megabytes = (ownedFraction * count * bytes) / 1e6
-    console.log(
-      `${count} rows of ${bytes} bytes${values.view ? " with a view" : ""}: ${megabytes.toFixed(0)} MB streamed to the new node in ${seconds.toFixed(1)} s, ${(megabytes / seconds).toFixed(1)} MB/s`,
-    )
-    console.log(
-      `CPU time: ${(source / 1e6).toFixed(1)} s on the existing nodes, ${(receiver / 1e6).toFixed(1)} s on the new node, including its startup`,
-    )
-    const after = await during
-    before.forEach((quiet, index) =>
-      console.log(
-        `${index === 0 ? "reads" : "writes"}: p99 ${quiet.p99Ms.toFixed(1)} ms before, ${after[index]?.p99Ms.toFixed(1)} ms during the join`,
-      ),
-    )
-  } finally {
-    await Promise.all(nodes.map((node) => node.stop()))
   }
+}
+
+function belvedere(address: string, profile: string | null): Subject {
+  const nodes: ServerProcess[] = []
+  return {
+    name: "Belvedere",
+    nodes,
+    add: async () => {
+      const flags = [...(nodes.length === 0 ? ["--begin"] : []), "--seeds", `${address}:7000`]
+      nodes.push(await startNode(addressAfter(address, nodes.length), profile, flags))
+    },
+    nodetool: (index, ...args) => nodetool(addressAfter(address, index), ...args),
+    cleanUp: () => Promise.resolve(),
+    fractionOfNewest: async () => {
+      const response = await fetch(`http://${address}:${ADMIN_PORT}/operations/status`, { method: "POST" })
+      const { members } = (await response.json()) as { members: readonly { owns: number | null }[] }
+      return members.at(-1)?.owns ?? Number.NaN
+    },
+  }
+}
+
+function cassandra(address: string): Subject {
+  const cluster = new CassandraCluster(address)
+  return {
+    name: "Cassandra",
+    nodes: cluster.nodes,
+    add: () => cluster.add(),
+    nodetool: (index, ...args) => cluster.nodetool(index, ...args),
+    cleanUp: async () => {
+      for (let index = 0; index < NODES; index++) await cluster.nodetool(index, "cleanup", "bench")
+    },
+    fractionOfNewest: () => Promise.resolve(NODES / (NODES + 1)),
+  }
+}
+
+async function measure(subject: Subject, workload: Workload): Promise<void> {
+  const { name, nodes } = subject
+  const { count, bytes, hasView, rate } = workload
+  while (nodes.length < NODES - 1) await subject.add()
+  await untilQuiet(nodes)
+  const empty = await timed(nodes, () => subject.add())
+  await createSchema(nodes[0] as ServerProcess, hasView)
+  await fill(subject, workload)
+  // The first run only warms up the JIT compiler.
+  const before = await foregroundLoad(nodes, workload).then(() => foregroundLoad(nodes, workload))
+  const during = foregroundLoad(nodes, workload)
+  const join = await timed(nodes, () => subject.add())
+  const receiver = allCpuUs(nodes.slice(NODES)) / 1e6
+  const rest = await timed(nodes, () => subject.cleanUp().then(() => untilQuiet(nodes)))
+  const megabytes = ((await subject.fractionOfNewest()) * count * bytes) / 1e6
+  const cost = (cpu: number): string => `${cpu.toFixed(1)} CPU s, ${(megabytes / cpu).toFixed(0)} MB per CPU second`
+  console.log(
+    `${name}, ${count} rows of ${bytes} bytes${hasView ? " with a view" : ""}: ${megabytes.toFixed(0)} MB streamed to the new node in ${join.seconds.toFixed(1)} s, ${(megabytes / join.seconds).toFixed(1)} MB/s`,
+  )
+  console.log(
+    `CPU time: ${(join.cpu - receiver).toFixed(1)} s on the existing nodes, ${receiver.toFixed(1)} s on the new node, including its startup`,
+  )
+  console.log(`an empty node joins in ${empty.seconds.toFixed(1)} s and ${empty.cpu.toFixed(1)} CPU s`)
+  if (rate === 0) {
+    console.log(`until the new node serves: ${cost(join.cpu - empty.cpu)}`)
+    console.log(`with cleanup and compaction: ${cost(join.cpu + rest.cpu - empty.cpu)}`)
+  }
+  for (const [index, { p99Ms }] of (await during).entries())
+    console.log(
+      `${index === 0 ? "reads" : "writes"}: p99 ${before[index]?.p99Ms.toFixed(1)} ms before, ${p99Ms.toFixed(1)} ms during the join`,
+    )
+}
+
+async function fill(subject: Subject, { count, bytes }: Workload): Promise<void> {
+  const { errors } = await runLoad({
+    ...target(subject.nodes),
+    connections: NODES,
+    consistency: ALL,
+    query: "INSERT INTO bench.rows (pk, k, c) VALUES (?, ?, ?)",
+    values: `s${count},k${KEYS},r${bytes}`,
+    count,
+    outstanding: 64,
+    seconds: 0,
+    warmSeconds: 0,
+  })
+  if (errors > count / 100) throw new Error(`${errors} of ${count} writes failed`)
+  for (let index = 0; index < NODES; index++) await subject.nodetool(index, "flush")
+  await untilQuiet(subject.nodes)
+}
+
+function foregroundLoad(nodes: readonly ServerProcess[], { count, bytes, rate }: Workload): Promise<LoadResult[]> {
+  if (rate === 0) return Promise.resolve([])
+  const shape = { connections: NODES, consistency: QUORUM, outstanding: 64, rate: rate / 2 }
+  const load = { ...target(nodes), ...shape, seconds: LOAD_SECONDS, warmSeconds: 1 }
+  return Promise.all([
+    runLoad({ ...load, query: "SELECT * FROM bench.rows WHERE pk = ?", values: `k${count}` }),
+    runLoad({ ...load, query: "INSERT INTO bench.others (pk, c) VALUES (?, ?)", values: `k${KEYS},b${bytes}` }),
+  ])
+}
+
+/** Returns the elapsed and the CPU seconds. A node that `work` adds counts from its start. */
+async function timed(
+  nodes: readonly ServerProcess[],
+  work: () => Promise<unknown>,
+): Promise<{ seconds: number; cpu: number }> {
+  const [beganMs, beganUs] = [performance.now(), allCpuUs(nodes)]
+  await work()
+  return { seconds: (performance.now() - beganMs) / 1000, cpu: (allCpuUs(nodes) - beganUs) / 1e6 }
 }
 
 async function createSchema({ address, port }: ServerProcess, hasView: boolean): Promise<void> {
@@ -137,42 +187,11 @@ async function createSchema({ address, port }: ServerProcess, hasView: boolean):
   connection.close()
 }
 
-/**
- * Waits until the nodes are nearly idle, so that flushes and compactions left from loading are not charged to the join.
- */
+/** Waits until the nodes are nearly idle, so that flushes and compactions are charged to the step that caused them. */
 async function untilQuiet(nodes: readonly ServerProcess[]): Promise<void> {
-  for (
-    let left = MAX_SETTLING_SECONDS, before = -Infinity;
-    left > 0 && allCpuUs(nodes) - before > QUIET_US_PER_SECOND;
-    left--
-  ) {
-    before = allCpuUs(nodes)
+  for (let left = MAX_SETTLING_SECONDS, quiet = 0; left > 0 && quiet < QUIET_SECONDS; left--) {
+    const before = allCpuUs(nodes)
     await sleep(1000)
+    quiet = allCpuUs(nodes) - before > QUIET_US_PER_SECOND ? 0 : quiet + 1
   }
-}
-
-async function membersOf({ address }: ServerProcess): Promise<readonly Member[]> {
-  const answer = await fetch(`http://${address}:${ADMIN_PORT}/operations/status`, { method: "POST" })
-  return ((await answer.json()) as { members: readonly Member[] }).members
-}
-
-/**
- * Starts the new node and returns the seconds from its appearance in the member list until its state is "normal". Calls
- * `begun` when it appears.
- */
-async function timeJoin(start: () => Promise<void>, first: ServerProcess, begun: () => void): Promise<number> {
-  let beganMs = 0
-  const starting = start()
-  for (;;) {
-    const newest = (await membersOf(first))[NODES]
-    if (newest !== undefined && beganMs === 0) {
-      beganMs = performance.now()
-      begun()
-    }
-    if (newest?.state === "normal") break
-    await sleep(200)
-  }
-  const seconds = (performance.now() - beganMs) / 1000
-  await starting
-  return seconds
 }

@@ -7,7 +7,8 @@
 //   sN  the same keys, in sequence
 //   iN  a random int below N
 //   bL  a text of L characters, cycling through VARIANTS different ones
-import { randomInt } from "node:crypto"
+//   rL  a new random text of L characters, which no dictionary compresses
+import { randomBytes, randomInt } from "node:crypto"
 import { frameBytes } from "../cql/protocol/client-side.ts"
 import { FRAME_HEADER_SIZE } from "../cql/protocol/frame.ts"
 import { OPCODE } from "../cql/protocol/opcode.ts"
@@ -20,7 +21,7 @@ const KEY_DIGITS = 9
 const ALPHABET = "abcdefghijklmnopqrstuvwxyz0123456789-_"
 
 interface Patch {
-  readonly kind: "k" | "s" | "i"
+  readonly kind: "k" | "s" | "i" | "r"
   /** The offset of the value's bytes in the frame. */
   readonly at: number
   readonly below: number
@@ -56,6 +57,10 @@ export class RequestTemplate {
     target[at + 2] = stream >> 8
     target[at + 3] = stream
     for (const { kind, at: offset, below } of this.#patches) {
+      if (kind === "r") {
+        target.write(randomBytes(below).toString("base64url"), at + offset, below, "latin1")
+        continue
+      }
       const value = kind === "s" ? this.#sequence++ % below : this.#next() % below
       if (kind === "i") target.writeInt32BE(value, at + offset)
       else writeDigits(target, at + offset + 1, value)
@@ -80,9 +85,9 @@ export class RequestTemplate {
     for (const value of values) {
       const kind = value[0] as string
       const amount = Number(value.slice(1))
-      if (!"ksib".includes(kind) || !(amount > 0)) throw new Error(`bad value ${value}`)
+      if (!"ksibr".includes(kind) || !(amount > 0)) throw new Error(`bad value ${value}`)
       const bytes =
-        kind === "b"
+        kind === "b" || kind === "r"
           ? this.#text(amount)
           : kind === "i"
             ? Buffer.alloc(4)
