@@ -3,11 +3,16 @@
 //   npm run bench -- membership [--part apply] [--nodes 32,320]
 //
 //   apply    CPU time for one node to commit and apply each step of a join, with all its subscribers
+//   tokens   the data on the emptiest and the fullest node at replication factor 3, and the time to allocate tokens
 import { parseArgs } from "node:util"
 import type { Change } from "../coordinator/cluster/cluster-metadata.ts"
+import { TokenRing } from "../coordinator/cluster/placement.ts"
+import { parseReplication } from "../coordinator/cluster/replication.ts"
+import { allocateTokens } from "../coordinator/cluster/token-allocation.ts"
 import type { NodeDescriptor } from "../data/topology.ts"
 import { describeSelf } from "../node/members/membership.ts"
 import type { Random } from "../runtime/random.ts"
+import { SimulatedRandom } from "../runtime/simulated/simulated-random.ts"
 import { SimulatedCluster } from "../simulation/cluster/cluster.ts"
 import { configOf } from "../simulation/cluster/simulated-node.ts"
 import { median, printTable } from "./report.ts"
@@ -15,6 +20,7 @@ import { median, printTable } from "./report.ts"
 type Row = Record<string, string | number>
 
 const TOKENS = 16
+const MACHINE_NODES = 32
 const JOINS = 5
 const SCHEMA = [
   "CREATE KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 3}",
@@ -22,7 +28,7 @@ const SCHEMA = [
   "CREATE TABLE ks.c (k int PRIMARY KEY, n counter)",
   "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
 ]
-const PARTS = { apply: { measure: applyJoins, nodes: "32,320" } }
+const PARTS = { apply: { measure: applyJoins, nodes: "32,320" }, tokens: { measure: balance, nodes: "24,320" } }
 
 export async function benchMembership(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: { part: { type: "string" }, nodes: { type: "string" } } })
@@ -58,6 +64,37 @@ async function applyJoins(nodes: number): Promise<Row[]> {
     await timed("end the join", { kind: "nextStep", move, from: "clean" })
   }
   return [...times].map(([change, ms]) => ({ change, nodes: String(nodes), ms: median(ms), most: Math.max(...ms) }))
+}
+
+/** Up to 32 nodes join three and four racks, in both orders. More nodes join as machines, each of which is a rack. */
+function balance(nodes: number): Row[] {
+  if (nodes > MACHINE_NODES) return [balanceOf("machines of 32", nodes, (index) => Math.floor(index / MACHINE_NODES))]
+  return [3, 4].flatMap((racks) => [
+    balanceOf(`${racks}, joined in turn`, nodes, (index) => index % racks),
+    balanceOf(`${racks}, one after another`, nodes, (index) => Math.floor((index * racks) / nodes)),
+  ])
+}
+
+function balanceOf(racks: string, count: number, rackOf: (index: number) => number): Row {
+  const random = new SimulatedRandom(1)
+  const nodes: NodeDescriptor[] = []
+  const beforeMs = threadCpuMs()
+  while (nodes.length < count) {
+    const node = { ...member(nodes.length + 1, random), rack: `rack${rackOf(nodes.length)}` }
+    nodes.push({ ...node, tokens: allocateTokens({ nodes, schema: { keyspaces: [] } }, node, TOKENS, random) })
+  }
+  const ms = (threadCpuMs() - beforeMs) / count
+  const replication = parseReplication({ class: "NetworkTopologyStrategy", datacenter1: "3" }, 0)
+  const fractions = nodes.map(() => 0)
+  for (const { startHigh, endHigh, placement } of new TokenRing(nodes, new Map([["ks", replication]]), 1).ranges("ks"))
+    for (const node of placement.read) fractions[node - 1]! += (((endHigh - startHigh) >>> 0) / 2 ** 32) * (count / 3)
+  return {
+    racks,
+    nodes: String(count),
+    "least / mean": Math.min(...fractions),
+    "most / mean": Math.max(...fractions),
+    "ms per node": ms,
+  }
 }
 
 async function startWithSchema(nodes: number): Promise<SimulatedCluster> {

@@ -17,7 +17,10 @@ interface Group {
   readonly racks: Map<string, number>
 }
 
-interface Candidate {
+/** A node that can be a replica. */
+export interface Candidate {
+  /** Numbers the candidates of one walk from 0. */
+  readonly index: number
   readonly node: number
   readonly group: Group
   readonly rack: number
@@ -28,23 +31,41 @@ interface Candidate {
  * same index, the replicas of the range that the token ends, in ring order.
  */
 export function replicasByToken(owners: readonly (Site | null)[], replication: Replication): (readonly number[])[] {
-  const candidates = candidatesOf(owners, replication)
-  // The range after the last token wraps around, so its walk meets the nodes in the order of their first tokens.
-  let chosen: Candidate[] = []
-  for (const candidate of candidates.values()) if (isChosenAfter(chosen, candidate)) chosen.push(candidate)
+  const walk = new ReplicaWalk(owners, replication)
+  // The ring wraps around, so the first range follows the last.
+  let chosen = walk.first
   let replicas = chosen.map(nodeOf)
   const all = new Array<readonly number[]>(owners.length)
   for (let index = owners.length - 1; index >= 0; index--) {
-    const first = candidates.get(owners[index] ?? null)
-    if (first !== undefined && first !== chosen[0]) {
-      const later = chosen
-      chosen = [first]
-      for (const candidate of later) if (candidate !== first && isChosenAfter(chosen, candidate)) chosen.push(candidate)
-      replicas = chosen.map(nodeOf)
-    }
+    const later = chosen
+    chosen = walk.before(owners[index] ?? null, later)
+    if (chosen !== later) replicas = chosen.map(nodeOf)
     all[index] = replicas
   }
   return all
+}
+
+/** The single steps of `replicasByToken`. */
+export class ReplicaWalk {
+  readonly candidates: ReadonlyMap<Site | null, Candidate>
+  /** The replicas of the range that the first token ends. */
+  readonly first: readonly Candidate[]
+
+  constructor(owners: readonly (Site | null)[], replication: Replication) {
+    this.candidates = candidatesOf(owners, replication)
+    const chosen: Candidate[] = []
+    for (const candidate of this.candidates.values()) if (isChosenAfter(chosen, candidate)) chosen.push(candidate)
+    this.first = chosen
+  }
+
+  /** The replicas of a range that ends at a token of `owner`, given those of the next range. */
+  before(owner: Site | null, later: readonly Candidate[]): readonly Candidate[] {
+    const own = this.candidates.get(owner)
+    if (own === undefined || own === later[0]) return later
+    const chosen = [own]
+    for (const candidate of later) if (candidate !== own && isChosenAfter(chosen, candidate)) chosen.push(candidate)
+    return chosen
+  }
 }
 
 /** The nodes that can be replicas, in the order of their first tokens. */
@@ -61,7 +82,7 @@ function candidatesOf(owners: readonly (Site | null)[], replication: Replication
     const rackName = isSimple ? "" : owner.rack
     const rack = group.racks.get(rackName) ?? group.racks.size
     group.racks.set(rackName, rack)
-    candidates.set(owner, { node: owner.node, group, rack })
+    candidates.set(owner, { index: candidates.size, node: owner.node, group, rack })
   }
   return candidates
 }
@@ -75,6 +96,7 @@ function isChosenAfter(chosen: readonly Candidate[], { group, rack }: Candidate)
     isRepeat ||= other.rack === rack
   }
   if (count >= group.factor) return false
+  if (group.racks.size >= group.factor) return !isRepeat
   // A rack may repeat only if that leaves a place for every rack that has no replica yet.
   return !isRepeat || count + group.racks.size - racksAmong(chosen, group) < group.factor
 }

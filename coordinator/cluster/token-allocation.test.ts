@@ -1,6 +1,9 @@
 import { expect, test } from "vitest"
 import type { Random } from "../../runtime/random.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
+import { maxOf } from "../../data/arrays.ts"
+import { TokenRing } from "./placement.ts"
+import { type ReplicationOptions, parseReplication } from "./replication.ts"
 import { allocateTokens } from "./token-allocation.ts"
 
 /** A minimal random generator with the only two methods that token allocation uses. */
@@ -26,16 +29,51 @@ function ownedFractionsOf(nodes: readonly NodeDescriptor[]): number[] {
   return [...byNode.values()]
 }
 
-function cluster(count: number, seed: number): NodeDescriptor[] {
+function cluster(
+  count: number,
+  seed: number,
+  siteOf: (index: number) => Partial<NodeDescriptor> = () => ({}),
+  keyspaces: { replication: ReplicationOptions }[] = [],
+): NodeDescriptor[] {
   const nodes: NodeDescriptor[] = []
-  for (let node = 1; node <= count; node++)
-    nodes.push({
-      node,
-      state: "normal",
-      tokens: allocateTokens(nodes, 16, random(seed + node)),
-    } as unknown as NodeDescriptor)
+  for (let node = 1; node <= count; node++) {
+    const joiner = { node, state: "normal", dataCenter: "dc1", rack: "a", ...siteOf(node - 1) } as NodeDescriptor
+    nodes.push({ ...joiner, tokens: allocateTokens({ nodes, schema: { keyspaces } }, joiner, 16, random(seed + node)) })
+  }
   return nodes
 }
+
+/** The largest relative difference between the data on a node and the mean. */
+function imbalanceOf(nodes: readonly NodeDescriptor[], factors: ReplicationOptions = { dc1: "3" }): number {
+  const replication = parseReplication({ class: "NetworkTopologyStrategy", ...factors }, 0)
+  const fractions = new Map(nodes.map(({ node }) => [node, 0]))
+  for (const { startHigh, endHigh, placement } of new TokenRing(nodes, new Map([["ks", replication]]), 1).ranges("ks"))
+    for (const node of placement.read)
+      fractions.set(node, (fractions.get(node) ?? 0) + ((endHigh - startHigh) >>> 0) / 2 ** 32)
+  return maxOf([...fractions.values()].map((fraction) => Math.abs((fraction * nodes.length) / replication.factor - 1)))
+}
+
+test.each([1, 2, 3, 4, 6, 24])("24 nodes that join %i racks in turn are within 15 percent of the mean", (racks) => {
+  expect(imbalanceOf(cluster(24, racks, (index) => ({ rack: `r${index % racks}` })))).toBeLessThan(0.15)
+})
+
+test.each([2, 8, 32])(
+  "nodes that join in whole racks of %i are within 15 percent after each rack",
+  (size) => {
+    const nodes = cluster(5 * size, size, (index) => ({ rack: `r${Math.floor(index / size)}` }))
+    for (let racks = 2; racks <= 5; racks++) expect(imbalanceOf(nodes.slice(0, racks * size))).toBeLessThan(0.15)
+  },
+  120_000,
+)
+
+test("each data centre is balanced by itself, also for the factors of existing keyspaces", () => {
+  const replication = { class: "NetworkTopologyStrategy", dc1: "5", dc2: "5" }
+  const nodes = cluster(40, 1, (index) => ({ dataCenter: index < 20 ? "dc1" : "dc2", rack: `r${index % 5}` }), [
+    { replication },
+  ])
+  expect(imbalanceOf(nodes, replication)).toBeLessThan(0.15)
+  expect(new Set(nodes.flatMap(({ tokens }) => tokens)).size).toBe(40 * 16)
+})
 
 test("every node owns about the same fraction of the ring, at any cluster size", () => {
   for (const count of [1, 2, 3, 4, 7, 12]) {

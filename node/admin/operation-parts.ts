@@ -28,8 +28,7 @@ export function operationParts(parts: NodeParts): OperationParts {
       clock,
       isAlive: (node) => heartbeats.isAlive(node),
       loadOf: (node) => (node === self ? loadBytes(metadata, store) : heartbeats.loadOf(node)),
-      newTokens: () =>
-        allocateTokens(metadata.current().nodes.values(), parts.config.tokensPerNode, parts.ports.random),
+      newTokens: () => allocateTokens(metadata.state(), parts.config, parts.config.tokensPerNode, parts.ports.random),
       voters: () => metadata.voters,
       mover: parts.mover,
       clockSkew: parts.clockSkew,

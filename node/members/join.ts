@@ -285,7 +285,7 @@ async function admit(
     ...requester,
     node: number,
     state: "normal",
-    tokens: tokens === 0 ? [] : allocateTokens(nodes, tokens, ports.random),
+    tokens: tokens === 0 ? [] : allocateTokens({ ...metadata.state(), nodes }, requester, tokens, ports.random),
   }
   await metadata.propose({ kind: "node", node })
   log.info(`${formatEndpoint(node.listenAddress, node.listenPort)} state jump to NORMAL`)
@@ -340,7 +340,7 @@ async function admitWithStreaming(
     ...requester,
     node: isRequestedNumberFree ? requester.node : state.lastNode + 1,
     state: "joining",
-    tokens: dead?.tokens ?? allocateTokens(nodes, tokens, ports.random),
+    tokens: dead?.tokens ?? allocateTokens({ ...metadata.state(), nodes }, requester, tokens, ports.random),
   }
   const move = { kind: dead === undefined ? "join" : "replace", node: node.node, replaced: dead?.node ?? 0 } as const
   const change: MoveChange =

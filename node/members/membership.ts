@@ -137,7 +137,11 @@ export function isFirstSeed(config: NodeConfig): boolean {
 /** Creates a new cluster with this node as its only member and voter. */
 export function beginCluster(config: NodeConfig, hostId: string, random: Random): Membership {
   const self = config.preferredNodeNumber ?? 1
-  const node = { ...describeSelf(config, hostId), node: self, tokens: allocateTokens([], config.tokensPerNode, random) }
+  const node = {
+    ...describeSelf(config, hostId),
+    node: self,
+    tokens: allocateTokens(emptyState(config.clusterName), config, config.tokensPerNode, random),
+  }
   return {
     self,
     state: { ...applyChange(emptyState(config.clusterName, random.uuid()), { kind: "node", node }), voters: [self] },
