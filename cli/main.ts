@@ -1,6 +1,7 @@
 // The entry point of the `belvedere` command line. Each command imports its heavy modules lazily.
 import { DIALECT_NAMES, type DialectName } from "../data/dialect.ts"
 import { existsSync } from "node:fs"
+import { availableParallelism } from "node:os"
 import { Command, InvalidArgumentError, Option } from "commander"
 import type { GuardrailSettings } from "../coordinator/guardrails/guardrail-settings.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
@@ -16,7 +17,9 @@ import {
 import { addNodeOptions, viewSemanticsOption } from "./options/node-options.ts"
 import { directoryPath } from "./options/path-option.ts"
 import { integer } from "./options/integer-option.ts"
-import { DEFAULTS, type NodeConfig } from "../node/settings/config.ts"
+import { automaticNodeCount } from "./options/node-count.ts"
+import { availableMemory } from "../node/settings/memory.ts"
+import { DEFAULTS, type MachineSlot, type NodeConfig } from "../node/settings/config.ts"
 import { ownVersion } from "../node/support/own-version.ts"
 import { type SecurityOptions, addSecurityOptions, securitySettings } from "../node/settings/security-settings.ts"
 import { type StorageOptions, addStorageOptions, storageSettings } from "../node/settings/storage-settings.ts"
@@ -263,7 +266,8 @@ interface NodeOptions extends ConfigFileOptions, StorageOptions, SecurityOptions
   readonly nativeAddress?: string
   readonly broadcastNativeAddress?: string
   readonly broadcastNativePort?: number
-  readonly nodes: number
+  readonly nodes: number | "auto"
+  readonly machineSlot?: MachineSlot
   readonly addresses?: readonly string[]
   readonly nativePort: number
   readonly listenPort: number
@@ -278,7 +282,7 @@ interface NodeOptions extends ConfigFileOptions, StorageOptions, SecurityOptions
   readonly clusterName: string
   readonly releaseVersion?: string
   readonly dataCenter: string
-  readonly rack: string
+  readonly rack?: string
   readonly tokens: number
   readonly joinRing: boolean
   readonly memtableSpace: number
@@ -310,11 +314,14 @@ async function runNodes(given: NodeOptions, args: readonly string[]): Promise<vo
     throw new Error("--view-semantics sql cannot be combined with --no-materialized-view-extensions")
   const options = await (await import("./options/resolve-addresses.ts")).resolveAddresses(given)
   const config = nodeConfig(options)
-  const { data, nodes, addresses } = options
+  const { data, addresses } = options
+  const resources = { cores: availableParallelism(), memoryBytes: availableMemory() }
+  const nodes = options.nodes === "auto" ? automaticNodeCount(options, resources) : options.nodes
   const isSingleNodeDirectory = nodes === 1 && existsSync(`${data}/metadata`)
   if (!isSingleNodeDirectory && existsSync(`${data}/node${nodes + 1}/metadata`))
     throw new Error(`${data} has the data of more nodes than ${nodes}: set --nodes to their number`)
-  if (nodes > 1) return (await import("./several-nodes.ts")).runSeveralNodes(config, options, args)
+  if (options.nodes !== 1 && !isSingleNodeDirectory)
+    return (await import("./several-nodes.ts")).runSeveralNodes(config, { ...options, nodes }, args)
   if (addresses?.includes(config.address) === false) throw new Error("--addresses requires --nodes greater than 1")
   await (await import("../node/process/node-process.ts")).runNodeProcess(config)
 }
@@ -343,7 +350,9 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     ...(options.nodeNumber === undefined ? {} : { preferredNodeNumber: options.nodeNumber }),
     onStaleData: options.onStaleData,
     dataCenter: options.dataCenter,
-    rack: options.rack,
+    rack: options.rack ?? DEFAULTS.rack,
+    hasDefaultRack: options.rack === undefined,
+    machine: options.machineSlot,
     tokensPerNode: options.tokens,
     joinRing: options.joinRing,
     settingWarnings: settingWarnings(options),

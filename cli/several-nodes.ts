@@ -3,7 +3,8 @@
 //
 // All nodes get the same command line, followed by their own data directory and their own address or ports. They divide
 // the machine's memory and are in the same rack. They start and stop together, so that a supervisor of this process
-// supervises all of them.
+// supervises all of them. They also share a machine id, by which the cluster admits, replaces and removes them together.
+import { randomUUID } from "node:crypto"
 import { existsSync } from "node:fs"
 import type { NodeConfig } from "../node/settings/config.ts"
 import { LocalNode, type NodeIpcMessage } from "../node/local/local-node.ts"
@@ -11,6 +12,9 @@ import { createLog } from "../node/support/log.ts"
 import { NODE_COUNT_VARIABLE } from "../node/settings/memory.ts"
 import { onStopSignal } from "../node/process/stop-signals.ts"
 import { formatEndpoint, parseEndpoint } from "../runtime/endpoint.ts"
+import { makeDurableDirectory, readStateFile, writeStateFile } from "../node/support/state-file.ts"
+import { RealDisk } from "../runtime/real/real-disk.ts"
+import { formatSlot } from "./options/node-count.ts"
 
 export interface MachineOptions {
   readonly nodes: number
@@ -27,23 +31,19 @@ type NodePlacement = Pick<
 
 /**
  * Starts the nodes, and exits the process once they have stopped. `args` are the arguments after `belvedere node`.
- * Throws if the options conflict.
+ * Rejects if the options conflict.
  */
-export function runSeveralNodes(config: NodeConfig, options: MachineOptions, args: readonly string[]): void {
+export async function runSeveralNodes(
+  config: NodeConfig,
+  options: MachineOptions,
+  args: readonly string[],
+): Promise<void> {
   const log = createLog(config.logLevel, (line) => process.stdout.write(line))
   const placements = placementsOf(config, options)
-  const localEndpoints = placements.map(({ broadcastAddress, listenPort }) =>
-    formatEndpoint(broadcastAddress, listenPort),
-  )
-  // A seed without a port refers to the first node on that machine. Add the port explicitly, because the other nodes
-  // would assume their own port.
-  const seeds = (
-    options.seeds === undefined
-      ? localEndpoints
-      : config.seeds
-          .map((seed) => parseEndpoint(seed, config.listenPort))
-          .map(({ address, port }) => formatEndpoint(address, port))
-  ).join(",")
+  const seeds = seedsOf(config, options, placements).join(",")
+  const id = await openMachineId(config.dataDirectory)
+  // `--nodes auto` counts these directories at the next start, even if this one is interrupted.
+  for (const { dataDirectory } of placements.toReversed()) new RealDisk().makeDirectory(dataDirectory)
   process.env[NODE_COUNT_VARIABLE] = String(placements.length)
   process.stdout.on("error", () => undefined)
   const stop = async (code: number): Promise<void> => {
@@ -61,6 +61,8 @@ export function runSeveralNodes(config: NodeConfig, options: MachineOptions, arg
           ...args.filter((arg) => index === 0 || arg !== "--begin"),
           "--seeds",
           seeds,
+          "--machine-slot",
+          formatSlot({ id, index, nodes: placements.length }),
           ...placementArgs(placement, config),
         ],
         // Suppress each node's "Startup complete". Tools wait for that line, so it is logged once, when all nodes are
@@ -88,10 +90,29 @@ export function runSeveralNodes(config: NodeConfig, options: MachineOptions, arg
   for (const node of nodes) node.start().catch(() => undefined)
 }
 
+function seedsOf(config: NodeConfig, options: MachineOptions, placements: readonly NodePlacement[]): string[] {
+  if (options.seeds === undefined)
+    return placements.map(({ broadcastAddress, listenPort }) => formatEndpoint(broadcastAddress, listenPort))
+  // A seed without a port refers to the first node on that machine. Add the port explicitly, because the other nodes
+  // would assume their own port.
+  return config.seeds
+    .map((seed) => parseEndpoint(seed, config.listenPort))
+    .map(({ address, port }) => formatEndpoint(address, port))
+}
+
+/** Reads the state file `machine`, which holds `{ id }`, and creates it at the first start. */
+async function openMachineId(directory: string): Promise<string> {
+  const disk = new RealDisk()
+  const saved = readStateFile(disk, `${directory}/machine`) as { readonly id: string } | null
+  if (saved !== null) return saved.id
+  const id = randomUUID()
+  await makeDurableDirectory(disk, directory)
+  await writeStateFile(disk, directory, "machine", { id })
+  return id
+}
+
 function placementsOf(config: NodeConfig, { nodes, addresses }: MachineOptions): NodePlacement[] {
   const { dataDirectory } = config
-  if (config.replace !== undefined)
-    throw new Error("--replace applies to a single node: start that node on its own, with its directory and ports")
   if (existsSync(`${dataDirectory}/metadata`))
     throw new Error(
       `${dataDirectory} is the data directory of a single node: move its contents into the subdirectory node1`,

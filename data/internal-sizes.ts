@@ -97,6 +97,8 @@ export const DEFAULT_SIZES = {
   streamChunkBytes: 32 << 20,
   repairPageRows: 500,
   repairPageBytes: 1 << 20,
+  /** In a cluster of more nodes, the metadata leader collects the reports that end a step of a range movement. */
+  directReportNodes: 8,
   /** Hints in flight to one peer. */
   hintBatch: 64,
   hintFileBytes: 4 << 20,

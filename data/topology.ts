@@ -28,6 +28,8 @@ export interface NodeDescriptor {
   readonly state: NodeState
   readonly dataCenter: string
   readonly rack: string
+  /** The id of the machine, if the node runs under `--nodes`. See coordinator/cluster/machines.ts. */
+  readonly machine?: string
   /** The address and port for internode connections. */
   readonly listenAddress: string
   readonly listenPort: number

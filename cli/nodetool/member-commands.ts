@@ -42,12 +42,25 @@ interface MoveProgress {
   readonly removing?: readonly string[]
 }
 
+/** The response to `status`. Older releases send only some of the fields. */
+interface Status {
+  readonly members: readonly ListedMember[]
+  readonly heldTombstones?: readonly HeldBytes[]
+  readonly warnings?: readonly string[]
+}
+
+interface DecommissionOptions {
+  readonly force: boolean
+  readonly machine: boolean
+  readonly with?: string
+}
+
 const POLL_MS = 500
 
 export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
   const membersOf = async (parameters: Parameters): Promise<readonly ListedMember[]> =>
     ((await ask("status", parameters)) as unknown as { members: readonly ListedMember[] }).members
-  addReport<{ members: readonly ListedMember[]; heldTombstones?: readonly HeldBytes[] }>(
+  addReport<Status>(
     tool,
     ask,
     {
@@ -56,25 +69,23 @@ export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
       options: [["-r, --resolve-ip", "accepted for compatibility; addresses are always printed"]],
       parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
     },
-    ({ members, heldTombstones }) => statusText(members, heldTombstones),
+    ({ members, heldTombstones, warnings }) => statusText(members, heldTombstones, warnings),
   )
   tool
     .command("decommission")
     .description("stream this node's data to the other nodes, and leave the cluster")
     .option("-f, --force", "proceed even if fewer nodes remain than a keyspace's replication factor", false)
-    .action(({ force }: { force: boolean }) =>
-      run(async () => {
-        await ask("decommission", force ? [["force", ""]] : [])
-        await followOwn(ask, ({ members, self }) => !members.some(({ hostId }) => hostId === self))
-      }),
-    )
+    .option("--machine", "decommission all nodes of this node's machine, in one range movement", false)
+    .option("--with <nodes>", "host ids or addresses of other nodes that leave in the same movement, comma separated")
+    .action((options: DecommissionOptions) => run(() => decommission(ask, options)))
   tool
     .command("removenode <host> [host-of-abort]")
     .description(
       "remove a dead node by host id, and restore its replicas on other nodes. " +
         "`removenode status` shows the removal in progress, `removenode abort [host]` aborts it",
     )
-    .action((host: string, aborted: string | undefined) =>
+    .option("--machine", "remove all nodes of the dead node's machine, in one range movement", false)
+    .action((host: string, aborted: string | undefined, { machine }: { machine: boolean }) =>
       run(async () => {
         if (host === "abort") {
           return ask.print(abortedText(await ask("abortremovenode", aborted === undefined ? [] : [["node", aborted]])))
@@ -90,7 +101,7 @@ export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
             `RemovalStatus: ${removed === undefined ? "No token removals in process." : `Removing node ${removed.hostId}.`}\n`,
           )
         }
-        await removeNode(ask, await memberName(ask, host))
+        await removeNode(ask, await memberName(ask, host), machine)
       }),
     )
   tool
@@ -114,9 +125,35 @@ export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
   addAbortCommands(tool, ask)
 }
 
-async function removeNode(ask: PrintingRequester, host: string): Promise<void> {
-  await ask("removenode", [["host", host]])
-  await follow(ask, (progress) => isRemoved(progress, host))
+async function decommission(
+  ask: PrintingRequester,
+  { force, machine, with: hosts }: DecommissionOptions,
+): Promise<void> {
+  if (machine || hosts !== undefined) await checkJointMoves(ask)
+  await ask("decommission", [
+    ...flag("force", force),
+    ...flag("machine", machine),
+    ...(hosts === undefined ? [] : [["hosts", hosts] as const]),
+  ])
+  await followOwn(ask, ({ members, self }) => !members.some(({ hostId }) => hostId === self))
+}
+
+async function removeNode(ask: PrintingRequester, host: string, isMachine: boolean): Promise<void> {
+  if (isMachine) await checkJointMoves(ask)
+  const { hostIds = [host] } = (await ask("removenode", [["host", host], ...flag("machine", isMachine)])) as {
+    hostIds?: string[]
+  }
+  await follow(ask, (progress) => hostIds.every((hostId) => isRemoved(progress, hostId)))
+}
+
+/** An older node would ignore the options, and act on a single node. Its `status` lacks `warnings`. */
+async function checkJointMoves(ask: PrintingRequester): Promise<void> {
+  if (!("warnings" in (await ask("status", []))))
+    throw new Error("--machine and --with require the node to be upgraded")
+}
+
+function flag(name: string, isSet: boolean): Parameters {
+  return isSet ? [[name, ""]] : []
 }
 
 function isRemoved({ members, removing }: MoveProgress, host: string): boolean {
@@ -172,7 +209,11 @@ function heldText({ reason, bytes, explanation }: HeldBytes): string {
   return `${level}: this node cannot purge about ${sizeText(bytes)} of tombstones, because ${explanation}\n`
 }
 
-export function statusText(members: readonly ListedMember[], held: readonly HeldBytes[] = []): string {
+export function statusText(
+  members: readonly ListedMember[],
+  held: readonly HeldBytes[] = [],
+  warnings: readonly string[] = [],
+): string {
   const centers = [...new Set(members.map(({ dataCenter }) => dataCenter))].sort()
   return (
     centers
@@ -195,6 +236,7 @@ export function statusText(members: readonly ListedMember[], held: readonly Held
       .join("\n") +
     "\n" +
     members.map(skewWarning).join("") +
+    warnings.map((warning) => `Warning: ${warning}\n`).join("") +
     held.map(heldText).join("")
   )
 }

@@ -7,7 +7,7 @@ import { formatEndpoint, namesEndpoint, parseEndpoint } from "../../runtime/endp
 
 const HOST_ID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i
 /** The operations whose parameters can name members, and those parameters. Each holds a comma-separated list. */
-const MEMBER_OPERATION = /^(abort\w+|assassinate|repair|truncatehints)$/
+const MEMBER_OPERATION = /^(abort\w+|assassinate|decommission|repair|truncatehints)$/
 const MEMBER_PARAMETERS = ["node", "ip", "address", "hosts", "endpoint"]
 
 /** Applies memberName to the parameters of an operation. */

@@ -9,6 +9,7 @@ import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
 import { addConfigFileOptions } from "./config-file.ts"
 import { directoryPath } from "./path-option.ts"
 import { integer } from "./integer-option.ts"
+import { nodeCount, parseSlot } from "./node-count.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
 import { VIEW_SEMANTICS } from "../../data/view-semantics.ts"
 
@@ -28,10 +29,11 @@ function addProcessOptions(command: Command): void {
     .option("--data <directory>", "data directory of the node", directoryPath, ".belvedere/node1")
     .option(
       "--nodes <count>",
-      "run this many nodes, one per core, in subdirectories node1, node2 ... and on consecutive ports",
-      integer(1, 100),
+      "run this many nodes, or one per core with auto, in subdirectories node1, node2 ... and on consecutive ports",
+      nodeCount,
       1,
     )
+    .addOption(new Option("--machine-slot <slot>").argParser(parseSlot).hideHelp())
     .option(
       "--addresses <list>",
       "with --nodes: one address per node, so that all use the same client and internode ports",
@@ -64,7 +66,10 @@ function addMembershipOptions(command: Command): void {
         .argParser(integer(1, 65535))
         .hideHelp(),
     )
-    .option("--replace <node>", "address or host id of a dead node to replace, if the data directory is empty")
+    .option(
+      "--replace <node>",
+      "address or host id of a dead node to replace (with --nodes: its whole machine), if the data directory is empty",
+    )
     .addOption(
       new Option(
         "--on-stale-data <action>",
@@ -78,7 +83,7 @@ function addMembershipOptions(command: Command): void {
       releaseVersion,
     )
     .option("--data-center <name>", "data centre", DEFAULTS.dataCenter)
-    .option("--rack <name>", "rack", DEFAULTS.rack)
+    .option("--rack <name>", `rack (default: ${DEFAULTS.rack}, or one per machine in a cluster created with --nodes)`)
     .option("--tokens <count>", "number of tokens to take when joining", integer(1, 256), DEFAULTS.tokensPerNode)
     .option("--no-join-ring", "own no data and only coordinate requests, until nodetool join")
 }

@@ -68,6 +68,10 @@ test.each(["the same", "a new"])(
     })
     expect([cluster.state.move, cluster.state.nodes.length]).toEqual([null, 3])
     const emptied = { ...requester, hostId: cluster.simulation.random.uuid() }
+    expect(await cluster.wait(askToJoin(emptied, target))).toMatchObject({
+      reason: expect.stringContaining("gathering"),
+    })
+    await cluster.sleep(1000)
     expect((await cluster.wait(askToJoin(emptied, target))).kind).toBe("welcome")
   },
 )

@@ -22,8 +22,13 @@ export type Change =
   | { readonly kind: "schemaPatch"; readonly expected: Epoch; readonly patch: SchemaPatch; readonly owner?: string }
   /** Adds or updates a node. Rejected if its node id belongs to another host. */
   | { readonly kind: "node"; readonly node: NodeDescriptor }
-  /** Updates a member's addresses and ports. The other fields of the descriptor are ignored. */
-  | { readonly kind: "addresses"; readonly node: NodeDescriptor }
+  /**
+   * Updates a member's addresses and ports. The other fields of the descriptor are ignored. `machine` sets or, if it is
+   * null, removes the member's machine id, and requires FEATURE_LEVEL.largeClusters.
+   */
+  | { readonly kind: "addresses"; readonly node: NodeDescriptor; readonly machine?: string | null }
+  /** Applies all of the changes at one epoch, or none of them. Requires FEATURE_LEVEL.largeClusters. */
+  | { readonly kind: "batch"; readonly changes: readonly Change[] }
   | { readonly kind: "remove"; readonly node: number }
   | MoveChange
   /** Truncates a table and its views: all data written at an earlier epoch is discarded. */

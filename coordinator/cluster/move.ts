@@ -28,6 +28,8 @@ export interface Move {
   readonly node: number
   /** The dead node that `node` replaces, or 0 if there is none. */
   readonly replaced: number
+  /** In a joint move, the other nodes that do the same as `node`. Use `subjectsOf` to get all of them. */
+  readonly companions?: readonly number[]
   readonly step: "copy" | "switch" | "clean"
   /** The epoch at which the current step started. */
   readonly since: Epoch
@@ -44,12 +46,17 @@ export interface Move {
 /** The nodes that lost ranges through ALTER KEYSPACE, by keyspace name. */
 export type DroppedReplicas = Readonly<Record<string, readonly number[]>>
 
+/** One node's reason for a move. */
+export interface MoveStart {
+  readonly move: Pick<Move, "kind" | "node" | "replaced">
+  /** The new node, or the member with its new tokens. */
+  readonly descriptor: NodeDescriptor | null
+}
+
 export type MoveChange =
-  | {
-      readonly kind: "beginMove"
-      readonly move: Pick<Move, "kind" | "node" | "replaced">
-      /** The new node, or the member with its new tokens. */ readonly descriptor: NodeDescriptor | null
-    }
+  | ({ readonly kind: "beginMove" } & MoveStart)
+  /** Starts one move for several nodes, all of the same kind. Requires FEATURE_LEVEL.largeClusters. */
+  | { readonly kind: "beginJointMove"; readonly starts: readonly MoveStart[] }
   /** Records that a node has finished the step. */
   | { readonly kind: "stepDone"; readonly move: Epoch; readonly step: Move["step"]; readonly node: number }
   /** Advances the move to the step after `from`. */

@@ -10,6 +10,10 @@
 // that a read from either set finds it. A node must not regain a range before it has removed its stale copy of that
 // range, because rows that were deleted in the meantime would be resurrected.
 //
+// In a joint move, several nodes join, leave, or are removed or replaced. Nothing above assumes that the old and the new
+// owners of a range overlap: quorums are counted in each set, and each new owner streams from enough old ones to find
+// every quorum write. A joint move succeeds or is aborted as a whole.
+//
 // A move can be aborted during the copy step. The old owners have every acknowledged write, so the move keeps them and
 // goes straight to the clean step. The switch is the point of no return.
 //
@@ -18,14 +22,15 @@
 import type { Epoch } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
-import type { DroppedReplicas, Move, MoveChange, Ownership } from "./move.ts"
+import type { DroppedReplicas, Move, MoveChange, MoveStart, Ownership } from "./move.ts"
 
 /**
  * Returns the fields of `state` that the change updates. Throws StaleSchemaError if the change does not fit the state.
  * The caller sets the state's `epoch` and `ringEpoch`.
  */
 export function applyMove(state: Ownership, change: MoveChange, epoch: Epoch): Partial<Ownership> {
-  if (change.kind === "beginMove") return beginMove(state, change, epoch)
+  if (change.kind === "beginMove") return beginMove(state, [change], epoch)
+  if (change.kind === "beginJointMove") return beginMove(state, change.starts, epoch)
   if (change.kind === "giveUp") return markLost(state, change, epoch)
   const { move } = state
   if (move === null || move.epoch !== change.move) throw new StaleSchemaError("the move is not the one in progress")
@@ -67,11 +72,34 @@ export function isLost({ nodes, move }: Pick<Snapshot, "nodes" | "move">, node: 
   )
 }
 
-function beginMove(
-  state: Ownership,
-  { move, descriptor }: MoveChange & { kind: "beginMove" },
-  epoch: Epoch,
-): Partial<Ownership> {
+/** The nodes that join, leave or change their tokens in the move. */
+export function subjectsOf(move: Move | null): readonly number[] {
+  return move === null || move.node === 0 ? [] : [move.node, ...(move.companions ?? [])]
+}
+
+/** The change that starts a move for all of `starts`. For a single node, every release understands it. */
+export function startOfMove(starts: readonly MoveStart[]): MoveChange {
+  const [only] = starts.length === 1 ? starts : []
+  return only === undefined ? { kind: "beginJointMove", starts } : { kind: "beginMove", ...only }
+}
+
+function beginMove(state: Ownership, starts: readonly MoveStart[], epoch: Epoch): Partial<Ownership> {
+  const [first, ...others] = starts.map(({ move }) => move)
+  if (first === undefined || others.some(({ kind }) => kind !== first.kind))
+    throw new StaleSchemaError("a move has exactly one kind")
+  let { nodes } = state
+  for (const start of starts) nodes = nodesAfterStart({ move: state.move, nodes }, start, epoch)
+  // This move takes over the cleanup of an unfinished one, including the snapshots that the cleanup must take first.
+  const dropped = state.move?.dropped
+  const move: Move = {
+    ...atCopyStart(first, epoch),
+    ...(others.length === 0 ? {} : { companions: others.map(({ node }) => node) }),
+    ...(dropped === undefined ? {} : { dropped }),
+  }
+  return { move, nodes }
+}
+
+function nodesAfterStart(state: Ownership, { move, descriptor }: MoveStart, epoch: Epoch): NodeDescriptor[] {
   const { kind } = move
   const subject = kind === "join" || kind === "replication" ? 0 : kind === "replace" ? move.replaced : move.node
   const old = state.nodes.find(({ node }) => node === subject)
@@ -91,14 +119,12 @@ function beginMove(
     if (others.some(({ node, hostId }) => node === descriptor.node || hostId === descriptor.hostId)) {
       throw new StaleSchemaError(`node ${descriptor.node} is a member`)
     }
-    if (others.some(({ tokens }) => tokens.some((token) => descriptor.tokens.includes(token))))
+    const wanted = new Set(descriptor.tokens)
+    if (others.some(({ tokens }) => tokens.some((token) => wanted.has(token))))
       throw new StaleSchemaError("a token is already in use")
     if (kind !== "tokens") nodes.push({ ...descriptor, state: "joining", epoch })
   }
-  // This move takes over the cleanup of an unfinished one, including the snapshots that the cleanup must take first.
-  const dropped = state.move?.dropped
-  const begun = { ...atCopyStart(move, epoch), ...(dropped === undefined ? {} : { dropped }) }
-  return { move: begun, nodes: nodes.sort((a, b) => a.node - b.node) }
+  return nodes.sort((a, b) => a.node - b.node)
 }
 
 /** Adds a replacement node to a replication move. The copy step restarts, since the future owners have changed. */
@@ -155,7 +181,7 @@ function markLost(
   // The move no longer waits for the lost node to stream, so that node must not take over ranges from live owners.
   if (move.kind === "replication") return { nodes: marked({ state: "leaving" }), move: atCopyStart(move, epoch) }
   const isPointless =
-    move.kind === "leave" || move.kind === "tokens" || (move.kind !== "remove" && move.node === number)
+    move.kind === "leave" || move.kind === "tokens" || (move.kind !== "remove" && subjectsOf(move).includes(number))
   return isPointless ? abandon({ move, nodes }, move, epoch) : { nodes }
 }
 
@@ -211,7 +237,7 @@ function abandon(state: Ownership, move: Move, since: Epoch): Partial<Ownership>
 function abort(state: Ownership, move: Move, since: Epoch): Partial<Ownership> {
   // A node whose removal is aborted stays lost, since no move has waited for it. The leader must not remove it again.
   const nodes = formerOwners(state).map((node): NodeDescriptor =>
-    move.kind === "remove" && node.node === move.node ? { ...node, lost: "replace", epoch: since } : node,
+    move.kind === "remove" && subjectsOf(move).includes(node.node) ? { ...node, lost: "replace", epoch: since } : node,
   )
   return { move: { ...atStep(move, "clean", since), isAborted: true }, nodes, readReplications: {} }
 }

@@ -146,19 +146,18 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
       )
     case "node":
       return applyNode(state, change.node, epoch)
-    case "addresses": {
-      const { hostId, listenAddress, listenPort, nativeAddress, nativePort } = change.node
-      const moved = { listenAddress, listenPort, nativeAddress, nativePort, epoch }
+    case "addresses":
+      return applyAddresses(state, change, epoch)
+    case "batch":
       return {
-        ...state,
+        ...change.changes.reduce((next, one) => applyChange({ ...next, epoch: state.epoch }, one), state),
         epoch,
-        nodes: state.nodes.map((node) => (node.hostId === hostId ? { ...node, ...moved } : node)),
       }
-    }
     case "remove":
       return applyRemove(state, change.node, epoch)
     case "giveUp":
     case "beginMove":
+    case "beginJointMove":
     case "nextStep":
     case "replaceInMove":
     case "abortMove":
@@ -342,6 +341,23 @@ function applyNode(state: MetadataState, descriptor: NodeDescriptor, epoch: Epoc
     nodes,
     lastNode: Math.max(state.lastNode, node.node),
   }
+}
+
+function applyAddresses(state: MetadataState, change: Change & { kind: "addresses" }, epoch: Epoch): MetadataState {
+  const { hostId, listenAddress, listenPort, nativeAddress, nativePort } = change.node
+  const moved = ({ machine: recorded, ...node }: NodeDescriptor): NodeDescriptor => {
+    const { machine = recorded ?? null } = change
+    return {
+      ...node,
+      listenAddress,
+      listenPort,
+      nativeAddress,
+      nativePort,
+      epoch,
+      ...(machine === null ? {} : { machine }),
+    }
+  }
+  return { ...state, epoch, nodes: state.nodes.map((node) => (node.hostId === hostId ? moved(node) : node)) }
 }
 
 function applyRemove(state: MetadataState, gone: number, epoch: Epoch): MetadataState {

@@ -5,23 +5,30 @@ import { isLost } from "./moves.ts"
 import { type ReplicationOptions, factorOf, parseReplication } from "./replication.ts"
 
 /**
- * Whether a keyspace with these options has a replica once the current move (range movement) has ended and the node
- * `without` is gone. A `without` of 0 excludes no node.
+ * Whether a keyspace with these options has a replica once the current move (range movement) has ended and the nodes
+ * `without` are gone.
  */
-export function hasFutureReplica({ nodes }: Snapshot, options: ReplicationOptions, without = 0): boolean {
+export function hasFutureReplica(
+  { nodes }: Snapshot,
+  options: ReplicationOptions,
+  without: readonly number[] = [],
+): boolean {
   const replication = parseReplication(options, 0)
   const willOwn = ({ node, state, lost, tokens, nextTokens = tokens }: NodeDescriptor): boolean =>
-    node !== without && (state === "normal" || state === "joining") && lost === undefined && nextTokens.length > 0
+    !without.includes(node) &&
+    (state === "normal" || state === "joining") &&
+    lost === undefined &&
+    nextTokens.length > 0
   return [...nodes.values()].some((node) => willOwn(node) && factorOf(replication, node.dataCenter) > 0)
 }
 
 /**
- * Returns a keyspace that would have no replica once the current move has ended and the node `without` is gone, or null
- * if there is none. A keyspace counts only if it has tables and a replica that has not been declared permanently lost
- * still has its data. `isDead` means that the data on the node `without` is already lost.
+ * Returns a keyspace that would have no replica once the current move has ended and the nodes `without` are gone, or
+ * null if there is none. A keyspace counts only if it has tables and a replica that has not been declared permanently
+ * lost still has its data. `isDead` means that the data on the nodes `without` is already lost.
  */
-export function strandedKeyspace(snapshot: Snapshot, without = 0, isDead = false): string | null {
-  const hasData = (node: number): boolean => !isLost(snapshot, node) && !(isDead && node === without)
+export function strandedKeyspace(snapshot: Snapshot, without: readonly number[] = [], isDead = false): string | null {
+  const hasData = (node: number): boolean => !isLost(snapshot, node) && !(isDead && without.includes(node))
   const stranded = snapshot.schemaDescriptor.keyspaces.find(
     ({ name, tables, replication }) =>
       tables.length > 0 &&

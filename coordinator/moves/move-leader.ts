@@ -2,6 +2,7 @@
 // next step once the nodes have finished the current one.
 import type { NodeId } from "../../runtime/network.ts"
 import {
+  type Change,
   type ClusterMetadata,
   type Liveness,
   MetadataUnavailableError,
@@ -9,10 +10,12 @@ import {
   StaleSchemaError,
 } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
-import type { Move, MoveChange } from "../cluster/move.ts"
-import { isLost } from "../cluster/moves.ts"
+import type { Move, MoveChange, MoveStart } from "../cluster/move.ts"
+import { isLost, startOfMove } from "../cluster/moves.ts"
+import { allowsJointChanges } from "../cluster/propose-all.ts"
 import { strandedKeyspace } from "../cluster/stranded-data.ts"
 import { awaitedNodes, droppedReplicas, isTrueOfQuorums } from "./move-ranges.ts"
+import type { StepReports } from "./step-reports.ts"
 
 export interface MoveLeaderOptions {
   readonly self: NodeId
@@ -27,16 +30,19 @@ export interface MoveLeaderOptions {
 
 export class MoveLeader {
   readonly #options: MoveLeaderOptions
+  readonly #reports: StepReports
   #isProposing = false
 
-  constructor(options: MoveLeaderOptions) {
+  constructor(options: MoveLeaderOptions, reports: StepReports) {
+    this.#reports = reports
     this.#options = options
   }
 
   /** Proposes the start or the next step of a move, if one is due. REQUIRES: this node leads the metadata log. */
   lead(snapshot: Snapshot): void {
     if (this.#isProposing) return
-    const change = snapshot.move === null ? queuedMove(snapshot) : this.#nextStep(snapshot, snapshot.move)
+    const change =
+      snapshot.move === null ? queuedMove(snapshot, this.#options.metadata) : this.#nextStep(snapshot, snapshot.move)
     if (change === null) return
     this.#isProposing = true
     const end = (): void => {
@@ -45,7 +51,7 @@ export class MoveLeader {
     tryToPropose(this.#options.metadata, change).then(end, end)
   }
 
-  #nextStep(snapshot: Snapshot, move: Move): MoveChange | null {
+  #nextStep(snapshot: Snapshot, move: Move): Change | null {
     const { metadata, needsLeaver, log } = this.#options
     const hasOlderMember = metadata.outdatedMember(FEATURE_LEVEL.operations) !== null
     const change = { kind: "nextStep", move: move.epoch, from: move.step } as const
@@ -54,7 +60,7 @@ export class MoveLeader {
       if (!this.#isSwitchApplied(snapshot, move) || needsLeaver()) return null
       return move.kind === "replication" && !hasOlderMember ? { ...change, dropped: droppedReplicas(snapshot) } : change
     }
-    if (!waitingFor.every((node) => move.done.includes(node))) return null
+    if (!waitingFor.every((node) => this.#reports.hasFinished(move, node))) return this.#progress(move)
     // Commands reject a change that leaves a keyspace without replicas, but two concurrent commands on different nodes
     // may each have passed that check.
     const stranded =
@@ -63,6 +69,14 @@ export class MoveLeader {
     if (hasOlderMember && move.kind === "replication") return null
     log(`Aborting the range movement: it would leave keyspace ${stranded} with no replica`)
     return { kind: hasOlderMember ? "abandonMove" : "abortMove", move: move.epoch }
+  }
+
+  /** The entry that logs the collected reports, if one is due. */
+  #progress(move: Move): Change | null {
+    const changes = this.#reports
+      .due(move)
+      .map((node): Change => ({ kind: "stepDone", move: move.epoch, step: move.step, node }))
+    return changes.length > 0 && allowsJointChanges(this.#options.metadata) ? { kind: "batch", changes } : null
   }
 
   /**
@@ -84,7 +98,7 @@ export class MoveLeader {
  * Proposes a change. Returns false if a conflicting change came first or there is no leader; the caller should then
  * check the state again.
  */
-export async function tryToPropose(metadata: ClusterMetadata, change: MoveChange): Promise<boolean> {
+export async function tryToPropose(metadata: ClusterMetadata, change: Change): Promise<boolean> {
   try {
     await metadata.propose(change)
     return true
@@ -94,12 +108,12 @@ export async function tryToPropose(metadata: ClusterMetadata, change: MoveChange
   }
 }
 
-/** The next move to start: the removal of a lost node, or a replication change whose data has not moved yet. */
-function queuedMove(snapshot: Snapshot): MoveChange | null {
-  const removed = [...snapshot.nodes.values()].find(({ lost }) => lost === "remove")
-  if (removed !== undefined) {
-    return { kind: "beginMove", move: { kind: "remove", node: removed.node, replaced: 0 }, descriptor: null }
-  }
+/** The next move to start: the removal of the lost nodes, or a replication change whose data has not moved yet. */
+function queuedMove(snapshot: Snapshot, metadata: ClusterMetadata): MoveChange | null {
+  const removals = [...snapshot.nodes.values()]
+    .filter(({ lost }) => lost === "remove")
+    .map(({ node }): MoveStart => ({ move: { kind: "remove", node, replaced: 0 }, descriptor: null }))
+  if (removals.length > 0) return startOfMove(allowsJointChanges(metadata) ? removals : removals.slice(0, 1))
   const hasUnreadReplicas = [...snapshot.schema.keyspaces.keys()].some(
     (keyspace) => snapshot.replication(keyspace).readers !== null,
   )

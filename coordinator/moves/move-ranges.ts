@@ -5,7 +5,7 @@ import type { Placement, Token, TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import type { DroppedReplicas } from "../cluster/move.ts"
-import { isLost } from "../cluster/moves.ts"
+import { isLost, subjectsOf } from "../cluster/moves.ts"
 import type { PlacedRange } from "../cluster/placement.ts"
 import { quorum, weakensQuorums } from "../cluster/consistency.ts"
 
@@ -81,7 +81,7 @@ export function awaitedNodes(snapshot: Snapshot, isLegacy = false): readonly Nod
   const receivers = [...schema.keyspaces.keys()].map((keyspace) => allReceivers(snapshot, keyspace, isLegacy))
   const copying = members.filter((node) => receivers.some((ofKeyspace) => ofKeyspace.has(node)))
   // A leaving node is awaited too, because it must deliver its hints, logged batches and pending view updates.
-  return move.kind === "leave" && !copying.includes(move.node) ? [...copying, move.node] : copying
+  return move.kind === "leave" ? [...new Set([...copying, ...subjectsOf(move)])] : copying
 }
 
 /** Whether, for every range, a quorum of the old owners and a quorum of the new owners satisfy `predicate`. */

@@ -9,7 +9,8 @@ import type { Timer } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import type { Move } from "../cluster/move.ts"
-import { isLost } from "../cluster/moves.ts"
+import { isLost, subjectsOf } from "../cluster/moves.ts"
+import { allowsJointChanges } from "../cluster/propose-all.ts"
 import { sourcesOfMove } from "./copy-sources.ts"
 import { type CleanupOptions, cleanUpAfterMove } from "./move-cleanup.ts"
 import { MoveLeader, type MoveLeaderOptions, tryToPropose } from "./move-leader.ts"
@@ -18,6 +19,7 @@ import { Checkpoint, type CheckpointFile } from "./checkpoint.ts"
 import { OwnershipCopy, type OwnershipCopyPlan } from "./ownership-copy.ts"
 import { Rebuild, type RebuildOptions, type RebuildOutcome } from "./rebuild.ts"
 import { StepFailure } from "./step-failure.ts"
+import { StepReports, type StepReportsOptions } from "./step-reports.ts"
 import { type DiskSpace, withinDiskSpace } from "./stream-space.ts"
 import type { CopierDeps, CopyStats } from "./copy-plan.ts"
 
@@ -28,7 +30,8 @@ const VIEW_UPDATES_TIMEOUT_MS = 30_000
 /** How long cleanup waits for live nodes that have not applied the clean step. */
 const SENDERS_TIMEOUT_MS = 10_000
 
-export interface MoverOptions extends CopierDeps, MoveLeaderOptions, CleanupOptions, RebuildOptions {
+export interface MoverOptions
+  extends CopierDeps, MoveLeaderOptions, CleanupOptions, RebuildOptions, StepReportsOptions {
   /** Whether this node leads the metadata log. */
   isLeader(): boolean
   /** Whether this node still has hints for live nodes, or unfinished logged batches. */
@@ -44,6 +47,7 @@ export interface MoverOptions extends CopierDeps, MoveLeaderOptions, CleanupOpti
 
 export class Mover {
   readonly #options: MoverOptions
+  readonly #reports: StepReports
   readonly #leader: MoveLeader
   readonly #rebuild: Rebuild
   readonly #failure: StepFailure
@@ -59,7 +63,8 @@ export class Mover {
 
   constructor(options: MoverOptions) {
     this.#options = options
-    this.#leader = new MoveLeader(options)
+    this.#reports = new StepReports(options, () => this.#checkMove())
+    this.#leader = new MoveLeader(options, this.#reports)
     this.#rebuild = new Rebuild(options, (plan) => this.#copyAll(plan))
     this.#failure = new StepFailure(options)
   }
@@ -136,18 +141,27 @@ export class Mover {
   }
 
   async #work(move: Move): Promise<void> {
-    const { self, clock } = this.#options
+    const { self } = this.#options
     const shouldContinue = (): boolean => {
       const now = this.#options.metadata.current().move
       return !this.#isStopped && now?.epoch === move.epoch && now.step === move.step
     }
     if (move.step === "copy") await this.#copy(move, shouldContinue)
     if (move.step === "clean") await this.#clean(move, shouldContinue)
-    if (move.step === "copy" && move.kind === "leave" && move.node === self) await this.handOver(shouldContinue)
-    while (shouldContinue() && !this.#options.metadata.current().move?.done.includes(self)) {
-      await tryToPropose(this.#options.metadata, { kind: "stepDone", move: move.epoch, step: move.step, node: self })
-      await clock.sleep(PAUSE_MS)
+    if (move.step === "copy" && move.kind === "leave" && subjectsOf(move).includes(self))
+      await this.handOver(shouldContinue)
+    while (shouldContinue() && !this.#options.metadata.current().move?.done.includes(self)) await this.#report(move)
+  }
+
+  /** Makes one attempt to report that this node has finished the step. */
+  async #report(move: Move): Promise<void> {
+    const { self, metadata, sizes, clock } = this.#options
+    if (metadata.current().nodes.size > sizes.directReportNodes && allowsJointChanges(metadata)) {
+      this.#reports.send(move)
+      return clock.sleep(RETRY_MS)
     }
+    await tryToPropose(metadata, { kind: "stepDone", move: move.epoch, step: move.step, node: self })
+    await clock.sleep(PAUSE_MS)
   }
 
   /** Waits until this node has delivered its hints and logged batches, and, up to a timeout, its view updates. */
@@ -221,8 +235,9 @@ export class Mover {
   }
 }
 
-function nameOf({ kind, node, replaced }: Move): string {
+function nameOf({ kind, node, replaced, companions }: Move): string {
+  const more = companions === undefined ? "" : ` and ${companions.length} more`
   if (kind === "replication") return "ALTER KEYSPACE"
-  if (kind === "replace") return `Node ${node} replacing node ${replaced}`
-  return `${{ join: "JOINING", leave: "LEAVING", tokens: "MOVING", remove: "REMOVING" }[kind]} node ${node}`
+  if (kind === "replace") return `Node ${node} replacing node ${replaced}${more}`
+  return `${{ join: "JOINING", leave: "LEAVING", tokens: "MOVING", remove: "REMOVING" }[kind]} node ${node}${more}`
 }

@@ -77,6 +77,7 @@ export const VERB = {
   hello: 66,
   clock: 67,
   viewsSettled: 72,
+  stepReport: 73,
 } as const
 
 /**

@@ -22,6 +22,7 @@ import { allTimeouts } from "../requests/coordinator-deps.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { Access } from "./access.ts"
 import { prepareReplicationChange } from "./schema-replication.ts"
+import { sharedMachineWarnings } from "../cluster/shared-machines.ts"
 import { clusterShape } from "../cluster/cluster-shape.ts"
 import { requiredRelease } from "../cluster/required-release.ts"
 import { resultBy } from "../requests/deadline.ts"
@@ -94,6 +95,9 @@ export async function executeSchema(
       else if (outcome.event.change === "DROPPED" && !coordinator.isAppliedByQuorums(outcome.event.keyspace, epoch)) {
         addWarning(reply, "The schema change is committed, but too few replicas are up to have applied it")
       }
+      if (outcome.event.target === "KEYSPACE")
+        for (const warning of sharedMachineWarnings(metadata.current(), [outcome.event.keyspace]))
+          addWarning(reply, warning)
       reply.schemaChange(outcome.event)
       return
     } catch (error) {

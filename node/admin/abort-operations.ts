@@ -6,6 +6,7 @@
 import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import type { Move, MoveChange } from "../../coordinator/cluster/move.ts"
+import { subjectsOf } from "../../coordinator/cluster/moves.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { type MemberParts, blockersOf } from "./member-operations.ts"
 import { moveName } from "./move-waits.ts"
@@ -40,7 +41,7 @@ export async function abortBootstrap(parts: MemberParts, name: string | null): P
   const isJoining = (move: Move): boolean => {
     const member = parts.metadata.current().nodes.get(node)
     if (member !== undefined && stateOf(member) === "joining") return true
-    return move.node === node && (move.kind === "join" || move.kind === "replace")
+    return subjectsOf(move).includes(node) && (move.kind === "join" || move.kind === "replace")
   }
   return abort(parts, isJoining, `Can't abort bootstrap for ${listenAddress} since it is not bootstrapping`)
 }
@@ -108,7 +109,8 @@ async function abortOfNode(
 ): Promise<string> {
   await parts.metadata.catchUpToLatest()
   const member = name === null ? null : await memberNamed(parts, name)
-  const isTarget = (move: Move): boolean => move.kind === kind && move.node === (member?.node ?? move.node)
+  const isTarget = (move: Move): boolean =>
+    move.kind === kind && (member === null || subjectsOf(move).includes(member.node))
   return abort(parts, isTarget, member === null ? refusal : `${refusal} for ${member.listenAddress}`)
 }
 

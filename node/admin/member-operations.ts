@@ -6,7 +6,10 @@
 // that an operator has declared it permanently gone, to be removed or replaced. The change "markLost" sets that field.
 import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
-import type { MoveKind } from "../../coordinator/cluster/move.ts"
+import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
+import { nodesOnMachine } from "../../coordinator/cluster/machines.ts"
+import { startOfMove, subjectsOf } from "../../coordinator/cluster/moves.ts"
+import { proposeAll } from "../../coordinator/cluster/propose-all.ts"
 import { factorOf } from "../../coordinator/cluster/replication.ts"
 import { strandedKeyspace } from "../../coordinator/cluster/stranded-data.ts"
 import type { Mover } from "../../coordinator/moves/mover.ts"
@@ -82,7 +85,8 @@ const WAIT_TIMEOUT_MS = 5 * 60_000
  * A rebuild may wait much longer, because it changes no ownership and takes about as long as the movement it waits for.
  */
 const REBUILD_WAIT_TIMEOUT_MS = 24 * 3600_000
-const MOVING = "A range movement is already in progress: one node joins or leaves at a time."
+const MOVING = "A range movement is already in progress."
+const LEFT_ALONE = "This node is leaving without the others: run the command on one of them"
 const CLEANUP_UNSAFE = "Node is involved in cluster membership changes. Not safe to run cleanup."
 
 /**
@@ -139,57 +143,102 @@ function ownedFractionOf(snapshot: Snapshot, keyspace: string, node: number): nu
 /**
  * Starts to decommission this node, which streams its data to the new owners and leaves. Resolves once the movement has
  * begun. A node without tokens needs no movement: it delivers its hints, logged batches and view updates, and is then
- * removed.
+ * removed. `companions` leave in the same movement.
  */
-export async function decommission(parts: MemberParts, isForced: boolean): Promise<void> {
+export async function decommission(
+  parts: MemberParts,
+  isForced: boolean,
+  companions: readonly number[] = [],
+): Promise<void> {
   const { self, metadata } = parts
   const { nodes } = metadata.current()
   const own = nodes.get(self)
-  if (own === undefined || own.state === "leaving") return
-  if (own.tokens.length === 0 && own.nextTokens === undefined) {
+  const leaving = [self, ...companions]
+  if (own === undefined || leaving.every((node) => nodes.get(node)?.state === "leaving")) return
+  if (own.state === "leaving") throw new OperationError(LEFT_ALONE)
+  if (own.tokens.length === 0 && own.nextTokens === undefined && companions.length === 0) {
     await parts.mover.handOver()
     return propose(metadata, { kind: "remove", node: self })
   }
-  await beginOwnMove(parts, { kind: "leave", isForced }, (snapshot, ownDescriptor) => {
+  await beginOwnMove(parts, { kind: "leave", isForced, companions }, (snapshot) => {
+    const leavers = leaving.flatMap((node) => snapshot.nodes.get(node) ?? [])
+    if (leavers.length > 1) checkJointLeave(parts, leavers)
     const others = [...snapshot.nodes.values()].filter(
-      ({ node, state, tokens }) => node !== self && state === "normal" && tokens.length > 0,
+      ({ node, state, tokens }) => !leaving.includes(node) && state === "normal" && tokens.length > 0,
     )
     if (others.length === 0) {
       throw new OperationError("no other normal nodes in the ring; decommission would be pointless")
     }
-    const stranded = strandedKeyspace(snapshot, self)
+    const stranded = strandedKeyspace(snapshot, leaving)
     if (stranded !== null) {
       throw new OperationError(
         `Decommission would leave keyspace ${stranded} with no replica. ` +
           "Replicate it to another data centre, or drop it, first",
       )
     }
-    if (!isForced) checkFactors(snapshot, ownDescriptor, others)
+    if (!isForced) for (const { dataCenter } of leavers) checkFactors(snapshot, dataCenter, leavers, others)
     return null
   })
 }
 
-/**
- * Starts to remove a dead node. The new owners of its ranges stream them from the surviving replicas. A node without
- * tokens is removed immediately. Resolves once the removal has been recorded.
- */
-export async function removeNode(parts: MemberParts, id: string): Promise<void> {
-  const { self, metadata, isAlive } = parts
-  const { nodes, move } = metadata.current()
+/** The other nodes that leave with this one: those named, and with `isMachine` all on their machines and on this one. */
+export function companionsOf(
+  { self, hostId, metadata }: MemberParts,
+  names: readonly string[],
+  isMachine: boolean,
+): number[] {
+  const { nodes } = metadata.current()
+  if (!nodes.has(self)) return []
+  const isShared = (name: string): boolean =>
+    [...nodes.values()].filter((node) => namesEndpoint(name, node.listenAddress, node.listenPort)).length > 1
+  const shared = isMachine ? undefined : names.find(isShared)
+  if (shared !== undefined) throw new UsageError(`${shared} names several nodes: add the internode port`)
+  const named = [hostId, ...names].flatMap((name) => membersNamed(metadata.current(), name, isMachine))
+  return [...new Set(named.map(({ node }) => node))].filter((node) => node !== self)
+}
+
+/** The member with this host id or address, and with `isMachine` all others on its machine. */
+function membersNamed({ nodes }: Snapshot, name: string, isMachine: boolean): NodeDescriptor[] {
   const found = [...nodes.values()].find(
-    ({ hostId, listenAddress, listenPort }) => hostId === id || namesEndpoint(id, listenAddress, listenPort),
+    ({ hostId, listenAddress, listenPort }) => hostId === name || namesEndpoint(name, listenAddress, listenPort),
   )
   if (found === undefined) throw new OperationError("Host ID not found.")
-  if (found.node === self) throw new OperationError("Cannot remove self")
-  if (isAlive(found.node))
+  return isMachine ? nodesOnMachine(nodes.values(), found) : [found]
+}
+
+function checkJointLeave({ metadata, isAlive }: MemberParts, leavers: readonly NodeDescriptor[]): void {
+  const outdated = metadata.outdatedMember(FEATURE_LEVEL.largeClusters)
+  if (outdated !== null) throw new OperationError(outdatedMessage(outdated, "Decommissioning several nodes at once"))
+  const down = leavers.find(({ node }) => !isAlive(node))
+  if (down !== undefined)
     throw new OperationError(
-      `Node /${found.listenAddress} is alive and owns this ID. Use decommission command to remove it from the ring`,
+      `${formatEndpoint(down.listenAddress, down.listenPort)} is down: start it, or remove it first`,
     )
-  checkNotStranding(metadata.current(), found)
-  if (found.tokens.length === 0 && move?.node !== found.node)
-    await propose(metadata, { kind: "remove", node: found.node })
-  // The leader starts the movement as soon as no other one is in progress.
-  else if (found.lost !== "remove") await propose(metadata, { kind: "giveUp", node: found.node, fate: "remove" })
+}
+
+/**
+ * Starts to remove a dead node. The new owners of its ranges stream them from the surviving replicas. A node without
+ * tokens is removed immediately. With `isMachine`, all nodes of its machine are removed in one movement. Resolves with
+ * their host ids once the removal has been recorded.
+ */
+export async function removeNode(parts: MemberParts, id: string, isMachine = false): Promise<string[]> {
+  const { self, metadata, isAlive } = parts
+  const snapshot = metadata.current()
+  const dead = membersNamed(snapshot, id, isMachine)
+  if (dead.some(({ node }) => node === self)) throw new OperationError("Cannot remove self")
+  const alive = dead.find(({ node }) => isAlive(node))
+  if (alive !== undefined)
+    throw new OperationError(
+      `Node /${alive.listenAddress} is alive and owns this ID. Use decommission command to remove it from the ring`,
+    )
+  checkNotStranding(snapshot, dead)
+  const changes = dead.flatMap(({ node, tokens, lost }): Change[] => {
+    if (tokens.length === 0 && !subjectsOf(snapshot.move).includes(node)) return [{ kind: "remove", node }]
+    // The leader starts the movement as soon as no other one is in progress.
+    return lost === "remove" ? [] : [{ kind: "giveUp", node, fate: "remove" }]
+  })
+  await propose(metadata, changes)
+  return dead.map(({ hostId }) => hostId)
 }
 
 /**
@@ -208,31 +257,35 @@ export async function assassinate({ self, metadata, isAlive }: MemberParts, addr
     throw new OperationError(
       `Endpoint still alive: /${formatEndpoint(found.listenAddress, found.listenPort)} heartbeat changed while trying to assassinate it`,
     )
-  checkNotStranding(metadata.current(), found)
-  if (move?.step === "copy" && move.node === found.node)
+  checkNotStranding(metadata.current(), [found])
+  if (move?.step === "copy" && subjectsOf(move).includes(found.node))
     await propose(metadata, { kind: "abandonMove", move: move.epoch })
   if (metadata.current().nodes.has(found.node)) await propose(metadata, { kind: "remove", node: found.node })
 }
 
 /**
- * Throws if removing the node would leave a keyspace without replicas. That happens when ALTER KEYSPACE is moving the
- * keyspace away from live nodes, and the dead node is its last future replica.
+ * Throws if removing the nodes would leave a keyspace without replicas. That happens when ALTER KEYSPACE is moving the
+ * keyspace away from live nodes, and the dead nodes are its last future replicas.
  */
-function checkNotStranding(snapshot: Snapshot, { node, listenAddress }: NodeDescriptor): void {
+function checkNotStranding(snapshot: Snapshot, dead: readonly NodeDescriptor[]): void {
   const stranded =
     snapshot.move?.kind === "replication" && snapshot.move.step === "copy"
-      ? strandedKeyspace(snapshot, node, true)
+      ? strandedKeyspace(
+          snapshot,
+          dead.map(({ node }) => node),
+          true,
+        )
       : null
   if (stranded === null) return
   throw new OperationError(
-    `Removing ${listenAddress} would leave keyspace ${stranded} with no replica. ` +
+    `Removing ${dead[0]?.listenAddress} would leave keyspace ${stranded} with no replica. ` +
       "Replace the node, or abort the replication change first, with abortreplication",
   )
 }
 
-async function propose(metadata: ClusterMetadata, change: Change): Promise<void> {
+async function propose(metadata: ClusterMetadata, changes: Change | Change[]): Promise<void> {
   try {
-    await metadata.propose(change)
+    await proposeAll(metadata, [changes].flat())
   } catch (error) {
     if (error instanceof StaleSchemaError) throw new OperationError(`Ownership cannot change now: ${error.message}`)
     throw error
@@ -330,14 +383,20 @@ export function rangesToKeep({ self, metadata }: MemberParts, keyspace: string):
   return ownedRanges(snapshot, keyspace, self)
 }
 
-function checkFactors(snapshot: Snapshot, { dataCenter }: NodeDescriptor, others: readonly NodeDescriptor[]): void {
+function checkFactors(
+  snapshot: Snapshot,
+  dataCenter: string,
+  leavers: readonly NodeDescriptor[],
+  others: readonly NodeDescriptor[],
+): void {
   for (const { name } of snapshot.schema.keyspaces.values()) {
     const replication = snapshot.replication(name)
     const factor = factorOf(replication, dataCenter)
-    const { length } = others.filter((other) => replication.kind === "simple" || other.dataCenter === dataCenter)
+    const counts = (node: NodeDescriptor): boolean => replication.kind === "simple" || node.dataCenter === dataCenter
+    const { length } = others.filter(counts)
     if (isBuiltInKeyspace(name) || replication.kind === "local" || factor <= length) continue
     throw new OperationError(
-      `Not enough live nodes to maintain replication factor in keyspace ${name} (RF = ${factor}, N = ${length + 1}). Perform a forceful decommission to ignore.`,
+      `Not enough live nodes to maintain replication factor in keyspace ${name} (RF = ${factor}, N = ${length + leavers.filter(counts).length}). Perform a forceful decommission to ignore.`,
     )
   }
 }
@@ -347,10 +406,14 @@ type PrepareMove = (snapshot: Snapshot, own: NodeDescriptor) => NodeDescriptor |
 
 /** Starts a range movement for this node, after waiting for those in progress or queued. */
 function beginOwnMove(parts: MemberParts, request: MoveRequest, prepare: PrepareMove): Promise<void> {
-  return beginOnce(parts.metadata, request, () => waitAndBegin(parts, request.kind, prepare))
+  return beginOnce(parts.metadata, request, () => waitAndBegin(parts, request, prepare))
 }
 
-async function waitAndBegin(parts: MemberParts, kind: MoveKind, prepare: PrepareMove): Promise<void> {
+async function waitAndBegin(
+  parts: MemberParts,
+  { kind, companions = [] }: MoveRequest,
+  prepare: PrepareMove,
+): Promise<void> {
   const { self, metadata, clock } = parts
   const deadlineMs = clock.monotonicMs() + WAIT_TIMEOUT_MS
   const isOver = ({ move, nodes }: Snapshot): boolean =>
@@ -359,18 +422,19 @@ async function waitAndBegin(parts: MemberParts, kind: MoveKind, prepare: Prepare
     await waitForMove(parts, { errorPrefix: MOVING, deadlineMs, isOver })
     const snapshot = metadata.current()
     const own = snapshot.nodes.get(self)
-    if (own === undefined && kind === "leave") return
+    const subjects = [self, ...companions].filter((node) => snapshot.nodes.has(node))
+    if (subjects.length === 0 && kind === "leave") return
     if (own === undefined) throw new OperationError("This node has left the cluster.")
     const lost = [...snapshot.nodes.values()].find((node) => node.lost === "replace")
     if (lost !== undefined) {
       throw new OperationError(`Ownership cannot change now: ${lost.listenAddress} must first be removed or replaced`)
     }
     try {
-      return await propose(metadata, {
-        kind: "beginMove",
-        move: { kind, node: self, replaced: 0 },
-        descriptor: prepare(snapshot, own),
-      })
+      const descriptor = prepare(snapshot, own)
+      return await propose(
+        metadata,
+        startOfMove(subjects.map((node) => ({ move: { kind, node, replaced: 0 }, descriptor }))),
+      )
     } catch (error) {
       // If another movement started first, wait again.
       if (!(error instanceof OperationError) || metadata.current().ringEpoch === snapshot.ringEpoch) throw error

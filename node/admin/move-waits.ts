@@ -2,7 +2,7 @@
 // or takes too long.
 import type { ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Move } from "../../coordinator/cluster/move.ts"
-import { isLost } from "../../coordinator/cluster/moves.ts"
+import { isLost, subjectsOf } from "../../coordinator/cluster/moves.ts"
 import type { Mover } from "../../coordinator/moves/mover.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { OperationError } from "./operation-error.ts"
@@ -61,10 +61,11 @@ export function failuresOf({ metadata, mover }: Pick<WaitParts, "metadata" | "mo
     .map(([node, reason]) => `${snapshot.nodes.get(node)?.listenAddress}: ${reason}`)
 }
 
-export function moveName({ nodes }: Snapshot, { kind, node }: Move): string {
+export function moveName({ nodes }: Snapshot, { kind, node, companions }: Move): string {
   const name = MOVE_NAMES[kind]
   const address = nodes.get(node)?.listenAddress
-  return address === undefined ? name : `${name} of ${address}`
+  const more = companions === undefined ? "" : ` and ${companions.length} more`
+  return address === undefined ? name : `${name} of ${address}${more}`
 }
 
 /**
@@ -78,6 +79,8 @@ function downNodes({ metadata, isAlive }: WaitParts): string[] {
   const isAwaited = (node: number): boolean =>
     !isLost(snapshot, node) && !(move?.step === "clean" && move.done.includes(node))
   return [...snapshot.nodes.values()]
-    .filter(({ node, tokens }) => (tokens.length > 0 || node === move?.node) && isAwaited(node) && !isAlive(node))
+    .filter(
+      ({ node, tokens }) => (tokens.length > 0 || subjectsOf(move).includes(node)) && isAwaited(node) && !isAlive(node),
+    )
     .map(({ listenAddress }) => listenAddress)
 }

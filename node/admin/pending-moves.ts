@@ -3,11 +3,13 @@
 import type { ClusterMetadata } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { MoveKind } from "../../coordinator/cluster/move.ts"
 
-/** A node's request for a movement of its own. Requests with the same kind and token are for the same movement. */
+/** A node's request for a movement of its own. Requests with the same kind, token and companions are merged. */
 export interface MoveRequest {
   readonly kind: MoveKind
   /** The target of a token move. */
   readonly token?: string
+  /** The other nodes that leave in the same movement. */
+  readonly companions?: readonly number[]
   readonly isForced?: boolean
 }
 
@@ -25,12 +27,12 @@ const pendingByNode = new WeakMap<ClusterMetadata, Map<string, PendingMove>>()
  */
 export function beginOnce(
   metadata: ClusterMetadata,
-  { kind, token = "", isForced = false }: MoveRequest,
+  { kind, token = "", companions = [], isForced = false }: MoveRequest,
   begin: () => Promise<void>,
 ): Promise<void> {
   const pending = pendingByNode.get(metadata) ?? new Map<string, PendingMove>()
   pendingByNode.set(metadata, pending)
-  const key = `${kind} ${token}`
+  const key = `${kind} ${token} ${companions.join()}`
   const earlier = pending.get(key)
   if (earlier !== undefined && (earlier.isForced || !isForced)) return earlier.begun
   const begun = (earlier?.begun.catch(begin) ?? begin()).finally(() => {

@@ -1,4 +1,5 @@
 // The admin operations on membership and range movements. They are merged into OPERATIONS in operations.ts.
+import { sharedMachineWarnings } from "../../coordinator/cluster/shared-machines.ts"
 import { ringTokens } from "./cluster-reports.ts"
 import type { ReportParts } from "./report-parts.ts"
 import {
@@ -14,6 +15,7 @@ import {
   type MemberParts,
   assassinate,
   blockersOf,
+  companionsOf,
   decommission,
   joinRing,
   membersOf,
@@ -38,6 +40,7 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
       members: membersOf(members, parameters.get("keyspace")),
       self: members.hostId,
       heldTombstones: members.heldTombstones?.() ?? [],
+      warnings: placementWarnings(members, parameters.get("keyspace")),
     }),
   voters: ({ members }) => ({ voters: votersOf(members) }),
   ring: ({ members, system }, parameters) => ({
@@ -45,13 +48,13 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
     tokens: ringTokens(system),
   }),
   decommission: async ({ members }, parameters) => {
-    await decommission(members, parameters.has("force"))
+    const companions = companionsOf(members, parameters.get("hosts")?.split(",") ?? [], parameters.has("machine"))
+    await decommission(members, parameters.has("force"), companions)
     return {}
   },
-  removenode: async ({ members }, parameters) => {
-    await removeNode(members, parameters.get("host") ?? "")
-    return {}
-  },
+  removenode: async ({ members }, parameters) => ({
+    hostIds: await removeNode(members, parameters.get("host") ?? "", parameters.has("machine")),
+  }),
   assassinate: async ({ members }, parameters) => {
     await assassinate(members, parameters.get("address") ?? "")
     return {}
@@ -94,6 +97,12 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
       failures: failuresOf(members),
       blockers: blockersOf(members),
     }),
+}
+
+function placementWarnings({ metadata }: MemberParts, keyspace: string | null): string[] {
+  const snapshot = metadata.current()
+  const names = keyspace === null ? snapshot.schemaDescriptor.keyspaces.map(({ name }) => name) : [keyspace]
+  return sharedMachineWarnings(snapshot, names)
 }
 
 function nodeNamed(parameters: URLSearchParams): string | null {

@@ -13,6 +13,10 @@
 // id creates the cluster. A node that could not resolve its own name at startup learns that it is the first seed when
 // that seed responds with the node's own host id.
 //
+// Every request opens a connection, and members redirect all of them to the leader. If many nodes polled many seeds at
+// the full rate, they would starve the leader until it lost its majority. So only one address, the favourite, is polled
+// at the full rate, and the others share as much again.
+//
 // Limitation: an existing cluster goes unnoticed if all its members are down or cut off and the seeds list only this
 // node.
 import type { NodeNetwork } from "../../runtime/network.ts"
@@ -37,7 +41,10 @@ import { formatEndpoint, parseEndpoint } from "../../runtime/endpoint.ts"
  * attempt times out after as long.
  */
 const DISCOVERY_WAIT_MS = 3000
+/** The pause between two requests grows from the first to the second, which is below the leader's time of gathering. */
 const RETRY_MS = 50
+const MAX_RETRY_MS = 250
+const BACKOFF = 1.1
 const FIRST_PROGRESS_LOG_MS = 2000
 const PROGRESS_LOG_INTERVAL_MS = 30_000
 /** Limits the addresses that are polled, because any unauthenticated connection can add one. */
@@ -105,6 +112,8 @@ class ClusterSearch {
   #waitEndedAtMs = Infinity
   /** The addresses being polled, each with its latest response, or null if there is none yet. */
   readonly #latestResponses = new Map<string, LatestResponse | null>()
+  /** An address at which a member responds or, until there is one, the first seed. */
+  #favourite = ""
   #isDone = false
   #settle: { readonly resolve: (membership: Membership) => void; readonly reject: (error: Error) => void } | null = null
 
@@ -185,12 +194,14 @@ class ClusterSearch {
     )
       return
     this.#latestResponses.set(target, null)
+    this.#favourite ||= target
     void this.#pollUntilDone(target)
   }
 
   async #pollUntilDone(target: string): Promise<void> {
     const { clock } = this.#ports
-    while (!this.#isDone) {
+    if (target !== this.#favourite) await clock.sleep(RETRY_MS * (this.#latestResponses.size - 1))
+    for (let pauseMs = RETRY_MS; !this.#isDone; pauseMs = Math.min(MAX_RETRY_MS, pauseMs * BACKOFF)) {
       const askedMs = clock.monotonicMs()
       const answer = await askToJoin({ config: this.#config, hostId: this.#hostId, network: this.#network }, target)
       if (this.#isDone) return
@@ -199,8 +210,15 @@ class ClusterSearch {
       if (answer.kind === "welcome") this.#finish(answer.membership)
       else if (answer.kind === "refused") this.#refused(answer.reason)
       else this.#beginIfAlone()
-      await clock.sleep(RETRY_MS)
+      if (answer.kind === "later" && !this.#hasFoundMember) this.#favourite = target
+      // The first seed needs a fresh response from every address before it can create the cluster.
+      const isUrgent = target === this.#favourite || (this.#isFirst && !this.#hasFoundMember)
+      await clock.sleep(isUrgent ? pauseMs : pauseMs * this.#latestResponses.size)
     }
+  }
+
+  get #hasFoundMember(): boolean {
+    return this.#latestResponses.get(this.#favourite)?.answer.kind === "later"
   }
 
   #beginIfAlone(): void {

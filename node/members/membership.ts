@@ -1,6 +1,7 @@
 // A node's durable membership record (the state file `metadata`) and the descriptor with which the node presents
-// itself. find-cluster.ts makes a node a member; join.ts admits it.
+// itself. find-cluster.ts makes a node a member; join-server.ts admits it.
 import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { defaultRack } from "../../coordinator/cluster/machines.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
 import { type MetadataState, applyChange, emptyState } from "../../coordinator/cluster/snapshot.ts"
 import { withVectorsKept } from "../../cql/schema/upgraded-tables.ts"
@@ -99,6 +100,7 @@ export function describeSelf(config: NodeConfig, hostId: string): NodeDescriptor
     state: "normal",
     dataCenter: config.dataCenter,
     rack: config.rack,
+    ...(config.machine === undefined ? {} : { machine: config.machine.id }),
     listenAddress: config.broadcastAddress,
     listenPort: config.listenPort,
     nativeAddress: config.broadcastNativeAddress ?? advertisedNativeAddress(config),
@@ -137,11 +139,10 @@ export function isFirstSeed(config: NodeConfig): boolean {
 /** Creates a new cluster with this node as its only member and voter. */
 export function beginCluster(config: NodeConfig, hostId: string, random: Random): Membership {
   const self = config.preferredNodeNumber ?? 1
-  const node = {
-    ...describeSelf(config, hostId),
-    node: self,
-    tokens: allocateTokens(emptyState(config.clusterName), config, config.tokensPerNode, random),
-  }
+  const own = describeSelf(config, hostId)
+  const rack = config.hasDefaultRack === true ? defaultRack([], own) : own.rack
+  const tokens = allocateTokens(emptyState(config.clusterName), config, config.tokensPerNode, random)
+  const node = { ...own, rack, node: self, tokens }
   return {
     self,
     state: { ...applyChange(emptyState(config.clusterName, random.uuid()), { kind: "node", node }), voters: [self] },

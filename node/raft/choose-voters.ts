@@ -35,15 +35,19 @@ const sameRack: Domain = (a, b) => a.dataCenter === b.dataCenter && a.rack === b
 const sameNode: Domain = (a, b) => a.node === b.node
 
 /**
- * Returns a leaving voter without which the other voters have no majority, if there is one. It must hand its vote over
- * while it is still a member.
+ * Returns a leaving voter that must hand its vote over while it is still a member, if there is one. Only one voter may
+ * leave with its vote, and only if the others have a majority without it.
  */
 export function requiredLeavingVoter(
   voters: readonly number[],
   members: readonly NodeDescriptor[],
 ): number | undefined {
-  if (voters.length > 2) return undefined
-  return members.find(({ node, state }) => state === "leaving" && voters.includes(node))?.node
+  const leaving = leavingVoters(voters, members)
+  return voters.length > 2 && leaving.length === 1 ? undefined : leaving[0]?.node
+}
+
+function leavingVoters(voters: readonly number[], members: readonly NodeDescriptor[]): NodeDescriptor[] {
+  return members.filter(({ node, state }) => state === "leaving" && voters.includes(node))
 }
 
 /** Returns the voters after the next change, which adds or removes one, or null if nothing should change now. */
@@ -52,20 +56,24 @@ export function chooseVoters(electorate: Electorate): readonly number[] | null {
   const removed = voters.find((voter) => !members.some(({ node }) => node === voter))
   if (removed !== undefined) return without(voters, removed)
   const leaving = requiredLeavingVoter(voters, members)
-  return leaving === undefined ? stepTowards(bestVoters(electorate), electorate) : handOver(leaving, electorate)
+  return leaving === undefined ? stepTowards(bestVoters(electorate), electorate) : handOver(electorate)
 }
 
-function handOver(leaving: number, electorate: Electorate): readonly number[] | null {
-  const { voters, members } = electorate
-  const others = members.filter(({ node }) => node !== leaving)
-  if (voters.length > 1) {
-    const isTaken = others.some((member) => voters.includes(member.node) && isHealthy(member, electorate))
-    return isTaken ? without(voters, leaving) : null
-  }
-  // The successor will be the only voter, so prefer a normal member to a joining one, whose join may be aborted.
-  const hasNormal = others.some(({ state, lost }) => state === "normal" && lost === undefined)
-  const successor = others.find((member) => isCandidate(member, electorate) && !(hasNormal && isJoining(member)))
-  return successor === undefined ? null : [leaving, successor.node]
+function handOver(electorate: Electorate): readonly number[] | null {
+  const { self, voters, members } = electorate
+  // The leader goes last, so that there is at most one election.
+  const leaving = lowest(leavingVoters(voters, members), (member) => [
+    Number(isHealthy(member, electorate)),
+    Number(member.node === self),
+  ])
+  const rest = members.filter((member) => member !== leaving && voters.includes(member.node))
+  // The successor may become the only voter, so prefer a normal member to a joining one, whose join may be aborted.
+  const hasNormal = members.some(({ state, lost }) => state === "normal" && lost === undefined)
+  const successors = members.filter((member) => isCandidate(member, electorate) && !(hasNormal && isJoining(member)))
+  if (voters.length % 2 === 1 && successors.length > 0 && isHealthy(leaving, electorate))
+    return [...voters, lowest(successors, (member) => crowding(member, rest)).node]
+  const hasMajority = rest.filter((member) => isHealthy(member, electorate)).length * 2 > rest.length
+  return hasMajority ? without(voters, leaving.node) : null
 }
 
 function stepTowards(best: readonly NodeDescriptor[], electorate: Electorate): readonly number[] | null {

@@ -56,6 +56,10 @@ export interface NodeConfig {
   readonly preferredNodeNumber?: number
   readonly dataCenter: string
   readonly rack: string
+  /** Whether no setting names the rack. A new node may then get one that is derived from its machine. */
+  readonly hasDefaultRack?: boolean
+  /** Set for a node that `--nodes` runs. */
+  readonly machine?: MachineSlot | undefined
   readonly tokensPerNode: number
   /**
    * Cassandra's join_ring. If false, a node with an empty data directory takes no tokens and only coordinates requests.
@@ -119,6 +123,15 @@ export interface NodeConfig {
   /** Overrides DEFAULT_SIZES, the sizes of internal pages, chunks and batches. Only simulations set it. */
   readonly sizes?: InternalSizes
   readonly tuning?: Tuning
+}
+
+/** A node's place among those of its machine. */
+export interface MachineSlot {
+  /** The machine's random id. */
+  readonly id: string
+  /** From 0 to `nodes - 1`. */
+  readonly index: number
+  readonly nodes: number
 }
 
 /** Overrides that only tests and simulations set, to reach limits and background work with little data. */

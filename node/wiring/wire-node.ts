@@ -26,6 +26,7 @@ import { clusterNameFor, openIdentity } from "../support/identity.ts"
 import type { Log } from "../support/log.ts"
 import { endReplacement, putSupersededAside } from "../members/self-replacement.ts"
 import { type Membership, openMembership } from "../members/membership.ts"
+import { recordMachine } from "../members/recorded-machine.ts"
 import { withRecordedPlacement } from "../members/recorded-placement.ts"
 import type { NodePorts } from "../ports.ts"
 import { makeDurableDirectory } from "../support/state-file.ts"
@@ -118,6 +119,7 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
     storage.purging.tick()
     void cluster.peerAges.save((node) => nodes.has(node))
     void cluster.storeHealth.tick(storage.store)
+    if (wired().isReady) void recordMachine(cluster.metadata, cluster.self, config)
     const isKnown = (table: TableId): boolean => schema.tableById(table) !== null
     cluster.heartbeats.ownLoad = loadBytes(cluster.metadata, storage.store)
     measureDisk(wired())

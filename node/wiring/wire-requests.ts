@@ -211,6 +211,8 @@ function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coo
     checkpoint: stateFile(disk, config.dataDirectory, "copied"),
     rebuilding: stateFile(disk, config.dataDirectory, "rebuilding"),
     diskSpace: () => diskSpaceOf(base, metadata, store),
+    router: cluster.router,
+    leader: () => metadata.leader,
     isLeader: () => metadata.isLeader,
     needsLeaver: () => metadata.needsLeaver,
     cleanUp: async (table, owned) => operations?.cleanUp(table, owned),

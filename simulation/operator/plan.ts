@@ -49,6 +49,8 @@ export interface Plan {
   readonly overlaps: boolean
   /** Whether range movements are sometimes aborted. */
   readonly aborts: boolean
+  /** Whether several nodes may join, leave, or be removed or replaced in one movement. */
+  readonly joint: boolean
   readonly operations: number
   readonly kinds: readonly OperationKind[]
   /** Node settings for a run with an extension (extension.ts). They are never drawn. */
@@ -79,6 +81,7 @@ export function drawPlan(seed: number, { nodes: range, operations }: PlanOptions
     keepsHints: oneIn(random, 2),
     overlaps: oneIn(random, 2),
     aborts: oneIn(random, 3),
+    joint: oneIn(random, 2),
   }
 }
 

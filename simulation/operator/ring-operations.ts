@@ -38,13 +38,14 @@ export async function removeNode(operator: Operator): Promise<boolean> {
 }
 
 export async function replaceNode(operator: Operator): Promise<boolean> {
-  const {
-    world,
-    world: { fleet },
-    random,
-  } = operator
   const dead = await destroyMachine(operator)
   if (dead === null) return false
+  startReplacement(operator, dead)
+  await operator.superviseMove()
+  return true
+}
+
+export function startReplacement({ world, world: { fleet }, random }: Operator, dead: Machine): void {
   const { hostId } = dead
   const replacement = oneIn(random, 2) ? dead : fleet.add(dead.dataCenter, dead.rack)
   world.note(`replace ${dead.name} by ${replacement === dead ? "an empty disk" : replacement.name}`)
@@ -52,8 +53,6 @@ export async function replaceNode(operator: Operator): Promise<boolean> {
   else fleet.retire(dead)
   replacement.options = { replace: hostId }
   fleet.start(replacement)
-  await operator.superviseMove()
-  return true
 }
 
 export async function decommission(operator: Operator): Promise<boolean> {
@@ -183,13 +182,17 @@ export function chooseVictim({ healthy, supervisor, random }: Operator): Machine
 async function destroyMachine(operator: Operator): Promise<Machine | null> {
   const machine = chooseVictim(operator)
   if (machine === null) return null
-  operator.world.note(`${machine.name} dies and its disk is lost`)
-  operator.supervisor.loseData(machine)
-  operator.world.fleet.kill(machine)
-  machine.isOn = false
+  destroy(operator, machine)
   await operator.traffic.burst(100)
   await operator.passTime(pick(operator.random, [0, 0, 0, 4 * HOUR_MS, 2 * DAY_MS]))
   return machine
+}
+
+export function destroy({ world, supervisor }: Operator, machine: Machine): void {
+  world.note(`${machine.name} dies and its disk is lost`)
+  supervisor.loseData(machine)
+  world.fleet.kill(machine)
+  machine.isOn = false
 }
 
 export function startNew({ world }: Operator, dataCenter: string): Machine {

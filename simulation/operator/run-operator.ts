@@ -8,6 +8,7 @@ import type { SimulationResult } from "../scenario/simulate.ts"
 import { oneIn, pick } from "./draws.ts"
 import type { Extension } from "./extension.ts"
 import { checkConvergence, checkTables, readSerially } from "./final-check.ts"
+import { JOINT_OPERATIONS } from "./joint-operations.ts"
 import { changeGrace, cutOffDataCenter, fillChangeLog, pauseJoin } from "./long-faults.ts"
 import { fillDisk, outage, setWrongClock, slowLink } from "./machine-faults.ts"
 import { Operator } from "./operator.ts"
@@ -109,6 +110,8 @@ async function performOne(operator: Operator): Promise<void> {
   for (let draws = DRAWS_PER_OPERATION; draws > 0; draws--) {
     const kind = pick(random, plan.kinds)
     if (plan.kinds.includes("slow-link") && MOVEMENTS.has(kind)) await slowLink(operator, 0)
+    const joint = plan.joint ? JOINT_OPERATIONS[kind] : undefined
+    if (joint !== undefined && !oneIn(random, 4) && (await joint(operator))) return
     if (await OPERATIONS[kind](operator)) return
   }
 }

@@ -277,7 +277,7 @@ export class Supervisor {
       if (move === null && this.#isDue(`leave ${machine.name}`)) this.leaving.delete(machine)
     } else if (isMember && fleet.serving.includes(machine) && this.#isDue(`leave ${machine.name}`)) {
       void fleet.operate(machine, "decommission", parameters).then((refusal) => {
-        if (refusal === null || !/Not enough live nodes|pointless/.test(refusal)) return
+        if (refusal === null || !/Not enough live nodes|pointless|Host ID not found/.test(refusal)) return
         this.#world.note(`  refused: ${refusal}`)
         this.leaving.delete(machine)
       })

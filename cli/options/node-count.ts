@@ -1,0 +1,39 @@
+// The option --nodes of `belvedere node`, and the hidden option with which it tells each node its place.
+import { existsSync } from "node:fs"
+import { InvalidArgumentError } from "commander"
+import type { MachineSlot } from "../../node/settings/config.ts"
+import { integer } from "./integer-option.ts"
+
+const MAX_NODES = 100
+/** The least memory that `--nodes auto` leaves to each node. */
+const NODE_MEMORY_BYTES = 1 << 30
+
+export interface MachineResources {
+  readonly cores: number
+  readonly memoryBytes: number
+}
+
+export function nodeCount(text: string): number | "auto" {
+  return text === "auto" ? text : integer(1, MAX_NODES)(text)
+}
+
+/** Resolves `--nodes auto`. A data directory keeps its number of nodes, so that no data moves because of new hardware. */
+export function automaticNodeCount(
+  { data, addresses }: { readonly data: string; readonly addresses?: readonly string[] },
+  { cores, memoryBytes }: MachineResources,
+): number {
+  if (existsSync(`${data}/metadata`)) return 1
+  if (addresses !== undefined) return addresses.length
+  for (let count = MAX_NODES; count > 0; count--) if (existsSync(`${data}/node${count}`)) return count
+  return Math.max(1, Math.min(MAX_NODES, cores, Math.floor(memoryBytes / NODE_MEMORY_BYTES)))
+}
+
+export function formatSlot({ id, index, nodes }: MachineSlot): string {
+  return `${id}/${index}/${nodes}`
+}
+
+export function parseSlot(text: string): MachineSlot {
+  const [, id, index, nodes] = /^([\da-f-]{36})\/(\d+)\/(\d+)$/.exec(text) ?? []
+  if (id === undefined) throw new InvalidArgumentError("expected ID/INDEX/NODES")
+  return { id, index: Number(index), nodes: Number(nodes) }
+}

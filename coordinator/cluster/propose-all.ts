@@ -1,0 +1,16 @@
+import type { Change, ClusterMetadata } from "./cluster-metadata.ts"
+import { FEATURE_LEVEL } from "./features.ts"
+
+/**
+ * Proposes the changes as one log entry, because every entry costs every node a sync and a new snapshot. While a member
+ * runs an older release, they are proposed one by one. Rejects as `ClusterMetadata.propose` does.
+ */
+export async function proposeAll(metadata: ClusterMetadata, changes: readonly Change[]): Promise<void> {
+  if (changes.length > 1 && allowsJointChanges(metadata)) await metadata.propose({ kind: "batch", changes })
+  else for (const change of changes) await metadata.propose(change)
+}
+
+/** Whether every member understands batches and joint moves. */
+export function allowsJointChanges(metadata: ClusterMetadata): boolean {
+  return metadata.outdatedMember(FEATURE_LEVEL.largeClusters) === null
+}
