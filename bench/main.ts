@@ -16,6 +16,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   peers: async (args) => (await import("./peers.ts")).benchPeers(args),
   protocol: async () => (await import("./protocol.ts")).benchProtocol(),
   reads: async (args) => (await import("./reads.ts")).benchReads(args),
+  repair: async (args) => (await import("./repair.ts")).benchRepair(args),
   security: async (args) => (await import("./security.ts")).benchSecurity(args),
   restart: async (args) => (await import("./restart.ts")).benchRestart(args),
   scale: async (args) => (await import("./scale.ts")).benchScale(args),

@@ -138,11 +138,11 @@ async function stop(child: ChildProcess, directory: string | null): Promise<void
   if (directory !== null) rmSync(directory, { recursive: true, force: true })
 }
 
-export function nodetool(address: string, ...args: string[]): Promise<void> {
+export function nodetool(address: string, ...args: string[]): Promise<string> {
   return belvedere("nodetool", "--host", address, ...args)
 }
 
-/** Runs the `belvedere` command, and rejects if it fails. */
-export async function belvedere(...args: string[]): Promise<void> {
-  await promisify(execFile)(process.execPath, [LAUNCHER, ...args])
+/** Runs the `belvedere` command and returns its output. Rejects if it fails. */
+export async function belvedere(...args: string[]): Promise<string> {
+  return (await promisify(execFile)(process.execPath, [LAUNCHER, ...args])).stdout
 }

@@ -99,6 +99,13 @@ export const DEFAULT_SIZES = {
   repairPageBytes: 1 << 20,
   /** In a cluster of more nodes, the metadata leader collects the reports that end a step of a range movement. */
   directReportNodes: 8,
+  /** The row hashes in one message of a repair, and the memory for those of one scan on a replica. */
+  repairHashRows: 16_384,
+  repairHashBytes: 64 << 20,
+  /** Partitions that a repair reconciles concurrently. */
+  repairConcurrentReads: 64,
+  /** A table of at least this size keeps repair baselines. A smaller one is not worth their flushes. */
+  repairBaselineFromBytes: 4 << 20,
   /** Hints in flight to one peer. */
   hintBatch: 64,
   hintFileBytes: 4 << 20,

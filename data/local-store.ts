@@ -358,7 +358,8 @@ export interface LocalStore {
    * call for a table is slow.
    */
   nearest?(table: TableId, nearest: Nearest): Promise<NearestRows | null>
-  cursor(table: TableId, range: TokenRange, from: CursorPosition | null): RowCursor
+  /** For `writtenFrom`, see ReadCommand. */
+  cursor(table: TableId, range: TokenRange, from: CursorPosition | null, writtenFrom?: bigint): RowCursor
   /**
    * Calls `done` once the commit log is synced past `position`. While any caller is waiting, the log syncs
    * continuously, with a pause of 2 ms between syncs unless a caller is urgent.

@@ -14,6 +14,7 @@ import { ByteReader, ByteWriter } from "./bytes.ts"
 import type { RowCursor, RowSink } from "./local-store.ts"
 import { purgeRow } from "./purge-row.ts"
 import { FLAG, clusteringEnd, clusteringStart, decodeRow, itemFlags, rowBytes } from "./row-format.ts"
+import { type LeafDigest, RowHasher, type RowHashing } from "./row-hashes.ts"
 import { hasDead } from "./row-times.ts"
 import type { Deletion, RangeTombstone } from "./row.ts"
 import type { TableId, TableSchema } from "./schema.ts"
@@ -32,16 +33,7 @@ const HASH_BUFFER_BYTES = 64 * 1024
 const NO_DIGEST = Buffer.alloc(16)
 const ITEM = { partition: 1, deletion: 2, rangeTombstone: 3, row: 4 } as const
 
-/** The digest of one replica's data in one Merkle tree leaf. */
-export interface LeafDigest {
-  /** The leaf's index in `RangeDigestSpec.leaves`. */
-  readonly leaf: number
-  /** 16 bytes. */
-  readonly digest: Uint8Array
-  /** The number of rows and their size in bytes, including dead rows. */
-  readonly rows: number
-  readonly bytes: number
-}
+export type { LeafDigest }
 
 /** Describes the digests to compute. */
 export interface RangeDigestSpec {
@@ -51,6 +43,8 @@ export interface RangeDigestSpec {
   readonly leaves: readonly TokenRange[]
   /** The cutoff, in seconds since 1970. Data that was deleted or expired before it is excluded. */
   readonly cut: number
+  /** If set, the digests are made of row hashes (row-hashes.ts). Releases before feature level 7 cannot do that. */
+  readonly hashing?: RowHashing | undefined
 }
 
 /** Implemented by a store that can compute digests in worker threads. */
@@ -69,10 +63,10 @@ export interface FileDigests {
 export async function digestRange(
   cursor: RowCursor,
   table: TableSchema,
-  { leaves, cut }: RangeDigestSpec,
+  { leaves, cut, hashing }: RangeDigestSpec,
   pause: () => Promise<boolean>,
 ): Promise<LeafDigest[] | null> {
-  const sink = new LeafDigests(table, leaves, cut)
+  const sink = hashing === undefined ? new LeafDigests(table, leaves, cut) : new RowHasher(table, leaves, cut, hashing)
   try {
     while (await cursor.next(ROWS_PER_STEP, sink)) {
       sink.nextStep()
@@ -151,7 +145,8 @@ class LeafDigests implements RowSink {
       }
     }
     if (this.#out.length >= HASH_BUFFER_BYTES) this.#hashBuffered()
-    return this.#stepBytes < BYTES_PER_STEP
+    // A cursor cannot resume after a static row.
+    return isStatic || this.#stepBytes < BYTES_PER_STEP
   }
   partitionEnd(): void {}
 

@@ -102,6 +102,8 @@ export interface ReadCommand extends ReadClauses {
   readonly pageBytes?: number
   /** Marks a read that streams data to another node. Client requests take priority over it. */
   readonly isBulk?: true
+  /** Lets a local range read skip the SSTables whose timestamps are all below this one. It is not encoded. */
+  readonly writtenFrom?: bigint | undefined
   /** Marks the read of a Paxos round. A replica that is truncating the table rejects it. */
   readonly isSerial?: true
   /** Set by the coordinator's read path, from `RowSink.omissions`. */

@@ -206,10 +206,11 @@ function openSSTables(
   readPolicy: BlockingReadPolicy,
   onQuarantined: ((error: Error) => void) | null,
 ): void {
-  for (const { id, replayFrom, withheld: deferred, sstables, purgedUpTo, late } of manifest.state.tables) {
+  for (const { id, replayFrom, withheld: deferred, sstables, purgedUpTo, late, baselines } of manifest.state.tables) {
     const table = tables.get(id) as TableStore
     table.replayFrom = replayFrom
     table.deferred.restore(deferred ?? [])
+    table.baselines.restore(baselines ?? [])
     table.late.restore(purgedUpTo, late)
     for (const entry of sstables) table.manifestEntries.set(entry.number, entry)
     for (const { number } of sstables) {

@@ -9,6 +9,7 @@ import { pushAll } from "../data/arrays.ts"
 import type { BlockStreams } from "../data/block-stream.ts"
 import type { RunningCompaction } from "../data/local-store.ts"
 import type { RangeDigestSpec, FileDigests } from "../data/range-digest.ts"
+import type { BaselineStore } from "../data/repair-baseline.ts"
 import type { TableId } from "../data/schema.ts"
 import type { Token, TokenRange } from "../data/topology.ts"
 import type { CacheStats } from "./sstable/block-cache.ts"
@@ -126,6 +127,10 @@ export class StoreOperations implements FileDigests {
     send: (id, range, limits) => this.#files.send(this.#table(id), range, limits),
     receive: (id, range, comparedRows, claim = () => undefined) =>
       this.#files.receive(this.#table(id), range, comparedRows, claim),
+  }
+
+  get baselines(): BaselineStore {
+    return this.#files.baselines
   }
 
   digestFiles(table: TableId, digestSpec: RangeDigestSpec, timeoutMs: number): ReturnType<typeof digestFiles> {

@@ -276,9 +276,10 @@ export class Store implements LocalStore {
     return this.#nearestReader.find(table, nearest, (sink) => this.#range(table, everything, sink, null))
   }
 
-  cursor(table: TableId, range: TokenRange, from: CursorPosition | null): RowCursor {
+  cursor(table: TableId, range: TokenRange, from: CursorPosition | null, writtenFrom?: bigint): RowCursor {
     const { schema } = this.#table(table, "a cursor")
-    const read: Read = (command, sink, isEnough) => this.#range(this.#table(table, "a cursor"), command, sink, isEnough)
+    const read: Read = (command, sink, isEnough) =>
+      this.#range(this.#table(table, "a cursor"), { ...command, writtenFrom }, sink, isEnough)
     const { clock, options } = this.#state
     return new StoreCursor(schema, range, from, read, options, new TurnBudget(clock, options.rowsPerChunk))
   }
@@ -410,7 +411,7 @@ export class Store implements LocalStore {
     const commandCopy = copyReadCommand(command)
     const from = commandCopy.after?.token ?? target.range.start
     return warm(
-      table.sstables,
+      table.sstablesFrom(command.writtenFrom),
       from.high,
       from.low,
       Math.min(commandCopy.limit, this.#state.options.rowsPerChunk),

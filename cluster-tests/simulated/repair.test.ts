@@ -19,6 +19,7 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { type ClusterOptions, type SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import type { Environment } from "../../simulation/cluster/environment.ts"
+import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { JOBS } from "./members.ts"
 import { forSeeds } from "./seeds.ts"
 
@@ -377,4 +378,39 @@ forSeeds(
     expect(runs).toBeGreaterThan(0)
   },
   { copies: 3, nodes: 3, repairEverySeconds: 5 },
+)
+
+forSeeds(
+  "incremental repairs leave nothing for a full one",
+  "cluster-tests/simulated/repair.test.ts",
+  2,
+  async (seed, environment) => {
+    const sizes = { ...drawSizes(seed, "mixed"), repairBaselineFromBytes: 1 }
+    const configure = () => ({ autoRepair: false, tokensPerNode: 2, sizes })
+    const cluster = await environment.start({
+      simulation: JOBS,
+      ports: evenNodesHashInJobs,
+      warned: () => undefined,
+      configure,
+    })
+    const town = new Town(cluster, environment)
+    await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
+    for (const text of SCHEMA) await cluster.wait(cluster.client(1).query(text))
+    const tables = TABLES.map((name) => cluster.table("ks", name))
+    for (let round = 0; round < 5; round++) {
+      await town.write(15)
+      for (const node of environment.nodes) await town.forgetHints(node)
+      await environment.settle(cluster, 10_000)
+      await town.purgeHere(() => town.random.below(2) === 0)
+      const before = await allContents(town, cluster)
+      const { repairs } = cluster.running[town.random.below(cluster.running.length)]!.parts
+      for (const session of repairs.sessions({ tables, isPrimary: false, range: null }))
+        await cluster.wait(repairs.repair(session, { isFull: false, isSlow: false }))
+      for (const [index, name] of TABLES.entries()) await expectEqual(town, name, before[index]!)
+      expect(await town.repair(), "law 2").toBe(0)
+      await cluster.sleep(town.random.below(20_000))
+    }
+    await expectViewRight(town)
+  },
+  { copies: 3, nodes: 3, repairEverySeconds: 0 },
 )

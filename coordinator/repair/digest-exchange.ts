@@ -6,6 +6,8 @@
 //   u32 now (seconds), u32 cut (seconds)
 //   Flag SLOW asks for a throttled scan. A request for 0 leaves asks only for the write count, and may be followed by a
 //   step of the repair's proof (proof-steps.ts).
+//   Flag ROW_HASHES adds a u32 seed, and asks for digests of row hashes, which the replica keeps (row-exchange.ts). Flag
+//   INCREMENTAL then adds the i64 timestamp from which data is hashed. Both need FEATURE_LEVEL.largeClusters.
 //
 // VERB.repairDigestAnswer, the response, with the same request id:
 //   u8 status (STATUS); the other fields follow only if it is `digests`
@@ -22,8 +24,11 @@
 // The transport's handshake fixes the version. This is version 1. Earlier releases do not respond, so a repair that
 // includes one fails.
 import { ByteReader } from "../../data/bytes.ts"
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 import { type RangeDigestSpec, type FileDigests, type LeafDigest, digestRange } from "../../data/range-digest.ts"
+import type { RowHashing } from "../../data/row-hashes.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
+import { highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
 import { readRange, writeRange } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { reportIfBug } from "../../runtime/bugs.ts"
@@ -36,6 +41,7 @@ import { afterCatchUp, requiredEpochOf } from "../requests/catch-up.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
 import type { WaitingRequests } from "../requests/waiting-requests.ts"
+import type { KeptHashes } from "./kept-hashes.ts"
 import { splitRange } from "./merkle-tree.ts"
 import {
   type ProofAnswer,
@@ -53,8 +59,10 @@ export const CLOCK_ERROR_SECONDS = 120
 const TIMEOUT_MS = 60_000
 /** The timeout of requests for the write count alone, which need no scan. */
 const SHORT_TIMEOUT_MS = 5000
-const STATUS = { digests: 0, failed: 1, late: 2, tooLarge: 3, unknownTable: 4 } as const
+const STATUS = { digests: 0, failed: 1, late: 2, tooLarge: 3, unknownTable: 4, needsFull: 5 } as const
 const SLOW = 1
+const ROW_HASHES = 2
+const INCREMENTAL = 4
 const REQUESTER_AHEAD = 1
 const HAS_PROOF = 2
 /** A throttled scan pauses this many times as long as it works. */
@@ -69,12 +77,14 @@ export interface DigestRequest {
   /** The latest cut, for tombstones that are older than gc_grace_seconds but may not be on every replica. */
   readonly unprovenFrom?: number
   readonly proof?: ProofStep | undefined
+  readonly hashing?: Omit<RowHashing, "maxBytes"> | undefined
 }
 
 /**
  * A replica's response. `writes` is an opaque value that changes whenever the range is written or the replica restarts.
  * Of the failures, `late` means that the replica's clock is too far ahead, `tooLarge` that the range takes too long to
- * read, and `silent` that no response came, perhaps because the node is down.
+ * read, `needsFull` that an incremental comparison could miss a deletion, and `silent` that no response came, perhaps
+ * because the node is down.
  */
 export type DigestResponse =
   | {
@@ -88,6 +98,8 @@ export type DigestResponse =
 
 export interface DigestExchangeOptions extends ProofStepDeps, CallDeps {
   readonly self: NodeId
+  readonly sizes: InternalSizes
+  readonly kept: KeptHashes
   /** Computes digests from SSTables in a worker thread. Null if the store does not support that. */
   readonly files: FileDigests | null
   readonly metadata: ClusterMetadata
@@ -102,7 +114,7 @@ interface Times {
   readonly cut: number
 }
 
-const REJECTIONS = ["late", "tooLarge", "unknownTable"] as const
+const REJECTIONS = ["late", "tooLarge", "unknownTable", "needsFull"] as const
 
 export class DigestExchange {
   readonly #options: DigestExchangeOptions
@@ -138,21 +150,26 @@ export class DigestExchange {
     const times = { now, cut: Math.max(0, cut) }
     return Promise.all(
       replicas.map((node) =>
-        node === this.#options.self ? this.#digest(question, times, TIMEOUT_MS) : this.#ask(node, question, times),
+        node === this.#options.self
+          ? this.#digest(node, question, times, TIMEOUT_MS)
+          : this.#ask(node, question, times),
       ),
     )
   }
 
   async #ask(
     node: NodeId,
-    { table, range, leaves, isSlow, proof }: DigestRequest,
+    { table, range, leaves, isSlow, proof, hashing }: DigestRequest,
     { now, cut }: Times,
   ): Promise<DigestResponse> {
     const { router, metadata, liveness } = this.#options
     const timeoutMs = leaves === 0 ? SHORT_TIMEOUT_MS : TIMEOUT_MS
     const write = (requestId: number): void => {
       const snapshot = metadata.current()
-      const out = router.begin(VERB.repairDigest, isSlow ? SLOW : 0, requestId, timeoutMs)
+      const from = hashing?.writtenFrom
+      const flags =
+        (isSlow ? SLOW : 0) | (hashing === undefined ? 0 : ROW_HASHES) | (from === undefined ? 0 : INCREMENTAL)
+      const out = router.begin(VERB.repairDigest, flags, requestId, timeoutMs)
       out.uint32(
         Math.max(
           snapshot.placement(table.keyspace, range.end.high, range.end.low).since,
@@ -164,6 +181,8 @@ export class DigestExchange {
       out.uint16(leaves)
       out.uint32(now)
       out.uint32(cut)
+      if (hashing !== undefined) out.uint32(hashing.seed)
+      if (from !== undefined) out.timestamp(highOfBigInt(from), lowOfBigInt(from))
       if (proof !== undefined) writeStep(proof, out)
     }
     const isHopeless = (): boolean => this.#isStopped || !liveness.isAlive(node)
@@ -177,26 +196,31 @@ export class DigestExchange {
     const range = readRange(reader)
     const leaves = reader.uint16("leaves")
     const times = { now: reader.uint32("now"), cut: reader.uint32("cut") }
+    const hashing = readHashing(flags, reader)
     const proof = reader.remaining > 0 ? readStep(reader) : undefined
     const table = this.#options.metadata.current().schema.tableById(id)
     if (table === null) {
       this.#respond(from, requestId, { kind: "unknownTable" })
       return
     }
-    void this.#digest({ table, range, leaves, isSlow: (flags & SLOW) !== 0, proof }, times, timeoutMs).then(
-      (answer) => {
-        if (!this.#isStopped) this.#respond(from, requestId, answer)
-      },
-    )
+    void this.#digest(
+      from,
+      { table, range, leaves, isSlow: (flags & SLOW) !== 0, proof, hashing },
+      times,
+      timeoutMs,
+    ).then((answer) => {
+      if (!this.#isStopped) this.#respond(from, requestId, answer)
+    })
   }
 
   /** Computes the response from this node's data. */
   async #digest(
-    { table, range, leaves, isSlow, proof }: DigestRequest,
+    requester: NodeId,
+    { table, range, leaves, isSlow, proof, hashing }: DigestRequest,
     { now, cut }: Times,
     timeoutMs: number,
   ): Promise<DigestResponse> {
-    const { clock, reportBug, writesOf } = this.#options
+    const { clock, reportBug, writesOf, sizes, kept } = this.#options
     const writes = `${this.#process}:${writesOf(table.id, range)}`
     const isRequesterAhead = now > clock.nowMicros() / 1e6 + CLOCK_ERROR_SECONDS
     const counted = { kind: "digests", digests: [], writes, isRequesterAhead } as const
@@ -210,9 +234,17 @@ export class DigestExchange {
       if (leaves === 0) return counted
       // The scan must see every write that the count includes.
       await this.#options.writesSettled()
+      const spec = {
+        range,
+        leaves: splitRange(range, leaves),
+        cut,
+        hashing: hashing && { ...hashing, maxBytes: sizes.repairHashBytes },
+      }
       // Use half of the timeout, so that a `tooLarge` response still reaches the requester in time.
-      const digests = await this.#scan(table, { range, leaves: splitRange(range, leaves), cut }, isSlow, timeoutMs / 2)
+      const digests = await this.#scan(table, spec, isSlow, timeoutMs / 2)
       if (digests === null) return { kind: "tooLarge" }
+      if (digests.some(({ hasUnhashedDeaths }) => hasUnhashedDeaths)) return { kind: "needsFull" }
+      if (hashing !== undefined) kept.add(requester, hashing.seed, digests)
       // Check the clock after the scan, since compaction may have purged data at any time during it.
       return clock.nowMicros() / 1e6 > now + CLOCK_ERROR_SECONDS
         ? { kind: "late" }
@@ -240,7 +272,8 @@ export class DigestExchange {
       return !this.#isStopped && sinceMs < deadlineMs
     }
     const digests = files === null ? "declined" : await files.digestFiles(table.id, spec, timeoutMs)
-    if (digests === "declined") return digestRange(store.cursor(table.id, spec.range, null), table, spec, pause)
+    if (digests === "declined")
+      return digestRange(store.cursor(table.id, spec.range, null, spec.hashing?.writtenFrom), table, spec, pause)
     await pause()
     return digests
   }
@@ -263,6 +296,13 @@ export class DigestExchange {
     }
     router.send(to, LANE.bulk)
   }
+}
+
+function readHashing(flags: number, reader: ByteReader): DigestRequest["hashing"] {
+  if ((flags & ROW_HASHES) === 0) return undefined
+  const seed = reader.uint32("seed")
+  if ((flags & INCREMENTAL) === 0) return { seed, writtenFrom: undefined }
+  return { seed, writtenFrom: toBigInt(reader.int32("timestamp"), reader.uint32("timestamp")) }
 }
 
 function decodeResponse({ flags, bytes, at }: Message): DigestResponse {

@@ -61,6 +61,21 @@ export function differences(leaves: readonly TokenRange[], replicas: readonly (r
   return found
 }
 
+/** Divides the differences into consecutive groups. A group has at most `maxRows` rows, or only one difference. */
+export function inGroups(all: readonly Difference[], maxRows: number): Difference[][] {
+  const groups: Difference[][] = []
+  let rows = Infinity
+  for (const next of all) {
+    if (rows + next.rows > maxRows) {
+      groups.push([])
+      rows = 0
+    }
+    groups.at(-1)?.push(next)
+    rows += next.rows
+  }
+  return groups
+}
+
 /** Merges adjacent differences up to `maxRows` rows each, since every difference costs a round of messages. */
 export function joinNeighbours(all: readonly Difference[], maxRows: number): Difference[] {
   const joined: Difference[] = []

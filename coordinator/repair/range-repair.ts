@@ -1,35 +1,45 @@
 // Anti-entropy repair of one token range of one table.
 //
 // 1. The coordinator requests the Merkle tree leaf digests of the range from every replica (digest-exchange.ts).
-// 2. A leaf that differs and has many rows is split and compared again.
-// 3. The remaining differing ranges are read from all replicas and merged, as in a read repair at ALL, and each replica
+// 2. It finds the differing rows of the differing leaves from their hashes (row-repair.ts). If a replica has no hashes, or
+//    most rows differ, a leaf with many rows is split and compared again, and any other counts as differing in full.
+// 3. The differing rows or leaves are read from all replicas and merged, as in a read repair at ALL, and each replica
 //    receives what it lacks as mutations. The mutations carry the metadata epoch of the read, so a TRUNCATE between the
 //    read and the write discards them.
 //    Replicas apply them like any write, which also updates their views.
 //
-// Tombstones that are too old to be included in the digests are still sent for leaves that differ for another reason,
+// Tombstones that are too old to be included in the digests are still sent for rows that differ for another reason,
 // since they may yet prevent a deleted row from being resurrected.
 import { RequestError } from "../../cql/errors.ts"
+import { minOf } from "../../data/arrays.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { LeafDigest } from "../../data/range-digest.ts"
-import type { ReadCommand } from "../../data/read-command.ts"
+import type { Bound } from "../../data/range-tombstones.ts"
+import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import type { Random } from "../../runtime/random.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { failedReplicaOf } from "../reads/failed-replica.ts"
-import type { ReadPosition } from "../reads/read-position.ts"
+import { type ReadPosition, restOfPartition } from "../reads/read-position.ts"
 import { ScanPage } from "../reads/scan-page.ts"
-import type { DigestResponse, DigestExchange } from "./digest-exchange.ts"
-import { type Difference, FANOUT, differences, joinNeighbours, splitRange } from "./merkle-tree.ts"
+import type { DigestRequest, DigestResponse, DigestExchange } from "./digest-exchange.ts"
+import { type Difference, FANOUT, differences, inGroups, joinNeighbours, splitRange } from "./merkle-tree.ts"
+import type { RowExchange } from "./row-exchange.ts"
+import { type PartitionRows, repairRows } from "./row-repair.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 const ATTEMPTS = 5
 const RETRY_MS = 1000
 /** A range that takes too long to read is split into this many parts, which are compared separately. */
 const PARTS = 16
+/** Concurrent reads of single partitions each get this fraction of a page. */
+const PARTITION_PAGE_FRACTION = 1 / 8
 
 /** A repair cannot continue. The mutations that it has already sent remain valid. */
 export class RepairError extends Error {
@@ -47,6 +57,8 @@ export interface RangeRepairOptions {
   readonly sizes: InternalSizes
   readonly self: NodeId
   readonly digests: DigestExchange
+  readonly rows: RowExchange
+  readonly random: Random
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
   readonly clock: Clock
@@ -68,6 +80,8 @@ export interface RangeTask extends RepairSession {
   readonly isSlow: boolean
   /** Tombstones from this second on are compared and sent even if they are older than gc_grace_seconds. */
   readonly unprovenFrom: number
+  /** If set, the replicas are known to agree on the data below this timestamp. */
+  readonly writtenFrom: bigint | undefined
   /** Returns false once the repair should stop. */
   shouldContinue(): boolean
 }
@@ -76,63 +90,75 @@ export interface RangeTask extends RepairSession {
  * Repairs the range, and resolves with the number of mutations sent to replicas. Rejects with RepairError.
  * REQUIRES: the range does not wrap around.
  */
-export function repairRange(options: RangeRepairOptions, task: RangeTask): Promise<number> {
-  return new RangeRepair(options, task).compare(task.range, Infinity)
+export async function repairRange(options: RangeRepairOptions, task: RangeTask): Promise<number> {
+  const repair = new RangeRepair(options, task)
+  await repair.compare(task.range, Infinity)
+  return repair.mutations
+}
+
+/** The result of one scan of a range on every replica. */
+interface Trees {
+  readonly leaves: readonly TokenRange[]
+  readonly digests: readonly (readonly LeafDigest[])[]
+  readonly hashing: DigestRequest["hashing"]
 }
 
 class RangeRepair {
+  mutations = 0
   readonly #options: RangeRepairOptions
   readonly #task: RangeTask
+  #writtenFrom: bigint | undefined
 
   constructor(options: RangeRepairOptions, task: RangeTask) {
     this.#options = options
     this.#task = task
+    this.#writtenFrom = task.writtenFrom
   }
 
   /**
    * Compares a range and repairs its differences, recursively. `rows` is its row count, or Infinity if that is unknown.
    */
-  async compare(range: TokenRange, rows: number): Promise<number> {
-    const leaves = splitRange(range, FANOUT)
-    const digests = await this.#digests(range)
-    if (digests === null) return this.#compareInParts(range)
-    const pageRows = this.#options.sizes.repairPageRows
-    let mutations = 0
+  async compare(range: TokenRange, rows: number): Promise<void> {
+    const trees = await this.#trees(range)
+    if (trees === null) return this.#compareInParts(range)
+    const { leaves, digests } = trees
+    const { repairPageRows: pageRows, repairHashRows } = this.#options.sizes
+    // Use all hashes first, because further scans evict them.
+    const remaining: Difference[][] = []
+    for (const group of inGroups(differences(leaves, digests), repairHashRows))
+      if (!(await this.#repairRows(trees, group))) remaining.push(group)
     const small: Difference[] = []
-    for (const difference of differences(leaves, digests)) {
+    for (const difference of remaining.flat()) {
       // If one leaf holds all rows of the range, it is probably a single partition, and splitting it would not help.
       if (difference.rows <= pageRows || difference.rows >= rows || leaves.length === 1) small.push(difference)
-      else mutations += await this.compare(difference.range, difference.rows)
+      else await this.compare(difference.range, difference.rows)
     }
-    for (const difference of joinNeighbours(small, pageRows)) mutations += await this.#reconcile(difference)
-    return mutations
+    for (const difference of joinNeighbours(small, pageRows)) await this.#reconcile(difference)
   }
 
-  async #compareInParts(range: TokenRange): Promise<number> {
+  async #compareInParts(range: TokenRange): Promise<void> {
     const parts = splitRange(range, PARTS)
     if (parts.length === 1) throw new RepairError("a partition takes too long to read")
-    let mutations = 0
-    for (const part of parts) mutations += await this.compare(part, Infinity)
-    return mutations
+    for (const part of parts) await this.compare(part, Infinity)
   }
 
-  /** The leaf digests of each replica, or null if the range is too large for one request. */
-  async #digests(range: TokenRange): Promise<(readonly LeafDigest[])[] | null> {
+  /** Resolves with null if the range is too large for one request. */
+  async #trees(range: TokenRange): Promise<Trees | null> {
+    const { metadata, random } = this.#options
     const { table, replicas, isSlow, unprovenFrom } = this.#task
     for (let attempt = 1; ; attempt++) {
       this.#check()
-      const answers = await this.#options.digests.requestDigests(replicas, {
-        table,
-        range,
-        leaves: FANOUT,
-        isSlow,
-        unprovenFrom,
-      })
-      const found = answers
-        .map((answer) => (answer.kind === "digests" ? answer.digests : null))
-        .filter((digests) => digests !== null)
-      if (found.length === answers.length) return found
+      const hasRowHashes = metadata.outdatedMember(FEATURE_LEVEL.largeClusters) === null
+      const hashing = hasRowHashes ? { seed: random.uint32(), writtenFrom: this.#writtenFrom } : undefined
+      const request = { table, range, leaves: FANOUT, isSlow, unprovenFrom, hashing }
+      const answers = await this.#options.digests.requestDigests(replicas, request)
+      const digests = answers.flatMap((answer) => (answer.kind === "digests" ? [answer.digests] : []))
+      if (digests.length === answers.length) return { leaves: splitRange(range, FANOUT), digests, hashing }
       if (answers.some(({ kind }) => kind === "tooLarge")) return null
+      if (this.#writtenFrom !== undefined && answers.some(({ kind }) => kind === "needsFull")) {
+        this.#writtenFrom = undefined
+        return this.#trees(range)
+      }
       if (attempt === ATTEMPTS) throw failureOf(this.#options.metadata.current(), replicas, answers)
       await this.#options.clock.sleep(RETRY_MS)
     }
@@ -154,12 +180,61 @@ class RangeRepair {
       if (node !== self && !liveness.isAlive(node)) throw new RepairError(notAlive(snapshot, node), node)
   }
 
-  async #reconcile({ range, rows, bytes }: Difference): Promise<number> {
+  /** Resolves with false if the differences could not be narrowed down to rows. */
+  async #repairRows({ leaves, digests, hashing }: Trees, group: readonly Difference[]): Promise<boolean> {
+    if (hashing === undefined) return false
+    this.#check()
+    const { rows: exchange, sizes } = this.#options
+    const chosen = new Set(group.map(({ range }) => leaves.indexOf(range)))
+    const concurrency = Math.min(sizes.repairConcurrentReads, minOf(group.map((one) => this.#rowsPerPage(one))))
+    return repairRows(exchange, sizes, {
+      ...this.#task,
+      selection: { seed: hashing.seed, leaves: [...chosen] },
+      rows: digests.map((ofReplica) => rowsIn(ofReplica.filter(({ leaf }) => chosen.has(leaf)))),
+      // An incremental comparison does not know how much older data the leaves hold.
+      maxUnmatched: hashing.writtenFrom === undefined ? Math.max(concurrency, rowsIn(group) / 2) : Infinity,
+      reconcile: async (reads) => {
+        for (let first = 0; first < reads.length; first += concurrency)
+          await Promise.all(reads.slice(first, first + concurrency).map((read) => this.#reconcileRows(read)))
+      },
+    })
+  }
+
+  async #reconcileRows({ token, key, slices }: PartitionRows): Promise<void> {
+    const { clock, sizes, reconcile } = this.#options
+    const nowSeconds = Math.floor(clock.nowMicros() / 1e6)
+    let next: ReadCommand | null = {
+      table: this.#tableAt(nowSeconds),
+      nowSeconds,
+      target: { kind: "partition", token, key },
+      slices,
+      reversed: false,
+      // The first page of any read has the partition's head.
+      limit: slices === null ? 1 : NO_LIMIT,
+      perPartitionLimit: NO_LIMIT,
+      after: null,
+      pageBytes: Math.ceil(sizes.repairPageBytes * PARTITION_PAGE_FRACTION),
+    }
+    while (next !== null) {
+      const command: ReadCommand = next
+      const end = new PageEnd()
+      const sent = await this.#withRetries(() => reconcile(command, this.#task.replicas, end))
+      this.mutations += sent
+      next = slices === null ? null : restOfPartition(command, { token, key, bound: end.bound })
+    }
+  }
+
+  #rowsPerPage({ rows, bytes }: Difference): number {
+    const { repairPageRows, repairPageBytes } = this.#options.sizes
+    return Math.max(1, Math.min(repairPageRows, Math.floor(repairPageBytes / Math.max(1, bytes / Math.max(1, rows)))))
+  }
+
+  async #reconcile(difference: Difference): Promise<void> {
     const { replicas } = this.#task
+    const { range } = difference
+    const pageBytes = this.#options.sizes.repairPageBytes
     // Replicas on older releases ignore the byte limit, so derive the row limit from the average row size.
-    const { repairPageRows: pageRows, repairPageBytes: pageBytes } = this.#options.sizes
-    const limit = Math.max(1, Math.min(pageRows, Math.floor(pageBytes / Math.max(1, bytes / Math.max(1, rows)))))
-    let mutations = 0
+    const limit = this.#rowsPerPage(difference)
     for (let from: ReadPosition | null = null; ;) {
       const start: ReadPosition | null = from
       const { end, sent } = await this.#withRetries(async () => {
@@ -171,8 +246,8 @@ class RangeRepair {
         )
         return { sent: await this.#options.reconcile(page.command, replicas, page), end: page.end }
       })
-      mutations += sent
-      if (end === null) return mutations
+      this.mutations += sent
+      if (end === null) return
       from = end
     }
   }
@@ -196,6 +271,25 @@ class RangeRepair {
       await this.#options.clock.sleep(RETRY_MS)
     }
   }
+}
+
+/** Discards the rows of one partition, and notes where the page was cut. */
+class PageEnd implements RowSink {
+  bound: Bound | null = null
+
+  partition(): void {}
+  rangeTombstone(): void {}
+  row(): boolean {
+    return true
+  }
+  partitionEnd(): void {}
+  cut(bound: Bound | null): void {
+    this.bound = bound === null ? null : { prefix: Buffer.from(bound.prefix), side: bound.side }
+  }
+}
+
+function rowsIn(leaves: readonly { readonly rows: number }[]): number {
+  return leaves.reduce((sum, { rows }) => sum + rows, 0)
 }
 
 /** The error for the first replica that returned no digests. */

@@ -1,8 +1,8 @@
 // Splits a repair into sessions, over all of this node's ranges or only its primary ranges, and runs single sessions.
 //
 // Incremental repair differs from Cassandra's and marks no SSTables. It first asks each replica for its count of writes
-// to the range. If the counts are the same as before this node's last repair of the range, nothing is read. The counts
-// are kept in memory, so after any replica restarts, the range is compared in full.
+// to the range. If the counts are the same as before this node's last repair of the range, nothing is read. Otherwise
+// the replicas' stored baselines limit the comparison to recent timestamps (docs/internals/repair.md).
 //
 // A session in which every replica takes part also produces the proof that lets them purge (proof-round.ts), even if
 // nothing is read.
@@ -15,7 +15,6 @@ import { toBigInt } from "../../data/timestamp.ts"
 import { FULL_RANGE } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import type { Random } from "../../runtime/random.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
@@ -39,7 +38,6 @@ export interface RepairsOptions extends RangeRepairOptions {
   readonly store: LocalStore
   readonly records: RepairRecords
   readonly proofs: RepairProofs
-  readonly random: Random
 }
 
 export interface RepairScope {
@@ -64,6 +62,7 @@ export class Repairs {
 
   stop(): void {
     this.#isStopped = true
+    this.#options.rows.stop()
   }
 
   /** Whether the keyspace's replication factor is above 1. */
@@ -116,7 +115,7 @@ export class Repairs {
   }
 
   async #repair(session: RepairSession, isFull: boolean, isSlow: boolean): Promise<number> {
-    const { self, clock, metadata, digests, records, random } = this.#options
+    const { self, clock, metadata, digests, rows, records, random } = this.#options
     const { table, range, replicas } = session
     const { read, since } = metadata.current().placement(table.keyspace, range.end.high, range.end.low)
     const isComplete = session.isPartial !== true && this.#isOwnedBy(session, read)
@@ -134,11 +133,23 @@ export class Repairs {
     // A comparison that may have left out old tombstones cannot stand in for one that includes them.
     const name = `${table.id} ${rangeText(range)} ${replicas.join()} ${since} ${unprovenFrom === Infinity}`
     const isUnchanged = !isFull && this.#writes.get(name) === counts.join()
-    const mutations = isUnchanged ? 0 : await this.run(session, isSlow, unprovenFrom)
+    const baseline = !isUnchanged && unprovenFrom !== Infinity && this.#keepsBaselines(table) ? random.uint32() : null
+    const agreedBelow = baseline === null ? undefined : await rows.openBaseline(replicas, table.id, range, baseline)
+    const mutations = isUnchanged ? 0 : await this.run(session, isSlow, unprovenFrom, isFull ? undefined : agreedBelow)
     if (this.#writes.size >= MAX_REMEMBERED) this.#writes.clear()
     if (!counts.includes(null)) this.#writes.set(name, counts.join())
-    if (proof === null ? isComplete : await proof.complete()) records.repaired(session, at)
+    if (!(proof === null ? isComplete : await proof.complete())) return mutations
+    records.repaired(session, at)
+    if (baseline !== null) await rows.confirmBaseline(replicas, table.id, baseline)
     return mutations
+  }
+
+  #keepsBaselines({ id }: TableSchema): boolean {
+    const { metadata, store, sizes } = this.#options
+    if (metadata.outdatedMember(FEATURE_LEVEL.largeClusters) !== null) return false
+    if (metadata.current().schema.tableById(id) === null) return false
+    const { memtableBytes, diskBytes } = store.stats(id)
+    return memtableBytes + diskBytes >= sizes.repairBaselineFromBytes
   }
 
   /** Whether the session's replicas are the only owners of all of its range. Sessions may be planned hours ahead. */
@@ -149,8 +160,14 @@ export class Repairs {
   }
 
   /** Compares the session's data and repairs the differences. It neither skips unchanged ranges nor records anything. */
-  run(session: RepairSession, isSlow: boolean, unprovenFrom = Infinity): Promise<number> {
-    return repairRange(this.#options, { ...session, isSlow, unprovenFrom, shouldContinue: () => !this.#isStopped })
+  run(session: RepairSession, isSlow: boolean, unprovenFrom = Infinity, writtenFrom?: bigint): Promise<number> {
+    return repairRange(this.#options, {
+      ...session,
+      isSlow,
+      unprovenFrom,
+      writtenFrom,
+      shouldContinue: () => !this.#isStopped,
+    })
   }
 }
 

@@ -61,6 +61,8 @@ export const VERB = {
   blocksAnswer: 23,
   traced: 20,
   traceReport: 21,
+  repairRows: 24,
+  repairRowsAnswer: 25,
   repairDigest: 26,
   repairDigestAnswer: 27,
   repaired: 28,

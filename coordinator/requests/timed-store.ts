@@ -243,8 +243,8 @@ export class TimedStore implements LocalStore {
   nearest(table: TableId, nearest: Nearest): Promise<NearestRows | null> {
     return this.#store.nearest?.(table, nearest) ?? Promise.resolve(null)
   }
-  cursor(table: TableId, range: TokenRange, from: CursorPosition | null): RowCursor {
-    return this.#store.cursor(table, range, from)
+  cursor(table: TableId, range: TokenRange, from: CursorPosition | null, writtenFrom?: bigint): RowCursor {
+    return this.#store.cursor(table, range, from, writtenFrom)
   }
   onDurable(position: LogPosition, done: () => void, urgency?: "urgent"): void {
     this.#store.onDurable(position, done, urgency)

@@ -91,6 +91,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     config,
     sizes,
     files: operations ?? null,
+    baselines: operations?.baselines ?? null,
     compile: (text) => compileStatement(text, metadata.current().schema, null, functions),
     log: (line) => base.log.info(line),
   })

@@ -22,7 +22,7 @@
 // because they do not record when the data arrived or which segments were released.
 //
 // Drawback: a change costs two syncs and rewrites the entry of every SSTable of the listed tables, 70 bytes each, and
-// 90 more for each arrival group.
+// 90 more for each arrival group and 80 for each repair baseline.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { type Disk, readWhole } from "../../runtime/disk.ts"
 import type { LogPosition } from "../../data/local-store.ts"
@@ -80,7 +80,15 @@ export interface ManifestTable {
    * decimal tokens in ascending order.
    */
   readonly late: readonly (readonly [string, string])[]
+  /**
+   * The repair baselines (tables/baselines.ts), in token order. A release that does not know them drops them with its
+   * first change of the table, so they never become stale.
+   */
+  readonly baselines?: readonly ManifestBaseline[]
 }
+
+/** Tokens and the timestamp are in decimal. */
+export type ManifestBaseline = readonly [start: string, end: string, repair: number, unchangedBelow: string]
 
 /** The contents of the manifest. Serialized as JSON; property names are part of the format. */
 export interface ManifestState {

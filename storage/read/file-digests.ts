@@ -26,17 +26,18 @@ export async function digestFiles(
   digestSpec: RangeDigestSpec,
   timeoutMs: number,
 ): ReturnType<FileDigests["digestFiles"]> {
+  const sstables = (): SSTable[] => table.sstablesFrom(digestSpec.hashing?.writtenFrom)
   try {
     files.closing.throwIfAborted()
     // Large deletions that are still deferred (tables/deferred-deletions.ts) are not flushed, so the job would miss
     // them.
     if (
       table.deferred.all.length > 0 ||
-      table.sstables.reduce((sum, sstable) => sum + bytesIn(sstable, digestSpec.range), 0) < options.digestJobFromBytes
+      sstables().reduce((sum, sstable) => sum + bytesIn(sstable, digestSpec.range), 0) < options.digestJobFromBytes
     )
       return "declined"
     await files.flush(table)
-    return await files.withFiles(table, (paths) =>
+    return await files.withFiles({ sstables: sstables() }, (paths) =>
       jobs.run("digest", { table: table.schema.descriptor, paths, order: digestSpec, timeoutMs }, files.closing),
     )
   } catch (error) {

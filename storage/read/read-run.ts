@@ -152,7 +152,7 @@ export class ReadRun {
   #range(store: TableStore, range: TokenRange): void {
     this.#deadlineMs = (this.#clock?.monotonicMs() ?? 0) + MAX_TURN_MS
     this.#checkAt = ROWS_PER_CLOCK_CHECK
-    const walk = new PartitionWalk(store.cursors())
+    const walk = new PartitionWalk(store.cursors(this.#command?.writtenFrom))
     try {
       const parts = unwrap(range)
       const after = this.#position

@@ -226,6 +226,8 @@ export class CompactionRunner {
     const chosen = new Set(choice.inputs)
     const isLive = await this.#files.commit(table, generation, {
       sstables: (old) => replace(old, ({ number }) => chosen.has(number), added),
+      arrived: [],
+      removesData: (choice.owned ?? choice.forgotten) !== undefined && choice.isRewrite !== true,
       purgedUpTo: purged === null ? null : toBigInt(purged.maxHigh, purged.maxLow),
     })
     if (!isLive) return false
@@ -263,6 +265,7 @@ export class CompactionRunner {
     if (table.schema.views.length > 0) table.late.raise(purgedUpTo)
     const wasCommitted = await this.#files.commit(table, generation, {
       sstables: (old) => old.filter(({ number }) => !chosen.has(number)),
+      arrived: [],
       purgedUpTo,
     })
     if (!wasCommitted) return
@@ -279,7 +282,7 @@ export class CompactionRunner {
     const chosen = new Set(choice.inputs)
     const moved = (entry: ManifestSSTable): ManifestSSTable =>
       chosen.has(entry.number) ? { ...entry, level: choice.level } : entry
-    if (!(await this.#files.commit(table, generation, { sstables: (old) => old.map(moved) }))) return
+    if (!(await this.#files.commit(table, generation, { sstables: (old) => old.map(moved), arrived: [] }))) return
     for (const [number, entry] of table.manifestEntries) table.manifestEntries.set(number, moved(entry))
   }
 

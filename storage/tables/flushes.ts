@@ -301,6 +301,7 @@ export class Flushes {
     try {
       return await this.#files.commit(table, generation, {
         sstables: (old) => (sstable === null ? old : [manifestEntryOf(task, sstable), ...old]),
+        arrived: sstable === null ? [] : [sstable],
         replayFrom: position,
         deferred,
       })

@@ -108,7 +108,8 @@ export class Ingests {
       createdAt: arrivedBy,
     }))
     // The point of no return: nothing after it may fail.
-    if (!(await this.#files.commit(table, generation, { sstables: (old) => [...entries, ...old] }))) return false
+    if (!(await this.#files.commit(table, generation, { sstables: (old) => [...entries, ...old], arrived: sstables })))
+      return false
     for (const entry of entries) table.manifestEntries.set(entry.number, entry)
     table.sstables = [...sstables, ...table.sstables]
     table.changes++

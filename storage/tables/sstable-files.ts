@@ -20,6 +20,10 @@ import type { TableStore } from "./table-store.ts"
 /** The change that a flush or a compaction makes to a table's manifest entry. */
 export interface TableChange {
   readonly sstables: (old: readonly ManifestSSTable[]) => readonly ManifestSSTable[]
+  /** The new SSTables whose data was in no other SSTable of the table. Repair must compare them (baselines.ts). */
+  readonly arrived: readonly SSTable[]
+  /** Whether the change removes data other than by purging. */
+  readonly removesData?: boolean
   readonly replayFrom?: LogPosition
   /**
    * Commit log records before `replayFrom` that hold a large deletion which is in no SSTable yet
@@ -76,7 +80,7 @@ export class SSTableFiles {
 
   /** Records a truncation in the manifest. REQUIRES: the commit log is durable up to the truncation's `position`. */
   async commitTruncation(table: TableStore, position: LogPosition): Promise<void> {
-    await this.#commit(table, () => ({ sstables: (old) => old, replayFrom: position }))
+    await this.#commit(table, () => ({ sstables: (old) => old, arrived: [], replayFrom: position }))
   }
 
   async #commit(table: TableStore, changeNow: () => TableChange | null): Promise<void> {
@@ -85,6 +89,7 @@ export class SSTableFiles {
       const change = changeNow()
       if (change === null) return null
       generation = table.generation
+      updateBaselines(table, change)
       const changed = withTable(state, table.id, (old) => changeTable(old, table, change))
       return { ...changed, nextNumber: Math.max(state.nextNumber, this.#nextNumber) }
     })
@@ -128,6 +133,13 @@ export class SSTableFiles {
   }
 }
 
+/** If the change then fails, the baselines are only more cautious than they need to be. */
+function updateBaselines({ baselines }: TableStore, { arrived, removesData, purgedUpTo = null }: TableChange): void {
+  for (const { statistics } of arrived) baselines.arrived(statistics)
+  if (purgedUpTo !== null) baselines.purged(purgedUpTo)
+  if (removesData === true) baselines.clear()
+}
+
 function changeTable(
   current: ManifestTable,
   table: TableStore,
@@ -148,6 +160,7 @@ function changeTable(
     ...deferred,
     ...(old.withheld ?? []).filter((position) => replayFrom === undefined || !isBefore(position, replayFrom)),
   ]
+  const baselines = table.baselines.stored()
   return {
     id: old.id,
     replayFrom: replayFrom === undefined || isBefore(replayFrom, old.replayFrom) ? old.replayFrom : replayFrom,
@@ -155,5 +168,6 @@ function changeTable(
     purgedUpTo: highest === null ? null : highest.toString(),
     late: table.late.texts(),
     ...(stillDeferred.length === 0 ? {} : { withheld: stillDeferred }),
+    ...(baselines.length === 0 ? {} : { baselines }),
   }
 }

@@ -7,6 +7,7 @@ import type { LogPosition, RunningCompaction } from "../../data/local-store.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { MaybePromise } from "../../runtime/pure.ts"
 import { Background } from "./background.ts"
+import { BaselineSteps } from "./baseline-steps.ts"
 import { Compactor } from "./compactor.ts"
 import { Flushes, RETRY_MS, durableBefore } from "./flushes.ts"
 import type { ManifestState } from "../directory/manifest.ts"
@@ -21,6 +22,7 @@ import { WriteThrottle } from "./write-throttle.ts"
 
 export class TableFiles {
   readonly throttle: WriteThrottle
+  readonly baselines: BaselineSteps
   readonly #state: StoreState
   readonly #background: Background
   readonly #files: SSTableFiles
@@ -35,6 +37,7 @@ export class TableFiles {
     this.#flushes = new Flushes(state, this.#files, this.#background, (table) => this.#compactor.check(table))
     this.throttle = new WriteThrottle(state)
     this.#compactor = new Compactor(state, this.#files, this.#flushes, this.throttle, this.#background)
+    this.baselines = new BaselineSteps(state, this.#files, this.#flushes)
     this.#ingests = new Ingests(state, this.#files, this.#background)
   }
 
@@ -167,7 +170,10 @@ export class TableFiles {
   }
 
   /** Protects the table's current SSTables from removal while `work` reads them. */
-  async withFiles<T>({ sstables }: TableStore, work: (paths: readonly string[]) => Promise<T>): Promise<T> {
+  async withFiles<T>(
+    { sstables }: Pick<TableStore, "sstables">,
+    work: (paths: readonly string[]) => Promise<T>,
+  ): Promise<T> {
     const paths = sstables.map(({ path }) => path)
     const unpin = this.#files.removals.pin(paths)
     try {
@@ -182,6 +188,7 @@ export class TableFiles {
     this.#background.close()
     this.#compactor.stop()
     this.#flushes.cancelRetry()
+    await this.baselines.close()
     await this.#background.settled()
     await this.#state.manifest.settled()
     this.#flushes.end()

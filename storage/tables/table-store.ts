@@ -6,6 +6,7 @@ import type { LogPosition } from "../../data/local-store.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { EntryObserver } from "../../data/view-groups.ts"
+import { Baselines } from "./baselines.ts"
 import { LateWrites } from "./late-writes.ts"
 import type { ManifestSSTable } from "../directory/manifest.ts"
 import type { MemorySpace } from "../memtable/memory-space.ts"
@@ -71,6 +72,7 @@ export class TableStore {
   readonly manifestEntries = new Map<number, ManifestSSTable>()
   /** Tracks writes that are no newer than what compaction has purged. */
   readonly late = new LateWrites()
+  readonly baselines = new Baselines()
   /** Detect whether individual rows are written or purged, for the view scrub and apply/row-contexts.ts. */
   readonly watches = new RowWatches()
   /**
@@ -176,6 +178,7 @@ export class TableStore {
     const sstables = this.sstables
     this.sstables = []
     this.late.clear()
+    this.baselines.clear()
     this.deferred.clear()
     this.watches.touchAll()
     this.invalidateCaches()
@@ -270,13 +273,19 @@ export class TableStore {
     for (const sstable of this.sstables) sstable.missing(this.schema, tokenHigh, tokenLow, key, slices, reversed, into)
   }
 
+  /** The SSTables that have data with at least this timestamp, or all if there is none. */
+  sstablesFrom(timestamp: bigint | undefined): SSTable[] {
+    if (timestamp === undefined) return this.sstables
+    return this.sstables.filter(({ statistics }) => BigInt(statistics.maxTimestamp) >= timestamp)
+  }
+
   /** A cursor over each memtable and SSTable, newest first. */
-  cursors(): PartitionCursor[] {
+  cursors(writtenFrom?: bigint): PartitionCursor[] {
     const memtables = [this.active, ...this.flushing].filter((memtable) => !memtable.isEmpty)
     if (this.deferred.memtable !== null) memtables.unshift(this.deferred.memtable)
     return [
       ...memtables.map((memtable) => new MemtableCursor(memtable)),
-      ...this.sstables.map((sstable) => new SSTableCursor(sstable, this.schema)),
+      ...this.sstablesFrom(writtenFrom).map((sstable) => new SSTableCursor(sstable, this.schema)),
     ]
   }
 

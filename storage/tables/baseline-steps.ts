@@ -1,0 +1,79 @@
+// Opens and confirms the repair baselines of a store's tables (baselines.ts). A confirmed baseline reaches the manifest
+// after a delay. If a crash loses it, its range is compared in full once more.
+import type { Baseline, BaselineStore } from "../../data/repair-baseline.ts"
+import type { TableId } from "../../data/schema.ts"
+import { toBigInt } from "../../data/timestamp.ts"
+import type { TokenRange } from "../../data/topology.ts"
+import { turnEnd } from "../../runtime/clock.ts"
+import { DiskError } from "../../runtime/disk.ts"
+import { ScheduledTask } from "../../runtime/scheduled-task.ts"
+import { MAX_TIMESTAMP, lower } from "./baselines.ts"
+import type { Flushes } from "./flushes.ts"
+import type { SSTableFiles } from "./sstable-files.ts"
+import type { StoreState } from "./store-state.ts"
+import type { TableStore } from "./table-store.ts"
+
+const SAVE_AFTER_MS = 5000
+
+export class BaselineSteps implements BaselineStore {
+  readonly #state: StoreState
+  readonly #files: SSTableFiles
+  readonly #flushes: Flushes
+  readonly #unsaved = new Set<TableStore>()
+  readonly #saving: ScheduledTask
+
+  constructor(state: StoreState, files: SSTableFiles, flushes: Flushes) {
+    this.#state = state
+    this.#files = files
+    this.#flushes = flushes
+    this.#saving = new ScheduledTask(state.clock, () => this.#save())
+  }
+
+  async open(tableId: TableId, range: TokenRange, id: number): Promise<Baseline | null> {
+    const { tables, manifest, clock } = this.#state
+    const table = tables.get(tableId)
+    if (table === undefined || this.#saving.isStopped) return null
+    // Flush only if the baseline cannot advance otherwise, which is once for all ranges that have one. Flushes reports a
+    // failure, and the baseline is correct without the flush.
+    if (lowestUnflushed(table) <= (table.baselines.of(range)?.unchangedBelow ?? MAX_TIMESTAMP))
+      await this.#flushes.flush(table).catch(() => undefined)
+    table.baselines.open(range, id)
+    // A manifest change that has already begun does not affect this repair's baseline, so the comparison must see it.
+    await manifest.settled()
+    await turnEnd(clock)
+    return table.quarantinedFiles > 0 ? null : table.baselines.of(range, lowestUnflushed(table))
+  }
+
+  confirm(tableId: TableId, id: number): void {
+    const table = this.#state.tables.get(tableId)
+    // A quarantined file was not compared, and may return after a restart.
+    if (table === undefined || table.quarantinedFiles > 0 || this.#saving.isStopped) return
+    if (!table.baselines.confirm(id, lowestUnflushed(table))) return
+    this.#unsaved.add(table)
+    this.#saving.runAfter(SAVE_AFTER_MS)
+  }
+
+  close(): Promise<void> {
+    this.#saving.stop()
+    return this.#save()
+  }
+
+  async #save(): Promise<void> {
+    for (const table of this.#unsaved) {
+      this.#unsaved.delete(table)
+      if (!table.isTruncationDurable || !this.#state.tables.has(table.id)) continue
+      try {
+        await this.#files.commit(table, table.generation, { sstables: (old) => old, arrived: [] })
+      } catch (error) {
+        if (!(error instanceof DiskError)) throw error
+        this.#state.events.failed?.(error)
+      }
+    }
+  }
+}
+
+function lowestUnflushed({ active, flushing, deferred }: TableStore): bigint {
+  return [active, ...flushing, deferred.memtable ?? active]
+    .map(({ lowest }) => toBigInt(lowest.high, lowest.low))
+    .reduce(lower)
+}

@@ -1,0 +1,115 @@
+// One table's repair baselines (data/repair-baseline.ts): for each repaired range, the repair's id and a timestamp.
+//
+// INVARIANT: the data of a range below its timestamp was in SSTables when the repair opened, and still is, unless newer
+// data shadows it or it was purged. No other SSTable data of the range is below the timestamp.
+//
+// Baselines are stored in the manifest, in the same change as the SSTables that affect them. They do not depend on the
+// commit log. So the invariant holds after a crash, in an old copy of the directory, and without the log.
+import { ByteWriter } from "../../data/bytes.ts"
+import type { Baseline } from "../../data/repair-baseline.ts"
+import { highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
+import type { TokenRange } from "../../data/topology.ts"
+import { md5 } from "../../runtime/pure.ts"
+import type { ManifestBaseline } from "../directory/manifest.ts"
+import type { SSTableStatistics } from "../sstable/sstable-format.ts"
+
+export const MAX_TIMESTAMP = 2n ** 63n - 1n
+/** Beyond this many open repairs the oldest is dropped, which most likely has failed. */
+const MAX_OPEN = 64
+/** Bounds the manifest. Further ranges get no baseline. */
+const MAX_PARTS = 65_536
+
+interface Part {
+  readonly start: bigint
+  readonly end: bigint
+  readonly id: number
+  below: bigint
+}
+
+export class Baselines {
+  /** Disjoint, and in token order. */
+  #parts: Part[] = []
+  #open: Part[] = []
+
+  restore(stored: readonly ManifestBaseline[]): void {
+    this.#parts = stored.map(([start, end, id, below]) => ({
+      start: BigInt(start),
+      end: BigInt(end),
+      id,
+      below: BigInt(below),
+    }))
+  }
+
+  stored(): ManifestBaseline[] {
+    return this.#parts.map(({ start, end, id, below }) => [String(start), String(end), id, String(below)])
+  }
+
+  /** The range's baseline, or null if part of it has none. `unflushed` is the lowest timestamp in the memtables. */
+  of(range: TokenRange, unflushed = MAX_TIMESTAMP): Baseline | null {
+    const wanted = boundsOf(range)
+    const ids = new ByteWriter()
+    let reached = wanted.start
+    let unchangedBelow = unflushed
+    for (const { start, end, id, below } of this.#parts) {
+      if (end <= reached) continue
+      if (start > reached) break
+      ids.timestamp(highOfBigInt(reached), lowOfBigInt(reached))
+      ids.uint32(id)
+      unchangedBelow = lower(unchangedBelow, below)
+      if (end >= wanted.end) return { repairs: md5(ids.view()), unchangedBelow }
+      reached = end
+    }
+    return null
+  }
+
+  open(range: TokenRange, id: number): void {
+    this.#open = [...this.#open.slice(1 - MAX_OPEN), { ...boundsOf(range), id, below: MAX_TIMESTAMP }]
+  }
+
+  /** Returns false if nothing changed. */
+  confirm(id: number, unflushed: bigint): boolean {
+    const added = this.#open.find((part) => part.id === id)
+    if (added === undefined) return false
+    this.#open = this.#open.filter((part) => part.id !== id)
+    const { start, end } = added
+    const parts = [
+      ...this.#parts
+        .filter((part) => part.start < start)
+        .map((part) => (part.end > start ? { ...part, end: start } : part)),
+      { ...added, below: lower(added.below, unflushed) },
+      ...this.#parts
+        .filter((part) => part.end > end)
+        .map((part) => (part.start < end ? { ...part, start: end } : part)),
+    ]
+    if (parts.length > MAX_PARTS) return false
+    this.#parts = parts
+    return true
+  }
+
+  /** Accounts for an SSTable that was flushed or streamed. */
+  arrived({ firstToken, lastToken, minTimestamp }: SSTableStatistics): void {
+    const [first, last, lowest] = [BigInt(firstToken), BigInt(lastToken), BigInt(minTimestamp)]
+    for (const part of [...this.#parts, ...this.#open])
+      if (part.start <= last && first <= part.end) part.below = lower(part.below, lowest)
+  }
+
+  /** A tombstone that is purged before it was compared leaves no trace of the older data that it removed. */
+  purged(highestTimestamp: bigint): void {
+    const isAffected = ({ below }: Part): boolean => below <= highestTimestamp
+    if (this.#parts.some(isAffected) || this.#open.some(isAffected)) this.#open = []
+    this.#parts = this.#parts.filter((part) => !isAffected(part))
+  }
+
+  clear(): void {
+    this.#parts = []
+    this.#open = []
+  }
+}
+
+function boundsOf({ start, end }: TokenRange): Pick<Part, "start" | "end"> {
+  return { start: toBigInt(start.high, start.low), end: toBigInt(end.high, end.low) }
+}
+
+export function lower(a: bigint, b: bigint): bigint {
+  return a < b ? a : b
+}
