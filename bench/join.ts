@@ -188,7 +188,7 @@ async function createSchema({ address, port }: ServerProcess, hasView: boolean):
 }
 
 /** Waits until the nodes are nearly idle, so that flushes and compactions are charged to the step that caused them. */
-async function untilQuiet(nodes: readonly ServerProcess[]): Promise<void> {
+export async function untilQuiet(nodes: readonly ServerProcess[]): Promise<void> {
   for (let left = MAX_SETTLING_SECONDS, quiet = 0; left > 0 && quiet < QUIET_SECONDS; left--) {
     const before = allCpuUs(nodes)
     await sleep(1000)

@@ -20,6 +20,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   security: async (args) => (await import("./security.ts")).benchSecurity(args),
   restart: async (args) => (await import("./restart.ts")).benchRestart(args),
   scale: async (args) => (await import("./scale.ts")).benchScale(args),
+  scrub: async (args) => (await import("./scrub.ts")).benchScrub(args),
   simulator: async () => (await import("./simulator.ts")).benchSimulator(),
   soak: async (args) => (await import("./soak.ts")).benchSoak(args),
   start: async (args) => (await import("./start.ts")).benchStart(args),

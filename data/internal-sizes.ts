@@ -137,6 +137,9 @@ export const DEFAULT_SIZES = {
   stageYieldRows: 100,
   /** The memory for a stage's marks. Its expiry timers and its back-offs may each take as much again. */
   stageMarkBytes: 8 << 20,
+  /** The rows that a view scrub hashes or skips in one step, and those of one node that share a digest. */
+  scrubDigestRows: 500,
+  scrubLeafRows: 4,
   scrubPageRows: 100,
   /** The byte limit for a page of base rows in a view scrub, and for a message that carries their entries. */
   scrubPageBytes: 1 << 20,

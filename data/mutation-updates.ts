@@ -4,7 +4,7 @@ import { Buffer } from "../runtime/pure.ts"
 import { readUint16, readUint32 } from "./bytes.ts"
 import type { TableId } from "./schema.ts"
 
-const KEY_AT = 18
+export const KEY_AT = 18
 
 /** Returns the offset of the first update. REQUIRES: `mutation` is a complete mutation. */
 export function updatesAt(mutation: Buffer): number {

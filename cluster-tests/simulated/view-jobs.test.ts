@@ -95,7 +95,7 @@ test("WITH CHECK returns the base table's values, and ghost rows do not count ag
 })
 
 test("a job obeys its rate limit, pauses, resumes from its checkpoint after a power loss, and can be cancelled", async () => {
-  const session = await ViewSession.start(60, { configure: () => ({ tokensPerNode: 16 }) })
+  const session = await ViewSession.start(180, { configure: () => ({ tokensPerNode: 16 }) })
   const { cluster } = session
   await session.createView()
   await session.loseView(2)
@@ -118,7 +118,7 @@ test("a job obeys its rate limit, pauses, resumes from its checkpoint after a po
   await session.operate("resume", { job })
   await session.run("WAIT FOR VIEW k.v")
   expect(await session.job(job)).toMatchObject({ state: "done", progress_percent: 100 })
-  expect(await session.shown("v", ONE, 2)).toHaveLength(60)
+  expect(await session.shown("v", ONE, 2)).toHaveLength(180)
 
   await session.loseView(2)
   const { job_id: second } = await session.one(`${REPAIR} USING RATE 1 AND TIMEOUT 0s`)

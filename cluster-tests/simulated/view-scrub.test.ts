@@ -111,8 +111,10 @@ test("a view table that is lost on one node is rebuilt", async () => {
 
 test("the background view scrub yields to the event loop every few local rows", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: schemaOf(namedViews([BY_A]), 1) })
+  // Each row leaves a retraction, for which the scrub reads it.
   for (let count = 0; count < 100; count++)
-    await write(cluster, `INSERT INTO k.base (p, q, a, b) VALUES ('p${count}', 'q', 'a', 'b')`)
+    for (const a of ["old", "new"])
+      await write(cluster, `INSERT INTO k.base (p, q, a, b) VALUES ('p${count}', 'q', '${a}', 'b')`)
   const { store, process } = cluster.node(1)
   const read = store.read.bind(store)
   const reads = new TurnCounts(process.clock)

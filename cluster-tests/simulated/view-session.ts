@@ -105,8 +105,8 @@ export class ViewSession {
     )
   }
 
-  /** Writes directly to the base table on every node, without generating view updates. */
-  async writeBypassingViews(text: string): Promise<void> {
+  /** Writes directly to the base table on these nodes, or on all, without generating view updates. */
+  async writeBypassingViews(text: string, nodes?: readonly number[]): Promise<void> {
     const { cluster } = this
     await cluster.sleep(10)
     const now = cluster.simulation.clock.nowMicros()
@@ -119,7 +119,7 @@ export class ViewSession {
       timestampLow: now % 2 ** 32,
       nowSeconds: Math.floor(now / 1e6),
     })
-    for (const { store } of cluster.running)
+    for (const { store } of nodes?.map((node) => cluster.node(node)) ?? cluster.running)
       await cluster.wait(Promise.resolve(store.apply(writer.out.view(), "client", null)))
   }
 

@@ -25,6 +25,8 @@
 //   stageWait   JSON                                        JSON (stages/stages.ts)
 //   stageClaim  JSON                                        JSON (stages/stage-claims.ts)
 //   delivered   JSON                                        JSON (jobs/quorum-steps.ts)
+//   dirtyRound  JSON (dirty-scrubs.ts; feature level 7)     "open", "done" or "failed"
+//   digest...   see scrub/digest-protocol.ts
 //
 // The envelope of a response carries the responder's metadata epoch. A request that fails on the receiver gets no
 // response.
@@ -54,6 +56,10 @@ export const SCRUB_REQUEST = {
   stageWait: 14,
   stageClaim: 15,
   delivered: 16,
+  dirtyRound: 17,
+  digestsWanted: 18,
+  digestStep: 19,
+  digestSums: 20,
 } as const
 export type ScrubRequestKind = (typeof SCRUB_REQUEST)[keyof typeof SCRUB_REQUEST]
 

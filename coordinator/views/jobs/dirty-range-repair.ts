@@ -16,11 +16,13 @@ import { isImmediate } from "../../../data/view-maintenance.ts"
 import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { ScheduledTask, backoffMs } from "../../../runtime/scheduled-task.ts"
-import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
+import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
+import type { Owners } from "../outbox/dirty-ranges.ts"
 import type { DirtyScrubs } from "../scrub/dirty-scrubs.ts"
 import { scrubObstacle } from "../scrub/scrub-pass.ts"
 import type { ViewManager } from "../view-manager.ts"
+import { movedBuckets } from "../state/moved-buckets.ts"
 import { allViews, baseTableOf } from "../state/view-state.ts"
 
 const ACTIVITY = "dirty ranges of a view"
@@ -63,8 +65,9 @@ export class DirtyRangeRepair {
   }
 
   start(): void {
-    this.#unsubscribe = this.#options.metadata.subscribe(() => this.#noteOwners())
-    this.#noteOwners()
+    const { metadata } = this.#options
+    this.#unsubscribe = metadata.subscribe((next, previous) => this.#noteOwners(next, previous))
+    this.#noteOwners(metadata.current(), metadata.current())
     this.#task.start()
   }
   stop(): void {
@@ -85,17 +88,19 @@ export class DirtyRangeRepair {
     return work
   }
 
-  #noteOwners(): void {
-    const { metadata, views } = this.#options
-    const snapshot = metadata.current()
-    const since = new Map<TableId, number>()
+  #noteOwners(snapshot: Snapshot, previous: Snapshot): void {
+    const { views } = this.#options
+    const byView = new Map<TableId, Owners>()
     for (const { name, tables } of snapshot.schema.keyspaces.values()) {
-      for (const { immediateViews } of tables.values())
-        for (const { id } of immediateViews) since.set(id, snapshot.placement(name, 0, 0).since)
+      const maintained = [...tables.values()].flatMap(({ immediateViews }) => immediateViews)
+      if (maintained.length === 0) continue
+      const [since, before] = [snapshot.placement(name, 0, 0).since, previous.placement(name, 0, 0).since]
+      const owners = { since, before, moved: movedBuckets(previous, snapshot, name) }
+      for (const { id } of maintained) byView.set(id, owners)
     }
     // A failure to write the file is harmless: the next start finds the older ownership epoch in it and marks the view
     // again.
-    views.dirty.updateOwners(since).catch((error: unknown) => this.#failed(error))
+    views.dirty.updateOwners(byView).catch((error: unknown) => this.#failed(error))
   }
 
   #poll(): void {
@@ -153,8 +158,7 @@ export class DirtyRangeRepair {
       if (!(await views.resend(view, claim.untold, shouldContinue))) return false
       await claim.resent()
     }
-    if (!(await scrubs.scrub(id, claim.dirty, ownersOf(metadata.current(), view.keyspace), shouldContinue)))
-      return false
+    if (!(await scrubs.scrub(view, claim, shouldContinue))) return false
     await claim.scrubbed()
     const endMs = clock.monotonicMs()
     this.#lateDueMs.set(id, endMs + Math.max(LATE_PAUSE_MS, LATE_PAUSE_PER_WORK * (endMs - startMs)))

@@ -11,8 +11,11 @@
 //    before they can be replaced safely (scrub/entry-scrub.ts). Such steps are repeated in another round, after the
 //    held entries have been replaced.
 // 4. Repairs are made durable before each checkpoint, and before the task reports its completion to the metadata log.
+//
+// A job on the whole of an immediate view begins with a digest comparison (scrub/view-digests.ts), which all tasks share, and
+// then checks only what differs. A task that has restarted needs a new comparison, but keeps its position.
 import { type LocalStore, allDurable } from "../../../data/local-store.ts"
-import type { Epoch, TableSchema } from "../../../data/schema.ts"
+import type { Epoch, TableId, TableSchema } from "../../../data/schema.ts"
 import { commonRange, compareTokens } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import { isInScope } from "../../../data/view-scope.ts"
@@ -26,6 +29,7 @@ import { ALL_BUCKETS, type Buckets } from "../../cluster/ring-buckets.ts"
 import { type JobCounts, NO_JOB_COUNTS, type ViewJob, sumCounts } from "../../cluster/view-jobs.ts"
 import type { ScrubMessages } from "../../requests/scrub-messages.ts"
 import type { Checkpoints } from "../state/checkpoints.ts"
+import type { Differences } from "../scrub/differences.ts"
 import { type EntryKey, baseKeyOf } from "../scrub/entry-scrub.ts"
 import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
 import type { RefreshRound, RowRefresh } from "../refresh/row-refresh.ts"
@@ -112,6 +116,7 @@ export class JobTask {
   #waitsFor: string | null = null
   /** The state of the current round if the job works row by row (`isByRow`), and null otherwise. */
   #refresh: RefreshRound | null = null
+  #differences: ReadonlyMap<TableId, Differences> = new Map()
 
   constructor(job: ViewJob, deps: TaskDeps, checkpoints: Checkpoints<TaskCheckpoint>) {
     this.#job = job
@@ -183,8 +188,11 @@ export class JobTask {
 
   /** Runs rounds until all entries are settled or the task gives up. Resolves with false if it was interrupted. */
   async #rounds(work: TaskPlan): Promise<boolean> {
-    const { clock } = this.#deps
+    const { clock, scrubber } = this.#deps
+    const { id, scope, isByRow } = this.#job
     const position = this.#position
+    const compared = scope === undefined && isByRow !== true ? work.views.filter((view) => !isResult(view)) : []
+    this.#differences = await scrubber.digests.obtain(id, compared, work.shouldContinue, this.#throttle.compared)
     const job = new RangeJob({
       clock,
       ranges: work.steps,
@@ -192,7 +200,8 @@ export class JobTask {
       shouldContinue: work.shouldContinue,
       checkpoint: () => this.#save(),
       throttle: {
-        reached: (fraction) => this.#throttle.reached(position.leastUnsettled === null ? fraction : 1),
+        reached: (fraction) =>
+          this.#throttle.walked(position.leastUnsettled === null ? fraction : 1, this.#differences.size > 0),
         wait: (rows, shouldContinue) => this.#throttle.wait(rows, shouldContinue),
       },
     })
@@ -237,7 +246,8 @@ export class JobTask {
     }
     if (this.#isSuperseded()) return true
     if (!(await job.wait())) return false
-    const params: WalkParams = { shouldRepair: !isDryRun, counts, within, concurrency, wants, onPageDone }
+    const differences = this.#differences
+    const params: WalkParams = { shouldRepair: !isDryRun, counts, within, differences, concurrency, wants, onPageDone }
     const withKind: WalkParams = kind === "prune" ? { ...params, only: "ghosts" } : params
     if (this.#job.isByRow === true) {
       this.#refresh ??= this.#deps.refresh.round(base, view)

@@ -1,6 +1,6 @@
 // The durable record of where a view may differ from its base table although no obligation covers the difference
 // (docs/internals/views.md, section 5). For each view it stores sets of base token buckets (4,096 equal slices of the
-// ring), which bounds the file at 10 KiB per view. jobs/dirty-range-repair.ts repairs them.
+// ring), which bounds the file at 11 KiB per view. jobs/dirty-range-repair.ts repairs them.
 //
 // A bucket is in one of three states:
 //
@@ -28,11 +28,28 @@ export interface DirtyState {
   readonly untold: Buckets
 }
 
+/** Why buckets are dirty. A bucket can be in both sets. */
+export interface DirtyCauses {
+  /** The entries of the base rows in these buckets may be wrong. */
+  readonly marked: Buckets
+  /** These buckets have changed owners. The entries of their base rows, and the entries stored in them, may be wrong. */
+  readonly moved: Buckets
+}
+
+/** A view's range ownership. */
+export interface Owners {
+  /** The epoch of its last change. */
+  readonly since: Epoch
+  /** An earlier value of `since`, and the buckets that have changed owners after it. */
+  readonly before: Epoch
+  readonly moved: Buckets
+}
+
 /**
  * A snapshot of a view's dirty buckets, taken when a repair begins. The repair calls `resent` after sending the rows
  * again and `scrubbed` after the scrub. Both leave buckets that were marked after the claim untouched.
  */
-export interface Claim extends DirtyState {
+export interface Claim extends DirtyState, DirtyCauses {
   resent(): Promise<void>
   scrubbed(): Promise<void>
 }
@@ -46,6 +63,9 @@ export interface DirtyFile {
 interface ViewRecord {
   dirty: Buckets
   untold: Buckets
+  /** Their union is `dirty`. `marked` is not saved: after a restart, it has all dirty buckets. */
+  marked: Buckets
+  moved: Buckets
   /** For each consistency level, the subset of `dirty` in which a dropped obligation had not met it. */
   readonly unmet: Map<Consistency, Buckets>
   /** The buckets marked since the last claim. They are not saved, because no claim outlives the process. */
@@ -73,6 +93,8 @@ interface SavedView {
   readonly dirty: string
   readonly untold: string
   readonly ownersSince: Epoch
+  /** Absent if empty, and in files of older releases. */
+  readonly moved?: string
   /** Pairs of a consistency level's protocol code and its buckets. Absent if empty, and in files of older releases. */
   readonly unmet?: readonly (readonly [Consistency, string])[]
 }
@@ -95,10 +117,12 @@ export class DirtyRanges {
     this.#file = file
     const saved = (file.read() ?? {}) as Saved
     this.#savedText = JSON.stringify(saved)
-    for (const [view, { dirty, untold: unsent, ownersSince, unmet = [] }] of Object.entries(saved)) {
+    for (const [view, { dirty, untold: unsent, ownersSince, moved = "0", unmet = [] }] of Object.entries(saved)) {
       this.#views.set(Number(view), {
         dirty: BigInt(dirty),
         untold: BigInt(unsent),
+        marked: BigInt(dirty),
+        moved: BigInt(moved),
         unmet: new Map(unmet.map(([level, text]) => [level, BigInt(text)])),
         markedAgain: 0n,
         ownersSince,
@@ -140,20 +164,26 @@ export class DirtyRanges {
   suspect(view: TableId, buckets: Buckets): Promise<void> {
     const record = this.#record(view)
     record.dirty |= buckets
+    record.marked |= buckets
     record.markedAgain |= buckets
     return this.#save()
   }
 
   /**
-   * Takes all views that are updated by every write, each with the epoch of its last change of range ownership, and
-   * forgets any others. A view whose ownership has changed becomes dirty everywhere, because a node that left or gave
-   * up base rows took its obligations and marks with it.
+   * Takes all views that are updated by every write, and forgets any others. Buckets whose owners have changed become
+   * dirty, because a node that left or gave up rows took its obligations and marks with it. If this node has missed a
+   * change, all buckets do.
    */
-  updateOwners(views: ReadonlyMap<TableId, Epoch>): Promise<void> {
+  updateOwners(views: ReadonlyMap<TableId, Owners>): Promise<void> {
     for (const view of this.#views.keys()) if (!views.has(view)) this.#views.delete(view)
-    for (const [view, since] of views) {
+    for (const [view, { since, before, moved }] of views) {
       const record = this.#record(view)
-      if (record.ownersSince !== 0 && record.ownersSince !== since) record.dirty = record.markedAgain = ALL_BUCKETS
+      if (record.ownersSince !== 0 && record.ownersSince !== since) {
+        record.moved |= record.ownersSince === before ? moved : ALL_BUCKETS
+        record.dirty |= record.moved
+        // A repair in progress has divided its work among the previous owners, so it must clear nothing.
+        record.markedAgain = record.dirty
+      }
       record.ownersSince = since
     }
     return this.#save()
@@ -163,26 +193,29 @@ export class DirtyRanges {
   claim(view: TableId): Claim {
     const record = this.#record(view)
     record.markedAgain = 0n
-    const keepNewMarks = (...sets: readonly (keyof DirtyState)[]): Promise<void> => {
+    const keepNewMarks = (...sets: readonly (keyof DirtyState | keyof DirtyCauses)[]): Promise<void> => {
       assert(this.claimsOf(view).lastClaim === number, "only the latest claim clears marks")
       for (const set of sets) record[set] &= record.markedAgain
       return this.#save()
     }
-    const { dirty, untold: unsent } = record
+    const { dirty, untold: unsent, marked, moved } = record
     const number = this.claimsOf(view).lastClaim + 1
     this.#claims.set(view, { ...this.claimsOf(view), lastClaim: number })
     const scrubbed = (): Promise<void> => {
       this.#claims.set(view, { ...this.claimsOf(view), lastScrubbedClaim: number })
       for (const [level, buckets] of record.unmet) record.unmet.set(level, buckets & record.markedAgain)
-      return keepNewMarks("untold", "dirty")
+      return keepNewMarks("untold", "dirty", "marked", "moved")
     }
-    return { dirty, untold: unsent, resent: () => keepNewMarks("untold"), scrubbed }
+    return { dirty, untold: unsent, marked, moved, resent: () => keepNewMarks("untold"), scrubbed }
   }
 
   #record(view: TableId): ViewRecord {
     let record = this.#views.get(view)
     if (record === undefined)
-      this.#views.set(view, (record = { ...CLEAN, unmet: new Map(), markedAgain: 0n, ownersSince: 0 }))
+      this.#views.set(
+        view,
+        (record = { ...CLEAN, marked: 0n, moved: 0n, unmet: new Map(), markedAgain: 0n, ownersSince: 0 }),
+      )
     return record
   }
 
@@ -190,7 +223,7 @@ export class DirtyRanges {
   #save(): Promise<void> {
     const write = async (): Promise<void> => {
       const saved: Saved = {}
-      for (const [view, { dirty, untold: unsent, ownersSince, unmet }] of this.#views) {
+      for (const [view, { dirty, untold: unsent, ownersSince, moved, unmet }] of this.#views) {
         const levels = [...unmet]
           .filter(([, buckets]) => buckets !== 0n)
           .map(([level, buckets]) => [level, bucketsText(buckets)] as const)
@@ -198,6 +231,7 @@ export class DirtyRanges {
           dirty: bucketsText(dirty),
           untold: bucketsText(unsent),
           ownersSince,
+          ...(moved === 0n ? {} : { moved: bucketsText(moved) }),
           ...(levels.length === 0 ? {} : { unmet: levels }),
         }
       }

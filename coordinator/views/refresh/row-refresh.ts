@@ -34,13 +34,13 @@ import { type EntryKey, baseKeyOf, viewKeyOf } from "../scrub/entry-scrub.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
 import { type BaseKey, LocationWindow } from "./location-window.ts"
 import {
-  type FoundEntry,
   MAX_BATCH_ENTRIES,
   type ScrubWalk,
   type WalkParams,
   filterConcurrently,
   projectedAt,
 } from "../scrub/scrub-walk.ts"
+import type { FoundEntry } from "../scrub/entry-page.ts"
 import { SparseScan } from "./sparse-scan.ts"
 
 /**

@@ -54,12 +54,12 @@ export class AgreedRows {
   }
 
   /**
-   * Reads the row at ALL. Resolves with null if no replica has any trace of it. Rejects with a RequestError if a
-   * replica does not respond.
+   * Reads the row, by default at ALL. Resolves with null if no replica has any trace of it. Rejects with a RequestError
+   * if a replica does not respond.
    */
-  async merged(base: TableSchema, key: Buffer, clustering: Buffer): Promise<KeyedRow | null> {
+  async merged(base: TableSchema, key: Buffer, clustering: Buffer, level?: Consistency): Promise<KeyedRow | null> {
     const sink = new OneRowSink(base, key, tokenOf(key), clustering)
-    await this.read(readOneRow(base, key, clustering, this.nowSeconds), sink)
+    await this.read(readOneRow(base, key, clustering, this.nowSeconds), sink, level)
     return sink.result()
   }
 
@@ -75,13 +75,13 @@ export class AgreedRows {
     return second
   }
 
-  /** Reads at ALL with blocking read repair, even if the table has disabled read repair. */
-  read(command: ReadCommand, sink: RowSink): Promise<void> {
+  /** Reads with blocking read repair, even if the table has disabled read repair. */
+  read(command: ReadCommand, sink: RowSink, level: Consistency = CONSISTENCY.all): Promise<void> {
     const { table } = command
     const repairing: TableSchema =
       table.options.readRepair === "NONE" ? { ...table, options: { ...table.options, readRepair: "BLOCKING" } } : table
     return new Promise((resolve, reject) => {
-      this.#options.read({ ...command, table: repairing }, CONSISTENCY.all, sink, {
+      this.#options.read({ ...command, table: repairing }, level, sink, {
         done: (error: RequestError | null) => (error === null ? resolve() : reject(error)),
       })
     })

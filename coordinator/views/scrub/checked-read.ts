@@ -15,7 +15,7 @@ import type { Completion, Coordinator } from "../../requests/coordinator.ts"
 import { baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
 import { OneRowSink, readOneRow } from "../entries/read-row.ts"
 import { judgeEntry } from "./scrub-verdict.ts"
-import { EntryPage, type FoundEntry } from "./scrub-walk.ts"
+import { EntryPage, type FoundEntry } from "./entry-page.ts"
 
 /** The number of base rows read concurrently. */
 const ROWS_PER_STEP = 100
@@ -58,7 +58,7 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
       rows.at(-command.perPartitionLimit)?.key.equals(key) === true
     for (let { after } = command; rows.length < command.limit;) {
       const limit = Math.min(ROWS_PER_STEP, command.limit - rows.length)
-      const page = new EntryPage(command.table, "visible")
+      const page = new EntryPage(command.table)
       await this.#read({ ...command, after, limit, perPartitionLimit: NO_LIMIT }, consistency, page)
       const wanted = await Promise.all(page.entries.map((found) => this.#fromBase(found, command, consistency)))
       for (const [index, found] of page.entries.entries()) {

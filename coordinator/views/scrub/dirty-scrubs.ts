@@ -1,81 +1,72 @@
 // The cluster-wide view scrub (a comparison with the base table that repairs differences) of dirty ranges, which are
 // the base token buckets in which a view may be wrong (outbox/dirty-ranges.ts). Ghost rows (view rows without a
 // matching base row) that stem from a base range can be on any node. The node that has the dirty mark therefore asks
-// every node to scrub its part, and polls under one ticket (a request id) until all are done. A node serves all waiting
-// tickets for a view with one pass over the union of their buckets, because the replicas of a range tend to have the
-// same marks at the same time.
+// the keyspace's driver for a round: a digest comparison (view-digests.ts), after which every node scrubs its
+// part of what differs. One round serves all waiting tickets (tickets.ts), because many nodes tend to have marks at the
+// same time. While a member runs a release without digests, the node with the mark asks all nodes for their parts itself.
 //
 // An entry that must be replaced is normally held until all older view messages have expired (rule F3 in
 // docs/internals/views.md). Here the node sets a fence instead: it asks every node for its current time, and rejects
 // that node's batches that were built up to that time.
 //
 // INVARIANT: a ticket is reported as done only by a pass that began after the ticket arrived, left no entry unresolved,
-// and made its repairs durable.
+// and made its repairs durable. For buckets that have only moved, the pass may instead have begun after the movement.
 import type { LocalStore } from "../../../data/local-store.ts"
-import type { Epoch, TableId } from "../../../data/schema.ts"
-import type { Clock } from "../../../runtime/clock.ts"
-import { Buffer, assert } from "../../../runtime/pure.ts"
-import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
+import type { Epoch, TableId, TableSchema } from "../../../data/schema.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { ownersOf } from "../../cluster/range-ownership.ts"
 import { type Buckets, bucketsText } from "../../cluster/ring-buckets.ts"
 import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
-import { tableEpoch } from "../../requests/mutation-tables.ts"
+import type { DirtyCauses } from "../outbox/dirty-ranges.ts"
+import { isUnchanged } from "../state/view-state.ts"
+import { driverOf } from "./digest-driver.ts"
+import { PURPOSE } from "./digest-protocol.ts"
+import { baseBucketsOf } from "./digest-scope.ts"
+import type { ViewDigests } from "./view-digests.ts"
 import type { EntryScrub } from "./entry-scrub.ts"
-import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
+import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { scrubObstacle, runScrubPass } from "./scrub-pass.ts"
 import { type ScrubWalk, noCounts } from "./scrub-walk.ts"
+import { Tickets, type TicketsOptions } from "./tickets.ts"
 
 const POLL_MS = 500
 const REQUEST_TIMEOUT_MS = 5000
-const FORGET_MS = 60_000
 /** The rate limiter charges this many rows for each compared entry, because its base row is read from all replicas. */
 const ROWS_PER_CHECK = 3
 
 /** Asks a node to scrub its part of the dirty buckets. Serialized as JSON; property names are part of the format. */
-interface DirtyScrubRequest {
-  readonly ticket: string
-  readonly view: TableId
+interface PartRequest {
   readonly buckets: string
-  /**
-   * The requester's metadata epoch. A node waits until it has reached that epoch, because parts scrubbed under
-   * different range ownership might not cover the whole ring.
-   */
-  readonly epoch: Epoch
+  /** The id of a digest comparison. A node that has its result may skip what matches, and what it does not cover. */
+  readonly comparison?: string
 }
 
-interface Ticket {
-  readonly view: TableId
-  readonly buckets: Buckets
-  state: "open" | "done" | "failed"
-  askedMs: number
-}
+/** Asks the driver for a round. Serialized as JSON; property names are part of the format. */
+type RoundRequest = Readonly<Record<keyof DirtyCauses, string>>
 
-export interface DirtyScrubsOptions {
-  readonly self: number
-  readonly incarnation: number
-  readonly metadata: ClusterMetadata
-  readonly clock: Clock
+export interface DirtyScrubsOptions extends TicketsOptions {
   readonly store: () => LocalStore
   readonly rateLimiter: RateLimiter
-  readonly messages: ScrubMessages
   readonly entries: EntryScrub
   readonly walk: ScrubWalk
+  readonly digests: ViewDigests
   readonly views: { refuseBuiltUntil(node: number, micros: number): void }
-  readonly failed: (error: unknown) => void
   readonly isStopped: () => boolean
 }
 
 export class DirtyScrubs {
   readonly #options: DirtyScrubsOptions
-  readonly #tickets = new Map<string, Ticket>()
-  readonly #running = new Set<TableId>()
-  #lastTicket = 0
+  readonly #rounds: Tickets<RoundRequest>
+  readonly #parts: Tickets<PartRequest>
+  /** By view, the moved buckets that this node's rounds have scrubbed under the ownership of the epoch `since`. */
+  readonly #scrubbedMoves = new Map<TableId, { readonly since: Epoch; readonly moved: Buckets }>()
 
   constructor(options: DirtyScrubsOptions) {
     this.#options = options
-    options.messages.answer(SCRUB_REQUEST.dirty, async (payload) =>
-      Buffer.from(this.#answer(JSON.parse(payload.toString()) as DirtyScrubRequest)),
-    )
+    this.#rounds = new Tickets(options, SCRUB_REQUEST.dirtyRound, (...request) => this.#round(...request))
+    this.#parts = new Tickets(options, SCRUB_REQUEST.dirty, (...request) => this.#pass(...request))
     options.messages.answer(SCRUB_REQUEST.fence, async () => {
       const answer = Buffer.alloc(8)
       answer.writeDoubleBE(options.clock.nowMicros())
@@ -98,53 +89,51 @@ export class DirtyScrubs {
     })
   }
 
-  /**
-   * Asks all `nodes` to scrub the view entries that stem from these base token buckets. Resolves with true if all
-   * succeeded.
-   */
-  async scrub(
-    view: TableId,
-    buckets: Buckets,
-    nodes: readonly number[],
+  /** Has all owners scrub the view in these buckets. Resolves with true if all succeeded. */
+  scrub(
+    { id, keyspace }: TableSchema,
+    { marked, moved }: DirtyCauses,
     shouldContinue: () => boolean,
   ): Promise<boolean> {
-    const { self, incarnation, metadata, messages, clock } = this.#options
-    const ticket = `${self} ${incarnation} ${++this.#lastTicket}`
-    const request: DirtyScrubRequest = { ticket, view, buckets: bucketsText(buckets), epoch: metadata.current().epoch }
-    const payload = Buffer.from(JSON.stringify(request))
-    const outcomes = await Promise.all(
-      nodes.map(async (node) => {
-        while (shouldContinue()) {
-          const state =
-            (await messages.ask(node, SCRUB_REQUEST.dirty, payload, REQUEST_TIMEOUT_MS))?.payload.toString() ?? "open"
-          if (state !== "open") return state === "done"
-          await clock.sleep(POLL_MS)
-        }
-        return false
-      }),
-    )
-    return !outcomes.includes(false)
+    const { metadata, digests } = this.#options
+    const snapshot = metadata.current()
+    const owners = ownersOf(snapshot, keyspace)
+    if (digests.isSupported && owners.length > 0) {
+      const request = { marked: bucketsText(marked), moved: bucketsText(moved) }
+      return this.#rounds.ask([driverOf(snapshot, keyspace)], id, request, shouldContinue)
+    }
+    const buckets = bucketsText(baseBucketsOf({ ofBase: marked, ofView: moved }))
+    return this.#parts.ask(owners, id, { buckets }, shouldContinue)
   }
 
-  #answer({ ticket: name, view, buckets, epoch }: DirtyScrubRequest): Ticket["state"] {
-    const { clock, metadata } = this.#options
-    if (metadata.current().epoch < epoch) return "open"
-    const nowMs = clock.monotonicMs()
-    for (const [other, { askedMs }] of this.#tickets) if (nowMs - askedMs > FORGET_MS) this.#tickets.delete(other)
-    const ticket = this.#tickets.get(name) ?? { view, buckets: BigInt(buckets), state: "open", askedMs: nowMs }
-    this.#tickets.set(name, ticket)
-    ticket.askedMs = nowMs
-    if (ticket.state === "open" && !this.#running.has(view)) void this.#serve(view)
-    return ticket.state
+  async #round(id: TableId, requests: readonly RoundRequest[], isWanted: () => boolean): Promise<boolean> {
+    const { metadata, digests } = this.#options
+    const snapshot = metadata.current()
+    const view = snapshot.schema.tableById(id)
+    if (view === null || scrubObstacle(snapshot, [view]) !== null) return false
+    // Every node marks the same moved buckets, and asks for them in its own time.
+    const { since } = snapshot.placement(view.keyspace, 0, 0)
+    const earlier = this.#scrubbedMoves.get(id)
+    const scrubbed = earlier?.since === since ? earlier.moved : 0n
+    const moved = unionOf(requests.map((request) => request.moved)) & ~scrubbed
+    const buckets = { ofBase: unionOf(requests.map(({ marked }) => marked)) | moved, ofView: moved }
+    if (buckets.ofBase === 0n) return true
+    const shouldContinue = (): boolean => isWanted() && this.#isCurrent(snapshot, view)
+    const comparison = await digests.driver.compare(PURPOSE.dirty, view, buckets, shouldContinue)
+    const part = { buckets: bucketsText(baseBucketsOf(buckets)), comparison }
+    const isClean = await this.#parts.ask(ownersOf(snapshot, view.keyspace), id, part, shouldContinue)
+    if (!isClean || !shouldContinue()) return false
+    for (const other of this.#scrubbedMoves.keys())
+      if (metadata.current().schema.tableById(other) === null) this.#scrubbedMoves.delete(other)
+    this.#scrubbedMoves.set(id, { since, moved: scrubbed | moved })
+    return true
   }
 
-  async #serve(view: TableId): Promise<void> {
-    assert(!this.#running.has(view), "one pass at a time serves a view's tickets")
-    this.#running.add(view)
-    const tickets = [...this.#tickets.values()].filter((ticket) => ticket.view === view && ticket.state === "open")
-    const isClean = await this.#pass(view, tickets).catch(this.#options.failed)
-    for (const ticket of tickets) ticket.state = isClean === true ? "done" : "failed"
-    this.#running.delete(view)
+  /** Whether work on the view that began at `snapshot` is still valid. */
+  #isCurrent({ epoch }: Snapshot, view: TableSchema): boolean {
+    const { metadata, entries, isStopped } = this.#options
+    const now = metadata.current()
+    return !isStopped() && now.schema.tableById(view.id) !== null && isUnchanged(now, entries.baseOf(view), epoch)
   }
 
   /**
@@ -163,27 +152,27 @@ export class DirtyScrubs {
     return !fenced.includes(false)
   }
 
-  async #pass(id: TableId, tickets: readonly Ticket[]): Promise<boolean> {
-    const { self, metadata, clock, store, rateLimiter, entries, isStopped } = this.#options
+  async #pass(id: TableId, requests: readonly PartRequest[], isWanted: () => boolean): Promise<boolean> {
+    const { self, metadata, clock, store, rateLimiter, entries, digests } = this.#options
     const snapshot = metadata.current()
     const view = snapshot.schema.tableById(id)
     if (view === null || store().scrub === undefined || scrubObstacle(snapshot, [view]) !== null) return false
     const base = entries.baseOf(view)
-    const shouldContinue = (): boolean => {
-      const now = metadata.current()
-      const isSame =
-        now.move === null && now.schema.tableById(id) !== null && tableEpoch(now, base.id) <= snapshot.epoch
-      return isSame && !isStopped() && tickets.some(({ askedMs }) => clock.monotonicMs() - askedMs <= FORGET_MS)
-    }
+    const shouldContinue = (): boolean => isWanted() && this.#isCurrent(snapshot, view)
+    const result = digests.resultOf(PURPOSE.dirty, id)
+    const isCompared = result !== null && requests.every(({ comparison }) => comparison === result.id)
+    const differences = new Map(isCompared ? [[id, result]] : [])
+    if (isCompared) digests.forget(result)
     const counts = noCounts()
     let entriesCharged = 0
-    const wait = (): Promise<void> => {
+    const wait = (rows: number): Promise<void> => {
       const uncharged = counts.checked - entriesCharged
       entriesCharged = counts.checked
-      return rateLimiter.take(ROWS_PER_CHECK * uncharged)
+      // With digests, `checked` includes entries that were not read. Without, `rows` includes those of other buckets.
+      return rateLimiter.take(ROWS_PER_CHECK * (isCompared ? rows : uncharged))
     }
-    const within = tickets.reduce((all, { buckets }) => all | buckets, 0n)
-    const params = { ...this.#options, counts, from: null, within, throttle: { wait }, shouldContinue }
+    const within = unionOf(requests.map(({ buckets }) => buckets))
+    const params = { ...this.#options, counts, from: null, within, differences, throttle: { wait }, shouldContinue }
     if (!(await runScrubPass(snapshot, base, [view], params))) return false
     while (entries.heldOf(id) > 0 && shouldContinue()) {
       await entries.fenceHeld(id, () => this.#raiseFence())
@@ -195,4 +184,8 @@ export class DirtyScrubs {
     // A held entry may have been released instead of replaced, so the range is clean only after a pass that holds none.
     return counts.unsure + counts.held === 0
   }
+}
+
+function unionOf(texts: readonly string[]): Buckets {
+  return texts.reduce((all, text) => all | BigInt(text), 0n)
 }

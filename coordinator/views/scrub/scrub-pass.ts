@@ -23,7 +23,7 @@ export interface PassPosition {
 
 export interface PassParams
   extends
-    Pick<WalkParams, "yieldToClients">,
+    Pick<WalkParams, "yieldToClients" | "differences">,
     Pick<RangeJobOptions<TokenRange>, "clock" | "throttle" | "shouldContinue"> {
   readonly self: number
   readonly walk: ScrubWalk
@@ -58,7 +58,7 @@ export function runScrubPass(
   views: readonly TableSchema[],
   params: PassParams,
 ): Promise<boolean> {
-  const { self, walk, counts, from, yieldToClients, within = ALL_BUCKETS } = params
+  const { self, walk, counts, from, differences, yieldToClients, within = ALL_BUCKETS } = params
   assert(scrubObstacle(snapshot, views) === null, "no pass begins while differences are expected")
   const ranges = [
     ...views.map(({ keyspace }) => replicatedRanges(snapshot, keyspace, self)),
@@ -74,7 +74,7 @@ export function runScrubPass(
     checkpointMs: 0,
     checkpoint: async (index, token) => params.reached?.({ walk: ranges[index]?.number as number, token }),
   })
-  const walkParams = { shouldRepair: true, counts, within, yieldToClients, onPageDone: job.pageDone }
+  const walkParams = { shouldRepair: true, counts, within, differences, yieldToClients, onPageDone: job.pageDone }
   return job.run(({ number }, rest) => {
     const view = views[number]
     return view === undefined ? walk.fromBase(base, views, rest, walkParams) : walk.fromView(view, rest, walkParams)

@@ -48,6 +48,11 @@ export function judgeEntry(
   return wantedPart !== null && isSame(mergedPart, wantedPart) ? "behind" : "ahead"
 }
 
+/** Whether merging the entry into `wanted` changes nothing. It then cannot be ahead of any later version either. */
+export function isCoveredBy(view: TableSchema, entry: Row, wanted: Row): boolean {
+  return isSame(wanted, mergeEntries(view, [entry, wanted]))
+}
+
 /** Classifies an entry whose verdict is not "right". */
 export function mismatchOf(
   view: TableSchema,
@@ -66,7 +71,7 @@ export function mismatchOf(
  * Returns the entry without its purgeable data. Returns null for a retraction, which is an entry without a witness (the
  * cell stating that a base replica had the row at this key), or if the entry can never be visible again.
  */
-function comparablePart(view: TableSchema, entry: Row | null, purgeableBeforeSeconds: number): Row | null {
+export function comparablePart(view: TableSchema, entry: Row | null, purgeableBeforeSeconds: number): Row | null {
   if (entry === null || !isWitnessed(view, entry)) return null
   const { contextColumns, witness, newKeys } = viewShape(view)
   const isGone = ({ kind, expiresAt }: Cell): boolean => kind !== CELL_KIND.plain && expiresAt < purgeableBeforeSeconds

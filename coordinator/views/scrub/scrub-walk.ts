@@ -8,9 +8,12 @@
 //
 // Both begin with a cheap comparison, because an entry that was read before its base row and matches it needs nothing
 // more. Only an entry that differs gets the full check (entry-scrub.ts), on the node that stores it.
+//
+// Given the result of a digest comparison (view-digests.ts), both walks skip what it has found to match.
+import { CONSISTENCY } from "../../../cql/errors.ts"
 import { ByteReader } from "../../../data/bytes.ts"
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
-import { type LocalStore, type RowSink, type KeyedRow, allDurable } from "../../../data/local-store.ts"
+import { type LocalStore, type KeyedRow, allDurable } from "../../../data/local-store.ts"
 import { mutationKey, visitMutation } from "../../../data/mutation.ts"
 import { decodeRow } from "../../../data/row-format.ts"
 import type { Row } from "../../../data/row.ts"
@@ -26,14 +29,19 @@ import type { Mismatch } from "../../cluster/view-jobs.ts"
 import type { ReadPosition } from "../../reads/read-position.ts"
 import { ScanPage } from "../../reads/scan-page.ts"
 import type { AgreedRows } from "./agreed-row.ts"
+import type { Differences } from "./differences.ts"
+import { partsIn } from "./leaves.ts"
+import { type FoundEntry, UnsettledPage } from "./entry-page.ts"
 import { mutationOf, viewPartitionKey } from "../entries/entry-mutation.ts"
 import { type CheckResult, type EntryKey, type EntryScrub, baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
 import { KeyedRowSink } from "../entries/row-walk.ts"
 import { findingText, mismatchIn } from "./scrub-finding.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
-import { judgeEntry, mismatchOf } from "./scrub-verdict.ts"
+import { isCoveredBy, judgeEntry, mismatchOf } from "./scrub-verdict.ts"
 
 const DEFAULT_CONCURRENCY = 8
+/** Rate limits count this many entries that a walk skips as one row. */
+const SKIPPED_PER_ROW = 100
 /**
  * The pauses before an entry that differs and was not repaired is checked again. They give view updates that are in
  * flight time to arrive.
@@ -107,7 +115,7 @@ export interface ScrubWalkOptions {
   readonly rows: AgreedRows
   readonly entries: EntryScrub
   readonly messages: ScrubMessages
-  readonly sizes: Pick<InternalSizes, "scrubPageRows" | "scrubPageBytes">
+  readonly sizes: Pick<InternalSizes, "scrubDigestRows" | "scrubPageRows" | "scrubPageBytes">
   sleep(ms: number): Promise<void>
 }
 
@@ -117,6 +125,8 @@ export interface WalkParams {
   readonly counts: ScrubCounts
   /** Entries whose base rows are outside these token buckets are skipped. */
   readonly within: Buckets
+  /** The results of digest comparisons, by view. A view without one is compared entry by entry. */
+  readonly differences?: ReadonlyMap<TableId, Differences> | undefined
   /** A filter. Entries for which it returns false are skipped. */
   readonly wants?: (entryKey: EntryKey) => boolean
   /**
@@ -130,10 +140,6 @@ export interface WalkParams {
   readonly yieldToClients?: (() => Promise<void>) | undefined
   /** Called after each page with the token reached. It may wait, and resolves with whether to continue. */
   onPageDone(reached: Token, rows: number): Promise<boolean>
-}
-
-export interface FoundEntry extends EntryKey {
-  readonly entry: Row
 }
 
 interface SentEntry extends FoundEntry {
@@ -170,14 +176,24 @@ export class ScrubWalk {
    * walk.
    */
   async fromView(view: TableSchema, range: TokenRange, params: WalkParams): Promise<boolean> {
-    const found = new EntryPage(view)
-    const cursor = this.#options.store().cursor(view.id, range, null)
+    const { store, sizes } = this.#options
+    const differences = params.differences?.get(view.id)
+    const matching = differences?.matchesIn(range) ?? null
+    if (matching !== null) {
+      params.counts.checked += matching
+      return params.onPageDone(range.end, 0)
+    }
+    const limit = Math.max(sizes.scrubPageRows, params.concurrency ?? 0)
+    const cursor = store().cursor(view.id, range, null)
     try {
       for (;;) {
-        found.entries = []
-        const isMore = await cursor.next(Math.max(this.#options.sizes.scrubPageRows, params.concurrency ?? 0), found)
-        await this.#settle(await this.#suspectsAmong(found.entries, params), params)
-        if (!(await params.onPageDone(found.token ?? range.end, found.entries.length))) return false
+        const page = new UnsettledPage(view, differences, limit)
+        const isMore = await cursor.next(differences === undefined ? limit : sizes.scrubDigestRows, page)
+        const { matches, outside } = page.skipped
+        params.counts.checked += matches
+        await this.#settle(await this.#suspectsAmong(page, params), params)
+        const rows = page.entries.length + (matches + outside) / SKIPPED_PER_ROW
+        if (!(await params.onPageDone(page.token ?? range.end, rows))) return false
         if (!isMore) return true
       }
     } finally {
@@ -186,9 +202,9 @@ export class ScrubWalk {
   }
 
   /** Returns the entries that appear to differ from their base rows. With UNNEST, entries of one row share its read. */
-  async #suspectsAmong(page: readonly FoundEntry[], params: WalkParams): Promise<FoundEntry[]> {
+  async #suspectsAmong(page: UnsettledPage, params: WalkParams): Promise<FoundEntry[]> {
     const { entries, rows } = this.#options
-    const byRow = Map.groupBy(page, (found) => {
+    const byRow = Map.groupBy(page.entries, (found) => {
       if (found.view.view?.unnest === undefined) return found
       const { key, clustering } = baseKeyOf(entries.baseOf(found.view), found)
       return `${key.length} ${key.toString("latin1")}${clustering.toString("latin1")}`
@@ -196,12 +212,19 @@ export class ScrubWalk {
     const suspects: FoundEntry[] = []
     await filterConcurrently([...byRow.values()], params.concurrency, async (ofRow) => {
       let row: KeyedRow | null | undefined
+      let ofOneReplica: KeyedRow | null | undefined
       for (const found of ofRow) {
         const base = entries.baseOf(found.view)
         const { key, clustering } = baseKeyOf(base, found)
         if ((params.within & bucketOf(tokenOf(key).high)) === 0n || params.wants?.(found) === false) continue
         params.counts.checked++
         await params.yieldToClients?.()
+        if (page.retractions.has(found)) {
+          // It is wrong only if it is newer than the row on every replica, which one replica can disprove.
+          if (ofOneReplica === undefined) ofOneReplica = await rows.merged(base, key, clustering, CONSISTENCY.one)
+          const wanted = ofOneReplica === null ? null : projectEntry(base, found.view, ofOneReplica, viewKeyOf(found))
+          if (wanted !== null && isCoveredBy(found.view, found.entry, wanted)) continue
+        }
         if (row === undefined) row = await rows.merged(base, key, clustering)
         if (this.#isSuspect(base, row, found, params)) suspects.push(found)
       }
@@ -302,6 +325,19 @@ export class ScrubWalk {
     range: TokenRange,
     params: WalkParams,
   ): Promise<boolean> {
+    const differing = views.flatMap(({ id }) => params.differences?.get(id)?.anywhere ?? [])
+    if (differing.length < views.length) return this.#fromBasePart(base, views, range, params)
+    for (const part of partsIn(differing, range))
+      if (!(await this.#fromBasePart(base, views, part, params))) return false
+    return params.onPageDone(range.end, 0)
+  }
+
+  async #fromBasePart(
+    base: TableSchema,
+    views: readonly TableSchema[],
+    range: TokenRange,
+    params: WalkParams,
+  ): Promise<boolean> {
     for (let from: ReadPosition | null = null; ;) {
       const page: BasePage = await this.readPage(base, range, from)
       from = page.end
@@ -335,6 +371,7 @@ export class ScrubWalk {
     const wanted: FoundEntry[] = []
     for (const row of rows) {
       for (const view of views) {
+        if (params.differences?.get(view.id)?.anywhere.hasToken(row.token.high) === false) continue
         for (const viewKey of keysToNotify(base, view, null, row, row)) {
           const entry = projectedAt(base, view, row, viewKey)
           if (wants?.(entry) !== false) wanted.push(entry)
@@ -500,30 +537,4 @@ export async function filterConcurrently<T>(
     () => (waiting.length = 0),
   )
   return passed
-}
-
-/** Collects a page of view entries: either all of them, or only the visible ones. */
-export class EntryPage implements RowSink {
-  entries: FoundEntry[] = []
-  token: Token | null = null
-  readonly #view: TableSchema
-  readonly #takesAll: boolean
-  #key: Buffer = Buffer.alloc(0)
-
-  constructor(view: TableSchema, takes: "all" | "visible" = "all") {
-    this.#takesAll = takes === "all"
-    this.#view = view
-  }
-  partition(token: Token, key: Uint8Array): void {
-    this.token = { high: token.high, low: token.low }
-    this.#key = Buffer.from(key)
-  }
-  rangeTombstone(): void {}
-  row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
-    if (!live && !this.#takesAll) return true
-    const entry = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
-    this.entries.push({ view: this.#view, key: this.#key, clustering: Buffer.from(entry.clustering), entry })
-    return true
-  }
-  partitionEnd(): void {}
 }

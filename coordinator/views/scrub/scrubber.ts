@@ -9,9 +9,12 @@
 //    the view job `scrub-ID` (job-throttle.ts).
 // 3. The pass saves its position to a file periodically, and resumes from there after a restart. Writes from before the
 //    restart count as new, so another pass follows.
+// 4. The pass begins with a digest comparison of each view (view-digests.ts), and reads only what differs. All owners take part
+//    in it, and each then runs a pass with its result.
 //
 // Scrubs on demand run on all nodes at once and without these pauses; see ../jobs/. This class also creates the
 // components that they use.
+import { minOf } from "../../../data/arrays.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../../data/internal-sizes.ts"
 import { type LocalStore, allDurable } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
@@ -20,18 +23,22 @@ import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
 import { type Clock, turnEnd } from "../../../runtime/clock.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
-import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
+import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { bucketOf } from "../../cluster/ring-buckets.ts"
 import { type Mismatch, jobId } from "../../cluster/view-jobs.ts"
 import type { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
 import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
 import { AgreedRows, type CoordinatedRead } from "./agreed-row.ts"
+import type { Differences } from "./differences.ts"
+import { PURPOSE } from "./digest-protocol.ts"
+import { ViewDigests } from "./view-digests.ts"
 import { DirtyScrubs } from "./dirty-scrubs.ts"
 import { type EntryKey, EntryScrub, baseKeyOf } from "./entry-scrub.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 import { type PassPosition, scrubObstacle, runScrubPass } from "./scrub-pass.ts"
 import { type ScrubCounts, ScrubWalk, noCounts } from "./scrub-walk.ts"
 import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
+import type { Throttle } from "../state/range-job.ts"
 import { isUnchanged } from "../state/view-state.ts"
 import type { DirtyRanges } from "../outbox/dirty-ranges.ts"
 
@@ -44,6 +51,8 @@ const FIRST_POLL_MS = 60_000
 export const SCRUB_ROWS_PER_SECOND = 50
 /** The rate limit charges each page at least this many rows, because even an empty page costs a range read. */
 const MIN_ROWS_PER_PAGE = 50
+/** The same after a digest comparison, when a page often has the few rows of one leaf. */
+const MIN_ROWS_PER_LEAF = 5
 const SAVE_MS = 60_000
 
 /**
@@ -85,10 +94,17 @@ export interface ScrubberOptions {
   readonly reportBug: ReportBug
 }
 
+interface Pass {
+  readonly throttle: JobThrottle
+  readonly differences: ReadonlyMap<TableId, Differences>
+  readonly shouldContinue: () => boolean
+}
+
 const NEVER: ScrubRecord = { place: null, endedAtMicros: 0, mismatches: noCounts().mismatches }
 
 export class Scrubber {
   readonly dirty: DirtyScrubs
+  readonly digests: ViewDigests
   readonly #options: ScrubberOptions
   readonly entries: EntryScrub
   readonly walk: ScrubWalk
@@ -123,8 +139,16 @@ export class Scrubber {
       sizes,
       sleep: (ms) => clock.sleep(ms),
     })
+    this.digests = new ViewDigests({
+      ...options,
+      sizes,
+      entries: this.entries,
+      throttleOf: (purpose, base) => this.#digestThrottle(purpose, base),
+      changes: (base) => this.#changes(base),
+    })
     this.dirty = new DirtyScrubs({
       ...options,
+      digests: this.digests,
       entries: this.entries,
       walk: this.walk,
       failed: this.#failed,
@@ -148,6 +172,7 @@ export class Scrubber {
   }
   stop(): void {
     this.#task.stop()
+    this.digests.stop()
   }
 
   /** Notes that a node has come back. It may have lost data, so every table gets another pass. */
@@ -181,22 +206,42 @@ export class Scrubber {
 
   /** Runs or resumes a pass over the table's views, unless nothing has changed since the last one. */
   async #scrub(id: TableId): Promise<void> {
-    const { self, metadata, clock } = this.#options
+    const { metadata, clock } = this.#options
     const snapshot = metadata.current()
     const base = snapshot.schema.tableById(id)
     if (base === null || scrubObstacle(snapshot, base.immediateViews) !== null) return
-    const changes = this.#changes(base)
-    const throttle =
-      this.#throttles.get(id) ?? new JobThrottle(jobId("scrub", id), this.#options, SCRUB_ROWS_PER_SECOND)
-    if (this.#changesAtLastPass.get(id) === changes || throttle.isPaused) return
+    const throttle = this.#throttles.get(id) ?? this.#newThrottle(id)
+    const isCompared = base.immediateViews.every((view) => this.digests.resultOf(PURPOSE.background, view.id) !== null)
+    if ((this.#changesAtLastPass.get(id) === this.#changes(base) && !isCompared) || throttle.isPaused) return
     this.#throttles.set(id, throttle)
-    const counts = noCounts()
-    const { place: from } = this.#record(base)
+    const startMs = clock.monotonicMs()
+    let endMs = Infinity
     // A paused pass returns instead of waiting, so that it does not block the scrubs of other tables.
     const shouldContinue = (): boolean =>
-      !this.#task.isStopped && !throttle.isPaused && isUnchanged(metadata.current(), base, snapshot.epoch)
+      !this.#task.isStopped &&
+      !throttle.isPaused &&
+      clock.monotonicMs() < endMs &&
+      isUnchanged(metadata.current(), base, snapshot.epoch)
+    const differences = await this.digests
+      .obtain(PURPOSE.background, base.immediateViews, shouldContinue, throttle.compared)
+      .catch((error: unknown) => {
+        this.#failed(error)
+        // A comparison cannot resume, so in a large table restarts of nodes may interrupt every one. The pass still
+        // advances: it compares entry by entry for as long as the failed attempt took.
+        endMs = 2 * clock.monotonicMs() - startMs
+        return new Map<TableId, Differences>()
+      })
+    if (shouldContinue()) await this.#pass(snapshot, base, { throttle, differences, shouldContinue })
+  }
+
+  async #pass(snapshot: Snapshot, base: TableSchema, { throttle, differences, shouldContinue }: Pass): Promise<void> {
+    const { self, clock } = this.#options
+    const { id } = base
+    const changes = minOf([this.#changes(base), ...[...differences.values()].map((result) => result.changes)])
+    const counts = noCounts()
+    const { place: from } = this.#record(base)
     const wait = async (rows: number): Promise<void> => {
-      await throttle.wait(Math.max(rows, MIN_ROWS_PER_PAGE), shouldContinue)
+      await throttle.wait(Math.max(rows, differences.size > 0 ? MIN_ROWS_PER_LEAF : MIN_ROWS_PER_PAGE), shouldContinue)
       // A pass can take hours, so replace held entries (wrong ones that had to wait; see entry-scrub.ts) along the way
       // instead of at its end.
       if (shouldContinue()) await this.entries.replaceHeld()
@@ -207,18 +252,30 @@ export class Scrubber {
       walk: this.walk,
       counts,
       from,
+      differences,
       shouldContinue,
-      throttle: { wait, reached: (fraction) => throttle.reached(fraction) },
+      throttle: { wait, reached: (fraction) => throttle.walked(fraction, differences.size > 0) },
       reached: (place) => this.#note(base, { ...this.#record(base), place }),
       // Local rows are read synchronously. Without yielding, a whole page would block client requests for 6 ms.
       yieldToClients: () => turnEnd(clock),
     })
     if (!isDone) return
+    for (const result of differences.values()) this.digests.forget(result)
     // A pass that was resumed, or could not compare every entry, is followed by another one.
     if (from === null && counts.unsure === 0) this.#changesAtLastPass.set(id, changes)
     this.#throttles.delete(id)
     this.#logRepairs(base, counts)
     await this.#note(base, { place: null, endedAtMicros: clock.nowMicros(), mismatches: counts.mismatches })
+  }
+
+  #newThrottle(base: TableId): JobThrottle {
+    return new JobThrottle(jobId("scrub", base), this.#options, SCRUB_ROWS_PER_SECOND)
+  }
+
+  /** The scans of a digest comparison obey the limits of the work that it is for. */
+  #digestThrottle(purpose: string, base: TableSchema): Throttle {
+    if (purpose === PURPOSE.dirty) return { wait: (rows) => this.#options.rateLimiter.take(rows) }
+    return purpose === PURPOSE.background ? this.#newThrottle(base.id) : new JobThrottle(purpose, this.#options)
   }
 
   /**

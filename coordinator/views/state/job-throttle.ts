@@ -73,6 +73,14 @@ export class JobThrottle {
       this.#samples = [...this.#samples.slice(-1), { fraction, atMs }]
   }
 
+  /** Records the progress of a digest comparison, which counts as the first half of a scrub. */
+  readonly compared = (fraction: number): void => this.reached(fraction / 2)
+
+  /** Records the progress of a scrub's walks. */
+  walked(fraction: number, isAfterComparison: boolean): void {
+    this.reached(isAfterComparison ? (1 + fraction) / 2 : fraction)
+  }
+
   /**
    * `rows` is the number of rows processed since the last call. Waits until they are within the rate limit, and for as
    * long as the job is paused. Resolves with the value of `shouldContinue`, and stops waiting when that becomes false.

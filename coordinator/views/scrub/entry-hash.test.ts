@@ -1,0 +1,59 @@
+// Checks the hash of entries against the verdicts of the scrub, for all pairs of a set of similar rows.
+import { expect, test } from "vitest"
+import { CELL_KIND, type Cell, type Row } from "../../../data/row.ts"
+import { rowBytes } from "../../../data/row-format.ts"
+import { BASE, BASE_ID, type ViewDefinition, makeView } from "../../../data/testdata/view-tables.ts"
+import { keysToNotify, projectEntry } from "../../../data/view-entry.ts"
+import { baseRow, rowView } from "../testing.ts"
+import { comparablePart, judgeEntry } from "./scrub-verdict.ts"
+import { EntryHasher } from "./entry-hash.ts"
+
+const CUT = 100
+const KEY = Buffer.from("key")
+const ROW = baseRow("q", 10, { a: "x", b: "12345" })
+const TIMES = [CUT - 1, CUT, CUT + 1]
+const CELL_CHANGES: Partial<Cell>[] = [
+  {},
+  { timestampLow: 11 },
+  { timestampHigh: 1 },
+  { column: BASE_ID.c },
+  ...["", "\0", "02345", "12346"].map((text) => ({ value: Buffer.from(text) })),
+  ...["k", "l"].map((text) => ({ column: BASE_ID.m, path: Buffer.from(text) })),
+  ...TIMES.flatMap((expiresAt) => [
+    { kind: CELL_KIND.tombstone, expiresAt, value: null, timestampLow: 12 },
+    ...[5, 6].map((ttlSeconds) => ({ kind: CELL_KIND.expiring, expiresAt, ttlSeconds })),
+  ]),
+]
+const [A, B] = ROW.cells as [Cell, Cell]
+const ROWS: Row[] = [
+  ...CELL_CHANGES.flatMap((change) => [[A, { ...B, ...change }], [{ ...B, ...change }]]).map((cells) => ({ cells })),
+  { cells: [A] },
+  ...TIMES.flatMap((time) => [
+    { cells: [{ ...A, kind: CELL_KIND.expiring, ttlSeconds: 5, expiresAt: time }, B] },
+    { deletion: { timestampHigh: 0, timestampLow: 1, localDeletionTime: time } },
+    { marker: { timestampHigh: 0, timestampLow: 10, ttlSeconds: 5, expiresAt: time } },
+  ]),
+].map((change) => ({ ...ROW, marker: null, ...change }))
+
+test.each<ViewDefinition>([
+  { keys: ["a"], select: ["b", "c", "m"] },
+  { keys: [], select: ["b"] },
+])("entries of %j hash alike exactly if the scrub finds them equal", (definition) => {
+  const view = makeView(definition)
+  const [viewKey] = keysToNotify(BASE, view, null, rowView("p", ROW), rowView("p", ROW))
+  const hasher = new EntryHasher(view, CUT)
+  const hashIf = (isComparable: boolean): string | null => (isComparable ? `${hasher.high} ${hasher.low}` : null)
+  const hashed = ROWS.map((row) => {
+    const entry = projectEntry(BASE, view, rowView("p", row), viewKey!)
+    const hash = hashIf(hasher.encoded(KEY, 0, KEY.length, rowBytes(entry), 0))
+    expect(hashIf(hasher.decoded(KEY, entry))).toBe(hash)
+    expect(comparablePart(view, entry, CUT) !== null).toBe(hash !== null)
+    expect(hasher.isComparable(rowBytes(entry), 0)).toBe(hash !== null)
+    return { entry, hash }
+  }).filter(({ hash }) => hash !== null)
+  expect(hashed.length).toBeGreaterThan(20)
+  for (const a of hashed) {
+    expect(hashIf(hasher.decoded(Buffer.from("other"), a.entry))).not.toBe(a.hash)
+    for (const b of hashed) expect(a.hash === b.hash).toBe(judgeEntry(view, a.entry, b.entry, CUT) === "right")
+  }
+})
