@@ -124,11 +124,13 @@ export const DEFAULT_SIZES = {
   /** For a row of at least this size, views receive only the cells that a write adds, not the whole row. */
   largeRowBytes: 2048,
   /**
-   * The bytes of view keys that a refresh collects in one scan of the view, and the entries that one step of the scan
-   * reads.
+   * The bytes of view keys that a refresh buffers before it writes them to a file, and that it loads at once. Then the
+   * entries that it scans or loads in one step.
    */
-  refreshWindowBytes: 32 << 20,
+  refreshWindowBytes: 8 << 20,
   refreshStepEntries: 2000,
+  /** The written tokens that a table remembers in each token bucket. Beyond that, a refresh reads the whole bucket. */
+  refreshBucketTokens: 256,
   /** The rows that a stage compares at once, and the marked groups that it takes as one batch. */
   stagePageRows: 1000,
   stagePageBytes: 256 << 10,

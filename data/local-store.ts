@@ -295,6 +295,8 @@ export interface ScrubStore {
    * divided into 4,096 buckets, numbered in token order. Marks are not valid after a restart.
    */
   writtenSince(table: TableId, mark: number): { readonly buckets: readonly number[]; readonly mark: number }
+  /** Returns the high halves of the bucket's tokens that were written since `mark`, or null if they are unknown. */
+  writtenTokens(table: TableId, mark: number, bucket: number): readonly number[] | null
   /**
    * Returns the ranges that received writes older than already purged tombstones (rule F6). In these ranges, the
    * table's views may differ from the table.

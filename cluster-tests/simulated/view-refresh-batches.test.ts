@@ -7,6 +7,7 @@ import { EntryLocator } from "../../coordinator/views/refresh/entry-locator.ts"
 import { EntryScrub } from "../../coordinator/views/scrub/entry-scrub.ts"
 import { ScrubWalk } from "../../coordinator/views/scrub/scrub-walk.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { forSeeds } from "./seeds.ts"
@@ -38,11 +39,33 @@ test("a refresh needs few round trips for many ranges, and does not revisit the 
   expect(await session.shown("v")).toEqual(await session.shown("t"))
 })
 
+test("even the first refresh visits only the written rows, and not the others in their buckets", async () => {
+  const session = await ViewSession.start(600)
+  await session.createView(ON_DEMAND)
+  await session.run(`UPDATE k.t SET a = 7 WHERE p IN (${keysBelow(200)})`)
+  expect(await session.one(REFRESH)).toMatchObject({ ...NOTHING_FOUND, missing: 600, ghost: 600, checked: 1200 })
+  expect(await session.shown("v")).toEqual(await session.shown("t"))
+})
+
+test("a refresh scans the view once, although its keys exceed the memory and its tokens the write marks", async () => {
+  const sizes = { ...DEFAULT_SIZES, refreshWindowBytes: 1000, refreshBucketTokens: 1 }
+  const session = await ViewSession.start(300, { sizes })
+  await session.createView(ON_DEMAND)
+  await session.run(`UPDATE k.t SET a = 7 WHERE p IN (${keysBelow(300)})`)
+  const locating = vi.spyOn(EntryLocator.prototype, "locate")
+  await session.run(REFRESH)
+  expect(locating).toHaveBeenCalledTimes(3)
+  locating.mockRestore()
+  expect(await session.shown("v")).toEqual(await session.shown("t"))
+  for (const { parts } of session.cluster.running)
+    expect(parts.ports.disk.list(`${parts.config.dataDirectory}/refresh`)).toEqual([])
+})
+
 test("nodes share a scan of the view, unless the view has changed since it began", async () => {
   const session = await ViewSession.start(40)
   await session.createView(ON_DEMAND)
   const pages = vi.spyOn(EntryKeyScan.prototype, "page")
-  await session.run(REFRESH)
+  await session.run(`${REFRESH} COMPLETE`)
   expect([pages.mock.calls.length, new Set(pages.mock.contexts).size]).toEqual([9, 3])
   pages.mockRestore()
   // Scan before and after a change of the view. The other tasks do nothing.

@@ -32,6 +32,17 @@ export function bucketsTouching({ start, end }: TokenRange): Buckets {
   return (2n << BigInt(bucketIndex(end.high))) - (1n << BigInt(first))
 }
 
+/** The indexes of the buckets in the set, ascending. */
+export function bucketIndexes(buckets: Buckets): number[] {
+  const bits = buckets.toString(2)
+  return Array.from(bits.matchAll(/1/g), ({ index }) => bits.length - 1 - index).reverse()
+}
+
+/** The tokens of the buckets from `first` to `last`, inclusive. */
+export function bucketRange(first: number, last: number): TokenRange {
+  return { start: tokenBefore(first), end: tokenBefore(last + 1) }
+}
+
 /** Formats the set as hexadecimal text for files and messages. `BigInt(text)` parses it. */
 export function bucketsText(buckets: Buckets): string {
   return `0x${buckets.toString(16)}`

@@ -69,9 +69,10 @@ export interface JobOrder {
   readonly isByRow?: true
   /**
    * Set for a refresh: the parts of the ring to refresh (`dirty`, a set of buckets from ring-buckets.ts), and the point
-   * that the view has reached once the job is done.
+   * that the view has reached once the job is done. With `since`, only the tokens written after those marks are
+   * refreshed.
    */
-  readonly refresh?: Refreshed & { readonly dirty: string }
+  readonly refresh?: Refreshed & { readonly dirty: string; readonly since?: WriteMarks }
 }
 
 export interface ViewJob extends JobOrder {
@@ -245,7 +246,7 @@ function withControl(state: ViewJobsState, id: string, control: JobControl): Vie
 function withOutcome(state: ViewJobsState, { kind, view, scope, refresh }: ViewJob, atMs: number): ViewJobsState {
   if (kind === "prune" || scope !== undefined) return state
   if (refresh === undefined) return { ...state, repairedAtMs: { ...state.repairedAtMs, [view]: atMs } }
-  const { dirty: _, ...reached } = refresh
+  const { dirty: _dirty, since: _since, ...reached } = refresh
   const lastRefresh = state.refreshed[view]
   if (lastRefresh === undefined) return state
   // Node clocks differ. The refresh time must not go backwards, or readers would see expired rows reappear.

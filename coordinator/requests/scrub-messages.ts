@@ -14,7 +14,7 @@
 //   hasPending  empty                                       u8: 1 if the node has any pending view update
 //   report      JSON                                        JSON (jobs/view-jobs.ts)
 //   findings    JSON                                        JSON (jobs/view-jobs.ts)
-//   written     JSON                                        JSON (jobs/view-jobs.ts)
+//   written     JSON                                        JSON (jobs/refresh-marks.ts); so is writtenTokens
 //   pressure    f32: the sender's level (pressure.ts)       empty
 //               then u32 table, f32 level (feature level 5)
 //   dirty       JSON (dirty-scrubs.ts)                      "open", "done" or "failed"
@@ -47,6 +47,7 @@ export const SCRUB_REQUEST = {
   report: 5,
   findings: 6,
   written: 7,
+  writtenTokens: 24,
   pressure: 8,
   dirty: 9,
   locate: 10,

@@ -156,7 +156,7 @@ function wireCoordinator(
     waiting,
     derive: views.derive,
     virtualTables: createVirtualTables(system),
-    isViewRestored: (view) => views.gaps.areFilesRestored(view) || !viewParts().viewJobs.hasLostFiles(view),
+    isViewRestored: (view) => views.gaps.areFilesRestored(view) || !viewParts().viewJobs.marks.hasLostFiles(view),
     viewWaits: views.synchronous,
     timeouts,
     changes: storage.changes,

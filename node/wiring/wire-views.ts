@@ -16,7 +16,6 @@ import { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
 import { ViewPressure } from "../../coordinator/views/outbox/pressure.ts"
 import { Stages } from "../../coordinator/views/stages/stages.ts"
 import type { FunctionContext } from "../../cql/functions/context.ts"
-import type { InternalSizes } from "../../data/internal-sizes.ts"
 import { stateFile } from "../support/state-file.ts"
 import type { Base } from "./base.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
@@ -68,7 +67,7 @@ export function wireViewWork(
     hasPendingUpdates: () => views.pending > 0,
     sizes: base.sizes,
   })
-  const refresh = wireRefresh({ ...shared, store: () => local }, scrubber, base.sizes, views.failedRows)
+  const refresh = wireRefresh({ ...shared, store: () => local }, scrubber, base, views.failedRows)
   const file = stateFile(disk, config.dataDirectory, "view-jobs")
   const maxPending = config.storage.maxPendingViewUpdates
   const stages = new Stages({
@@ -102,10 +101,9 @@ export function wireViewWork(
 function wireRefresh(
   options: Omit<LocatorOptions, "entries" | "stepEntries">,
   { rows, entries, walk }: Scrubber,
-  sizes: InternalSizes,
+  { sizes, ports: { disk }, config }: Base,
   failedRows: FailedRows,
 ): RowRefresh {
   const locator = new EntryLocator({ ...options, entries, stepEntries: sizes.refreshStepEntries })
-  const limits = { windowBytes: sizes.refreshWindowBytes, batchBytes: sizes.scrubPageBytes }
-  return new RowRefresh({ rows, locator, walk, failedRows, ...limits })
+  return new RowRefresh({ rows, locator, walk, failedRows, sizes, disk, directory: `${config.dataDirectory}/refresh` })
 }

@@ -106,7 +106,11 @@ export class ScrubbedRows implements ScrubStore {
   }
 
   writtenSince(table: TableId, mark: number): ReturnType<WriteMarks["since"]> {
-    return (this.#table(table).marks ??= new WriteMarks()).since(mark)
+    return (this.#table(table).marks ??= new WriteMarks(this.#state.options.refreshBucketTokens)).since(mark)
+  }
+
+  writtenTokens(table: TableId, mark: number, bucket: number): number[] | null {
+    return this.#table(table).marks?.tokensSince(mark, bucket) ?? null
   }
 
   purgedUpTo(table: TableId): bigint | null {

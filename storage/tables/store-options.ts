@@ -20,6 +20,7 @@ type StoreSizes = Pick<
   | "maxBlockBytes"
   | "largeRowBytes"
   | "hiddenRunEntries"
+  | "refreshBucketTokens"
 >
 
 export interface StoreOptions extends StoreSizes {
@@ -121,6 +122,7 @@ export function storeSizes(sizes: InternalSizes): StoreSizes {
     maxBlockBytes,
     largeRowBytes,
     hiddenRunEntries: sizes.hiddenRunEntries,
+    refreshBucketTokens: sizes.refreshBucketTokens,
   }
 }
 

@@ -25,7 +25,7 @@ import { assert } from "../../../runtime/pure.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
-import { ALL_BUCKETS, type Buckets } from "../../cluster/ring-buckets.ts"
+import { ALL_BUCKETS, type Buckets, bucketsTouching } from "../../cluster/ring-buckets.ts"
 import { type JobCounts, NO_JOB_COUNTS, type ViewJob, sumCounts } from "../../cluster/view-jobs.ts"
 import type { ScrubMessages } from "../../requests/scrub-messages.ts"
 import type { Checkpoints } from "../state/checkpoints.ts"
@@ -42,6 +42,8 @@ import { baseTableOf, isUnchanged, storedChain, storedViews } from "../state/vie
 import { isResult } from "../../cluster/view-chain.ts"
 import { checkStage } from "../stages/stage-check.ts"
 import type { Stages } from "../stages/stages.ts"
+import { DirtyTokens } from "../refresh/dirty-tokens.ts"
+import type { RefreshMarks } from "./refresh-marks.ts"
 
 const POLL_MS = 250
 const UNSETTLED_PAUSE_MS = 1000
@@ -109,6 +111,7 @@ export class JobTask {
   readonly #job: ViewJob
   readonly #deps: TaskDeps
   readonly #checkpoints: Checkpoints<TaskCheckpoint>
+  readonly #marks: RefreshMarks
   readonly #throttle: JobThrottle
   readonly #task: ScheduledTask
   #position: TaskPosition
@@ -118,7 +121,8 @@ export class JobTask {
   #refresh: RefreshRound | null = null
   #differences: ReadonlyMap<TableId, Differences> = new Map()
 
-  constructor(job: ViewJob, deps: TaskDeps, checkpoints: Checkpoints<TaskCheckpoint>) {
+  constructor(job: ViewJob, deps: TaskDeps, checkpoints: Checkpoints<TaskCheckpoint>, marks: RefreshMarks) {
+this.#marks = marks
     this.#job = job
     this.#deps = deps
     this.#checkpoints = checkpoints
@@ -254,6 +258,7 @@ export class JobTask {
       const later = this.#position.left.slice(1).map((number) => steps[number] as Step)
       const isDone = await this.#refresh.walk([range, ...later], {
         ...withKind,
+        dirty: (await this.#writtenTokens(base, [range, ...later])) ?? new DirtyTokens(within),
         filtersByViewKey: scope?.of === "view",
         hasRateLimit: () => this.#throttle.rate > 0,
       })
@@ -266,6 +271,14 @@ export class JobTask {
     }
     if (step.of === "base") return walk.fromBase(base, [view], range, { ...params, only: "absent" })
     return walk.fromView(view, range, withKind)
+  }
+
+  /** Resolves with null if the job must visit all rows of the ranges. */
+  async #writtenTokens(base: TableSchema, ranges: readonly TokenRange[]): Promise<DirtyTokens | null> {
+    const { refresh } = this.#job
+    if (refresh?.since === undefined || refresh.ringEpoch !== this.#position.ringEpoch) return null
+    const buckets = ranges.reduce((all, range) => all | bucketsTouching(range), 0n)
+    return this.#marks.dirtyTokens(base, refresh.since, buckets)
   }
 
   /**

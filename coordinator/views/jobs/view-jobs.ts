@@ -2,14 +2,13 @@
 // through the metadata log (cluster/view-jobs.ts), and runs this node's task, or part of the work, in each of them
 // (job-task.ts). Any node can report on any job.
 import { CONSISTENCY, InvalidRequestError, OverloadedError, UnavailableError } from "../../../cql/errors.ts"
-import type { TableId, TableSchema } from "../../../data/schema.ts"
+import type { TableSchema } from "../../../data/schema.ts"
 import { isHiddenView } from "../../../data/shown-table.ts"
-import { isImmediate, maintenanceOf } from "../../../data/view-maintenance.ts"
+import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import { type Snapshot, StaleSchemaError, type Unsubscribe } from "../../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
-import { ALL_BUCKETS, bucketsAt, bucketsText } from "../../cluster/ring-buckets.ts"
-import { type JobControl, type JobOrder, MAX_RUNNING_JOBS, type WriteMarks, jobId } from "../../cluster/view-jobs.ts"
+import { type JobControl, type JobOrder, MAX_RUNNING_JOBS, jobId } from "../../cluster/view-jobs.ts"
 import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { allViews, storedChain } from "../state/view-state.ts"
@@ -18,6 +17,7 @@ import { type JobStatus, isOpen, jobStatuses } from "./job-status.ts"
 import { type NodeReport, type ReportDeps, Broadcast, ownReport } from "./node-reports.ts"
 import { type DeliveryRequest, type StepResponse, deliveryState } from "./quorum-steps.ts"
 import { QuorumWait } from "./quorum-wait.ts"
+import { RefreshMarks } from "./refresh-marks.ts"
 import { RefreshSchedule } from "./refresh-schedule.ts"
 import { ViewRebuilds } from "./view-rebuilds.ts"
 import { viewStatus } from "./view-status.ts"
@@ -47,39 +47,14 @@ export interface JobRequest extends Omit<JobOrder, "view" | "startedAtMs" | "ref
 /** A paging cursor over a job's findings: by node id, how many of that node's findings the requester has received. */
 export type KnownFindings = Readonly<Record<string, number>>
 
-/**
- * Asks a node which token buckets of a base table were written since its write mark in `marks`. A write mark is a
- * position in one node's sequence of writes. Serialized as JSON; property names are part of the format.
- */
-interface WrittenSinceRequest {
-  readonly base: TableId
-  /** Older releases omit this field. */
-  readonly view?: TableId
-  readonly marks: WriteMarks
-}
-
-/**
- * The node's new write mark and the buckets written since the old one. Serialized as JSON; property names are part of
- * the format.
- */
-interface WrittenSinceResponse {
-  readonly mark: WriteMarks[string]
-  readonly dirty: string
-}
-
 export class ViewJobs {
+  readonly marks: RefreshMarks
   readonly #deps: ViewJobsDeps
   readonly #checkpoints: Checkpoints<TaskCheckpoint>
   /** This node's tasks by job id. It includes jobs that have ended, for as long as the metadata lists them. */
   readonly #tasks = new Map<string, JobTask>()
   readonly #reports: Broadcast<null, NodeReport>
   readonly #findings: Broadcast<{ readonly id: string; readonly known: KnownFindings }, string[]>
-  readonly #written: Broadcast<WrittenSinceRequest, WrittenSinceResponse | null>
-  /**
-   * By view: the number of its quarantined (unreadable) SSTables, and the write mark of the first refresh that began
-   * after the last of them was quarantined.
-   */
-  readonly #losses = new Map<TableId, { readonly files: number; readonly mark: number }>()
   readonly #stageWaits: Broadcast<WaitRequest, WaitResponse>
   readonly #deliveries: Broadcast<DeliveryRequest, StepResponse>
   readonly #schedule: RefreshSchedule
@@ -97,7 +72,7 @@ export class ViewJobs {
       const lines = [...(this.#tasks.get(id)?.findings ?? [])].slice(from, from + MAX_FINDINGS_PER_RESPONSE)
       return lines.filter(({ length }, index) => (bytes += length) <= MAX_FINDINGS_BYTES_PER_RESPONSE || index === 0)
     })
-    this.#written = new Broadcast(deps, SCRUB_REQUEST.written, (request) => this.#writtenSince(request))
+    this.marks = new RefreshMarks(deps)
     this.#stageWaits = new Broadcast(deps, SCRUB_REQUEST.stageWait, (request) => deps.stages.poll(request))
     this.#deliveries = new Broadcast(deps, SCRUB_REQUEST.delivered, (request) => deliveryState(deps, request))
     this.#rebuilds = new ViewRebuilds(deps)
@@ -106,7 +81,10 @@ export class ViewJobs {
 
   start(): void {
     const { metadata } = this.#deps
-    this.#unsubscribe = metadata.subscribe((snapshot) => this.#follow(snapshot))
+    this.#unsubscribe = metadata.subscribe((snapshot, previous) => {
+this.marks.follow(snapshot, previous)
+this.#follow(snapshot)
+})
     this.#follow(metadata.current())
   }
 
@@ -131,7 +109,7 @@ export class ViewJobs {
     const startedAtMs = this.#nowMs()
     const dirty =
       request.kind === "refresh" && refresh !== "immediate"
-        ? await this.#planRefresh(view, isComplete, startedAtMs)
+        ? await this.marks.plan(view, isComplete, startedAtMs)
         : {}
     const isByRow =
       refresh !== "immediate" && !request.isDryRun && metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
@@ -259,7 +237,7 @@ export class ViewJobs {
 
   ownReport(): NodeReport {
     const tasks = Object.fromEntries([...this.#tasks].map(([id, task]) => [id, task.report]))
-    return ownReport(this.#deps, tasks, (view) => this.hasLostFiles(view))
+    return ownReport(this.#deps, tasks, (view) => this.marks.hasLostFiles(view))
   }
 
   #follow(snapshot: Snapshot): void {
@@ -270,7 +248,7 @@ export class ViewJobs {
     }
     for (const job of snapshot.viewJobs.jobs) {
       if (job.state !== "running" || this.#tasks.has(job.id)) continue
-      const task = new JobTask(job, this.#deps, this.#checkpoints)
+      const task = new JobTask(job, this.#deps, this.#checkpoints, this.marks)
       this.#tasks.set(job.id, task)
       task.start()
     }
@@ -279,65 +257,6 @@ export class ViewJobs {
     this.#checkpoints.keepOnly((id) => states.get(id) === "running" || Number(id.split("-")[1]) > snapshot.epoch)
     this.#schedule.follow(snapshot)
     this.#rebuilds.follow(snapshot)
-  }
-
-  /**
-   * Asks all nodes which token buckets of the base table were written since the last refresh began. It also collects
-   * new write marks, so that later writes are left to the next refresh.
-   */
-  async #planRefresh(view: TableSchema, isComplete: boolean, nowMs: number): Promise<Pick<JobOrder, "refresh">> {
-    const { viewJobs, ringEpoch, nodes } = this.#deps.metadata.current()
-    const last = viewJobs.refreshed[view.id]
-    const since = last?.ringEpoch === ringEpoch ? last.marks : {}
-    const answers = await this.#written.ask({ base: view.view?.baseTable ?? 0, view: view.id, marks: since })
-    let dirty = isComplete ? ALL_BUCKETS : 0n
-    const marks: Record<string, WrittenSinceResponse["mark"]> = {}
-    for (const [node, written] of answers) {
-      if (nodes.get(node)?.tokens.length === 0) continue
-      dirty |= written === null ? ALL_BUCKETS : BigInt(written.dirty)
-      if (written !== null) marks[node] = written.mark
-    }
-    return { refresh: { atSeconds: Math.floor(nowMs / 1000), marks, ringEpoch, dirty: bucketsText(dirty) } }
-  }
-
-  #writtenSince({ base, view, marks }: WrittenSinceRequest): WrittenSinceResponse | null {
-    const { self, incarnation, metadata, store } = this.#deps
-    const since = marks[self]
-    const written = store.scrub?.writtenSince(base, since?.[1] ?? 0)
-    if (written === undefined) return null
-    // An older release does not name the view, so it may be refreshing any view of the table.
-    const refreshable =
-      metadata
-        .current()
-        .schema.tableById(base)
-        ?.views.filter((each) => !isImmediate(each)) ?? []
-    const damaged = (view === undefined ? refreshable.map(({ id }) => id) : [view]).filter((id) =>
-      this.hasLostFiles(id),
-    )
-    for (const id of damaged) {
-      const files = store.scrub?.quarantinedFiles(id) ?? 0
-      if (files > (this.#losses.get(id)?.files ?? 0)) this.#losses.set(id, { files, mark: written.mark })
-    }
-    // Write marks are kept only in memory. After a restart every bucket counts as dirty, which also covers any data
-    // that the node has lost.
-    const isMarkUsable = since?.[0] === incarnation && damaged.length === 0
-    return {
-      mark: [incarnation, written.mark],
-      dirty: bucketsText(isMarkUsable ? bucketsAt(written.buckets) : ALL_BUCKETS),
-    }
-  }
-
-  /**
-   * Whether this node has quarantined an SSTable of a view that is updated by refreshes, and no refresh that began
-   * after that has finished.
-   */
-  hasLostFiles(view: TableId): boolean {
-    const { self, incarnation, metadata, store } = this.#deps
-    const files = store.scrub?.quarantinedFiles(view) ?? 0
-    if (files === 0) return false
-    const loss = this.#losses.get(view)
-    const refreshed = metadata.current().viewJobs.refreshed[view]?.marks[self]
-    return loss?.files !== files || refreshed?.[0] !== incarnation || refreshed[1] < loss.mark
   }
 
   async #fetchJobStatus(id: string): Promise<JobStatus> {

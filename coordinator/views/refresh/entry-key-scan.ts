@@ -88,6 +88,20 @@ export function copyKeys(
   }
 }
 
+export function writeEntryKey(out: ByteWriter, { key, clustering }: EntryKey): void {
+  out.uint32(key.length)
+  out.bytes(key)
+  out.uint32(clustering.length)
+  out.bytes(clustering)
+}
+
+/** The keys share the memory of `bytes`. */
+export function* readEntryKeys(view: TableSchema, bytes: Buffer): Generator<EntryKey> {
+  const reader = new ByteReader(bytes)
+  const next = (): Buffer => reader.bytes(reader.uint32("size"), "a part of a view key")
+  while (reader.at < bytes.length) yield { view, key: next(), clustering: next() }
+}
+
 class EntryKeySink implements RowSink {
   seen = 0
   readonly out = new ByteWriter()
@@ -112,10 +126,7 @@ class EntryKeySink implements RowSink {
     const { high, low } = tokenOf(baseKeyOf(base, entryKey).key)
     this.out.timestamp(high, low)
     this.out.uint8(live || isWitnessed(view, decodeRow(new ByteReader(bytes, from))) || isHeld(entryKey) ? 0 : 1)
-    for (const part of [this.#key, clustering]) {
-      this.out.uint32(part.length)
-      this.out.bytes(part)
-    }
+    writeEntryKey(this.out, entryKey)
     return !this.isFull
   }
   partitionEnd(): void {}

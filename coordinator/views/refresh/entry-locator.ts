@@ -7,7 +7,7 @@
 //
 //   0   u8   state                                 see STATE
 //   1   { u32 size, key, u32 size, clustering }    for each entry, to the end
-import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
+import { ByteWriter } from "../../../data/bytes.ts"
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { Epoch, TableId, TableSchema } from "../../../data/schema.ts"
 import { rangeContains } from "../../../data/token.ts"
@@ -16,10 +16,10 @@ import type { Clock } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
-import { type Buckets, bucketIndex, bucketsText } from "../../cluster/ring-buckets.ts"
 import { replicatedRanges } from "../state/range-job.ts"
 import { NotAgreedError } from "../scrub/agreed-row.ts"
-import { EntryKeyScan, type KeyPage, copyKeys } from "./entry-key-scan.ts"
+import { DirtyTokens, type SentTokens } from "./dirty-tokens.ts"
+import { EntryKeyScan, type KeyPage, copyKeys, readEntryKeys } from "./entry-key-scan.ts"
 import type { EntryKey, EntryScrub } from "../scrub/entry-scrub.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 import { baseTableOf } from "../state/view-state.ts"
@@ -34,20 +34,20 @@ const STATE = { more: 0, ended: 1, unknown: 2 } as const
  * One step of a scan. Serialized as JSON; property names are part of the format. `skipsMasks` leaves out retractions,
  * which are entries that only record that the row is not at their key. `isWitnessed` is false for them.
  */
-interface LocateRequest {
+interface LocateRequest extends SentTokens {
   readonly ticket: string
   /** The sequence number of the request within its ticket, starting at 0. */
   readonly step: number
   readonly requester: number
   readonly view: TableId
   readonly ringEpoch: Epoch
-  /** `buckets` and `range` both restrict the tokens of the base rows. */
-  readonly buckets: string
+  /** Restricts the base rows, as `buckets` and `tokens` do. Only the first step carries `tokens`. */
   readonly range: TokenRange
   readonly skipsMasks: boolean
 }
 
 interface Scan {
+  readonly dirty: DirtyTokens
   keys: EntryKeyScan
   nextPage: number
   nextStep: number
@@ -67,10 +67,10 @@ export interface LocatorOptions {
 }
 
 export interface LocateParams {
-  readonly within: Buckets
+  readonly dirty: DirtyTokens
   readonly skipsRetractions: boolean
-  /** Returns the token range of the wanted base rows. It may shrink as entries are found. */
-  readonly range: () => TokenRange
+  /** The token range of the wanted base rows. */
+  readonly range: TokenRange
   readonly found: (entryKey: EntryKey) => void
   /** Called after each step. Resolving with false stops the scan. */
   readonly pause: () => Promise<boolean>
@@ -97,19 +97,20 @@ export class EntryLocator {
     const { self, incarnation, metadata, messages } = this.#options
     const snapshot = metadata.current()
     const ticket = `${self} ${incarnation} ${++this.#lastTicket}`
-    const buckets = bucketsText(params.within)
-    const { skipsRetractions } = params
+    const { buckets, ...listed } = params.dirty.sent
+    const { skipsRetractions, range } = params
     const common = {
       ticket,
       requester: self,
       view: view.id,
       ringEpoch: snapshot.ringEpoch,
       buckets,
+      range,
       skipsMasks: skipsRetractions,
     }
     let owners = ownersOf(snapshot, view.keyspace)
     for (let step = 0; owners.length > 0; step++) {
-      const payload = Buffer.from(JSON.stringify({ ...common, step, range: params.range() } satisfies LocateRequest))
+      const payload = Buffer.from(JSON.stringify({ ...common, step, ...(step === 0 && listed) } satisfies LocateRequest))
       const ask = (owner: number) => messages.ask(owner, SCRUB_REQUEST.locate, payload, REQUEST_TIMEOUT_MS)
       const answers = await Promise.all(owners.map(ask))
       for (const [index, answer] of answers.entries()) {
@@ -118,7 +119,7 @@ export class EntryLocator {
         }
         // Replicas of the same ranges usually send the same list.
         const isRepeated = answers.slice(0, index).some((other) => other?.payload.equals(answer.payload))
-        if (!isRepeated) readEntryKeys(view, answer.payload, params.found)
+        if (!isRepeated) for (const entryKey of readEntryKeys(view, answer.payload.subarray(1))) params.found(entryKey)
       }
       owners = owners.filter((_, index) => answers[index]?.payload[0] === STATE.more)
       if (!(await params.pause())) return false
@@ -142,15 +143,13 @@ export class EntryLocator {
     }
     const page = await reading
     if (page.isLast) this.#scans.delete(request.ticket)
-    // Testing a bit of a bigint would allocate 512 bytes for each entry.
-    const bits = BigInt(request.buckets).toString(2)
     const out = new ByteWriter()
     out.uint8(page.isLast ? STATE.ended : STATE.more)
     copyKeys(page, out, (high, low, isRetraction) => {
       if (isRetraction && request.skipsMasks) return false
       return (
         rangeContains(request.range, high, low) &&
-        bits[bits.length - 1 - bucketIndex(high)] === "1" &&
+        scan.dirty.has(high) &&
         snapshot.placement(base.keyspace, high, low).read[0] === request.requester
       )
     })
@@ -169,21 +168,15 @@ export class EntryLocator {
   }
 
   /** Starts or continues the ticket's scan. Returns null if the request is not the next step of a scan known here. */
-  #scanOf({ ticket, step }: LocateRequest, open: () => EntryKeyScan): Scan | null {
+  #scanOf({ ticket, step, buckets, tokens }: LocateRequest, open: () => EntryKeyScan): Scan | null {
     const askedMs = this.#options.clock.monotonicMs()
     for (const [name, scan] of this.#scans) if (askedMs - scan.askedMs > FORGET_MS) this.#scans.delete(name)
     if (step === 0 && !this.#scans.has(ticket))
-      this.#scans.set(ticket, { keys: open(), nextPage: 0, nextStep: 0, askedMs })
+      this.#scans.set(ticket, { dirty: new DirtyTokens(BigInt(buckets), tokens), keys: open(), nextPage: 0, nextStep: 0, askedMs })
     const scan = this.#scans.get(ticket)
     if (scan?.nextStep !== step) return null
     scan.nextStep++
     scan.askedMs = askedMs
     return scan
   }
-}
-
-function readEntryKeys(view: TableSchema, answer: Buffer, found: (entryKey: EntryKey) => void): void {
-  const reader = new ByteReader(answer, 1)
-  const next = (): Buffer => Buffer.from(reader.bytes(reader.uint32("size"), "a part of a view key"))
-  while (reader.at < answer.length) found({ view, key: next(), clustering: next() })
 }

@@ -1,4 +1,4 @@
-// An in-memory map from the base rows of a token range to the view keys at which they have entries. entry-locator.ts
+// An in-memory map from the base rows of a token range to the view keys at which they have entries. located-keys.ts
 // fills it, and a refresh (row-refresh.ts) uses it to hide the entries at the view keys that a row has left.
 //
 // The window is bounded in bytes. When it overflows, it drops its highest tokens and its range ends earlier. It always
@@ -69,7 +69,7 @@ export class LocationWindow {
     if (this.#sorted === null && this.#bytes > this.#shrinkAtBytes) this.#shrink()
   }
 
-  /** Fixes the window's range. Call it when all view replicas have been scanned. */
+  /** Fixes the window's range. Call it when it has all located keys of that range. */
   seal(): void {
     assert(this.#sorted === null, "a window is sealed once")
     this.#sorted = this.#inTokenOrder()

@@ -7,7 +7,8 @@
 // between two comparisons would end up at both keys or at neither. Instead, the row's primary replica updates all of
 // the row's entries together:
 //
-// 1. It collects the view keys at which its rows have entries (entry-locator.ts), for one window of tokens at a time.
+// 1. It collects the view keys at which its rows have entries (entry-locator.ts, located-keys.ts), and loads them
+//    for one window of tokens at a time.
 // 2. It reads each base row once, from all replicas, in batches that span many ranges (sparse-scan.ts).
 // 3. From that one state it sends the view replicas the row's current entry, and then a retraction for each of the
 //    row's other view keys.
@@ -16,22 +17,27 @@
 // their entries, and then updates all entries of each selected row.
 //
 // INVARIANT: a window contains every view key at which its remaining rows have an entry that the job needs to know of.
-// Concurrent jobs on one view alternate batch by batch, and each adds the keys that it writes to the others' windows.
+// Concurrent jobs on one view alternate batch by batch, and each adds the keys that it writes to the others' located
+// keys and windows.
 import { pushAll } from "../../../data/arrays.ts"
+import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { KeyedRow } from "../../../data/local-store.ts"
 import type { Row } from "../../../data/row.ts"
 import { encodeClustering } from "../../../data/row-format.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
-import { MAX_TOKEN, MIN_TOKEN, commonRange } from "../../../data/token.ts"
+import { MAX_TOKEN, MIN_TOKEN, commonRange, tokenOf } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import { entryVisible, isWitnessed } from "../../../data/view-entry.ts"
+import type { Disk } from "../../../runtime/disk.ts"
 import { Buffer } from "../../../runtime/pure.ts"
-import { ALL_BUCKETS } from "../../cluster/ring-buckets.ts"
+import { ALL_BUCKETS, bucketIndex } from "../../cluster/ring-buckets.ts"
 import { type AgreedRows, NotAgreedError } from "../scrub/agreed-row.ts"
 import type { EntryLocator } from "./entry-locator.ts"
 import { viewPartitionKey } from "../entries/entry-mutation.ts"
 import { type EntryKey, baseKeyOf, viewKeyOf } from "../scrub/entry-scrub.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
+import type { DirtyTokens } from "./dirty-tokens.ts"
+import { LocatedKeys, removeTemporary } from "./located-keys.ts"
 import { type BaseKey, LocationWindow } from "./location-window.ts"
 import {
   MAX_BATCH_ENTRIES,
@@ -56,11 +62,14 @@ export interface RowRefreshOptions {
   readonly locator: EntryLocator
   readonly walk: ScrubWalk
   readonly failedRows: FailedRows
-  readonly windowBytes: number
-  readonly batchBytes: number
+  readonly disk: Disk
+  /** The directory for temporary files. Its earlier content is removed. */
+  readonly directory: string
+  readonly sizes: InternalSizes
 }
 
 export interface RefreshParams extends WalkParams {
+  readonly dirty: DirtyTokens
   /** Whether `wants` filters by the view's key, in which case it may accept only some of a row's entries. */
   readonly filtersByViewKey: boolean
   /** A job with a rate limit works page by page, so that its load is even. */
@@ -69,7 +78,8 @@ export interface RefreshParams extends WalkParams {
 
 /** The state that all jobs on one view share on this node. */
 interface Shared {
-  readonly windows: Set<LocationWindow>
+  /** The rounds that have begun to locate entries. */
+  readonly locating: Set<RefreshRound>
   /** The tail of the queue that serializes the jobs' pages. It resolves when the last queued page is done. */
   queueTail: Promise<unknown>
   rounds: number
@@ -78,17 +88,20 @@ interface Shared {
 export class RowRefresh {
   readonly #options: RowRefreshOptions
   readonly #byView = new Map<TableId, Shared>()
+  #lastRound = 0
 
   constructor(options: RowRefreshOptions) {
     this.#options = options
+    removeTemporary(options.disk, options.directory)
   }
 
   /** Starts a round of a job on the view. The caller must close it. */
   round(base: TableSchema, view: TableSchema): RefreshRound {
-    const shared = this.#byView.get(view.id) ?? { windows: new Set(), queueTail: Promise.resolve(), rounds: 0 }
+    const shared = this.#byView.get(view.id) ?? { locating: new Set(), queueTail: Promise.resolve(), rounds: 0 }
     this.#byView.set(view.id, shared)
     shared.rounds++
-    return new RefreshRound(base, view, this.#options, shared, () => {
+    const options = { ...this.#options, directory: `${this.#options.directory}/${++this.#lastRound}` }
+    return new RefreshRound(base, view, options, shared, () => {
       if (--shared.rounds === 0) this.#byView.delete(view.id)
     })
   }
@@ -103,6 +116,7 @@ export class RefreshRound {
   readonly #options: RowRefreshOptions
   readonly #shared: Shared
   readonly #closed: () => void
+  readonly #keys: LocatedKeys
   #window: LocationWindow | null = null
 
   constructor(base: TableSchema, view: TableSchema, options: RowRefreshOptions, shared: Shared, closed: () => void) {
@@ -111,59 +125,79 @@ export class RefreshRound {
     this.#options = options
     this.#shared = shared
     this.#closed = closed
+    this.#keys = new LocatedKeys({ ...options, view, maxBytes: options.sizes.refreshWindowBytes })
   }
 
   close(): void {
-    if (this.#window !== null) this.#shared.windows.delete(this.#window)
+    this.#shared.locating.delete(this)
+    this.#keys.close()
     this.#closed()
   }
 
   /**
-   * Refreshes the rows of the ranges. Resolves with false if `params.onPageDone` stopped it. Rejects with a
-   * RequestError, or with NotAgreedError if a view replica does not list its entries or other jobs have overfilled the
-   * window. The round cannot continue in any of these cases. REQUIRES: this node is the primary replica of the ranges,
-   * which are ascending and disjoint.
+   * Refreshes the dirty rows of the ranges. Resolves with false if `params.onPageDone` stopped it. Rejects with a
+   * RequestError, an error of the temporary file, or NotAgreedError if a view replica does not list its entries or
+   * other jobs have overfilled the window. The round cannot continue in any of these cases. REQUIRES: this node is the
+   * primary replica of the ranges, which are ascending and disjoint.
    */
   async walk(ranges: readonly TokenRange[], params: RefreshParams): Promise<boolean> {
+    if (!(await this.#locate((ranges[0] as TokenRange).start, params))) return false
     for (let left = ranges; left.length > 0;) {
-      if (!(await this.#locate((left[0] as TokenRange).start, params))) return false
-      const window = this.#window as LocationWindow
-      const parts = left.flatMap((range) => commonRange(range, window.range) ?? [])
-      if (!(await this.#walkWithin(window, parts, params))) return false
+      const window = await this.#loadWindow((left[0] as TokenRange).start, params)
+      if (window === null) return false
+      const inWindow = left.flatMap((range) => commonRange(range, window.range) ?? [])
+      for (const parts of params.dirty.partsOf(inWindow, this.#options.sizes.refreshStepEntries))
+        if (!(await this.#walkWithin(window, parts, params))) return false
       left = left.flatMap((range) => commonRange(range, { start: window.range.end, end: MAX_TOKEN }) ?? [])
     }
     return true
   }
 
   async #locate(start: Token, params: RefreshParams): Promise<boolean> {
-    const { locator, windowBytes } = this.#options
-    const { windows } = this.#shared
-    if (this.#window !== null) windows.delete(this.#window)
-    const window = new LocationWindow(this.#base, { start, end: MAX_TOKEN }, windowBytes)
-    this.#window = window
     // Wait for another job's current page, so that the entries it is writing have arrived before the scan starts.
-    await this.#exclusively(async () => void windows.add(window))
-    const found = (entryKey: EntryKey): void => {
-      if (!params.filtersByViewKey && params.wants?.(entryKey) === false) return
-      window.add(baseKeyOf(this.#base, entryKey), viewKeyOf(entryKey))
+    await this.#exclusively(async () => void this.#shared.locating.add(this))
+    return this.#options.locator.locate(this.#view, {
+      dirty: params.dirty,
+      // A retraction matters to readers only if the row returns to its key, and the current key is always compared. So
+      // only a job that compares everything revisits the retractions, of which a row leaves one with every move.
+      skipsRetractions: params.only === "ghosts" || params.dirty.whole !== ALL_BUCKETS,
+      range: { start, end: MAX_TOKEN },
+      found: (entryKey) => {
+        if (params.filtersByViewKey || params.wants?.(entryKey) !== false) this.#addLocated(entryKey)
+      },
+      pause: () => params.onPageDone(start, 0),
+    })
+  }
+
+  #addLocated(entryKey: EntryKey): void {
+    const row = baseKeyOf(this.#base, entryKey)
+    this.#window?.add(row, viewKeyOf(entryKey))
+    this.#keys.add(bucketIndex(tokenOf(row.key).high), entryKey)
+  }
+
+  /** Loads as many of the located keys after `start` as fit. Resolves with null if `params.onPageDone` stopped it. */
+  async #loadWindow(start: Token, params: RefreshParams): Promise<LocationWindow | null> {
+    const { refreshWindowBytes, refreshStepEntries } = this.#options.sizes
+    const window = new LocationWindow(this.#base, { start, end: MAX_TOKEN }, refreshWindowBytes)
+    this.#window = window
+    let count = 0
+    for (let bucket = bucketIndex(start.high); bucket <= bucketIndex(window.range.end.high); bucket++) {
+      for (const entryKey of this.#keys.of(bucket)) {
+        window.add(baseKeyOf(this.#base, entryKey), viewKeyOf(entryKey))
+        if (++count % refreshStepEntries === 0 && !(await params.onPageDone(start, 0))) return null
+      }
     }
-    const pause = (): Promise<boolean> => params.onPageDone(start, 0)
-    const range = (): TokenRange => window.range
-    // A retraction matters to readers only if the row returns to its key, and the current key is always compared. So
-    // only a job that compares everything revisits the retractions, of which a row leaves one with every move.
-    const skipsRetractions = params.only === "ghosts" || params.within !== ALL_BUCKETS
-    if (!(await locator.locate(this.#view, { within: params.within, skipsRetractions, range, found, pause })))
-      return false
     window.seal()
-    return true
+    return window
   }
 
   async #walkWithin(window: LocationWindow, ranges: readonly TokenRange[], params: RefreshParams): Promise<boolean> {
-    const { walk, batchBytes } = this.#options
+    const { walk, sizes } = this.#options
     const scan = new SparseScan(ranges, (range, from) => walk.readPage(this.#base, range, from))
     while (!scan.isDone) {
       const count = await this.#exclusively(async () => {
-        const rows = await scan.nextBatch(params.hasRateLimit() ? 1 : PAGES_PER_BATCH, batchBytes)
+        const maxRows = sizes.scrubPageRows * (params.hasRateLimit() ? 1 : PAGES_PER_BATCH)
+        const rows = await scan.nextBatch(maxRows, sizes.scrubPageBytes)
         this.readUntil = scan.reached
         await this.#refreshRows(
           window,
@@ -211,18 +245,16 @@ export class RefreshRound {
       const entries = this.#entriesOf(row, located)
       const reasons = params.only === "ghosts" ? this.#ghostsOf(row, located) : entries
       if (reasons.some((entryKey) => params.wants?.(entryKey) !== false)) pushAll(wanted, entries)
-      if (wanted.length >= MAX_BATCH_ENTRIES) await this.#write(window, wanted.splice(0), params)
+      if (wanted.length >= MAX_BATCH_ENTRIES) await this.#write(wanted.splice(0), params)
     }
-    await this.#write(window, wanted, params)
+    await this.#write(wanted, params)
   }
 
   /** REQUIRES: `wanted` has all entries of its rows. */
-  async #write(window: LocationWindow, wanted: readonly FoundEntry[], { counts }: RefreshParams): Promise<void> {
+  async #write(wanted: readonly FoundEntry[], { counts }: RefreshParams): Promise<void> {
     const currentEntries = wanted.filter(({ entry }) => isWitnessed(this.#view, entry))
-    for (const other of this.#shared.windows) {
-      if (other !== window)
-        for (const entryKey of currentEntries) other.add(baseKeyOf(this.#base, entryKey), viewKeyOf(entryKey))
-    }
+    for (const other of this.#shared.locating)
+      if (other !== this) for (const entryKey of currentEntries) other.#addLocated(entryKey)
     const { walk } = this.#options
     const unsureBefore = counts.unsure
     await walk.forceEntries(currentEntries, counts)

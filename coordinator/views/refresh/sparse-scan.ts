@@ -1,17 +1,17 @@
-// Reads the base rows of many ascending token ranges in batches, for a refresh (row-refresh.ts). A few thousand writes
-// leave about a thousand dirty ranges with a few rows each, which are too small to be worth a round trip. So one read
-// covers ranges that are close together, and the rows between them are discarded. After each page the scan skips to the
-// next range, so a gap wastes at most one page however large the table is.
+// Reads the base rows of many ascending token ranges in batches, for a refresh (row-refresh.ts). Most ranges hold one
+// written partition. Where the rows between two ranges cost less than a round trip, one read covers both, and those
+// rows are discarded. The scan estimates their number from the gaps that it has crossed. After each page it skips to
+// the next range, so a gap wastes at most one page however large the table is.
 import { partitionPoint } from "../../../data/arrays.ts"
 import type { KeyedRow } from "../../../data/local-store.ts"
 import { compareTokens } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
-import { bucketIndex } from "../../cluster/ring-buckets.ts"
 import type { ReadPosition } from "../../reads/read-position.ts"
 import type { BasePage } from "../scrub/scrub-walk.ts"
 
-/** The widest gap that one read crosses. */
-const MAX_GAP_BUCKETS = 32
+/** The widest gap that one read crosses: 1/128 of the ring, in high halves of tokens, and in estimated rows. */
+const MAX_GAP_WIDTH = 2 ** 25
+const MAX_GAP_ROWS = 10
 const CELL_OVERHEAD_BYTES = 16
 
 type ReadPage = (range: TokenRange, from: ReadPosition | null) => Promise<BasePage>
@@ -24,6 +24,8 @@ export class SparseScan {
   /** The index of the first range that has unread rows, and the position in it. */
   #next = 0
   #from: ReadPosition | null = null
+  #readWidth = 0
+  #discardedRows = 0
 
   /** REQUIRES: there is at least one range, and the ranges are ascending, disjoint and do not wrap around. */
   constructor(ranges: readonly TokenRange[], readPage: ReadPage) {
@@ -49,11 +51,14 @@ export class SparseScan {
   }
 
   /** Reads pages until one of the limits is reached. */
-  async nextBatch(maxPages: number, maxBytes: number): Promise<KeyedRow[]> {
+  async nextBatch(maxRows: number, maxBytes: number): Promise<KeyedRow[]> {
     const rows: KeyedRow[] = []
-    for (let [pages, bytes] = [0, 0]; pages < maxPages && bytes < maxBytes && !this.isDone; pages++) {
-      for (const row of await this.#nextPage()) {
-        if (!this.covers(row.token)) continue
+    for (let [readRows, bytes] = [0, 0]; readRows < maxRows && bytes < maxBytes && !this.isDone;) {
+      const page = await this.#nextPage()
+      const wanted = page.filter(({ token }) => this.covers(token))
+      this.#discardedRows += page.length - wanted.length
+      readRows += Math.max(page.length, 1)
+      for (const row of wanted) {
         rows.push(row)
         bytes += sizeOf(row)
       }
@@ -63,10 +68,13 @@ export class SparseScan {
 
   async #nextPage(): Promise<readonly KeyedRow[]> {
     const at = (index: number): TokenRange => this.#ranges[index] as TokenRange
-    const gapAfter = (index: number): number => bucketIndex(at(index + 1).start.high) - bucketIndex(at(index).end.high)
+    const gapAfter = (index: number): number => at(index + 1).start.high - at(index).end.high
+    const isNarrow = (gap: number): boolean =>
+      gap <= MAX_GAP_WIDTH && gap * this.#discardedRows <= MAX_GAP_ROWS * this.#readWidth
     let last = this.#next
-    while (last + 1 < this.#ranges.length && gapAfter(last) <= MAX_GAP_BUCKETS) last++
+    while (last + 1 < this.#ranges.length && isNarrow(gapAfter(last))) last++
     const { rows, end } = await this.#readPage({ start: at(this.#next).start, end: at(last).end }, this.#from)
+    this.#readWidth += (end?.token ?? at(last).end).high - (this.#from?.token ?? at(this.#next).start).high
     this.#next = end === null ? last + 1 : this.#indexOf(end.token)
     this.#from = end !== null && this.covers(end.token) ? end : null
     this.reached = this.#from?.token ?? at(this.#next - 1).end
