@@ -1,15 +1,18 @@
 // Measures a node, or its storage engine alone, at sizes that may exceed this machine's disk. See
 // docs/reference/performance.md for the results.
 //
-//   npm run bench -- scale [--only huge,tables,schema,wide] [--gigabytes 500] [--tables 10000] [--rows 100000]
-//     [--partition-gigabytes 10]
+//   npm run bench -- scale [--only huge,tables] [--gigabytes 500] [--tables 10000] [--rows 100000]
+//     [--partition-gigabytes 10] [--views 300] [--connections 2000] [--partition-rows 2000000]
 //
-//   huge    opens one SSTable of --gigabytes, stored as a sparse file
-//   tables  writes --rows rows round robin to --tables tables
-//   schema  creates --tables tables and restarts the node
-//   wide    writes and reads one partition of --partition-gigabytes
+//   huge         opens one SSTable of --gigabytes, stored as a sparse file
+//   tables       writes --rows rows round robin to --tables tables
+//   schema       creates --tables tables and restarts the node
+//   wide         writes and reads one partition of --partition-gigabytes
+//   views        changes the schema beside --views views, with ten tables for every three views
+//   connections  reads through --connections connections
+//   partition    writes, reads and deletes one partition of --partition-rows small rows, and builds a view of it
 //
-// `schema` and `wide` go through CQL (scale-node.ts). They take minutes, so they run only when --only names them.
+// All but the first two go through CQL. They take minutes, so they run only when --only names them.
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs"
 import { parseArgs } from "node:util"
 import { resolveTable } from "../data/resolve-schema.ts"
@@ -20,6 +23,7 @@ import { SSTable } from "../storage/sstable/sstable.ts"
 import { hugeTail } from "../storage/sstable/testing-huge.ts"
 import { cpuTime, residentMiB } from "./process-cpu.ts"
 import { median, printTable } from "./report.ts"
+import { longPartition, manyConnections, manyViews } from "./scale-counts.ts"
 import { largeSchema, widePartition } from "./scale-node.ts"
 import { withStoreOptions } from "./storage-belvedere.ts"
 import { inDirectory, yieldToEventLoop } from "./storage-measure.ts"
@@ -31,6 +35,9 @@ const OPTIONS = {
   tables: { type: "string", default: "10000" },
   rows: { type: "string", default: "100000" },
   "partition-gigabytes": { type: "string", default: "10" },
+  views: { type: "string", default: "300" },
+  connections: { type: "string", default: "2000" },
+  "partition-rows": { type: "string", default: "2000000" },
 } as const
 const ROWS_PER_YIELD = 1000
 
@@ -42,6 +49,9 @@ export async function benchScale(args: readonly string[]): Promise<void> {
   if (only.includes("huge")) await inDirectory((directory) => hugeFile(directory, Number(values.gigabytes) * 1e9))
   if (only.includes("schema")) await largeSchema(Number(values.tables))
   if (only.includes("wide")) await widePartition(Number(values["partition-gigabytes"]) * 1e9)
+  if (only.includes("views")) await manyViews(Number(values.views))
+  if (only.includes("connections")) await manyConnections(Number(values.connections))
+  if (only.includes("partition")) await longPartition(Number(values["partition-rows"]))
 }
 
 async function hugeFile(directory: string, bytes: number): Promise<void> {
