@@ -391,9 +391,9 @@ export interface LocalStore {
   obligationsIn(segment: number, visit: (bytes: Uint8Array) => void): Promise<void>
   /**
    * Sets the list of tables, at startup before replay and whenever a table is created, altered or dropped. The data of
-   * dropped tables is removed.
+   * dropped tables is removed. If `replaced` is given, `tables` take the place of those tables, and the others stay.
    */
-  setTables(tables: readonly TableSchema[]): void
+  setTables(tables: readonly TableSchema[], replaced?: readonly TableId[]): void
   /** Reports the table's changes until the returned function is called. The table need not exist yet. */
   readonly listen?: ((table: TableId, listener: TableListener) => () => void) | undefined
   /** Absent if the store does not support view scrubs. */

@@ -3,6 +3,7 @@
 //
 // The mark follows from the schema and the clock, so it is the same on a node that has restarted or has just joined.
 import type { SchemaDescriptor, TableDescriptor, TableOptions } from "./schema.ts"
+import { changedDescriptors, withEditedTables } from "./schema-changes.ts"
 
 /**
  * The shortest time for which a replicated table keeps its tombstones and accepts a delayed write. With less, a write
@@ -19,18 +20,15 @@ export function purgeMarkOf({ options, purgeMark = -Infinity }: TableDescriptor,
 
 /** Stores the mark of each table whose gc_grace_seconds is raised, since a longer grace brings no tombstone back. */
 export function withPurgeMarks(before: SchemaDescriptor, next: SchemaDescriptor, nowSeconds: number): SchemaDescriptor {
-  const previous = new Map(before.keyspaces.flatMap(({ tables }) => tables).map((table) => [table.id, table]))
+  const { removed, added } = changedDescriptors(before, next)
+  const previous = new Map(removed.map((table) => [table.id, table]))
   const marked = (table: TableDescriptor): TableDescriptor => {
     const old = previous.get(table.id)
     if (old === undefined || table.view !== null || delaySeconds(table.options) <= delaySeconds(old.options))
       return table
     return { ...table, purgeMark: Math.max(purgeMarkOf(old, nowSeconds), nowSeconds - delaySeconds(old.options)) }
   }
-  const keyspaces = next.keyspaces.map((keyspace) => {
-    const tables = keyspace.tables.map(marked)
-    return tables.every((table, index) => table === keyspace.tables[index]) ? keyspace : { ...keyspace, tables }
-  })
-  return { ...next, keyspaces }
+  return withEditedTables(next, added, marked)
 }
 
 function delaySeconds({ gcGraceSeconds }: TableOptions): number {

@@ -42,7 +42,7 @@ describe("a resolved schema", () => {
     expect(table?.views[0]?.views).toEqual([])
   })
 
-  test("reuses unchanged tables from the previous schema, unless they have or had views", () => {
+  test("reuses unchanged tables from the previous schema, unless their views change", () => {
     const [plain, altered] = [
       { ...base, id: 1003, name: "plain" },
       { ...base, id: 1004, name: "altered" },

@@ -1,6 +1,6 @@
 // Builds the resolved schema that code works with from the descriptors in the cluster metadata. Every node runs this on
-// the event loop for each schema change, so the resolved form of an unchanged table is reused, unless it is a view or
-// has views. Descriptors are never modified in place, so an unchanged table has the same descriptor object.
+// the event loop for each schema change, so it reuses whatever is unchanged (schema-changes.ts). A table and its views
+// are reused only together, because caches that are keyed by a view also depend on its base table.
 import { assert, md5, md5Text } from "../runtime/pure.ts"
 import { annotationsDigest } from "./annotations.ts"
 import { canonicalJson } from "./canonical-json.ts"
@@ -20,6 +20,7 @@ import type {
   TableSchema,
   TypeDescriptor,
 } from "./schema.ts"
+import { changedTables, memoized, unshared } from "./schema-changes.ts"
 import { keyFormsOf } from "./key-forms.ts"
 import { SASI_CLASS, sasiIndex } from "./sasi-index.ts"
 import { formatUuid } from "./types/uuids.ts"
@@ -27,6 +28,10 @@ import { isImmediate } from "./view-maintenance.ts"
 
 /** Compiles the expression of a view's computed column. It is null if the schema only serves to store rows. */
 type EvaluatorOf = TableSchema["evaluatorOf"]
+
+/** What a later schema needs in order to reuse an earlier one. */
+const keyspaceDescriptors = new WeakMap<KeyspaceSchema, KeyspaceDescriptor>()
+const tablesById = new WeakMap<Schema, ReadonlyMap<TableId, TableSchema>>()
 
 /**
  * Resolves one table or view. `views` are the resolved views of a base table. `virtual` marks a table without storage.
@@ -111,41 +116,59 @@ function resolveIndex(base: TableDescriptor, descriptor: IndexDescriptor): Index
   }
 }
 
-/**
- * Resolves a keyspace and attaches its views to their base tables. A table without views is reused from `previous` if
- * its descriptor is unchanged.
- */
+/** Resolves a keyspace and attaches its views to their base tables. */
 export function resolveKeyspace(
   descriptor: KeyspaceDescriptor,
   virtual = false,
   evaluatorOf: EvaluatorOf = null,
   previous: Schema | null = null,
 ): KeyspaceSchema {
-  const views = descriptor.tables.filter((table) => table.view !== null).map((table) => resolveTable(table))
-  const viewsByBase = Map.groupBy(views, ({ view }) => view?.baseTable)
-  const tables = descriptor.tables
-    .filter((table) => table.view === null)
-    .map((table) => {
-      const tableViews = viewsByBase.get(table.id)
-      const previousTable = previous?.tableById(table.id)
-      return tableViews === undefined && previousTable?.descriptor === table && previousTable.views.length === 0
-        ? previousTable
-        : resolveTable(table, tableViews, virtual, evaluatorOf)
-    })
-  const all = [...tables, ...views].toSorted((a, b) => (a.name < b.name ? -1 : 1))
-  return {
+  const old = previous?.keyspaces.get(descriptor.name)
+  const before = old && keyspaceDescriptors.get(old)
+  if (old !== undefined && before === descriptor) return old
+  const { removed, added } = unshared(before?.tables ?? [], descriptor.tables)
+  const known = before && old ? [...old.tables.values()] : []
+  const changedBases = new Set([...removed, ...added].map(baseIdOf))
+  const outdated = new Set(
+    [...(before ? changedBases : [])]
+      .flatMap((id) => previous?.tableById(id) ?? [])
+      .flatMap((base) => [base, ...base.views]),
+  )
+  const unresolved = new Set([
+    ...added,
+    ...known.filter((table) => outdated.has(table)).map((table) => table.descriptor),
+  ])
+  for (const table of removed) unresolved.delete(table)
+  const all = known.filter((table) => !outdated.has(table)).concat(resolveTables(unresolved, virtual, evaluatorOf))
+  const tables = new Map<string, TableSchema>()
+  for (const table of all.sort((a, b) => (a.name < b.name ? -1 : 1))) tables.set(table.name, table)
+  const keyspace: KeyspaceSchema = {
     name: descriptor.name,
     durableWrites: descriptor.durableWrites,
     ...(descriptor.annotations && { annotations: descriptor.annotations }),
     ...(descriptor.fastPath && { fastPath: descriptor.fastPath }),
     ...(descriptor.scylla && { scylla: descriptor.scylla }),
     replication: descriptor.replication,
-    tables: new Map(all.map((table) => [table.name, table])),
+    tables,
     types: new Map(descriptor.types.map((type): [string, TypeDescriptor] => [type.name, type])),
     functions: descriptor.functions ?? [],
     aggregates: descriptor.aggregates ?? [],
     virtual,
   }
+  keyspaceDescriptors.set(keyspace, descriptor)
+  return keyspace
+}
+
+function resolveTables(tables: Iterable<TableDescriptor>, virtual: boolean, evaluatorOf: EvaluatorOf): TableSchema[] {
+  return [...Map.groupBy(tables, baseIdOf).values()].flatMap((group) => {
+    const views = group.filter(({ view }) => view !== null).map((view) => resolveTable(view))
+    const bases = group.filter(({ view }) => view === null)
+    return [...bases.map((base) => resolveTable(base, views, virtual, evaluatorOf)), ...views]
+  })
+}
+
+function baseIdOf({ id, view }: TableDescriptor): TableId {
+  return view?.baseTable ?? id
 }
 
 /**
@@ -175,19 +198,9 @@ export function resolveSchema(
         : { ...systemKeyspace, replication, durableWrites },
     )
   }
-  const byId = new Map<TableId, TableSchema>()
-  for (const keyspace of keyspaces.values()) {
-    for (const table of keyspace.tables.values()) {
-      assert(!byId.has(table.id), `table id ${table.id} is used once`)
-      byId.set(table.id, table)
-      for (const { table: indexTable } of table.indexes) {
-        assert(!byId.has(indexTable.id), `table id ${indexTable.id} is used once`)
-        byId.set(indexTable.id, indexTable)
-      }
-    }
-  }
+  const byId = indexById(keyspaces, previous)
   let version: string | undefined
-  return {
+  const schema: Schema = {
     keyspaces,
     ...(descriptor.viewSemantics === undefined ? {} : { viewSemantics: descriptor.viewSemantics }),
     // Computed lazily, because a node that catches up on the metadata log never uses most versions.
@@ -197,28 +210,34 @@ export function resolveSchema(
     tableById: (id) => byId.get(id) ?? null,
     table: (keyspace, name) => keyspaces.get(keyspace)?.tables.get(name) ?? null,
   }
+  tablesById.set(schema, byId)
+  return schema
+}
+
+function indexById(keyspaces: Schema["keyspaces"], previous: Schema | null): Map<TableId, TableSchema> {
+  const known = previous && tablesById.get(previous)
+  const byId = new Map(known)
+  const { removed, added } = changedTables(known ? previous.keyspaces : new Map(), keyspaces)
+  for (const { id } of removed) byId.delete(id)
+  for (const table of added) {
+    assert(!byId.has(table.id), `table id ${table.id} is used once`)
+    byId.set(table.id, table)
+  }
+  return byId
 }
 
 /** Computes the schema version: a digest of the descriptors, formatted as a version 3 UUID as in Cassandra. */
 export function schemaVersion(descriptor: SchemaDescriptor): string {
   const keyspaces = descriptor.keyspaces.toSorted((a, b) => (a.name < b.name ? -1 : 1))
-  const digest = md5(
-    keyspaces
-      .map(({ tables, annotations, ...rest }) => {
-        const own = canonicalJson({ ...rest, annotations: annotations && annotationsDigest(annotations) })
-        return `${own}${tables.length} ${tables.map(tableDigest).join("")}`
-      })
-      .join(""),
-  )
+  const digest = md5(keyspaces.map(keyspaceText).join(""))
   digest[6] = ((digest[6] as number) & 0x0f) | 0x30
   digest[8] = ((digest[8] as number) & 0x3f) | 0x80
   return formatUuid(digest)
 }
 
-const tableDigests = new WeakMap<TableDescriptor, string>()
+const tableDigest = memoized((table: TableDescriptor) => md5Text(canonicalJson(table)))
 
-function tableDigest(table: TableDescriptor): string {
-  let digest = tableDigests.get(table)
-  if (digest === undefined) tableDigests.set(table, (digest = md5Text(canonicalJson(table))))
-  return digest
-}
+const keyspaceText = memoized(({ tables, annotations, ...rest }: KeyspaceDescriptor) => {
+  const own = canonicalJson({ ...rest, annotations: annotations && annotationsDigest(annotations) })
+  return `${own}${tables.length} ${tables.map(tableDigest).join("")}`
+})

@@ -313,7 +313,7 @@ export class Store implements LocalStore {
     return readObligations(disk, clock, `${directory.commitLogPath}/${segmentName(segment)}`, segment, visit)
   }
 
-  setTables(tables: readonly TableSchema[]): void {
+  setTables(tables: readonly TableSchema[], replaced: Iterable<TableId> = this.#tables.keys()): void {
     for (const schema of tables) {
       if (schema.kind === "virtual") continue
       const table = this.#tables.get(schema.id)
@@ -327,8 +327,9 @@ export class Store implements LocalStore {
       }
     }
     const ids = new Set(tables.map(({ id }) => id))
-    for (const [id, table] of this.#tables) {
-      if (ids.has(id)) continue
+    for (const id of replaced) {
+      const table = this.#tables.get(id)
+      if (table === undefined || ids.has(id)) continue
       this.#tables.delete(id)
       this.#nearestReader.forget(table)
       this.#files.drop(table)

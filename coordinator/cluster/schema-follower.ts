@@ -1,9 +1,9 @@
 // Keeps the local store in step with the schema. The store learns of a new table before any request can name it, and a
 // truncated table is empty from the epoch of its TRUNCATE onwards. `followSchema` must be the first subscriber to the
 // metadata, so that later subscribers find the store up to date.
-import { pushAll } from "../../data/arrays.ts"
 import type { LocalStore } from "../../data/local-store.ts"
 import type { TableSchema } from "../../data/schema.ts"
+import { changedTables } from "../../data/schema-changes.ts"
 import type { ClusterMetadata, Snapshot, Unsubscribe } from "./cluster-metadata.ts"
 import type { TruncationBarrier } from "./truncation-barrier.ts"
 
@@ -14,8 +14,10 @@ import type { TruncationBarrier } from "./truncation-barrier.ts"
 export function storedTables(snapshot: Snapshot): TableSchema[] {
   const tables: TableSchema[] = []
   for (const keyspace of snapshot.schema.keyspaces.values()) {
-    for (const table of keyspace.tables.values())
-      if (table.kind !== "virtual") pushAll(tables, [table, ...table.indexes.map((index) => index.table)])
+    for (const table of keyspace.tables.values()) {
+      if (table.kind !== "virtual") tables.push(table)
+      for (const index of table.indexes) tables.push(index.table)
+    }
   }
   return tables
 }
@@ -54,7 +56,13 @@ export async function truncateThenPersist(
 /** Updates the store's tables at every schema change, and lifts the truncation barrier once a new epoch is applied. */
 export function followSchema(metadata: ClusterMetadata, store: LocalStore, barrier: TruncationBarrier): Unsubscribe {
   return metadata.subscribe((next, previous) => {
-    if (next.schema !== previous.schema) store.setTables(storedTables(next))
+    if (next.schema !== previous.schema) {
+      const { removed, added } = changedTables(previous.schema.keyspaces, next.schema.keyspaces)
+      store.setTables(
+        added,
+        removed.map(({ id }) => id),
+      )
+    }
     barrier.end()
   })
 }

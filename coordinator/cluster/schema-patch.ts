@@ -2,6 +2,7 @@
 // whole schema.
 import { sharedEnds } from "../../data/annotations.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
+import { unshared } from "../../data/schema-changes.ts"
 import { assert } from "../../runtime/pure.ts"
 
 /**
@@ -22,7 +23,9 @@ export function schemaPatch(before: SchemaDescriptor, after: SchemaDescriptor): 
   const keyspaces = after.keyspaces.map((keyspace): string | KeyspacePatch => {
     const old = before.keyspaces.find(({ name }) => name === keyspace.name)
     if (old === undefined) return keyspace
+    if (old === keyspace) return keyspace.name
     const patch = { ...keyspace, tables: tablePatches(old.tables, keyspace.tables), ...annotationPatch(old, keyspace) }
+    if (patch.tables.some((table) => typeof table !== "number")) return patch
     const unchanged = { ...old, tables: old.tables.map(({ id }) => id), ...annotationPatch(old, old) }
     return isSame(patch, unchanged) ? keyspace.name : patch
   })
@@ -33,8 +36,10 @@ function tablePatches(
   before: readonly TableDescriptor[],
   after: readonly TableDescriptor[],
 ): (TableId | TableDescriptor)[] {
-  const old = new Map(before.map((table) => [table.id, table]))
-  return after.map((table) => (isSame(old.get(table.id), table) ? table.id : table))
+  const { removed, added } = unshared(before, after)
+  const old = new Map(removed.map((table) => [table.id, table]))
+  const changed = new Set(added.filter((table) => !isSame(old.get(table.id), table)))
+  return after.map((table) => (changed.has(table) ? table : table.id))
 }
 
 function annotationPatch(
@@ -61,12 +66,7 @@ function patchKeyspace(before: SchemaDescriptor, patch: string | KeyspacePatch):
     assert(old !== undefined, "an unchanged keyspace or table exists in the old schema")
     return old
   }
-  const byId = new Map(old?.tables.map((table) => [table.id, table]))
-  const tables = patch.tables.map((table) => {
-    const found = typeof table === "number" ? byId.get(table) : table
-    assert(found !== undefined, "an unchanged keyspace or table exists in the old schema")
-    return found
-  })
+  const tables = patchTables(old?.tables ?? [], patch.tables)
   const { keptAnnotations, ...keyspace } = { ...patch, tables }
   if (keptAnnotations === undefined) return keyspace
   const [head, tail] = keptAnnotations
@@ -74,4 +74,17 @@ function patchKeyspace(before: SchemaDescriptor, patch: string | KeyspacePatch):
   assert(head + tail <= earlier.length, "the kept annotations exist in the old schema")
   const annotations = earlier.slice(0, head).concat(patch.annotations ?? [], earlier.slice(earlier.length - tail))
   return { ...keyspace, annotations }
+}
+
+function patchTables(before: readonly TableDescriptor[], patches: KeyspacePatch["tables"]): TableDescriptor[] {
+  // Tables normally keep their order, so each search continues where the last one ended.
+  let at = 0
+  return patches.map((patch) => {
+    if (typeof patch !== "number") return patch
+    for (let left = before.length; before[at]?.id !== patch; left--) {
+      assert(left > 0, "an unchanged keyspace or table exists in the old schema")
+      at = (at + 1) % before.length
+    }
+    return before[at] as TableDescriptor
+  })
 }

@@ -5,15 +5,8 @@
 import { evaluatorOf } from "../../cql/select/computation.ts"
 import { resultsFedBy } from "../../data/stages.ts"
 import { maxOf } from "../../data/arrays.ts"
-import type {
-  Epoch,
-  KeyspaceDescriptor,
-  KeyspaceSchema,
-  Schema,
-  SchemaDescriptor,
-  TableDescriptor,
-  TableId,
-} from "../../data/schema.ts"
+import type { Epoch, KeyspaceSchema, Schema, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
+import { changedDescriptors, withEditedTables } from "../../data/schema-changes.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import { NO_ROLES, type RolesDescriptor, patchRoles } from "../../data/roles.ts"
 import { rolesAfterSchema } from "../../cql/permissions/resources.ts"
@@ -115,10 +108,11 @@ function withViewStateUpdated(before: MetadataState, after: MetadataState): Meta
   const views = viewsOf(after.schema)
   // Drop the build statuses of deferred views (those that are not built until requested). Cancelling a build defers the
   // view, and a node may still report that build afterwards.
-  const state = {
-    ...after,
-    viewBuilds: after.viewBuilds.filter(({ view }) => views.get(view)?.view?.maintenance?.isDeferred !== true),
-  }
+  const isDeferred = ({ view }: ViewBuild): boolean => views.get(view)?.view?.maintenance?.isDeferred === true
+  const { viewBuilds } = after
+  const state = viewBuilds.some(isDeferred)
+    ? { ...after, viewBuilds: viewBuilds.filter((each) => !isDeferred(each)) }
+    : after
   const viewJobs = applyViewChanges(state.viewJobs ?? NO_VIEW_JOBS, before.schema, state)
   return viewJobs === NO_VIEW_JOBS ? state : { ...state, viewJobs }
 }
@@ -238,58 +232,53 @@ function withPermissionsUpdated(
 
 function applySchema(state: MetadataState, expected: Epoch, schema: SchemaDescriptor, epoch: Epoch): MetadataState {
   checkSchemaEpoch(state, expected)
-  const before = new Map<TableId, TableDescriptor>()
-  for (const keyspace of state.schema.keyspaces) for (const table of keyspace.tables) before.set(table.id, table)
-  const touched = touchedTables(before, schema)
-  const stamp = (table: TableDescriptor): TableDescriptor => {
-    const old = before.get(table.id)
-    if (old !== undefined && !touched.has(table.id)) return old
-    return { ...table, epoch, truncationEpoch: old?.truncationEpoch ?? epoch }
-  }
-  const keyspaces = schema.keyspaces.map((keyspace): KeyspaceDescriptor => ({
-    ...keyspace,
-    tables: keyspace.tables.map(stamp),
-  }))
   const isMove = movesData(state, schema)
   // Replication cannot change during a move. A node that has finished streaming would lack its additional ranges, and a
   // node that is cleaning up would remove data that it is about to own again.
   if (isMove && state.move !== null) throw new StaleSchemaError("a range movement is in progress")
   if (isMove) checkNoLostNodes(state)
-  const ids = new Set(
-    keyspaces.flatMap(({ tables }) =>
-      tables.flatMap(({ id, indexes = [] }) => [id, ...indexes.map((index) => index.id)]),
-    ),
-  )
   return {
     ...state,
     epoch,
     schemaEpoch: epoch,
-    schema: { ...schema, keyspaces },
+    schema: withEpochs(state.schema, schema, epoch),
     replicationEpochs: replicationEpochs(state, schema, epoch),
     readReplications: readReplications(state, schema),
     ...(isMove ? { ringEpoch: epoch, move: atCopyStart({ kind: "replication", node: 0, replaced: 0 }, epoch) } : {}),
-    viewBuilds: state.viewBuilds.filter(({ view }) => ids.has(view)),
+    viewBuilds: buildsWithin(state.viewBuilds, schema),
   }
 }
 
-/**
- * The tables that need a new epoch: those that are new or altered, and base tables whose views have changed. A replica
- * must have applied that epoch before it accepts a write to such a table.
- */
-function touchedTables(before: ReadonlyMap<TableId, TableDescriptor>, schema: SchemaDescriptor): Set<TableId> {
-  const touched = new Set<TableId>()
-  const unmatched = new Map(before)
+/** Drops the statuses of views and indexes that are not in the schema. Returns `builds` itself if there are none. */
+function buildsWithin(builds: readonly ViewBuild[], schema: SchemaDescriptor): readonly ViewBuild[] {
+  if (builds.length === 0) return builds
+  const gone = new Set(builds.map(({ view }) => view))
   for (const { tables } of schema.keyspaces) {
-    for (const table of tables) {
-      const old = unmatched.get(table.id)
-      unmatched.delete(table.id)
-      if (old !== undefined && (old === table || content(old) === content(table))) continue
-      touched.add(table.id)
-      if (table.view !== null) touched.add(table.view.baseTable)
+    for (const { id, indexes = [] } of tables) {
+      gone.delete(id)
+      for (const index of indexes) gone.delete(index.id)
     }
   }
-  for (const dropped of unmatched.values()) if (dropped.view !== null) touched.add(dropped.view.baseTable)
-  return touched
+  return gone.size === 0 ? builds : builds.filter(({ view }) => !gone.has(view))
+}
+
+/**
+ * Gives a new epoch to the tables that are new or altered, and to base tables whose views have changed. A replica must
+ * have applied that epoch before it accepts a write to such a table.
+ */
+function withEpochs(before: SchemaDescriptor, schema: SchemaDescriptor, epoch: Epoch): SchemaDescriptor {
+  const { removed, added } = changedDescriptors(before, schema)
+  const earlier = new Map(removed.map((table) => [table.id, table]))
+  const stamped = withEditedTables(schema, added, (table) => {
+    const old = earlier.get(table.id)
+    if (old !== undefined && content(old) === content(table)) return old
+    return { ...table, epoch, truncationEpoch: old?.truncationEpoch ?? epoch }
+  })
+  const changes = changedDescriptors(before, stamped)
+  const ids = new Set([...changes.removed, ...changes.added].flatMap(({ view }) => view?.baseTable ?? []))
+  if (ids.size === 0) return stamped
+  const bases = stamped.keyspaces.flatMap(({ tables }) => tables.filter(({ id }) => ids.has(id)))
+  return withEditedTables(stamped, bases, (base) => ({ ...base, epoch }))
 }
 
 /** The descriptor as a string for comparison, without the epochs, which `applySchema` assigns. */
@@ -375,18 +364,18 @@ function ringSignature(node: NodeDescriptor | undefined): string {
 }
 
 function applyTruncate(state: MetadataState, id: TableId, epoch: Epoch): MetadataState {
-  let found = false
   // Stages refill their results with whatever derives from other tables.
   const results = state.schema.keyspaces.flatMap(({ tables }) => resultsFedBy(tables, id))
   const emptied = new Set([id, ...results.map((result) => result.id)])
-  const stamp = (table: TableDescriptor): TableDescriptor => {
-    if (table.id !== id && !emptied.has(table.view?.baseTable ?? table.id)) return table
-    found = true
-    return { ...table, truncationEpoch: epoch }
+  const found = state.schema.keyspaces.flatMap(({ tables }) =>
+    tables.filter((table) => table.id === id || emptied.has(table.view?.baseTable ?? table.id)),
+  )
+  if (found.length === 0) return { ...state, epoch, systemTruncations: { ...state.systemTruncations, [id]: epoch } }
+  return {
+    ...state,
+    epoch,
+    schema: withEditedTables(state.schema, found, (table) => ({ ...table, truncationEpoch: epoch })),
   }
-  const keyspaces = state.schema.keyspaces.map((keyspace) => ({ ...keyspace, tables: keyspace.tables.map(stamp) }))
-  if (!found) return { ...state, epoch, systemTruncations: { ...state.systemTruncations, [id]: epoch } }
-  return { ...state, epoch, schema: { ...state.schema, keyspaces } }
 }
 
 /** Whether going from `before` to `after` discards data: a table was truncated or dropped, or an index was dropped. */
@@ -394,21 +383,17 @@ export function discardsData(before: MetadataState, after: MetadataState): boole
   // Compare by value, because a state received from another node shares no objects with the local one.
   if (Object.entries(after.systemTruncations).some(([id, epoch]) => epoch > (before.systemTruncations[id] ?? 0)))
     return true
-  if (before.schema === after.schema) return false
-  const tables = new Map(
-    after.schema.keyspaces.flatMap((keyspace) => keyspace.tables.map((table) => [table.id, table])),
-  )
-  return before.schema.keyspaces.some((keyspace) =>
-    keyspace.tables.some((table) => {
-      const now = tables.get(table.id)
-      const indexes = new Set(now?.indexes?.map(({ id }) => id))
-      return (
-        now === undefined ||
-        now.truncationEpoch > table.truncationEpoch ||
-        (table.indexes ?? []).some(({ id }) => !indexes.has(id))
-      )
-    }),
-  )
+  const { removed, added } = changedDescriptors(before.schema, after.schema)
+  const tables = new Map(added.map((table) => [table.id, table]))
+  return removed.some((table) => {
+    const now = tables.get(table.id)
+    const indexes = new Set(now?.indexes?.map(({ id }) => id))
+    return (
+      now === undefined ||
+      now.truncationEpoch > table.truncationEpoch ||
+      (table.indexes ?? []).some(({ id }) => !indexes.has(id))
+    )
+  })
 }
 
 /**

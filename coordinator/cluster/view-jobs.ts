@@ -13,6 +13,7 @@
 //   incomplete   like done, but some entries could not be compared or replaced        report
 //   cancelled    the job was stopped early                                            cancel
 import type { Epoch, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
+import { changedDescriptors, memoized } from "../../data/schema-changes.ts"
 import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
 import type { ViewScope } from "../../data/view-scope.ts"
 import { type ViewBuild, buildsByView } from "./build-index.ts"
@@ -187,9 +188,10 @@ export function schemaAfterStep(step: JobStep, cluster: Cluster): SchemaDescript
 
 /** Updates the job state after views have been built, altered or dropped. `before` is the schema before that change. */
 export function applyViewChanges(initial: ViewJobsState, before: SchemaDescriptor, cluster: Cluster): ViewJobsState {
-  const [views, earlier] = [viewsOf(cluster.schema), viewsOf(before)]
+  const views = viewsOf(cluster.schema)
   let state = initial
-  for (const old of earlier.values()) {
+  for (const old of changedDescriptors(before, cluster.schema).removed) {
+    if (old.view === null) continue
     const view = views.get(old.id)
     if (view === undefined || (maintenanceOf(view).isDeferred && !maintenanceOf(old).isDeferred))
       state = withoutView(state, old, views)
@@ -214,11 +216,12 @@ function withCatchUp(state: ViewJobsState, view: TableDescriptor, epoch: Epoch):
   return started(state, `${jobId("repair", epoch)}-${view.id}`, order)
 }
 
-export function viewsOf(schema: SchemaDescriptor): Map<TableId, TableDescriptor> {
-  return new Map(
-    schema.keyspaces.flatMap(({ tables }) => tables.filter(({ view }) => view !== null).map((view) => [view.id, view])),
-  )
-}
+export const viewsOf = memoized((schema: SchemaDescriptor): ReadonlyMap<TableId, TableDescriptor> => {
+  const views = new Map<TableId, TableDescriptor>()
+  for (const { tables } of schema.keyspaces)
+    for (const table of tables) if (table.view !== null) views.set(table.id, table)
+  return views
+})
 
 /** Whether every node that has tokens has finished building the view. */
 export function isBuilt(view: TableId, { nodes, viewBuilds }: Cluster): boolean {

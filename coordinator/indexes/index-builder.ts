@@ -12,6 +12,7 @@
 import { type LocalStore, allDurable } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import type { IndexSchema, TableId, TableSchema } from "../../data/schema.ts"
+import { collectFromTables } from "../../data/schema-changes.ts"
 import { FULL_RANGE } from "../../data/token.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
@@ -139,9 +140,9 @@ export class IndexBuilder {
   }
 }
 
+const indexesOf = collectFromTables(({ indexes }) => indexes)
+
 /** The ids of the hidden tables of all indexes. */
 function indexTablesOf(snapshot: Snapshot): TableId[] {
-  return [...snapshot.schema.keyspaces.values()]
-    .flatMap(({ tables }) => [...tables.values()])
-    .flatMap(({ indexes }) => indexes.map(({ table }) => table.id))
+  return indexesOf(snapshot.schema).map(({ table }) => table.id)
 }

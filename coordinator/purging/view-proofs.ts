@@ -10,11 +10,12 @@
 import { minOf } from "../../data/arrays.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
+import { allViews } from "../views/state/view-state.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { assert } from "../../runtime/pure.ts"
-import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
+import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { ownersOf } from "../cluster/range-ownership.ts"
 import { ownReplicaSet } from "../cluster/replica-set.ts"
@@ -75,7 +76,7 @@ export class ViewProofs {
   tick(): void {
     const { self, metadata, clock, proofs, views, router } = this.#options
     const snapshot = metadata.current()
-    const all = viewsOf(snapshot)
+    const all = allViews(snapshot)
     const isRepaired = all.some(({ view }) => proofs.provenAtMs(view?.baseTable ?? -1) >= this.#reportedAtMs)
     if (!isRepaired && clock.monotonicMs() - this.#reportedAtMs < REPORT_EVERY_MS) return
     this.#reportedAtMs = clock.monotonicMs()
@@ -129,13 +130,3 @@ export class ViewProofs {
 }
 
 type Backlogs = ReturnType<ViewManager["backlogs"]>
-
-const knownViews = new WeakMap<Snapshot["schema"], readonly TableSchema[]>()
-
-function viewsOf({ schema }: Snapshot): readonly TableSchema[] {
-  const views =
-    knownViews.get(schema) ??
-    [...schema.keyspaces.values()].flatMap(({ tables }) => [...tables.values()]).filter(({ kind }) => kind === "view")
-  knownViews.set(schema, views)
-  return views
-}

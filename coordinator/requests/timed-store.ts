@@ -276,8 +276,8 @@ export class TimedStore implements LocalStore {
   get scrub(): ScrubStore | undefined {
     return this.#store.scrub
   }
-  setTables(tables: readonly TableSchema[]): void {
-    this.#store.setTables(tables)
+  setTables(tables: readonly TableSchema[], replaced?: readonly TableId[]): void {
+    this.#store.setTables(tables, replaced)
   }
   truncate(table: TableId): Promise<void> {
     return this.#store.truncate(table)

@@ -11,6 +11,7 @@ import { evaluatorOf } from "../../cql/select/computation.ts"
 import { withCopyShown } from "../../cql/views/stored/copies.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { Schema, TableSchema } from "../../data/schema.ts"
+import { memoized } from "../../data/schema-changes.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import type { Access } from "./access.ts"
@@ -25,10 +26,8 @@ export class ReadPlans {
   readonly #deps: ReadPlansDeps
   readonly #access: Access | null
   readonly #masked = new WeakMap<Prepared, Plan>()
-  /**
-   * Caches `#schemaOfCopy`. Every schema has its own view objects, so an entry lives only as long as its source schema.
-   */
-  readonly #schemasOfCopies = new WeakMap<TableSchema, Schema>()
+  /** Caches `#schemaOfCopy` for each schema. */
+  readonly #schemasOfCopies = memoized((_: Schema) => new Map<TableSchema, Schema>())
 
   constructor(deps: ReadPlansDeps, access: Access | null) {
     this.#deps = deps
@@ -66,14 +65,14 @@ export class ReadPlans {
     if (copy === null || copy.view?.copy === undefined) return null
     // Clients never read the copy of a hidden part directly.
     if (!hasParts(copy.view) && hasParts(schema.tableById(copy.view.partOf ?? 0)?.view)) return null
-    let copySchema = this.#schemasOfCopies.get(copy)
+    let copySchema = this.#schemasOfCopies(schema).get(copy)
     if (copySchema === undefined) {
       const keyspaces = schemaDescriptor.keyspaces
         .filter(({ name }) => name === copy.keyspace)
         .map((keyspace) => withCopyShown(keyspace, copy.descriptor))
       const others = [...schema.keyspaces.values()].filter(({ name }) => name !== copy.keyspace)
       copySchema = resolveSchema({ ...schemaDescriptor, keyspaces }, others, evaluatorOf, schema)
-      this.#schemasOfCopies.set(copy, copySchema)
+      this.#schemasOfCopies(schema).set(copy, copySchema)
     }
     return copySchema
   }

@@ -24,8 +24,10 @@ export function schemaEffects(previous: Schema, next: Schema): (prepared: Prepar
     return changed
   }
   return ({ plan, userFunctions }) =>
-    tablesOf(plan).some(({ keyspace, name }) =>
-      hasChanged("table", keyspace, name, (schema) => tableContent(schema.table(keyspace, name))),
+    tablesOf(plan).some(
+      ({ keyspace, name }) =>
+        previous.table(keyspace, name) !== next.table(keyspace, name) &&
+        hasChanged("table", keyspace, name, (schema) => tableContent(schema.table(keyspace, name))),
     ) ||
     userFunctions.some(({ keyspace, name }) =>
       hasChanged("function", keyspace, name, (schema) => functionContent(schema.keyspaces.get(keyspace), name)),

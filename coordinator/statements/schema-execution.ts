@@ -1,6 +1,7 @@
 // Runs CREATE, ALTER, DROP and TRUNCATE. Each is proposed to the metadata log, and the response waits, up to a timeout,
 // until every live node has applied it.
 import { ERROR_CODE, InvalidRequestError, RequestError } from "../../cql/errors.ts"
+import { changedParts } from "../../data/schema-changes.ts"
 import type { SchemaOutcome, SchemaPlan, TruncatePlan } from "../../cql/plan.ts"
 import type { ClientState, Reply } from "../../cql/request.ts"
 import { withUpgradedTables } from "../../cql/schema/upgraded-tables.ts"
@@ -209,7 +210,7 @@ function schemaChange(
 }
 
 function checkUpgraded(metadata: ClusterMetadata, before: Snapshot, { next, needsUpgradeFor }: SchemaOutcome): void {
-  const { level, view } = requiredRelease(next)
+  const { level, view } = requiredRelease(changedParts(before.schemaDescriptor, next)[1])
   // Once the schema requires a level, no older node can be a member.
   if (level >= FEATURE_LEVEL.sqlViews && level > requiredRelease(before.schemaDescriptor).level) {
     const tooOld = metadata.outdatedMember(level)

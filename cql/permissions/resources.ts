@@ -15,6 +15,7 @@ import {
   withoutResources,
 } from "../../data/roles.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
+import { changedParts } from "../../data/schema-changes.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { Resource } from "../language/ast-roles.ts"
@@ -136,8 +137,9 @@ export function rolesAfterSchema(
   after: SchemaDescriptor,
   owner: string | null,
 ): RolesDescriptor {
-  const had = schemaResources(before)
-  const has = schemaResources(after)
+  const [old, changed] = changedParts(before, after)
+  const had = schemaResources(old)
+  const has = schemaResources(changed)
   const next = withoutResources(roles, (resource) => had.has(resource) && !has.has(resource))
   const role = owner === null ? null : findRole(next, owner)
   const made = [...has].filter(([resource, isOwned]) => isOwned && !had.has(resource)).map(([resource]) => resource)

@@ -3,6 +3,7 @@
 // type, would produce gigabytes of schema that every node stores and reloads at startup.
 import type { CqlType } from "../../data/cql-type.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor } from "../../data/schema.ts"
+import { changedParts } from "../../data/schema-changes.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { directParts } from "../values/types.ts"
 
@@ -22,7 +23,8 @@ export function checkGrowth(before: SchemaDescriptor, next: SchemaDescriptor): v
       counted.set(type, parts)
       return sum + parts
     }, 0)
-  const [newTypes, oldTypes] = [typesOnlyIn(next, before), typesOnlyIn(before, next)]
+  const [old, changed] = changedParts(before, next)
+  const [newTypes, oldTypes] = [changed.keyspaces.flatMap(typesOf), old.keyspaces.flatMap(typesOf)]
   const depth = depthOf(newTypes)
   if (depth > MAX_TYPE_DEPTH && depth > depthOf(oldTypes)) {
     throw new InvalidRequestError(`Types cannot be nested more than ${MAX_TYPE_DEPTH} levels deep, user types included`)
@@ -38,15 +40,6 @@ function depthOf(types: readonly CqlType[]): number {
   let depth = 0
   for (let level = types; level.length > 0; depth++) level = [...new Set(level.flatMap((type) => directParts(type)))]
   return depth
-}
-
-/** Returns the types used by the keyspaces and tables of `one` that `other` does not share, by object identity. */
-function typesOnlyIn(one: SchemaDescriptor, other: SchemaDescriptor): CqlType[] {
-  const shared = new Set(other.keyspaces.flatMap(({ tables }) => tables))
-  const changed = one.keyspaces.filter((keyspace) => !other.keyspaces.includes(keyspace))
-  return changed.flatMap((keyspace) =>
-    typesOf({ ...keyspace, tables: keyspace.tables.filter((table) => !shared.has(table)) }),
-  )
 }
 
 function typesOf({ types, tables, functions = [], aggregates = [] }: KeyspaceDescriptor): CqlType[] {

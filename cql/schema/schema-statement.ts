@@ -4,6 +4,7 @@ import { withRewordedErrors } from "./reworded-errors.ts"
 import { withCassandra6Options } from "./cassandra-6-statements.ts"
 import { schemaVersion } from "../../data/resolve-schema.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
+import { changedParts } from "../../data/schema-changes.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { SchemaStatement } from "../language/ast-schema.ts"
 import type { SchemaOutcome, SchemaPlan } from "../plan.ts"
@@ -62,10 +63,11 @@ function withoutProperties(statement: SchemaStatement, names: readonly string[])
 
 /** Turns an update that leaves the schema as it was into an outcome without a schema change event. */
 function suppressNoOpChange(outcome: SchemaOutcome, before: SchemaDescriptor): SchemaOutcome {
+  const [old, changed] = changedParts(before, outcome.next)
   if (
     outcome.event?.change !== "UPDATED" ||
     outcome.next.nextTableId !== before.nextTableId ||
-    schemaVersion(outcome.next) !== schemaVersion(before)
+    schemaVersion(changed) !== schemaVersion(old)
   )
     return outcome
   return { ...outcome, next: before, event: null }

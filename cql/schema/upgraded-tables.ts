@@ -8,6 +8,7 @@
 // it cannot contain rows that were stored the other way.
 import type { CqlType } from "../../data/cql-type.ts"
 import type { SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
+import { changedDescriptors, withEditedTables } from "../../data/schema-changes.ts"
 import { canonicalFormOf } from "../../data/types/canonical-form.ts"
 import { directParts } from "../values/types.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
@@ -17,16 +18,20 @@ import { baseTablesOf } from "../../data/view-shape.ts"
  * tables that get their first vector of sets or maps. REQUIRES: every node is upgraded.
  */
 export function withUpgradedTables(before: SchemaDescriptor, next: SchemaDescriptor): SchemaDescriptor {
-  const earlier = new Map(before.keyspaces.flatMap(({ tables }) => tables).map((table) => [table.id, table]))
-  const keyspaces = next.keyspaces.map((keyspace) => {
-    if (before.keyspaces.includes(keyspace)) return keyspace
-    const tables = markVectors(keyspace.tables, (table) => keepsVectors(table, earlier.get(table.id))).map((table) => {
-      const { id, view } = table
-      return view === null || earlier.has(id) ? table : { ...table, view: { ...view, longKeys: true as const } }
-    })
-    return { ...keyspace, tables }
+  const { removed, added } = changedDescriptors(before, next)
+  const earlier = new Map(removed.map((table) => [table.id, table]))
+  const upgraded = withEditedTables(next, added, (table) => {
+    const { id, view } = table
+    if (view === null) return gainsVectors(table, earlier.get(id)) ? { ...table, keepsVectors: true } : table
+    return earlier.has(id) ? table : { ...table, view: { ...view, longKeys: true } }
   })
-  return { ...next, keyspaces }
+  const keeps = (table: TableDescriptor): boolean => table.keepsVectors === true
+  const keyspaces = upgraded.keyspaces.map((each) =>
+    before.keyspaces.includes(each) || !each.tables.some(keeps)
+      ? each
+      : { ...each, tables: markVectors(each.tables, keeps) },
+  )
+  return { ...upgraded, keyspaces }
 }
 
 /**
@@ -68,9 +73,8 @@ function markVectors(
   })
 }
 
-function keepsVectors(table: TableDescriptor, earlier: TableDescriptor | undefined): boolean {
-  if (table.keepsVectors === true) return true
-  return table !== earlier && isAffected(table) && (earlier === undefined || !isAffected(earlier))
+function gainsVectors(table: TableDescriptor, earlier: TableDescriptor | undefined): boolean {
+  return isAffected(table) && (earlier === undefined || !isAffected(earlier))
 }
 
 function isAffected({ columns }: TableDescriptor): boolean {

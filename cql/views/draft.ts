@@ -106,7 +106,12 @@ export class ViewDraft {
     })
     this.keyspace = withTables(this.stored, swapped)
     const others = [...this.schema.keyspaces.values()].filter(({ name }) => name !== this.keyspace.name)
-    this.schema = resolveSchema({ keyspaces: [this.keyspace], nextTableId: this.nextId }, others, evaluatorOf)
+    this.schema = resolveSchema(
+      { keyspaces: [this.keyspace], nextTableId: this.nextId },
+      others,
+      evaluatorOf,
+      this.schema,
+    )
   }
 }
 

@@ -13,6 +13,7 @@ import type { ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluste
 import type { ChangeSink } from "../../coordinator/requests/coordinator-deps.ts"
 import { keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
 import type { TableDescriptor, TableId } from "../../data/schema.ts"
+import { collectFromTables } from "../../data/schema-changes.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { type AppendFile, type Disk, DiskError, syncDirectory, syncFile } from "../../runtime/disk.ts"
 import { Buffer, type MaybePromise } from "../../runtime/pure.ts"
@@ -85,13 +86,8 @@ export class ChangeLog implements ChangeSink {
     segment?.file.close()
   }
 
-  #updateCdcTables({ schemaDescriptor: { keyspaces } }: Snapshot): void {
-    this.#tables = new Map(
-      keyspaces
-        .flatMap(({ tables }) => tables)
-        .filter(({ options }) => options.cdc)
-        .map((table) => [table.id, table]),
-    )
+  #updateCdcTables({ schema }: Snapshot): void {
+    this.#tables = new Map(cdcTablesOf(schema).map((table) => [table.id, table]))
     this.isOn = this.#deps.settings.cdcEnabled && this.#tables.size > 0
   }
 
@@ -174,3 +170,5 @@ function sizeOf(disk: Disk, path: string): number {
     throw error
   }
 }
+
+const cdcTablesOf = collectFromTables(({ options, descriptor }) => (options.cdc ? [descriptor] : []))

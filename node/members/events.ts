@@ -3,7 +3,8 @@ import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { SchemaEvent, TopologyEvent } from "../../cql/request.ts"
 import { type Annotation, changedAnnotations, objectKind } from "../../data/annotations.ts"
 import { pushAll } from "../../data/arrays.ts"
-import type { AggregateDescriptor, FunctionDescriptor, KeyspaceSchema } from "../../data/schema.ts"
+import type { AggregateDescriptor, FunctionDescriptor, KeyspaceSchema, TableSchema } from "../../data/schema.ts"
+import { changedInKeyspace } from "../../data/schema-changes.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { isHidden } from "../../data/shown-table.ts"
@@ -69,7 +70,8 @@ function differences(old: KeyspaceSchema | undefined, keyspace: KeyspaceSchema):
     }
   }
   compare("TYPE", old?.types ?? new Map(), keyspace.types)
-  compare("TABLE", definitions(old, keyspace), definitions(keyspace, old))
+  const { removed, added } = changedInKeyspace(old, keyspace)
+  compare("TABLE", definitions(removed), definitions(added))
   pushAll(events, functionDifferences("FUNCTION", keyspace.name, old?.functions ?? [], keyspace.functions))
   pushAll(events, functionDifferences("AGGREGATE", keyspace.name, old?.aggregates ?? [], keyspace.aggregates))
   return events
@@ -114,15 +116,9 @@ function definitionText(descriptor: object): string {
   return JSON.stringify({ ...descriptor, epoch: 0, truncationEpoch: 0 })
 }
 
-/**
- * Returns the descriptors of the keyspace's tables and views, except those that are the same object in `other`. It also
- * leaves out hidden views (a join's right side or a rebuild's copy), which clients cannot see.
- */
-function definitions(keyspace: KeyspaceSchema | undefined, other: KeyspaceSchema | undefined): Map<string, object> {
-  const changedTables = [...(keyspace?.tables.values() ?? [])].filter(
-    (table) => other?.tables.get(table.name) !== table && !isHidden(table.descriptor),
-  )
-  return new Map(changedTables.map(({ name, descriptor }) => [name, descriptor]))
+/** Returns the descriptors by name, without hidden views (a join's right side or a rebuild's copy). */
+function definitions(tables: readonly TableSchema[]): Map<string, object> {
+  return new Map(tables.flatMap(({ name, descriptor }) => (isHidden(descriptor) ? [] : [[name, descriptor]])))
 }
 
 /**

@@ -15,6 +15,7 @@ import { releaseVersionOf } from "../settings/reported-versions.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { readStateFile, writeStateFile } from "../support/state-file.ts"
 import { isWildcard, parseEndpoint } from "../../runtime/endpoint.ts"
+import { membershipJson } from "./membership-json.ts"
 
 /** This node's number and the last saved metadata state. Serialized as JSON; property names are part of the format. */
 export interface Membership {
@@ -81,7 +82,7 @@ function withVoter(state: MetadataState, leader: number): MetadataState {
 
 /** Resolves once the membership is durable. */
 export function writeMembership(disk: Disk, directory: string, membership: Membership): Promise<void> {
-  return writeStateFile(disk, directory, STATE_FILE, membership)
+  return writeStateFile(disk, directory, STATE_FILE, membershipJson(membership))
 }
 
 /** The cluster has rejected this node. */

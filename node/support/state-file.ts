@@ -20,8 +20,9 @@ const MAGIC = 0x42565354
 const VERSION = 1
 const HEADER_SIZE = 16
 
+/** A Buffer is taken as content that is already serialized. */
 export function encodeStateFile(value: unknown): Buffer {
-  const content = Buffer.from(JSON.stringify(value))
+  const content = Buffer.isBuffer(value) ? value : Buffer.from(JSON.stringify(value))
   const file = Buffer.alloc(HEADER_SIZE + content.length)
   file.writeUInt32BE(MAGIC, 0)
   file.writeUInt16BE(VERSION, 4)

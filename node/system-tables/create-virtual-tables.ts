@@ -6,6 +6,7 @@ import { OPERATION, type Operation } from "../../coordinator/requests/request-la
 import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
 import { copyReadCommand } from "../../data/read-command.ts"
 import type { KeyspaceSchema, TableId, TableSchema } from "../../data/schema.ts"
+import { shownTable } from "../../data/shown-table.ts"
 import { annotationRows } from "./annotation-tables.ts"
 import { AUTH_ROWS } from "./auth-rows.ts"
 import { EstimateTable } from "./estimate-table.ts"
@@ -22,6 +23,7 @@ import {
 } from "./node-rows.ts"
 import {
   type SchemaRows,
+  type TableRows,
   aggregatesRows,
   columnsRows,
   columnMasksRows,
@@ -52,6 +54,7 @@ import { droppedMessagesRows, inboundRows, outboundRows } from "./internode-rows
 import { distributionRows, latencyRows } from "./latency-rows.ts"
 import { systemKeyspaces } from "./system-keyspaces.ts"
 import type { NodeActivity, SystemSource } from "./system-source.ts"
+import { TableDefinitions } from "./table-definitions.ts"
 import { type SystemRow, VirtualRows, type VirtualRowsSource } from "./virtual-rows.ts"
 import { directoryRows, localMemberRows, peerMemberRows } from "./member-rows.ts"
 
@@ -120,12 +123,6 @@ const ESTIMATE_TABLES: ReadonlySet<string> = new Set(["system.size_estimates", "
 
 const STORED_SCHEMA_ROWS: Readonly<Record<string, SchemaRows>> = {
   "system_schema.keyspaces": keyspacesRows,
-  "system_schema.tables": tablesRows,
-  "system_schema.columns": columnsRows,
-  "system_schema.dropped_columns": droppedColumnsRows,
-  "system_schema.column_masks": columnMasksRows,
-  "system_schema.views": viewsRows,
-  "system_schema.indexes": indexesRows,
   "system_schema.types": typesRows,
   "system_schema.functions": functionsRows,
   "system_schema.aggregates": aggregatesRows,
@@ -135,6 +132,15 @@ const STORED_SCHEMA_ROWS: Readonly<Record<string, SchemaRows>> = {
 
 const VIRTUAL_SCHEMA_ROWS: Readonly<Record<string, SchemaRows>> = {
   "system_virtual_schema.keyspaces": virtualKeyspacesRows,
+}
+
+const TABLE_ROWS: Readonly<Record<string, TableRows>> = {
+  "system_schema.tables": tablesRows,
+  "system_schema.columns": columnsRows,
+  "system_schema.dropped_columns": droppedColumnsRows,
+  "system_schema.column_masks": columnMasksRows,
+  "system_schema.views": viewsRows,
+  "system_schema.indexes": indexesRows,
   "system_virtual_schema.tables": virtualTablesRows,
   "system_virtual_schema.columns": columnsRows,
 }
@@ -170,6 +176,15 @@ function virtualTable(schema: TableSchema, source: SystemSource): VirtualTable {
   const name = `${schema.keyspace}.${schema.name}`
   if (ESTIMATE_TABLES.has(name) && source.estimator !== undefined)
     return new EstimateTable(schema, source, source.estimator)
+  const tableRows = TABLE_ROWS[name]
+  if (tableRows !== undefined) {
+    const isVirtual = schema.keyspace === "system_virtual_schema"
+    return new TableDefinitions(
+      schema,
+      () => allKeyspaces(source).filter(({ virtual }) => virtual === isVirtual),
+      (table) => tableRows(shownTable(table), source.snapshot().schema),
+    )
+  }
   const [gather, { views }] = [CLUSTER_ROWS[name], source]
   if (gather === undefined || views === undefined) return new VirtualRows(schema, rowsOf(name, source))
   const read: VirtualTable["read"] = async (given, sink) => {

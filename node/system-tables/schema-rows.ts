@@ -5,20 +5,29 @@
 import { KEYSPACE_FAST_PATH } from "../../data/cassandra-6-options.ts"
 import type { Dialect } from "../../data/dialect.ts"
 import { emptyValueColumn, storageFlags } from "../../cql/writes/compact.ts"
-import { rootTables, lookupInKeyspace } from "../../data/stages.ts"
+import { rootTables, lookupIn } from "../../data/stages.ts"
 import { initialConditionText } from "../../cql/describe/create-text-functions.ts"
 import { nativeText } from "../../cql/values/value-text.ts"
 import { maskArguments } from "../../cql/terms/masks.ts"
 import { targetOption } from "../../cql/schema/create-text-indexes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { unpackTuple } from "../../data/types/tuples.ts"
-import type { ColumnSchema, KeyspaceSchema, TableOptions, TableDescriptor, TableSchema } from "../../data/schema.ts"
-import { isHidden, shownTable } from "../../data/shown-table.ts"
+import type {
+  ColumnSchema,
+  KeyspaceSchema,
+  Schema,
+  TableOptions,
+  TableDescriptor,
+  TableSchema,
+} from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 
 export type SchemaRows = (keyspaces: readonly KeyspaceSchema[], dialect: Dialect) => SystemRow[]
+
+/** The rows that describe one visible table or view. */
+export type TableRows = (table: TableSchema, schema: Schema) => SystemRow[]
 
 export const keyspacesRows: SchemaRows = (keyspaces) =>
   keyspaces.map((keyspace) => ({
@@ -28,80 +37,68 @@ export const keyspacesRows: SchemaRows = (keyspaces) =>
     replication: toMap(keyspace.replication),
   }))
 
-export const tablesRows: SchemaRows = (keyspaces) =>
-  tablesOf(keyspaces)
-    .filter((table) => table.view === null)
-    .map((table) => ({
+export const tablesRows: TableRows = (table) => {
+  if (table.view !== null) return []
+  const flags = [...storageFlags(table), ...(isCounterTable(table) ? ["counter"] : [])].toSorted()
+  const { keyspace, name, descriptor, options } = table
+  return [{ keyspace_name: keyspace, table_name: name, id: descriptor.uuid, flags, ...optionColumns(options) }]
+}
+
+export const viewsRows: TableRows = ({ id }, schema) => {
+  const byId = lookupIn(schema)
+  const table = schema.tableById(id)
+  if (table === null || table.view === null) return []
+  const { view } = table
+  // Drivers look the base table up in system_schema.tables, which omits result tables.
+  const [root] = rootTables(byId(view.baseTable), byId) as [TableDescriptor]
+  return [
+    {
       keyspace_name: table.keyspace,
-      table_name: table.name,
+      view_name: table.name,
+      base_table_id: root.uuid,
+      base_table_name: root.name,
       id: table.descriptor.uuid,
-      flags: [...storageFlags(table), ...(isCounterTable(table) ? ["counter"] : [])].toSorted(),
+      include_all_columns: view.includeAllColumns && root.id === view.baseTable,
+      where_clause: view.whereClause,
       ...optionColumns(table.options),
-    }))
+    },
+  ]
+}
 
-export const viewsRows: SchemaRows = (keyspaces) =>
-  keyspaces.flatMap((keyspace) => {
-    const rows: SystemRow[] = []
-    const byId = lookupInKeyspace(keyspace)
-    for (const base of keyspace.tables.values()) {
-      for (const table of base.views) {
-        const view = table.view
-        if (view === null || isHidden(table.descriptor)) continue
-        // Drivers look the base table up in system_schema.tables, which omits result tables.
-        const [root] = rootTables(base.descriptor, byId) as [TableDescriptor]
-        rows.push({
-          keyspace_name: keyspace.name,
-          view_name: table.name,
-          base_table_id: root.uuid,
-          base_table_name: root.name,
-          id: table.descriptor.uuid,
-          include_all_columns: view.includeAllColumns && root.id === base.id,
-          where_clause: view.whereClause,
-          ...optionColumns(table.options),
-        })
-      }
-    }
-    return rows
+export const columnsRows: TableRows = (table) => shownColumns(table).map((column) => columnRow(table, column))
+
+export const droppedColumnsRows: TableRows = (table) => {
+  // A column name that was dropped more than once is listed once, with the time of the last drop.
+  const byName = new Map(table.descriptor.droppedColumns.map((column) => [column.name, column]))
+  return [...byName.values()].map((column) => ({
+    keyspace_name: table.keyspace,
+    table_name: table.name,
+    column_name: column.name,
+    dropped_time: Math.floor(column.droppedAtMicros / 1000),
+    kind: column.kind,
+    type: typeName(column.type),
+  }))
+}
+
+export const columnMasksRows: TableRows = (table) =>
+  table.columns.flatMap(({ name, mask }) => {
+    if (mask === undefined) return []
+    const values = maskArguments(mask)
+    return [
+      {
+        keyspace_name: table.keyspace,
+        table_name: table.name,
+        column_name: name,
+        function_keyspace: mask.keyspace,
+        function_name: mask.name,
+        function_argument_types: mask.argumentTypes.map(typeName),
+        function_argument_values: values.map((value, index) =>
+          value === null ? "" : plainText(mask.argumentTypes[index] as CqlType, value),
+        ),
+        function_argument_nulls: values.map((value) => value === null),
+      },
+    ]
   })
-
-export const columnsRows: SchemaRows = (keyspaces) =>
-  tablesOf(keyspaces).flatMap((table) => shownColumns(table).map((column) => columnRow(table, column)))
-
-export const droppedColumnsRows: SchemaRows = (keyspaces) =>
-  tablesOf(keyspaces).flatMap((table) => {
-    // A column name that was dropped more than once is listed once, with the time of the last drop.
-    const byName = new Map(table.descriptor.droppedColumns.map((column) => [column.name, column]))
-    return [...byName.values()].map((column) => ({
-      keyspace_name: table.keyspace,
-      table_name: table.name,
-      column_name: column.name,
-      dropped_time: Math.floor(column.droppedAtMicros / 1000),
-      kind: column.kind,
-      type: typeName(column.type),
-    }))
-  })
-
-export const columnMasksRows: SchemaRows = (keyspaces) =>
-  tablesOf(keyspaces).flatMap((table) =>
-    table.columns.flatMap(({ name, mask }) => {
-      if (mask === undefined) return []
-      const values = maskArguments(mask)
-      return [
-        {
-          keyspace_name: table.keyspace,
-          table_name: table.name,
-          column_name: name,
-          function_keyspace: mask.keyspace,
-          function_name: mask.name,
-          function_argument_types: mask.argumentTypes.map(typeName),
-          function_argument_values: values.map((value, index) =>
-            value === null ? "" : plainText(mask.argumentTypes[index] as CqlType, value),
-          ),
-          function_argument_nulls: values.map((value) => value === null),
-        },
-      ]
-    }),
-  )
 
 /** Formats a mask argument as Cassandra does in system_schema.column_masks, which is neither a CQL literal nor JSON. */
 function plainText(type: CqlType, value: Buffer): string {
@@ -120,16 +117,14 @@ function plainText(type: CqlType, value: Buffer): string {
   }
 }
 
-export const indexesRows: SchemaRows = (keyspaces) =>
-  tablesOf(keyspaces).flatMap((table) =>
-    table.indexes.map(({ name, column, descriptor }) => ({
-      keyspace_name: table.keyspace,
-      table_name: table.name,
-      index_name: name,
-      kind: descriptor.kind,
-      options: toMap({ ...descriptor.options, target: targetOption(table, column.name, descriptor) }),
-    })),
-  )
+export const indexesRows: TableRows = (table) =>
+  table.indexes.map(({ name, column, descriptor }) => ({
+    keyspace_name: table.keyspace,
+    table_name: table.name,
+    index_name: name,
+    kind: descriptor.kind,
+    options: toMap({ ...descriptor.options, target: targetOption(table, column.name, descriptor) }),
+  }))
 
 export const typesRows: SchemaRows = (keyspaces) =>
   keyspaces.flatMap((keyspace) =>
@@ -172,18 +167,9 @@ export const aggregatesRows: SchemaRows = (keyspaces) =>
 export const virtualKeyspacesRows: SchemaRows = (keyspaces) =>
   keyspaces.map((keyspace) => ({ keyspace_name: keyspace.name }))
 
-export const virtualTablesRows: SchemaRows = (keyspaces) =>
-  tablesOf(keyspaces).map((table) => ({
-    keyspace_name: table.keyspace,
-    table_name: table.name,
-    comment: table.options.comment,
-  }))
-
-function tablesOf(keyspaces: readonly KeyspaceSchema[]): TableSchema[] {
-  return keyspaces.flatMap((keyspace) =>
-    [...keyspace.tables.values()].filter((table) => !isHidden(table.descriptor)).map(shownTable),
-  )
-}
+export const virtualTablesRows: TableRows = ({ keyspace, name, options }) => [
+  { keyspace_name: keyspace, table_name: name, comment: options.comment },
+]
 
 function shownColumns(table: TableSchema): ColumnSchema[] {
   const emptyValue = emptyValueColumn(table.descriptor)

@@ -51,10 +51,7 @@ export class VirtualRows implements VirtualTable {
   }
 
   read(command: ReadCommand, sink: RowSink): void {
-    const walk = new Walk(command, sink)
-    for (const partition of this.#current()) {
-      if (isTarget(command, partition) && !walk.partition(partition)) return
-    }
+    readPartitions(command, sink, this.#current())
   }
 
   #current(): readonly Partition[] {
@@ -65,6 +62,16 @@ export class VirtualRows implements VirtualTable {
     }
     return this.#partitions
   }
+}
+
+/** REQUIRES: the partitions are sorted by `comparePartitions`. */
+export function readPartitions(command: ReadCommand, sink: RowSink, partitions: readonly Partition[]): void {
+  const walk = new Walk(command, sink)
+  for (const partition of partitions) if (isTarget(command, partition) && !walk.partition(partition)) return
+}
+
+export function comparePartitions(a: Partition, b: Partition): number {
+  return compareTokens(a.token, b.token) || Buffer.compare(a.key, b.key)
 }
 
 /** Whether the command selects the partition, and its paging position is not past it. */
@@ -140,9 +147,7 @@ export function encodePartitions(schema: TableSchema, rows: Iterable<SystemRow>)
     }
     partition.rows.push(encodeSystemRow(schema, row))
   }
-  const sorted = [...partitions.values()].sort(
-    (a, b) => compareTokens(a.token, b.token) || Buffer.compare(a.key, b.key),
-  )
+  const sorted = [...partitions.values()].sort(comparePartitions)
   for (const partition of sorted) {
     partition.rows.sort((a, b) =>
       schema.compareClustering(a, clusteringStart(0), clusteringEnd(a, 0), b, clusteringStart(0), clusteringEnd(b, 0)),

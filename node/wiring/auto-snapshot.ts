@@ -3,9 +3,10 @@
 // views are derived from the restored rows.
 //
 // A table opts out with allow_auto_snapshot = false, and a node with --no-auto-snapshot.
+import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
-import type { Schema, SchemaDescriptor, TableDescriptor, TableSchema } from "../../data/schema.ts"
-import { resolveSchema } from "../../data/resolve-schema.ts"
+import type { Schema, TableDescriptor, TableSchema } from "../../data/schema.ts"
+import { changedDescriptors } from "../../data/schema-changes.ts"
 import type { SnapshotTable, StoreOperations } from "../../storage/store-operations.ts"
 import type { Log } from "../support/log.ts"
 import { tableElement } from "../../cql/describe/describe-elements.ts"
@@ -18,20 +19,19 @@ import { defaultSemantics } from "../../data/view-semantics.ts"
  */
 export async function takeAutoSnapshots(
   storage: StoreOperations,
-  before: MetadataState,
+  { schema, schemaDescriptor }: Snapshot,
   next: MetadataState,
   nowMicros: number,
   log: Log,
 ): Promise<void> {
-  const nextTables = new Map(tablesOf(next.schema).map((table) => [table.id, table]))
-  const ended = tablesOf(before.schema).flatMap((table): { table: TableDescriptor; how: "truncated" | "dropped" }[] => {
+  const { removed, added } = changedDescriptors(schemaDescriptor, next.schema)
+  const nextTables = new Map(added.map((table) => [table.id, table]))
+  const ended = removed.flatMap((table): { table: TableDescriptor; how: "truncated" | "dropped" }[] => {
     const later = nextTables.get(table.id)
     if (table.view !== null || !table.options.allowAutoSnapshot) return []
     if (later === undefined) return [{ table, how: "dropped" }]
     return later.truncationEpoch > table.truncationEpoch ? [{ table, how: "truncated" }] : []
   })
-  if (ended.length === 0) return
-  const schema = resolveSchema(before.schema, [])
   for (const { table, how } of ended) {
     const name = `${how}-${Math.floor(nowMicros / 1000)}-${table.name}`
     const resolved = schema.tableById(table.id)
@@ -55,10 +55,6 @@ export async function snapshotBeforeCleanup(
   if (table.kind !== "table" || !table.options.allowAutoSnapshot) return
   if (storage.listSnapshots().some((info) => info.name === name && info.table.id === table.id)) return
   await storage.snapshot(name, [snapshotTable(schema, table)], { isFlushed: true })
-}
-
-function tablesOf(schema: SchemaDescriptor): TableDescriptor[] {
-  return schema.keyspaces.flatMap(({ tables }) => tables)
 }
 
 /**

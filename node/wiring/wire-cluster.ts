@@ -65,7 +65,7 @@ export function wireCluster(
     discardData: async (next, snapshot, previous) => {
       const { store } = wired()
       if (config.autoSnapshot && store.operations !== undefined)
-        await takeAutoSnapshots(store.operations, metadata.state(), next, clock.nowMicros(), log)
+        await takeAutoSnapshots(store.operations, previous, next, clock.nowMicros(), log)
       await truncateThenPersist(store, truncationBarrier, snapshot, previous, () => save(next))
     },
   })

@@ -1,8 +1,8 @@
 // Wires what a node knows about its peers: who is up, whose disk and metadata log may be trusted, and whose clock is
 // off.
 import type { DialectAgreement } from "../members/dialect-agreement.ts"
+import { changedParts } from "../../data/schema-changes.ts"
 import { minOf } from "../../data/arrays.ts"
-import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { CLOCK_ERROR_SECONDS } from "../../coordinator/repair/digest-exchange.ts"
 import type { MessageRouter } from "../../coordinator/requests/messages.ts"
@@ -175,15 +175,16 @@ function endpointOfNode(metadata: MetadataService, node: number): string | null 
 function guardAgainstDowngrade({ ports: { disk }, config, identity, metadata, log }: MemberDeps): void {
   let closedBelow = identity.formatVersion
   let isWriting = false
-  const follow = ({ schemaDescriptor }: Snapshot): void => {
-    const format = directoryFormatOf(schemaDescriptor)
+  let required = directoryFormatOf(metadata.current().schemaDescriptor)
+  const close = (): void => {
+    const format = required
     if (isWriting || format <= closedBelow) return
     isWriting = true
     closeToOlderReleases(disk, config.dataDirectory, identity, format).then(
       () => {
         isWriting = false
         closedBelow = format
-        return follow(metadata.current())
+        return close()
       },
       (error: unknown) => {
         // The next change of the metadata tries again.
@@ -192,6 +193,10 @@ function guardAgainstDowngrade({ ports: { disk }, config, identity, metadata, lo
       },
     )
   }
-  metadata.subscribe(follow)
-  follow(metadata.current())
+  metadata.subscribe((next, previous) => {
+    const [, changed] = changedParts(previous.schemaDescriptor, next.schemaDescriptor)
+    required = Math.max(required, directoryFormatOf(changed))
+    close()
+  })
+  close()
 }

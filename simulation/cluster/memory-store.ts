@@ -185,14 +185,14 @@ export class MemoryStore implements LocalStore {
     return Promise.resolve()
   }
 
-  setTables(tables: readonly TableSchema[]): void {
+  setTables(tables: readonly TableSchema[], replaced: Iterable<TableId> = this.#tables.keys()): void {
     for (const schema of tables) {
       const known = this.#tables.get(schema.id)
       if (known === undefined) this.#tables.set(schema.id, { schema, partitions: new Map() })
       else known.schema = schema
     }
     const ids = new Set(tables.map(({ id }) => id))
-    for (const id of this.#tables.keys()) if (!ids.has(id)) this.#tables.delete(id)
+    for (const id of replaced) if (!ids.has(id)) this.#tables.delete(id)
   }
 
   truncate(table: TableId): Promise<void> {

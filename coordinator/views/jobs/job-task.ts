@@ -122,7 +122,7 @@ export class JobTask {
   #differences: ReadonlyMap<TableId, Differences> = new Map()
 
   constructor(job: ViewJob, deps: TaskDeps, checkpoints: Checkpoints<TaskCheckpoint>, marks: RefreshMarks) {
-this.#marks = marks
+    this.#marks = marks
     this.#job = job
     this.#deps = deps
     this.#checkpoints = checkpoints

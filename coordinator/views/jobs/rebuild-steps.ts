@@ -63,13 +63,19 @@ export interface Rebuild {
   readonly wanted: Parts
 }
 
-export function openRebuilds({ keyspaces }: SchemaDescriptor): Rebuild[] {
+/** Examines only the views whose ids are in `candidates`. */
+export function openRebuilds({ keyspaces }: SchemaDescriptor, candidates: ReadonlySet<TableId>): Rebuild[] {
+  if (candidates.size === 0) return []
   return keyspaces.flatMap((keyspace) => {
-    const owners = new Set(keyspace.tables.flatMap(({ view }) => (view?.copy === undefined ? [] : [view.partOf])))
-    return wholeViews(keyspace).flatMap((view) => {
-      const rebuild = { keyspace, current: storedParts(keyspace, view), wanted: withCurrentRules(keyspace, view) }
-      return owners.has(view.id) || isOutdated(rebuild) ? [rebuild] : []
-    })
+    const owners = new Set(
+      keyspace.tables.filter(({ view }) => view?.copy !== undefined).map(({ view }) => view?.partOf),
+    )
+    return wholeViews(keyspace)
+      .filter(({ id }) => candidates.has(id))
+      .flatMap((view) => {
+        const rebuild = { keyspace, current: storedParts(keyspace, view), wanted: withCurrentRules(keyspace, view) }
+        return owners.has(view.id) || isOutdated(rebuild) ? [rebuild] : []
+      })
   })
 }
 

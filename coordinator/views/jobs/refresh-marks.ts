@@ -64,7 +64,9 @@ export class RefreshMarks {
     this.#buckets = new Broadcast(deps, SCRUB_REQUEST.written, (request) => this.#writtenBuckets(request))
     this.#tokens = new Broadcast(deps, SCRUB_REQUEST.writtenTokens, ({ base, since, buckets }) => {
       const isUsable = since?.[0] === deps.incarnation && deps.metadata.current().schema.tableById(base) !== null
-      return buckets.map((bucket) => (isUsable ? deps.store.scrub?.writtenTokens(base, since[1], bucket) : null) ?? null)
+      return buckets.map(
+        (bucket) => (isUsable ? deps.store.scrub?.writtenTokens(base, since[1], bucket) : null) ?? null,
+      )
     })
   }
 
@@ -121,7 +123,8 @@ export class RefreshMarks {
       )
       for (const [index, bucket] of buckets.entries()) {
         const lists = answers.map((answer) => answer?.[index] ?? null)
-        if (lists.every((list) => list !== null)) listed.push([bucket, [...new Set(lists.flat())].sort((a, b) => a - b)])
+        if (lists.every((list) => list !== null))
+          listed.push([bucket, [...new Set(lists.flat())].sort((a, b) => a - b)])
         else whole.push(bucket)
       }
     }

@@ -82,9 +82,9 @@ export class ViewJobs {
   start(): void {
     const { metadata } = this.#deps
     this.#unsubscribe = metadata.subscribe((snapshot, previous) => {
-this.marks.follow(snapshot, previous)
-this.#follow(snapshot)
-})
+      this.marks.follow(snapshot, previous)
+      this.#follow(snapshot)
+    })
     this.#follow(metadata.current())
   }
 
@@ -108,9 +108,7 @@ this.#follow(snapshot)
     if (alive < owners.length) throw new UnavailableError(CONSISTENCY.all, owners.length, alive)
     const startedAtMs = this.#nowMs()
     const dirty =
-      request.kind === "refresh" && refresh !== "immediate"
-        ? await this.marks.plan(view, isComplete, startedAtMs)
-        : {}
+      request.kind === "refresh" && refresh !== "immediate" ? await this.marks.plan(view, isComplete, startedAtMs) : {}
     const isByRow =
       refresh !== "immediate" && !request.isDryRun && metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
     const order: JobOrder = { ...request, ...dirty, ...(isByRow ? { isByRow } : {}), view: view.id, startedAtMs }

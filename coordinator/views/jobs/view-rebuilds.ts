@@ -6,6 +6,7 @@ import { CONSISTENCY, ReadTimeoutError } from "../../../cql/errors.ts"
 import { wholeViews } from "../../../cql/views/stored/copies.ts"
 import { unappliedConditions } from "../../../cql/views/stored/rules.ts"
 import type { SchemaDescriptor, TableId, TableSchema } from "../../../data/schema.ts"
+import { changedTables } from "../../../data/schema-changes.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
@@ -25,7 +26,7 @@ export interface RebuildDeps extends Pick<TaskDeps, "metadata" | "clock" | "repo
 export class ViewRebuilds {
   readonly #deps: RebuildDeps
   /** The schema that `#rebuilds` were derived from. */
-  #schema: SchemaDescriptor | null = null
+  #schema: Snapshot["schema"] | null = null
   #rebuilds: readonly Rebuild[] = []
   /** When this node, as the leader, first saw each predecessor. A new leader restarts the lifetime. */
   readonly #seenAtMs = new Map<TableId, number>()
@@ -102,10 +103,13 @@ export class ViewRebuilds {
     })
   }
 
-  #rebuildsOf({ schemaDescriptor }: Snapshot): readonly Rebuild[] {
-    if (schemaDescriptor !== this.#schema) {
-      this.#schema = schemaDescriptor
-      this.#rebuilds = openRebuilds(schemaDescriptor)
+  #rebuildsOf({ schema, schemaDescriptor }: Snapshot): readonly Rebuild[] {
+    if (schema !== this.#schema) {
+      const { added } = changedTables(this.#schema?.keyspaces ?? new Map(), schema.keyspaces)
+      const tables = [...added, ...this.#rebuilds.flatMap(({ current }) => current)]
+      const candidates = new Set(tables.flatMap(({ id, view }) => (view === null ? [] : (view.partOf ?? id))))
+      this.#schema = schema
+      this.#rebuilds = openRebuilds(schemaDescriptor, candidates)
     }
     return this.#rebuilds
   }

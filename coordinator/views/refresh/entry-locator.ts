@@ -110,7 +110,9 @@ export class EntryLocator {
     }
     let owners = ownersOf(snapshot, view.keyspace)
     for (let step = 0; owners.length > 0; step++) {
-      const payload = Buffer.from(JSON.stringify({ ...common, step, ...(step === 0 && listed) } satisfies LocateRequest))
+      const payload = Buffer.from(
+        JSON.stringify({ ...common, step, ...(step === 0 && listed) } satisfies LocateRequest),
+      )
       const ask = (owner: number) => messages.ask(owner, SCRUB_REQUEST.locate, payload, REQUEST_TIMEOUT_MS)
       const answers = await Promise.all(owners.map(ask))
       for (const [index, answer] of answers.entries()) {
@@ -172,7 +174,13 @@ export class EntryLocator {
     const askedMs = this.#options.clock.monotonicMs()
     for (const [name, scan] of this.#scans) if (askedMs - scan.askedMs > FORGET_MS) this.#scans.delete(name)
     if (step === 0 && !this.#scans.has(ticket))
-      this.#scans.set(ticket, { dirty: new DirtyTokens(BigInt(buckets), tokens), keys: open(), nextPage: 0, nextStep: 0, askedMs })
+      this.#scans.set(ticket, {
+        dirty: new DirtyTokens(BigInt(buckets), tokens),
+        keys: open(),
+        nextPage: 0,
+        nextStep: 0,
+        askedMs,
+      })
     const scan = this.#scans.get(ticket)
     if (scan?.nextStep !== step) return null
     scan.nextStep++

@@ -4,6 +4,7 @@
 // A stage begins by comparing everything. It is therefore simply replaced when its tables are altered or truncated, or
 // this node's token ranges change. Only its claims (stage-claims.ts) outlast it.
 import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { collectFromTables } from "../../../data/schema-changes.ts"
 import { rootsOf } from "../../../data/stages.ts"
 import { CLOCK_TICK_MS, type Timer } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
@@ -141,9 +142,7 @@ export class Stages {
   }
 
   #follow(snapshot: Snapshot): void {
-    const results = [...snapshot.schema.keyspaces.values()].flatMap(({ tables }) =>
-      [...tables.values()].filter(isResult),
-    )
+    const results = resultsOf(snapshot.schema)
     this.#keepOnly(results)
     for (const result of results) this.#startStage(snapshot, result)
     if (results.length > 0)
@@ -185,3 +184,5 @@ export class Stages {
     for (const { stage } of this.#running.values()) stage.tick()
   }
 }
+
+const resultsOf = collectFromTables((table) => (isResult(table) ? [table] : []))

@@ -1,5 +1,6 @@
 // Queries on the cluster metadata about views: whether a view is built, and as of when it is up to date.
 import type { Epoch, TableSchema } from "../../../data/schema.ts"
+import { collectFromTables } from "../../../data/schema-changes.ts"
 import { isImmediate, maintenanceOf } from "../../../data/view-maintenance.ts"
 import { buildStatus } from "../../cluster/build-status.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
@@ -7,11 +8,10 @@ import { tableEpoch } from "../../requests/mutation-tables.ts"
 import { hiddenPartIds } from "../../../data/view-parts.ts"
 import { chainOf, isResult } from "../../cluster/view-chain.ts"
 
-export function allViews({ schema }: Snapshot): TableSchema[] {
-  const all: TableSchema[] = []
-  for (const { tables } of schema.keyspaces.values())
-    for (const { views } of tables.values()) for (const view of views) all.push(view)
-  return all
+const viewsOf = collectFromTables(({ views }) => views)
+
+export function allViews({ schema }: Snapshot): readonly TableSchema[] {
+  return viewsOf(schema)
 }
 
 export function baseTableOf({ schema }: Snapshot, { view }: TableSchema): TableSchema | null {

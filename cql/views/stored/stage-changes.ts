@@ -43,6 +43,7 @@ export function withInnerOptions(keyspace: KeyspaceDescriptor, { id, options }: 
 
 /** Removes the result tables and inner views that no visible view derives from. */
 export function withoutUnusedStages(keyspace: KeyspaceDescriptor): KeyspaceDescriptor {
+  if (!keyspace.tables.some(isHidden)) return keyspace
   const byId: TableLookup = (id) => tableWithId(keyspace, id)
   const visible = keyspace.tables.filter((table) => !isHidden(table))
   const used = new Set(visible.flatMap((table) => upstreamOf(table, byId)).map(({ id }) => id))
