@@ -1,9 +1,9 @@
 // Serializes the metadata state for its file, exactly as JSON.stringify would. Every DROP and TRUNCATE saves the whole
 // state, which consists mostly of unchanged tables, so the bytes of each table are kept.
+import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import { pushAll } from "../../data/arrays.ts"
 import { memoized } from "../../data/schema-changes.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import type { Membership } from "./membership.ts"
 
 const OPEN = Buffer.from("[")
 const COMMA = Buffer.from(",")
@@ -11,7 +11,7 @@ const CLOSE = Buffer.from("]")
 
 const tableJson = memoized((table: object) => [Buffer.from(JSON.stringify(table))])
 
-export function membershipJson(membership: Membership): Buffer {
+export function membershipJson(membership: { readonly state: MetadataState }): Buffer {
   const { state } = membership
   const keyspaces = state.schema.keyspaces.map((each) =>
     objectJson(each, "tables", arrayJson(each.tables.map(tableJson))),

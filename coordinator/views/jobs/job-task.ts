@@ -26,7 +26,7 @@ import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { ALL_BUCKETS, type Buckets, bucketsTouching } from "../../cluster/ring-buckets.ts"
-import { type JobCounts, NO_JOB_COUNTS, type ViewJob, sumCounts } from "../../cluster/view-jobs.ts"
+import { type JobCounts, NO_JOB_COUNTS, type ViewJob, type WriteMarks, sumCounts } from "../../cluster/view-jobs.ts"
 import type { ScrubMessages } from "../../requests/scrub-messages.ts"
 import type { Checkpoints } from "../state/checkpoints.ts"
 import type { Differences } from "../scrub/differences.ts"
@@ -43,7 +43,6 @@ import { isResult } from "../../cluster/view-chain.ts"
 import { checkStage } from "../stages/stage-check.ts"
 import type { Stages } from "../stages/stages.ts"
 import { DirtyTokens } from "../refresh/dirty-tokens.ts"
-import type { RefreshMarks } from "./refresh-marks.ts"
 
 const POLL_MS = 250
 const UNSETTLED_PAUSE_MS = 1000
@@ -64,6 +63,11 @@ export interface TaskDeps {
   readonly refresh: RowRefresh
   readonly stages: Stages
   readonly reportBug: ReportBug
+}
+
+/** Implemented by refresh-marks.ts. */
+interface TokenSource {
+  dirtyTokens(base: TableSchema, since: WriteMarks, within: Buckets): Promise<DirtyTokens | null>
 }
 
 /** The position that a task has reached. Serialized as JSON in checkpoints; property names are part of the format. */
@@ -111,7 +115,7 @@ export class JobTask {
   readonly #job: ViewJob
   readonly #deps: TaskDeps
   readonly #checkpoints: Checkpoints<TaskCheckpoint>
-  readonly #marks: RefreshMarks
+  readonly #marks: TokenSource
   readonly #throttle: JobThrottle
   readonly #task: ScheduledTask
   #position: TaskPosition
@@ -121,7 +125,7 @@ export class JobTask {
   #refresh: RefreshRound | null = null
   #differences: ReadonlyMap<TableId, Differences> = new Map()
 
-  constructor(job: ViewJob, deps: TaskDeps, checkpoints: Checkpoints<TaskCheckpoint>, marks: RefreshMarks) {
+  constructor(job: ViewJob, deps: TaskDeps, checkpoints: Checkpoints<TaskCheckpoint>, marks: TokenSource) {
     this.#marks = marks
     this.#job = job
     this.#deps = deps
