@@ -169,6 +169,7 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
         process: { clock },
       } = cluster.node(1)
       const sweeper = new IndexSweeper({
+        self: 1,
         store: () => store,
         metadata,
         clock,

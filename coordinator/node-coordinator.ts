@@ -337,9 +337,12 @@ export class NodeCoordinator implements Coordinator {
         completion.done(error)
       },
     }
-    const { write } = this.#view.snapshot().placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
-    // A node that has lost the hint's range must not receive data for it, so the current owners get the hint instead.
-    if (write.includes(to)) this.#writes.deliver(VERB.hint, keyspace, mutation, createdEpoch, to, reporting)
+    const { read, next, pending } = this.#view
+      .snapshot()
+      .placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
+    // A node that is losing the hint's range may have streamed it already, so all owners get the hint instead.
+    if (pending.includes(to) || (read.includes(to) && next.includes(to)))
+      this.#writes.deliver(VERB.hint, keyspace, mutation, createdEpoch, to, reporting)
     else this.#writes.write(keyspace, mutation, 1, CONSISTENCY.quorum, "SIMPLE", reporting, createdEpoch)
   }
 

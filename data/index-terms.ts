@@ -45,11 +45,12 @@ const NO_BYTES = Buffer.alloc(0)
  */
 const LOG_TIME_HIGH = 1 << 30
 
-/**
- * Selects the entries to derive: those of all indexes for the commit log record at `position`, or those of one `index`
- * for a row that is already stored.
- */
-export type EntrySource = { readonly position: LogPosition } | { readonly index: IndexSchema }
+export interface EntrySource {
+  /** The position of the write in the commit log, or the log's end for a row that is already stored. */
+  readonly position: LogPosition
+  /** Limits the entries to those of one index. */
+  readonly index?: IndexSchema
+}
 
 /** Calls `add` for each index entry that the row produces. `row` may be a static row or a partial row. */
 export function indexEntries(
@@ -60,7 +61,7 @@ export function indexEntries(
   add: (entry: IndexEntry) => void,
   source: EntrySource,
 ): void {
-  const { segment, offset } = "position" in source ? source.position : { segment: 0, offset: 0 }
+  const { segment, offset } = source.position
   const logPositionMarker: Marker = {
     timestampHigh: LOG_TIME_HIGH + segment,
     timestampLow: offset,
@@ -69,7 +70,7 @@ export function indexEntries(
   }
   const { clustering: form } = table.keyForms
   for (const index of table.indexes) {
-    if ("index" in source && index !== source.index) continue
+    if (source.index !== undefined && index !== source.index) continue
     const anyRow = row.isStatic || index.column.kind === "partition_key"
     visitTerms(table, index, key, row, (term, cell) => {
       const marker = cell === null ? logPositionMarker : markerOfCell(cell)

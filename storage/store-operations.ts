@@ -85,7 +85,7 @@ export class StoreOperations implements FileDigests {
     for (const id of tables) await this.#files.compact(this.#table(id))
   }
 
-  /** Removes all of the table's data that lies outside the owned ranges. */
+  /** Removes all of the table's data that lies outside the owned ranges, and then its index entries. */
   async cleanUp(table: TableId, owned: () => readonly TokenRange[]): Promise<void> {
     try {
       await this.flush([table])
@@ -95,7 +95,9 @@ export class StoreOperations implements FileDigests {
       await this.#files.cleanUp(this.#table(table), owned)
       await this.flush([table])
     }
+    const { indexes } = this.#table(table).schema
     await this.#files.cleanUp(this.#table(table), owned)
+    for (const index of indexes) await this.cleanUp(index.table.id, owned)
   }
 
   /** Rewrites each SSTable in the current format, with the table's current compression settings. */

@@ -57,6 +57,7 @@ test("an entry of an index stays when its row is written in another form", async
   await query("UPDATE app.t SET w = 1 WHERE k = 1 AND c = 1.50")
   const { store, metadata, process } = cluster.node(1)
   const sweeper = new IndexSweeper({
+    self: 1,
     store: () => store,
     metadata,
     clock: process.clock,

@@ -101,10 +101,11 @@ export async function sweep(cluster: SimulatedCluster, below: (bound: number) =>
     store,
     metadata,
     process: { clock },
-    parts: { sizes },
+    parts: { sizes, self },
   } of cluster.running) {
     const sweeper = (): Promise<number> =>
       new IndexSweeper({
+        self,
         store: () => store,
         metadata,
         clock,

@@ -25,7 +25,7 @@ function sweep(cluster: SimulatedCluster, sizes: InternalSizes = DEFAULT_SIZES):
     metadata,
     process: { clock },
   } = cluster.node(1)
-  const options = { store: () => store, metadata, clock, log: expect.unreachable, minGrowthBytes: 0, sizes }
+  const options = { self: 1, store: () => store, metadata, clock, log: expect.unreachable, minGrowthBytes: 0, sizes }
   return cluster.wait(new IndexSweeper(options).sweep())
 }
 

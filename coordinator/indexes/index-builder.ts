@@ -8,12 +8,13 @@
 //    the base table instead of using the index.
 //
 // Builds are not resumable. After a restart a build starts from the beginning, which is safe because it writes
-// identical entries.
+// the same entries again.
 import { type LocalStore, allDurable } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import type { IndexSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { collectFromTables } from "../../data/schema-changes.ts"
 import { FULL_RANGE } from "../../data/token.ts"
+import type { TokenRange } from "../../data/topology.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { TurnBudget } from "../../runtime/turn-budget.ts"
@@ -38,6 +39,16 @@ export interface IndexBuilderOptions {
   readonly log: (line: string) => void
   readonly reportBug: ReportBug
 }
+
+/** The rows that a build covers. */
+export interface BuildScope {
+  readonly range: TokenRange
+  isWanted(): boolean
+  /** Called with the size of each mutation before it is applied. It may throw. */
+  claim?(bytes: number): void
+}
+
+const ALL_ROWS: BuildScope = { range: FULL_RANGE, isWanted: () => true }
 
 interface IndexedTable {
   readonly table: TableSchema
@@ -87,7 +98,7 @@ export class IndexBuilder {
   }
 
   /** Indexes the local rows. Resolves false if the index is dropped or the builder is stopped before it finishes. */
-  async build(id: TableId, range = FULL_RANGE): Promise<boolean> {
+  async build(id: TableId, scope: BuildScope = ALL_ROWS): Promise<boolean> {
     const { clock, log } = this.#options
     // Yield first, so that the store learns of the index and the CREATE INDEX request can proceed.
     await clock.sleep(PAUSE_MS)
@@ -95,17 +106,17 @@ export class IndexBuilder {
     if (begun === null) return false
     const store = this.#options.store()
     const sink = new RowCollector()
-    const cursor = store.cursor(begun.table.id, range, null)
+    const cursor = store.cursor(begun.table.id, scope.range, null)
     const rowsPerStep = begun.index.sasi === null ? ROWS_PER_STEP : SASI_ROWS_PER_STEP
     let loggedCount = 0
     let count = 0
     try {
       for (let isMore = true; isMore;) {
-        if (this.#watch.isStopped || this.#find(id) === null) return false
+        if (this.#watch.isStopped || !scope.isWanted() || this.#find(id) === null) return false
         isMore = await cursor.next(rowsPerStep, sink)
         const rows = sink.take()
         count += rows.length
-        await this.#write(store, begun, rows)
+        await this.#write(store, begun, rows, scope)
         if (count - loggedCount >= ROWS_PER_REPORT) {
           loggedCount = count
           log(`Index ${begun.table.keyspace}.${begun.index.name}: ${loggedCount} rows so far`)
@@ -116,15 +127,20 @@ export class IndexBuilder {
       cursor.close()
     }
     await allDurable(store)
-    if (range === FULL_RANGE) log(`Index ${begun.table.keyspace}.${begun.index.name} is built: ${count} rows`)
+    if (scope === ALL_ROWS) log(`Index ${begun.table.keyspace}.${begun.index.name} is built: ${count} rows`)
     return true
   }
 
-  async #write(store: LocalStore, { table, index }: IndexedTable, rows: readonly StoredRow[]): Promise<void> {
+  async #write(
+    store: LocalStore,
+    { table, index }: IndexedTable,
+    rows: readonly StoredRow[],
+    scope: BuildScope,
+  ): Promise<void> {
     const budget = new TurnBudget(this.#options.clock, ENTRIES_PER_TURN)
     const writer = new MutationWriter()
     for (const stored of rows) {
-      for (const entries of entriesOf(table, index, stored)) {
+      for (const entries of entriesOf(table, { index, position: store.lastPosition() }, stored)) {
         for (const { shardToken, shardKey, row } of entries) {
           writer.out.reset()
           writer.beginWithToken(shardKey, 0, shardKey.length, shardToken.high, shardToken.low)
@@ -132,6 +148,7 @@ export class IndexBuilder {
           writer.row(row)
           writer.endUpdate()
           writer.end()
+          scope.claim?.(writer.out.length)
           await store.apply(writer.out.view(), "stream", null)
           await budget.spend(1, row.clustering.length)
         }

@@ -11,6 +11,9 @@
 //    produces an entry with a later timestamp (data/index-terms.ts).
 // 3. The deletions are written as mutations of the index's hidden table. Compaction purges them with the entries.
 //
+// INVARIANT: only entries of ranges that the node serves are deleted. Elsewhere a missing row may be streamed back with
+// its old timestamps, and the tombstone would hide it. Cleanup removes those entries, without tombstones.
+//
 // The sweep is deliberately slow, since queries are correct with any number of stale entries.
 import { decodeEntry, normalizeEntry } from "../../data/index-table.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
@@ -42,6 +45,7 @@ const ENTRY_OVERHEAD_BYTES = 500
 const PAUSE_MS = 5
 
 export interface IndexSweeperOptions {
+  readonly self: number
   readonly store: () => LocalStore
   readonly metadata: ClusterMetadata
   readonly clock: Clock
@@ -142,11 +146,18 @@ export class IndexSweeper {
     return this.#task.isStopped || current?.descriptor.truncationEpoch !== table.descriptor.truncationEpoch
   }
 
+  #isServed({ table }: Sweep, { row }: StoredRow): boolean {
+    const { metadata, self } = this.#options
+    const { high, low } = decodeEntry(row.clustering).token
+    return metadata.current().placement(table.keyspace, high, low).read.includes(self)
+  }
+
   async #checkCollected(sweep: Sweep): Promise<void> {
     for (const entries of sweep.collected.values()) {
       if (this.#isOver(sweep)) break
+      if (!this.#isServed(sweep, entries[0] as StoredRow)) continue
       for (const entry of await this.#staleOf(sweep, entries)) {
-        if (this.#isOver(sweep)) break
+        if (this.#isOver(sweep) || !this.#isServed(sweep, entry)) break
         await this.#delete(sweep.index, entry)
         sweep.deleted++
         await this.#spend(sweep, 1)
@@ -169,7 +180,7 @@ export class IndexSweeper {
     let at = -1
     for (const stored of await this.#rowsOf(table, entries[0] as StoredRow)) {
       await this.#spend(sweep, stored.bytes >>> ROW_BYTES_SHIFT)
-      for (const produced of entriesOf(table, index, stored)) {
+      for (const produced of entriesOf(table, { index, position: this.#options.store().lastPosition() }, stored)) {
         for (const { row } of produced) {
           at = indexOf(clusterings, row.clustering, index.table, at + 1)
           if (at >= 0) isStillProduced[at] = 1

@@ -4,6 +4,7 @@ import type { BlockStreams, IncomingSegment } from "../../data/block-stream.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 import { equalTokens } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
@@ -11,6 +12,7 @@ import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { OpenedSegment } from "../requests/block-messages.ts"
 import { BlockRequestError } from "./block-client.ts"
 import type { CopiedRange, CopierDeps, CopyPlan, CopyStats } from "./copy-plan.ts"
+import { StreamSpaceError } from "./stream-space.ts"
 
 const SEGMENTS_AT_ONCE = 4
 const MAX_FAILURES = 3
@@ -40,10 +42,15 @@ export class BlockCopy {
   async run(ranges: readonly CopiedRange[]): Promise<void> {
     const left = ranges.values()
     const work = async (): Promise<void> => {
-      for (const part of left) await this.#copy(part).catch((error: unknown) => void (this.#failure ??= error))
+      for (const part of left)
+        await this.#copy(part).catch((error: unknown) => {
+          if (this.#failure === null || kindOfError(error) !== "expected") this.#failure = error
+        })
     }
     await Promise.all(Array.from({ length: SEGMENTS_AT_ONCE }, work))
     if (this.#failure !== null) throw this.#failure
+    // The streaming of rows takes over, and moves `upTo`.
+    for (const part of ranges) part.installedUpTo = null
   }
 
   async #copy(part: CopiedRange): Promise<void> {
@@ -56,15 +63,18 @@ export class BlockCopy {
       // A node that has the range already would store all of it a second time.
       if (sources.length === 0 || sources.includes(self) || this.#givenUp.has(sources.join())) return
       try {
-        const end = await this.#copySegment(rest, sources)
-        if (end === null) return
+        const end = (part.installedUpTo ??= await this.#copySegment(rest, sources))
+        if (end === null || !(await this.#index({ start: part.upTo, end }))) return
+        part.installedUpTo = null
         part.upTo = end
         failures = 0
-        await (this.#saved = this.#saved.then(() => this.#plan.saveProgress()))
+        await this.#save()
       } catch (error) {
+        // Merged rows may fit where blocks with overwritten data do not.
+        const isTooLarge = error instanceof StreamSpaceError && (part.installedUpTo ?? null) === null
+        if (!isTooLarge && !isOfSource(error)) throw error
         if (!this.#isWanted()) return
-        if (!isOfSource(error)) throw error
-        if (error instanceof BlockRequestError && error.isDeclined) this.#givenUp.add(sources.join())
+        if (isTooLarge || (error instanceof BlockRequestError && error.isDeclined)) this.#givenUp.add(sources.join())
         else if (++failures < MAX_FAILURES) await clock.sleep(RETRY_MS)
         else {
           log(`Streaming ranges of ${table.keyspace}.${table.name} as rows instead of blocks: ${error.message}`)
@@ -115,10 +125,20 @@ export class BlockCopy {
     } finally {
       incoming?.close()
     }
-    // The build of an index that is created from now on reads the new SSTables.
-    for (const index of this.#plan.currentSchema()?.indexes ?? [])
-      if (!(await this.#deps.buildIndex(index.table.id, range))) return null
     return range.end
+  }
+
+  /** The build of an index that is created later reads the installed SSTables itself. */
+  async #index(range: TokenRange): Promise<boolean> {
+    const indexes = this.#plan.currentSchema()?.indexes ?? []
+    if (indexes.length > 0) await this.#save()
+    for (const index of indexes)
+      if (!(await this.#deps.buildIndex(index.table.id, { range, isWanted: this.#isWanted }))) return false
+    return true
+  }
+
+  #save(): Promise<void> {
+    return (this.#saved = this.#saved.then(() => this.#plan.saveProgress()))
   }
 
   async #receive(

@@ -20,6 +20,7 @@ interface SavedRange {
   readonly start: string
   readonly end: string
   readonly upTo: string
+  readonly installedUpTo?: string
 }
 
 interface SavedTable {
@@ -60,20 +61,26 @@ export class Checkpoint {
   /** Splits the ranges so that none wraps around, and returns each with its saved progress. */
   rangesOf(table: TableId, since: Epoch, ranges: readonly TokenRange[]): CopiedRange[] {
     const saved = this.#tables[table]
-    const savedPositions = new Map(
-      (saved?.since === since ? saved.ranges : []).map(({ start, end, upTo }) => [`${start} ${end}`, parseToken(upTo)]),
+    const byName = new Map(
+      (saved?.since === since ? saved.ranges : []).map((each) => [`${each.start} ${each.end}`, each]),
     )
-    return ranges.flatMap(unwrap).map((range) => ({ range, upTo: savedPositions.get(nameOf(range)) ?? range.start }))
+    return ranges.flatMap(unwrap).map((range) => {
+      const { upTo = formatToken(range.start), installedUpTo } = byName.get(nameOf(range)) ?? {}
+      const part: CopiedRange = { range, upTo: parseToken(upTo) ?? range.start }
+      if (installedUpTo !== undefined) part.installedUpTo = parseToken(installedUpTo)
+      return part
+    })
   }
 
   /** Saves a table's progress, and resolves when it is durable. REQUIRES: no other save is in progress. */
   async save(table: TableId, since: Epoch, ranges: readonly CopiedRange[]): Promise<void> {
     this.#tables[table] = {
       since,
-      ranges: ranges.map(({ range, upTo }) => ({
+      ranges: ranges.map(({ range, upTo, installedUpTo = null }) => ({
         start: formatToken(range.start),
         end: formatToken(range.end),
         upTo: formatToken(upTo),
+        ...(installedUpTo === null ? {} : { installedUpTo: formatToken(installedUpTo) }),
       })),
     }
     const request = this.#request === "" ? {} : { request: this.#request }

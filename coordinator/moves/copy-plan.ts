@@ -8,6 +8,7 @@ import type { Token, TokenRange } from "../../data/topology.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import type { BuildScope } from "../indexes/index-builder.ts"
 import type { CopySession } from "../node-coordinator.ts"
 import type { BlockClient } from "./block-client.ts"
 
@@ -43,7 +44,7 @@ export interface CopierDeps {
   openSession(): CopySession
   readonly blockClient: BlockClient
   /** Durably indexes this node's rows in the range. Resolves with false if that was interrupted. */
-  buildIndex(index: TableId, range: TokenRange): Promise<boolean>
+  buildIndex(index: TableId, scope: BuildScope): Promise<boolean>
   /** Null if the store cannot ingest rows as SSTables. */
   readonly files: RowFiles | null
   /** Resolves when all mutations applied so far are synced to disk. */
@@ -56,6 +57,8 @@ export interface CopiedRange {
   readonly range: TokenRange
   /** The range is copied and durable up to and including this token. */
   upTo: Token
+  /** The end of a segment after `upTo` whose blocks are installed, but not yet indexed. */
+  installedUpTo?: Token | null
 }
 
 export interface CopyPlan {

@@ -39,14 +39,16 @@ export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: ()
     }
     budgetBytes -= bytes
   }
-  const guarded: Pick<CopierDeps, "files" | "openSession"> = {
+  // A mutation is written twice: to the commit log, and to an SSTable when it is flushed.
+  const claimMutation = (bytes: number): void => claim(2 * bytes)
+  const guarded: Pick<CopierDeps, "files" | "openSession" | "buildIndex"> = {
+    buildIndex: (index, scope) => deps.buildIndex(index, { ...scope, claim: claimMutation }),
     openSession: () => {
       const session = deps.openSession()
       return {
         isTruncatedOrDropped: (table) => session.isTruncatedOrDropped(table),
         apply: (mutation) => {
-          // The mutation is written twice: to the commit log, and to an SSTable when it is flushed.
-          claim(2 * mutation.length)
+          claimMutation(mutation.length)
           return session.apply(mutation)
         },
       }

@@ -207,7 +207,7 @@ function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coo
       random: base.ports.random,
       reportBug: base.bugs.report,
     }),
-    buildIndex: (index, range) => views.indexBuilder.build(index, range),
+    buildIndex: (index, scope) => views.indexBuilder.build(index, scope),
     durable: () => allDurable(store),
     checkpoint: stateFile(disk, config.dataDirectory, "copied"),
     rebuilding: stateFile(disk, config.dataDirectory, "rebuilding"),

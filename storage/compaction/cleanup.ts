@@ -1,20 +1,39 @@
 // Removes the partitions outside a node's ranges from one SSTable. The remaining blocks are copied without being merged or
-// compressed again, and the others are not read.
+// compressed again, and the others are not read. An index is partitioned differently, so its entries are filtered one by one.
 import { CorruptionError } from "../../data/bytes.ts"
+import { decodeEntry } from "../../data/index-table.ts"
+import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { MIN_TOKEN, compareTokens, rangeContains, unwrap } from "../../data/token.ts"
+import { FULL_RANGE, MIN_TOKEN, compareTokens, rangeContains, unwrap } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
+import { type Buffer, assert } from "../../runtime/pure.ts"
 import { CorruptFileError } from "../directory/errors.ts"
 import { PartitionWalk } from "../merge/partition-walk.ts"
-import { BlockCopier } from "../sstable/block-copier.ts"
+import { BlockCopier, type BlockCopierOptions } from "../sstable/block-copier.ts"
 import { SSTableCursor } from "../sstable/sstable-source.ts"
 import type { SSTableSummary, SSTableWriter } from "../sstable/sstable-writer.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 
 const READ_BYTES = 256 << 10
 
-/** Looks at the first partition after each range, because a gap with any partitions would have that one. */
-export function isAllOwned(input: SSTable, table: TableSchema, owned: readonly TokenRange[]): boolean {
+export interface Cleanup {
+  readonly input: SSTable
+  readonly table: TableSchema
+  readonly owned: readonly TokenRange[]
+  readonly pause: () => Promise<void>
+}
+
+export async function isAllOwned(cleanup: Cleanup): Promise<boolean> {
+  const { input, table, owned } = cleanup
+  if (table.descriptor.indexOf !== undefined) {
+    let isAll = true
+    await copy(cleanup, [FULL_RANGE], neverOpened, (bytes, at) => {
+      isAll &&= isEntryOwned(bytes, at, owned)
+      return false
+    })
+    return isAll
+  }
+  // A gap with any partitions has the first partition after a range.
   return [MIN_TOKEN, ...joined(owned).map(({ end }) => end)].every(({ high, low }) => {
     const walk = new PartitionWalk([new SSTableCursor(input, table)])
     walk.seek(high, low, null, true)
@@ -23,15 +42,31 @@ export function isAllOwned(input: SSTable, table: TableSchema, owned: readonly T
 }
 
 /** Resolves with null if nothing is owned, and no file was written. The writer must have the input's dictionary. */
-export async function copyOwned(
-  input: SSTable,
-  owned: readonly TokenRange[],
+export function copyOwned(cleanup: Cleanup, openWriter: () => SSTableWriter): Promise<SSTableSummary | null> {
+  const { table, owned } = cleanup
+  return table.descriptor.indexOf === undefined
+    ? copy(cleanup, owned, openWriter, undefined)
+    : copy(cleanup, [FULL_RANGE], openWriter, (bytes, at) => isEntryOwned(bytes, at, owned))
+}
+
+function isEntryOwned(bytes: Buffer, at: number, owned: readonly TokenRange[]): boolean {
+  const { high, low } = decodeEntry(bytes.subarray(clusteringStart(at), clusteringEnd(bytes, at))).token
+  return owned.some((range) => rangeContains(range, high, low))
+}
+
+function neverOpened(): never {
+  assert(false, "an index has only rows, and none was kept")
+}
+
+async function copy(
+  { input, pause }: Cleanup,
+  ranges: readonly TokenRange[],
   openWriter: () => SSTableWriter,
-  pause: () => Promise<void>,
+  keeps: BlockCopierOptions["keeps"],
 ): Promise<SSTableSummary | null> {
-  const copier = new BlockCopier({ dictionary: input.dictionary, openWriter, seen: null, skipsSeen: false })
+  const copier = new BlockCopier({ dictionary: input.dictionary, openWriter, seen: null, skipsSeen: false, keeps })
   try {
-    for (const range of joined(owned)) {
+    for (const range of joined(ranges)) {
       const { first, count } = input.index.blocksOf(range)
       copier.begin(range, count)
       for (let block = first; block < first + count;) {

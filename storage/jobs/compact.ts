@@ -120,21 +120,20 @@ async function cleanUp(
 ): Promise<CompactResult> {
   assert(input !== undefined && others.length === 0, "a cleanup has one input")
   const nothing = { written: [], purged: null, merged: [] }
+  const cleanup = { input, table: resolveTable(spec.table), owned, pause }
   // Skip a cleanup that would remove nothing. Rewriting needs as much free space as the input takes, which a node that
   // aborts a range movement may not have.
-  if (isAllOwned(input, resolveTable(spec.table), owned)) return { ...nothing, isUnchanged: true }
+  if (await isAllOwned(cleanup)) return { ...nothing, isUnchanged: true }
   const { directory, firstNumber: number } = spec.output
   const path = sstablePath(directory, number)
   const options = {
     ...writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes),
     dictionary: input.dictionary,
   }
-  const summary = await copyOwned(input, owned, () => new SSTableWriter(disk, path, options), pause).catch(
-    (error: unknown) => {
-      removeQuietly(disk, path)
-      throw error
-    },
-  )
+  const summary = await copyOwned(cleanup, () => new SSTableWriter(disk, path, options)).catch((error: unknown) => {
+    removeQuietly(disk, path)
+    throw error
+  })
   if (summary === null) return nothing
   const arrivals = spec.arrivals?.inputs[0]?.arrivals
   const written = { number, summary, ...(arrivals === undefined ? {} : { arrivals }) }

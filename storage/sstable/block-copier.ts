@@ -21,6 +21,8 @@ export interface BlockCopierOptions {
   readonly seen: EntrySet | null
   /** Whether to leave out the entries that `seen` already has. */
   readonly skipsSeen: boolean
+  /** If given, only the rows and range tombstones that it accepts are kept. */
+  readonly keeps?: ((bytes: Buffer, at: number) => boolean) | undefined
 }
 
 export class BlockCopier {
@@ -50,11 +52,11 @@ export class BlockCopier {
 
   /** Throws DiskError, or CorruptionError with the given offset. */
   add(stored: Buffer, offset: number): void {
-    const { dictionary, seen, skipsSeen } = this.#options
+    const { dictionary, seen, skipsSeen, keeps } = this.#options
     const isInner = ++this.#added > 1 && this.#added < this.#blocks
     const end = loadBlock(stored, offset, dictionary, this.#plain) - COUNTS_BYTES
     const { reservedBytes: bytes, view } = this.#plain
-    const whole = isInner && !skipsSeen ? this.#open() : null
+    const whole = isInner && !skipsSeen && keeps === undefined ? this.#open() : null
     whole?.beginStoredBlock()
     for (let at = 0, next = 0; at < end; at = next) {
       next = at + readUint32(bytes, at)
@@ -66,6 +68,7 @@ export class BlockCopier {
       const hasData = !isHeader || flags === PARTITION_DELETED_FLAG
       const isNew = hasData && (seen === null || seen.add(view, at, next))
       if (skipsSeen && !isNew) continue
+      if (keeps !== undefined && !(isHeader ? hasData : keeps(bytes, at))) continue
       if (this.#partition === "pending") this.#open().copyHeader(this.#header, this.#headerAt)
       this.#partition = "begun"
       if (!isHeader) this.#open().item(bytes, at)
