@@ -4,6 +4,7 @@
 //
 //   apply    CPU time for one node to commit and apply each step of a join, with all its subscribers
 //   tokens   the data on the emptiest and the fullest node at replication factor 3, and the time to allocate tokens
+//   idle     the messages that each node of an idle cluster sends in a second, and the time to detect a hung node
 import { parseArgs } from "node:util"
 import type { Change } from "../coordinator/cluster/cluster-metadata.ts"
 import { TokenRing } from "../coordinator/cluster/placement.ts"
@@ -14,6 +15,7 @@ import { describeSelf } from "../node/members/membership.ts"
 import type { Random } from "../runtime/random.ts"
 import { SimulatedRandom } from "../runtime/simulated/simulated-random.ts"
 import { SimulatedCluster } from "../simulation/cluster/cluster.ts"
+import { countSent } from "../simulation/cluster/count-sent.ts"
 import { configOf } from "../simulation/cluster/simulated-node.ts"
 import { median, printTable } from "./report.ts"
 
@@ -21,6 +23,7 @@ type Row = Record<string, string | number>
 
 const TOKENS = 16
 const MACHINE_NODES = 32
+const IDLE_SECONDS = 20
 const JOINS = 5
 const SCHEMA = [
   "CREATE KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 3}",
@@ -28,7 +31,11 @@ const SCHEMA = [
   "CREATE TABLE ks.c (k int PRIMARY KEY, n counter)",
   "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
 ]
-const PARTS = { apply: { measure: applyJoins, nodes: "32,320" }, tokens: { measure: balance, nodes: "24,320" } }
+const PARTS = {
+  apply: { measure: applyJoins, nodes: "32,320" },
+  tokens: { measure: balance, nodes: "24,320" },
+  idle: { measure: idleTraffic, nodes: "8,32,64" },
+}
 
 export async function benchMembership(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: { part: { type: "string" }, nodes: { type: "string" } } })
@@ -95,6 +102,24 @@ function balanceOf(racks: string, count: number, rackOf: (index: number) => numb
     "most / mean": Math.max(...fractions),
     "ms per node": ms,
   }
+}
+
+async function idleTraffic(nodes: number): Promise<Row[]> {
+  const cluster = await startWithSchema(nodes)
+  await cluster.sleep(20_000)
+  const rates = (await countSent(cluster, IDLE_SECONDS * 1000)).map((count) => count / IDLE_SECONDS)
+  cluster.node(nodes).liveness.isSilent = true
+  const hung = cluster.node(nodes).parts.self
+  let ms = 0
+  for (
+    ;
+    ms < 60_000 && cluster.running.some(({ node, liveness }) => node !== nodes && liveness.isAlive(hung));
+    ms += 100
+  )
+    await cluster.sleep(100)
+  return [
+    { nodes: String(nodes), "messages/s": median(rates), most: Math.max(...rates), "down everywhere, s": ms / 1000 },
+  ]
 }
 
 async function startWithSchema(nodes: number): Promise<SimulatedCluster> {

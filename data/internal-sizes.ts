@@ -31,6 +31,9 @@ export const DEFAULT_SIZES = {
   /** A replica remembers a run of at least this many hidden view entries, so that later reads seek past it. */
   hiddenRunEntries: 32,
 
+  /** A node with more peers than this exchanges regular heartbeats with only a few of them. */
+  smallClusterPeers: 15,
+
   /** Rows that a SELECT reads with one command. */
   selectCommandRows: 10_000,
   /** The rows that a SELECT on a view holds while it sorts. If a page needs more, the view is read again. */

@@ -132,7 +132,10 @@ export interface ClusterMetadata {
    * if the latest epoch could not be obtained from other nodes, or if the local disk cannot store the entries.
    */
   catchUpToLatest(): MaybePromise<boolean>
-  /** The last epoch that the node is known to have applied, or 0 if that is unknown. */
+  /**
+   * The last epoch that the node is known to have applied, or 0 if that is unknown. In a large cluster, it is prompt
+   * only on the leader, and up to the epochs of `waitForAll` and of the current step of a range movement.
+   */
   appliedEpoch(node: number): Epoch
   /**
    * A member that is not known to have reached the given FEATURE_LEVEL (features.ts), or null. Members that an operator

@@ -3,7 +3,8 @@
 // repaired everywhere and every node has delivered the view updates that it had by then.
 //
 // Each owner of the keyspace works out that time for its own ranges, its *settled time*, and reports it to the others.
-// A view purges up to the earliest report. A lost message only makes a report older, which is safe.
+// A view purges up to the earliest report. A lost message only makes a report older, which is safe. In a large
+// cluster, each report therefore goes to only some nodes, in rotation, unless it lowers a settled time.
 //
 // VERB.viewsSettled has no response, and is sent only when every member has FEATURE_LEVEL.purgeProof. Big-endian.
 //   for each view: u32 view, u32 the epoch of its keyspace's owners, u32 the settled time (seconds, sender's clock)
@@ -24,6 +25,7 @@ import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 import type { ViewManager } from "../views/view-manager.ts"
 
 const REPORT_EVERY_MS = 60_000
+const MAX_RECIPIENTS = 16
 
 export interface ViewProofsOptions {
   readonly self: NodeId
@@ -52,10 +54,12 @@ export class ViewProofs {
   readonly #reports = new Map<TableId, Map<NodeId, Report>>()
   readonly #candidates = new Map<TableId, Candidate>()
   #reportedAtMs = -Infinity
+  #nextRecipient: number
 
   /** Registers the message handler. REQUIRES: the router has not started yet. */
   constructor(options: ViewProofsOptions) {
     this.#options = options
+    this.#nextRecipient = options.self
     options.router.handle(VERB.viewsSettled, (message) => this.#onReport(message))
   }
 
@@ -86,6 +90,9 @@ export class ViewProofs {
       return
     const backlogOf = views.backlogs()
     const reports = all.map((view) => ({ id: view.id, ...this.#settle(view, backlogOf(view)) }))
+    const isLowered = reports.some(
+      ({ id, seconds }) => seconds < (this.#reports.get(id)?.get(self)?.seconds ?? Infinity),
+    )
     const out = router.begin(VERB.viewsSettled, 0, 0)
     for (const { id, since, seconds } of reports) {
       this.#record(id, self, { since, seconds })
@@ -93,7 +100,12 @@ export class ViewProofs {
       out.uint32(since)
       out.uint32(seconds)
     }
-    for (const node of snapshot.nodes.keys()) if (node !== self) router.send(node)
+    const peers = [...snapshot.nodes.keys()].filter((node) => node !== self)
+    for (const node of isLowered || peers.length <= MAX_RECIPIENTS ? peers : this.#nextOf(peers)) router.send(node)
+  }
+
+  #nextOf(peers: readonly NodeId[]): NodeId[] {
+    return Array.from({ length: MAX_RECIPIENTS }, () => peers[this.#nextRecipient++ % peers.length] as NodeId)
   }
 
   #settle(view: TableSchema, { rows, inLog, oldestAgeMs, isAgeKnown }: ReturnType<Backlogs>): Report {

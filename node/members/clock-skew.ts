@@ -34,6 +34,8 @@ export interface ClockSkewOptions {
 }
 
 export class ClockSkew {
+  /** The peers whose clocks must be measured. Their heartbeats trigger the retries. */
+  readonly unmeasured = new Set<number>()
   readonly #options: ClockSkewOptions
   readonly #measurements = new Map<number, Measurement>()
   readonly #askedAtMs = new Map<number, number>()
@@ -66,7 +68,11 @@ export class ClockSkew {
     const { clock, router } = this.#options
     const nowMs = clock.monotonicMs()
     const measurement = this.#measurements.get(node)
-    if (measurement !== undefined && Math.abs(wallMicros / 1000 - nowMs - measurement.offsetMs) < TOLERANCE_MS) return
+    if (measurement !== undefined && Math.abs(wallMicros / 1000 - nowMs - measurement.offsetMs) < TOLERANCE_MS) {
+      this.unmeasured.delete(node)
+      return
+    }
+    this.unmeasured.add(node)
     if (nowMs - (this.#askedAtMs.get(node) ?? -Infinity) < ASK_AGAIN_MS) return
     this.#askedAtMs.set(node, nowMs)
     writeMicros(router.begin(VERB.clock, 0, 0), Math.round(nowMs * 1000))
@@ -107,8 +113,9 @@ export class ClockSkew {
       return
     }
     const errorMs = (clock.monotonicMs() - askedMicros / 1000) / 2
-    if (errorMs >= 0)
-      this.#measurements.set(from, { offsetMs: (readMicros(reader) - askedMicros) / 1000 - errorMs, errorMs })
+    if (errorMs < 0) return
+    this.unmeasured.delete(from)
+    this.#measurements.set(from, { offsetMs: (readMicros(reader) - askedMicros) / 1000 - errorMs, errorMs })
   }
 }
 

@@ -46,6 +46,10 @@ class Bench {
       canStore: () => true,
       raftHeartbeat: () => ({ term: 0, leader: 0, index: 0 }),
       hasWork: () => false,
+      isVoter: () => true,
+      partners: () => null,
+      awaited: () => [],
+      epoch: () => 0,
     })
     router.start()
     this.#handlers?.link(2, true)

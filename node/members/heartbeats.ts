@@ -1,9 +1,15 @@
-// Tracks which peers are up. Every node sends heartbeats to every other node. A peer is up while its link is up, it has
-// been admitted (peer-checks.ts), and the failure detector has not convicted it.
+// Tracks which peers are up. A peer is up while its link is up, it has been admitted (peer-checks.ts), and the failure
+// detector has not convicted it.
+//
+// At every tick, a node sends heartbeats to its partners. In a small cluster, those are all its peers. In a large one
+// they are few (heartbeat-partners.ts), and other peers are probed when needed (probes.ts). The failure detector counts
+// a peer's silence only while that peer is a partner or is being probed. A node answers every probe, and every heartbeat
+// from a peer that is not its partner, so nodes need not agree on their partners.
 //
 // The message header carries the sender's epoch, its position in the metadata log (the Raft log of schema and
 // membership). The payload doubles as Raft's heartbeat (raft/raft.ts), so Raft needs no periodic messages of its own.
-// The flag IDLE is for quiescence.ts, and CANNOT_STORE for store-health.ts.
+// The flag IDLE is for quiescence.ts, and CANNOT_STORE for store-health.ts. A probe has a request id. An answer has the
+// same id and the flag ANSWER.
 //
 //   u32  term
 //   u32  leader    the Raft leader, or 0 if none is known
@@ -16,6 +22,7 @@
 //   u32  term      of the last metadata entry that the sender has applied
 //   u32  timeline  of that entry (metadata/history.ts)
 //   i64  time      the sender's wall clock in microseconds (clock-skew.ts)
+//   u32  suspect   repeated up to the end: a peer whose heartbeat is overdue; only in a large cluster
 import type { Liveness } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { DISK_STATE } from "../../coordinator/guardrails/storage-guardrails.ts"
@@ -26,12 +33,14 @@ import { ByteReader } from "../../data/bytes.ts"
 import { readMicros, writeMicros } from "./clock-skew.ts"
 import { FailureDetector } from "./failure-detector.ts"
 import type { RaftHeartbeat } from "../raft/raft-messages.ts"
+import { Probes } from "./probes.ts"
 import { Quiescence } from "./quiescence.ts"
 
 export const HEARTBEAT_INTERVAL_MS = CLOCK_TICK_MS
 const PHI_CONVICT_THRESHOLD = 8
 const IDLE = 1
 const CANNOT_STORE = 2
+const ANSWER = 4
 /**
  * A peer that is silent for longer than this is not merely quiesced (idle, and sending heartbeats once a second), so
  * this node becomes active again.
@@ -62,6 +71,13 @@ export interface HeartbeatEvents {
   raftHeartbeat(): RaftHeartbeat
   /** Whether this node has background work that the slower ticks of quiescence would delay. */
   hasWork(): boolean
+  isVoter(): boolean
+  /** This node's partners in a large cluster, or null in a small one. */
+  partners(): readonly number[] | null
+  /** The peers whose current state this node is waiting for. */
+  awaited(): readonly number[]
+  /** The epoch that this node has applied. */
+  epoch(): number
 }
 
 export class Heartbeats implements Liveness {
@@ -71,6 +87,11 @@ export class Heartbeats implements Liveness {
   readonly #peers: () => readonly number[]
   readonly #events: HeartbeatEvents
   readonly #detector = new FailureDetector(PHI_CONVICT_THRESHOLD, HEARTBEAT_INTERVAL_MS)
+  readonly #probes: Probes
+  /** The partners as of the last tick, or null in a small cluster. */
+  #partners: readonly number[] | null = null
+  /** The epoch of each peer that was ahead when it probed this node. It is answered again at that epoch. */
+  readonly #aheadEpochs = new Map<number, number>()
   readonly #linked = new Set<number>()
   readonly #alive = new Set<number>()
   /** When each peer that is down was first found to be so. */
@@ -97,6 +118,7 @@ export class Heartbeats implements Liveness {
     this.#clock = clock
     this.#peers = peers
     this.#events = events
+    this.#probes = new Probes(router.self, (peer) => this.#beginWatch(peer))
     this.quiescence = new Quiescence(clock, () => {
       if (this.isSending) this.sendHeartbeats()
     })
@@ -106,7 +128,8 @@ export class Heartbeats implements Liveness {
       if (up) this.#linked.add(peer)
       else this.#linked.delete(peer)
       this.quiescence.markActive()
-      if (up) this.sendHeartbeats()
+      if (up && this.#partners === null) this.sendHeartbeats()
+      else if (up) this.#probe([peer])
       this.updateLiveness(peer)
     })
   }
@@ -136,14 +159,28 @@ export class Heartbeats implements Liveness {
     )
       return
     this.#levels.set(from, level)
-    this.#detector.heartbeat(from, this.#clock.monotonicMs(), this.quiescence.isPeerIdle(from))
+    const isAnswer = (flags & ANSWER) !== 0
+    this.#detector.heartbeat(
+      from,
+      this.#clock.monotonicMs(),
+      !this.#isPartner(from) || this.quiescence.isPeerIdle(from),
+    )
+    this.#probes.onHeartbeat(from, isAnswer ? message.requestId : 0)
     events.onHeartbeat(from, message.epoch, raftHeartbeat)
     if (payload.remaining >= 8) events.onPeerTime(from, readMicros(payload))
+    while (payload.remaining >= 4) {
+      const suspect = payload.uint32("suspect")
+      if (this.#alive.has(suspect)) this.#probes.onSuspect(suspect)
+    }
     this.noteDisk(from, disk)
     if ((flags & CANNOT_STORE) !== 0) this.#notStoring.add(from)
     else this.#notStoring.delete(from)
     this.updateLiveness(from)
-    this.quiescence.onHeartbeat(from, (flags & IDLE) !== 0)
+    if (this.#isPartner(from)) this.quiescence.onHeartbeat(from, (flags & IDLE) !== 0)
+    if (!isAnswer && this.isSending && (message.requestId !== 0 || !this.#isPartner(from))) {
+      if (message.epoch > events.epoch()) this.#aheadEpochs.set(from, message.epoch)
+      this.#send([from], ANSWER, message.requestId)
+    }
   }
 
   start(): void {
@@ -155,13 +192,57 @@ export class Heartbeats implements Liveness {
     // Timers run before sockets are read, so a process that was paused would otherwise mark every peer as down.
     if (lateMs > HEARTBEAT_INTERVAL_MS) this.#detector.discountPause(lateMs)
     const peers = this.#peers()
+    const partners = this.#events.partners()
+    for (const peer of partners ?? peers) this.#beginWatch(peer)
+    this.#partners = partners
+    const isProbing = partners !== null && !this.isSilent
+    if (!isProbing) this.#probes.reset()
     const nowMs = this.#clock.monotonicMs()
-    const isMissed = (peer: number): boolean =>
-      !this.#linked.has(peer) || this.#detector.silenceMs(peer, nowMs) > OVERDUE_MS
-    if (this.#events.hasWork() || peers.some(isMissed)) this.quiescence.markActive()
-    this.quiescence.tick(peers)
-    this.sendHeartbeats()
-    for (const peer of peers) this.updateLiveness(peer)
+    const watched = peers.filter((peer) => this.#isWatched(peer))
+    const missed = watched.filter(
+      (peer) => !this.#linked.has(peer) || this.#detector.silenceMs(peer, nowMs) > OVERDUE_MS,
+    )
+    if (this.#events.hasWork() || missed.length > 0) this.quiescence.markActive()
+    // In a large cluster, nodes quiesce independently, and a voter that is awake would replace a quiesced leader.
+    this.quiescence.tick(partners ?? peers, partners === null || !this.#events.isVoter())
+    if (isProbing) this.#tickProbes(peers, missed)
+    this.#send(partners ?? peers)
+    for (const peer of watched) this.updateLiveness(peer)
+  }
+
+  #tickProbes(peers: readonly number[], missed: readonly number[]): void {
+    const overdue = missed.filter((peer) => this.#alive.has(peer))
+    this.#probes.tick(peers, overdue, {
+      age: this.#events.stamp().age,
+      disk: this.#ownDisk,
+      canStore: this.#events.canStore(),
+      clockOffsetMs: this.#clock.nowMicros() / 1000 - this.#clock.monotonicMs(),
+    })
+    this.#probe([...new Set([...this.#probes.peers, ...missed, ...this.#events.awaited()])])
+  }
+
+  /** Probes the peers that this node has begun to wait for, ahead of the next tick. */
+  probeAwaited(): void {
+    if (this.#partners !== null) this.#probe(this.#events.awaited())
+  }
+
+  #probe(peers: readonly number[]): void {
+    if (!this.isSending) return
+    for (const peer of peers) this.#probes.add(peer)
+    this.#send(peers, 0, this.#probes.requestId)
+  }
+
+  #isPartner(peer: number): boolean {
+    return this.#partners?.includes(peer) ?? true
+  }
+
+  /** Whether this node expects heartbeats from the peer, so that its silence counts. */
+  #isWatched(peer: number): boolean {
+    return this.#isPartner(peer) || this.#probes.has(peer) || !this.#alive.has(peer)
+  }
+
+  #beginWatch(peer: number): void {
+    if (!this.#isWatched(peer)) this.#detector.heartbeat(peer, this.#clock.monotonicMs(), true)
   }
 
   stop(): void {
@@ -175,10 +256,22 @@ export class Heartbeats implements Liveness {
   }
 
   /**
-   * Sends a heartbeat to all peers now. It is also called after an epoch is applied, so that peers learn of it
-   * immediately.
+   * Sends a heartbeat now to the partners, and to the peers that may be waiting for this node's epoch. It is called
+   * after an epoch is applied, so that they learn of it immediately.
    */
   sendHeartbeats(): void {
+    this.#send(this.#partners ?? this.#peers())
+    if (this.#partners === null) return
+    const reached = [...this.#aheadEpochs].flatMap(([peer, epoch]) => (epoch <= this.#events.epoch() ? peer : []))
+    for (const peer of reached) this.#aheadEpochs.delete(peer)
+    const waiting = [...new Set([...reached, this.#events.raftHeartbeat().leader])]
+    this.#send(
+      waiting.filter((peer) => this.#linked.has(peer) && !this.#isPartner(peer)),
+      ANSWER,
+    )
+  }
+
+  #send(peers: readonly number[], kind = 0, requestId = 0): void {
     if (this.isSilent) return
     const last = this.#lastRaftHeartbeat
     const { term, leader, index } = (this.#lastRaftHeartbeat = this.#events.raftHeartbeat())
@@ -186,19 +279,24 @@ export class Heartbeats implements Liveness {
       this.quiescence.markActive()
     const stamp = this.#events.stamp()
     const flags = (this.quiescence.isIdle ? IDLE : 0) | (this.#events.canStore() ? 0 : CANNOT_STORE)
-    const out = this.#router.begin(VERB.heartbeat, flags, 0)
+    const out = this.#router.begin(VERB.heartbeat, flags | kind, requestId)
     out.uint32(term)
     out.uint32(leader)
     out.uint32(index)
     out.uint32(Math.min(Math.ceil(this.ownLoad / 1024), 0xffffffff))
     out.uint32(stamp.age)
-    out.uint8(this.tightDisks.get(this.#router.self) ?? DISK_STATE.spacious)
+    out.uint8(this.#ownDisk)
     out.uint8(OWN_FEATURE_LEVEL)
     out.uint32(stamp.run)
     out.uint32(stamp.term)
     out.uint32(stamp.timeline)
     writeMicros(out, this.#clock.nowMicros())
-    for (const peer of this.#peers()) this.#router.send(peer, LANE.control)
+    for (const suspect of this.#probes.suspects) out.uint32(suspect)
+    for (const peer of peers) this.#router.send(peer, LANE.control)
+  }
+
+  get #ownDisk(): number {
+    return this.tightDisks.get(this.#router.self) ?? DISK_STATE.spacious
   }
 
   noteDisk(node: number, state: number): void {
@@ -234,13 +332,13 @@ export class Heartbeats implements Liveness {
 
   /** Returns the suspicion level that the node is down; see FailureDetector. */
   phi(node: number): number {
-    return this.#detector.phi(node, this.#clock.monotonicMs())
+    return this.#isWatched(node) ? this.#detector.phi(node, this.#clock.monotonicMs()) : 0
   }
 
   /** Marks the peer as up or down, if that has changed. */
   updateLiveness(peer: number): void {
     const isLinked = this.#linked.has(peer) && this.#events.isAdmitted(peer)
-    const alive = isLinked && this.#detector.isAlive(peer, this.#clock.monotonicMs())
+    const alive = isLinked && (!this.#isWatched(peer) || this.#detector.isAlive(peer, this.#clock.monotonicMs()))
     if (alive) this.#downSinceMs.delete(peer)
     else if (!this.#downSinceMs.has(peer)) this.#downSinceMs.set(peer, this.#clock.monotonicMs())
     if (alive === this.#alive.has(peer)) return

@@ -4,7 +4,7 @@
 //   state      condition                                                     heartbeats
 //   active     the node had activity within the last IDLE_TICKS              sent at every tick
 //   idle       it had none                                                   sent at every tick, with the IDLE flag
-//   quiesced   it and all its peers have been idle for QUIESCE_TICKS         sent once a second
+//   quiesced   it and all its partners have been idle for QUIESCE_TICKS      sent once a second
 //
 // While a node is quiesced, Raft's ticks and all other periodic timers slow down too. On local activity, or a heartbeat
 // from a peer that is not idle, the node leaves quiescence and sends a heartbeat immediately. Safety does not depend on
@@ -49,9 +49,9 @@ export class Quiescence {
   }
 
   /** Called at every heartbeat tick. */
-  tick(peers: readonly number[]): void {
+  tick(partners: readonly number[], mayQuiesce: boolean): void {
     if (!this.isIdle) this.#idleTicks++
-    else if (!peers.every((node) => this.#idlePeers.has(node))) this.#wake()
+    else if (!mayQuiesce || !partners.every((node) => this.#idlePeers.has(node))) this.#wake()
     else if (this.#allIdleTicks < QUIESCE_TICKS && ++this.#allIdleTicks === QUIESCE_TICKS) this.#clock.setIdle(true)
   }
 

@@ -14,6 +14,7 @@ function cutOffFromLeader(healedAtMs: number): { clock: SimulatedClock; lease: M
     epoch: () => 1,
     leader: () => 2,
     isOnlyMember: () => false,
+    mayLapse: () => false,
     isAnyPeerUp: () => true,
     ask: (_, requestId) => {
       if (clock.monotonicMs() >= healedAtMs) clock.after(1, () => lease.onResponse(requestId, 1))

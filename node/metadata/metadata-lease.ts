@@ -11,6 +11,9 @@
 // 3. A node without a lease is "in doubt": client requests wait until it has asked the leader and applied the reported
 //    epoch.
 //
+// In a large cluster, a node without client requests lets its lease expire, so that the leader's idle traffic is bounded.
+// Its next request waits for one round trip.
+//
 // | state      | condition                                                  | client requests                       |
 // |------------|------------------------------------------------------------|---------------------------------------|
 // | leased     | the last answered request was sent at most LEASE_MS ago    | run                                   |
@@ -36,6 +39,7 @@ const CATCH_UP_TIMEOUT_MS = 4000
 const SILENCE_MS = 700
 const RETRY_MS = 100
 const OVERDUE_MS = 500
+const UNUSED_MS = 10_000
 
 export interface MetadataLeaseDeps {
   readonly clock: Clock
@@ -47,6 +51,8 @@ export interface MetadataLeaseDeps {
   readonly leader: () => number
   /** Whether this node is the cluster's only member. */
   readonly isOnlyMember: () => boolean
+  /** Whether a lease that no request has used for UNUSED_MS is left to expire. */
+  readonly mayLapse: () => boolean
   readonly isAnyPeerUp: () => boolean
   /** Asks the leader, which may be this node, for its commit index. The response is passed to `onResponse`. */
   readonly ask: (leader: number, requestId: number) => void
@@ -64,6 +70,7 @@ export class MetadataLease {
   #leaseEndMs = -Infinity
   /** When the last heartbeat from any peer arrived. */
   #heardMs = -Infinity
+  #usedMs = -Infinity
   #isLeaderless = false
   #requestId: number
   #lastAskedMs = -Infinity
@@ -104,6 +111,7 @@ export class MetadataLease {
   }
 
   isInDoubt(nowMs: number): boolean {
+    this.#usedMs = nowMs
     return nowMs > this.#leaseEndMs && !this.#isLeaderless && !this.#deps.isOnlyMember()
   }
 
@@ -121,9 +129,16 @@ export class MetadataLease {
     if (epoch > this.#deps.epoch()) this.#isLeaderless = false
     if (
       this.#heardMs > this.#leaseEndMs - LEASE_MS + RENEWAL_MS &&
-      this.#heardMs > this.#lastAskedMs + RENEWAL_RETRY_MS
+      this.#heardMs > this.#lastAskedMs + RENEWAL_RETRY_MS &&
+      this.#isWanted
     )
       this.#ask()
+  }
+
+  /** A node that has lost the leader keeps asking, since only a response ends that state. */
+  get #isWanted(): boolean {
+    const isUnanswered = this.#isLeaderless || this.#waitsSinceMs !== Infinity
+    return isUnanswered || this.#heardMs - this.#usedMs < UNUSED_MS || !this.#deps.mayLapse()
   }
 
   onResponse(requestId: number, epoch: Epoch): void {

@@ -32,7 +32,8 @@ import { type History, haveDiverged, historyAfter, historyOf } from "./history.t
 import { MetadataLease } from "./metadata-lease.ts"
 import { type Proposal, applyCommitted, applyEntry, logStart } from "./metadata-entry.ts"
 import { Proposals } from "./proposals.ts"
-import { chooseVoters, requiredLeavingVoter } from "../raft/choose-voters.ts"
+import { VoterWatch } from "./voter-watch.ts"
+import { requiredLeavingVoter } from "../raft/choose-voters.ts"
 import type { LogFile } from "../raft/log-file.ts"
 import { LogReplica } from "../raft/log-replica.ts"
 import type { RaftMessage, RaftHeartbeat } from "../raft/raft-messages.ts"
@@ -49,8 +50,6 @@ const BEHIND_MS = 1500
 const ASK_AGAIN_MS = 300
 const LEADER_RESPONSE_TIMEOUT_MS = 5000
 const SETTLE_AGAIN_MS = 20
-/** How long a schema change or TRUNCATE waits for pending changes of the voters. */
-const VOTERS_MS = 1000
 /** The applied entries that log compaction keeps, so that slightly lagging nodes do not need the whole state. */
 const KEPT_ENTRIES = 100
 
@@ -75,6 +74,9 @@ export interface MetadataServiceOptions {
   readonly isAlive: (node: number) => boolean
   /** Returns the last FEATURE_LEVEL that the node sent, or null if it is unknown. */
   readonly featureLevelOf: (node: number) => number | null
+  readonly smallClusterPeers: number
+  /** Asks the `awaitedPeers` for a heartbeat now. */
+  readonly probeAwaited: () => void
 }
 
 export class MetadataService implements ClusterMetadata {
@@ -89,13 +91,15 @@ export class MetadataService implements ClusterMetadata {
   #isFetching = false
   /** The newest epoch that a peer reported above this node's own. */
   #ahead = { epoch: 0, untilMs: 0 }
+  /** The newest epoch that was passed to `waitForAll`. */
+  #awaitedEpoch = 0
   #startedMs = 0
   #nextRequest: number
   readonly #pendingRequests = new Map<number, (isConfirmed: boolean) => void>()
   readonly #epochs: EpochWatch
   readonly #lease: MetadataLease
   readonly #subscribers = new Set<(snapshot: Snapshot, previous: Snapshot) => void>()
-  readonly #heardAtMs = new Map<number, number>()
+  readonly #voterWatch: VoterWatch
   /** Identifies the proposals that this node has appended as leader in `#appendedTerm`, so that resends are skipped. */
   readonly #appended = new Set<string>()
   #appendedTerm = 0
@@ -121,13 +125,14 @@ export class MetadataService implements ClusterMetadata {
       sendState: (to) => this.#sendState(to),
       afterRaftStep: () => this.#afterRaftStep(),
     })
+    this.#voterWatch = new VoterWatch({ ...options, replica: this.#replica, metadata: this, maxLag: KEPT_ENTRIES })
     this.#proposals = new Proposals({
       self: router.self,
       run,
       clock,
       isLeaderReady: (change) => this.#isLeaderReady(change.kind === "schemaPatch" || change.kind === "truncate"),
       submit: (proposal) => this.#submit(proposal),
-      silentVoters: (ms) => this.#silentVoters(ms),
+      silentVoters: (ms) => this.#voterWatch.silentVoters(ms),
     })
     this.#proposals.applied(this.#state)
     this.#lease = new MetadataLease({
@@ -136,6 +141,7 @@ export class MetadataService implements ClusterMetadata {
       epoch: () => this.#snapshot.epoch,
       leader: () => this.leader,
       isOnlyMember: () => this.#snapshot.nodes.size <= 1,
+      mayLapse: () => !this.voters.includes(router.self) && this.#hasManyPeers,
       isAnyPeerUp: () => [...this.#snapshot.nodes.keys()].some((node) => node !== router.self && options.isAlive(node)),
       ask: (leader, question) => this.#requestLease(leader, question),
       waitFor: (epoch, deadlineMs) => this.waitFor(epoch, deadlineMs),
@@ -222,6 +228,8 @@ export class MetadataService implements ClusterMetadata {
   /** Also waits for the leases (metadata-lease.ts) of down nodes to expire, since they may still serve clients. */
   async waitForAll(epoch: Epoch, deadlineMs: number): Promise<boolean> {
     const { clock } = this.#options
+    this.#awaitedEpoch = Math.max(this.#awaitedEpoch, epoch)
+    this.#options.probeAwaited()
     while (await this.#epochs.waitForAll(epoch, deadlineMs)) {
       if (await this.#isSettled(epoch, deadlineMs)) return true
       if (clock.monotonicMs() >= deadlineMs) return false
@@ -258,9 +266,32 @@ export class MetadataService implements ClusterMetadata {
     return this.#snapshot.move !== null || this.#lease.isRenewalOverdue
   }
 
+  /** Whether heartbeats go to a few partners instead of all peers. */
+  get isLargeCluster(): boolean {
+    return this.#hasManyPeers && this.outdatedMember(FEATURE_LEVEL.largeClusters) === null
+  }
+  get #hasManyPeers(): boolean {
+    // Three nodes would be each other's partners anyway.
+    return this.#snapshot.nodes.size - 1 > Math.max(2, this.#options.smallClusterPeers)
+  }
+
+  /**
+   * The nodes whose heartbeats this node needs, even if they are not its partners:
+   * - Those that have not reported an epoch that a caller or a range movement waits for. The leader waits for every
+   *   epoch, because it detects lost entries by their heartbeats.
+   * - The voters, while this node is looking for a leader.
+   */
+  get awaitedPeers(): number[] {
+    const { epoch, move, nodes } = this.#snapshot
+    const wanted = this.#replica.raft.role === "leader" ? epoch : Math.max(this.#awaitedEpoch, move?.since ?? 0)
+    const behind = [...nodes.keys()].filter((node) => this.appliedEpoch(node) < wanted)
+    const needsVoters = this.leader === 0 || this.#lease.isRenewalOverdue || this.#voterWatch.needsHeartbeats
+    return needsVoters ? [...behind, ...this.voters] : behind
+  }
+
   /** Processes the epoch and the Raft fields of a peer's heartbeat. */
   heartbeat(node: number, epoch: Epoch, raftHeartbeat: RaftHeartbeat): void {
-    this.#heardAtMs.set(node, this.#options.clock.monotonicMs())
+    this.#voterWatch.onHeartbeat(node)
     this.#lease.onHeartbeat(epoch)
     if (epoch > this.#snapshot.epoch) {
       this.#ahead = { epoch, untilMs: this.#options.clock.monotonicMs() + BEHIND_MS }
@@ -304,7 +335,7 @@ export class MetadataService implements ClusterMetadata {
   async #isLeaderReady(isForUsers: boolean): Promise<boolean> {
     const { raft } = this.#replica
     if (raft.leader === 0) return false
-    if (raft.leader === this.#options.router.self) return this.#acceptsChanges(isForUsers)
+    if (raft.leader === this.#options.router.self) return this.#voterWatch.acceptsChanges(isForUsers)
     return this.#askLeader("leading?", isForUsers, this.#options.clock.monotonicMs() + LEADER_RESPONSE_TIMEOUT_MS)
   }
 
@@ -364,51 +395,6 @@ export class MetadataService implements ClusterMetadata {
     else this.#send(from, question, ["newest", commit])
   }
 
-  /** Confirms leadership with a majority. A schema change or TRUNCATE first waits briefly for voter changes. */
-  async #acceptsChanges(isForUsers: boolean): Promise<boolean> {
-    const { clock } = this.#options
-    const { raft } = this.#replica
-    const deadlineMs = clock.monotonicMs() + VOTERS_MS
-    while (
-      isForUsers &&
-      raft.role === "leader" &&
-      (this.#nextVoters() !== null || !raft.canChangeVoters) &&
-      clock.monotonicMs() < deadlineMs
-    )
-      await clock.sleep(5)
-    return this.#replica.isLeading()
-  }
-
-  #nextVoters(): readonly number[] | null {
-    const { raft } = this.#replica
-    const { router, isAlive } = this.#options
-    return chooseVoters({
-      self: router.self,
-      voters: raft.voters,
-      members: [...this.#snapshot.nodes.values()].filter(({ tokens }) => tokens.length > 0),
-      hasOutdatedMember: this.outdatedMember(FEATURE_LEVEL.operations) !== null,
-      goneMs: (node) => (isAlive(node) ? 0 : this.#silenceMs(node)),
-      isCaughtUp: (node) => raft.matchOf(node) > 0 && raft.log.lastIndex - raft.matchOf(node) <= KEPT_ENTRIES,
-    })
-  }
-
-  #silenceMs(node: number): number {
-    const { router, clock } = this.#options
-    if (node === router.self) return 0
-    const heardAtMs = this.#heardAtMs.get(node)
-    if (heardAtMs === undefined) this.#heardAtMs.set(node, clock.monotonicMs())
-    return clock.monotonicMs() - (heardAtMs ?? clock.monotonicMs())
-  }
-
-  #silentVoters(ms: number): { readonly silent: readonly string[]; readonly all: number } {
-    const { voters } = this.#replica.raft
-    const silent = voters.filter((node) => this.#silenceMs(node) > ms)
-    return {
-      silent: silent.map((node) => this.#snapshot.nodes.get(node)?.listenAddress ?? `node ${node}`),
-      all: voters.length,
-    }
-  }
-
   #submit(proposal: Proposal): void {
     const { raft } = this.#replica
     if (raft.leader === this.#options.router.self) this.#append(proposal)
@@ -431,10 +417,7 @@ export class MetadataService implements ClusterMetadata {
   #afterRaftStep(): void {
     const { raft } = this.#replica
     raft.isBehind = this.#mayBeBehind()
-    if (raft.canChangeVoters) {
-      const voters = this.#nextVoters()
-      if (voters !== null) this.#replica.propose(null, voters)
-    }
+    this.#voterWatch.review(this.#hasManyPeers)
     if (this.#isApplying || raft.savedCommit <= this.#state.epoch) return
     this.#isApplying = true
     void this.#enqueue(async () => {
@@ -564,9 +547,9 @@ export class MetadataService implements ClusterMetadata {
         this.#replica.receive(from, JSON.parse(String(content)) as RaftMessage<Proposal>)
         return
       case "leading?":
-        void this.#acceptsChanges(content === true).then((isLeading) =>
-          this.#send(from, requestId, ["leading", isLeading]),
-        )
+        void this.#voterWatch
+          .acceptsChanges(content === true)
+          .then((isLeading) => this.#send(from, requestId, ["leading", isLeading]))
         return
       case "leading":
         this.#pendingRequests.get(requestId)?.(content === true)

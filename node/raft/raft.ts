@@ -124,7 +124,8 @@ export class Raft<Data> {
     return this.isReadyLeader && this.log.votersIndex <= this.#commit
   }
   get isElectionNear(): boolean {
-    return !this.#isLedWithin(ELECTION_TICKS / 2)
+    // In a large cluster, the leader sends no regular heartbeats to learners.
+    return !this.#isLedWithin(ELECTION_TICKS / 2) && (this.#leader === 0 || this.#mayCampaign)
   }
   get #isVoter(): boolean {
     return this.voters.includes(this.self)

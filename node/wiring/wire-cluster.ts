@@ -59,6 +59,8 @@ export function wireCluster(
     random,
     system: systemKeyspaces(dialectNamed(config.dialect)),
     isAlive: (node) => members.heartbeats.isAlive(node),
+    smallClusterPeers: base.sizes.smallClusterPeers,
+    probeAwaited: () => members.heartbeats.probeAwaited(),
     failed: failures.metadataFailed,
     save,
     featureLevelOf: (node) => members.featureLevelOf(node),

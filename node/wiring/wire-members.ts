@@ -11,6 +11,7 @@ import type { Log } from "../support/log.ts"
 import { Admission } from "../members/admission.ts"
 import { ClockSkew } from "../members/clock-skew.ts"
 import { DiskAge } from "../members/disk-age.ts"
+import { partnersOf } from "../members/heartbeat-partners.ts"
 import { Heartbeats } from "../members/heartbeats.ts"
 import type { Hello } from "../members/hello.ts"
 import { type Identity, closeToOlderReleases, directoryFormatOf } from "../support/identity.ts"
@@ -95,6 +96,12 @@ export function wireMembers(deps: MemberDeps): MemberParts {
     canStore: () => storeHealth.canStore,
     raftHeartbeat: () => metadata.raftHeartbeat,
     hasWork: deps.hasWork,
+    isVoter: () => metadata.voters.includes(self),
+    partners: () =>
+      metadata.isLargeCluster ? partnersOf(self, [...metadata.current().nodes.keys()], metadata.voters) : null,
+    awaited: () =>
+      [...metadata.awaitedPeers, ...clockSkew.unmeasured].filter((node) => node !== self && heartbeats.isAlive(node)),
+    epoch: () => metadata.current().epoch,
   })
   const featureLevelOf = (node: number): number | null =>
     heartbeats.featureLevelOf(node) ?? peerAges.featureLevelOf(node)

@@ -8,7 +8,7 @@
 //    starve the others.
 // 3. A caller with id 0 sends one frame with one request, and gets the response on the same connection.
 //
-// Peers ping every two seconds, so a connection that stays silent is destroyed.
+// A connection that stays silent is destroyed, unless this node's own link to that peer is up.
 import type { WebSocket } from "ws"
 import type { Clock, Timer } from "../clock.ts"
 import type { Lane, NodeId } from "../network.ts"
@@ -44,6 +44,7 @@ export interface IncomingOptions {
   readonly admit: (peer: Handshake, link: IncomingLink) => string | null
   readonly message: (from: NodeId, lane: Lane, bytes: Buffer) => void
   readonly request: (bytes: Buffer, reply: (bytes: Uint8Array) => void) => void
+  readonly isLinkedTo: (peer: NodeId) => boolean
   readonly closed: (link: IncomingLink) => void
   readonly log: (line: string) => void
   readonly rejected: (reason: string) => void
@@ -181,7 +182,7 @@ export class IncomingLink {
 
   #checkSilence(): void {
     // Pings alone do not keep a connection open that has not completed the handshake.
-    if (!this.#hasRecentTraffic || this.#peer === null) {
+    if (this.#peer === null || !(this.#hasRecentTraffic || this.#options.isLinkedTo(this.#peer.self))) {
       this.#socket.terminate()
       return
     }

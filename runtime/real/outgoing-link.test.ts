@@ -1,6 +1,8 @@
-import { expect, test } from "vitest"
+import { expect, onTestFinished, test, vi } from "vitest"
+import { WebSocket } from "ws"
 import type { Clock } from "../clock.ts"
 import { LANE } from "../network.ts"
+import { SimulatedClock } from "../simulated/simulated-clock.ts"
 import { RealClock } from "./real-clock.ts"
 import { WsNetwork } from "./ws-network.ts"
 
@@ -61,4 +63,33 @@ test("a link drops only the queued messages whose timeout has expired", async ()
   expect(received).toEqual([70_002, 70_004, 70_005])
   expect(sender.linkStats()[0]?.outgoing).toMatchObject({ sentCount: 3, expiredCount: 2, expiredBytes: 140_004 })
   await Promise.all([receiver.stop(), sender.stop()])
+})
+
+test("an unused link stays up without pings, and a message restarts them in both directions", async () => {
+  const clock = new SimulatedClock()
+  const [ping, emit] = [vi.spyOn(WebSocket.prototype, "ping"), vi.spyOn(WebSocket.prototype, "emit")]
+  const [one, two] = [networkOf(1, clock), networkOf(2, clock)]
+  onTestFinished(async () => {
+    vi.restoreAllMocks()
+    await Promise.all([one.stop(), two.stop()])
+  })
+  const events: string[] = []
+  const ports = [await one.listen(), await two.listen()]
+  for (const network of [one, two]) {
+    network.setPeers(ports.map(({ port }, at) => ({ node: at + 1, hostId: `host-${at + 1}`, address: ADDRESS, port })))
+    network.start({ message: () => events.push("message"), link: (_, isUp) => events.push(isUp ? "up" : "down") })
+  }
+  const advance = (ms: number): Promise<void> => clock.run(clock.monotonicMs() + ms)
+  const wait = { timeout: 10_000 }
+  await expect.poll(() => events, wait).toEqual(["up", "up"])
+  await advance(2500)
+  await expect.poll(() => emit.mock.calls.filter(([name]) => name === "pong").length, wait).toBe(ping.mock.calls.length)
+  ping.mockClear()
+  await advance(60_000)
+  expect(ping).toHaveBeenCalledTimes(0)
+  one.send(2, LANE.data, Buffer.alloc(1))
+  await advance(1)
+  await expect.poll(() => events, wait).toEqual(["up", "up", "message"])
+  await advance(2000)
+  expect(ping).toHaveBeenCalledTimes(2)
 })

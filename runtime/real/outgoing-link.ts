@@ -9,7 +9,7 @@
 //
 // The connection is closed after MAX_MISSED_PINGS unanswered pings, because TCP alone would keep it for many minutes
 // after a partition. The link counts pings instead of measuring time, so that a process that was suspended does not
-// blame its peers.
+// blame its peers. It pings only while the two nodes exchange messages, so that unused links cost no traffic.
 import type { WebSocket } from "ws"
 import type { Clock, Timer } from "../clock.ts"
 import type { Lane, NodeId } from "../network.ts"
@@ -38,6 +38,8 @@ export interface LinkOptions {
   readonly faults: LinkFaults
   /** Returns this node's current handshake. It is called for every connection attempt. */
   readonly own: () => Handshake
+  /** Returns the number of messages that have arrived from the peer. */
+  readonly receivedCount: () => number
   readonly onLink: (peer: NodeId, up: boolean) => void
   readonly log: (line: string) => void
   readonly security?: LinkSecurity
@@ -86,6 +88,9 @@ export class OutgoingLink {
   #backoffMs = MIN_BACKOFF_MS
   #timer: Timer | null = null
   #missedPings = 0
+  /** Whether `send` was called or the connection opened since the last ping, and `receivedCount` at that ping. */
+  #isUsed = false
+  #receivedAtPing = 0
   /** The bytes of the frames that an injected delay is holding back. */
   #delayedBytes = 0
   #lastProblem: string | null = null
@@ -130,6 +135,7 @@ export class OutgoingLink {
   /** Queues a message. The result and `timeoutMs` have the same meaning as in `Network.send`. */
   send(lane: Lane, message: Uint8Array, timeoutMs: number): boolean {
     if (!this.#isUp) return false
+    this.#isUsed = true
     const fault = this.#options.faults.of(this.address, this.port)
     // An injected loss reports success, because a sender cannot detect a real loss either.
     if (fault !== null && (fault.losesSent || Math.random() < fault.dropShare)) return true
@@ -223,6 +229,7 @@ export class OutgoingLink {
     this.#lastProblem = null
     this.#backoffMs = MIN_BACKOFF_MS
     this.#missedPings = 0
+    this.#isUsed = true
     this.#isUp = true
     this.#counts.successes++
     this.#timer = this.#options.clock.every(PING_INTERVAL_MS, () => this.#ping())
@@ -260,6 +267,10 @@ export class OutgoingLink {
       this.#socket?.terminate()
       return
     }
+    const received = this.#options.receivedCount()
+    if (this.#missedPings === 0 && !this.#isUsed && received === this.#receivedAtPing) return
+    this.#isUsed = false
+    this.#receivedAtPing = received
     this.#missedPings++
     this.#socket?.ping()
   }

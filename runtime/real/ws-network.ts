@@ -349,6 +349,7 @@ export class WsNetwork implements NodeNetwork {
       own: this.#ownHandshake,
       log: this.#log,
       security: this.#security,
+      receivedCount: () => this.#statsOf(peer.node).receivedCount,
       onLink: (node, up) => this.#handlers?.link(node, up),
     })
     this.#links.set(peer.node, link)
@@ -392,6 +393,7 @@ export class WsNetwork implements NodeNetwork {
         if (this.#anonymous === null) link.refuse("this node does not accept requests yet")
         else this.#anonymous(bytes, reply)
       },
+      isLinkedTo: (node) => this.#links.get(node)?.isUp === true,
       closed: (closed) => this.#incoming.delete(closed),
       stats: (node) => this.#statsOf(node),
     })

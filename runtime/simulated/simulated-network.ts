@@ -296,6 +296,7 @@ export class SimulatedHub {
 
 export class SimulatedNetwork implements NodeNetwork {
   readonly machine: NodeId
+  sentCount = 0
   readonly #hub: SimulatedHub
   readonly #clock: SimulatedClock
   readonly #book = new PeerBook({
@@ -440,6 +441,7 @@ export class SimulatedNetwork implements NodeNetwork {
     const receiver = pair.linkedTo
     const { queue } = pair
     if (receiver === null || queue.bytes + bytes.length > hub.maxQueueBytes) return false
+    this.sentCount++
     const copy = copyOf(bytes)
     let isQueued = true
     queue.bytes += copy.length
