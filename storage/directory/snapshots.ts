@@ -147,7 +147,7 @@ export class Snapshots {
   async clear(name: string | null, isChosen: (info: SnapshotInfo) => boolean): Promise<number> {
     if (name !== null) checkSnapshotName(name)
     const chosen = this.list().filter((info) => (name === null || info.name === name) && isChosen(info))
-    for (const info of chosen) this.#removeFolder(this.folder(info.name, info.table.id))
+    await this.#markUnfinished(chosen.map((info) => this.folder(info.name, info.table.id)))
     for (const each of name === null ? this.#snapshotNames() : [name]) {
       const hadRemains = this.#removeRemains(each, name !== null)
       const isOwn = hadRemains || name !== null || chosen.some((info) => info.name === each)
@@ -155,6 +155,17 @@ export class Snapshots {
     }
     if (chosen.length > 0) await syncDirectory(this.#disk, this.#path)
     return chosen.length
+  }
+
+  /** The marks are synced before any file is removed, or a power loss could leave a listed snapshot without files. */
+  async #markUnfinished(folders: readonly string[]): Promise<void> {
+    for (const folder of folders) this.#disk.rename(`${folder}/${INFO}`, `${folder}/${UNFINISHED}`)
+    for (const folder of folders) {
+      await syncDirectory(this.#disk, folder).catch((error: unknown) => {
+        // A concurrent command may have removed the folder.
+        if (!(error instanceof DiskError) || error.code !== "ENOENT") throw error
+      })
+    }
   }
 
   /** Throws SnapshotError when the name is invalid. Every path below `snapshots` is built here or in #directory. */
