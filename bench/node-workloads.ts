@@ -21,6 +21,7 @@ const TEXTS = Array.from({ length: 5 }, () => "b34").join(",")
 const INSERT = "(pk, ck, c0, c1, c2, c3, c4) VALUES (?, ?, ?, ?, ?, ?, ?)"
 const SLICE_ROWS = 100
 const SLICE_PARTITIONS = 1000
+const ROWS_PER_OWNER = 5
 
 /** The bytes that a client sends for one row: its seven values and their length prefixes. */
 export const ROW_BYTES = 7 * 4 + 10 + 4 + 5 * 34
@@ -113,6 +114,7 @@ export function moreWorkloads(keys: number, coldKeys: number): Workload[] {
   const shapes = ["8x16"]
   const fill = rowsInOrder(keys)
   const write = writeRow(keys)
+  const owners = Math.ceil(keys / ROWS_PER_OWNER)
   const five = Array.from({ length: 5 }, () => write)
   const batch = (kind: string): Statement => ({
     query: `BEGIN ${kind} ${five.map(({ query }) => query).join("; ")} APPLY BATCH`,
@@ -148,6 +150,17 @@ export function moreWorkloads(keys: number, coldKeys: number): Workload[] {
         count: keys,
       },
     },
+    {
+      name: "index-read",
+      query: "SELECT * FROM bench.items WHERE owner = ?",
+      values: `k${owners}`,
+      shapes,
+      fill: {
+        query: "INSERT INTO bench.items (id, owner, name) VALUES (?, ?, ?)",
+        values: `s${keys},s${owners},b34`,
+        count: keys,
+      },
+    },
     { name: "cold-read", ...readRow(coldKeys, "cold"), shapes, fill: rowsInOrder(coldKeys, "cold") },
   ]
 }
@@ -155,4 +168,6 @@ export function moreWorkloads(keys: number, coldKeys: number): Workload[] {
 export const MORE_SCHEMA: readonly string[] = [
   "CREATE TABLE bench.cold (pk text, ck int, c0 text, c1 text, c2 text, c3 text, c4 text, PRIMARY KEY (pk, ck))",
   "CREATE TABLE bench.counts (pk text PRIMARY KEY, n counter)",
+  "CREATE TABLE bench.items (id text PRIMARY KEY, owner text, name text)",
+  "CREATE INDEX ON bench.items (owner) USING 'sai'",
 ]
