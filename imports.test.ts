@@ -55,7 +55,7 @@ const PARTS: Readonly<Record<string, string>> = {
   "cql/views":
     "compile.ts refusals.ts query-text.ts draft.ts lower clock emit place rewrite bind limits.ts stored plan",
   storage:
-    "open-store.ts store.ts store-operations.ts snapshot-rows.ts snapshot-columns.ts apply read tables vectors jobs compaction memtable sstable log merge directory",
+    "open-store.ts store.ts store-operations.ts snapshot-rows.ts snapshot-cursor.ts snapshot-columns.ts apply read tables vectors jobs compaction memtable sstable log merge directory",
 }
 
 const isTest = (file: string): boolean => /\.(test|bench)\.ts$/.test(file)

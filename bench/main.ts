@@ -19,6 +19,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   repair: async (args) => (await import("./repair.ts")).benchRepair(args),
   security: async (args) => (await import("./security.ts")).benchSecurity(args),
   restart: async (args) => (await import("./restart.ts")).benchRestart(args),
+  restore: async (args) => (await import("./restore.ts")).benchRestore(args),
   scale: async (args) => (await import("./scale.ts")).benchScale(args),
   scrub: async (args) => (await import("./scrub.ts")).benchScrub(args),
   simulator: async () => (await import("./simulator.ts")).benchSimulator(),

@@ -304,7 +304,8 @@ export class StoreOperations implements FileDigests {
     const budget = new TurnBudget(this.#state.clock, ROWS_PER_TURN)
     // This is the same limit as for mutations from clients.
     const limitBytes = this.#state.options.commitlogSegmentBytes / 2
-    for (const next of mutationsOf(this.#state.disk, this.#snapshots.folder(name, from), info, schema, limitBytes)) {
+    const folder = this.#snapshots.folder(name, from)
+    for (const next of mutationsOf(this.#state.disk, [{ folder, info }], schema, limitBytes)) {
       if (next !== null) await apply(next.mutation)
       rows += next?.items ?? 0
       await budget.spend(next?.items ?? 1, next?.mutation.length ?? 0)

@@ -50,12 +50,17 @@ export async function runBackupCommand(args: readonly string[]): Promise<void> {
 export async function runRestoreCommand(args: readonly string[]): Promise<void> {
   await commandOf("restore", "restore a backup into a new cluster of any size")
     .option("--replication-factor <count>", "for every keyspace, in each data centre (default: as in the backup)")
-    .action((directory: string, options: Target & { replicationFactor?: string }) =>
+    .option(
+      "--hosts <list>",
+      "admin address:port of the nodes to send rows to, comma separated (default: each node that responds on --port)",
+    )
+    .action((directory: string, options: Target & { replicationFactor?: string; hosts?: string }) =>
       run(async () => {
         const { gaps } = readManifest(directory)
         if (gaps !== undefined) process.stderr.write(gapsWarning(gaps))
-        const { rows, manifest } = await restoreBackup(options, directory, options.replicationFactor ?? null)
-        console.log(`Restored the backup of ${manifest.takenAt}: ${rows} rows, counting each replica's copy`)
+        const hosts = options.hosts === undefined ? null : parseHosts(options.hosts, options.port)
+        const { rows, manifest } = await restoreBackup(options, directory, options.replicationFactor ?? null, hosts)
+        console.log(`Restored the backup of ${manifest.takenAt}: ${rows} rows`)
         for await (const view of verifyViews(options, manifest)) console.log(`Built and verified ${view}`)
       }),
     )
@@ -73,13 +78,7 @@ function commandOf(name: string, description: string): Command {
 
 /** Returns the admin endpoints to contact: those in `--hosts`, or else each member's address with `--port`. */
 async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Promise<Target[]> {
-  if (hosts !== undefined) {
-    if (hosts.split(",").some((text) => text.trim() === "")) throw new Error("--hosts has an empty address")
-    return hosts
-      .split(",")
-      .map((text) => parseEndpoint(text, Number(port)))
-      .map((each) => ({ host: each.address, port: String(each.port) }))
-  }
+  if (hosts !== undefined) return parseHosts(hosts, port)
   const { members, self } = await statusOf({ host, port }).catch((error: unknown) => {
     throw error instanceof UnreachableError ? new Error(`${error.message}. Name a node that is up with -h`) : error
   })
@@ -91,4 +90,12 @@ async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Pr
   }
   const contactedAddress = members.find(({ hostId }) => hostId === self)?.address
   return [...addresses].map((address) => ({ host: address === contactedAddress ? host : address, port }))
+}
+
+function parseHosts(hosts: string, defaultPort: string): Target[] {
+  if (hosts.split(",").some((text) => text.trim() === "")) throw new Error("--hosts has an empty address")
+  return hosts
+    .split(",")
+    .map((text) => parseEndpoint(text, Number(defaultPort)))
+    .map(({ address, port }) => ({ host: address, port: String(port) }))
 }

@@ -1,58 +1,71 @@
-// Restores a backup into a new cluster of any size, through one of its nodes.
+// Restores a backup into a new cluster of any size.
 //
 // 1. Read every file once, so that a damaged backup is detected before anything changes.
 // 2. Create the tables (node/admin/restore-controls.ts).
-// 3. Write the contents of each SSTable at consistency ALL, keeping the original timestamps, deletions and expiry
-//    times. This is idempotent: the replicas' copies merge, and an interrupted restore can be run again.
+// 3. Merge the files of all replicas, and send each row to one of its owners, which writes it at consistency ALL with
+//    the original timestamps, deletions and expiry times. This is idempotent, so an interrupted restore can be run again.
 // 4. Create the views and roles. Views are built from their base tables and then verified.
 import { dialectConflict } from "../../data/dialect-conflict.ts"
 import { DEFAULT_DIALECT } from "../../data/dialect.ts"
 import { setTimeout } from "node:timers/promises"
 import { type RequiredRelease, requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import type { JobStatus } from "../../coordinator/views/jobs/job-status.ts"
-import { resolveTable } from "../../data/resolve-schema.ts"
-import type { RowMutation } from "../../data/row-parts.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
-import { parseToken } from "../../data/token.ts"
-import type { Token } from "../../data/topology.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
-import { RealDisk } from "../../runtime/real/real-disk.ts"
-import { mutationsOf } from "../../storage/snapshot-rows.ts"
-import { type Parameters, type Target, askNode } from "../../node/admin/admin-client.ts"
-import { type BackupManifest, partsOf, readManifest } from "../../node/admin/backup-manifest.ts"
+import { type Parameters, type Target, UnreachableError, askNode } from "../../node/admin/admin-client.ts"
+import { type BackupManifest, readManifest } from "../../node/admin/backup-manifest.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import type { BackupRing } from "../../node/admin/backup-ring.ts"
+import { checkedTables } from "./backup-rows.ts"
+import { adminEndpoints, routesOf } from "./restore-routes.ts"
+import { sendRows } from "./send-rows.ts"
 
-/** The size at which rows are split into mutations. Any node accepts it, regardless of its commit log segment size. */
-const MUTATION_BYTES = 512 * 1024
-const REQUEST_BYTES = 128 * 1024
 const POLL_MS = 100
 
 export interface RestoreResult {
-  /** The number of rows written, counting each replica's copy separately. */
+  /** The number of rows and tombstones written, after the replicas' copies were merged. */
   readonly rows: number
   readonly manifest: BackupManifest
 }
 
 /**
  * Restores the backup in `directory`. `replicationFactor` overrides the factor of every keyspace; null keeps the
- * factors in the backup. Throws an Error whose message is meant for the user.
+ * factors in the backup. `hosts` lists further nodes to send rows to; null tries all members. Throws an Error whose
+ * message is meant for the user.
  */
 export async function restoreBackup(
   target: Target,
   directory: string,
   replicationFactor: string | null,
+  hosts: readonly Target[] | null = null,
 ): Promise<RestoreResult> {
   const manifest = readManifest(directory)
-  let rows = 0
-  for (const { items } of mutationsIn(directory, manifest)) rows += items
+  const tables = checkedTables(directory, manifest)
   const factor: Parameters = replicationFactor === null ? [] : [["replication-factor", replicationFactor]]
   const definitions = Buffer.from(JSON.stringify({ schema: manifest.schema, roles: manifest.roles }))
   await checkKnowsDialects(target, manifest)
   await checkUpgraded(target, requiredRelease(manifest.schema))
-  await askNode(target, "restoretables", factor, definitions)
-  for (const body of toRequestBodies(mutationsIn(directory, manifest))) await askNode(target, "restorerows", [], body)
+  const endpoints = await adminEndpoints(target, hosts)
+  const { ring } = await askNode(target, "restoretables", factor, definitions)
+  // A node of an older release does not report the ring, and receives all rows.
+  const routes = ring === undefined ? null : routesOf(ring as BackupRing, endpoints)
+  const rows = await sendRows(
+    tables,
+    (keyspace) => routes?.get(keyspace) ?? (() => target),
+    (to, batch) => sendBatch(to, target, batch),
+  )
   await askNode(target, "restorerest", factor, definitions)
   return { rows, manifest }
+}
+
+/** If the connection fails, as when a node closes an idle one at that moment, sends the batch to `fallback`. */
+async function sendBatch(target: Target, fallback: Target, batch: Buffer): Promise<void> {
+  try {
+    await askNode(target, "restorerows", [], batch)
+  } catch (error) {
+    if (!(error instanceof UnreachableError)) throw error
+    await askNode(fallback, "restorerows", [], batch)
+  }
 }
 
 /** Throws if the target's release is too old for a view in the backup. An upgraded node checks the other members. */
@@ -108,38 +121,4 @@ export async function* verifyViews(target: Target, { schema }: BackupManifest): 
     }
     yield view
   }
-}
-
-/** Reads all SSTables of the backup as mutations, limited to each node's `ownedRanges` if the manifest has them. */
-function* mutationsIn(directory: string, { nodes }: BackupManifest): Generator<RowMutation> {
-  const disk = new RealDisk()
-  for (const node of nodes) {
-    for (const { folder, info } of partsOf(directory, [node])) {
-      const ranges = node.ownedRanges
-        ?.filter(({ keyspace }) => keyspace === info.table.keyspace)
-        .map(({ start, end }) => ({ start: manifestToken(start), end: manifestToken(end) }))
-      for (const next of mutationsOf(disk, folder, info, resolveTable(info.table), MUTATION_BYTES, ranges))
-        if (next !== null) yield next
-    }
-  }
-}
-
-function manifestToken(text: string): Token {
-  const token = parseToken(text)
-  if (token === null) throw new Error(`Invalid token '${text}' in backup.json`)
-  return token
-}
-
-/** Concatenates mutations into request bodies of about REQUEST_BYTES. */
-function* toRequestBodies(mutations: Iterable<RowMutation>): Generator<Buffer> {
-  const gathered: Buffer[] = []
-  let bytes = 0
-  for (const { mutation } of mutations) {
-    gathered.push(Buffer.from(mutation))
-    bytes += mutation.length
-    if (bytes < REQUEST_BYTES) continue
-    yield Buffer.concat(gathered.splice(0))
-    bytes = 0
-  }
-  if (bytes > 0) yield Buffer.concat(gathered)
 }

@@ -4,12 +4,13 @@ import { globSync, readFileSync, writeFileSync } from "node:fs"
 import type { Client } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
 import { restoreBackup } from "../../cli/backup/restore-backup.ts"
+import { adminEndpoints } from "../../cli/backup/restore-routes.ts"
 import { takeBackup } from "../../cli/backup/take-backup.ts"
 import { askNode } from "../../node/admin/admin-client.ts"
 import { FIRST_ADDRESS, startCluster } from "./cluster.ts"
 import { belvedere, temporaryDirectory } from "./launcher.ts"
 
-const [BEFORE, AFTER] = (process.env["BACKUP_SIZES"] ?? "2,1").split(",").map(Number) as [number, number]
+const [BEFORE, AFTER] = (process.env["BACKUP_SIZES"] ?? "2,3").split(",").map(Number) as [number, number]
 const FIRST = { host: FIRST_ADDRESS, port: "7199" }
 
 async function rowsOf(client: Client, selection: string): Promise<string[]> {
@@ -82,16 +83,19 @@ test("backup and restore", async () => {
 
   cluster = await startCluster({ nodes: AFTER })
   client = await cluster.client(1)
-  const factor = String(Math.min(AFTER, 3))
+  const factor = String(Math.min(AFTER, 2))
   await expect(restoreBackup(FIRST, path, "9")).rejects.toThrow("choose a --replication-factor")
   const file = globSync(`${path}/*/*/*.sst`).at(-1)!
   const whole = readFileSync(file)
   writeFileSync(file, whole.with(20, whole[20]! ^ 1))
   await expect(restoreBackup(FIRST, path, factor)).rejects.toThrow(file)
   writeFileSync(file, whole)
+  expect((await adminEndpoints(FIRST, null)).size).toBe(AFTER)
+  expect([...(await adminEndpoints(FIRST, [FIRST])).values()]).toEqual([FIRST])
   // Create the state that an interrupted restore leaves behind.
   await askNode(FIRST, "restoretables", [["replication-factor", factor]], readFileSync(`${path}/backup.json`))
-  expect(await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", factor, path)).toMatchObject({
+  const restore = await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", factor, path)
+  expect(restore).toMatchObject({
     code: 0,
     error: "",
     out: expect.stringContaining("Built and verified wide.by_v") as string,
@@ -99,6 +103,8 @@ test("backup and restore", async () => {
   await expect.poll(() => stableRows(client), { timeout: 20_000 }).toEqual(stable)
   const chain = await rowsOf(client, "n FROM thin.chain")
   expect(chain.length).toBeGreaterThan(0)
+  // Each counts once: seven rows and a range tombstone in wide.t, a counter and a name.
+  expect(restore.out).toContain(`: ${chain.length + 10} rows\n`)
   expect(chain).toEqual(
     Array.from({ length: chain.length / 2 }, (_, n) => [`{"n": ${n + 1}}`, `{"n": ${-n - 1}}`])
       .flat()

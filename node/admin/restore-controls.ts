@@ -24,6 +24,7 @@ import {
 import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
 import { completed } from "../../runtime/completed.ts"
 import type { BackupManifest } from "./backup-manifest.ts"
+import { backupRing } from "./backup-ring.ts"
 import { OperationError } from "./member-operations.ts"
 import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
@@ -33,10 +34,12 @@ import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantic
 
 /**
  * The gc_grace_seconds of a table while it is being restored. No tombstone may be purged during that time, because the
- * data it deletes may arrive later, from another file.
+ * data it deletes may arrive later, in another batch.
  */
 const LOADING_GRACE_SECONDS = 1_000_000_000
 const APPLY_TIMEOUT_MS = 30_000
+/** Thousands of rows queue at once. With a client's timeout, a slow replica would also get their hints and retries. */
+const BATCH_TIMEOUT_MS = 30_000
 
 type Definitions = Pick<BackupManifest, "schema" | "roles">
 
@@ -45,11 +48,11 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
   restorecheck: () => ({ featureLevel: OWN_FEATURE_LEVEL, checksDialect: true }),
   restoretables: async (node, parameters, body) => {
     const { now, schema, isBegun } = await planOf(node, parameters, body)
-    if (isBegun) return
-    if (now.schemaDescriptor.nextTableId !== FIRST_USER_TABLE || now.schemaDescriptor.keyspaces.some(isUserKeyspace)) {
-      throw new OperationError("A backup is restored into a new cluster: this one has keyspaces, or has had tables")
+    if (!isBegun) {
+      checkIsNew(now.schemaDescriptor)
+      await proposeAndWait(node, { kind: "schema", expected: now.schemaEpoch, schema: forLoading(schema) })
     }
-    await proposeAndWait(node, { kind: "schema", expected: now.schemaEpoch, schema: forLoading(schema) })
+    return { ring: backupRing(node.metadata.current()) }
   },
   restorerows: async (node, _, body) => {
     const { schema } = node.metadata.current()
@@ -69,7 +72,8 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
     } catch (error) {
       throw error instanceof RequestError ? new OperationError(error.message) : error
     }
-    await Promise.all(mutations.map((each) => write(node, schema.tableById(firstTable(each))?.keyspace ?? "", each)))
+    const byKeyspace = Map.groupBy(mutations, (each) => schema.tableById(firstTable(each))?.keyspace ?? "")
+    await Promise.all([...byKeyspace].map(([keyspace, group]) => write(node, keyspace, group)))
   },
   restorerest: async (node, parameters, body) => {
     const { now, schema, roles, isBegun } = await planOf(node, parameters, body)
@@ -131,6 +135,11 @@ function withViewRules(schema: SchemaDescriptor, metadata: ClusterMetadata): Sch
     throw new OperationError(outdatedMessage(outdated, `Restoring table ${keeping.keyspace}.${keeping.name}`))
   }
   return withoutLongKeys(schema)
+}
+
+function checkIsNew({ nextTableId, keyspaces }: SchemaDescriptor): void {
+  if (nextTableId === FIRST_USER_TABLE && !keyspaces.some(isUserKeyspace)) return
+  throw new OperationError("A backup is restored into a new cluster: this one has keyspaces, or has had tables")
 }
 
 /** Validates the ids in the backup, because they become the directory names of tables and indexes on every node. */
@@ -208,8 +217,18 @@ async function proposeAndWait({ metadata, ports: { clock } }: NodeParts, what: C
   await metadata.waitForAll(await metadata.propose(what), clock.monotonicMs() + APPLY_TIMEOUT_MS)
 }
 
-function write({ coordinator, ports: { clock } }: NodeParts, keyspace: string, mutation: Buffer): Promise<void> {
+function write(
+  { coordinator, ports: { clock } }: NodeParts,
+  keyspace: string,
+  mutations: readonly Buffer[],
+): Promise<void> {
+  const bytes = Buffer.concat(mutations)
   return retriedWrite(clock, "Run the restore again when all nodes are up", () =>
-    completed((done) => coordinator.write(keyspace, mutation, 1, CONSISTENCY.all, "SIMPLE", { done })),
+    completed((done) =>
+      coordinator.write(keyspace, bytes, mutations.length, CONSISTENCY.all, "SIMPLE", {
+        done,
+        deadlineMs: clock.monotonicMs() + BATCH_TIMEOUT_MS,
+      }),
+    ),
   )
 }

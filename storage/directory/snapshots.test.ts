@@ -3,13 +3,15 @@
 // taken.
 import { expect, test } from "vitest"
 import { type Simulation, type SimulatedProcess, createSimulation } from "../../runtime/simulated/simulation.ts"
+import type { ReadFile } from "../../runtime/disk.ts"
 import { run as compact } from "../jobs/compact.ts"
 import { run as flush } from "../jobs/flush.ts"
 import { type VerifiedFile, run as verify } from "../jobs/verify.ts"
 import { openStore } from "../open-store.ts"
-import { SnapshotError } from "./snapshots.ts"
+import { SnapshotError, type SnapshotInfo } from "./snapshots.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
-import { mutationsOf } from "../snapshot-rows.ts"
+import { tokenOf } from "../../data/token.ts"
+import { type SnapshotPart, mutationsOf } from "../snapshot-rows.ts"
 import type { Store } from "../store.ts"
 import { COLUMN, TextSink, commandOf, deletionAt, mutationOf, simplePut, slice, testTable } from "../testing.ts"
 
@@ -122,7 +124,7 @@ async function restored(simulation: Simulation, name: string): Promise<string> {
   const info = store.operations.listSnapshots().find((each) => each.name === name)
   if (info === undefined) throw new Error(`no snapshot ${name}`)
   await settle(simulation, store.truncate(1000))
-  for (const next of mutationsOf(process.disk, `data/snapshots/${name}/1000`, info, TABLE, 1 << 20))
+  for (const next of mutationsOf(process.disk, [{ folder: `data/snapshots/${name}/1000`, info }], TABLE, 1 << 20))
     if (next !== null) void store.apply(next.mutation, "stream", null)
   const found = contents(store)
   simulation.kill(1)
@@ -361,4 +363,54 @@ test("verify reports the file and offset of the damage", async () => {
     expect((await verified()).problem, `a bit flipped at ${offset}`).toContain(`${path} at offset `)
     disk.corrupt(path, offset)
   }
+})
+
+test("the snapshots of many nodes merge into one copy of each row, with few files open", async () => {
+  const simulation = simulate()
+  const process = simulation.start(1)
+  const store = (await settle(simulation, open(process))) as Store
+  const fill = async (mutations: readonly Buffer[]): Promise<string> => {
+    await settle(simulation, store.truncate(1000))
+    for (const mutation of mutations) void store.apply(mutation, "stream", null)
+    store.writeOut()
+    return contents(store)
+  }
+  const keys = Array.from({ length: 600 }, (_, key) => `k${key}`)
+  const highOf = (key: string): number => tokenOf(Buffer.from(key)).high
+  const parts: SnapshotPart[] = []
+  const owned: Buffer[] = []
+  for (let node = 0; node < 16; node++) {
+    // The ring has 32 ranges with three replicas each, and no two replicas agree.
+    const held = keys.filter((key) => ((highOf(key) >>> 27) + node) % 16 < 3)
+    const written = held.map((key, index) =>
+      index % 5 === 0
+        ? mutationOf({ key, rows: [{ clustering: 0, timestamp: node + 1, deletion: node + 1 }] })
+        : simplePut(key, 0, node + 1, `v${node}`),
+    )
+    await fill(written)
+    const name = `node${node}`
+    await settle(simulation, take(name)(store, nothingExpected()))
+    const info = store.operations.listSnapshots().find((each) => each.name === name) as SnapshotInfo
+    // The node with the newest rows has given up half of the ring.
+    const ranges = node === 15 ? [{ start: { high: 0, low: 0 }, end: { high: 2 ** 31 - 1, low: 0 } }] : undefined
+    parts.push({ folder: `data/snapshots/${name}/1000`, info, ranges })
+    owned.push(...written.filter((_, index) => ranges === undefined || highOf(held[index] as string) >= 0))
+  }
+  let openFiles = 0
+  let maxFiles = 0
+  const readFile = (path: string): ReadFile => {
+    const file = process.disk.readFile(path)
+    const close = file.close.bind(file)
+    maxFiles = Math.max(maxFiles, ++openFiles)
+    file.close = () => {
+      openFiles--
+      close()
+    }
+    return file
+  }
+  const merged: Buffer[] = []
+  for (const next of mutationsOf({ readFile }, parts, TABLE, 1 << 20))
+    if (next !== null) merged.push(Buffer.from(next.mutation))
+  expect({ rows: merged.length, openFiles, maxFiles }).toEqual({ rows: keys.length, openFiles: 0, maxFiles: 4 })
+  expect(await fill(merged)).toBe(await fill(owned))
 })
