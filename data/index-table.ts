@@ -25,7 +25,8 @@
 // Drawbacks: the partition key is repeated in each of its entries, and a stale entry stays until the index sweeper
 // (coordinator/indexes/index-sweeper.ts) finds it.
 import { Buffer } from "../runtime/pure.ts"
-import { writeInt32 } from "./bytes.ts"
+import { copyOf, readInt32, readUint32, writeInt32 } from "./bytes.ts"
+import { componentEnd } from "./comparator.ts"
 import type { CqlType } from "./cql-type.ts"
 import { isMultiCell } from "./cql-type.ts"
 import { decodeClustering, encodeClustering } from "./row-format.ts"
@@ -270,10 +271,20 @@ function writeValue(out: Buffer, at: number, value: Uint8Array): number {
   return at + 4 + value.length
 }
 
-/** Decodes the location from an entry's clustering. The byte fields point into `clustering`. */
-export function decodeEntry(clustering: Uint8Array): EntryPosition {
-  const [, , token, key, row] = decodeClustering(clustering) as [Buffer, Buffer, Buffer, Buffer, Buffer]
-  return { token: { high: token.readInt32BE(0), low: token.readUInt32BE(4) }, key, clustering: row }
+/** Decodes the location from the entry's clustering that starts at `at`. The byte fields are copies. */
+export function decodeEntry(bytes: Uint8Array, at = 0): EntryPosition {
+  const tokenAt = componentEnd(bytes, componentEnd(bytes, at))
+  const keyAt = componentEnd(bytes, tokenAt)
+  return {
+    token: { high: readInt32(bytes, tokenAt + 4), low: readUint32(bytes, tokenAt + 8) },
+    key: copyValue(bytes, keyAt),
+    clustering: copyValue(bytes, componentEnd(bytes, keyAt)),
+  }
+}
+
+function copyValue(bytes: Uint8Array, at: number): Buffer {
+  const end = componentEnd(bytes, at)
+  return end === at + 4 ? NO_BYTES : copyOf(bytes, at + 4, end)
 }
 
 /**

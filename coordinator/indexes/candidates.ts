@@ -40,11 +40,12 @@ export class Candidate {
    */
   #lastKept: Buffer | null = null
 
-  constructor(command: ReadCommand, sizes: InternalSizes, token: Token, key: Uint8Array) {
+  /** The candidate keeps `key`, which must not be borrowed. */
+  constructor(command: ReadCommand, sizes: InternalSizes, token: Token, key: Buffer) {
     this.#command = command
     this.#sizes = sizes
     this.token = token
-    this.key = Buffer.from(key)
+    this.key = key
     const { after } = command
     if (after === null || comparePartitions(after.token, after.key, token, this.key) !== 0) return
     this.after = after.clustering
@@ -77,6 +78,7 @@ export class Candidate {
 
   /** The distinct clusterings to look up that follow `after`, in read order. */
   points(): Buffer[] {
+    if (this.#points.length === 0) return []
     const { after } = this
     const sorted = this.#points
       .filter((point) => after === null || this.#compare(point, after) > 0)

@@ -4,6 +4,7 @@
 // their live entries.
 import type { Consistency, RequestError } from "../../cql/errors.ts"
 import { ReadTimeoutError, UnavailableError } from "../../cql/errors.ts"
+import { copyOf } from "../../data/bytes.ts"
 import {
   type EntryPosition,
   decodeEntry,
@@ -14,16 +15,11 @@ import {
   shardToken,
 } from "../../data/index-table.ts"
 import type { RowSink } from "../../data/local-store.ts"
-import {
-  type ClusteringSlice,
-  type IndexSearch,
-  NO_LIMIT,
-  type ReadCommand,
-  type ReadClauses,
-} from "../../data/read-command.ts"
+import { type IndexSearch, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
+import { MIN_TOKEN, equalTokens } from "../../data/token.ts"
 import type { Placement, Token, TokenRange } from "../../data/topology.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import { Buffer, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { caughtUpOr } from "../requests/catch-up.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
@@ -34,6 +30,7 @@ import { type MergeResult, mergeResponses } from "../reads/read-merge.ts"
 import { chooseReplicas } from "../reads/read-replicas.ts"
 import type { ReplicaLatency } from "../reads/replica-latency.ts"
 import { type ResponsePartition, readResponse } from "../reads/response-reader.ts"
+import { isLocalReadEnough } from "./lookup-reader.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 
@@ -44,22 +41,17 @@ export interface EntrySearchDeps {
   readonly latency: ReplicaLatency
 }
 
-export interface EntryQuery extends ReadClauses {
+/** What all entry searches of one index read have in common. */
+export interface SearchContext {
+  /** The command for the base table. */
+  readonly command: ReadCommand
   readonly search: IndexSearch
-  readonly nowSeconds: number
   readonly consistency: Consistency
-  /** The replicas whose entries are searched. */
-  readonly placement: Placement
-  /** Whether this node's entries alone satisfy the consistency level. */
-  readonly isLocal: boolean
-  /** The partitions (shards) of the index's hidden table to read. */
-  readonly target: ReadCommand["target"]
-  readonly slices: readonly ClusteringSlice[]
-  readonly after: ReadCommand["after"]
-  /** The entry limit of the first round. It doubles with each further round, up to `indexCommandEntries`. */
-  readonly batch: number
   readonly trace: Trace | null
 }
+
+/** The part of the index's hidden table to read. `limit` is that of the first round, and doubles with each round. */
+export type EntryQuery = Pick<ReadCommand, "target" | "slices" | "after" | "limit">
 
 /** The entries that one round found, and the position at which the next round resumes (null at the end). */
 export interface Round {
@@ -78,72 +70,76 @@ export class EntriesMovedError extends Error {
   }
 }
 
+/** The query for one term in a token range. REQUIRES: the range does not wrap around. */
+export function termQuery({ slices }: IndexSearch, term: Uint8Array, range: TokenRange, limit: number): EntryQuery {
+  const target = { kind: "range", range: shardRange(range) } as const
+  if (equalTokens(range.start, MIN_TOKEN)) return { target, slices, after: null, limit }
+  const shard = shardOf(range.start)
+  const clustering = encodeEntry(term, range.start, NO_BYTES, NO_BYTES)
+  return { target, slices, after: { token: shardToken(shard), key: shardKey(shard), clustering }, limit }
+}
+
+/** One search, on the replicas of `placement`. It finds the live entries round by round, in the hidden table's order. */
 export class EntrySearch {
   readonly #parts: EntrySearchDeps
+  readonly #context: SearchContext
+  readonly #placement: Placement
+  readonly #query: EntryQuery
+  #limit: number
 
-  constructor(parts: EntrySearchDeps) {
+  constructor(parts: EntrySearchDeps, context: SearchContext, placement: Placement, query: EntryQuery) {
     this.#parts = parts
+    this.#context = context
+    this.#placement = placement
+    this.#query = query
+    this.#limit = query.limit
   }
 
   /**
-   * The target and start position of a search for one term in a token range. REQUIRES: the range does not wrap around.
+   * Reads the first round, or the one that resumes at `after`. Rejects with a RequestError, or with EntriesMovedError if
+   * token ownership has changed.
    */
-  startOf(term: Uint8Array, range: TokenRange): Pick<EntryQuery, "target" | "after"> {
-    const shard = shardOf(range.start)
-    const after = {
-      token: shardToken(shard),
-      key: shardKey(shard),
-      clustering: encodeEntry(term, range.start, NO_BYTES, NO_BYTES),
+  async round(after: ReadCommand["after"] = this.#query.after): Promise<Round> {
+    const { view, deps } = this.#parts
+    const { command: base, search, consistency, trace } = this.#context
+    const { table } = search.index
+    // If ownership has changed since the read began, the former owners may already have cleaned up the range.
+    if (view.snapshot().placement(table.keyspace, 0, 0).since !== this.#placement.since)
+      throw new EntriesMovedError(new ReadTimeoutError(consistency, 1, 1, false))
+    const command: ReadCommand = {
+      table,
+      nowSeconds: base.nowSeconds,
+      deadlineMs: base.deadlineMs,
+      bypassesCache: base.bypassesCache,
+      target: this.#query.target,
+      slices: this.#query.slices,
+      reversed: false,
+      limit: Math.min(this.#limit, deps.sizes.indexCommandEntries),
+      perPartitionLimit: NO_LIMIT,
+      after,
     }
-    return { target: { kind: "range", range: shardRange(range) }, after }
+    this.#limit = 2 * command.limit
+    if (!isLocalReadEnough(view, table.keyspace, this.#placement, consistency))
+      return deps.router.tracing.run(trace, () => this.#readReplicas(command))
+    const sink = new EntrySink(command.limit, deps.sizes.indexSortedBytes)
+    const reading = deps.router.tracing.run(trace, () => deps.store.read(command, sink))
+    if (isPromise(reading)) await reading
+    return sink
   }
 
-  /**
-   * Yields the live entries round by round, in the hidden table's order. Rejects with a RequestError, or with
-   * EntriesMovedError if token ownership changes.
-   */
-  async *search(query: EntryQuery): AsyncGenerator<Round, void> {
-    const { indexCommandEntries } = this.#parts.deps.sizes
-    let after = query.after
-    let limit = Math.min(query.batch, indexCommandEntries)
-    do {
-      // If ownership has changed since the read began, the former owners may already have cleaned up the range.
-      if (
-        this.#parts.view.snapshot().placement(query.search.index.table.keyspace, 0, 0).since !== query.placement.since
-      ) {
-        throw new EntriesMovedError(new ReadTimeoutError(query.consistency, 1, 1, false))
-      }
-      const command: ReadCommand = {
-        table: query.search.index.table,
-        nowSeconds: query.nowSeconds,
-        deadlineMs: query.deadlineMs,
-        bypassesCache: query.bypassesCache,
-        target: query.target,
-        slices: query.slices,
-        reversed: false,
-        limit,
-        perPartitionLimit: NO_LIMIT,
-        after,
-      }
-      const round: Round = await this.#parts.deps.router.tracing.run(query.trace, () =>
-        query.isLocal ? this.#readHere(command) : this.#readReplicas(command, query),
-      )
+  /** Yields all rounds. */
+  async *rounds(): AsyncGenerator<Round, void> {
+    for (let round = await this.round(); ; round = await this.round(round.after)) {
       yield round
-      after = round.after
-      limit = Math.min(2 * limit, indexCommandEntries)
-    } while (after !== null)
+      if (round.after === null) return
+    }
   }
 
-  async #readHere(command: ReadCommand): Promise<Round> {
-    const sink = new EntrySink(command.limit, this.#parts.deps.sizes.indexSortedBytes)
-    await this.#parts.deps.store.read(command, sink)
-    return { positions: sink.positions, after: sink.after }
-  }
-
-  async #readReplicas(command: ReadCommand, { consistency, placement }: EntryQuery): Promise<Round> {
+  async #readReplicas(command: ReadCommand): Promise<Round> {
+    const { consistency } = this.#context
     const { view, latency, deps, exchanges } = this.#parts
     const { epoch } = view.snapshot()
-    const replicas = chooseReplicas(view, latency, command.table.keyspace, placement.read, consistency)
+    const replicas = chooseReplicas(view, latency, command.table.keyspace, this.#placement.read, consistency)
     if (replicas instanceof UnavailableError) throw replicas
     const { exchange, error } = await new Promise<{ exchange: ReadExchange; error: RequestError | null }>((resolve) => {
       exchanges.start(command, consistency, replicas, false, {
@@ -183,37 +179,32 @@ function roundOf({ partitions, isCut, cutAt }: MergeResult): Round {
 }
 
 /** Collects the live entries of one read. */
-class EntrySink implements RowSink {
+class EntrySink implements RowSink, Round {
   readonly positions: EntryPosition[] = []
+  /** The position at which to resume if the row or byte limit was reached, otherwise null. */
+  after: ReadCommand["after"] = null
   readonly #limit: number
   #bytesLeft: number
-  #token: Token = { high: 0, low: 0 }
-  #key: Uint8Array = NO_BYTES
-  #last: Buffer = NO_BYTES
+  #shard = 0
 
   constructor(limit: number, maxBytes: number) {
     this.#bytesLeft = maxBytes
     this.#limit = limit
   }
 
-  /** The position at which to resume if the row or byte limit was reached, otherwise null. */
-  get after(): ReadCommand["after"] {
-    if (this.positions.length < this.#limit && this.#bytesLeft > 0) return null
-    return { token: this.#token, key: this.#key, clustering: this.#last }
-  }
-
-  partition(token: Token, key: Uint8Array): void {
-    this.#token = token
-    this.#key = Buffer.from(key)
+  partition(token: Token): void {
+    this.#shard = shardOf(token)
   }
   rangeTombstone(): void {}
   row(bytes: Uint8Array, from: number, _to: number, live: boolean): boolean {
     if (!live) return true
-    const source = bytes as Buffer
-    this.#last = Buffer.from(source.subarray(clusteringStart(from), clusteringEnd(source, from)))
-    this.positions.push(decodeEntry(this.#last))
-    this.#bytesLeft -= this.#last.length
-    return this.#bytesLeft > 0
+    const start = clusteringStart(from)
+    const end = clusteringEnd(bytes as Buffer, from)
+    this.positions.push(decodeEntry(bytes, start))
+    this.#bytesLeft -= end - start
+    if (this.positions.length < this.#limit && this.#bytesLeft > 0) return true
+    this.after = { token: shardToken(this.#shard), key: shardKey(this.#shard), clustering: copyOf(bytes, start, end) }
+    return false
   }
   partitionEnd(): void {}
 }

@@ -36,13 +36,19 @@ import { TurnBudget } from "../../runtime/turn-budget.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import type { Trace } from "../requests/trace.ts"
 import { FAILURE } from "../requests/failure.ts"
 import { LOCAL_PLACEMENT, type PlacedRange } from "../cluster/placement.ts"
 import { type RingPiece, ringPieces } from "../cluster/ring-pieces.ts"
 import { Candidate, Candidates } from "./candidates.ts"
-import { EntriesMovedError, type EntryQuery, EntrySearch, type EntrySearchDeps, type Round } from "./entry-search.ts"
-import { LookupReader, type PlainRead, isLocalReadEnough } from "./lookup-reader.ts"
+import {
+  EntriesMovedError,
+  EntrySearch,
+  type EntrySearchDeps,
+  type Round,
+  type SearchContext,
+  termQuery,
+} from "./entry-search.ts"
+import { LookupReader, type PlainRead } from "./lookup-reader.ts"
 import { RowLookups, prefixSlice } from "./row-lookups.ts"
 
 /** The number of subranges of the ring that are searched concurrently. */
@@ -59,24 +65,19 @@ interface PartitionKey {
 
 /** An entry search whose first round has already been requested. */
 interface BegunSearch {
-  readonly first: Promise<IteratorResult<Round, void>>
-  readonly rest: AsyncGenerator<Round, void>
+  readonly first: Promise<Round>
+  readonly entries: EntrySearch
 }
 
 /** The state of one index read. */
-interface IndexRead {
-  readonly command: ReadCommand
-  readonly search: IndexSearch
-  readonly consistency: Consistency
+interface IndexRead extends SearchContext {
   readonly rows: RowLookups
   readonly budget: TurnBudget
-  readonly trace: Trace | null
 }
 
 export class IndexReads {
   readonly #deps: CoordinatorDeps
   readonly #view: ClusterView
-  readonly #entries: EntrySearch
   readonly #parts: EntrySearchDeps
   readonly #read: PlainRead
   /** The result of `simplified` for the ring that each placement belongs to. */
@@ -86,7 +87,6 @@ export class IndexReads {
     this.#parts = parts
     this.#deps = parts.deps
     this.#view = parts.view
-    this.#entries = new EntrySearch(parts)
     this.#read = read
   }
 
@@ -156,36 +156,16 @@ export class IndexReads {
   #begin(read: IndexRead, { range, placement }: RingPiece): BegunSearch | null {
     const { command, search } = read
     if (search.term === null || !this.#isBuilt(read, placement)) return null
-    const batch = this.#firstBatch(read)
-    const part = partToRead(command, range)
-    const rest = this.#entries.search({
-      ...this.#query(read, placement),
-      ...this.#entries.startOf(search.term, part),
-      batch,
-    })
-    const first = rest.next()
+    const query = termQuery(search, search.term, partToRead(command, range), this.#firstBatch(read))
+    const entries = new EntrySearch(this.#parts, read, placement, query)
+    const first = entries.round()
     // The read may finish without awaiting this search, so its failure must not be an unhandled rejection.
     first.catch(() => undefined)
-    return { first, rest }
+    return { first, entries }
   }
 
   #firstBatch({ command }: IndexRead): number {
     return Math.min(Math.max(command.limit, MIN_FIRST_ENTRIES), MAX_FIRST_ENTRIES, this.#deps.sizes.indexCommandEntries)
-  }
-
-  #query(read: IndexRead, placement: Placement): Omit<EntryQuery, "target" | "after" | "batch"> {
-    const { command, search, consistency, trace } = read
-    return {
-      search,
-      trace,
-      nowSeconds: command.nowSeconds,
-      deadlineMs: command.deadlineMs,
-      bypassesCache: command.bypassesCache,
-      consistency,
-      placement,
-      isLocal: isLocalReadEnough(this.#view, command.table.keyspace, placement, consistency),
-      slices: search.slices,
-    }
   }
 
   #pieces(command: ReadCommand, range: TokenRange): readonly RingPiece[] {
@@ -211,7 +191,7 @@ export class IndexReads {
       command,
       search: { term },
     } = read
-    const candidate = new Candidate(command, this.#deps.sizes, token, key)
+    const candidate = new Candidate(command, this.#deps.sizes, token, Buffer.from(key))
     if (term === null || command.table.clustering.length === 0 || !this.#isBuilt(read, placement)) candidate.anyRow()
     else {
       await this.#searchPartition(read, term, candidate, placement).catch((error: unknown) => {
@@ -225,14 +205,13 @@ export class IndexReads {
   async #searchPartition(read: IndexRead, term: Uint8Array, candidate: Candidate, placement: Placement): Promise<void> {
     const shard = shardOf(candidate.token)
     const prefix = Buffer.concat([termPrefix(term), encodeClustering([encodeToken(candidate.token)])])
-    const rounds = this.#entries.search({
-      ...this.#query(read, placement),
+    const entries = new EntrySearch(this.#parts, read, placement, {
       target: { kind: "partition", token: shardToken(shard), key: shardKey(shard) },
       slices: [prefixSlice(prefix)],
       after: null,
-      batch: this.#firstBatch(read),
+      limit: this.#firstBatch(read),
     })
-    for await (const { positions } of rounds) {
+    for await (const { positions } of entries.rounds()) {
       for (const { key, clustering } of positions) {
         if (key.length === 0) candidate.add(ANY_ROW)
         else if (key.equals(candidate.key)) candidate.add(clustering)
@@ -268,8 +247,8 @@ export class IndexReads {
     }
     // The entries of a single term arrive in token order, so each partition is read as soon as its entries are
     // complete.
-    for (let round = await begun.first; round.done !== true; round = await begun.rest.next()) {
-      const { positions, after } = round.value
+    for (let round = await begun.first; ; round = await begun.entries.round(round.after)) {
+      const { positions, after } = round
       candidates.add(positions.filter(({ token }) => rangeContains(part, token.high, token.low)))
       await rows.read(candidates.take(after === null))
       await this.#afterRound(read, positions, candidates.last)
@@ -288,7 +267,7 @@ export class IndexReads {
     placement: Placement,
     candidates: Candidates,
   ): Promise<TokenRange | null> {
-    const { indexCommandEntries: batch, indexSortedEntries, indexSortedBytes } = this.#deps.sizes
+    const { indexCommandEntries: limit, indexSortedEntries, indexSortedBytes } = this.#deps.sizes
     let shard = -1
     let positions: EntryPosition[] = []
     let bytes = 0
@@ -299,8 +278,9 @@ export class IndexReads {
       bytes = 0
     }
     const target = { kind: "range", range: shardRange(part) } as const
-    const rounds = this.#entries.search({ ...this.#query(read, placement), target, after: null, batch })
-    for await (const { positions: found, after } of rounds) {
+    const query = { target, slices: read.search.slices, after: null, limit }
+    const entries = new EntrySearch(this.#parts, read, placement, query)
+    for await (const { positions: found, after } of entries.rounds()) {
       for (const position of found) {
         if (!rangeContains(part, position.token.high, position.token.low)) continue
         const positionShard = shardOf(position.token)

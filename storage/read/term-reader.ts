@@ -50,8 +50,9 @@ export class TermReader {
     const hash = terms.hashOf(start, 0)
     const shards: number[] = []
     for (let shard = shardOf(range.end), first = shardOf(range.start); shard >= first; shard--) {
+      if (!terms.mayContain(shard, hash)) continue
       const { high, low } = shardToken(shard)
-      if (terms.mayContain(shard, hash) && rangeContains(range, high, low)) shards.push(shard)
+      if (rangeContains(range, high, low)) shards.push(shard)
     }
     const out = new ShardsSink(sink)
     const budget = new TurnBudget(this.#state.clock, this.#state.options.rowsPerChunk)

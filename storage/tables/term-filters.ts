@@ -10,9 +10,8 @@ import { allShards } from "../../data/index-table.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { type KeyForm, keyFormOf } from "../../data/types/key-form.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import { BloomFilter } from "../sstable/bloom-filter.ts"
+import { BlockedFilter } from "./blocked-filter.ts"
 
-const FALSE_POSITIVES = 0.01
 const MIN_CAPACITY = 16
 /** A shard with more terms gets no filter, because creating it would hold the event loop for too long. */
 const MAX_TERMS = 200_000
@@ -34,7 +33,7 @@ export class TermFilters {
   /** The value of `TableStore.changes` for which the filters hold. */
   readonly changes: number
   readonly #form: KeyForm | null
-  readonly #filters: (BloomFilter | null)[] = allShards().map(() => null)
+  readonly #filters: (BlockedFilter | null)[] = allShards().map(() => null)
   /** The number of further terms that each filter was sized for. */
   readonly #room: number[] = allShards().map(() => 0)
   readonly #unfilled: number[] = [...allShards()]
@@ -66,7 +65,7 @@ export class TermFilters {
   }
 
   mayContain(shard: number, hash: number): boolean {
-    return this.#filters[shard]?.mayContain(hash, hash) ?? true
+    return this.#filters[shard]?.mayContain(hash) ?? true
   }
 
   /** Records a new entry. A filter that outgrows its size is dropped, to be filled again. */
@@ -78,8 +77,8 @@ export class TermFilters {
       if (++this.#filling.writesSinceStep <= MAX_WRITES_PER_STEP) return
       this.#filling = null
     } else {
-      if (filter === null || filter.mayContain(hash, hash)) return
-      filter.add(hash, hash)
+      if (filter === null || filter.mayContain(hash)) return
+      filter.add(hash)
       this.#room[shard] = (this.#room[shard] as number) - 1
       if (this.#room[shard] > 0) return
       this.#filters[shard] = null
@@ -103,8 +102,8 @@ export class TermFilters {
     this.#filling = null
     if (outcome !== "complete") return
     const capacity = Math.max(2 * hashes.length, MIN_CAPACITY)
-    const filter = BloomFilter.create(capacity, FALSE_POSITIVES)
-    for (const hash of hashes) filter.add(hash, hash)
+    const filter = new BlockedFilter(capacity)
+    for (const hash of hashes) filter.add(hash)
     this.#filters[shard] = filter
     this.#room[shard] = capacity - hashes.length
   }
