@@ -61,10 +61,11 @@ export class RequestTemplate {
         target.write(randomBytes(below).toString("base64url"), at + offset, below, "latin1")
         continue
       }
-      const value = kind === "s" ? this.#sequence++ % below : this.#next() % below
+      const value = kind === "s" ? this.#sequence % below : this.#next() % below
       if (kind === "i") target.writeInt32BE(value, at + offset)
       else writeDigits(target, at + offset + 1, value)
     }
+    this.#sequence++
     target.writeInt32BE(timestampHigh, at + this.#timestampAt)
     target.writeUInt32BE(timestampLow, at + this.#timestampAt + 4)
   }
