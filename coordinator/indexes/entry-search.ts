@@ -3,7 +3,7 @@
 // the ring. The search runs either locally or on several replicas. With several replicas, the result is the union of
 // their live entries.
 import type { Consistency, RequestError } from "../../cql/errors.ts"
-import { ReadTimeoutError, UnavailableError } from "../../cql/errors.ts"
+import { CONSISTENCY, ReadTimeoutError, UnavailableError } from "../../cql/errors.ts"
 import { copyOf } from "../../data/bytes.ts"
 import {
   type EntryPosition,
@@ -21,6 +21,7 @@ import { MIN_TOKEN, equalTokens } from "../../data/token.ts"
 import type { Placement, Token, TokenRange } from "../../data/topology.ts"
 import { Buffer, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
+import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import { caughtUpOr } from "../requests/catch-up.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Trace } from "../requests/trace.ts"
@@ -30,7 +31,6 @@ import { type MergeResult, mergeResponses } from "../reads/read-merge.ts"
 import { chooseReplicas } from "../reads/read-replicas.ts"
 import type { ReplicaLatency } from "../reads/replica-latency.ts"
 import { type ResponsePartition, readResponse } from "../reads/response-reader.ts"
-import { isLocalReadEnough } from "./lookup-reader.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 
@@ -158,6 +158,18 @@ export class EntrySearch {
     }))
     return roundOf(mergeResponses(command, answers))
   }
+}
+
+/** Whether reading this node alone satisfies the consistency level. */
+export function isLocalReadEnough(
+  view: ClusterView,
+  keyspace: string,
+  placement: Placement,
+  consistency: Consistency,
+): boolean {
+  if (placement === LOCAL_PLACEMENT) return true
+  if (consistency === CONSISTENCY.eachQuorum || view.requiredForRead(keyspace, consistency) !== 1) return false
+  return placement.read.includes(view.self)
 }
 
 /**

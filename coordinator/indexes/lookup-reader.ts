@@ -9,15 +9,13 @@ import type { RowSink } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { Placement } from "../../data/topology.ts"
 import type { Buffer, MaybePromise } from "../../runtime/pure.ts"
-import type { ClusterView } from "../cluster/cluster-view.ts"
 import { isSerial } from "../cluster/consistency.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
-import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import type { ReadExchange } from "../reads/read-exchange.ts"
 import { chooseReplicas } from "../reads/read-replicas.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { Trace } from "../requests/trace.ts"
-import type { EntrySearchDeps } from "./entry-search.ts"
+import { type EntrySearchDeps, isLocalReadEnough } from "./entry-search.ts"
 import { lookupResponses } from "./lookup-response.ts"
 
 /** Executes an ordinary read command, without an index. */
@@ -103,18 +101,6 @@ export class LookupReader {
     const { high, low } = target.kind === "partition" ? target.token : target.range.end
     return this.#parts.view.snapshot().placement(table.keyspace, high, low)
   }
-}
-
-/** Whether reading this node alone satisfies the consistency level. */
-export function isLocalReadEnough(
-  view: ClusterView,
-  keyspace: string,
-  placement: Placement,
-  consistency: Consistency,
-): boolean {
-  if (placement === LOCAL_PLACEMENT) return true
-  if (consistency === CONSISTENCY.eachQuorum || view.requiredForRead(keyspace, consistency) !== 1) return false
-  return placement.read.includes(view.self)
 }
 
 /** Returns the responses to the lookups that every replica served, with null where they differ. */
