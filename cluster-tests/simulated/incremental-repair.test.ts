@@ -2,6 +2,7 @@
 import { afterEach, expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { KeptHashes } from "../../coordinator/repair/kept-hashes.ts"
+import { ProofRound } from "../../coordinator/repair/proof-round.ts"
 import { RepairProofs } from "../../coordinator/repair/repair-proofs.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import { MutationWriter } from "../../data/mutation.ts"
@@ -9,7 +10,7 @@ import { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { readResponse } from "../../coordinator/reads/response-reader.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
-import { tokenOf } from "../../data/token.ts"
+import { compareTokens, tokenOf } from "../../data/token.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -74,6 +75,25 @@ function missOnThird(cluster: SimulatedCluster, ...statements: string[]): Promis
   })
 }
 
+/** A partition deletion with a current timestamp, which died long before any cutoff. */
+function oldTombstone(cluster: SimulatedCluster, key: Buffer): Buffer {
+  const now = cluster.simulation.clock.nowMicros()
+  const writer = new MutationWriter()
+  writer.begin(key, 0, key.length)
+  writer.beginUpdate(cluster.table("ks", "t").id)
+  writer.partitionDeletion({ timestampHigh: highOf(now), timestampLow: lowOf(now), localDeletionTime: 1 })
+  writer.endUpdate()
+  return Buffer.from(writer.end())
+}
+
+/** Repairs the range of the key in full, without checking the result. */
+function repairRangeOf(cluster: SimulatedCluster, key: Buffer): Promise<number> {
+  const { repairs } = cluster.node(1).parts
+  const sessions = repairs.sessions({ tables: [cluster.table("ks", "t")], isPrimary: false, range: null })
+  const session = sessions.find(({ range }) => compareTokens(tokenOf(key), range.end) <= 0)!
+  return cluster.wait(repairs.repair(session, { isFull: true, isSlow: false }))
+}
+
 test("only the differing rows are read, also in a wide partition", async () => {
   const cluster = await start()
   await missOnThird(cluster, insert(0, 7, 1), insert(0, 70, 1), insert(150, 150, 1), insert(999, 0))
@@ -125,13 +145,7 @@ test.each<Partial<InternalSizes>>([{}, { repairHashBytes: 1 }, { repairHashRows:
 
 test("a new tombstone that is dated before the cutoff still deletes the old rows of other replicas", async () => {
   const cluster = await start()
-  const now = cluster.simulation.clock.nowMicros()
-  const writer = new MutationWriter()
-  writer.begin(FIRST_KEY, 0, FIRST_KEY.length)
-  writer.beginUpdate(cluster.table("ks", "t").id)
-  writer.partitionDeletion({ timestampHigh: highOf(now), timestampLow: lowOf(now), localDeletionTime: 1 })
-  writer.endUpdate()
-  await cluster.wait(Promise.resolve(cluster.node(3).store.apply(writer.end(), "hint", null)))
+  await cluster.wait(Promise.resolve(cluster.node(3).store.apply(oldTombstone(cluster, FIRST_KEY), "hint", null)))
   await cluster.sleep(1000)
   await restart(cluster, 3)
   expect((await repair(cluster)).mutations).toBe(2)
@@ -155,6 +169,60 @@ test("a replica whose baseline is from an earlier repair is compared in full", a
   confirm.mockRestore()
   await restart(cluster, 3)
   expect((await repair(cluster)).hashed).toBe(3 * ROWS)
+})
+
+test("a baseline that opens only after the scan does not hide a deletion", async () => {
+  const cluster = await start()
+  const { store } = cluster.node(3)
+  const { baselines } = store.operations!
+  const open = vi.spyOn(baselines, "open").mockReturnValueOnce(new Promise(() => {}))
+  vi.spyOn(ProofRound.prototype, "complete").mockImplementationOnce(async function (this: ProofRound) {
+    await store.apply(oldTombstone(cluster, FIRST_KEY), "hint", null)
+    await baselines.open(...open.mock.calls[0]!)
+    return this.complete()
+  })
+  await repairRangeOf(cluster, FIRST_KEY)
+  await cluster.sleep(6000)
+  await restart(cluster, 1)
+  expect((await repair(cluster)).mutations).toBe(2)
+})
+
+test.each([false, true])(
+  "an old tombstone that arrives before the baseline opens is delivered (restart: %s)",
+  async (restarts) => {
+    const cluster = await start()
+    if (restarts) await restart(cluster, 3)
+    const key = Buffer.alloc(4, 1)
+    const { store } = cluster.node(3)
+    const proofs = vi.spyOn(RepairProofs.prototype, "open")
+    vi.spyOn(ProofRound.prototype, "open").mockImplementationOnce(async function (this: ProofRound) {
+      const responses = await this.open()
+      const tombstone = oldTombstone(cluster, key)
+      for (const one of proofs.mock.contexts as RepairProofs[]) one.arriving(tombstone)
+      await store.apply(tombstone, "hint", null)
+      return responses
+    })
+    expect(await repairRangeOf(cluster, key)).toBe(0)
+    await cluster.sleep(6000)
+    await restart(cluster, 1)
+    expect((await repair(cluster)).mutations).toBe(2)
+  },
+)
+
+test.each(["quarantined", "removed"])("old rows that are %s after the baseline opened are restored", async (loss) => {
+  const cluster = await start()
+  const { id } = cluster.table("ks", "t")
+  await run(cluster, 1, insert(0, 7, 1), CONSISTENCY.all)
+  await cluster.wait(cluster.node(3).store.operations!.compact([id]))
+  await restart(cluster, 3)
+  const operations = cluster.node(3).store.operations!
+  vi.spyOn(operations.baselines, "open").mockImplementationOnce(async (...request) => {
+    const baseline = await operations.baselines.open(...request)
+    if (loss === "removed") await operations.cleanUp(id, () => [])
+    else cluster.simulation.disk(3).corrupt(operations.sstablesWith(id, tokenOf(FIRST_KEY))[0]!, 40)
+    return baseline
+  })
+  expect((await repair(cluster)).mutations).toBeGreaterThan(ROWS / 2)
 })
 
 test("while a member is of an older release, leaves are repaired without row hashes", async () => {

@@ -26,6 +26,7 @@
 import { ByteReader } from "../../data/bytes.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import { type RangeDigestSpec, type FileDigests, type LeafDigest, digestRange } from "../../data/range-digest.ts"
+import type { BaselineStore } from "../../data/repair-baseline.ts"
 import type { RowHashing } from "../../data/row-hashes.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
@@ -83,7 +84,7 @@ export interface DigestRequest {
 /**
  * A replica's response. `writes` is an opaque value that changes whenever the range is written or the replica restarts.
  * Of the failures, `late` means that the replica's clock is too far ahead, `tooLarge` that the range takes too long to
- * read, `needsFull` that an incremental comparison could miss a deletion, and `silent` that no response came, perhaps
+ * read, `needsFull` that an incremental comparison could miss a difference, and `silent` that no response came, perhaps
  * because the node is down.
  */
 export type DigestResponse =
@@ -102,6 +103,8 @@ export interface DigestExchangeOptions extends ProofStepDeps, CallDeps {
   readonly kept: KeptHashes
   /** Computes digests from SSTables in a worker thread. Null if the store does not support that. */
   readonly files: FileDigests | null
+  /** Null if the store keeps none. */
+  readonly baselines: BaselineStore | null
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
   readonly waiting: WaitingRequests
@@ -220,7 +223,7 @@ export class DigestExchange {
     { now, cut }: Times,
     timeoutMs: number,
   ): Promise<DigestResponse> {
-    const { clock, reportBug, writesOf, sizes, kept } = this.#options
+    const { clock, reportBug, writesOf, sizes, kept, baselines } = this.#options
     const writes = `${this.#process}:${writesOf(table.id, range)}`
     const isRequesterAhead = now > clock.nowMicros() / 1e6 + CLOCK_ERROR_SECONDS
     const counted = { kind: "digests", digests: [], writes, isRequesterAhead } as const
@@ -244,6 +247,8 @@ export class DigestExchange {
       const digests = await this.#scan(table, spec, isSlow, timeoutMs / 2)
       if (digests === null) return { kind: "tooLarge" }
       if (digests.some(({ hasUnhashedDeaths }) => hasUnhashedDeaths)) return { kind: "needsFull" }
+      // Older data may have been lost since the baseline was offered, even during this scan.
+      if (hashing?.writtenFrom !== undefined && baselines?.holds(table.id, range) !== true) return { kind: "needsFull" }
       if (hashing !== undefined) kept.add(requester, hashing.seed, digests)
       // Check the clock after the scan, since compaction may have purged data at any time during it.
       return clock.nowMicros() / 1e6 > now + CLOCK_ERROR_SECONDS

@@ -16,6 +16,8 @@ export class ProofRound {
   readonly #since: Epoch
   /** The replicas' answers to the first step, or null if one of them did not open the proof. */
   #opened: readonly ProofAnswer[] | null = null
+  /** Their answers to the last step, or null unless all have confirmed. */
+  #confirmed: readonly ProofAnswer[] | null = null
   #responses: readonly DigestResponse[] = []
 
   /** REQUIRES: the session's replicas are the range's owners as of epoch `since`, and `id` is random. */
@@ -45,12 +47,18 @@ export class ProofRound {
    * replica did not take part.
    */
   async complete(): Promise<boolean> {
-    const isProven =
-      this.#opened !== null &&
-      (await this.#step(PROOF_STEP.sync)) !== null &&
-      (await this.#step(PROOF_STEP.confirm)) !== null
-    if (this.#responses.every(({ kind }) => kind === "digests")) return isProven
+    if (this.#opened !== null && (await this.#step(PROOF_STEP.sync)) !== null)
+      this.#confirmed = await this.#step(PROOF_STEP.confirm)
+    if (this.#responses.every(({ kind }) => kind === "digests")) return this.#confirmed !== null
     throw failureOf(this.#options.metadata.current(), this.#session.replicas, this.#responses)
+  }
+
+  /**
+   * Whether the completed proof left every replica with at least this bound, which it does not if an older tombstone
+   * arrived meanwhile. REQUIRES: every member has FEATURE_LEVEL.largeClusters.
+   */
+  reaches(seconds: number): boolean {
+    return this.#confirmed?.every(({ boundSeconds }) => boundSeconds >= seconds) === true
   }
 
   async #step(step: ProofStep["step"]): Promise<ProofAnswer[] | null> {

@@ -2,7 +2,9 @@
 // 0 leaves (digest-exchange.ts), and is sent only when every member has FEATURE_LEVEL.purgeProof. Big-endian.
 //
 //   step     u8 PROOF_STEP, u32 the repair's id, u32 the epoch of the range's owners, u32 limit (seconds)
-//   answer   u32 the range's bound before this repair (seconds, or 0), u32 limit (seconds)
+//   answer   u32 the range's bound (seconds, or 0), u32 limit (seconds)
+//
+// The answer to `confirm` has the new bound. Releases before FEATURE_LEVEL.largeClusters send the previous one.
 //
 // A limit is the time of the oldest unfinished conditional update, or the u32 maximum. That update may still be written,
 // so the proof must not cover the tombstones that came after it.
@@ -49,7 +51,9 @@ export async function takeStep(
     return { boundSeconds, limitSeconds: await oldestUnfinishedSeconds(table) }
   }
   if (step === PROOF_STEP.confirm)
-    return proofs.confirm(table.id, id, range, limitSeconds) ? { boundSeconds, limitSeconds } : null
+    return proofs.confirm(table.id, id, range, limitSeconds)
+      ? { boundSeconds: proofs.boundOf(table.id, range), limitSeconds }
+      : null
   // A write that was accepted long ago may still be waiting for the store. It must meet its tombstone before a purge.
   await writesSettled()
   await allDurable(store)

@@ -133,14 +133,17 @@ export class Repairs {
     // A comparison that may have left out old tombstones cannot stand in for one that includes them.
     const name = `${table.id} ${rangeText(range)} ${replicas.join()} ${since} ${unprovenFrom === Infinity}`
     const isUnchanged = !isFull && this.#writes.get(name) === counts.join()
-    const baseline = !isUnchanged && unprovenFrom !== Infinity && this.#keepsBaselines(table) ? random.uint32() : null
-    const agreedBelow = baseline === null ? undefined : await rows.openBaseline(replicas, table.id, range, baseline)
-    const mutations = isUnchanged ? 0 : await this.run(session, isSlow, unprovenFrom, isFull ? undefined : agreedBelow)
+    const hasBaseline = !isUnchanged && unprovenFrom !== Infinity && this.#keepsBaselines(table)
+    const baseline = hasBaseline ? await rows.openBaseline(replicas, table.id, range, random.uint32()) : null
+    const writtenFrom = isFull ? undefined : baseline?.agreedBelow
+    const mutations = isUnchanged ? 0 : await this.run(session, isSlow, unprovenFrom, writtenFrom)
     if (this.#writes.size >= MAX_REMEMBERED) this.#writes.clear()
     if (!counts.includes(null)) this.#writes.set(name, counts.join())
     if (!(proof === null ? isComplete : await proof.complete())) return mutations
     records.repaired(session, at)
-    if (baseline !== null) await rows.confirmBaseline(replicas, table.id, baseline)
+    // A tombstone from before `unprovenFrom` that arrived meanwhile was not compared, and the baseline could cover it.
+    if (baseline !== null && proof?.reaches(unprovenFrom) === true)
+      await rows.confirmBaseline(replicas, table.id, baseline)
     return mutations
   }
 

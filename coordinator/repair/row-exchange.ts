@@ -6,7 +6,7 @@
 //   request  fields                                   response
 //   hashes   selection, u32 first row, u32 rows       8 bytes for each row
 //   places   selection, ascending u32 rows            the places (data/row-hashes.ts) of the first one or more
-//   open     u32 table, u32 id, i64 start, i64 end    the baseline: 16 bytes repairs, i64 timestamp
+//   open     u32 table, u32 id, i64 start, i64 end    the baseline, if any: 16 bytes repairs, i64 timestamp
 //   confirm  u32 table, u32 id                        NONE
 //
 // A selection is the u32 seed of a scan (digest-exchange.ts), a u16 count, and that many u16 leaves. Rows are numbered
@@ -38,6 +38,13 @@ const OPEN_TIMEOUT_MS = 30_000
 export interface Selection {
   readonly seed: number
   readonly leaves: readonly number[]
+}
+
+/** A new baseline that every replica tracks. */
+export interface OpenBaseline {
+  readonly id: number
+  /** The timestamp below which the replicas are known to agree, if any. */
+  readonly agreedBelow: bigint | undefined
 }
 
 export interface RowExchangeOptions extends CallDeps {
@@ -91,24 +98,28 @@ export class RowExchange {
     return places
   }
 
-  /** Opens a baseline on all replicas. Resolves with the timestamp below which they are known to agree, if any. */
+  /**
+   * Opens a baseline on all replicas. Resolves with null unless all responded: a replica that opens it after the scan
+   * would vouch for data that was never compared.
+   */
   async openBaseline(
     replicas: readonly NodeId[],
     table: TableId,
     range: TokenRange,
     id: number,
-  ): Promise<bigint | undefined> {
+  ): Promise<OpenBaseline | null> {
     const request = baselineRequest(REQUEST.open, table, id)
     writeRange(range, request)
     const responses = await Promise.all(replicas.map((node) => this.#ask(node, request, OPEN_TIMEOUT_MS)))
-    if (!responses.every((response) => response !== null)) return undefined
+    if (!responses.every((response) => response !== null)) return null
+    if (responses.some(({ length }) => length === 0)) return { id, agreedBelow: undefined }
     const baselines = responses.map(decodeBaseline)
     const lowest = baselines.reduce((a, b) => (a.unchangedBelow < b.unchangedBelow ? a : b))
     const isShared = baselines.every(({ repairs }) => Buffer.compare(repairs, lowest.repairs) === 0)
-    return isShared ? lowest.unchangedBelow : undefined
+    return { id, agreedBelow: isShared ? lowest.unchangedBelow : undefined }
   }
 
-  async confirmBaseline(replicas: readonly NodeId[], table: TableId, id: number): Promise<void> {
+  async confirmBaseline(replicas: readonly NodeId[], table: TableId, { id }: OpenBaseline): Promise<void> {
     await Promise.all(replicas.map((node) => this.#ask(node, baselineRequest(REQUEST.confirm, table, id))))
   }
 
@@ -149,7 +160,7 @@ export class RowExchange {
     // The baseline must account for every write that was accepted before the repair's proof opened.
     await writesSettled()
     const baseline = await baselines.open(table, readRange(reader), id)
-    return baseline === null ? null : encodeBaseline(baseline)
+    return baseline === null ? Buffer.alloc(0) : encodeBaseline(baseline)
   }
 }
 

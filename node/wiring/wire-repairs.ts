@@ -11,7 +11,6 @@ import { Repairs } from "../../coordinator/repair/repairs.ts"
 import { RowExchange } from "../../coordinator/repair/row-exchange.ts"
 import type { TimedStore } from "../../coordinator/requests/timed-store.ts"
 import type { NodeConfig } from "../settings/config.ts"
-import type { BaselineStore } from "../../data/repair-baseline.ts"
 
 export interface RepairingParts {
   readonly repairs: Repairs
@@ -31,7 +30,6 @@ export interface WireRepairsOptions extends Omit<
   readonly compile: (text: string) => Prepared
   readonly log: (line: string) => void
   readonly config: NodeConfig
-  readonly baselines: BaselineStore | null
 }
 
 export function wireRepairs(options: WireRepairsOptions): RepairingParts {

@@ -44,6 +44,11 @@ export class BaselineSteps implements BaselineStore {
     return table.quarantinedFiles > 0 ? null : table.baselines.of(range, lowestUnflushed(table))
   }
 
+  holds(tableId: TableId, range: TokenRange): boolean {
+    const table = this.#state.tables.get(tableId)
+    return table?.quarantinedFiles === 0 && table.baselines.of(range) !== null
+  }
+
   confirm(tableId: TableId, id: number): void {
     const table = this.#state.tables.get(tableId)
     // A quarantined file was not compared, and may return after a restart.
