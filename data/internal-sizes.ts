@@ -106,7 +106,7 @@ export const DEFAULT_SIZES = {
   repairHashRows: 16_384,
   repairHashBytes: 64 << 20,
   /** Partitions that a repair reconciles concurrently. */
-  repairConcurrentReads: 64,
+  repairConcurrentReads: 32,
   /** A table of at least this size keeps repair baselines. A smaller one is not worth their flushes. */
   repairBaselineFromBytes: 4 << 20,
   /** Hints in flight to one peer. */

@@ -5,14 +5,19 @@
 import { readInt32 } from "./bytes.ts"
 
 const FINAL_ROUNDS = 3
+/** From this size on, words are read through a DataView. Consecutive rows mostly share a buffer, and so the view. */
+const VIEW_FROM_BYTES = 48
 
 export class KeyedHash {
   /** The two signed halves of the last result. */
   high = 0
   low = 0
+  #viewed: Uint8Array | null = null
+  #view: DataView | null = null
 
   /** Hashes `bytes[from, to)`. To hash several parts, use each result as the next key. */
   compute(keyHigh: number, keyLow: number, bytes: Uint8Array, from: number, to: number): void {
+    const view = to - from < VIEW_FROM_BYTES ? null : this.#viewOf(bytes)
     let a = keyHigh | 0
     let b = keyLow | 0
     let c = keyHigh ^ 0x6c796765
@@ -22,7 +27,7 @@ export class KeyedHash {
     for (let at = tailAt; at < to; at++) tail |= (bytes[at] as number) << (8 * (at - tailAt))
     for (let at = from; at <= tailAt + 4 * FINAL_ROUNDS; at += 4) {
       let word = 0
-      if (at < tailAt) word = readInt32(bytes, at)
+      if (at < tailAt) word = view === null ? readInt32(bytes, at) : view.getInt32(at)
       else if (at === tailAt) word = tail
       else c ^= 0xff
       d ^= word
@@ -39,6 +44,12 @@ export class KeyedHash {
     }
     this.high = a ^ c
     this.low = b ^ d
+  }
+
+  #viewOf(bytes: Uint8Array): DataView | null {
+    if (bytes !== this.#viewed) this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    this.#viewed = bytes
+    return this.#view
   }
 }
 

@@ -213,6 +213,7 @@ class RangeRepair {
       limit: slices === null ? 1 : NO_LIMIT,
       perPartitionLimit: NO_LIMIT,
       after: null,
+      bypassesCache: true,
       pageBytes: Math.ceil(sizes.repairPageBytes * PARTITION_PAGE_FRACTION),
     }
     while (next !== null) {

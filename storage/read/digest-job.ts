@@ -44,7 +44,8 @@ export async function run(
   clock: Clock,
 ): Promise<LeafDigest[] | null> {
   const store = new TableStore(resolveTable(table), new MemorySpace(0), new TombstoneSpace(TOMBSTONE_BYTES))
-  const cache = new BlockCache(CACHE_BYTES)
+  // A cursor holds no block between its steps, so the cache may reuse its memory.
+  const cache = new BlockCache(CACHE_BYTES, clock)
   const read = new ReadRun(Infinity)
   const cursor = new StoreCursor(store.schema, order.range, null, (command, sink, isEnough) => {
     read.begin(command, sink, isEnough)

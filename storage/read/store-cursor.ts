@@ -1,7 +1,7 @@
 // A cursor for background scans of a token range, which reads a bounded number of rows and bytes per step. It keeps
 // only its position between steps, so flushes and compactions continue, and each step reads the data as it is then. The
 // cursor yields to the event loop by itself, so a caller may call `next` in a tight loop.
-import { asBuffer, copyOf } from "../../data/bytes.ts"
+import { ByteWriter, asBuffer, copyOf } from "../../data/bytes.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import type { CursorPosition, RowCursor, RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
@@ -28,7 +28,10 @@ class CountingSink implements RowSink {
   readonly #resumed: Uint8Array | null
   #isResumed = false
   #isStopped = false
-  after: NonNullable<ReadCommand["after"]> | null = null
+  // The position. The key's buffer is reused, because a scan may meet a partition for every row.
+  #token: Token | null = null
+  readonly #key = new ByteWriter(64)
+  #clustering: Uint8Array | null = null
 
   constructor(sink: RowSink, rows: number, maxBytes: number, resumed: Uint8Array | null) {
     this.#maxBytes = maxBytes
@@ -36,13 +39,18 @@ class CountingSink implements RowSink {
     this.#sink = sink
     this.#left = rows
   }
+  get after(): ReadCommand["after"] {
+    return this.#token === null ? null : { token: this.#token, key: this.#key.view(), clustering: this.#clustering }
+  }
   get isEnough(): boolean {
     return this.#left <= 0
   }
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
     this.#left--
-    this.#isResumed = this.#resumed !== null && asBuffer(key).equals(this.#resumed)
-    this.after = { token, key: copyOf(key, 0, key.length), clustering: null }
+    this.#isResumed = this.#token === null && this.#resumed !== null && asBuffer(key).equals(this.#resumed)
+    this.#token = token
+    this.#key.reset()
+    this.#key.bytes(key)
     this.#sink.partition(token, key, deletion)
   }
   rangeTombstone(tombstone: RangeTombstone): void {
@@ -63,8 +71,7 @@ class CountingSink implements RowSink {
     this.#isStopped = true
     // Without clustering columns the row is the whole partition, and `after` already points past it.
     if (clusteringStart(from) === clusteringEnd(buffer, from)) return false
-    const { token, key } = this.after as NonNullable<ReadCommand["after"]>
-    this.after = { token, key, clustering: copyOf(buffer, clusteringStart(from), clusteringEnd(buffer, from)) }
+    this.#clustering = copyOf(buffer, clusteringStart(from), clusteringEnd(buffer, from))
     return false
   }
   partitionEnd(): void {
@@ -129,7 +136,7 @@ export class StoreCursor implements RowCursor {
     }
     await this.#read(command, counting, () => counting.isEnough)
     this.#last = counting
-    if (counting.after !== null) this.#after = counting.after
+    this.#after = counting.after ?? this.#after
     this.#isDone = !counting.wasCut
     return !this.#isDone
   }

@@ -165,7 +165,7 @@ test("both halves of a hash depend on the key, the length and every bit", () => 
   const hash = new KeyedHash()
   const halves: number[] = []
   for (const key of [1, 2])
-    for (let length = 0; length < 14; length++)
+    for (const length of [0, 1, 2, 3, 4, 5, 8, 13, 47, 48, 51])
       for (let bit = -1; bit < 8 * length; bit++) {
         const bytes = new Uint8Array(length)
         if (bit >= 0) bytes[bit >> 3] = 1 << (bit & 7)
