@@ -1,5 +1,5 @@
 // Heartbeats in a large cluster, where most pairs of nodes exchange none. The tests share one cluster, and each starts
-// when it is idle. Their time limits are well below one rotation of probes.
+// when it is idle.
 import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { DISK_STATE } from "../../coordinator/guardrails/storage-guardrails.ts"
 import { maxOf } from "../../data/arrays.ts"
@@ -64,14 +64,15 @@ test("the suspicions of a node that receives nothing mark no healthy node as dow
   for (const { node } of others) hub.setConditions(node, deaf.node, null)
 })
 
-test("a full disk reaches every node although messages are lost", async () => {
+test("a disk's state reaches every node at the next tick, and soon if messages are lost", async () => {
   const { node, liveness } = learner(-1)
   const { hub } = cluster.simulation
-  hub.conditions = { ...HEALTHY_LINK, dropRate: 0.1 }
   liveness.noteDisk(node, DISK_STATE.full)
-  await within(4000, () => cluster.running.every((one) => one.liveness.tightDisks.has(node)))
-  hub.conditions = HEALTHY_LINK
+  await within(1100, () => cluster.running.every((one) => one.liveness.tightDisks.has(node)))
+  hub.conditions = { ...HEALTHY_LINK, dropRate: 0.1 }
   liveness.noteDisk(node, DISK_STATE.spacious)
+  await within(4000, () => cluster.running.every((one) => !one.liveness.tightDisks.has(node)))
+  hub.conditions = HEALTHY_LINK
 })
 
 test("every node measures a clock that has jumped", async () => {
