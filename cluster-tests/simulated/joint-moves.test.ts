@@ -58,7 +58,7 @@ test("48 nodes that all name each other as seeds start together, with few reques
   await machines.start(machines.add(48, { seeds, begin: false }))
   expect(machines.cluster.state.nodes).toHaveLength(48)
   expect(machines.cluster.state.epoch).toBeLessThan(12)
-  expect(requests.mock.calls.length).toBeLessThan(48 * 200)
+  expect(requests.mock.calls.length).toBeLessThan(48 * 50)
 })
 
 test("a machine waits for its slowest node, and does not hold up another node meanwhile", async () => {

@@ -41,10 +41,13 @@ import { formatEndpoint, parseEndpoint } from "../../runtime/endpoint.ts"
  * attempt times out after as long.
  */
 const DISCOVERY_WAIT_MS = 3000
-/** The pause between two requests grows from the first to the second, which is below the leader's time of gathering. */
-const RETRY_MS = 50
+/** The pause at the full rate grows between these. It stays below the time for which the leader gathers joiners. */
+const MIN_RETRY_MS = 50
 const MAX_RETRY_MS = 250
-const BACKOFF = 1.1
+/** The nodes of a larger machine together poll only as often as this many. */
+const NODES_AT_FULL_RATE = 3
+/** Slow responses stretch the interval between two requests up to this. */
+const SLOW_INTERVAL_MS = 6000
 const FIRST_PROGRESS_LOG_MS = 2000
 const PROGRESS_LOG_INTERVAL_MS = 30_000
 /** Limits the addresses that are polled, because any unauthenticated connection can add one. */
@@ -200,8 +203,10 @@ class ClusterSearch {
 
   async #pollUntilDone(target: string): Promise<void> {
     const { clock } = this.#ports
-    if (target !== this.#favourite) await clock.sleep(RETRY_MS * (this.#latestResponses.size - 1))
-    for (let pauseMs = RETRY_MS; !this.#isDone; pauseMs = Math.min(MAX_RETRY_MS, pauseMs * BACKOFF)) {
+    const siblings = Math.max(1, (this.#config.machine?.nodes ?? 1) / NODES_AT_FULL_RATE)
+    const staggerMs = MIN_RETRY_MS * (this.#latestResponses.size - 1)
+    if (staggerMs > 0) await clock.sleep(this.#isFirst ? staggerMs : staggerMs * siblings)
+    for (let attempt = 0; !this.#isDone; attempt++) {
       const askedMs = clock.monotonicMs()
       const answer = await askToJoin({ config: this.#config, hostId: this.#hostId, network: this.#network }, target)
       if (this.#isDone) return
@@ -213,7 +218,8 @@ class ClusterSearch {
       if (answer.kind === "later" && !this.#hasFoundMember) this.#favourite = target
       // The first seed needs a fresh response from every address before it can create the cluster.
       const isUrgent = target === this.#favourite || (this.#isFirst && !this.#hasFoundMember)
-      await clock.sleep(isUrgent ? pauseMs : pauseMs * this.#latestResponses.size)
+      const sharers = siblings * (isUrgent ? 1 : this.#latestResponses.size)
+      await clock.sleep(pauseMs(attempt, sharers, clock.monotonicMs() - askedMs))
     }
   }
 
@@ -256,6 +262,12 @@ class ClusterSearch {
     }
     this.#ports.clock.after(PROGRESS_LOG_INTERVAL_MS, () => this.#logProgress())
   }
+}
+
+/** The pause after a request that took `tookMs`. A slow responder is probably overloaded, and is left time to recover. */
+function pauseMs(attempt: number, sharers: number, tookMs: number): number {
+  const usualMs = sharers * Math.min(MAX_RETRY_MS, MIN_RETRY_MS * 1.1 ** attempt)
+  return Math.max(usualMs, Math.min(4 * tookMs, SLOW_INTERVAL_MS) - tookMs)
 }
 
 function responseText(answer: JoinResponse): string {

@@ -13,7 +13,7 @@ import type { Joiner } from "./joiners.ts"
 
 const GATHER_MS = 500
 /** A node that has not repeated its request for this long has probably been stopped. */
-const EXPIRY_MS = 5000
+const EXPIRY_MS = 30_000
 /** Bounds the list, because requests are untrusted. */
 const MAX_WAITING = 1000
 
