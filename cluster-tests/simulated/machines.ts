@@ -44,7 +44,11 @@ export class Machines {
   }
 
   async start(...machines: (readonly number[])[]): Promise<void> {
-    await this.cluster.wait(this.launch(machines.flat()))
+    let isOver = false
+    const launching = this.launch(machines.flat()).finally(() => (isOver = true))
+    launching.catch(() => undefined)
+    await this.until(() => isOver)
+    await launching
     await this.until(() => this.cluster.state.move === null && this.cluster.isStable)
   }
 

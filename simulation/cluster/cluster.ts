@@ -32,6 +32,8 @@ import { SimulatedNode, type SimulatedNodeOptions } from "./simulated-node.ts"
  * is a pending view update, and the outbox is the component of a node that holds and delivers them.
  */
 const OBLIGATION_CHECKS_PER_EVENT = 50
+/** The nodes of a larger cluster are checked in turn, so that the cost of an event does not grow with their number. */
+const MAX_NODES_CHECKED_AT_ONCE = 32
 
 export interface ClusterOptions {
   readonly seed: number
@@ -91,7 +93,14 @@ export class SimulatedCluster {
       eventsLeft[node] =
         left > 0 ? left : views.check() / (options.obligationChecksPerEvent ?? OBLIGATION_CHECKS_PER_EVENT)
     }
+    let inTurn: SimulatedNode[] = []
+    const checkNext = (): void => {
+      if (inTurn.length === 0) inTurn = this.running
+      const node = inTurn.pop()
+      if (node !== undefined && this.#nodes.get(node.node) === node) check(node)
+    }
     scheduler.afterEvent = () => {
+      if (this.#nodes.size > MAX_NODES_CHECKED_AT_ONCE) return checkNext()
       for (const node of this.#nodes.values()) if (node.process.clock === scheduler.actor) return check(node)
       this.#nodes.forEach(check)
     }
