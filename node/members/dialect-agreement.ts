@@ -47,6 +47,11 @@ export class DialectAgreement implements DialectClaim {
     return this.#isRecorded && this.refusal === null
   }
 
+  /** Whether the dialect is confirmed and no peer opposes it, so that the peers need not be examined. */
+  get isUndisputed(): boolean {
+    return this.isConfirmed && this.#opponents.size === 0
+  }
+
   /** Notes the dialect that the node at an endpoint runs. */
   heard(endpoint: string, dialect: string): void {
     if (dialect === this.name) this.#opponents.delete(endpoint)

@@ -7,14 +7,14 @@ import type { NodeParts } from "./wire-node.ts"
 /** Fences the node if its dialect is not the cluster's, and lifts the fence once it is. */
 export function reviewDialect(parts: NodeParts): void {
   const { dialectAgreement, admission } = parts
-  dialectAgreement.review(peersOf(parts))
+  if (!dialectAgreement.isUndisputed) dialectAgreement.review(peersOf(parts))
   admission.setDialectRefusal(dialectAgreement.refusal)
 }
 
 /** Records a change of dialect if a majority runs the new one. After a disk error, the next call tries again. */
 export async function confirmDialect(parts: NodeParts): Promise<void> {
   const { dialectAgreement, log } = parts
-  if (!dialectAgreement.isConfirmable(peersOf(parts))) return
+  if (dialectAgreement.isUndisputed || !dialectAgreement.isConfirmable(peersOf(parts))) return
   try {
     await dialectAgreement.confirm()
     log.info(`The cluster's dialect has changed to ${dialectAgreement.name}`)
