@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
+import { readJoinRequest } from "../../node/members/join.ts"
 import { MetadataService } from "../../node/metadata/metadata-service.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
@@ -58,7 +59,8 @@ test("48 nodes that all name each other as seeds start together, with few reques
   await machines.start(machines.add(48, { seeds, begin: false }))
   expect(machines.cluster.state.nodes).toHaveLength(48)
   expect(machines.cluster.state.epoch).toBeLessThan(12)
-  expect(requests.mock.calls.length).toBeLessThan(48 * 50)
+  const joinRequests = requests.mock.calls.filter(([, , bytes]) => readJoinRequest(bytes) !== null)
+  expect(joinRequests.length).toBeLessThan(48 * 30)
 })
 
 test("a machine waits for its slowest node, and does not hold up another node meanwhile", async () => {
