@@ -81,7 +81,9 @@ async function measureAll(
   await untilQuiet(nodes)
   await measure("scrub", () => run(REPAIR))
   await measure("join", addNode)
-  await measure("cleanup and WAIT FOR VIEW after the join", () => run(WAIT))
+  // A job waits until the movement has ended, and this one has nothing else to do.
+  await measure("cleanup after the join", () => run("PRUNE MATERIALIZED VIEW bench.by_k WHERE k = 'absent'"))
+  await measure("WAIT FOR VIEW after the join", () => run(WAIT))
   await insert(Math.ceil(rows / 10))
   await measure("scrub after 10 % of the rows changed keys", () => run(REPAIR))
   if (rate > 0) {
@@ -91,5 +93,7 @@ async function measureAll(
       sleep(2000).then(() => measure(`scrub during ${rate} updates per second`, () => run(REPAIR))),
     ])
   }
+  // A job with a WHERE clause compares no digests.
+  await measure("scrub that reads every row at ALL", () => run(`${REPAIR} WHERE token(k) <= ${2n ** 63n - 1n}`))
   connection.close()
 }
