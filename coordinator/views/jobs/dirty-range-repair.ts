@@ -12,6 +12,7 @@
 // scrub/known-gaps.ts) trigger a repair at most once a minute.
 // WAIT FOR VIEW skips both delays.
 import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { changedTables } from "../../../data/schema-changes.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
@@ -66,7 +67,11 @@ export class DirtyRangeRepair {
 
   start(): void {
     const { metadata } = this.#options
-    this.#unsubscribe = metadata.subscribe((next, previous) => this.#noteOwners(next, previous))
+    this.#unsubscribe = metadata.subscribe((next, previous) => {
+      const { removed, added } = changedTables(previous.schema.keyspaces, next.schema.keyspaces)
+      const hasViewChanged = [...removed, ...added].some(({ view }) => view !== null)
+      if (hasViewChanged || next.ringEpoch !== previous.ringEpoch) this.#noteOwners(next, previous)
+    })
     this.#noteOwners(metadata.current(), metadata.current())
     this.#task.start()
   }
