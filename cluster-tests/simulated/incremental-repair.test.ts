@@ -1,6 +1,7 @@
 // What a repair hashes and reads, counted in rows, and the events after which it must compare everything again.
 import { afterEach, expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
+import { DigestExchange } from "../../coordinator/repair/digest-exchange.ts"
 import { KeptHashes } from "../../coordinator/repair/kept-hashes.ts"
 import { ProofRound } from "../../coordinator/repair/proof-round.ts"
 import { RepairProofs } from "../../coordinator/repair/repair-proofs.ts"
@@ -223,6 +224,38 @@ test.each(["quarantined", "removed"])("old rows that are %s after the baseline o
     return baseline
   })
   expect((await repair(cluster)).mutations).toBeGreaterThan(ROWS / 2)
+})
+
+test("a failed scan is retried in full", async () => {
+  const cluster = await start()
+  const scans = vi.spyOn(DigestExchange.prototype, "requestDigests").mockResolvedValueOnce([{ kind: "failed" }])
+  const { repairs } = cluster.node(1).parts
+  const [session] = repairs.sessions({ tables: [cluster.table("ks", "t")], isPrimary: false, range: null })
+  await cluster.wait(repairs.run(session!, false, 0, 5n))
+  expect(scans.mock.calls.map(([, { hashing }]) => hashing?.writtenFrom)).toEqual([5n, undefined])
+})
+
+test("rows with large cells in skipped SSTables are read one at a time", async () => {
+  const cluster = await start({ repairPageBytes: 2000 })
+  const keys = Array.from({ length: 20 }, (_, index) => 1000 + index)
+  await run(cluster, 1, "ALTER TABLE ks.t ADD b text")
+  await run(
+    cluster,
+    1,
+    `UPDATE ks.t SET b = '${"b".repeat(2000)}' WHERE k IN (${keys.join()}) AND c = 0`,
+    CONSISTENCY.all,
+  )
+  await repair(cluster)
+  await cluster.sleep(6000)
+  await missOnThird(cluster, ...keys.map((key) => insert(key, 0, 1)))
+  const { reconcile } = NodeCoordinator.prototype
+  let [running, most] = [0, 0]
+  vi.spyOn(NodeCoordinator.prototype, "reconcile").mockImplementation(function (this: NodeCoordinator, ...read) {
+    most = Math.max(most, ++running)
+    return reconcile.apply(this, read).finally(() => running--)
+  })
+  expect(await repair(cluster)).toEqual({ hashed: 40, mutations: 20 })
+  expect(most).toBe(1)
 })
 
 test("while a member is of an older release, leaves are repaired without row hashes", async () => {

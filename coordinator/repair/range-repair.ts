@@ -30,6 +30,7 @@ import { type ReadPosition, restOfPartition } from "../reads/read-position.ts"
 import { ScanPage } from "../reads/scan-page.ts"
 import type { DigestRequest, DigestResponse, DigestExchange } from "./digest-exchange.ts"
 import { type Difference, FANOUT, differences, inGroups, joinNeighbours, splitRange } from "./merkle-tree.ts"
+import { type PageRead, ReadBatches } from "./read-batches.ts"
 import type { RowExchange } from "./row-exchange.ts"
 import { type PartitionRows, repairRows } from "./row-repair.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
@@ -107,11 +108,13 @@ class RangeRepair {
   mutations = 0
   readonly #options: RangeRepairOptions
   readonly #task: RangeTask
+  readonly #batches: ReadBatches
   #writtenFrom: bigint | undefined
 
   constructor(options: RangeRepairOptions, task: RangeTask) {
     this.#options = options
     this.#task = task
+    this.#batches = new ReadBatches(options.sizes.repairPageBytes)
     this.#writtenFrom = task.writtenFrom
   }
 
@@ -155,7 +158,8 @@ class RangeRepair {
       const digests = answers.flatMap((answer) => (answer.kind === "digests" ? [answer.digests] : []))
       if (digests.length === answers.length) return { leaves: splitRange(range, FANOUT), digests, hashing }
       if (answers.some(({ kind }) => kind === "tooLarge")) return null
-      if (this.#writtenFrom !== undefined && answers.some(({ kind }) => kind === "needsFull")) {
+      // A failed scan may have quarantined an SSTable with older data.
+      if (this.#writtenFrom !== undefined && answers.some(({ kind }) => kind === "needsFull" || kind === "failed")) {
         this.#writtenFrom = undefined
         return this.#trees(range)
       }
@@ -194,16 +198,20 @@ class RangeRepair {
       // An incremental comparison does not know how much older data the leaves hold.
       maxUnmatched: hashing.writtenFrom === undefined ? Math.max(concurrency, rowsIn(group) / 2) : Infinity,
       reconcile: async (reads) => {
-        for (let first = 0; first < reads.length; first += concurrency)
-          await Promise.all(reads.slice(first, first + concurrency).map((read) => this.#reconcileRows(read)))
+        const queue = reads.map(
+          (rows): PageRead =>
+            () =>
+              this.#reconcilePage(rows, this.#firstPage(rows)),
+        )
+        while (queue.length > 0) await this.#withRetries(() => this.#batches.runNext(queue, concurrency))
       },
     })
   }
 
-  async #reconcileRows({ token, key, slices }: PartitionRows): Promise<void> {
-    const { clock, sizes, reconcile } = this.#options
+  #firstPage({ token, key, slices }: PartitionRows): ReadCommand {
+    const { clock, sizes } = this.#options
     const nowSeconds = Math.floor(clock.nowMicros() / 1e6)
-    let next: ReadCommand | null = {
+    return {
       table: this.#tableAt(nowSeconds),
       nowSeconds,
       target: { kind: "partition", token, key },
@@ -216,13 +224,15 @@ class RangeRepair {
       bypassesCache: true,
       pageBytes: Math.ceil(sizes.repairPageBytes * PARTITION_PAGE_FRACTION),
     }
-    while (next !== null) {
-      const command: ReadCommand = next
-      const end = new PageEnd()
-      const sent = await this.#withRetries(() => reconcile(command, this.#task.replicas, end))
-      this.mutations += sent
-      next = slices === null ? null : restOfPartition(command, { token, key, bound: end.bound })
-    }
+  }
+
+  async #reconcilePage(rows: PartitionRows, command: ReadCommand): ReturnType<PageRead> {
+    const { token, key, slices } = rows
+    const end = new PageEnd()
+    const sent = await this.#options.reconcile(command, this.#task.replicas, end)
+    this.mutations += sent
+    const rest = slices === null ? null : restOfPartition(command, { token, key, bound: end.bound })
+    return { bytes: end.bytes, next: rest === null ? null : () => this.#reconcilePage(rows, rest) }
   }
 
   #rowsPerPage({ rows, bytes }: Difference): number {
@@ -274,13 +284,15 @@ class RangeRepair {
   }
 }
 
-/** Discards the rows of one partition, and notes where the page was cut. */
+/** Discards the rows of one partition, and notes their size and where the page was cut. */
 class PageEnd implements RowSink {
+  bytes = 0
   bound: Bound | null = null
 
   partition(): void {}
   rangeTombstone(): void {}
-  row(): boolean {
+  row(_: Uint8Array, from: number, to: number): boolean {
+    this.bytes += to - from
     return true
   }
   partitionEnd(): void {}
