@@ -141,7 +141,7 @@ export function resolveKeyspace(
   for (const table of removed) unresolved.delete(table)
   const all = known.filter((table) => !outdated.has(table)).concat(resolveTables(unresolved, virtual, evaluatorOf))
   const tables = new Map<string, TableSchema>()
-  for (const table of all.sort((a, b) => (a.name < b.name ? -1 : 1))) tables.set(table.name, table)
+  for (const table of all.sort(byName)) tables.set(table.name, table)
   const keyspace: KeyspaceSchema = {
     name: descriptor.name,
     durableWrites: descriptor.durableWrites,
@@ -161,10 +161,17 @@ export function resolveKeyspace(
 
 function resolveTables(tables: Iterable<TableDescriptor>, virtual: boolean, evaluatorOf: EvaluatorOf): TableSchema[] {
   return [...Map.groupBy(tables, baseIdOf).values()].flatMap((group) => {
-    const views = group.filter(({ view }) => view !== null).map((view) => resolveTable(view))
+    const views = group
+      .filter(({ view }) => view !== null)
+      .map((view) => resolveTable(view))
+      .sort(byName)
     const bases = group.filter(({ view }) => view === null)
     return [...bases.map((base) => resolveTable(base, views, virtual, evaluatorOf)), ...views]
   })
+}
+
+function byName(a: TableSchema, b: TableSchema): number {
+  return a.name < b.name ? -1 : 1
 }
 
 function baseIdOf({ id, view }: TableDescriptor): TableId {

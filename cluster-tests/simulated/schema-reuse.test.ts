@@ -11,6 +11,8 @@ const CHANGES = [
   "CREATE TABLE k.r (p int PRIMARY KEY, n int)",
   "CREATE INDEX by_b ON k.u (b)",
   "CREATE MATERIALIZED VIEW k.a AS SELECT * FROM k.u PRIMARY KEY (a, p)",
+  "CREATE MATERIALIZED VIEW k.b AS SELECT * FROM k.u PRIMARY KEY (b, p)",
+  "DROP MATERIALIZED VIEW k.b",
   "CREATE MATERIALIZED VIEW k.j AS SELECT u.a, u.p, r.n FROM k.u u JOIN k.r r ON r.p = u.a",
   "CREATE MATERIALIZED VIEW k.g AS SELECT n, count(*) AS c FROM k.j GROUP BY n",
   "ALTER TABLE k.u ADD c int",

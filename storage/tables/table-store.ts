@@ -112,6 +112,8 @@ export class TableStore {
     // The cells of a dropped column disappear from the view's entries without a write.
     if (schema.descriptor.droppedColumns.length !== this.schema.descriptor.droppedColumns.length) this.observed?.lost()
     this.#forgetHiddenRanges()
+    // Frees the tokens that only a refresh needs.
+    if (schema.views.length === schema.immediateViews.length) this.marks?.allWritten()
     this.schema = schema
     this.active.setTable(schema)
     this.deferred.memtable?.setTable(schema)

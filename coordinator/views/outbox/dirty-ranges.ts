@@ -63,7 +63,7 @@ export interface DirtyFile {
 interface ViewRecord {
   dirty: Buckets
   untold: Buckets
-  /** Their union is `dirty`. `marked` is not saved: after a restart, it has all dirty buckets. */
+  /** Their union is `dirty`. */
   marked: Buckets
   moved: Buckets
   /** For each consistency level, the subset of `dirty` in which a dropped obligation had not met it. */
@@ -93,8 +93,9 @@ interface SavedView {
   readonly dirty: string
   readonly untold: string
   readonly ownersSince: Epoch
-  /** Absent if empty, and in files of older releases. */
+  /** Absent if nothing has moved. Older releases ignore these two, so `dirty` then has all buckets. */
   readonly moved?: string
+  readonly marked?: string
   /** Pairs of a consistency level's protocol code and its buckets. Absent if empty, and in files of older releases. */
   readonly unmet?: readonly (readonly [Consistency, string])[]
 }
@@ -117,11 +118,14 @@ export class DirtyRanges {
     this.#file = file
     const saved = (file.read() ?? {}) as Saved
     this.#savedText = JSON.stringify(saved)
-    for (const [view, { dirty, untold: unsent, ownersSince, moved = "0", unmet = [] }] of Object.entries(saved)) {
+    for (const [
+      view,
+      { dirty, untold: unsent, ownersSince, moved = "0", marked = dirty, unmet = [] },
+    ] of Object.entries(saved)) {
       this.#views.set(Number(view), {
-        dirty: BigInt(dirty),
+        dirty: BigInt(marked) | BigInt(moved),
         untold: BigInt(unsent),
-        marked: BigInt(dirty),
+        marked: BigInt(marked),
         moved: BigInt(moved),
         unmet: new Map(unmet.map(([level, text]) => [level, BigInt(text)])),
         markedAgain: 0n,
@@ -223,15 +227,15 @@ export class DirtyRanges {
   #save(): Promise<void> {
     const write = async (): Promise<void> => {
       const saved: Saved = {}
-      for (const [view, { dirty, untold: unsent, ownersSince, moved, unmet }] of this.#views) {
+      for (const [view, { dirty, untold: unsent, ownersSince, moved, marked, unmet }] of this.#views) {
         const levels = [...unmet]
           .filter(([, buckets]) => buckets !== 0n)
           .map(([level, buckets]) => [level, bucketsText(buckets)] as const)
         saved[view] = {
-          dirty: bucketsText(dirty),
+          dirty: bucketsText(moved === 0n ? dirty : ALL_BUCKETS),
           untold: bucketsText(unsent),
           ownersSince,
-          ...(moved === 0n ? {} : { moved: bucketsText(moved) }),
+          ...(moved === 0n ? {} : { moved: bucketsText(moved), marked: bucketsText(marked) }),
           ...(levels.length === 0 ? {} : { unmet: levels }),
         }
       }

@@ -1,4 +1,5 @@
 // The result of a digest comparison on one node. It tells the walks of a scrub (scrub-walk.ts) what they may skip.
+import { FLAG, itemFlags } from "../../../data/row-format.ts"
 import { formatToken } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
@@ -11,7 +12,7 @@ import type { LeafSet } from "./leaves.ts"
  *
  * - `outside`: the comparison does not cover it.
  * - `matches`: it matched its row on every base replica, or has been written since.
- * - `retraction`: no base replica expects a visible entry here, but it may be newer than the base row.
+ * - `retraction`: its leaf matches, but it may hide something that the base row still has.
  * - `unknown`: its leaf differs.
  */
 export type Standing = "outside" | "matches" | "retraction" | "unknown"
@@ -56,6 +57,8 @@ export class Differences {
     const { high } = scope.baseTokenOf(key, bytes, at)
     if (!scope.covers(high, token.high)) return "outside"
     if (local.hasToken(high)) return "unknown"
+    // The entry may have been a retraction during the scan, and so not hashed. Its deletion survives later writes.
+    if ((itemFlags(bytes, at) & FLAG.deletion) !== 0) return "retraction"
     return this.#hasher.isComparable(bytes, at) ? "matches" : "retraction"
   }
 }

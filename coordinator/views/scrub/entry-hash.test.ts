@@ -6,6 +6,8 @@ import { BASE, BASE_ID, type ViewDefinition, makeView } from "../../../data/test
 import { keysToNotify, projectEntry } from "../../../data/view-entry.ts"
 import { baseRow, rowView } from "../testing.ts"
 import { comparablePart, judgeEntry } from "./scrub-verdict.ts"
+import { Differences } from "./differences.ts"
+import { LeafSet } from "./leaves.ts"
 import { EntryHasher } from "./entry-hash.ts"
 
 const CUT = 100
@@ -56,4 +58,17 @@ test.each<ViewDefinition>([
     expect(hashIf(hasher.decoded(Buffer.from("other"), a.entry))).not.toBe(a.hash)
     for (const b of hashed) expect(a.hash === b.hash).toBe(judgeEntry(view, a.entry, b.entry, CUT) === "right")
   }
+})
+
+test("a matching leaf does not settle a visible entry that has a deletion", () => {
+  const view = makeView({ keys: ["a"], select: ["b"] })
+  const token = { high: 0, low: 0 }
+  const scope = { view, cutSeconds: CUT, baseTokenOf: () => token, covers: () => true }
+  const differences = new Differences({ scope, local: new LeafSet(3) })
+  const standings = [null, { timestampHigh: 0, timestampLow: 1, localDeletionTime: CUT + 1 }].map((deletion) => {
+    const row = rowView("p", { ...ROW, deletion })
+    const entry = projectEntry(BASE, view, row, keysToNotify(BASE, view, null, row, row)[0])
+    return differences.standingOf(token, KEY, rowBytes(entry), 0)
+  })
+  expect(standings).toEqual(["matches", "retraction"])
 })
