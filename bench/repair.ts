@@ -6,7 +6,7 @@
 //   --partitions  the default is one for each row
 //   --cassandra   also measures real Cassandra (cassandra-cluster.ts), except after a restart
 //
-// A figure includes the flushes and compactions that the repair causes.
+// Earlier writes are flushed and compacted first. A figure includes the flushes and compactions that the repair causes.
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -87,6 +87,7 @@ async function measureBelvedere(first: string, shape: Shape): Promise<void> {
 
 async function measure(name: string, cluster: Cluster, shape: Shape): Promise<void> {
   const repair = async (what: string, ...flags: string[]): Promise<void> => {
+    for (const index of NODES) await cluster.nodetool(index, "flush", "bench")
     const beforeUs = await quietCpuUs(cluster)
     await cluster.nodetool(0, "repair", ...flags, "bench")
     console.log(`  ${what.padEnd(44)}${(((await quietCpuUs(cluster)) - beforeUs) / 1e6).toFixed(2).padStart(7)} s`)
@@ -96,7 +97,6 @@ async function measure(name: string, cluster: Cluster, shape: Shape): Promise<vo
   await createBenchKeyspace(cluster.nodes[0]!, SCHEMA)
   await quietCpuUs(cluster)
   await write(cluster, shape, shape.rows, ALL)
-  for (const index of NODES) await cluster.nodetool(index, "flush", "bench")
   await repair("first repair")
   await repair("incremental, no writes")
   await write(cluster, shape, few, ALL)

@@ -36,7 +36,8 @@ export async function digestFiles(
       sstables().reduce((sum, sstable) => sum + bytesIn(sstable, digestSpec.range), 0) < options.digestJobFromBytes
     )
       return "declined"
-    await files.flush(table)
+    // Otherwise the writes that repaired the previous range would each time become a tiny SSTable.
+    if (table.hasUnflushed(digestSpec.range)) await files.flush(table)
     return await files.withFiles({ sstables: sstables() }, (paths) =>
       jobs.run("digest", { table: table.schema.descriptor, paths, order: digestSpec, timeoutMs }, files.closing),
     )

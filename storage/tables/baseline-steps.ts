@@ -35,7 +35,10 @@ export class BaselineSteps implements BaselineStore {
     if (table === undefined || this.#saving.isStopped) return null
     // Flush only if the baseline cannot advance otherwise, which is once for all ranges that have one. Flushes reports a
     // failure, and the baseline is correct without the flush.
-    if (lowestUnflushed(table) <= (table.baselines.of(range)?.unchangedBelow ?? MAX_TIMESTAMP))
+    if (
+      table.hasUnflushed(range) &&
+      lowestUnflushed(table) <= (table.baselines.of(range)?.unchangedBelow ?? MAX_TIMESTAMP)
+    )
       await this.#flushes.flush(table).catch(() => undefined)
     table.baselines.open(range, id)
     // A manifest change that has already begun does not affect this repair's baseline, so the comparison must see it.

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest"
 import { KeyedHash } from "../../data/keyed-hash.ts"
 import { digestRange } from "../../data/range-digest.ts"
-import { MAX_TOKEN, MIN_TOKEN } from "../../data/token.ts"
+import { MAX_TOKEN, MIN_TOKEN, tokenOf } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { type Item, StoreRig, itemMutation, strategyOf, tableWith } from "../testing-store.ts"
@@ -134,6 +134,18 @@ test("an incremental scan hashes what a store with only the new writes holds, wh
   await compact(rig)
   const inJob = await rig.settle(rig.store.operations.digestFiles(TABLE.id, specFrom(200n), 1000))
   expect(structuredClone(inJob)).toEqual(withoutBytes)
+})
+
+test("a repair flushes only for the range that has unflushed writes", async () => {
+  const rig = await repaired()
+  rig.write(itemMutation("new", 200, VALUE))
+  const sstables = []
+  for (const range of tokenOf(Buffer.from("new")).high < 0 ? [UPPER, LOWER] : [LOWER, UPPER]) {
+    await open(rig, 2, range)
+    await rig.settle(rig.store.operations.digestFiles(TABLE.id, { ...specFrom(), range }, 1000))
+    sstables.push(rig.store.stats(TABLE.id).sstables)
+  }
+  expect(sstables).toEqual([1, 2])
 })
 
 test("an incremental scan skips older SSTables", async () => {

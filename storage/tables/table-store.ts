@@ -5,6 +5,8 @@ import { minOf } from "../../data/arrays.ts"
 import type { LogPosition } from "../../data/local-store.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
+import { compareInt64 } from "../../data/timestamp.ts"
+import type { TokenRange } from "../../data/topology.ts"
 import type { EntryObserver } from "../../data/view-groups.ts"
 import { Baselines } from "./baselines.ts"
 import { LateWrites } from "./late-writes.ts"
@@ -273,6 +275,19 @@ export class TableStore {
     into: MissingBlock[],
   ): void {
     for (const sstable of this.sstables) sstable.missing(this.schema, tokenHigh, tokenLow, key, slices, reversed, into)
+  }
+
+  /** Whether a memtable has a partition in the range or at its start. REQUIRES: the range does not wrap around. */
+  hasUnflushed({ start, end }: TokenRange): boolean {
+    return [this.active, ...this.flushing].some((memtable) => {
+      if (memtable.isEmpty) return false
+      const cursor = new MemtableCursor(memtable)
+      const isFound =
+        cursor.seek(start.high, start.low, null, false) &&
+        compareInt64(cursor.tokenHigh, cursor.tokenLow, end.high, end.low) <= 0
+      cursor.close()
+      return isFound
+    })
   }
 
   /** The SSTables that have data with at least this timestamp, or all if there is none. */
