@@ -320,7 +320,7 @@ async function runNodes(given: NodeOptions, args: readonly string[]): Promise<vo
   const isSingleNodeDirectory = nodes === 1 && existsSync(`${data}/metadata`)
   if (!isSingleNodeDirectory && existsSync(`${data}/node${nodes + 1}/metadata`))
     throw new Error(`${data} has the data of more nodes than ${nodes}: set --nodes to their number`)
-  if (options.nodes !== 1 && !isSingleNodeDirectory)
+  if ((options.nodes !== 1 || existsSync(`${data}/node1/metadata`)) && !isSingleNodeDirectory)
     return (await import("./several-nodes.ts")).runSeveralNodes(config, { ...options, nodes }, args)
   if (addresses?.includes(config.address) === false) throw new Error("--addresses requires --nodes greater than 1")
   await (await import("../node/process/node-process.ts")).runNodeProcess(config)

@@ -55,6 +55,7 @@ import { Watches } from "./subscriptions/watches.ts"
 import { ImportWrites } from "./writes/import-writes.ts"
 import { LocalWrites, isTruncatedOrDropped } from "./writes/local-writes.ts"
 import { WritePath } from "./writes/write-path.ts"
+import { redirectedHintLevel } from "./writes/moving-ranges.ts"
 import { isIncompleteHere } from "./reads/incomplete-views.ts"
 import { runUntil } from "./requests/deadline.ts"
 
@@ -337,13 +338,13 @@ export class NodeCoordinator implements Coordinator {
         completion.done(error)
       },
     }
-    const { read, next, pending } = this.#view
-      .snapshot()
-      .placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
+    const placement = this.#view.snapshot().placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
+    const { read, next, pending } = placement
     // A node that is losing the hint's range may have streamed it already, so all owners get the hint instead.
     if (pending.includes(to) || (read.includes(to) && next.includes(to)))
-      this.#writes.deliver(VERB.hint, keyspace, mutation, createdEpoch, to, reporting)
-    else this.#writes.write(keyspace, mutation, 1, CONSISTENCY.quorum, "SIMPLE", reporting, createdEpoch)
+      return this.#writes.deliver(VERB.hint, keyspace, mutation, createdEpoch, to, reporting)
+    const consistency = redirectedHintLevel(this.#view, keyspace, placement)
+    this.#writes.write(keyspace, mutation, 1, consistency, "SIMPLE", reporting, createdEpoch)
   }
 
   /** Returns an error if some range of the keyspace lacks a quorum of live replicas, and otherwise null. */

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs"
 import { Client } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
 import { FIRST_ADDRESS } from "./cluster.ts"
@@ -80,3 +81,13 @@ test(
     expect(await racks()).toHaveLength(3)
   },
 )
+
+test("the only node of --nodes auto keeps its data when it restarts without the option", async () => {
+  const { path, remove } = temporaryDirectory()
+  onTestFinished(remove)
+  const args = [LAUNCHER, "node", "--data", path, "--address", FIRST_ADDRESS, "--admin-address", FIRST_ADDRESS]
+  for (const more of [["--nodes", "auto", "--addresses", FIRST_ADDRESS], []]) {
+    await (await inForeground(process.execPath, [...args, ...more], /Startup complete/)).stop()
+    expect([existsSync(`${path}/node1/metadata`), existsSync(`${path}/metadata`)]).toEqual([true, false])
+  }
+})

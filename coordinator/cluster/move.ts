@@ -30,7 +30,7 @@ export interface Move {
   readonly replaced: number
   /** In a joint move, the other nodes that do the same as `node`. Use `subjectsOf` to get all of them. */
   readonly companions?: readonly number[]
-  readonly step: "copy" | "switch" | "clean"
+  readonly step: "copy" | "switch" | "revert" | "clean"
   /** The epoch at which the current step started. */
   readonly since: Epoch
   /** The nodes that have finished the current step. */
@@ -43,7 +43,7 @@ export interface Move {
   readonly dropped?: DroppedReplicas
 }
 
-/** The nodes that lost ranges through ALTER KEYSPACE, by keyspace name. */
+/** The nodes that lost ranges through ALTER KEYSPACE, or may have the last copy of a range, by keyspace name. */
 export type DroppedReplicas = Readonly<Record<string, readonly number[]>>
 
 /** One node's reason for a move. */
@@ -57,6 +57,8 @@ export type MoveChange =
   | ({ readonly kind: "beginMove" } & MoveStart)
   /** Starts one move for several nodes, all of the same kind. Requires FEATURE_LEVEL.largeClusters. */
   | { readonly kind: "beginJointMove"; readonly starts: readonly MoveStart[] }
+  /** Switches reads back to the old owners, in order to abandon the move. Requires FEATURE_LEVEL.largeClusters. */
+  | { readonly kind: "revertSwitch"; readonly move: Epoch }
   /** Records that a node has finished the step. */
   | { readonly kind: "stepDone"; readonly move: Epoch; readonly step: Move["step"]; readonly node: number }
   /** Advances the move to the step after `from`. */

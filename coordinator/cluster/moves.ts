@@ -15,7 +15,10 @@
 // every quorum write. A joint move succeeds or is aborted as a whole.
 //
 // A move can be aborted during the copy step. The old owners have every acknowledged write, so the move keeps them and
-// goes straight to the clean step. The switch is the point of no return.
+// goes straight to the clean step.
+//
+// If the new owners of a joint move are lost during the switch step, the leader inserts the step "revert": reads go to
+// the old owners again, which have received all writes. It ends like the switch step, and the move is then abandoned.
 //
 // The moving ranges are not stored. They follow from the node states (joining, leaving), from the nodes' `nextTokens`,
 // and from the previous replication options in `readReplications`.
@@ -42,6 +45,9 @@ export function applyMove(state: Ownership, change: MoveChange, epoch: Epoch): P
     case "nextStep":
       if (move.step !== change.from) throw new StaleSchemaError("the move is at another step")
       return next(state, move, epoch, change.dropped)
+    case "revertSwitch":
+      if (move.step !== "switch") throw new StaleSchemaError("the move is at another step")
+      return { move: atStep(move, "revert", epoch) }
     case "abandonMove":
       if (move.step !== "copy") throw new StaleSchemaError("reads have already switched to the new owners")
       return abandon(state, move, epoch)
@@ -217,12 +223,13 @@ function atStep({ failures: _, ...move }: Move, step: Move["step"], since: Epoch
 function next(state: Ownership, move: Move, since: Epoch, dropped: DroppedReplicas | undefined): Partial<Ownership> {
   if (move.step === "copy") return { move: atStep(move, "switch", since) }
   if (move.step === "clean") return { move: null }
+  const ending = dropped === undefined ? move : { ...move, dropped }
+  if (move.step === "revert") return abandon(state, ending, since)
   // The switch is over: leaving nodes are removed, and joining nodes and new tokens become final.
   const nodes = state.nodes
     .filter((node) => node.state !== "leaving")
     .map(({ nextTokens, ...node }): NodeDescriptor => ({ ...node, state: "normal", tokens: nextTokens ?? node.tokens }))
-  const cleaning = { ...atStep(move, "clean", since), ...(dropped === undefined ? {} : { dropped }) }
-  return { move: cleaning, nodes, readReplications: {} }
+  return { move: atStep(ending, "clean", since), nodes, readReplications: {} }
 }
 
 /**

@@ -153,6 +153,7 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
     case "beginMove":
     case "beginJointMove":
     case "nextStep":
+    case "revertSwitch":
     case "replaceInMove":
     case "abortMove":
     case "abandonMove": {

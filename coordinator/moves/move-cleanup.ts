@@ -36,7 +36,10 @@ export async function cleanUpAfterMove(
       try {
         // Every attempt uses the same name, so that a retry does not take a second snapshot of a half-cleaned table.
         if (isSnapshotDue(snapshot, name, self)) {
-          await autoSnapshot?.(table, `lowered-${snapshot.replication(name).since}-${table.name}`)
+          const { move } = snapshot
+          const cause =
+            move?.companions === undefined ? `lowered-${snapshot.replication(name).since}` : `moved-${move.since}`
+          await autoSnapshot?.(table, `${cause}-${table.name}`)
         }
         await cleanUp(table.id, owned)
       } catch (error) {

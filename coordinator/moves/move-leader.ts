@@ -14,6 +14,7 @@ import type { Move, MoveChange, MoveStart } from "../cluster/move.ts"
 import { isLost, startOfMove } from "../cluster/moves.ts"
 import { allowsJointChanges } from "../cluster/propose-all.ts"
 import { strandedKeyspace } from "../cluster/stranded-data.ts"
+import { shouldRevert, snapshotTakers } from "./last-copies.ts"
 import { awaitedNodes, droppedReplicas, isTrueOfQuorums } from "./move-ranges.ts"
 import type { StepReports } from "./step-reports.ts"
 
@@ -57,6 +58,7 @@ export class MoveLeader {
     const change = { kind: "nextStep", move: move.epoch, from: move.step } as const
     const waitingFor = awaitedNodes(snapshot, hasOlderMember)
     if (waitingFor === null) {
+      if (move.companions !== undefined) return this.#afterJointSwitch(snapshot, move)
       if (!this.#isSwitchApplied(snapshot, move) || needsLeaver()) return null
       return move.kind === "replication" && !hasOlderMember ? { ...change, dropped: droppedReplicas(snapshot) } : change
     }
@@ -69,6 +71,19 @@ export class MoveLeader {
     if (hasOlderMember && move.kind === "replication") return null
     log(`Aborting the range movement: it would leave keyspace ${stranded} with no replica`)
     return { kind: hasOlderMember ? "abandonMove" : "abortMove", move: move.epoch }
+  }
+
+  /** The change that ends the switch or revert step of a joint move, if one is due. */
+  #afterJointSwitch(snapshot: Snapshot, move: Move): Change | null {
+    const { liveness, needsLeaver, log } = this.#options
+    if (shouldRevert(snapshot, liveness)) {
+      log("Aborting the range movement: too many of the new replicas are lost")
+      return { kind: "revertSwitch", move: move.epoch }
+    }
+    if (!this.#isSwitchApplied(snapshot, move) || (move.step === "switch" && needsLeaver())) return null
+    // A machine may have died after it applied the step.
+    if (!isTrueOfQuorums(snapshot, (node) => isLost(snapshot, node) || liveness.isAlive(node))) return null
+    return { kind: "nextStep", move: move.epoch, from: move.step, dropped: snapshotTakers(snapshot, liveness) }
   }
 
   /** The entry that logs the collected reports, if one is due. */

@@ -71,11 +71,11 @@ export function ownedRanges(snapshot: Snapshot, keyspace: string, node: NodeId):
 
 /**
  * The nodes that must finish the current step before the move advances. Null if there is no move, or in the switch
- * step, which nodes do not report. For `isLegacy`, see `missingRanges`.
+ * and revert steps, which nodes do not report. For `isLegacy`, see `missingRanges`.
  */
 export function awaitedNodes(snapshot: Snapshot, isLegacy = false): readonly NodeId[] | null {
   const { move, nodes, schema } = snapshot
-  if (move === null || move.step === "switch") return null
+  if (move === null || move.step === "switch" || move.step === "revert") return null
   const members = [...nodes.keys()].filter((node) => !isLost(snapshot, node))
   if (move.step === "clean") return members.filter((node) => node === move.node || nodes.get(node)?.tokens.length !== 0)
   const receivers = [...schema.keyspaces.keys()].map((keyspace) => allReceivers(snapshot, keyspace, isLegacy))
@@ -110,7 +110,7 @@ export function droppedReplicas(snapshot: Snapshot): DroppedReplicas {
 }
 
 /**
- * Whether ALTER KEYSPACE has taken ranges of the keyspace from the node, which has yet to take its automatic SSTable
+ * Whether the node is among the keyspace's dropped replicas (`Move.dropped`), and has yet to take its automatic SSTable
  * snapshot and clean up.
  */
 export function isSnapshotDue(snapshot: Snapshot, keyspace: string, node: NodeId): boolean {

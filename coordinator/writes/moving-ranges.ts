@@ -2,11 +2,11 @@
 // reads, and the future owners (or the previous ones, once reads have switched) must each reach the consistency level
 // on their own; a node in both sets counts for both.
 // A read from either set therefore finds the write, and one stalled new owner does not block writes.
-import { type Consistency, UnavailableError } from "../../cql/errors.ts"
+import { CONSISTENCY, type Consistency, UnavailableError } from "../../cql/errors.ts"
 import type { Placement } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
-import { isEachQuorum, quorumsByDataCenter } from "../cluster/consistency.ts"
+import { isEachQuorum, quorum, quorumsByDataCenter } from "../cluster/consistency.ts"
 import type { Replication } from "../cluster/replication.ts"
 
 /** The acknowledgements required from one set of owners. */
@@ -68,4 +68,15 @@ export function unavailableForMove(
     missed.required,
     missed.nodes.filter((node) => view.counts(node, consistency) && isAlive(node)).length,
   )
+}
+
+/**
+ * The level at which a hint is written to all owners of its range: QUORUM, unless a set of owners is too small ever to
+ * reach it, as in a forced decommission.
+ */
+export function redirectedHintLevel(view: ClusterView, keyspace: string, { read, next }: Placement): Consistency {
+  const hasQuorums =
+    read.length >= quorum(view.readReplication(keyspace).factor) &&
+    next.length >= quorum(view.snapshot().replication(keyspace).factor)
+  return hasQuorums ? CONSISTENCY.quorum : CONSISTENCY.one
 }

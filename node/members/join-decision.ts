@@ -1,6 +1,7 @@
 // Decides what a member does about one join request (join.ts). Deciding changes nothing, so the leader can decide again
 // just before it admits a node that has been waiting.
 import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
+import { nodesOnMachine } from "../../coordinator/cluster/machines.ts"
 import type { MoveChange } from "../../coordinator/cluster/move.ts"
 import { mayBegin, subjectsOf } from "../../coordinator/cluster/moves.ts"
 import { takesPendingRange } from "../../coordinator/cluster/pending-ranges.ts"
@@ -17,7 +18,7 @@ import type { Log } from "../support/log.ts"
 import { type Admission, BOOTSTRAP_ABORTED } from "./admission.ts"
 import type { Heartbeats } from "./heartbeats.ts"
 import type { JoinRequest } from "./join.ts"
-import { type JoinMatches, matchMembers } from "./join-matches.ts"
+import { type JoinMatches, type Siblings, matchMembers } from "./join-matches.ts"
 import { type Joiner, describeJoiner, joinedText, withRack } from "./joiners.ts"
 import type { MemberCheckParts } from "./member-request.ts"
 import { hasAddresses } from "./membership.ts"
@@ -42,12 +43,13 @@ export function decideJoin(
   host: JoinResponder,
   request: JoinRequest,
   formerMembers: ReadonlySet<string>,
+  machineRequests: readonly JoinRequest[],
 ): JoinDecision {
   const { metadata, heartbeats } = host
   const { node: requester, tokens, replaced } = request
   const nodes = membersAsHeard(host)
-  const matches = matchMembers(nodes, request)
-  const { known, dead, deadMachine, rival } = matches
+  const matches = matchMembers(nodes, request, siblingsOf(host, requester, machineRequests))
+  const { known, dead, rival } = matches
   if (host.admission.rejection !== null) return ["later", "the cluster rejects this seed's data as stale"]
   if (!metadata.isLeader) return respondAsFollower(host, nodes, matches)
   const tooOld = whyTooOld(metadata.state().schema, requester.featureLevel ?? FEATURE_LEVEL.none)
@@ -56,13 +58,13 @@ export function decideJoin(
     return ["refused", "This node has left the cluster, and cannot rejoin with its old data"]
   if (known === undefined && formerMembers.has(requester.hostId)) return ["refused", BOOTSTRAP_ABORTED]
   if (known?.lost !== undefined) return ["refused", "This node was marked as lost, and cannot rejoin with its old data"]
-  const misfit = deadMachine === undefined ? null : whyNotByPosition(host, request, deadMachine)
-  if (misfit !== null) return ["refused", `Cannot replace ${replaced}: ${misfit}`]
+  const obstacle = known === undefined ? obstacleToNewNode(host, request, matches) : null
+  if (obstacle !== null) return obstacle
   // The rival is an earlier attempt to replace the same node, and its disk is lost as well.
   if (dead !== undefined && rival?.state === "joining" && !heartbeats.isAlive(rival.node)) {
     return isAltering(metadata.state())
       ? decideStreaming(host, request, dead)
-      : () => makeWayForReplacement(host, rival)
+      : () => makeWayForReplacement(host, request, rival)
   }
   // Members that start together may have been given each other's old addresses.
   if (rival !== undefined && (known === undefined || heartbeats.isAlive(rival.node)))
@@ -87,6 +89,31 @@ function membersAsHeard({ self, config, network, metadata }: JoinResponder): Nod
         : network.peerAddress(node.node)
     return heard === null ? node : { ...node, listenAddress: heard.address, listenPort: heard.port }
   })
+}
+
+function siblingsOf(
+  { metadata, heartbeats }: JoinResponder,
+  { machine }: NodeDescriptor,
+  requests: readonly JoinRequest[],
+): Siblings {
+  const { nodes } = metadata.state()
+  return {
+    requests: requests.filter(({ node }) => !nodes.some(({ hostId }) => hostId === node.hostId)),
+    members: nodes.filter((node) => node.machine === machine && heartbeats.isAlive(node.node)).map(({ node }) => node),
+  }
+}
+
+function obstacleToNewNode(
+  host: JoinResponder,
+  request: JoinRequest,
+  { unheard, deadMachine }: JoinMatches,
+): ControlMessage | null {
+  // An older release would apply the remaining log entries of a joint move differently.
+  const isOlder = (request.node.featureLevel ?? FEATURE_LEVEL.none) < FEATURE_LEVEL.largeClusters
+  if (isOlder && host.metadata.state().move?.companions !== undefined) return MOVING
+  if (unheard !== undefined) return ["later", `the leader has yet to hear from ${unheard} of this machine's nodes`]
+  const misfit = deadMachine === undefined ? null : whyNotByPosition(host, request, deadMachine)
+  return misfit === null ? null : ["refused", `Cannot replace ${request.replaced}: ${misfit}`]
 }
 
 /** Nodes can be paired by position only if the machines have equally many, and all are replaced in one movement. */
@@ -157,7 +184,7 @@ function decideStreaming(host: JoinResponder, request: JoinRequest, dead: NodeDe
   if (altering !== null && dead !== undefined && dead.state !== "joining")
     return () => replaceInMove(host, joiner, dead, altering.epoch)
   if (!mayBegin(state, dead, withRack(state.nodes, joiner)))
-    return dead === undefined ? MOVING : () => makeWayForReplacement(host, dead)
+    return dead === undefined ? MOVING : () => makeWayForReplacement(host, request, dead)
   const cleanup = whyNotDuringCleanup(host, dead)
   return cleanup === null ? joiner : ["later", cleanup]
 }
@@ -218,13 +245,16 @@ function whyNotInMove({ metadata, heartbeats }: JoinResponder, dead: NodeDescrip
  */
 async function makeWayForReplacement(
   { metadata }: JoinResponder,
-  { node, state, lost }: NodeDescriptor,
+  { slot }: JoinRequest,
+  dead: NodeDescriptor,
 ): Promise<ControlMessage> {
-  const { move } = metadata.state()
+  const { node, state, lost } = dead
+  const { move, nodes } = metadata.state()
   const isBeingRemoved = move?.kind === "remove" && subjectsOf(move).includes(node) && move.step === "copy"
   if (isBeingRemoved && metadata.outdatedMember(FEATURE_LEVEL.operations) === null) {
+    const siblings = slot === null ? [] : nodesOnMachine(nodes, dead)
     const requeued = subjectsOf(move)
-      .filter((other) => other !== node)
+      .filter((other) => other !== node && !siblings.some((member) => member.node === other))
       .map((other): MoveChange => ({ kind: "giveUp", node: other, fate: "remove" }))
     await proposeAll(metadata, [{ kind: "abortMove", move: move.epoch }, ...requeued])
   } else if (lost === undefined || (lost === "remove" && state === "normal")) {

@@ -11,14 +11,24 @@ export interface JoinMatches {
   readonly dead: NodeDescriptor | undefined
   /** The nodes of the machine to replace, if `dead` was chosen by its position among them. */
   readonly deadMachine?: readonly NodeDescriptor[]
+  /** How many nodes of the requester's machine must still make contact before `dead` can be chosen. */
+  readonly unheard?: number
   /** Another member at the requester's address. */
   readonly rival: NodeDescriptor | undefined
 }
 
-export function matchMembers(nodes: readonly NodeDescriptor[], request: JoinRequest): JoinMatches {
+/** The known nodes of the requester's machine, including the requester. */
+export interface Siblings {
+  /** The requests of those that are not members, in slot order. */
+  readonly requests: readonly JoinRequest[]
+  /** The members that are up. */
+  readonly members: readonly number[]
+}
+
+export function matchMembers(nodes: readonly NodeDescriptor[], request: JoinRequest, siblings: Siblings): JoinMatches {
   const { node: requester, replaced } = request
   const known = nodes.find((node) => node.hostId === requester.hostId)
-  const target = known !== undefined || replaced === "" ? { dead: undefined } : matchReplaced(nodes, request)
+  const target = known !== undefined || replaced === "" ? { dead: undefined } : matchReplaced(nodes, request, siblings)
   const rival = nodes.find(
     (node) =>
       node !== target.dead &&
@@ -29,18 +39,36 @@ export function matchMembers(nodes: readonly NodeDescriptor[], request: JoinRequ
   return { known, ...target, rival }
 }
 
-/** A node of a machine replaces the dead machine's node at its own endpoint, or else the one at its own position. */
+/**
+ * A node of a machine replaces the dead node at its own endpoint. Once the whole machine is known, the remaining nodes
+ * of a new machine are paired by position. A machine that has lost only some directories replaces just the named node,
+ * because node ids do not follow the order of the directories.
+ */
 function matchReplaced(
   nodes: readonly NodeDescriptor[],
   { node: requester, replaced, slot }: JoinRequest,
-): Pick<JoinMatches, "dead" | "deadMachine"> {
-  const named = nodes.find(
+  { requests, members }: Siblings,
+): Omit<JoinMatches, "known" | "rival"> {
+  const allNamed = nodes.filter(
     (node) => node.hostId === replaced || namesEndpoint(replaced, node.listenAddress, node.listenPort),
   )
+  const [named] = allNamed
   if (named === undefined || slot === null) return { dead: named }
   const deadMachine = nodesOnMachine(nodes, named)
-  const predecessor = deadMachine.find((node) => hasSameEndpoint(node, requester))
-  return predecessor === undefined ? { dead: deadMachine[slot.index], deadMachine } : { dead: predecessor }
+  const candidates = [...deadMachine, ...allNamed.filter(({ state }) => state !== "joining")]
+  const predecessorOf = (joiner: NodeDescriptor): NodeDescriptor | undefined =>
+    candidates.find((node) => hasSameEndpoint(node, joiner))
+  const predecessor = predecessorOf(requester)
+  if (predecessor !== undefined) return { dead: predecessor }
+  const unheard = slot.nodes - requests.length - members.length
+  if (unheard > 0) return { dead: undefined, unheard }
+  if (requester.machine === named.machine)
+    return { dead: allNamed.find(({ node }) => !members.includes(node)) ?? named }
+  const paired = requests.map(({ node }) => predecessorOf(node))
+  const position = requests
+    .filter((_, index) => paired[index] === undefined)
+    .findIndex(({ node }) => node.hostId === requester.hostId)
+  return { dead: deadMachine.filter((node) => !paired.includes(node))[position], deadMachine }
 }
 
 function hasSameEndpoint(a: NodeDescriptor, b: NodeDescriptor): boolean {

@@ -15,6 +15,7 @@ import { JoinGroups } from "./join-groups.ts"
 import { type Joiner, changesToAdmit, joinedText } from "./joiners.ts"
 import { memberResponse } from "./member-request.ts"
 import { hasAddresses } from "./membership.ts"
+import { ReplaceRequests } from "./replace-requests.ts"
 
 /** Replacements come before joins, because they restore redundancy. */
 const KINDS: readonly Joiner["kind"][] = ["direct", "replace", "join"]
@@ -44,6 +45,7 @@ class JoinServer {
   readonly #host: JoinResponder
   readonly #formerMembers: ReadonlySet<string>
   readonly #groups: JoinGroups
+  readonly #replacing: ReplaceRequests
   readonly #queue: OpenRequest[] = []
   #isWorking = false
 
@@ -51,6 +53,7 @@ class JoinServer {
     this.#host = host
     this.#formerMembers = watchFormerMembers(host.metadata)
     this.#groups = new JoinGroups(host.ports.clock)
+    this.#replacing = new ReplaceRequests(host.ports.clock)
   }
 
   async handle(open: OpenRequest): Promise<void> {
@@ -67,7 +70,8 @@ class JoinServer {
 
   /** Responds to the request, or adds it to `joining`. */
   async #decide(open: OpenRequest, joining: OpenRequest[]): Promise<void> {
-    const decision = decideJoin(this.#host, open.request, this.#formerMembers)
+    this.#replacing.add(open.request)
+    const decision = decideJoin(this.#host, open.request, this.#formerMembers, this.#replacing.ofMachine(open.request))
     if (typeof decision === "function") return open.respond(await decision())
     if (!("kind" in decision)) return open.respond(decision)
     const isUpgraded = (open.request.node.featureLevel ?? FEATURE_LEVEL.none) >= FEATURE_LEVEL.largeClusters
@@ -82,7 +86,7 @@ class JoinServer {
   }
 
   #isStillValid({ kind, request, dead }: Joiner): boolean {
-    const now = decideJoin(this.#host, request, this.#formerMembers)
+    const now = decideJoin(this.#host, request, this.#formerMembers, this.#replacing.ofMachine(request))
     return "kind" in now && now.kind === kind && now.dead?.node === dead?.node
   }
 
