@@ -104,11 +104,17 @@ test("a page that holds only the static row of the previous page's partition doe
 
 test("a row that is larger than any message fails reads and streams with the reason", async () => {
   const cluster = await start(2, 2, 64 << 20)
-  await run(cluster, 1, "CREATE TABLE ks.huge (k int PRIMARY KEY, a blob, b blob, c blob)")
+  await run(
+    cluster,
+    1,
+    "CREATE TABLE ks.huge (k int PRIMARY KEY, a blob, b blob, c blob) WITH compression = {'enabled': false}",
+  )
   for (const column of ["a", "b", "c"]) {
     const options = { consistency: CONSISTENCY.all, values: [Buffer.alloc(12 << 20)] }
     await cluster.wait(cluster.client(1).query(`UPDATE ks.huge SET ${column} = ? WHERE k = 1`, options))
   }
+  // The row could be streamed as smaller blocks while its cells are in separate SSTables.
+  await operate(cluster, 1, "compact")
   const reason = /READ_SIZE from \/10\.0\.0\.1\. A row of ks\.huge does not fit in an internode message of 33 MiB/
   const error = await operate(cluster, 2, "rebuild").catch((failure: Error) => failure)
   expect(String(error)).toMatch(/Streaming ks\.huge range \(-?\d+,-?\d+\] from 10\.0\.0\.1 made no progress/)
