@@ -12,6 +12,7 @@ import { ENVELOPE_SIZE, MessageRouter, VERB } from "./requests/messages.ts"
 import { Replica } from "./replica.ts"
 import { Scheduler } from "../runtime/simulated/scheduler.ts"
 import { SimulatedClock } from "../runtime/simulated/simulated-clock.ts"
+import { SimulatedRandom } from "../runtime/simulated/simulated-random.ts"
 import { WaitingRequests } from "./requests/waiting-requests.ts"
 import { insert, testSchema } from "./testing.ts"
 import { WRITE_HEAD_SIZE } from "./writes/write-message.ts"
@@ -40,6 +41,7 @@ class ReplicaBench {
       self: 1,
       router,
       derive: null,
+      random: new SimulatedRandom(1),
       truncationBarrier: new TruncationBarrier(),
       waiting: new WaitingRequests(new SimulatedClock({ scheduler: new Scheduler() })),
       timeouts: { readMs: 1, rangeMs: 1, writeMs: 1 },

@@ -27,9 +27,10 @@ test("a counter update that loses its quorum while the leader syncs is not repor
 
 test("a TRUNCATE rejected for lack of a voter majority removes nothing, and does not fail the run", async () => {
   // Four of seven replicas are a quorum, but two of five voters are not a majority.
+  // The seed decides the order of joining, and so makes the first three nodes voters.
   const text =
     "cluster nodes=7 copies=7\nload truncations\nwait 300ms\nkill node1\nkill node2\nkill node3\nwait 6s\ncheck"
-  const { failure, history } = await run(text, 2)
+  const { failure, history } = await run(text, 3)
   expect(failure).toBeNull()
   expect(textTimeLine(history)).toMatch(/TRUNCATE .* => error server: Schema and topology changes need a majority/)
 })
