@@ -1,7 +1,7 @@
 // A cluster of real Apache Cassandra on consecutive loopback addresses, for measuring operations beside Belvedere's.
 // cluster-tests/oracle/cassandra.ts says where the jars come from.
+import { addressAfter } from "../node/local/local-cluster.ts"
 import { Cassandra } from "../cluster-tests/oracle/cassandra.ts"
-import { cpuTime } from "./process-cpu.ts"
 import { type ServerProcess, runningServer } from "./server-process.ts"
 
 const FIRST_JMX_PORT = 17199
@@ -34,7 +34,7 @@ export class CassandraCluster {
    */
   async add(settings: readonly string[] = []): Promise<ServerProcess> {
     const index = this.nodes.length
-    const address = this.#firstAddress.replace(/\d+$/, (last) => String(Number(last) + index))
+    const address = addressAfter(this.#firstAddress, index)
     const member = await Cassandra.startForSpeed(address, this.#heap, {
       seed: this.#firstAddress,
       settings: [...SETTINGS, `initial_token: ${tokensOf(index).join()}`, ...settings],
@@ -44,11 +44,6 @@ export class CassandraCluster {
     this.#members.push(member)
     this.nodes.push(node)
     return node
-  }
-
-  /** The CPU time of all nodes since they started. It excludes nodetool's. */
-  cpuUs(): number {
-    return this.nodes.reduce((sum, { pid }) => sum + cpuTime(pid).allUs, 0)
   }
 
   /** Runs nodetool against `nodes[index]` and returns its output. */

@@ -1,4 +1,5 @@
 // The nodes and tables of large.ts.
+import { addressAfter } from "../node/local/local-cluster.ts"
 import type { Connection } from "../cli/client/connection.ts"
 import type { Result } from "../cli/client/response.ts"
 import { CONSISTENCY } from "../cql/errors.ts"
@@ -33,7 +34,7 @@ export class LargeCluster {
   async start(): Promise<void> {
     const { address, nodes, profile } = this.#options
     for (let index = 0; index < nodes; index++) {
-      const own = address.replace(/\d+$/, (last) => String(Number(last) + index))
+      const own = addressAfter(address, index)
       const flags = ["--seeds", `${address}:7000`, "--compaction-throughput", "0"]
       this.nodes.push(await startNode(own, profile, index === 0 ? ["--begin", ...flags] : flags))
     }

@@ -12,6 +12,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
+import { addressAfter } from "../node/local/local-cluster.ts"
 import { CassandraCluster } from "./cassandra-cluster.ts"
 import { allCpuUs } from "./cluster.ts"
 import { runLoad } from "./load.ts"
@@ -65,7 +66,7 @@ async function measureBelvedere(first: string, shape: Shape): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "belvedere-bench-"))
   const nodes: ServerProcess[] = []
   const start = async (index: number): Promise<void> => {
-    const address = first.replace(/\d+$/, (last) => String(Number(last) + index))
+    const address = addressAfter(first, index)
     const flags = ["--no-hinted-handoff", "--seeds", `${first}:7000`, ...(nodes.length === 0 ? ["--begin"] : [])]
     nodes[index] = await startNode(address, null, flags, join(directory, String(index)))
   }

@@ -7,6 +7,7 @@
 //   --rate  also scrubs during this many updates per second, whose CPU time is included
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
+import { addressAfter } from "../node/local/local-cluster.ts"
 import { allCpuUs, pauseScrubs } from "./cluster.ts"
 import { connectTo } from "./cql-connection.ts"
 import { untilQuiet } from "./join.ts"
@@ -33,7 +34,7 @@ export async function benchScrub(args: readonly string[]): Promise<void> {
   })
   const nodes: ServerProcess[] = []
   const start = async (): Promise<void> => {
-    const address = values.address.replace(/\d+$/, (last) => String(Number(last) + nodes.length))
+    const address = addressAfter(values.address, nodes.length)
     const flags = [...(nodes.length === 0 ? ["--begin"] : []), "--seeds", `${values.address}:7000`]
     nodes.push(await startNode(address, values.profile ?? null, flags))
   }

@@ -94,7 +94,16 @@ test("backup and restore", async () => {
   expect([...(await adminEndpoints(FIRST, [FIRST])).values()]).toEqual([FIRST])
   // Create the state that an interrupted restore leaves behind.
   await askNode(FIRST, "restoretables", [["replication-factor", factor]], readFileSync(`${path}/backup.json`))
-  const restore = await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", factor, path)
+  const command = ["restore", "-h", FIRST_ADDRESS, "--replication-factor", factor, path]
+  for (const [hosts, reason] of [
+    [`${FIRST_ADDRESS},`, "--hosts has an empty address"],
+    [`${FIRST_ADDRESS}:7198`, "7198"],
+  ]) {
+    const { code, error } = await belvedere(...command, "--hosts", hosts)
+    expect(code).not.toBe(0)
+    expect(error).toContain(reason)
+  }
+  const restore = await belvedere(...command)
   expect(restore).toMatchObject({
     code: 0,
     error: "",

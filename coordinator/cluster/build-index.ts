@@ -1,4 +1,5 @@
 // Indexes the metadata's list of build statuses, which has an entry for every view on every node.
+import { memoized } from "../../data/schema-changes.ts"
 import type { TableId } from "../../data/schema.ts"
 
 export interface ViewBuild {
@@ -9,14 +10,9 @@ export interface ViewBuild {
 
 type BuildIndex = ReadonlyMap<TableId, ReadonlyMap<number, ViewBuild["status"]>>
 
-const known = new WeakMap<readonly ViewBuild[], BuildIndex>()
-
 /** The statuses by view and then by node. The index is built once for each list. */
-export function buildsByView(builds: readonly ViewBuild[]): BuildIndex {
-  const cached = known.get(builds)
-  if (cached !== undefined) return cached
+export const buildsByView = memoized((builds: readonly ViewBuild[]): BuildIndex => {
   const index = new Map<TableId, Map<number, ViewBuild["status"]>>()
   for (const { view, node, status } of builds) index.set(view, (index.get(view) ?? new Map()).set(node, status))
-  known.set(builds, index)
   return index
-}
+})

@@ -1,3 +1,4 @@
+import { memoized } from "../../data/schema-changes.ts"
 import { int64Text } from "../../data/timestamp.ts"
 import type { Snapshot } from "./cluster-metadata.ts"
 import type { PlacedRange } from "./placement.ts"
@@ -16,12 +17,11 @@ export function rangeOwnership(snapshot: Snapshot, keyspace: string): Map<string
   return ownership
 }
 
-const knownOwners = new WeakMap<readonly PlacedRange[], ReadonlySet<number>>()
+const ownersIn = memoized(
+  (ranges: readonly PlacedRange[]) => new Set(ranges.flatMap(({ placement }) => placement.write)),
+)
 
 /** The nodes that receive writes for at least one range of the keyspace. */
 export function ownersOf(snapshot: Snapshot, keyspace: string): number[] {
-  const ranges = snapshot.ranges(keyspace)
-  const owners = knownOwners.get(ranges) ?? new Set(ranges.flatMap(({ placement }) => placement.write))
-  knownOwners.set(ranges, owners)
-  return [...owners]
+  return [...ownersIn(snapshot.ranges(keyspace))]
 }

@@ -33,7 +33,7 @@ export async function isAllOwned(cleanup: Cleanup): Promise<boolean> {
     })
     return isAll
   }
-  // A gap with any partitions has the first partition after a range.
+  // If a gap between ranges has partitions, the first one after the preceding range is among them.
   return [MIN_TOKEN, ...joined(owned).map(({ end }) => end)].every(({ high, low }) => {
     const walk = new PartitionWalk([new SSTableCursor(input, table)])
     walk.seek(high, low, null, true)

@@ -55,7 +55,7 @@ export class BlockCopier {
     const { dictionary, seen, skipsSeen, keeps } = this.#options
     const isInner = ++this.#added > 1 && this.#added < this.#blocks
     const end = loadBlock(stored, offset, dictionary, this.#plain) - COUNTS_BYTES
-    const { reservedBytes: bytes, view } = this.#plain
+    const bytes = this.#plain.reservedBytes
     const whole = isInner && !skipsSeen && keeps === undefined ? this.#open() : null
     whole?.beginStoredBlock()
     for (let at = 0, next = 0; at < end; at = next) {
@@ -66,7 +66,7 @@ export class BlockCopier {
       if (isHeader) this.#enter(at, next, isInner)
       if (this.#partition === "skipped") continue
       const hasData = !isHeader || flags === PARTITION_DELETED_FLAG
-      const isNew = hasData && (seen === null || seen.add(view, at, next))
+      const isNew = hasData && (seen === null || seen.add(bytes, at, next))
       if (skipsSeen && !isNew) continue
       if (keeps !== undefined && !(isHeader ? hasData : keeps(bytes, at))) continue
       if (this.#partition === "pending") this.#open().copyHeader(this.#header, this.#headerAt)
@@ -81,13 +81,13 @@ export class BlockCopier {
   }
 
   #enter(at: number, end: number, isInRange: boolean): void {
-    const { reservedBytes: bytes, view } = this.#plain
+    const bytes = this.#plain.reservedBytes
     const keySize = readUint16(bytes, at + 6)
     if (!isInRange) murmur3Token(bytes, end - keySize, keySize)
     this.#partition = isInRange || rangeContains(this.#range as TokenRange, tokenHigh, tokenLow) ? "pending" : "skipped"
     this.#header = bytes
     this.#headerAt = at
-    this.#options.seen?.enter(view, end - keySize, end)
+    this.#options.seen?.enter(bytes, end - keySize, end)
   }
 
   #open(): SSTableWriter {
@@ -99,11 +99,9 @@ export class BlockCopier {
 class PlainBlock {
   reservedBytes: Buffer = Buffer.allocUnsafeSlow(8 << 10)
   readonly reservedAt = 0
-  view = new DataView(this.reservedBytes.buffer)
 
   reserve(size: number): void {
     if (size <= this.reservedBytes.length) return
     this.reservedBytes = Buffer.allocUnsafeSlow(2 * size)
-    this.view = new DataView(this.reservedBytes.buffer)
   }
 }

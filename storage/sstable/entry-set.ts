@@ -2,6 +2,7 @@
 // replicas stream is stored once. A full set takes no more, which only lets duplicates pass.
 //
 // With a million entries, one in 10^13 different ones is mistaken for a duplicate.
+import { KeyedHash } from "../../data/keyed-hash.ts"
 
 /** 24 MiB. */
 const MAX_SLOTS = 3 << 20
@@ -14,27 +15,28 @@ export class EntrySet {
   readonly #slots: Int32Array
   readonly #count: number
   #room: number
-  /** The hash of the current key, and the latest hash. An array holds them because not every int32 is a small integer. */
-  readonly #hashes = new Int32Array(4)
+  readonly #seed: number
+  readonly #partition = new KeyedHash()
+  readonly #entry = new KeyedHash()
 
-  constructor(expectedEntries: number) {
+  /** `seed` should vary, so that two entries that collide once do not collide in every stream. */
+  constructor(expectedEntries: number, seed: number) {
+    this.#seed = seed | 0
     this.#count = Math.min(MIN_SLOTS + Math.ceil(SLOTS_PER_ENTRY * expectedEntries), MAX_SLOTS)
     this.#slots = new Int32Array(2 * this.#count)
     this.#room = Math.floor(MAX_LOAD * this.#count)
   }
 
   /** Sets the partition key of the entries that follow. */
-  enter(bytes: DataView, from: number, to: number): void {
-    this.#hashes[0] = this.#hashes[1] = 0
-    this.#hash(bytes, from, to, 0)
+  enter(bytes: Uint8Array, from: number, to: number): void {
+    this.#partition.compute(this.#seed, 0, bytes, from, to)
   }
 
   /** Returns false if the set already has the entry. */
-  add(bytes: DataView, from: number, to: number): boolean {
-    this.#hash(bytes, from, to, 2)
+  add(bytes: Uint8Array, from: number, to: number): boolean {
+    this.#entry.compute(this.#partition.high, this.#partition.low, bytes, from, to)
     const slots = this.#slots
-    const a = this.#hashes[2] as number
-    const b = this.#hashes[3] as number
+    const { high: a, low: b } = this.#entry
     let at = 2 * ((a >>> 2) % this.#count)
     while (slots[at] !== 0 || slots[at + 1] !== 0) {
       if (slots[at] === a && slots[at + 1] === b) return false
@@ -46,27 +48,4 @@ export class EntrySet {
     slots[at + 1] = b
     return true
   }
-
-  /** Continues the key's hash. Each step is reversible, so it loses nothing of the earlier words. */
-  #hash(bytes: DataView, from: number, to: number, into: number): void {
-    let a = (this.#hashes[0] as number) ^ (to - from)
-    let b = this.#hashes[1] as number
-    // Three further steps take the last bytes, and spread them over both halves.
-    for (let at = from; at < to + 12; at += 4) {
-      const word = at + 4 <= to ? bytes.getInt32(at, true) : lastWord(bytes, at, to)
-      const product = Math.imul(word, 0xcc9e2d51)
-      const left = Math.imul(a ^ word, 0x9e3779b1)
-      const right = Math.imul((b + (product ^ (product >>> 16))) | 0, 0x85ebca6b)
-      a = right ^ (right >>> 13)
-      b = ((left ^ (left >>> 15)) + a) | 0
-    }
-    this.#hashes[into] = a
-    this.#hashes[into + 1] = b
-  }
-}
-
-function lastWord(bytes: DataView, from: number, to: number): number {
-  let word = 1
-  for (let at = from; at < to; at++) word = (word << 8) | bytes.getUint8(at)
-  return word
 }

@@ -42,7 +42,7 @@ export class SegmentWriter implements IncomingSegment {
   constructor(target: SegmentTarget, range: TokenRange, comparedRows: number) {
     this.#target = target
     this.#range = range
-    this.#seen = comparedRows === 0 ? null : new EntrySet(comparedRows)
+    this.#seen = comparedRows === 0 ? null : new EntrySet(comparedRows, target.state.clock.nowMicros())
   }
 
   async beginSlice(slice: FileSlice, isOfFirstSource: boolean): Promise<void> {

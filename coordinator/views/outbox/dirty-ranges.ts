@@ -1,6 +1,6 @@
 // The durable record of where a view may differ from its base table although no obligation covers the difference
 // (docs/internals/views.md, section 5). For each view it stores sets of base token buckets (4,096 equal slices of the
-// ring), which bounds the file at 11 KiB per view. jobs/dirty-range-repair.ts repairs them.
+// ring), which bounds the file at 12 KiB per view. jobs/dirty-range-repair.ts repairs them.
 //
 // A bucket is in one of three states:
 //

@@ -2,8 +2,8 @@
 // FEATURE_LEVEL.largeClusters. The types here are serialized as JSON; property names are part of the format.
 //
 //   SCRUB_REQUEST   from, to                     request                              response
-//   digestsWanted   an owner, the driver         WantRequest                          WantResponse
-//   digestStep      the driver, every owner      StepRequest                          StepResponse
+//   digestsWanted   an owner, the coordinator    WantRequest                          WantResponse
+//   digestStep      the coordinator, every owner StepRequest                          StepResponse
 //   digestSums      base replica, view replica   u32 sender, u32 number, u8 size,     u8: 1 if the sums are counted
 //                                                the comparison's id, and records
 //                                                (leaf-sums.ts)

@@ -47,7 +47,7 @@ export class DigestTask {
     const base = entries.baseOf(view)
     this.#spec = spec
     this.#deps = deps
-    // A driver whose clock is ahead must not hide differences. Unequal cuts can only make more leaves differ.
+    // A coordinator whose clock is ahead must not hide differences. Unequal cuts can only make more leaves differ.
     const cutSeconds = Math.min(spec.cutSeconds, entries.purgeableBefore(base))
     this.#scope = new DigestScope(base, view, { ofBase: BigInt(spec.ofBase), ofView: BigInt(spec.ofView) }, cutSeconds)
     this.#ranges = replicatedRanges(snapshot, view.keyspace, self)

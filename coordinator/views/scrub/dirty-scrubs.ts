@@ -1,7 +1,7 @@
 // The cluster-wide view scrub (a comparison with the base table that repairs differences) of dirty ranges, which are
 // the base token buckets in which a view may be wrong (outbox/dirty-ranges.ts). Ghost rows (view rows without a
 // matching base row) that stem from a base range can be on any node. The node that has the dirty mark therefore asks
-// the keyspace's driver for a round: a digest comparison (view-digests.ts), after which every node scrubs its
+// the keyspace's coordinator for a round: a digest comparison (view-digests.ts), after which every node scrubs its
 // part of what differs. One round serves all waiting tickets (tickets.ts), because many nodes tend to have marks at the
 // same time. While a member runs a release without digests, the node with the mark asks all nodes for their parts itself.
 //
@@ -21,7 +21,7 @@ import { type Buckets, bucketsText } from "../../cluster/ring-buckets.ts"
 import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
 import type { DirtyCauses } from "../outbox/dirty-ranges.ts"
 import { isUnchanged } from "../state/view-state.ts"
-import { driverOf } from "./digest-driver.ts"
+import { coordinatorOf } from "./digest-coordinator.ts"
 import { PURPOSE } from "./digest-protocol.ts"
 import { baseBucketsOf } from "./digest-scope.ts"
 import type { ViewDigests } from "./view-digests.ts"
@@ -43,7 +43,7 @@ interface PartRequest {
   readonly comparison?: string
 }
 
-/** Asks the driver for a round. Serialized as JSON; property names are part of the format. */
+/** Asks the coordinator for a round. Serialized as JSON; property names are part of the format. */
 type RoundRequest = Readonly<Record<keyof DirtyCauses, string>>
 
 export interface DirtyScrubsOptions extends TicketsOptions {
@@ -100,7 +100,7 @@ export class DirtyScrubs {
     const owners = ownersOf(snapshot, keyspace)
     if (digests.isSupported && owners.length > 0) {
       const request = { marked: bucketsText(marked), moved: bucketsText(moved) }
-      return this.#rounds.ask([driverOf(snapshot, keyspace)], id, request, shouldContinue)
+      return this.#rounds.ask([coordinatorOf(snapshot, keyspace)], id, request, shouldContinue)
     }
     const buckets = bucketsText(baseBucketsOf({ ofBase: marked, ofView: moved }))
     return this.#parts.ask(owners, id, { buckets }, shouldContinue)
@@ -119,7 +119,7 @@ export class DirtyScrubs {
     const buckets = { ofBase: unionOf(requests.map(({ marked }) => marked)) | moved, ofView: moved }
     if (buckets.ofBase === 0n) return true
     const shouldContinue = (): boolean => isWanted() && this.#isCurrent(snapshot, view)
-    const comparison = await digests.driver.compare(PURPOSE.dirty, view, buckets, shouldContinue)
+    const comparison = await digests.coordinator.compare(PURPOSE.dirty, view, buckets, shouldContinue)
     const part = { buckets: bucketsText(baseBucketsOf(buckets)), comparison }
     const isClean = await this.#parts.ask(ownersOf(snapshot, view.keyspace), id, part, shouldContinue)
     if (!isClean || !shouldContinue()) return false

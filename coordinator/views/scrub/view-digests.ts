@@ -1,6 +1,6 @@
 // Digest comparisons, which find where an immediate view may differ from its base table without sending rows between
 // nodes (docs/internals/views.md, section 6). Any base row can have entries on any node, so all owners of the keyspace
-// take part. One of them, the driver (digest-driver.ts), takes them through four steps:
+// take part. One of them, the coordinator (digest-coordinator.ts), takes them through four steps:
 //
 //   open      each node allocates a sum for every leaf, which is a small range of base tokens (leaf-sums.ts)
 //   scan      it hashes its entries and those that its base rows produce, and sends the latter to the view replicas
@@ -19,7 +19,7 @@ import { isUnchanged } from "../state/view-state.ts"
 import { NotAgreedError } from "./agreed-row.ts"
 import { scrubObstacle } from "./scrub-pass.ts"
 import type { Differences } from "./differences.ts"
-import { DigestDriver, driverOf } from "./digest-driver.ts"
+import { DigestCoordinator, coordinatorOf } from "./digest-coordinator.ts"
 import {
   ABANDONED_MS,
   type ComparisonSpec,
@@ -47,7 +47,7 @@ interface Opened {
 }
 
 export class ViewDigests {
-  readonly driver: DigestDriver
+  readonly coordinator: DigestCoordinator
   readonly #deps: DigestDeps
   /** By the comparison's id. */
   readonly #opened = new Map<string, Opened>()
@@ -60,10 +60,10 @@ export class ViewDigests {
   constructor(deps: DigestDeps) {
     const { messages, clock } = deps
     this.#deps = deps
-    this.driver = new DigestDriver(deps)
+    this.coordinator = new DigestCoordinator(deps)
     this.#sweeper = new ScheduledTask(clock, async () => this.#sweep())
     messages.answer(SCRUB_REQUEST.digestsWanted, async (payload) =>
-      jsonOf(this.driver.want(JSON.parse(payload.toString()) as WantRequest)),
+      jsonOf(this.coordinator.want(JSON.parse(payload.toString()) as WantRequest)),
     )
     messages.answer(SCRUB_REQUEST.digestStep, async (payload) =>
       jsonOf(this.#step(JSON.parse(payload.toString()) as StepRequest)),
@@ -76,7 +76,7 @@ export class ViewDigests {
     })
   }
 
-  /** Ends this node's tasks, and with them the comparisons that it drives. */
+  /** Ends this node's tasks, and with them the comparisons that it coordinates. */
   stop(): void {
     this.#sweeper.stop()
   }
@@ -125,13 +125,13 @@ export class ViewDigests {
     reached: (fraction: number) => void,
   ): Promise<Differences> {
     const snapshot = this.#deps.metadata.current()
-    const driver = driverOf(snapshot, view.keyspace)
+    const coordinator = coordinatorOf(snapshot, view.keyspace)
     let id: string | null = null
     return poll(this.#deps.clock, shouldContinue, async () => {
       const known = this.resultOf(purpose, view.id)
       if (known !== null) return known
       const payload = jsonOf({ purpose, view: view.id, epoch: snapshot.epoch, id })
-      const answer = await request(this.#deps, driver, SCRUB_REQUEST.digestsWanted, payload)
+      const answer = await request(this.#deps, coordinator, SCRUB_REQUEST.digestsWanted, payload)
       const { id: running, error } = JSON.parse(answer.toString()) as WantResponse
       const result = this.resultOf(purpose, view.id)
       if (result === null && id !== null && running === null)

@@ -37,12 +37,12 @@ interface Run {
   wantedMs: number
 }
 
-/** Returns the node that drives the comparisons of the keyspace's views. */
-export function driverOf(snapshot: Snapshot, keyspace: string): NodeId {
+/** Returns the node that coordinates the comparisons of the keyspace's views. */
+export function coordinatorOf(snapshot: Snapshot, keyspace: string): NodeId {
   return minOf(ownersOf(snapshot, keyspace))
 }
 
-export class DigestDriver {
+export class DigestCoordinator {
   readonly #deps: DigestDeps
   /** The running comparisons, by purpose. */
   readonly #runs = new Map<string, Run>()
