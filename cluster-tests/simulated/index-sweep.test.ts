@@ -3,11 +3,15 @@ import { expect, test, vi } from "vitest"
 import { IndexSweeper } from "../../coordinator/indexes/index-sweeper.ts"
 import { testSchema } from "../../coordinator/testing.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
+import { JOBS, operate } from "./members.ts"
 import { TurnCounts } from "./turn-counts.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 
 async function start(sets: number, elements: number): Promise<SimulatedCluster> {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1) })
+  const storage = { ...DEFAULT_STORAGE_SETTINGS, diskFailurePolicy: "best_effort" } as const
+  const options = { simulation: JOBS, configure: () => ({ storage }), onError: () => undefined }
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1), ...options })
   const list = Array.from({ length: elements }, (_, index) => index).join()
   const writes = Array.from({ length: sets }, (_, c) => [
     `INSERT INTO ks.sets (k, c, s) VALUES (1, ${c}, {${list}})`,
@@ -52,4 +56,21 @@ test.each([1, 5000])("a sweep that collects %i bytes of entries at a time delete
   expect(await sweep(cluster)).toBe(0)
   const { rows } = await cluster.wait(cluster.client(1).query("SELECT c FROM ks.sets WHERE s CONTAINS 8"))
   expect(rows).toHaveLength(3)
+})
+
+test("a row that returns after its SSTable was lost is found, although a sweep ran in between", async () => {
+  const cluster = await start(0, 0)
+  const query = (statement: string) => cluster.wait(cluster.client(1).query(statement))
+  const write = "INSERT INTO ks.sets (k, c, s) VALUES (1, 1, {8}) USING TIMESTAMP 5"
+  await query(write)
+  await operate(cluster, 1, "flush", { keyspace: "ks" })
+  const { id } = cluster.node(1).metadata.current().schema.keyspaces.get("ks")!.tables.get("sets")!
+  const [disk, directory] = [cluster.simulation.disk(1), `node1/data/tables/${id}`]
+  cluster.kill(1)
+  for (const file of disk.list(directory)) disk.remove(`${directory}/${file}`)
+  await cluster.restart(1)
+  expect((await query("SELECT c FROM ks.sets")).rows).toHaveLength(0)
+  await sweep(cluster)
+  await query(write)
+  expect((await query("SELECT c FROM ks.sets WHERE s CONTAINS 8")).rows).toHaveLength(1)
 })

@@ -11,8 +11,9 @@
 //    produces an entry with a later timestamp (data/index-terms.ts).
 // 3. The deletions are written as mutations of the index's hidden table. Compaction purges them with the entries.
 //
-// INVARIANT: only entries of ranges that the node serves are deleted. Elsewhere a missing row may be streamed back with
-// its old timestamps, and the tombstone would hide it. Cleanup removes those entries, without tombstones.
+// INVARIANT: entries are deleted only where the node has all its rows: in ranges that it serves, and in tables without a
+// quarantined SSTable. Elsewhere a missing row may return with its old timestamps, and the tombstone would hide it.
+// Cleanup removes the entries of other ranges, without tombstones.
 //
 // The sweep is deliberately slow, since queries are correct with any number of stale entries.
 import { decodeEntry, normalizeEntry } from "../../data/index-table.ts"
@@ -146,8 +147,9 @@ export class IndexSweeper {
     return this.#task.isStopped || current?.descriptor.truncationEpoch !== table.descriptor.truncationEpoch
   }
 
-  #isServed({ table }: Sweep, { row }: StoredRow): boolean {
-    const { metadata, self } = this.#options
+  #hasAllRows({ table }: Sweep, { row }: StoredRow): boolean {
+    const { metadata, self, store } = this.#options
+    if ((store().scrub?.quarantinedFiles(table.id) ?? 0) > 0) return false
     const { high, low } = decodeEntry(row.clustering).token
     return metadata.current().placement(table.keyspace, high, low).read.includes(self)
   }
@@ -155,9 +157,9 @@ export class IndexSweeper {
   async #checkCollected(sweep: Sweep): Promise<void> {
     for (const entries of sweep.collected.values()) {
       if (this.#isOver(sweep)) break
-      if (!this.#isServed(sweep, entries[0] as StoredRow)) continue
+      if (!this.#hasAllRows(sweep, entries[0] as StoredRow)) continue
       for (const entry of await this.#staleOf(sweep, entries)) {
-        if (this.#isOver(sweep) || !this.#isServed(sweep, entry)) break
+        if (this.#isOver(sweep) || !this.#hasAllRows(sweep, entry)) break
         await this.#delete(sweep.index, entry)
         sweep.deleted++
         await this.#spend(sweep, 1)
