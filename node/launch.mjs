@@ -11,6 +11,7 @@ else await run()
 
 async function run() {
   if (process.env.BELVEDERE_RELAUNCHED !== undefined) (await import("./launcher/relaunch.mjs")).endWithWrapper()
+  if (process.argv[2] === "node") collectBuffersEarly()
   // Cache the compiled form of every module on disk, which halves the load time of later starts.
   module.enableCompileCache()
   const bundle = await findBundle()
@@ -19,6 +20,17 @@ async function run() {
   process.once("exit", () => scripts.keep("ended"))
   await scripts.run(join(bundle, process.argv[2] === "node" ? "whole.cjs" : "main.cjs")).main(process.argv)
   scripts.keep("started")
+}
+
+/**
+ * V8 collects the whole heap after every 64 MiB of new buffers, but would collect the young generation for their sake only
+ * after 128 MiB. That takes 40 % of the CPU time of streaming. This flag lowers the second figure to 16 MiB, and does not
+ * resize a heap that already exists. It is set before any code is cached, because a cache is valid for one set of flags.
+ */
+function collectBuffersEarly() {
+  // Other versions may not know the flag.
+  if (process.versions.node.startsWith("24."))
+    process.getBuiltinModule("node:v8").setFlagsFromString("--scavenger-max-new-space-capacity-mb=4")
 }
 
 /**
