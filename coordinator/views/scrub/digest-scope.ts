@@ -73,5 +73,8 @@ export class DigestScope {
 
 /** Returns one byte for each bucket, because testing a bit of a large bigint allocates. */
 function flagsOf(buckets: Buckets): Uint8Array {
-  return Uint8Array.from(buckets.toString(2).padStart(BUCKET_COUNT, "0"), Number).reverse()
+  const bits = buckets.toString(2)
+  const flags = new Uint8Array(BUCKET_COUNT)
+  for (let at = 0; at < bits.length; at++) if (bits[at] === "1") flags[bits.length - 1 - at] = 1
+  return flags
 }
