@@ -63,6 +63,15 @@ test.each([
   expect(machines.moves).toEqual(["join 4"])
 })
 
+test("a single joining node with the only new replicas dies in the switch step and is removed", async () => {
+  const machines = await start([3], 1)
+  const release = await killInSwitch(machines, 1, [4])
+  release()
+  await operate(machines.cluster, 1, "removenode", { host: "10.0.0.2:7000" })
+  await untilMembers(machines.cluster, 3)
+  await expectRows(machines, 2 * ROWS)
+})
+
 test("if old and new owners are lost in the switch step, the move goes on with snapshots", async () => {
   const machines = await start([3], 1)
   const { cluster } = machines

@@ -17,7 +17,7 @@
 // A move can be aborted during the copy step. The old owners have every acknowledged write, so the move keeps them and
 // goes straight to the clean step.
 //
-// If the new owners of a joint move are lost during the switch step, the leader inserts the step "revert": reads go to
+// If the new owners of a range are lost during the switch step, the leader inserts the step "revert": reads go to
 // the old owners again, which have received all writes. It ends like the switch step, and the move is then abandoned.
 //
 // The moving ranges are not stored. They follow from the node states (joining, leaving), from the nodes' `nextTokens`,
@@ -81,6 +81,11 @@ export function isLost({ nodes, move }: Pick<Snapshot, "nodes" | "move">, node: 
 /** The nodes that join, leave or change their tokens in the move. */
 export function subjectsOf(move: Move | null): readonly number[] {
   return move === null || move.node === 0 ? [] : [move.node, ...(move.companions ?? [])]
+}
+
+/** Whether a release without joint moves would apply the move's remaining log entries differently. */
+export function needsJointChanges(move: Move | null): boolean {
+  return move?.companions !== undefined || move?.step === "revert"
 }
 
 /** The change that starts a move for all of `starts`. For a single node, every release understands it. */

@@ -1,5 +1,5 @@
-// Protects the data of a joint move whose owners are lost after the copy step (see cluster/moves.ts). One machine can
-// have all new owners of a range, so the cleanup on the old owners could delete its last copies.
+// Protects the data of a move whose owners are lost after the copy step (see cluster/moves.ts). One node or machine can
+// have all new replicas of a range, so the cleanup on the old owners could delete its last copies.
 //
 // In the switch and revert steps, `Placement.read` has the owners that keep a range if the step ends, and `next` the
 // other set.

@@ -38,7 +38,7 @@ export async function cleanUpAfterMove(
         if (isSnapshotDue(snapshot, name, self)) {
           const { move } = snapshot
           const cause =
-            move?.companions === undefined ? `lowered-${snapshot.replication(name).since}` : `moved-${move.since}`
+            move?.kind === "replication" ? `lowered-${snapshot.replication(name).since}` : `moved-${move?.since}`
           await autoSnapshot?.(table, `${cause}-${table.name}`)
         }
         await cleanUp(table.id, owned)

@@ -11,7 +11,7 @@ import {
 } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { Move, MoveChange, MoveStart } from "../cluster/move.ts"
-import { isLost, startOfMove } from "../cluster/moves.ts"
+import { isLost, needsJointChanges, startOfMove } from "../cluster/moves.ts"
 import { allowsJointChanges } from "../cluster/propose-all.ts"
 import { strandedKeyspace } from "../cluster/stranded-data.ts"
 import { shouldRevert, snapshotTakers } from "./last-copies.ts"
@@ -58,7 +58,8 @@ export class MoveLeader {
     const change = { kind: "nextStep", move: move.epoch, from: move.step } as const
     const waitingFor = awaitedNodes(snapshot, hasOlderMember)
     if (waitingFor === null) {
-      if (move.companions !== undefined) return this.#afterJointSwitch(snapshot, move)
+      const isRevertible = move.kind !== "replication" && (needsJointChanges(move) || allowsJointChanges(metadata))
+      if (isRevertible) return this.#afterSwitch(snapshot, move)
       if (!this.#isSwitchApplied(snapshot, move) || needsLeaver()) return null
       return move.kind === "replication" && !hasOlderMember ? { ...change, dropped: droppedReplicas(snapshot) } : change
     }
@@ -73,8 +74,8 @@ export class MoveLeader {
     return { kind: hasOlderMember ? "abandonMove" : "abortMove", move: move.epoch }
   }
 
-  /** The change that ends the switch or revert step of a joint move, if one is due. */
-  #afterJointSwitch(snapshot: Snapshot, move: Move): Change | null {
+  /** The change that ends the switch or revert step of a move that can be reverted, if one is due. */
+  #afterSwitch(snapshot: Snapshot, move: Move): Change | null {
     const { liveness, needsLeaver, log } = this.#options
     if (shouldRevert(snapshot, liveness)) {
       log("Aborting the range movement: too many of the new replicas are lost")

@@ -3,7 +3,7 @@
 import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import { nodesOnMachine } from "../../coordinator/cluster/machines.ts"
 import type { MoveChange } from "../../coordinator/cluster/move.ts"
-import { mayBegin, subjectsOf } from "../../coordinator/cluster/moves.ts"
+import { mayBegin, subjectsOf, needsJointChanges } from "../../coordinator/cluster/moves.ts"
 import { takesPendingRange } from "../../coordinator/cluster/pending-ranges.ts"
 import { proposeAll } from "../../coordinator/cluster/propose-all.ts"
 import { whyTooOld } from "../../coordinator/cluster/required-release.ts"
@@ -108,9 +108,8 @@ function obstacleToNewNode(
   request: JoinRequest,
   { unheard, deadMachine }: JoinMatches,
 ): ControlMessage | null {
-  // An older release would apply the remaining log entries of a joint move differently.
   const isOlder = (request.node.featureLevel ?? FEATURE_LEVEL.none) < FEATURE_LEVEL.largeClusters
-  if (isOlder && host.metadata.state().move?.companions !== undefined) return MOVING
+  if (isOlder && needsJointChanges(host.metadata.state().move)) return MOVING
   if (unheard !== undefined) return ["later", `the leader has yet to hear from ${unheard} of this machine's nodes`]
   const misfit = deadMachine === undefined ? null : whyNotByPosition(host, request, deadMachine)
   return misfit === null ? null : ["refused", `Cannot replace ${request.replaced}: ${misfit}`]
