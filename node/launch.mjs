@@ -25,7 +25,8 @@ async function run() {
 /**
  * V8 collects the whole heap after every 64 MiB of new buffers, but would collect the young generation for their sake only
  * after 128 MiB. That takes 40 % of the CPU time of streaming. This flag lowers the second figure to 16 MiB, and does not
- * resize a heap that already exists. It is set before any code is cached, because a cache is valid for one set of flags.
+ * resize a heap that already exists. A code cache is valid for one set of flags, so the flag is set before ours is opened.
+ * The price is that Node.js compiles its built-in modules without its own cache.
  */
 function collectBuffersEarly() {
   // Other versions may not know the flag.
