@@ -67,9 +67,41 @@ test("a single joining node with the only new replicas dies in the switch step a
   const machines = await start([3], 1)
   const release = await killInSwitch(machines, 1, [4])
   release()
+  await expect(operate(machines.cluster, 1, "assassinate", { address: "10.0.0.2" })).rejects.toThrow("removenode")
   await operate(machines.cluster, 1, "removenode", { host: "10.0.0.2:7000" })
   await untilMembers(machines.cluster, 3)
   await expectRows(machines, 2 * ROWS)
+})
+
+/** Decommissions node 5, kills `victims` in the switch step, and removes node 4. */
+async function removeReceiverInSwitch(machines: Machines, victims: readonly number[]): Promise<void> {
+  const { cluster } = machines
+  const release = holdStep("switch")
+  await operate(cluster, 5, "decommission")
+  await machines.until(() => cluster.state.move?.step === "switch")
+  machines.kill(victims)
+  await cluster.sleep(5000)
+  release()
+  await operate(cluster, 1, "removenode", { host: "10.0.0.1:7003" })
+}
+
+test("a decommission is reverted although a range with two replicas lacks a quorum either way", async () => {
+  const machines = await start([5], 1)
+  const { cluster } = machines
+  await run(cluster, 1, "CREATE KEYSPACE two WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}")
+  await removeReceiverInSwitch(machines, [4])
+  await machines.until(() => cluster.state.nodes.every(({ node }) => node !== 4))
+  expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 3, 5])
+})
+
+test("a decommission is not reverted to a node that is down", async () => {
+  const machines = await start([5], 1)
+  const { cluster } = machines
+  await removeReceiverInSwitch(machines, [4, 5])
+  await cluster.sleep(5000)
+  expect(cluster.state.move?.step).toBe("switch")
+  await operate(cluster, 1, "removenode", { host: "10.0.0.1:7004" })
+  await untilMembers(cluster, 3)
 })
 
 test("if old and new owners are lost in the switch step, the move goes on with snapshots", async () => {
@@ -80,6 +112,7 @@ test("if old and new owners are lost in the switch step, the move goes on with s
   release()
   await cluster.simulation.run(() => cluster.state.move?.step === "clean", { maxMs: 60_000 })
   expect(cluster.state.move?.dropped?.["ks"]?.toSorted()).toEqual([1, 2])
+  expect(cluster.state.move?.lastCopiesSince).toBe(cluster.state.move?.since)
 })
 
 test("a machine restarts at a new address with one lost directory, whose position is not that of its node", async () => {

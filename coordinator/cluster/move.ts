@@ -41,6 +41,8 @@ export interface Move {
   readonly failures?: Readonly<Record<string, string>>
   /** Nodes that take a snapshot before they clean up. Absent if a member runs an older release. */
   readonly dropped?: DroppedReplicas
+  /** The epoch at which nodes that may have a last copy were added to `dropped`. It names their snapshots. */
+  readonly lastCopiesSince?: Epoch
 }
 
 /** The nodes that lost ranges through ALTER KEYSPACE, or may have the last copy of a range, by keyspace name. */

@@ -101,11 +101,12 @@ function beginMove(state: Ownership, starts: readonly MoveStart[], epoch: Epoch)
   let { nodes } = state
   for (const start of starts) nodes = nodesAfterStart({ move: state.move, nodes }, start, epoch)
   // This move takes over the cleanup of an unfinished one, including the snapshots that the cleanup must take first.
-  const dropped = state.move?.dropped
+  const { dropped, lastCopiesSince } = state.move ?? {}
   const move: Move = {
     ...atCopyStart(first, epoch),
     ...(others.length === 0 ? {} : { companions: others.map(({ node }) => node) }),
     ...(dropped === undefined ? {} : { dropped }),
+    ...(lastCopiesSince === undefined ? {} : { lastCopiesSince }),
   }
   return { move, nodes }
 }
@@ -228,7 +229,8 @@ function atStep({ failures: _, ...move }: Move, step: Move["step"], since: Epoch
 function next(state: Ownership, move: Move, since: Epoch, dropped: DroppedReplicas | undefined): Partial<Ownership> {
   if (move.step === "copy") return { move: atStep(move, "switch", since) }
   if (move.step === "clean") return { move: null }
-  const ending = dropped === undefined ? move : { ...move, dropped }
+  const cause = move.kind === "replication" ? {} : { lastCopiesSince: since }
+  const ending = dropped === undefined ? move : { ...move, dropped, ...cause }
   if (move.step === "revert") return abandon(state, ending, since)
   // The switch is over: leaving nodes are removed, and joining nodes and new tokens become final.
   const nodes = state.nodes

@@ -3,50 +3,80 @@
 //
 // In the switch and revert steps, `Placement.read` has the owners that keep a range if the step ends, and `next` the
 // other set.
+import type { Placement } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import { quorum } from "../cluster/consistency.ts"
 import type { DroppedReplicas } from "../cluster/move.ts"
 import { isLost } from "../cluster/moves.ts"
 
-/** Whether the loss of a new owner has put a range at risk, and keeping the old owners puts none at risk. */
-export function shouldRevert(snapshot: Snapshot, liveness: Liveness): boolean {
-  const { move, schemaDescriptor } = snapshot
+type Aliveness = Pick<Liveness, "isAlive">
+
+/**
+ * A move is reverted if the loss of a new owner has put a range at risk, unless another range would be worse off with its
+ * old owners. If that depends on nodes that are down, the decision waits until they are back or lost.
+ */
+export function decideOnSwitch(snapshot: Snapshot, liveness: Aliveness): "proceed" | "wait" | "revert" {
+  if (!dependsOnNewOwners(snapshot, liveness, (node) => isLost(snapshot, node))) return "proceed"
+  const harmsRange = (counted?: Aliveness): boolean =>
+    placementsOf(snapshot).some(
+      ({ read, next }) =>
+        lastHolders(snapshot, next, read, counted).length > 0 &&
+        countLeft(snapshot, next, counted) < countLeft(snapshot, read),
+    )
+  if (harmsRange()) return "proceed"
+  return harmsRange(liveness) ? "wait" : "revert"
+}
+
+/** Whether ending the switch step could delete the last copy of a range that has moved to one of the given nodes. */
+export function dependsOnNewOwners(
+  snapshot: Snapshot,
+  liveness: Aliveness,
+  isGone: (node: NodeId) => boolean,
+): boolean {
   // An abandoned removal would start again at once.
-  if (move?.step !== "switch" || move.kind === "remove") return false
-  const ranges = schemaDescriptor.keyspaces.flatMap(({ name }) => snapshot.ranges(name))
-  return (
-    ranges.some(
-      ({ placement: { read, next } }) =>
-        read.some((node) => isLost(snapshot, node) && !next.includes(node)) &&
-        lastHolders(snapshot, read, next, liveness).length > 0,
-    ) && ranges.every(({ placement: { read, next } }) => lastHolders(snapshot, next, read).length === 0)
+  if (snapshot.move?.step !== "switch" || snapshot.move.kind === "remove") return false
+  return placementsOf(snapshot).some(
+    ({ read, next }) =>
+      read.some((node) => isGone(node) && !next.includes(node)) &&
+      lastHolders(snapshot, read, next, liveness).length > 0,
   )
 }
 
-/** The move's `dropped`, plus the nodes whose cleanup could delete a last copy if the current step ends now. */
-export function snapshotTakers(snapshot: Snapshot, liveness: Liveness): DroppedReplicas {
-  const takers = new Map(Object.entries(snapshot.move?.dropped ?? {}))
+/**
+ * The move's `dropped`, plus the nodes whose cleanup could delete a last copy if the current step ends now. Null if there
+ * are no such nodes.
+ */
+export function snapshotTakers(snapshot: Snapshot, liveness: Aliveness): DroppedReplicas | null {
+  const earlier = new Map(Object.entries(snapshot.move?.dropped ?? {}))
+  const takers = new Map<string, readonly NodeId[]>()
   for (const keyspace of snapshot.schema.keyspaces.keys()) {
     const holders = snapshot
       .ranges(keyspace)
       .flatMap(({ placement: { read, next } }) => lastHolders(snapshot, read, next, liveness))
-    if (holders.length > 0) takers.set(keyspace, [...new Set([...(takers.get(keyspace) ?? []), ...holders])])
+    if (holders.length > 0) takers.set(keyspace, [...new Set([...(earlier.get(keyspace) ?? []), ...holders])])
   }
-  return Object.fromEntries(takers)
+  return takers.size === 0 ? null : Object.fromEntries([...earlier, ...takers])
 }
 
-/**
- * The nodes that give up a range although no quorum of its `keepers` is left. With `liveness`, keepers that are down do
- * not count either, because the nodes of a dead machine may be declared lost one by one.
- */
+function placementsOf(snapshot: Snapshot): Placement[] {
+  return snapshot.schemaDescriptor.keyspaces.flatMap(({ name }) =>
+    snapshot.ranges(name).map(({ placement }) => placement),
+  )
+}
+
+/** The nodes that give up a range although no quorum of its `keepers` is left. */
 function lastHolders(
   snapshot: Snapshot,
   keepers: readonly NodeId[],
   others: readonly NodeId[],
-  liveness?: Liveness,
+  liveness?: Aliveness,
 ): NodeId[] {
-  const left = keepers.filter((node) => !isLost(snapshot, node) && liveness?.isAlive(node) !== false)
-  if (left.length >= quorum(keepers.length)) return []
+  if (countLeft(snapshot, keepers, liveness) >= quorum(keepers.length)) return []
   return others.filter((node) => !keepers.includes(node) && !isLost(snapshot, node))
+}
+
+/** With `liveness`, nodes that are down do not count, because those of a dead machine may be declared lost one by one. */
+function countLeft(snapshot: Snapshot, nodes: readonly NodeId[], liveness?: Aliveness): number {
+  return nodes.filter((node) => !isLost(snapshot, node) && liveness?.isAlive(node) !== false).length
 }

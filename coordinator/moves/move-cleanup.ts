@@ -36,9 +36,8 @@ export async function cleanUpAfterMove(
       try {
         // Every attempt uses the same name, so that a retry does not take a second snapshot of a half-cleaned table.
         if (isSnapshotDue(snapshot, name, self)) {
-          const { move } = snapshot
-          const cause =
-            move?.kind === "replication" ? `lowered-${snapshot.replication(name).since}` : `moved-${move?.since}`
+          const since = snapshot.move?.lastCopiesSince
+          const cause = since === undefined ? `lowered-${snapshot.replication(name).since}` : `moved-${since}`
           await autoSnapshot?.(table, `${cause}-${table.name}`)
         }
         await cleanUp(table.id, owned)

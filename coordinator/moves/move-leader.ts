@@ -14,7 +14,7 @@ import type { Move, MoveChange, MoveStart } from "../cluster/move.ts"
 import { isLost, needsJointChanges, startOfMove } from "../cluster/moves.ts"
 import { allowsJointChanges } from "../cluster/propose-all.ts"
 import { strandedKeyspace } from "../cluster/stranded-data.ts"
-import { shouldRevert, snapshotTakers } from "./last-copies.ts"
+import { decideOnSwitch, snapshotTakers } from "./last-copies.ts"
 import { awaitedNodes, droppedReplicas, isTrueOfQuorums } from "./move-ranges.ts"
 import type { StepReports } from "./step-reports.ts"
 
@@ -77,14 +77,17 @@ export class MoveLeader {
   /** The change that ends the switch or revert step of a move that can be reverted, if one is due. */
   #afterSwitch(snapshot: Snapshot, move: Move): Change | null {
     const { liveness, needsLeaver, log } = this.#options
-    if (shouldRevert(snapshot, liveness)) {
+    const decision = decideOnSwitch(snapshot, liveness)
+    if (decision === "wait") return null
+    if (decision === "revert") {
       log("Aborting the range movement: too many of the new replicas are lost")
       return { kind: "revertSwitch", move: move.epoch }
     }
     if (!this.#isSwitchApplied(snapshot, move) || (move.step === "switch" && needsLeaver())) return null
     // A machine may have died after it applied the step.
     if (!isTrueOfQuorums(snapshot, (node) => isLost(snapshot, node) || liveness.isAlive(node))) return null
-    return { kind: "nextStep", move: move.epoch, from: move.step, dropped: snapshotTakers(snapshot, liveness) }
+    const dropped = snapshotTakers(snapshot, liveness)
+    return { kind: "nextStep", move: move.epoch, from: move.step, ...(dropped === null ? {} : { dropped }) }
   }
 
   /** The entry that logs the collected reports, if one is due. */

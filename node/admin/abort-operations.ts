@@ -125,7 +125,7 @@ async function abort(parts: MemberParts, isTarget: (move: Move) => boolean, refu
     const { move } = snapshot
     if (move === null || !isTarget(move)) throw new OperationError(refusal)
     const name = moveName(snapshot, move)
-    if (move.isAborted === true) return name
+    if (move.isAborted === true || move.step === "revert") return name
     if (move.step !== "copy") {
       const blockers = blockersOf(parts).join(", ")
       throw new OperationError(

@@ -9,6 +9,7 @@ import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import { nodesOnMachine } from "../../coordinator/cluster/machines.ts"
 import { startOfMove, subjectsOf } from "../../coordinator/cluster/moves.ts"
+import { dependsOnNewOwners } from "../../coordinator/moves/last-copies.ts"
 import { proposeAll } from "../../coordinator/cluster/propose-all.ts"
 import { factorOf } from "../../coordinator/cluster/replication.ts"
 import { strandedKeyspace } from "../../coordinator/cluster/stranded-data.ts"
@@ -258,6 +259,10 @@ export async function assassinate({ self, metadata, isAlive }: MemberParts, addr
       `Endpoint still alive: /${formatEndpoint(found.listenAddress, found.listenPort)} heartbeat changed while trying to assassinate it`,
     )
   checkNotStranding(metadata.current(), [found])
+  if (dependsOnNewOwners(metadata.current(), { isAlive }, (node) => node === found.node))
+    throw new OperationError(
+      `Ranges have just moved to ${address}, and their previous replicas would delete the last copies. Use removenode`,
+    )
   if (move?.step === "copy" && subjectsOf(move).includes(found.node))
     await propose(metadata, { kind: "abandonMove", move: move.epoch })
   if (metadata.current().nodes.has(found.node)) await propose(metadata, { kind: "remove", node: found.node })

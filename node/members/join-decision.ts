@@ -167,7 +167,11 @@ async function updateAddresses(host: JoinResponder, node: number, requester: Nod
 function decideStreaming(host: JoinResponder, request: JoinRequest, dead: NodeDescriptor | undefined): JoinDecision {
   const { metadata, heartbeats } = host
   const { node: requester, tokens, replaced } = request
-  if (replaced !== "" && dead === undefined) return ["refused", `Cannot replace ${replaced}: there is no such node`]
+  if (replaced !== "" && dead === undefined)
+    return [
+      "refused",
+      `Cannot replace ${replaced}: there is no such node. If it never finished joining, start without --replace`,
+    ]
   if (dead !== undefined && (dead.tokens.length === 0) !== (tokens === 0))
     return ["refused", `Cannot replace ${replaced}: join_ring differs`]
   if (dead !== undefined && dead.dataCenter !== requester.dataCenter)

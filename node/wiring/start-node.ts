@@ -169,6 +169,8 @@ function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot)
   if (!isLost(before, parts.self) && isLost(snapshot, parts.self)) {
     const wasJoining = before.nodes.get(parts.self)?.state === "joining"
     if (!wasJoining) parts.log.info("DECOMMISSIONED: this node no longer owns any data, and can be stopped")
+    if (Object.values(snapshot.move?.dropped ?? {}).some((nodes) => nodes.includes(parts.self)))
+      parts.log.warn("Keep this node's data directory: it may have the last copy of some rows")
     stopTransports(parts)
   }
   if (snapshot.nodes !== before.nodes || snapshot.ringEpoch !== before.ringEpoch) setPeers(parts, snapshot)
