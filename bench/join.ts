@@ -8,12 +8,12 @@
 //   --view       gives the table a materialized view of all columns, whose bytes are not counted
 //   --rate       QUORUM reads plus writes per second, measured before the join and during its first twenty seconds
 //   --cassandra  then measures Apache Cassandra in the same way
-import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { addressAfter } from "../node/local/local-cluster.ts"
 import { CassandraCluster } from "./cassandra-cluster.ts"
 import { allCpuUs, target } from "./cluster.ts"
 import { connectTo } from "./cql-connection.ts"
+import { untilIdle } from "./idle-nodes.ts"
 import { type LoadResult, runLoad } from "./load.ts"
 import { type ServerProcess, nodetool, startNode } from "./server-process.ts"
 
@@ -23,9 +23,7 @@ const ALL = 5
 const ADMIN_PORT = 7199
 const KEYS = 100_000
 const LOAD_SECONDS = 20
-const QUIET_US_PER_SECOND = 120_000
-const QUIET_SECONDS = 5
-const MAX_SETTLING_SECONDS = 600
+const IDLE_SECONDS = 5
 
 interface Workload {
   readonly count: number
@@ -107,7 +105,7 @@ async function measure(subject: Subject, workload: Workload): Promise<void> {
   const { name, nodes } = subject
   const { count, bytes, hasView, rate } = workload
   while (nodes.length < NODES - 1) await subject.add()
-  await untilQuiet(nodes)
+  await untilIdle(nodes, IDLE_SECONDS)
   const empty = await timed(nodes, () => subject.add())
   await createSchema(nodes[0] as ServerProcess, hasView)
   await fill(subject, workload)
@@ -116,7 +114,7 @@ async function measure(subject: Subject, workload: Workload): Promise<void> {
   const during = foregroundLoad(nodes, workload)
   const join = await timed(nodes, () => subject.add())
   const receiver = allCpuUs(nodes.slice(NODES)) / 1e6
-  const rest = await timed(nodes, () => subject.cleanUp().then(() => untilQuiet(nodes)))
+  const rest = await timed(nodes, () => subject.cleanUp().then(() => untilIdle(nodes, IDLE_SECONDS)))
   const megabytes = ((await subject.fractionOfNewest()) * count * bytes) / 1e6
   const cost = (cpu: number): string => `${cpu.toFixed(1)} CPU s, ${(megabytes / cpu).toFixed(0)} MB per CPU second`
   console.log(
@@ -150,7 +148,7 @@ async function fill(subject: Subject, { count, bytes }: Workload): Promise<void>
   })
   if (errors > count / 100) throw new Error(`${errors} of ${count} writes failed`)
   for (let index = 0; index < NODES; index++) await subject.nodetool(index, "flush")
-  await untilQuiet(subject.nodes)
+  await untilIdle(subject.nodes, IDLE_SECONDS)
 }
 
 function foregroundLoad(nodes: readonly ServerProcess[], { count, bytes, rate }: Workload): Promise<LoadResult[]> {
@@ -185,13 +183,4 @@ async function createSchema({ address, port }: ServerProcess, hasView: boolean):
       "CREATE MATERIALIZED VIEW bench.by_k AS SELECT * FROM bench.rows WHERE k IS NOT NULL AND pk IS NOT NULL PRIMARY KEY (k, pk)",
     )
   connection.close()
-}
-
-/** Waits until the nodes are nearly idle, so that flushes and compactions are charged to the step that caused them. */
-export async function untilQuiet(nodes: readonly ServerProcess[]): Promise<void> {
-  for (let left = MAX_SETTLING_SECONDS, quiet = 0; left > 0 && quiet < QUIET_SECONDS; left--) {
-    const before = allCpuUs(nodes)
-    await sleep(1000)
-    quiet = allCpuUs(nodes) - before > QUIET_US_PER_SECOND ? 0 : quiet + 1
-  }
 }

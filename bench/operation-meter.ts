@@ -1,13 +1,11 @@
 // Measures one operation at a time on running nodes, including the flushes and compactions that it leaves behind.
-import { setTimeout as sleep } from "node:timers/promises"
 import { allCpuUs } from "./cluster.ts"
-import { isRunnable, residentMiB } from "./process-cpu.ts"
+import { untilIdle } from "./idle-nodes.ts"
+import { residentMiB } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
 import type { ServerProcess } from "./server-process.ts"
 
 const SAMPLE_MS = 250
-const QUIET_US_PER_SAMPLE = 10_000
-const MAX_SETTLING_SAMPLES = 7200
 
 export class OperationMeter {
   readonly #measurements: Record<string, string | number>[] = []
@@ -27,8 +25,7 @@ export class OperationMeter {
     try {
       await work()
       const seconds = Math.round(performance.now() - startedMs) / 1000
-      await untilIdle(nodes)
-      const cpuUs = allCpuUs(nodes) - beforeUs
+      const cpuUs = (await untilIdle(nodes)) - beforeUs
       this.#measurements.push({
         operation,
         seconds,
@@ -46,14 +43,4 @@ export class OperationMeter {
   print(): void {
     printTable(this.#measurements)
   }
-}
-
-async function untilIdle(nodes: readonly ServerProcess[]): Promise<void> {
-  for (let left = MAX_SETTLING_SAMPLES; left > 0; left--) {
-    const beforeUs = allCpuUs(nodes)
-    await sleep(SAMPLE_MS)
-    const isQuiet = allCpuUs(nodes) - beforeUs <= QUIET_US_PER_SAMPLE * nodes.length
-    if (isQuiet && !nodes.some(({ pid }) => isRunnable(pid))) return
-  }
-  throw new Error("the nodes did not become idle")
 }

@@ -14,13 +14,12 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { addressAfter } from "../node/local/local-cluster.ts"
 import { CassandraCluster } from "./cassandra-cluster.ts"
-import { allCpuUs } from "./cluster.ts"
+import { untilIdle } from "./idle-nodes.ts"
 import { runLoad } from "./load.ts"
 import { type ServerProcess, createBenchKeyspace, nodetool, startNode, whilePaused } from "./server-process.ts"
 
 const NODES = [0, 1, 2]
 const [QUORUM, ALL] = [4, 5]
-const QUIET_US_PER_SECOND = 100_000
 const MAX_WAITS = 300
 const SCHEMA = [
   "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
@@ -89,14 +88,14 @@ async function measureBelvedere(first: string, shape: Shape): Promise<void> {
 async function measure(name: string, cluster: Cluster, shape: Shape): Promise<void> {
   const repair = async (what: string, ...flags: string[]): Promise<void> => {
     for (const index of NODES) await cluster.nodetool(index, "flush", "bench")
-    const beforeUs = await quietCpuUs(cluster)
+    const beforeUs = await untilIdle(cluster.nodes)
     await cluster.nodetool(0, "repair", ...flags, "bench")
-    console.log(`  ${what.padEnd(44)}${(((await quietCpuUs(cluster)) - beforeUs) / 1e6).toFixed(2).padStart(7)} s`)
+    console.log(`  ${what.padEnd(44)}${(((await untilIdle(cluster.nodes)) - beforeUs) / 1e6).toFixed(2).padStart(7)} s`)
   }
   const few = Math.ceil(shape.rows / 100)
   console.log(`${name}, ${shape.rows} rows in ${shape.partitions} partitions`)
   await createBenchKeyspace(cluster.nodes[0]!, SCHEMA)
-  await quietCpuUs(cluster)
+  await untilIdle(cluster.nodes)
   await write(cluster, shape, shape.rows, ALL)
   await repair("first repair")
   await repair("incremental, no writes")
@@ -144,7 +143,7 @@ async function missWrites(cluster: Cluster, shape: Shape, count: number): Promis
     await write(cluster, shape, count, QUORUM)
   })
   await untilDown(cluster, 0)
-  await quietCpuUs(cluster)
+  await untilIdle(cluster.nodes)
   const arrived = (await received()) - before
   if (arrived !== 0) throw new Error(`the suspended node received ${arrived} writes`)
 }
@@ -156,14 +155,4 @@ async function untilDown(cluster: Cluster, count: number): Promise<void> {
     if (((await cluster.nodetool(0, "status", "bench")).match(/^DN /gm)?.length ?? 0) === count) return
   }
   throw new Error(`the number of nodes that are down did not become ${count}`)
-}
-
-/** Returns the nodes' CPU time at the start of the first second in which they are nearly idle. */
-async function quietCpuUs({ nodes }: Cluster): Promise<number> {
-  for (let left = MAX_WAITS; left > 0; left--) {
-    const beforeUs = allCpuUs(nodes)
-    await sleep(1000)
-    if (allCpuUs(nodes) - beforeUs < QUIET_US_PER_SECOND) return beforeUs
-  }
-  throw new Error("the nodes did not become idle")
 }

@@ -10,13 +10,14 @@ import { parseArgs } from "node:util"
 import { addressAfter } from "../node/local/local-cluster.ts"
 import { allCpuUs, pauseScrubs } from "./cluster.ts"
 import { connectTo } from "./cql-connection.ts"
-import { untilQuiet } from "./join.ts"
+import { untilIdle } from "./idle-nodes.ts"
 import { runLoad } from "./load.ts"
 import { type ServerProcess, startNode } from "./server-process.ts"
 
 const NODES = 3
 const ALL = 5
 const VIEW_KEYS = 100_000
+const IDLE_SECONDS = 5
 const LOAD_SECONDS = 20
 const WAIT = "WAIT FOR VIEW bench.by_k USING TIMEOUT 1h"
 const REPAIR = "REPAIR MATERIALIZED VIEW bench.by_k"
@@ -67,7 +68,7 @@ async function measureAll(
   const insert = async (count: number): Promise<void> => {
     const query = "INSERT INTO bench.rows (pk, k, c) VALUES (?, ?, ?)"
     await runLoad({ ...load, query, values: `s${count},k${VIEW_KEYS + count},b${bytes}`, count })
-    await untilQuiet(nodes)
+    await untilIdle(nodes, IDLE_SECONDS)
   }
   await run(
     "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
@@ -79,7 +80,7 @@ async function measureAll(
     run("CREATE MATERIALIZED VIEW bench.by_k AS SELECT * FROM bench.rows PRIMARY KEY (k, pk)", WAIT),
   )
   await pauseScrubs(address)
-  await untilQuiet(nodes)
+  await untilIdle(nodes, IDLE_SECONDS)
   await measure("scrub", () => run(REPAIR))
   await measure("join", addNode)
   // A job waits until the movement has ended, and this one has nothing else to do.
