@@ -5,10 +5,12 @@ import { type TestCluster, startCluster } from "./cluster.ts"
 
 const ROWS = 60
 const LONG_MS = 25
+/** Far above LONG_MS, so that one call stays within it on a busy machine. */
+const LIMIT_MS = 2000
 
 let cluster: TestCluster
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 1 })
+  cluster = await startCluster({ nodes: 1, nodeArguments: ["--function-timeout", String(LIMIT_MS)] })
   const client = await cluster.client(1)
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   await client.execute("CREATE TABLE ks.t (k int, c int, v int, PRIMARY KEY (k, c))")
@@ -46,9 +48,9 @@ test("a small query does not wait for all the function calls of another client's
   // Use far more calls than the time limit needs, because the machine may be faster than when the call was measured.
   const inserts = Array.from(
     { length: 5 * ROWS },
-    (_, c) => `INSERT INTO ks.t (k, c, v) VALUES (1, ${c}, ks.burn(${rounds + c}))`,
+    (_, c) => `INSERT INTO ks.t (k, c, v) VALUES (1, ${c}, ks.burn(${10 * rounds + c}))`,
   )
   await expect(busy.batch(inserts, {})).rejects.toThrow(
-    /User defined function ks.burn : \(int\) -> int ran longer than 200ms/,
+    `User defined function ks.burn : (int) -> int ran longer than ${LIMIT_MS}ms`,
   )
 }, 60_000)
