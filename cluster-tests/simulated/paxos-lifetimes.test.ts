@@ -355,3 +355,15 @@ test("an old commit reaches a replica that missed it although its rows fill seve
   await kill(cluster, 1)
   expect(await run(cluster, 2, "SELECT v FROM ks.w WHERE k = 0", one)).toEqual(KEYS.map(() => "1"))
 })
+
+test("a commit that expires before an earlier one does not block its partition", async () => {
+  const cluster = await start(2, 10 * DAY, 2)
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (0, 1) IF NOT EXISTS", all)
+  await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 14400")
+  const restore = failCommits(cluster, [2])
+  await run(cluster, 1, "UPDATE ks.t SET v = 2 WHERE k = 0 IF v = 1", one)
+  await cluster.sleep(3000)
+  restore()
+  await pass(cluster, DAY)
+  expect(await found(cluster, 1, serial, [0])).toEqual(["0 2"])
+})

@@ -137,10 +137,13 @@ class StateSink implements RowSink {
     return proposal !== null && proposal.epoch >= this.#validFrom ? proposal : null
   }
   #proposal(bytes: Buffer, columns: ProposalColumns): Proposal | null {
-    const ballot = this.#ballot(bytes, columns[1])
+    // A commit record counts until it is purged, because until then it shadows every earlier one. Another replica may
+    // keep an earlier one for longer, and proposers would send that here again and again.
+    const atSeconds = columns === COMMITTED ? 0 : this.#nowSeconds
+    const ballot = this.#ballot(bytes, columns[1], atSeconds)
     if (ballot === null) return null
     const blob = this.#liveCell(columns[0])
-    const epoch = this.#liveCell(columns[2])
+    const epoch = this.#liveCell(columns[2], atSeconds)
     if (epoch < 0) return null
     const empty = { ballot, epoch: readInt32(bytes, flat.starts[epoch] as number), update: NO_UPDATE, lineage: [] }
     if (blob < 0) return empty
@@ -157,15 +160,15 @@ class StateSink implements RowSink {
     // The cell may outlive the update if an older release wrote it, or if gc_grace_seconds has since been lowered.
     return this.#nowSeconds < updateExpirySeconds(this.#table, proposal) ? proposal : empty
   }
-  #ballot(bytes: Buffer, name: string): Ballot | null {
-    const cell = this.#liveCell(name)
+  #ballot(bytes: Buffer, name: string, atSeconds: number = this.#nowSeconds): Ballot | null {
+    const cell = this.#liveCell(name, atSeconds)
     return cell < 0 ? null : ballotOfUuid(bytes, flat.starts[cell])
   }
   /** Returns the index of the column's live cell, or -1 if there is none. */
-  #liveCell(name: string): number {
+  #liveCell(name: string, atSeconds: number = this.#nowSeconds): number {
     const cell = flat.find(columnId(this.#paxos, name), 0)
     if (cell < 0 || flat.kinds[cell] === CELL_KIND.tombstone) return -1
-    return flat.kinds[cell] === CELL_KIND.plain || (flat.expiries[cell] as number) >>> 0 > this.#nowSeconds ? cell : -1
+    return flat.kinds[cell] === CELL_KIND.plain || (flat.expiries[cell] as number) >>> 0 > atSeconds ? cell : -1
   }
 }
 
