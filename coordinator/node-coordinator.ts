@@ -9,7 +9,6 @@ import {
   UnavailableError,
   type WriteType,
 } from "../cql/errors.ts"
-import type { CasRequest } from "../cql/plan.ts"
 import type { AggregatesSink } from "../cql/select/view-aggregates.ts"
 import { clientErrorOf } from "../cql/unexpected.ts"
 import type { RowSink } from "../data/local-store.ts"
@@ -58,6 +57,7 @@ import { WritePath } from "./writes/write-path.ts"
 import { redirectedHintLevel } from "./writes/moving-ranges.ts"
 import { isIncompleteHere } from "./reads/incomplete-views.ts"
 import { runUntil } from "./requests/deadline.ts"
+import type { ConditionalUpdate } from "./paxos/attempt.ts"
 
 /**
  * A copy of rows from other nodes into this node's store. It remembers the metadata epoch (the version of the cluster
@@ -303,7 +303,7 @@ export class NodeCoordinator implements Coordinator {
    * Runs a conditional update and resolves with whether it was applied. `commit` is the consistency level of its write.
    */
   conditionalUpdate(
-    request: CasRequest,
+    request: ConditionalUpdate,
     serial: Consistency,
     commit: Consistency,
     nowSeconds: number,

@@ -36,7 +36,7 @@ import { ResponseWriter, digestResponse } from "./reads/read-response.ts"
 import { ReadTimeSlicer } from "./reads/read-time-slicer.ts"
 import type { TracePart } from "./requests/trace.ts"
 import type { WaitingRequest } from "./requests/waiting-requests.ts"
-import { LocalWrites, isTruncatedOrDropped } from "./writes/local-writes.ts"
+import { LocalWrites, isTruncatedOrDropped, SYNCED } from "./writes/local-writes.ts"
 import {
   SOURCES,
   WRITE_HEAD_SIZE,
@@ -177,7 +177,7 @@ export class Replica {
       waiting.admit(message)
       // Only plain writes are checked here. A hint or a repair is addressed to this particular node, and LocalWrites
       // checks that it still owns the range.
-      if (message.verb === VERB.write) this.#checkRoute(requester, mutation)
+      if (message.verb === VERB.write) this.#checkRoute(requester, mutation, viewLevelOf(message) === SYNCED)
       if (purging !== undefined) checkOrigin(message, mutation, purging)
       applied = this.#local.applyAt(viewLevelOf(message), mutation, createdEpochOf(message), source, message.timeoutMs)
     } catch (error) {
@@ -216,10 +216,14 @@ export class Replica {
     this.#applied.push(requester)
   }
 
-  /** Throws Refusal if the range's owners changed after the sender routed the write. */
-  #checkRoute(requester: Requester, mutation: Buffer): void {
+  /**
+   * Throws Refusal if the range's owners changed after the sender routed the write. The coordinator of a transaction must
+   * also know the schema, because it updates the views (transactions/ready-views.ts).
+   */
+  #checkRoute(requester: Requester, mutation: Buffer, isOfTransaction: boolean): void {
     const snapshot = this.#deps.metadata.current()
     if (requester.epoch >= snapshot.epoch) return
+    if (isOfTransaction && requester.epoch < snapshot.schemaEpoch) throw new Refusal(FAILURE.staleEpoch)
     // The first table is a user table even in a Paxos commit, whose system.paxos row comes last.
     const keyspace = snapshot.schema.tableById(firstTable(mutation))?.keyspace
     if (keyspace === undefined) return

@@ -28,7 +28,7 @@ import { refuseReadOnly } from "./writes/write-table.ts"
 import { compileRequestClauses } from "./terms/request-clauses.ts"
 import type { AcceptsSql } from "./language/sql-fallback.ts"
 import { qualifiesColumns } from "./select/sql-reads.ts"
-import { refuseTransaction } from "./writes/refuse-transaction.ts"
+import { compileTransaction } from "./transactions/compile-transaction.ts"
 
 /**
  * Compiles one statement against a schema. Throws SyntaxError, InvalidRequestError or another RequestError.
@@ -72,7 +72,9 @@ export function compileStatement(
         ? (plan.subscription?.metadata ?? plan.resultMetadata)
         : plan.kind === "explain"
           ? EXPLAIN_METADATA
-          : null,
+          : plan.kind === "transaction"
+            ? plan.resultMetadata
+            : null,
   }
 }
 
@@ -89,7 +91,7 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
     case "batch":
       return compileBatch(statement, context)
     case "transaction":
-      return refuseTransaction(statement, context)
+      return compileTransaction(statement, context)
     case "explain":
       return compileExplain(statement, context, (explained) => compilePlan(explained, context))
     case "truncate":
@@ -155,7 +157,7 @@ function compileTruncate(statement: TruncateStatement, context: CompileContext):
  * only if all its statements write to the same table.
  */
 function keyIndexes(plan: Plan, variables: BindVariables): readonly number[] {
-  if (plan.kind === "read" || plan.kind === "write" || plan.kind === "cas")
+  if (plan.kind === "read" || plan.kind === "write" || plan.kind === "cas" || plan.kind === "transaction")
     return variables.partitionKeyIndexes(plan.table)
   if (plan.kind === "explain") return keyIndexes(plan.explained, variables)
   if (plan.kind !== "batch") return []

@@ -51,6 +51,7 @@ export type Plan =
   | WritePlan
   | BatchPlan
   | CasPlan
+  | TransactionPlan
   | SchemaPlan
   | UsePlan
   | TruncatePlan
@@ -153,6 +154,31 @@ export interface CasRequest {
     applied: boolean,
     hidesMasked?: boolean,
   ): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer }
+}
+
+/** BEGIN TRANSACTION. */
+export interface TransactionPlan {
+  readonly kind: "transaction"
+  /** The table by which drivers route the statement. */
+  readonly table: TableSchema
+  /** The LET assignments, followed by any SELECT with FROM. */
+  readonly reads: readonly ReadPlan[]
+  readonly writes: readonly WritePlan[]
+  /** The reads and the writes. */
+  readonly statements: readonly (ReadPlan | WritePlan)[]
+  /** Null if there is no SELECT. */
+  readonly resultMetadata: ResultMetadata | null
+  /** Copies the values. Throws InvalidRequestError. */
+  bind(values: BoundValues): TransactionValues
+  /** Whether the condition holds. */
+  holds(values: TransactionValues): boolean
+  /** For a SELECT without FROM, returns its row as [bytes] values. */
+  readonly returnedRow: ((values: TransactionValues) => Buffer) | null
+}
+
+export interface TransactionValues extends BoundValues {
+  /** The first row of each read, or null if it found none. The caller sets them before any reference is evaluated. */
+  rows: readonly (readonly (Buffer | null)[] | null)[]
 }
 
 export interface ReadPlan {

@@ -89,8 +89,8 @@ export interface ClientState {
   readonly acceptsResponses: boolean
   /** The client's knowledge of redefined prepared statements, by statement id. Absent if there are none. */
   definitions?: Map<string, KnownDefinition>
-  /** True while cqlsh sends the pieces of an explained batch. See coordinator/explain/split-batch.ts. */
-  isInSplitExplain?: boolean
+  /** Set while cqlsh sends the pieces of an explained batch. See coordinator/explain/split-batch.ts. */
+  splitExplain?: "batch" | "transaction" | undefined
   /** False once requests should end promptly, because the connection is closed, draining or paused for a backup. */
   readonly mayWait?: boolean
   /** Set by a handler whose requests wait for changes. It is called when `mayWait` becomes false. */

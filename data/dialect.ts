@@ -63,7 +63,7 @@ const PREDICATES = {
   hasSchemaAnnotations: CASSANDRA_6,
 
   // Functions, roles and transactions
-  /** `BEGIN TRANSACTION` is parsed, and then rejected because Accord is disabled. */
+  /** Syntax errors outside a transaction are those of a grammar that has transactions. Every dialect runs them. */
   parsesTransactions: CASSANDRA_6,
   /** `length`, `octet_length`, `format_bytes` and `format_time`. */
   hasLengthAndFormatFunctions: CASSANDRA_6,

@@ -118,6 +118,10 @@ export interface TableDescriptor {
     /** The positions of the clustering columns that can be null in the view, and are wrapped here. */
     readonly nullable?: readonly number[]
   }
+  /** Absent for 'off'. */
+  readonly transactionalMode?: "mixed_reads" | "full"
+  /** Set on the hidden tables that hold the state of transactions (transactional.ts). */
+  readonly isTransactionState?: true
   /** The table's purge mark, in seconds since 1970, when gc_grace_seconds was last raised (purge-mark.ts). */
   readonly purgeMark?: number
   /** Epoch of the last change of this table. */

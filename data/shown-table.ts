@@ -31,9 +31,9 @@ export function isHiddenView({ view }: Pick<TableSchema, "view">): boolean {
   return (view?.partOf ?? view?.innerOf) !== undefined
 }
 
-/** Returns true for hidden views and for result tables. */
+/** Returns true for hidden views, result tables and the state of transactions. */
 export function isHidden(table: TableDescriptor): boolean {
-  return table.stage !== undefined || isHiddenView(table)
+  return table.stage !== undefined || table.isTransactionState === true || isHiddenView(table)
 }
 
 function withColumns(

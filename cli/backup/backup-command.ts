@@ -41,7 +41,8 @@ export async function runBackupCommand(args: readonly string[]): Promise<void> {
         console.log(`Backed up ${sizeText(bytes)} ${count} nodes to ${directory}; ${pause}`)
         if (gaps === null) return
         process.stderr.write(gapsWarning(gaps))
-        process.exitCode = PARTIAL_EXIT_CODE[gaps.incompleteRanges.length === 0 ? "nodesMissing" : "rangesIncomplete"]
+        const isWhole = gaps.incompleteRanges.length === 0 && gaps.unfinishedTransactions === undefined
+        process.exitCode = PARTIAL_EXIT_CODE[isWhole ? "nodesMissing" : "rangesIncomplete"]
       }),
     )
     .parseAsync(args, { from: "user" })

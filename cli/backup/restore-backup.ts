@@ -8,7 +8,7 @@
 import { dialectConflict } from "../../data/dialect-conflict.ts"
 import { DEFAULT_DIALECT } from "../../data/dialect.ts"
 import { setTimeout } from "node:timers/promises"
-import { type RequiredRelease, requiredRelease } from "../../coordinator/cluster/required-release.ts"
+import { type RequiredRelease, requiredRelease, causeOf } from "../../coordinator/cluster/required-release.ts"
 import type { JobStatus } from "../../coordinator/views/jobs/job-status.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
@@ -72,7 +72,7 @@ async function sendBatch(target: Target, fallback: Target, batch: Buffer): Promi
 async function checkUpgraded(target: Target, { level, view }: RequiredRelease): Promise<void> {
   if (level === FEATURE_LEVEL.none || Number((await abilitiesOf(target))["featureLevel"]) >= level) return
   throw new Error(
-    `Restoring materialized view ${view} requires every node to be upgraded: ${target.host} runs an older release`,
+    `Restoring ${causeOf({ level, view })} requires every node to be upgraded: ${target.host} runs an older release`,
   )
 }
 

@@ -2,6 +2,7 @@
 //
 // 1. Every node flushes, so that little is left to flush in step 3.
 // 2. Every node holds its clients: it stops reading requests and finishes those in flight. No client can write now.
+//    One node then finishes or aborts the transactions that remain.
 // 3. Every node takes a snapshot. When all have done so, they resume serving clients.
 // 4. The snapshots are downloaded and then removed from the nodes.
 //
@@ -54,7 +55,10 @@ export async function takeBackup(endpoints: readonly Target[], directory: string
   await everywhere("flush")
   try {
     const heldAtMs = Date.now()
-    await everywhere("backuphold")
+    const hasTransactions = (await everywhere("backuphold")).some((held) => held["hasTransactions"] === true)
+    const unfinished = hasTransactions
+      ? ((await askNode(targets[0] as Target, "backupdrain", tag))["unfinished"] as string[])
+      : []
     const parts = (await everywhere("backupsnapshot")) as unknown as [NodeBackup, ...NodeBackup[]]
     await everywhere("backuprelease")
     const heldMs = Date.now() - heldAtMs
@@ -71,6 +75,7 @@ export async function takeBackup(endpoints: readonly Target[], directory: string
         : gapsOf(
             ring,
             parts.map(({ hostId }) => hostId),
+            unfinished,
           )
     const format = formatOf(schema, gaps !== null)
     const manifest = { format, takenAt: new Date(heldAtMs).toISOString(), schema, roles, nodes }

@@ -11,12 +11,23 @@ export const CQLSH_ENVIRONMENT = "node_modules/.cache/cqlsh"
  * The Python program that launches cqlsh. It disables cqlsh's version check, which warns about any server release other
  * than the one cqlsh was packaged with and is meaningless for Belvedere. It also removes the current directory from the
  * module path, where `python -c` puts it.
+ *
+ * Cassandra 5's cqlsh continues a statement from BEGIN until APPLY, so the program shows it that token for the COMMIT of a
+ * transaction. cqlsh sends the original text.
  */
 const PROGRAM = [
   "import sys",
   "sys.path = [folder for folder in sys.path if folder]",
   "from cqlshlib import cqlshmain",
   "cqlshmain.Shell.check_build_versions = lambda shell: None",
+  "from cqlshlib.cqlhandling import CqlParsingRuleSet as rules",
+  "massage = rules.cql_massage_tokens",
+  "def end_transactions(self, lexed):",
+  "    tokens = massage(self, lexed)",
+  "    words = [token[1].upper() for token in tokens]",
+  "    ends = lambda at: words[at:at + 3] == ['COMMIT', 'TRANSACTION', ';']",
+  "    return [(token[0], 'APPLY', token[2]) if ends(at) else token for at, token in enumerate(tokens)]",
+  "rules.cql_massage_tokens = end_transactions",
   "cqlshmain.main(sys.argv[1:], '')",
 ].join("\n")
 

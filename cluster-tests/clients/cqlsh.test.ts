@@ -4,6 +4,7 @@ import { execFile } from "node:child_process"
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
+import { promisify } from "node:util"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { FIRST_ADDRESS, type TestCluster, startCluster } from "../processes/cluster.ts"
 import { type Output, cqlsh, installPython } from "./python.ts"
@@ -253,3 +254,25 @@ function run(
     })
   })
 }
+
+ours.each(["cqlsh", "shell"])(
+  "belvedere %s loads a transactional table, and runs and traces a transaction",
+  async (command) => {
+    const [table, csv] = [`ks.purses_${command}`, join(directory, "purses.csv")]
+    writeFileSync(csv, "1,100\n2,100\n")
+    const script = `CREATE TABLE ${table} (k int PRIMARY KEY, v int) WITH transactional_mode = 'full';
+    COPY ${table} FROM '${csv}';
+    TRACING ON;
+    BEGIN TRANSACTION
+      LET a = (SELECT v FROM ${table} WHERE k = 1);
+      SELECT a.v;
+      IF a.v > 30 THEN UPDATE ${table} SET v -= 30 WHERE k = 1; UPDATE ${table} SET v += 30 WHERE k = 2; END IF
+    COMMIT TRANSACTION;
+    TRACING OFF;
+    SELECT v FROM ${table} WHERE k IN (1, 2);`
+    const args = [LAUNCHER, command, address, "--request-timeout", "60", "-e", script]
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: ROOT })
+    expect(stderr).toBe("")
+    expect(stdout).toMatch(/a\.v\n-+\n 100\n[^]*Transaction is committed[^]* 70\n 130\n/)
+  },
+)

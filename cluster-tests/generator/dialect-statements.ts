@@ -84,7 +84,7 @@ function shortText(choices: Choices): Value {
   return (value.bytes?.length ?? 0) > 0xffff ? textOf("long") : value
 }
 
-/** Returns a transaction. Both servers reject it, because Accord is disabled. */
+/** Returns a transaction. Both servers reject it, because the table is not transactional. */
 export function transaction(choices: Choices, table: Table): Fragment {
   const key = keyColumns(table).map((column) => cql`${nameOf(column)} = ${choices.one(column.pool)}`)
   const row = cql`FROM ${table.name} WHERE ${join(key, " AND ")}`

@@ -11,6 +11,7 @@ const PAGES = [
   ...globSync("docs/views/*.md", { cwd: ROOT }).toSorted(),
   "docs/guides/dashboard.md",
   "docs/guides/leaderboard.md",
+  "docs/guides/transactions.md",
 ]
 const GENERATORS: Readonly<Record<string, () => Promise<string>>> = { options: optionsTable, stages: stagesTable }
 

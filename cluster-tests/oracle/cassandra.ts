@@ -62,6 +62,9 @@ interface Tuning {
   readonly seed?: string
 }
 
+/** The line of cassandra.yaml that enables Cassandra 6's transactions. */
+export const ACCORD = "accord: { enabled: true }"
+
 const QUICK_TO_START: Tuning = {
   settings: [CASSANDRA_MAJOR < 5 ? "commitlog_segment_size_in_mb: 8" : "commitlog_segment_size: 8MiB"],
   java: ["-Xms1G", "-Xmx1G", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dcassandra.unsafesystem=true"],
@@ -103,8 +106,8 @@ export class Cassandra {
   }
 
   /** Starts a node tuned for quick startup, and resolves when it accepts connections. */
-  static start(address: string, logins = false): Promise<Cassandra> {
-    return Cassandra.#start(address, logins, QUICK_TO_START)
+  static start(address: string, logins = false, more: readonly string[] = []): Promise<Cassandra> {
+    return Cassandra.#start(address, logins, { ...QUICK_TO_START, settings: [...QUICK_TO_START.settings, ...more] })
   }
 
   /** Starts a node as `start` does, with the partitioner of this class name. */

@@ -19,7 +19,7 @@ import { parseArgs } from "node:util"
 import { type GoldenCase, type GoldenFile, goldenFiles, writeGoldenFile } from "../cql/golden-file.ts"
 import { type GoldenRun, type StatementRun, outputOf, runGoldenFile } from "../cql/golden-run.ts"
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
-import { CASSANDRA_VERSION, Cassandra, ORACLE_DIALECT } from "./cassandra.ts"
+import { CASSANDRA_VERSION, Cassandra, ORACLE_DIALECT, ACCORD } from "./cassandra.ts"
 import { comparable, withoutWarnings } from "./comparable.ts"
 import { ServerBackEnd } from "./server-back-end.ts"
 
@@ -38,10 +38,14 @@ const files = goldenFiles().filter(
 const compatibility = readFileSync(new URL("../../COMPAT.md", import.meta.url), "utf8")
 const tally = { statements: 0, differing: 0, listed: 0 }
 
-for (const logins of [false, true]) {
-  const some = files.filter(({ cluster }) => (cluster?.logins === true) === logins)
-  if (some.length === 0) continue
-  const cassandra = values.at === undefined ? await Cassandra.start(ADDRESS, logins) : null
+// Accord gets a server of its own, because it changes other responses, and its keyspaces cannot be dropped.
+const serverOf = ({ name, cluster }: GoldenFile): string =>
+  name === "accord.txt" ? "accord" : cluster?.logins === true ? "logins" : "plain"
+for (const [server, some] of Map.groupBy(files, serverOf)) {
+  const cassandra =
+    values.at === undefined
+      ? await Cassandra.start(ADDRESS, server === "logins", server === "accord" ? [ACCORD] : [])
+      : null
   try {
     for (const file of some) await compareFile(file, values.at ?? ADDRESS)
   } finally {

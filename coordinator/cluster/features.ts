@@ -23,10 +23,12 @@ export const FEATURE_LEVEL = {
   viewSemantics: 6,
   /** The messages and metadata that make streaming, repair and membership changes cost only what they change. */
   largeClusters: 7,
+  /** Tables with `transactional_mode`, and synced writes. */
+  transactions: 8,
 } as const
 
 /** The level of this release. */
-export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.largeClusters
+export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.transactions
 
 /** The error message for rejecting the operation `what` because the given member runs an older release. */
 export function outdatedMessage({ listenAddress, listenPort }: NodeDescriptor, what: string): string {

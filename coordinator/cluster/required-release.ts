@@ -9,7 +9,7 @@ import { isLevel4Table, isMisreadAtLevel4 } from "./level-4-views.ts"
 export interface RequiredRelease {
   /** The lowest FEATURE_LEVEL at which a node understands every view. */
   readonly level: number
-  /** The qualified name of a view that needs this level. It is empty if no view does. */
+  /** The qualified name of a view or transactional table that needs this level. It is empty if none does. */
   readonly view: string
 }
 
@@ -34,11 +34,19 @@ export function requiredRelease({ keyspaces, viewSemantics }: SchemaDescriptor):
 export function whyTooOld(schema: SchemaDescriptor, nodeLevel: number): string | null {
   if (nodeLevel >= OWN_FEATURE_LEVEL) return null
   const { level, view } = requiredRelease(schema)
-  const what = view === "" ? "--view-semantics sql" : `materialized view ${view}`
-  return nodeLevel >= level ? null : `${what} requires a newer release than the node runs. Upgrade it`
+  return nodeLevel >= level
+    ? null
+    : `${causeOf({ level, view })} requires a newer release than the node runs. Upgrade it`
+}
+
+/** Names what requires the release, for error messages. */
+export function causeOf({ level, view }: RequiredRelease): string {
+  if (view === "") return "--view-semantics sql"
+  return `${level === FEATURE_LEVEL.transactions ? "transactional table" : "materialized view"} ${view}`
 }
 
 function levelOf(table: TableDescriptor): number {
+  if (table.transactionalMode !== undefined) return FEATURE_LEVEL.transactions
   if (!levels.has(table)) levels.set(table, isLevel4Table(table) ? earlierLevel(table) : FEATURE_LEVEL.viewSemantics)
   return levels.get(table) as number
 }

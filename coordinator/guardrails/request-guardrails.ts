@@ -27,6 +27,7 @@ import { DISK_STATE } from "./storage-guardrails.ts"
 import { TombstoneGuard } from "./tombstone-guard.ts"
 import { VALUE_SETTINGS, guardValues } from "./value-guardrails.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
+import { ModificationPlan } from "../../cql/writes/write-plan.ts"
 
 /** The failure reason code that the native protocol defines for this case. */
 const READ_TOO_MANY_TOMBSTONES = 1
@@ -84,6 +85,11 @@ export class RequestGuardrails {
     if (plan.kind === "write" || plan.kind === "batch") guard.values("write_consistency_levels", [level])
     if (plan.kind === "cas")
       guard.values("write_consistency_levels", [level, consistencyName(options.serialConsistency)])
+    if (plan.kind === "transaction") {
+      guard.values(plan.writes.length > 0 ? "write_consistency_levels" : "read_consistency_levels", [level])
+      for (const read of plan.reads)
+        guardIn(guard, read as SelectPlan, orderValues(options.values, prepared.bindVariables))
+    }
     if (plan.kind !== "read") return
     guard.values("read_consistency_levels", [level])
     if (usage.filtersSeveral && level !== "ONE" && level !== "LOCAL_ONE") {
@@ -191,10 +197,13 @@ function filtersSeveral({ definition: { indexed, where, ann } }: SelectPlan): bo
 }
 
 function readsLists(plan: Plan): boolean {
-  if (!(plan instanceof ConditionalPlan)) return "readsFirst" in plan && plan.readsFirst
-  return plan.statements.some(({ definition }) =>
-    definition.operations.some(({ needsRead, column }) => needsRead === true && column.type.kind === "list"),
-  )
+  if (plan.kind !== "transaction" && !(plan instanceof ConditionalPlan)) return "readsFirst" in plan && plan.readsFirst
+  const statements: readonly Plan[] = plan.statements
+  return statements
+    .filter((each) => each instanceof ModificationPlan)
+    .some(({ definition }) =>
+      definition.operations.some(({ needsRead, column }) => needsRead === true && column.type.kind === "list"),
+    )
 }
 
 function usageOf(statement: Statement, plan: Plan): Usage {
@@ -205,6 +214,7 @@ function usageOf(statement: Statement, plan: Plan): Usage {
   const uses: Partial<Record<Feature, boolean>> = {
     allow_filtering_enabled:
       (kind === "select" && statement.allowFiltering) ||
+      (kind === "transaction" && statement.select?.statement.allowFiltering === true) ||
       (plan instanceof SelectPlan && plan.definition.filtersImplicitly),
     group_by_enabled: kind === "select" && statement.groupBy.length > 0,
     user_timestamps_enabled: members.some((member) => "using" in member && member.using.timestamp !== null),

@@ -132,7 +132,7 @@ function measurementsOf(before: SchemaDescriptor, { next, event }: SchemaOutcome
     }))
   }
   // Views count towards the number of tables, although this guardrail never rejects the creation of a view.
-  const tables = all.filter(({ indexOf }) => indexOf === undefined)
+  const tables = all.filter(({ indexOf, isTransactionState }) => (indexOf ?? isTransactionState) === undefined)
   return [...alterationsOf(undefined, table), { name: "tables", what: table.name, value: tables.length }]
 }
 

@@ -1,10 +1,12 @@
 // The state of one conditional update or serial read, across all of its Paxos rounds.
-import type { PriorRead } from "../../cql/plan.ts"
+import type { PriorRead, CasRequest } from "../../cql/plan.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Trace } from "../requests/trace.ts"
 import type { Ballot } from "./ballot.ts"
 import type { OwnProposals } from "./own-proposals.ts"
 import type { Voting } from "./voters.ts"
+
+export type ConditionalUpdate = Omit<CasRequest, "result">
 
 /** The client's operation. Each round calls `read` and then `decide`. */
 export interface SerialOperation {

@@ -112,7 +112,9 @@ export class Commits {
   #write({ table, key }: Attempt, proposal: Proposal, consistency: Consistency, completion: Completion): void {
     assert(proposal.update.length > 0, "an empty proposal is not committed")
     const mutation = commitMutation(this.#view.snapshot().schema, table, key, proposal, this.#nowSeconds())
-    this.#writes.write(table.keyspace, mutation, 1, consistency, "SIMPLE", completion, proposal.epoch)
+    // A transaction's decision must survive a power loss for longer than the acceptances, which expire.
+    const reported = table.descriptor.isTransactionState === true ? { ...completion, isSynced: true } : completion
+    this.#writes.write(table.keyspace, mutation, 1, consistency, "SIMPLE", reported, proposal.epoch)
   }
 
   #nowSeconds(): number {

@@ -33,7 +33,6 @@ import {
   WriteTimeoutError,
   casTimeout,
 } from "../../cql/errors.ts"
-import type { CasRequest } from "../../cql/plan.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
@@ -55,7 +54,7 @@ import { checkDerivedKeys, checkLongClusterings } from "../views/entries/key-lim
 import { isTruncatedOrDropped } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
 import { type Proposal, isUnfinished, proposalAfter } from "./acceptor.ts"
-import type { Attempt, SerialOperation } from "./attempt.ts"
+import type { Attempt, SerialOperation, ConditionalUpdate } from "./attempt.ts"
 import { type Ballot, ballotText, equalBallots, laterBallot, isAfter } from "./ballot.ts"
 import { AttemptQueue } from "./attempt-queue.ts"
 import { MAX_ATTEMPT_MS } from "./lifetimes.ts"
@@ -140,7 +139,7 @@ export class PaxosProposer {
 
   /** Runs a conditional update. Resolves with whether its conditions held, or rejects with a RequestError. */
   async update(
-    request: CasRequest,
+    request: ConditionalUpdate,
     serial: Consistency,
     commit: Consistency,
     nowSeconds: number,
@@ -172,7 +171,7 @@ export class PaxosProposer {
   }
 
   /** Encodes the update with the ballot's timestamp; see SerialOperation.decide. REQUIRES: the conditions hold. */
-  #encode(request: CasRequest, ballot: Ballot, nowSeconds: number): Buffer | Ballot {
+  #encode(request: ConditionalUpdate, ballot: Ballot, nowSeconds: number): Buffer | Ballot {
     const micros = request.newestMicros()
     if (micros >= ballot.micros && this.#timestamps.isNear(micros)) return { ...ballot, micros }
     const writer = new MutationWriter(256)

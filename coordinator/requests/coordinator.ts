@@ -21,6 +21,11 @@ export interface Completion {
   readonly replicaLimit?: number | undefined
   /** For writes: the rows come from a snapshot, so CDC does not log them. REQUIRES: FEATURE_LEVEL.purgeProof. */
   readonly isImport?: boolean
+  /**
+   * For a write of one mutation: replicas sync their commit logs before they acknowledge it, and do not wait for views.
+   * REQUIRES: FEATURE_LEVEL.transactions.
+   */
+  readonly isSynced?: boolean | undefined
   /** For writes with USING TIMEOUT: the deadline that replaces the configured timeout (deadline.ts). */
   readonly deadlineMs?: number | undefined
   /** For writes that began before this call, such as hints and read repairs. */

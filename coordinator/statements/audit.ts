@@ -24,6 +24,8 @@ export function categoryOf(plan: Plan): AuditCategory {
     case "cas":
     case "batch":
       return "DML"
+    case "transaction":
+      return plan.writes.length > 0 ? "DML" : "QUERY"
     case "schema":
     case "truncate":
       return "DDL"

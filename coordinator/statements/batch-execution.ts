@@ -13,6 +13,8 @@ import type { ConditionalExecution } from "./conditional-execution.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import type { RequestClock } from "./request-clock.ts"
 import type { WriteExecution } from "./write-execution.ts"
+import type { TransactionExecution } from "./transaction-execution.ts"
+import { isTransactional } from "../../data/transactional.ts"
 
 /** An entry of a batch without conditions. */
 interface WriteEntry {
@@ -22,6 +24,7 @@ interface WriteEntry {
 
 export class BatchExecution {
   readonly #deps: ExecutorDeps
+  readonly #transactions: TransactionExecution
   readonly #requestClock: RequestClock
   readonly #writes: WriteExecution
   readonly #conditionals: ConditionalExecution
@@ -31,8 +34,10 @@ export class BatchExecution {
     requestClock: RequestClock,
     writes: WriteExecution,
     conditionals: ConditionalExecution,
+    transactions: TransactionExecution,
   ) {
     this.#deps = deps
+    this.#transactions = transactions
     this.#requestClock = requestClock
     this.#writes = writes
     this.#conditionals = conditionals
@@ -41,6 +46,10 @@ export class BatchExecution {
   /** Runs a BEGIN BATCH statement without conditions. */
   runPlan(plan: BatchPlan, options: QueryOptions, reply: Reply, session: TraceSession | null): void {
     validateForWrite(options.consistency)
+    if (plan.statements.some(({ table }) => isTransactional(table))) {
+      const entries = plan.statements.map((each) => ({ plan: each, values: options.values }))
+      return finishAsync(this.#transactions.writes(entries, options, reply), reply, session)
+    }
     if (plan.readsFirst) {
       replyOnFailure(this.#writes.writeAfterReads(plan, copyOptions(options), reply, session), reply, session)
       return
@@ -74,6 +83,8 @@ export class BatchExecution {
       type,
       writes.map(({ plan }) => plan),
     )
+    if (writes.some(({ plan }) => isTransactional(plan.table)))
+      return finishAsync(this.#transactions.writes(writes, options, reply), reply, session)
     if (writes.some(({ plan }) => plan.readsFirst)) {
       replyOnFailure(
         this.#batchAfterReads(

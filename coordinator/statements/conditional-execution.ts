@@ -8,9 +8,12 @@ import type { RequestLatencies } from "../requests/request-latencies.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import type { RequestClock } from "./request-clock.ts"
 import { timeLeftMs } from "../requests/deadline.ts"
+import type { TransactionExecution } from "./transaction-execution.ts"
+import { isTransactional } from "../../data/transactional.ts"
 
 export class ConditionalExecution {
   readonly #deps: ExecutorDeps
+  readonly #transactions: TransactionExecution
   readonly #requestClock: RequestClock
   readonly #latencies: RequestLatencies
   readonly #guardrails: RequestGuardrails | null
@@ -22,8 +25,10 @@ export class ConditionalExecution {
     latencies: RequestLatencies,
     guardrails: RequestGuardrails | null,
     access: Access | null,
+    transactions: TransactionExecution,
   ) {
     this.#deps = deps
+    this.#transactions = transactions
     this.#requestClock = requestClock
     this.#latencies = latencies
     this.#guardrails = guardrails
@@ -37,11 +42,12 @@ export class ConditionalExecution {
     const nowSeconds = this.#requestClock.nowSeconds(options)
     validateForCas(serialConsistency)
     validateForCasCommit(consistency)
+    const hidesMasked = this.#access?.isMasked(reply.client, request.table, []) === true
+    if (isTransactional(request.table)) return this.#transactions.conditional(request, hidesMasked, options, reply)
     const { clock, coordinator } = this.#deps
     const delayMs = this.#deps.viewPressure.admit([request])
     if (delayMs > 0) await clock.sleep(Math.min(delayMs, timeLeftMs(clock, deadlineMs, Infinity)))
     const begunMs = clock.monotonicMs()
-    const hidesMasked = this.#access?.isMasked(reply.client, request.table, []) === true
     const guarded = this.#guardrails?.conditional(request, reply) ?? request
     const observed = observer?.conditional(guarded) ?? guarded
     const applied = await coordinator.conditionalUpdate(

@@ -40,6 +40,8 @@ import { RequestClock } from "./request-clock.ts"
 import { WriteExecution } from "./write-execution.ts"
 import { ReadExecution } from "./read-execution.ts"
 import { withClauses } from "./clause-options.ts"
+import { TransactionExecution } from "./transaction-execution.ts"
+import { isTransactional } from "../../data/transactional.ts"
 
 /** Statement statistics since the node started. */
 export interface StatementStats {
@@ -81,6 +83,7 @@ export class StatementExecutor implements Executor {
   readonly #reads: ReadExecution
   readonly #writes: WriteExecution
   readonly #conditionals: ConditionalExecution
+  readonly #transactions: TransactionExecution
   readonly #batchExecution: BatchExecution
   readonly latencies: RequestLatencies
   #preparedExecuted = 0
@@ -103,6 +106,14 @@ export class StatementExecutor implements Executor {
     const isGuarded = (client: ClientState): boolean => this.#access?.roleOf(client).isSuper === false
     this.#guardrails =
       deps.guardrails === undefined ? null : new RequestGuardrails(deps.guardrails, { ...deps, isGuarded })
+    this.#writes = new WriteExecution(deps, this.#requestClock, this.latencies, this.#guardrails, this.#batches)
+    this.#transactions = new TransactionExecution({
+      deps,
+      requestClock: this.#requestClock,
+      latencies: this.latencies,
+      guardrails: this.#guardrails,
+      limits: this.#writes,
+    })
     this.#reads = new ReadExecution(
       deps,
       this.#requestClock,
@@ -110,16 +121,23 @@ export class StatementExecutor implements Executor {
       this.#guardrails,
       this.#access,
       this.#viewReads,
+      this.#transactions,
     )
-    this.#writes = new WriteExecution(deps, this.#requestClock, this.latencies, this.#guardrails, this.#batches)
     this.#conditionals = new ConditionalExecution(
       deps,
       this.#requestClock,
       this.latencies,
       this.#guardrails,
       this.#access,
+      this.#transactions,
     )
-    this.#batchExecution = new BatchExecution(deps, this.#requestClock, this.#writes, this.#conditionals)
+    this.#batchExecution = new BatchExecution(
+      deps,
+      this.#requestClock,
+      this.#writes,
+      this.#conditionals,
+      this.#transactions,
+    )
     const compile = (text: string): Prepared => this.#compiled(text, null).prepared
     this.#tracing = new Tracing({
       self,
@@ -324,16 +342,23 @@ export class StatementExecutor implements Executor {
       clauses === undefined ? requested : withClauses(requested, clauses, requested.values, this.#deps.clock)
     switch (plan.kind) {
       case "write":
-        this.#writes.write(plan, options, reply, session)
-        return
+        if (!isTransactional(plan.table)) return this.#writes.write(plan, options, reply, session)
+        return finishAsync(
+          this.#transactions.writes([{ plan, values: options.values }], options, reply),
+          reply,
+          session,
+        )
+      case "transaction": {
+        const isChanged = resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId
+        return finishAsync(this.#transactions.statement(plan, options, reply, isChanged), reply, session)
+      }
       case "read":
         if (plan.subscription === undefined)
           return this.#reads.select(statement, plan, options, reply, resultMetadataId, session)
         this.#reads.subscribe(statement, options, reply, resultMetadataId)
         break
       case "cas":
-        finishAsync(this.#conditional(plan, options, reply), reply, session)
-        return
+        return finishAsync(this.#conditional(plan, options, reply), reply, session)
       case "batch":
         this.#batchExecution.runPlan(plan, options, reply, session)
         return
@@ -351,25 +376,21 @@ export class StatementExecutor implements Executor {
         this.#use(plan.keyspace, reply)
         break
       case "schema":
-        finishAsync(this.#schema(prepared, plan, reply), reply, session)
-        return
+        return finishAsync(this.#schema(prepared, plan, reply), reply, session)
       case "role":
-        finishAsync(this.#roles(plan, reply), reply, session)
-        return
+        return finishAsync(this.#roles(plan, reply), reply, session)
       case "viewJob":
-        finishAsync(
-          executeViewJob(this.#deps.viewJobs, plan, options.values, reply, clauses?.timeoutMs(options.values)),
+        return finishAsync(
+          executeViewJob(this.#deps, plan, options.values, reply, clauses?.timeoutMs(options.values)),
           reply,
           session,
         )
-        return
       case "truncate":
-        finishAsync(
+        return finishAsync(
           executeTruncate({ ...this.#deps, access: this.#access }, plan, reply, options.deadlineMs),
           reply,
           session,
         )
-        return
     }
     session?.finish()
   }
@@ -440,7 +461,7 @@ export class StatementExecutor implements Executor {
   #compiledQuery(text: string, keyspace: string | null, client: ClientState): CachedStatement {
     try {
       const statement = this.#compiled(text, keyspace)
-      if (client.isInSplitExplain === true) refuseBatchPiece(statement.prepared, client)
+      if (client.splitExplain !== undefined) refuseBatchPiece(statement.prepared, client)
       return statement
     } catch (error) {
       throw noteInvalidQuery(text, error, client)

@@ -14,10 +14,12 @@ import type { GuardrailDeps } from "../guardrails/request-guardrails.ts"
 import type { RoleExecutionDeps } from "./role-execution.ts"
 import type { ViewJobs } from "../views/jobs/view-jobs.ts"
 import type { ViewPressure } from "../views/outbox/pressure.ts"
+import type { Transactions } from "../transactions/transactions.ts"
 
 export interface ExecutorDeps {
   readonly self: NodeId
   readonly coordinator: NodeCoordinator
+  readonly transactions: Transactions
   readonly metadata: ClusterMetadata
   readonly clock: Clock
   readonly random: Random

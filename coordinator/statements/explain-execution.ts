@@ -32,6 +32,8 @@ import { chooseRewrite } from "./rewrite-choice.ts"
 import { validateForSubscribe } from "./subscribe-execution.ts"
 import type { ViewReads } from "./view-reads.ts"
 import type { WriteExecution } from "./write-execution.ts"
+import { readsInTransaction, transactionLevel } from "./transaction-levels.ts"
+import { isTransactional } from "../../data/transactional.ts"
 
 export interface ExplainParts {
   readonly deps: ExecutorDeps
@@ -89,6 +91,11 @@ function explainRead(request: Request, explained: ReadPlan): void {
   const snapshot = deps.metadata.current()
   validateForRead(options.consistency)
   let rejection = filtering?.rejection ?? null
+  if (rejection === null && readsInTransaction(explained, options.consistency, deps.metadata)) {
+    out.add("step", table, "Runs as a transaction, which locks each partition and cannot scan a range")
+    const consistency = transactionLevel(options.consistency, "read")
+    return explainAccess({ ...request, options: { ...options, consistency } }, explained)
+  }
   if (rejection === null && rewriting !== undefined) {
     const trace = { event: (text: string): void => out.add("view", table, text) }
     const onView = chooseRewrite({ ...rewriting, rejection: null }, options, snapshot, trace)
@@ -128,7 +135,10 @@ function explainWrite(request: Request, explained: WritePlan | BatchPlan | CasPl
   validateLevels(explained, options)
   const draft = draftMutations(explained, options, deps.clock.nowMicros())
   const { plans, mutations, count, paxosKey } = draft
-  if (explained.kind === "batch") explainBatch(request, explained, draft)
+  const isTransaction = plans.some(({ table }) => isTransactional(table))
+  if (isTransaction)
+    out.add("step", null, "Runs as one transaction, which locks each partition and rewrites whole rows")
+  else if (explained.kind === "batch") explainBatch(request, explained, draft)
   const updatesByTable = Map.groupBy(decodeMutations(mutations), ({ table }) => table)
   for (const [table, ofTable] of Map.groupBy(plans, (plan) => plan.table)) {
     const updates = updatesByTable.get(table.id) ?? []
@@ -136,7 +146,8 @@ function explainWrite(request: Request, explained: WritePlan | BatchPlan | CasPl
     else if (ofTable.some(({ readsFirst }) => readsFirst)) out.add("step", table, "Reads the list before writing")
     out.addAll(writeEffects(table, updates, deps.metadata.current().schema))
     const replicas = new ReplicaRows(deps.coordinator.clusterView, table, out)
-    if (paxosKey === null) replicas.write(distinctKeys(updates), options.consistency)
+    if (isTransaction) replicas.write(distinctKeys(updates), transactionLevel(options.consistency, "write/commit"))
+    else if (paxosKey === null) replicas.write(distinctKeys(updates), options.consistency)
     else replicas.conditional(paxosKey, options)
   }
   explainRetries(request, draft)

@@ -17,13 +17,16 @@ import { ReadPlans } from "./read-plans.ts"
 import { chooseRewrite } from "./rewrite-choice.ts"
 import { CheckedRead } from "../views/scrub/checked-read.ts"
 import type { ViewReads } from "./view-reads.ts"
-import { replyOnFailure } from "./async-replies.ts"
+import { replyOnFailure, finishAsync } from "./async-replies.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import type { RequestClock } from "./request-clock.ts"
 import { hasReadClauses } from "../../data/read-command.ts"
+import type { TransactionExecution } from "./transaction-execution.ts"
+import { readsInTransaction } from "./transaction-levels.ts"
 
 export class ReadExecution {
   readonly #deps: ExecutorDeps
+  readonly #transactions: TransactionExecution
   readonly #requestClock: RequestClock
   readonly #latencies: RequestLatencies
   readonly #guardrails: RequestGuardrails | null
@@ -41,8 +44,10 @@ export class ReadExecution {
     guardrails: RequestGuardrails | null,
     access: Access | null,
     viewReads: ViewReads,
+    transactions: TransactionExecution,
   ) {
     this.#deps = deps
+    this.#transactions = transactions
     this.#requestClock = requestClock
     this.#latencies = latencies
     this.#guardrails = guardrails
@@ -87,9 +92,11 @@ export class ReadExecution {
     session: TraceSession | null,
   ): void {
     const chosenPlan = this.#readPlans.choose(statement.prepared, plan, options.pagingState, reply.client)
+    const isChanged = resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId
+    if (readsInTransaction(chosenPlan, options.consistency, this.#deps.metadata))
+      return finishAsync(this.#transactions.page(chosenPlan, options, reply, isChanged), reply, session)
     const viewPlan =
       chosenPlan.rewriting && chooseRewrite(chosenPlan.rewriting, options, this.#deps.metadata.current(), session)
-    const isChanged = resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId
     this.#read(viewPlan ?? chosenPlan, options, reply, isChanged, session)
   }
 

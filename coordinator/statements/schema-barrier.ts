@@ -105,7 +105,7 @@ export class SchemaBarrier implements RequestHandler {
  * write against their own. A write with IF may return a row, so it does not qualify.
  */
 function isPlainWrite(text: string): boolean {
-  return /^\s*(insert|update|delete|begin)\b/i.test(text) && !/\bif\b/i.test(text)
+  return /^\s*(insert|update|delete|begin\s+(unlogged|counter|batch))\b/i.test(text) && !/\bif\b/i.test(text)
 }
 
 /** Returns the error if a retry under a newer schema could succeed, and rethrows it otherwise. */

@@ -37,7 +37,7 @@ export function schemaEffects(previous: Schema, next: Schema): (prepared: Prepar
 function tablesOf(plan: Plan): readonly TableSchema[] {
   if (plan.kind === "explain") return tablesOf(plan.explained)
   if (plan.kind === "read" || plan.kind === "write" || plan.kind === "cas") return [plan.table]
-  return plan.kind === "batch" ? plan.statements.map(({ table }) => table) : []
+  return plan.kind === "batch" || plan.kind === "transaction" ? plan.statements.map(({ table }) => table) : []
 }
 
 function tableContent(table: TableSchema | null): string {

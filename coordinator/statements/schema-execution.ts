@@ -25,7 +25,7 @@ import type { Access } from "./access.ts"
 import { prepareReplicationChange } from "./schema-replication.ts"
 import { sharedMachineWarnings } from "../cluster/shared-machines.ts"
 import { clusterShape } from "../cluster/cluster-shape.ts"
-import { requiredRelease } from "../cluster/required-release.ts"
+import { requiredRelease, causeOf } from "../cluster/required-release.ts"
 import { resultBy } from "../requests/deadline.ts"
 
 export interface SchemaExecutionDeps {
@@ -214,7 +214,8 @@ function checkUpgraded(metadata: ClusterMetadata, before: Snapshot, { next, need
   // Once the schema requires a level, no older node can be a member.
   if (level >= FEATURE_LEVEL.sqlViews && level > requiredRelease(before.schemaDescriptor).level) {
     const tooOld = metadata.outdatedMember(level)
-    if (tooOld !== null) throw new InvalidRequestError(outdatedMessage(tooOld, `The SQL in materialized view ${view}`))
+    const what = `${level === FEATURE_LEVEL.transactions ? "The" : "The SQL in"} ${causeOf({ level, view })}`
+    if (tooOld !== null) throw new InvalidRequestError(outdatedMessage(tooOld, what))
   }
   if (needsUpgradeFor === undefined) return
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.viewRules)

@@ -1,20 +1,21 @@
 // Runs WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a view job (a cluster-wide
 // operation on the view), and return one row with its status when it has ended or the statement times out. The job
 // continues even if the client disconnects or this node stops.
-import { ERROR_CODE, ReadTimeoutError, RequestError } from "../../cql/errors.ts"
+import { ERROR_CODE, ReadTimeoutError, RequestError, CONSISTENCY } from "../../cql/errors.ts"
 import type { ViewJobPlan } from "../../cql/plan.ts"
 import type { BoundValues, Reply } from "../../cql/request.ts"
 import { encodedRows } from "../../cql/terms/result-metadata.ts"
 import { JOB_RESULT } from "../../cql/views/stored/job-plan.ts"
 import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
 import { type JobStatus, isOpen } from "../views/jobs/job-status.ts"
-import type { ViewJobs } from "../views/jobs/view-jobs.ts"
+import type { ExecutorDeps } from "./executor-deps.ts"
+import { isAtomicView } from "../../data/transactional.ts"
 
 const CHAIN_TIMEOUT_MS = 2000
 
 /** Runs the statement and sends the response. It reads `values` before its first await. Rejects with RequestErrors. */
 export async function executeViewJob(
-  jobs: ViewJobs,
+  { viewJobs: jobs, transactions, metadata, clock }: ExecutorDeps,
   plan: ViewJobPlan,
   values: BoundValues,
   reply: Reply,
@@ -22,7 +23,12 @@ export async function executeViewJob(
 ): Promise<void> {
   const { action, view, settings } = plan
   if (action === "wait") {
+    const deadlineMs = clock.monotonicMs() + timeoutMs
     await jobs.waitFor(view, timeoutMs, plan.isQuorum)
+    if (isAtomicView(view, metadata.current().schema) && !(await transactions.views.waitFor(view, deadlineMs))) {
+      const message = `Materialized view ${view.keyspace}.${view.name} is built, but is still being checked for use in transactions`
+      throw new ReadTimeoutError(CONSISTENCY.all, 0, 1, false, message)
+    }
     reply.void()
     return
   }

@@ -144,13 +144,19 @@ export class WriteExecution {
     const mutations = this.#writer.out.view()
     options.observer?.writing(mutations)
     this.#guardrails?.mutations(mutations, reply)
-    const warnings = batchWarnings(this.#batchLimits, type, plans, mutations, count, metadata.current().schema)
-    if (warnings !== null) reply.warnings = [...(reply.warnings ?? []), ...warnings]
+    this.checkBatch(type, plans, mutations, count, reply)
     if (mutations.length >= this.#minCheckedBytes) this.checkSizes(mutations, count)
     if (counter === undefined)
       this.#checkDeadline(plans[0], options, type === "LOGGED" ? "BATCH_LOG" : "UNLOGGED_BATCH")
     const run = withLimits(this.#writeRun(plans, options, reply, session), options)
     this.#batches.write(type, plans, mutations, count, options.consistency, metadata.current().schema, run, readEpoch)
+  }
+
+  /** Applies the thresholds on the size of a batch. */
+  checkBatch(type: BatchType, plans: readonly WritePlan[], mutations: Buffer, count: number, reply: Reply): void {
+    const { metadata } = this.#deps
+    const warnings = batchWarnings(this.#batchLimits, type, plans, mutations, count, metadata.current().schema)
+    if (warnings !== null) reply.warnings = [...(reply.warnings ?? []), ...warnings]
   }
 
   /** Throws WriteTimeoutError, before anything is written, if the statement's own deadline has passed. */

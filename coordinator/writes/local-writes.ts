@@ -22,6 +22,9 @@ import { FAILURE, Refusal } from "../requests/failure.ts"
  */
 export const CREATED_NOW: Epoch = 0xffffffff
 
+/** Takes the place of the views' consistency level in a write with `Completion.isSynced`. No other write has it. */
+export const SYNCED: Consistency = CONSISTENCY.serial
+
 /**
  * The fraction of a write's timeout spent waiting for synchronous views. The rest leaves time to report the failure.
  */
@@ -105,6 +108,7 @@ export class LocalWrites {
     timeoutMs = 0,
   ): MaybePromise<boolean> {
     const { viewWaits, timeouts } = this.#deps
+    if (level === SYNCED) return this.#synced(this.apply(mutation, createdEpoch, source, timeoutMs))
     if (source === "batch" && this.#batches !== null) {
       // A row from a coordinator has a timeout; an imported one has none.
       const arrivalMicros = timeoutMs > 0 ? this.#deps.clock.nowMicros() : null
@@ -119,6 +123,12 @@ export class LocalWrites {
     // Use `bind`, because a closure would make V8 allocate its captured variables on every call of this method.
     const apply = this.apply.bind(this, mutation, createdEpoch, source, timeoutMs)
     return viewWaits.around(mutation, level, VIEW_TIMEOUT_FRACTION * (timeoutMs || timeouts.writeMs), apply)
+  }
+
+  #synced(applied: MaybePromise<boolean>): Promise<boolean> {
+    if (isPromise(applied)) return applied.then((isWhole) => this.#synced(isWhole))
+    const { store } = this.#deps
+    return new Promise((resolve) => store.onDurable(store.lastPosition(), () => resolve(applied), "urgent"))
   }
 
   #checkOwnership(mutation: Buffer, snapshot: Snapshot): void {

@@ -10,7 +10,7 @@ import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, isTooLate } from "../requests/failure.ts"
 import type { RequestTable } from "../requests/request-table.ts"
-import { type LocalWrites, CREATED_NOW } from "./local-writes.ts"
+import { type LocalWrites, CREATED_NOW, SYNCED } from "./local-writes.ts"
 import { timeLeftMs } from "../requests/deadline.ts"
 
 export class SingleReplicaWrites {
@@ -40,7 +40,7 @@ export class SingleReplicaWrites {
       const { origin } = completion
       if (origin !== undefined) this.#deps.purging?.admit(mutation, this.#view.self, origin.beganMicros, origin.kind)
       applied = this.#local.applyAt(
-        consistency,
+        completion.isSynced === true ? SYNCED : consistency,
         mutation,
         readEpoch === 0 ? CREATED_NOW : readEpoch,
         completion.isImport === true ? "import" : "client",
@@ -57,7 +57,7 @@ export class SingleReplicaWrites {
 
   #completeLater(applied: Promise<boolean>, consistency: Consistency, writeType: WriteType, client: Completion): void {
     // The store limits a wait for memtable space, but not a wait for a sync, so guard against a hung disk.
-    const isTimed = this.#deps.syncsBeforeAck === true || client.deadlineMs !== undefined
+    const isTimed = this.#deps.syncsBeforeAck === true || client.isSynced === true || client.deadlineMs !== undefined
     const completion = isTimed ? this.#withDeadline(client, consistency, writeType) : client
     applied.then(
       () => completion.done(null),

@@ -16,6 +16,7 @@
 //
 // The envelope's flags hold the consistency level at which synchronous views must have the mutation. With 0 (ANY), the
 // replica does not wait for them. From FEATURE_LEVEL.purgeProof, the top bit marks the rows of `nodetool import`.
+// From FEATURE_LEVEL.transactions, the level may be SYNCED (local-writes.ts).
 import type { Consistency } from "../../cql/errors.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import type { ApplySource } from "../../data/local-store.ts"

@@ -49,7 +49,7 @@ import { type Message, VERB } from "../requests/messages.ts"
 import { mutationSizeAt, requiredEpoch } from "../requests/mutation-tables.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import type { RequestTable } from "../requests/request-table.ts"
-import type { LocalWrites } from "./local-writes.ts"
+import { type LocalWrites, SYNCED } from "./local-writes.ts"
 import { type PartialWrite, writePartially } from "./partial-writes.ts"
 import { SingleReplicaWrites } from "./single-replica-writes.ts"
 import { quorumsOfMove } from "./moving-ranges.ts"
@@ -514,6 +514,6 @@ export class WritePath {
 }
 
 /** The consistency level for synchronous views. Deliveries such as hints and repairs do not wait for views. */
-function viewLevel({ isDelivery, consistency }: WriteRecord): Consistency {
-  return isDelivery ? CONSISTENCY.any : consistency
+function viewLevel({ isDelivery, isSynced, consistency }: WriteRecord): Consistency {
+  return isSynced ? SYNCED : isDelivery ? CONSISTENCY.any : consistency
 }

@@ -45,6 +45,7 @@ export class WriteRecordPool {
     record.writeType = writeType
     record.completion = completion
     record.isImport = completion.isImport === true
+    record.isSynced = completion.isSynced === true
     record.beganMicros = completion.origin?.beganMicros ?? this.#deps.clock.nowMicros()
     record.originKind = completion.origin?.kind ?? ORIGIN.request
     record.trace = this.#deps.router.tracing.trace

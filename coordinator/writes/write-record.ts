@@ -56,6 +56,8 @@ export class WriteRecord implements InFlight {
   isDelivery = false
   /** See Completion.isImport. */
   isImport = false
+  /** See Completion.isSynced. */
+  isSynced = false
   /**
    * The metadata epoch (the version of the cluster metadata) at which the mutation was created. A later TRUNCATE
    * invalidates it on every replica and in hints.

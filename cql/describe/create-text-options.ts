@@ -2,7 +2,7 @@
 import { FAST_PATH_WORDS, TABLE_FAST_PATH } from "../../data/cassandra-6-options.ts"
 import { DEFAULT_DIALECT } from "../../data/dialect.ts"
 import { pushAll } from "../../data/arrays.ts"
-import type { TableOptions, TableSchema } from "../../data/schema.ts"
+import type { TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { formatDouble } from "../catalog/properties.ts"
@@ -37,11 +37,7 @@ export function optionsText(
     options.push(`CLUSTERING ORDER BY (${order.join(", ")})`)
   }
   if (virtual) options.push(`comment = ${quoteString(table.options.comment)}`)
-  else
-    pushAll(options, [
-      ...storedOptions(table.options, table.view !== null, dialect.hasCassandra6Options),
-      ...viewOptions(table),
-    ])
+  else pushAll(options, [...storedOptions(table.descriptor, dialect.hasCassandra6Options), ...viewOptions(table)])
   return ` WITH ${withScyllaTexts(options, table.options.scylla).join("\n    AND ")};`
 }
 
@@ -72,7 +68,7 @@ export function fastPathText({ kind = "", ...parameters }: Readonly<Record<strin
  * Lists the table options in Cassandra's order, which is almost alphabetical. Without `showsAccord`, Accord's options
  * appear only if they are set.
  */
-function storedOptions(options: TableOptions, isView: boolean, showsAccord: boolean): string[] {
+function storedOptions({ options, view, transactionalMode }: TableDescriptor, showsAccord: boolean): string[] {
   const { fastPath, autoRepair, migrationFrom } = options
   const extensions = Object.entries(options.extensions).map(([name, hex]) => `${quoteString(name)}: ${hex}`)
   return [
@@ -88,7 +84,7 @@ function storedOptions(options: TableOptions, isView: boolean, showsAccord: bool
     `crc_check_chance = ${formatDouble(options.crcCheckChance)}`,
     ...(showsAccord || fastPath ? [fastPathText(fastPath ?? TABLE_FAST_PATH)] : []),
     // A view has no default TTL, because its data expires with the data of the base table.
-    ...(isView ? [] : [`default_time_to_live = ${options.defaultTimeToLive}`]),
+    ...(view !== null ? [] : [`default_time_to_live = ${options.defaultTimeToLive}`]),
     `extensions = {${extensions.join(", ")}}`,
     `gc_grace_seconds = ${options.gcGraceSeconds}`,
     `incremental_backups = ${String(options.incrementalBackups)}`,
@@ -96,7 +92,7 @@ function storedOptions(options: TableOptions, isView: boolean, showsAccord: bool
     `memtable_flush_period_in_ms = ${options.memtableFlushPeriodInMs}`,
     `min_index_interval = ${options.minIndexInterval}`,
     `read_repair = ${quoteString(options.readRepair)}`,
-    ...(showsAccord ? ["transactional_mode = 'off'"] : []),
+    ...(showsAccord || transactionalMode ? [`transactional_mode = '${transactionalMode ?? "off"}'`] : []),
     ...(showsAccord || migrationFrom ? [`transactional_migration_from = '${migrationFrom ?? "none"}'`] : []),
     `speculative_retry = ${quoteString(options.speculativeRetry)}`,
     ...(autoRepair ? [`auto_repair = ${mapText(autoRepair)}`] : []),

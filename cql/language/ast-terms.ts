@@ -42,6 +42,14 @@ export interface BindMarker {
   readonly name: string | null
 }
 
+/** A reference to a transaction's LET variable: `a`, `a.column`, `a.column[key]` or `a.column.field`. */
+export interface Reference {
+  readonly kind: "reference"
+  readonly variable: string
+  /** The column, followed by names of fields and keys of elements. */
+  readonly path: readonly (string | Term)[]
+}
+
 /** A function name. A null `keyspace` means a native function or a function in the session's keyspace. */
 export interface FunctionName {
   readonly keyspace: string | null
@@ -151,6 +159,7 @@ export type Term =
   | Constant
   | NullTerm
   | BindMarker
+  | Reference
   | ListNode<Term>
   | SetNode<Term>
   | MapNode<Term>
@@ -247,6 +256,7 @@ export type Selectable =
   | Constant
   | NullTerm
   | BindMarker
+  | Reference
   | ListNode<Selectable>
   | SetNode<Selectable>
   | MapNode<Selectable>

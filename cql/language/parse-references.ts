@@ -1,5 +1,5 @@
 // Parses references to a transaction's LET variables, such as `row.column[key]`.
-import type { Term } from "./ast-terms.ts"
+import type { Term, Reference } from "./ast-terms.ts"
 import { parseTerm } from "./parse-terms.ts"
 import type { TokenStream } from "./token-stream.ts"
 
@@ -8,16 +8,18 @@ export function isReference(stream: TokenStream): boolean {
   return stream.isIdentifier() && !stream.isSymbol("(", stream.isSymbol(".", 1) ? 3 : 1)
 }
 
-export function parseReference(stream: TokenStream): void {
+export function parseReference(stream: TokenStream): Reference {
   const variable = stream.identifier()
   stream.references?.push(variable)
+  const path: (string | Term)[] = []
   while (stream.takeSymbol(".")) {
-    stream.identifier()
+    path.push(stream.identifier())
     while (stream.takeSymbol("[")) {
-      parseTerm(stream)
+      path.push(parseTerm(stream))
       stream.expectSymbol("]")
     }
   }
+  return { kind: "reference", variable, path }
 }
 
 /**
@@ -25,10 +27,9 @@ export function parseReference(stream: TokenStream): void {
  * grammar rule, which appears in the error for a reference elsewhere.
  */
 export function parseWrittenValue(stream: TokenStream, rule: string): Term {
-  if (!stream.dialect.parsesTransactions || !isReference(stream)) return parseTerm(stream)
+  if (!stream.hasTransactionGrammar || !isReference(stream)) return parseTerm(stream)
   const isLast = rule === "insertValue" ? stream.isSymbol(")", 1) : stream.isWord("where", 1)
   if (!isLast && !stream.isSymbol(",", 1) && !stream.isSymbol(".", 1)) return parseTerm(stream)
   if (stream.references === null) throw stream.failedPredicate(rule, "isParsingTxn")
-  parseReference(stream)
-  return { kind: "null" }
+  return parseReference(stream)
 }

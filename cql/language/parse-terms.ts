@@ -34,7 +34,7 @@ const WORDS_AFTER_TERMS = new Set(
 
 /** Whether the current token may follow a term. Any other word or constant is a syntax error at this point. */
 function mayFollowTerm(stream: TokenStream): boolean {
-  if (stream.dialect.parsesTransactions && stream.isWord("then")) return true
+  if (stream.hasTransactionGrammar && stream.isWord("then")) return true
   if (stream.kind() === TOKEN.symbol || stream.kind() === TOKEN.end) return true
   if (stream.dialect.hasBypassCache && stream.isWord("bypass")) return true
   return stream.kind() === TOKEN.word && WORDS_AFTER_TERMS.has(stream.text())

@@ -1,6 +1,6 @@
 // Parses BEGIN TRANSACTION [LET ...;]... [SELECT ...;] [IF ... THEN] [write;]... [END IF] COMMIT TRANSACTION.
-import type { ModificationStatement, SelectStatement, Selector } from "./ast-dml.ts"
-import type { TransactionPart, TransactionStatement } from "./ast-transactions.ts"
+import type { ModificationStatement, Selector } from "./ast-dml.ts"
+import type { TransactionPart, TransactionStatement, LetAssignment, TransactionCondition } from "./ast-transactions.ts"
 import { parseModification } from "./parse-modifications.ts"
 import { isReference, parseReference } from "./parse-references.ts"
 import { parseWhere } from "./parse-relations.ts"
@@ -11,19 +11,29 @@ import { parseTableName } from "./parse-types.ts"
 import { isUnreservedKeyword } from "./reserved-words.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
+import type { ComparisonOperator } from "../../data/comparison.ts"
 
-const COMPARISONS = ["=", "<", "<=", ">", ">=", "!="]
+/** Each operator, and the one that means the same with its operands exchanged. */
+const COMPARISONS: readonly (readonly [ComparisonOperator, ComparisonOperator])[] = [
+  ["=", "="],
+  ["<", ">"],
+  ["<=", ">="],
+  [">", "<"],
+  [">=", "<="],
+  ["!=", "!="],
+]
 
 /** Parses the rest of a statement after BEGIN TRANSACTION. */
 export function parseTransaction(stream: TokenStream): TransactionStatement {
   const references: string[] = []
   stream.references = references
-  const lets: TransactionPart<SelectStatement>[] = []
+  const lets: LetAssignment[] = []
   while (stream.takeWord("let")) lets.push(parseLet(stream))
-  const select = stream.isWord("select") ? parseResult(stream) : null
+  const result = parseResult(stream)
+  const conditions: TransactionCondition[] = []
   const isConditional = stream.takeWord("if")
   if (isConditional) {
-    do parseCondition(stream)
+    do conditions.push(parseCondition(stream))
     while (stream.takeWord("and"))
     stream.expectWord("then")
   }
@@ -33,13 +43,13 @@ export function parseTransaction(stream: TokenStream): TransactionStatement {
     if (!stream.takeSymbol(";")) throw stream.noAlternative()
   }
   parseEnd(stream, isConditional)
-  return { kind: "transaction", source: stream.source, lets, select, writes, references }
+  return { kind: "transaction", source: stream.source, lets, ...result, conditions, writes, references }
 }
 
-function parseLet(stream: TokenStream): TransactionPart<SelectStatement> {
+function parseLet(stream: TokenStream): LetAssignment {
   if (stream.kind() !== TOKEN.word || !stream.isIdentifier() || isUnreservedKeyword(stream.text(), stream.dialect))
     throw stream.mismatch("IDENT")
-  stream.next()
+  const name = stream.identifier()
   stream.expectSymbol("=")
   stream.expectSymbol("(")
   const { offset } = stream
@@ -60,7 +70,7 @@ function parseLet(stream: TokenStream): TransactionPart<SelectStatement> {
     perPartitionLimit: null,
     allowFiltering: false,
   }
-  return { offset, statement: { kind: "select", selectors, table, where, limit, ...absent } }
+  return { name, offset, statement: { kind: "select", selectors, table, where, limit, ...absent } }
 }
 
 function parseUnaliased(stream: TokenStream): Selector {
@@ -68,13 +78,13 @@ function parseUnaliased(stream: TokenStream): Selector {
   return { selectable: parseSelectable(stream), alias: null, text: stream.sourceSince(start) }
 }
 
-function parseResult(stream: TokenStream): TransactionStatement["select"] {
+function parseResult(stream: TokenStream): Pick<TransactionStatement, "select" | "returned"> {
   const { offset } = stream
-  stream.expectWord("select")
-  const select = hasFrom(stream) ? { offset, statement: parseSelect(stream) } : "references"
-  if (select === "references") stream.list(parseReference)
+  if (!stream.takeWord("select")) return { select: null, returned: [] }
+  const select = hasFrom(stream) ? { offset, statement: parseSelect(stream) } : null
+  const returned = select === null ? stream.list(parseReference) : []
   stream.expectSymbol(";")
-  return select
+  return { select, returned }
 }
 
 function hasFrom(stream: TokenStream): boolean {
@@ -84,16 +94,19 @@ function hasFrom(stream: TokenStream): boolean {
 }
 
 /** A condition tests a reference for null, or compares it with a term on either side. */
-function parseCondition(stream: TokenStream): void {
+function parseCondition(stream: TokenStream): TransactionCondition {
   const start = stream.at
-  const startsWithReference = isReference(stream)
-  const [parseLeft, parseRight] = startsWithReference ? [parseReference, parseTerm] : [parseTerm, parseReference]
-  parseLeft(stream)
-  if (startsWithReference && stream.takeWord("is")) {
-    stream.takeWord("not")
+  const left = isReference(stream) ? parseReference(stream) : parseTerm(stream)
+  if (left.kind === "reference" && stream.takeWord("is")) {
+    const isNull = !stream.takeWord("not")
     stream.expectWord("null")
-  } else if (COMPARISONS.some((symbol) => stream.takeSymbol(symbol))) parseRight(stream)
-  else throw stream.noAlternative(start)
+    return { reference: left, isNull }
+  }
+  const operators = COMPARISONS.find(([symbol]) => stream.takeSymbol(symbol))
+  if (operators === undefined) throw stream.noAlternative(start)
+  return left.kind === "reference"
+    ? { reference: left, operator: operators[0], term: parseTerm(stream) }
+    : { reference: parseReference(stream), operator: operators[1], term: left }
 }
 
 function parseEnd(stream: TokenStream, isConditional: boolean): void {

@@ -134,7 +134,7 @@ function parseDataStatement(stream: TokenStream): DataStatement | null {
 }
 
 function parseAny(stream: TokenStream): Statement {
-  if (stream.dialect.parsesTransactions && stream.takeWords("begin", "transaction")) return parseTransaction(stream)
+  if (stream.takeWords("begin", "transaction")) return parseTransaction(stream)
   const data = parseDataStatement(stream)
   if (data !== null) return data
   if (stream.takeWord("create")) return parseCreate(stream)

@@ -33,6 +33,9 @@ export class TokenStream {
   marksStars = false
   /** Collects the LET variables that a transaction refers to. Null outside a transaction. */
   references: string[] | null = null
+  get hasTransactionGrammar(): boolean {
+    return this.references !== null || this.dialect.parsesTransactions
+  }
   readonly #tokens: Tokens
   #at = 0
   #current: Token

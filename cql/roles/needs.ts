@@ -4,7 +4,7 @@ import type { Schema, TableSchema } from "../../data/schema.ts"
 import { lookupIn, ownerOf, rootsOf } from "../../data/stages.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { Statement } from "../language/ast.ts"
-import type { Plan, WritePlan } from "../plan.ts"
+import type { Plan, WritePlan, ReadPlan } from "../plan.ts"
 import { bareColumns } from "../select/select-having.ts"
 import { ConditionalPlan } from "../writes/cas-plan.ts"
 import { ModificationPlan } from "../writes/write-plan.ts"
@@ -49,7 +49,6 @@ function maskedColumns(statement: Statement, plan: Plan, schema: Schema): readon
   const masked = plan.table.columns.filter(({ mask }) => mask !== undefined).map(({ name }) => name)
   // Check the base tables too, because a view may store masked values in hidden columns, which CQL cannot name and
   // which have no mask of their own.
-  const hasMasks = ({ columns }: TableSchema): boolean => columns.some(({ mask }) => mask !== undefined)
   if (masked.length === 0 && !rootsOf(plan.table, schema).some(hasMasks)) return null
   const tested = new Set([...testedColumns(statement), ...constrainedIncrements(plan)])
   // A condition on a column that can be null is applied to its wrapped form in the key (select/wrapped-columns.ts).
@@ -107,12 +106,26 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
       return writeNeeds(plan, schema)
     case "batch":
       return plan.statements.flatMap((each) => writeNeeds(each, schema))
+    case "transaction":
+      return plan.statements.flatMap((each) => [...tableNeeds(each, schema), ...transactionReadNeeds(each, schema)])
     case "cas":
       assert(plan instanceof ConditionalPlan, "there is one kind of conditional plan")
       return plan.statements.flatMap((each) => writeNeeds(each, schema))
     default:
       return []
   }
+}
+
+/** A transaction can test and copy whatever it reads, so it never sees masked values in place of the real ones. */
+function transactionReadNeeds(plan: ReadPlan | WritePlan, schema: Schema): TableNeed[] {
+  if (plan.kind === "write" && !plan.readsFirst) return []
+  return rootsOf(plan.table, schema).flatMap((table) =>
+    (["SELECT", ...(hasMasks(table) ? ["UNMASK" as const] : [])] as const).map((permission) => ({ permission, table })),
+  )
+}
+
+function hasMasks({ columns }: TableSchema): boolean {
+  return columns.some(({ mask }) => mask !== undefined)
 }
 
 function writeNeeds(plan: WritePlan, schema: Schema): TableNeed[] {

@@ -83,7 +83,7 @@ function exists(named: Resource, resource: string, { roles, schema, keyspace: se
       return schema.keyspaces.has(named.keyspace)
     case "table": {
       const table = schema.table(keyspaceOf(named, session), named.name)
-      return table !== null && table.descriptor.stage === undefined
+      return table !== null && (table.descriptor.stage ?? table.descriptor.isTransactionState) === undefined
     }
     case "allFunctions":
       return named.keyspace === null || schema.keyspaces.has(named.keyspace)

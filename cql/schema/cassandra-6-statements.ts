@@ -55,22 +55,18 @@ function tableTransform(transform: Transform, keyspaceName: string, name: string
     const keyspace = findKeyspace(outcome.next, keyspaceName)
     const table = keyspace && findVisibleTable(keyspace, name)
     if (outcome.event === null || keyspace === null || table === null) return outcome
-    refuseAccord(table, outcome.event.change === "CREATED", given)
+    checkMigration(table, outcome.event.change === "CREATED", given)
     const { fastPath, autoRepair, migrationFrom, ...rest } = { ...table.options, ...given.changes }
     const options = { ...rest, ...definedOptions({ fastPath, autoRepair, migrationFrom }) }
     return { ...outcome, next: withKeyspace(outcome.next, withTables(keyspace, { ...table, options })) }
   }
 }
 
-function refuseAccord(table: TableDescriptor, isNew: boolean, { mode, changes }: SplitOptions): void {
-  if (mode === "off" && changes.migrationFrom === undefined) return
+function checkMigration(table: TableDescriptor, isNew: boolean, { changes }: SplitOptions): void {
+  if (changes.migrationFrom === undefined) return
   const name = `${table.keyspace}.${table.name}`
   if (!isNew && table.columns.some(({ type }) => type.kind === "native" && type.name === "counter"))
     throw new InvalidRequestError(`Counters are not supported with Accord for table ${name}`)
-  const action = isNew
-    ? `create table ${name} with transactional mode ${mode}`
-    : `change transactional mode to ${mode} for ${name}`
-  if (mode !== "off") throw new InvalidRequestError(`Cannot ${action} with accord.enabled set to false`)
   if (isNew)
     throw new InvalidRequestError(
       `Cannot set transactional migration on new tables (${name}), ${changes.migrationFrom}`,

@@ -12,8 +12,6 @@ export interface SplitOptions {
   /** The properties that mean the same in Cassandra 5. */
   readonly native: Property[]
   readonly changes: OptionValues & { compression?: StoredOptions; compaction?: StoredOptions }
-  /** `transactional_mode`. */
-  readonly mode: string
 }
 
 const MODES = ["off", "mixed_reads", "full", "test_unsafe", "test_unsafe_writes", "test_interop_read"]
@@ -41,18 +39,13 @@ export function splitTableOptions(properties: readonly Property[]): SplitOptions
     else if (name === "transactional_migration_from") changes.migrationFrom = modeOption(given, name, "none")
     else if (name === "compression" && usesDictionary(map())) changes.compression = dictionaryOption(map())
     else if (name === "compaction" && usesParallelShards(map())) changes.compaction = parallelShardsOption(map())
-    else if (name !== "transactional_mode") native.push(property)
+    else native.push(property)
     if (name === "compaction") checkFanOut(map())
   }
-  const mode = modeOption(given, "transactional_mode", "off") ?? "off"
-  if (mode.startsWith("test_"))
-    throw new ConfigurationError(
-      `Transactional mode ${mode} can't be used if cassandra.test.accord.allow_test_modes is not set`,
-    )
-  return { native, changes, mode }
+  return { native, changes }
 }
 
-function modeOption(given: Properties, name: string, defaultMode: string): string | undefined {
+export function modeOption(given: Properties, name: string, defaultMode: string): string | undefined {
   const mode = given.text(name)?.toLowerCase() ?? defaultMode
   if (mode === defaultMode) return undefined
   if (!MODES.includes(mode)) throw new ConfigurationError(`Invalid value ${mode} for '${name}'`)

@@ -61,6 +61,7 @@ export function copyTable(statement: CopyTableStatement, sessionKeyspace: string
       options,
       view: null,
       ...(source.compact === true ? { compact: true } : {}),
+      ...(source.transactionalMode && { transactionalMode: source.transactionalMode }),
       epoch: 0,
       truncationEpoch: 0,
     }

@@ -26,6 +26,7 @@ import { createView } from "./view.ts"
 import { withScyllaOptions } from "./scylla-statements.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import { tablePropertiesOf } from "./table-properties.ts"
+import { withTransactionalTables } from "./transactional-tables.ts"
 
 /**
  * Compiles any DDL statement. `keyspace` is the session's keyspace, and `functions` provides the runtime for
@@ -38,11 +39,13 @@ export function compileSchemaStatement(
 ): SchemaPlan {
   const compile = (native: SchemaStatement): SchemaPlan["transform"] => transformOf(native, keyspace, functions)
   const dialect = dialectOf(functions)
-  const compiled = dialect.hasScyllaOptions
-    ? withScyllaOptions(statement, keyspace, compile)
-    : dialect.hasCassandra6Options
-      ? withCassandra6Options(statement, keyspace, compile)
-      : compile(statement)
+  const compiled = withTransactionalTables(statement, (rest) =>
+    dialect.hasScyllaOptions
+      ? withScyllaOptions(rest, keyspace, compile)
+      : dialect.hasCassandra6Options
+        ? withCassandra6Options(rest, keyspace, compile)
+        : compile(rest),
+  )
   const transform = dialect.hasRewordedSchemaErrors ? withRewordedErrors(compiled) : compiled
   return {
     kind: "schema",

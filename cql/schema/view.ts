@@ -52,6 +52,7 @@ export function createView(
     if (
       from === null ||
       isHiddenView(from) ||
+      from.isTransactionState === true ||
       ((from.stage ?? from.view) !== null && functions.hasViewExtensions !== true)
     )
       throw new InvalidRequestError(`Base table '${statement.baseTable.name}' doesn't exist`)

@@ -33,6 +33,9 @@ export function compileTerm(term: Term, receiver: ColumnSpecification, context: 
       if (isCounterType(receiver.type))
         throw new InvalidRequestError("Invalid null value for counter increment/decrement")
       return constantTerm(receiver, null)
+    case "reference":
+      assert(context.compileReference !== undefined, "only a transaction has references")
+      return context.compileReference(term, receiver)
     case "marker":
       return compileMarker(term, receiver, context)
     case "list":

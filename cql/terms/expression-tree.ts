@@ -156,6 +156,7 @@ function printed(node: Selectable, isInSql: boolean): string {
     case "constant":
     case "null":
     case "marker":
+    case "reference":
       return termCql(node)
     case "column":
       return isInSql && isSqlKeyword(node.name) ? `"${node.name}"` : quoteIdentifier(node.name)

@@ -49,6 +49,10 @@ function textOf(term: Term, style: TextStyle): string {
       return style.isCql ? quoteString(term.text) : `'${term.text}'`
     case "null":
       return "NULL"
+    case "reference":
+      return (
+        term.variable + term.path.map((step) => (typeof step === "string" ? `.${step}` : `[${text(step)}]`)).join("")
+      )
     case "marker":
       return "?"
     case "list":

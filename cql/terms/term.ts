@@ -6,7 +6,7 @@ import type { Schema, TableSchema, ViewSemantics } from "../../data/schema.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import type { BoundValues } from "../request.ts"
-import type { Selectable } from "../language/ast-terms.ts"
+import type { Selectable, Reference } from "../language/ast-terms.ts"
 import type { BindVariables } from "./bind-variables.ts"
 import type { SemanticRules } from "../functions/semantics.ts"
 
@@ -47,6 +47,8 @@ export interface CompileContext {
   readonly semantics?: ViewSemantics | undefined
   /** The table that the query names, when a view is read in its place. token() takes that table's partition key. */
   readonly tokenTable?: TableSchema
+  /** Set within a transaction. */
+  readonly compileReference?: (reference: Reference, receiver: ColumnSpecification) => CompiledTerm
 }
 
 /**

@@ -22,6 +22,7 @@ export function testAssignment(term: Term, type: CqlType, context: TermContext):
       return testLiteral(term, type, context)
     case "null":
     case "marker":
+    case "reference":
       return "weak"
     case "list":
       if (type.kind === "vector")

@@ -19,6 +19,7 @@ import type { CompileContext, CompiledTerm } from "../terms/term.ts"
 import { compileUpdate } from "./update.ts"
 import { boundTimestamp } from "./write-attributes.ts"
 import type { ModificationPlan } from "./write-plan.ts"
+import { checkTransactionalBatch, refuseTransactionalTimestamp } from "./transactional-writes.ts"
 
 export function compileModification(statement: ModificationStatement, context: CompileContext): ModificationPlan {
   switch (statement.kind) {
@@ -47,6 +48,7 @@ export function compileBatch(statement: BatchStatement, context: CompileContext)
       throw new InvalidRequestError(`Timestamp must be set either on BATCH or individual statements${location}`)
     if (plans.some(({ table }) => isCounterTable(table)))
       throw new InvalidRequestError("Cannot provide custom timestamp for a BATCH containing counters")
+    for (const { table } of plans) refuseTransactionalTimestamp(table)
   }
   checkBatchTables(type, plans)
   const [first, ...others] = plans
@@ -71,6 +73,7 @@ export function checkBatchTables(
     throw new InvalidRequestError("Counter and non-counter mutations cannot exist in the same batch")
   if (type === "LOGGED" && counters > 0)
     throw new InvalidRequestError("Cannot include a counter statement in a logged batch")
+  checkTransactionalBatch(statements)
 }
 
 function compileTimestamp(term: Term, context: CompileContext): CompiledTerm {

@@ -242,7 +242,7 @@ function containsReceiver(column: ColumnSchema, isKey: boolean, receiver: Column
   return pseudoReceiver(receiver, `value(${column.name})`, type.kind === "map" ? type.value : type.element)
 }
 
-function refuseDurations(type: CqlType, operator: ComparisonOperator): void {
+export function refuseDurations(type: CqlType, operator: ComparisonOperator): void {
   if (operator === "=" || operator === "!=" || !referencesDuration(type)) return
   if (type.kind === "list" || type.kind === "set" || type.kind === "map")
     throw new InvalidRequestError("Slice conditions are not supported on collections containing durations")

@@ -88,6 +88,11 @@ export class BoundCas implements CasRequest {
     this.key = key as Buffer
   }
 
+  /** Returns the same request, judging expiry at another time. */
+  at(nowSeconds: number): BoundCas {
+    return new BoundCas(this.#members, this.#isBatch, nowSeconds, this.#dialect)
+  }
+
   read(): PriorRead {
     this.#existing = new ExistingRows(this.table, this.#nowSeconds)
     const clusterings = [...this.#rows.values.map(({ clustering }) => clustering as Uint8Array), ...this.#alsoRead]

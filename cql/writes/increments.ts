@@ -1,4 +1,4 @@
-// `c = c + x` and `c = c - x` on numbers, and `c = c + x` on text, in an update that has read its row under Paxos. The
+// `c = c + x` and `c = c - x` on numbers, and `c = c + x` on text, in a conditional update or a transaction. The
 // column stays as it is if either operand is null.
 import { asBuffer } from "../../data/bytes.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"

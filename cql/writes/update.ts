@@ -14,12 +14,16 @@ import { Increments } from "./increments.ts"
 export function compileUpdate(
   statement: UpdateStatement,
   compileContext: CompileContext,
-  readsRow: boolean = statement.ifExists || statement.conditions.length > 0,
+  isInTransaction = false,
 ): ModificationPlan {
   const table = findWritableTable(statement.table, compileContext)
   const context: TermContext = { ...compileContext, table }
   const attributes = new WriteAttributes(statement.using, table, context)
-  const increments = readsRow && dialectOf(context.functions).hasConditionalIncrements ? new Increments() : null
+  const isConditional = statement.ifExists || statement.conditions.length > 0
+  const increments =
+    isInTransaction || (isConditional && dialectOf(context.functions).hasConditionalIncrements)
+      ? new Increments()
+      : null
   const conditions = compileConditions(table, statement, context)
   const operations = statement.assignments.map((assignment) => {
     const column = findColumn(table, assignment.column)

@@ -11,6 +11,7 @@ import type { EncodeContext, ListPaths } from "../plan.ts"
 import type { BoundValues } from "../request.ts"
 import { compileTerm } from "../terms/compile-term.ts"
 import { type CompiledTerm, type TermContext, UNSET } from "../terms/term.ts"
+import { refuseTransactionalTimestamp } from "./transactional-writes.ts"
 
 /** 20 years. */
 const MAX_TTL_SECONDS = 630_720_000
@@ -50,6 +51,7 @@ export class WriteAttributes {
       throw new InvalidRequestError("Cannot provide custom timestamp for counter updates")
     if (isCounterTable(table) && using.timeToLive !== null)
       throw new InvalidRequestError("Cannot provide custom TTL for counter updates")
+    if (using.timestamp !== null) refuseTransactionalTimestamp(table)
     this.#defaultTtlSeconds = table.options.defaultTimeToLive
   }
 

@@ -9,6 +9,8 @@ export interface Operation {
   readonly column: ColumnSchema
   /** The value's term if the operation simply assigns it to a single-cell column, and null otherwise. */
   readonly simple: CompiledTerm | null
+  /** True if it assigns a whole collection or user type that is not frozen. */
+  readonly replacesAll?: true
   /** True if `apply` reads the existing row. It then only overwrites or deletes cells that it finds there. */
   readonly needsRead?: boolean
   /** The value of `list[index] = value`, or the operand of an increment. */

@@ -59,6 +59,7 @@ export function setOperation(column: ColumnSchema, term: CompiledTerm, context: 
   return {
     column,
     simple: null,
+    replacesAll: true,
     apply: whenSet(term, (row, bytes) => {
       row.clearBefore(id)
       if (bytes !== null) putElements(row, id, type, bytes, paths)
@@ -143,6 +144,7 @@ function compileSubtract(column: ColumnSchema, value: Term, table: TableSchema, 
     type.kind === "map" &&
     value.kind !== "set" &&
     value.kind !== "marker" &&
+    value.kind !== "reference" &&
     value.kind !== "null" &&
     !isEmptyBraces(value)
   ) {

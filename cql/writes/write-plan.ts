@@ -114,7 +114,7 @@ export class ModificationPlan implements WritePlan {
   priorOrdered(values: BoundValues, nowSeconds: number): PriorRows {
     const prior = new StatementPriorRows()
     if (!this.readsFirst) return prior
-    for (const key of this.#keys(values)) {
+    for (const key of this.keys(values)) {
       const rows = new ExistingRows(this.table, nowSeconds)
       prior.add(key, rowsCommand(this.table, key, this.namesRows ? this.clusterings(values) : [], nowSeconds), rows)
     }
@@ -144,7 +144,7 @@ export class ModificationPlan implements WritePlan {
   encodeFrom(values: BoundValues, context: EncodeContext, existing: ExistingSource): number {
     const { table, attributes, deletes } = this.definition
     const time = attributes.resolve(values, context)
-    const keys = this.#keys(values)
+    const keys = this.keys(values)
     if (this.#isConstrained) this.#checkKeys(keys, values)
     const passed: PassedValues | null = this.#isConstrained ? new Map() : null
     const shared = deletes
@@ -184,7 +184,8 @@ export class ModificationPlan implements WritePlan {
     for (const row of rows) if (row !== null) checkCells(table, row, passed)
   }
 
-  #keys(values: BoundValues): Buffer[] {
+  /** Returns the partition keys. REQUIRES: the values are in the order of the bind markers. */
+  keys(values: BoundValues): Buffer[] {
     const { table, target } = this.definition
     const keys = writtenKeys(target, values)
     if (keys.length > 1)

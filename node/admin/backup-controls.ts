@@ -1,6 +1,7 @@
 // A node's side of a backup, as admin operations (control.ts). cli/backup/take-backup.ts drives the steps: `backuphold`
-// pauses the node's clients and waits for their running requests, `backupsnapshot` snapshots the base tables,
-// `backuprelease` resumes the clients, and `backupread` downloads a piece of an SSTable.
+// pauses the node's clients and waits for their running requests, `backupdrain` on one node finishes or aborts the
+// transactions that have outlived their requests, `backupsnapshot` snapshots the base tables, `backuprelease` resumes
+// the clients, and `backupread` downloads a piece of an SSTable.
 //
 // The parameter `tag` names the backup. `partial` is present if some nodes are down.
 import { canonicalJson } from "../../data/canonical-json.ts"
@@ -13,6 +14,7 @@ import { OperationError } from "./member-operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Controls, storageOf, wholeNumber, requiringAdminToken } from "./control.ts"
 import { withDefaultSemantics } from "../../data/view-semantics.ts"
+import { isHidden } from "../../data/shown-table.ts"
 
 /**
  * The node resumes serving clients after this time even without a release, because the backup command may have died.
@@ -39,6 +41,14 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
       await clock.sleep(1)
       checkHeld(node, parameters)
     }
+    return { hasTransactions: node.transactions.isUsed }
+  },
+  backupdrain: async (node, parameters) => {
+    checkHeld(node, parameters)
+    const unfinished = await node.transactions.drain()
+    if (unfinished.length > 0 && !parameters.has("partial"))
+      throw new OperationError(`Transactions in ${unfinished.join(", ")} could not be finished: try again`)
+    return { unfinished }
   },
   backupsnapshot: async (node, parameters) => {
     checkHeld(node, parameters)
@@ -50,7 +60,7 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
     const schema = withDefaultSemantics(schemaDescriptor, "cql")
     const stored = schema.keyspaces
       .flatMap(({ tables }) => tables)
-      .filter(({ view, stage }) => view === null && stage === undefined)
+      .filter((table) => table.view === null && !isHidden(table))
     const damaged = stored.find(({ id }) => (node.store.scrub?.quarantinedFiles(id) ?? 0) > 0)
     if (damaged !== undefined) {
       throw new OperationError(

@@ -28,10 +28,16 @@ export interface BackupGaps {
   readonly missingNodes: readonly Omit<RingMember, "node">[]
   /** Empty if the backup has every write that was acknowledged at QUORUM or LOCAL_QUORUM. */
   readonly incompleteRanges: readonly IncompleteRange[]
+  /** The keyspaces that may have part of a transaction. Absent if there are none. */
+  readonly unfinishedTransactions?: readonly string[]
 }
 
 /** Computes the gaps of a backup. `reached` holds the host ids of the nodes whose files are in it. */
-export function gapsOf({ members, keyspaces }: BackupRing, reached: readonly string[]): BackupGaps {
+export function gapsOf(
+  { members, keyspaces }: BackupRing,
+  reached: readonly string[],
+  unfinishedTransactions: readonly string[] = [],
+): BackupGaps {
   const missing = members.filter(({ hostId }) => !reached.includes(hostId))
   const incompleteRanges = keyspaces.flatMap((keyspace) => {
     const kinds = keyspace.ranges.map((range) => kindOf(range, keyspace, members, missing))
@@ -44,7 +50,7 @@ export function gapsOf({ members, keyspaces }: BackupRing, reached: readonly str
     )
   })
   const missingNodes = missing.map(({ hostId, address, dataCenter }) => ({ hostId, address, dataCenter }))
-  return { missingNodes, incompleteRanges }
+  return { missingNodes, incompleteRanges, ...(unfinishedTransactions.length > 0 && { unfinishedTransactions }) }
 }
 
 /** Merges adjacent ranges. The input must be in token order. */
@@ -57,7 +63,7 @@ export function mergeAdjacentRanges(ranges: readonly BackupRange[]): BackupRange
 }
 
 /** Returns the warning that both `backup` and `restore` print for a partial backup. */
-export function gapsWarning({ missingNodes, incompleteRanges }: BackupGaps): string {
+export function gapsWarning({ missingNodes, incompleteRanges, unfinishedTransactions = [] }: BackupGaps): string {
   const lines = [`warning: the backup lacks the files of ${missingNodes.map(({ address }) => address).join(", ")}`]
   for (const ranges of Map.groupBy(incompleteRanges, ({ keyspace, kind }) => `${keyspace} ${kind}`).values()) {
     const { keyspace, kind } = ranges[0] as IncompleteRange
@@ -69,6 +75,10 @@ export function gapsWarning({ missingNodes, incompleteRanges }: BackupGaps): str
     )
     if (ranges.length > PRINTED_RANGES) lines.push(`  and ${ranges.length - PRINTED_RANGES} more: see backup.json`)
   }
+  for (const keyspace of unfinishedTransactions)
+    lines.push(
+      `warning: keyspace ${keyspace} may have parts of transactions, because too few replicas were up to finish them`,
+    )
   const where = incompleteRanges.length === 0 ? "it" : "in all other ranges it"
   lines.push(`warning: ${where} has every write at QUORUM or LOCAL_QUORUM; writes at lower levels may be missing`)
   return `${lines.join("\n")}\n`

@@ -7,7 +7,7 @@
 // missing, so that older releases reject the backup instead of restoring it without a warning. Format 3 has the same
 // fields, and is written only when a view has newer semantics (`rules` in its descriptor), for which older releases
 // would compute different rows. Format 4 does the same for a view with `needsSqlViews`, format 5 for a schema that
-// uses features of a dialect, and format 6 for a view that needs FEATURE_LEVEL.purgeProof or above.
+// uses features of a dialect, and format 6 for a schema that needs FEATURE_LEVEL.purgeProof or above.
 //
 // Drawbacks: a backup holds every replica's copy of the data, and two backups share no files.
 import { dialectUses } from "../../data/dialect-usage.ts"

@@ -6,7 +6,7 @@ import { dialectNamed } from "../../data/dialect.ts"
 import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { clusterShape } from "../../coordinator/cluster/cluster-shape.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
-import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
+import { requiredRelease, causeOf } from "../../coordinator/cluster/required-release.ts"
 import { checkLongClusterings } from "../../coordinator/views/entries/key-limits.ts"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { withoutLongKeys } from "../../cql/schema/upgraded-tables.ts"
@@ -127,7 +127,7 @@ async function planOf(
 function withViewRules(schema: SchemaDescriptor, metadata: ClusterMetadata): SchemaDescriptor {
   const { level, view } = requiredRelease(schema)
   const tooOld = level === FEATURE_LEVEL.none ? null : metadata.outdatedMember(level)
-  if (tooOld !== null) throw new OperationError(outdatedMessage(tooOld, `Restoring materialized view ${view}`))
+  if (tooOld !== null) throw new OperationError(outdatedMessage(tooOld, `Restoring ${causeOf({ level, view })}`))
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.viewRules)
   if (outdated === null) return withAllViewsCurrent(schema)
   const keeping = schema.keyspaces.flatMap(({ tables }) => tables).find((each) => each.keepsVectors && !each.view)

@@ -6,6 +6,7 @@ import { Buffer, type MaybePromise } from "../../runtime/pure.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
 import { OperationError } from "./operation-error.ts"
 import { retriedWrite } from "./retried-write.ts"
+import { isTransactional } from "../../data/transactional.ts"
 
 /** The import waits for its writes whenever they reach either limit. */
 const MAX_WRITES = 256
@@ -26,6 +27,10 @@ export async function importSnapshot(
   table: TableSchema,
 ): Promise<number> {
   const name = `${table.keyspace}.${table.name}`
+  if (isTransactional(table) || table.descriptor.isTransactionState)
+    throw new OperationError(
+      `Cannot import into transactional table ${name}: import into an ordinary table, and copy the rows`,
+    )
   const advice = `Some rows of ${name} are not imported: run the import again when all nodes are up`
   const write = parts.beginImport()
   const deliver = async (mutation: Buffer): Promise<void> => {

@@ -74,7 +74,7 @@ export async function readStoredRows(node: NodeParts, request: StoredRowsRequest
   const client = await logIn(node, request.credentials, remote)
   const { schema, epoch } = node.metadata.current()
   const table = schema.table(request.keyspace, request.table)
-  if (table === null || table.descriptor.stage !== undefined)
+  if (table === null || (table.descriptor.stage ?? table.descriptor.isTransactionState) !== undefined)
     throw new Error(`table ${request.keyspace}.${request.table} does not exist`)
   if (table.kind !== "table" || isBuiltInKeyspace(table.keyspace))
     throw new Error(`${table.keyspace}.${table.name} is a view or a system table: choose one of your own tables`)

@@ -9,6 +9,7 @@ import { MutationWriter, mutationKey } from "../../data/mutation.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { tablesOf } from "./statement-lookup.ts"
+import { isTransactional } from "../../data/transactional.ts"
 
 export interface BoundStatement {
   /** Null for an invalid or unknown statement, which the executor will reject. */
@@ -25,7 +26,7 @@ export class RequestSummary {
   /** In lower case. */
   readonly texts: readonly string[]
   readonly tables: readonly TableSchema[]
-  /** A batch is a "write", or "cas" if it has a condition. */
+  /** A batch is a "write", or "cas" if it has a condition. A transaction is "cas", or "read" if it has no writes. */
   readonly kind: Plan["kind"] | null
   readonly isCounter: boolean
   /** Whether a write needs a read, which can fail as any read can. */
@@ -40,9 +41,9 @@ export class RequestSummary {
     const plan = plans.find(({ kind }) => kind === "cas") ?? plans[0]
     this.texts = known.map(({ text }) => text.toLowerCase())
     this.tables = plans.flatMap(tablesOf)
-    this.kind = plan?.kind === "batch" ? "write" : (plan?.kind ?? null)
+    this.kind = plan === undefined ? null : kindOf(plan)
     this.isCounter = this.kind === "write" && this.tables.some(isCounterTable)
-    this.readsFirst = plans.some((each) => each.kind === "cas" || ("readsFirst" in each && each.readsFirst))
+    this.readsFirst = plans.some((each) => kindOf(each) === "cas" || ("readsFirst" in each && each.readsFirst))
     this.#statements = statements
     this.#isLogged = (plan?.kind === "batch" ? plan.type : batchType) === "LOGGED"
   }
@@ -83,4 +84,10 @@ export class RequestSummary {
     }
     return writes
   }
+}
+
+function kindOf(plan: Plan): Plan["kind"] {
+  if (plan.kind === "transaction") return plan.writes.length > 0 ? "cas" : "read"
+  if (plan.kind !== "write" && plan.kind !== "batch") return plan.kind
+  return tablesOf(plan).some(isTransactional) ? "cas" : "write"
 }

@@ -39,6 +39,7 @@ export function tablesOf(plan: Plan): readonly TableSchema[] {
     case "viewJob":
       return [plan.view]
     case "batch":
+    case "transaction":
       return plan.statements.map(({ table }) => table)
     default:
       return []

@@ -14,6 +14,7 @@ import type { SystemRow } from "../system-tables/virtual-rows.ts"
 import { type Family, type Labels, type Sample, metricsPieces, quantiles } from "./exposition.ts"
 import { viewStatusFamilies } from "./view-metrics.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
+import { transactionFamilies } from "./transaction-metrics.ts"
 
 const MICROS_PER_SECOND = 1_000_000
 const OPERATIONS = [
@@ -57,7 +58,12 @@ export function nodeMetrics(parts: MetricsParts): Iterable<string> {
     cassandra_node: self?.hostId ?? "",
   }
   const tables = storedTablesOf([...snapshot.schema.keyspaces.values()])
-  const families = [...nodeFamilies(parts), ...clusterFamilies(parts), ...viewStatusFamilies(system)]
+  const families = [
+    ...nodeFamilies(parts),
+    ...clusterFamilies(parts),
+    ...viewStatusFamilies(system),
+    ...transactionFamilies(system),
+  ]
   if (system.activity !== null) {
     pushAll(families, [
       ...requestFamilies(parts, system.activity, tables),

@@ -17,7 +17,8 @@ const FILE = "identity"
  *   then a directory stays at 2, so that an upgrade can be rolled back.
  * - 4: likewise, for a view that needs FEATURE_LEVEL.sqlViews.
  * - 5: the schema has used a feature of a dialect, such as a constraint, which an earlier release would ignore.
- * - 6: the schema has had a view that needs FEATURE_LEVEL.purgeProof or above, or the default semantics 'sql'.
+ * - 6: the schema has had a view that needs FEATURE_LEVEL.purgeProof or above, the default semantics 'sql', or a
+ *   transactional table.
  */
 const FORMAT_VERSION = 6
 const DIALECT_FORMAT_VERSION = 5

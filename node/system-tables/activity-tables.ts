@@ -45,6 +45,15 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
     regular: { max: BIGINT, p50th: DOUBLE, p999th: DOUBLE, p99th: DOUBLE },
   },
   {
+    // Specific to Belvedere.
+    id: 495,
+    name: "blocked_transactions",
+    options: { comment: "The locks that transactions on this node are waiting for" },
+    partitionKey: { keyspace_name: TEXT },
+    clustering: { table_name: TEXT, partition_token: BIGINT, lock_mode: TEXT, holder: TEXT },
+    regular: { holder_coordinator: INET, waited_ms: BIGINT, waiting: INT },
+  },
+  {
     id: 401,
     name: "caches",
     options: { comment: "system caches" },

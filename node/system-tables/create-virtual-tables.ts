@@ -57,6 +57,7 @@ import type { NodeActivity, SystemSource } from "./system-source.ts"
 import { TableDefinitions } from "./table-definitions.ts"
 import { type SystemRow, VirtualRows, type VirtualRowsSource } from "./virtual-rows.ts"
 import { directoryRows, localMemberRows, peerMemberRows } from "./member-rows.ts"
+import { blockedTransactionsRows } from "./transaction-rows.ts"
 
 type NodeRows = (source: SystemSource) => SystemRow[]
 
@@ -68,6 +69,7 @@ const NODE_ROWS: Readonly<Record<string, NodeRows>> = {
   "system.view_builds_in_progress": viewBuildsInProgressRows,
   "system_distributed.view_build_status": viewBuildStatusRows,
   "system_views.activity": activityRows,
+  "system_views.blocked_transactions": blockedTransactionsRows,
   "system_views.clients": clientsRows,
   "system_views.disk_usage": (source) => diskUsageRows(source, allKeyspaces(source)),
   "system_views.gossip_info": gossipRows,

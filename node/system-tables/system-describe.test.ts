@@ -67,7 +67,7 @@ VIRTUAL TABLE system_views.clients (
   ])
 })
 
-test("system_views has Cassandra's tables and columns, plus activity, refused_hints, slow_queries, view tables and gossip_info.alive", async () => {
+test("system_views has Cassandra's tables and columns, plus Belvedere's own", async () => {
   await expect(`${describe("DESCRIBE KEYSPACE system_views").join("\n\n")}\n`).toMatchFileSnapshot(
     "testdata/system-views.txt",
   )

@@ -18,6 +18,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { RealJobs } from "../../runtime/real/real-jobs.ts"
 import type { WsNetwork } from "../../runtime/real/ws-network.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
+import type { Transactions } from "../../coordinator/transactions/transactions.ts"
 
 export const NATIVE_PROTOCOL_VERSION = "5"
 export const PARTITIONER = "org.apache.cassandra.dht.Murmur3Partitioner"
@@ -70,6 +71,7 @@ export interface SystemSource {
   readonly estimator?: SizeEstimator | undefined
   /** Returns the log of recent statements. Absent if the node keeps none. */
   activityLog?(): StatementExecutor["activity"]
+  transactions?(): Transactions
   /** Returns the compactions that are running on this node. */
   compactions(): readonly RunningCompaction[]
   /** Returns the view jobs and view back-pressure. If absent, the tables that show them are empty. */

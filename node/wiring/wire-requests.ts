@@ -25,11 +25,14 @@ import type { StorageParts } from "./wire-storage.ts"
 import { type ViewWorkParts, wireViewWork } from "./wire-views.ts"
 import { functionContext, wireExecutor, wireLogins, wireProtocol } from "./wire-statements.ts"
 import { defaultSemantics } from "../../data/view-semantics.ts"
+import { Transactions } from "../../coordinator/transactions/transactions.ts"
+import type { FunctionContext } from "../../cql/functions/context.ts"
 
 export interface RequestParts extends RepairingParts, ViewWorkParts {
   readonly coordinator: NodeCoordinator
   /** Carries out this node's part of range movements, such as a bootstrap or decommission. */
   readonly mover: Mover
+  readonly transactions: Transactions
   readonly executor: StatementExecutor
   /** The entry point for clients' requests, which the protocol server calls. */
   readonly handler: RequestHandler
@@ -44,9 +47,9 @@ export interface RequestParts extends RepairingParts, ViewWorkParts {
 export type Timeouts = { -readonly [K in keyof CoordinatorTimeouts]: CoordinatorTimeouts[K] }
 
 export function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts): RequestParts {
-  const { store, local } = storage
-  const { self, router, metadata, waiting, heartbeats } = cluster
-  const { ports, config, bugs, sizes } = base
+  const { store } = storage
+  const { self, metadata, heartbeats } = cluster
+  const { ports, config, bugs } = base
   const { clock, random } = ports
   const { operations } = store
   const activity = nodeActivity(base, cluster, storage, () => executor)
@@ -71,12 +74,56 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     compactions: () => store.compactions?.() ?? [],
     activity,
     views: () => viewParts,
+    transactions: () => transactions,
   }
   const timeouts = { ...(config.timeouts ?? DEFAULT_TIMEOUTS) }
   const coordinator = wireCoordinator(base, cluster, storage, system, timeouts, () => viewParts)
-  const repairing = wireRepairs({
+  const functions = functionContext(base)
+  const repairing = repairingParts(base, cluster, storage, coordinator, functions)
+  const mover = wireMover(base, cluster, storage, coordinator)
+  const viewParts: ViewWorkParts = wireViewWork(base, cluster, storage, coordinator, functions)
+  const logins = wireLogins(base, cluster)
+  const transactions: Transactions = new Transactions({
+    coordinator,
+    metadata,
+    store,
+    viewJobs: viewParts.viewJobs,
+    repairs: repairing.repairs,
+    clock,
+    random: random.child("transactions"),
+    reportBug: bugs.report,
+  })
+  const executor = wireExecutor(base, cluster, { coordinator, transactions, viewParts, functions, logins })
+  const { handler, protocol } = wireProtocol(base, cluster, { executor, store, functions, logins })
+  return {
+    coordinator,
+    transactions,
+    mover,
+    ...viewParts,
+    ...repairing,
+    executor,
+    handler,
+    protocol,
+    logins,
+    system,
+    timeouts,
+  }
+}
+
+function repairingParts(
+  base: Base,
+  cluster: ClusterParts,
+  storage: StorageParts,
+  coordinator: NodeCoordinator,
+  functions: FunctionContext,
+): RepairingParts {
+  const { self, router, metadata, waiting, heartbeats } = cluster
+  const { config, bugs, sizes } = base
+  const { clock, random } = base.ports
+  const { operations } = storage.store
+  return wireRepairs({
     self,
-    store: local,
+    store: storage.local,
     records: storage.repairRecords,
     proofs: storage.purging.proofs,
     hasHeldTombstones: (table) => (operations?.heldBytes(table) ?? 0) > 0,
@@ -95,13 +142,6 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     compile: (text) => compileStatement(text, metadata.current().schema, null, functions),
     log: (line) => base.log.info(line),
   })
-  const mover = wireMover(base, cluster, storage, coordinator)
-  const functions = functionContext(base)
-  const viewParts: ViewWorkParts = wireViewWork(base, cluster, storage, coordinator, functions)
-  const logins = wireLogins(base, cluster)
-  const executor = wireExecutor(base, cluster, { coordinator, viewParts, functions, logins })
-  const { handler, protocol } = wireProtocol(base, cluster, { executor, store, functions, logins })
-  return { coordinator, mover, ...viewParts, ...repairing, executor, handler, protocol, logins, system, timeouts }
 }
 
 /** The sources of the node's statistics, for virtual tables and metrics. */

@@ -23,10 +23,12 @@ import type { Base } from "./base.ts"
 import { DialectAdvice } from "./dialect-advice.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
 import type { ViewWorkParts } from "./wire-views.ts"
+import type { Transactions } from "../../coordinator/transactions/transactions.ts"
 
 /** The parts that the statement executor is built on. */
 interface ExecutorParts {
   readonly coordinator: NodeCoordinator
+  readonly transactions: Transactions
   readonly viewParts: ViewWorkParts
   readonly functions: FunctionContext
   readonly logins: Logins | null
@@ -72,6 +74,7 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
     maxSubscriptionsPerClient: security.maxSubscriptionsPerClient,
     self,
     coordinator,
+    transactions: parts.transactions,
     metadata,
     clock,
     random,

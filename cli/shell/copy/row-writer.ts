@@ -2,7 +2,8 @@
 //
 // Each row gets its own increasing timestamp. The last row for a key therefore wins whatever the order of execution,
 // and repeating a request changes nothing. Counter updates have no timestamp. They are sent one by one, and never
-// repeated if they may have been applied.
+// repeated if they may have been applied. A transactional table accepts no timestamps either. Its rows are sent one by one,
+// and the coordinator runs those of a partition in order.
 import { setTimeout as sleep } from "node:timers/promises"
 import { isCounter } from "../../../cql/values/types.ts"
 import { writeInt32 } from "../../../data/bytes.ts"
@@ -15,6 +16,7 @@ import type { CopyTable } from "./copy-table.ts"
 import type { CsvRecord } from "./csv-reader.ts"
 import type { Origin } from "./rejects-file.ts"
 import type { RetryingConnection } from "./retrying-connection.ts"
+import { NO_TIMESTAMP } from "../../../cql/writes/transactional-writes.ts"
 
 /** Below the size at which servers warn about a batch, with room for their overhead per cell. */
 const MAX_BATCH_BYTES = 4096
@@ -27,6 +29,7 @@ const SPARE_TIMESTAMPS = 7
 export interface WritePlan {
   readonly prepared: Prepared
   readonly isCounter: boolean
+  readonly hasTimestamp: boolean
   /** A list's cells get new positions in every attempt, so only a newer timestamp replaces those of an earlier one. */
   readonly hasList: boolean
   /** For each bind marker except the timestamp, the index of its value in a converted row. */
@@ -87,17 +90,34 @@ export class RowWriter {
     const { ttlSeconds } = this.#options
     if (counters.length > 0 && ttlSeconds !== null) throw new CopyError("TTL cannot be used with counters")
     const increments = names(counters).map((name) => `${name} = ${name} + ?`)
-    const text =
-      counters.length > 0
-        ? `UPDATE ${table.cqlName} SET ${increments.join(", ")} WHERE ${names(keys).join(" = ? AND ")} = ?`
-        : `INSERT INTO ${table.cqlName} (${names(keys).join(", ")}) VALUES (${keys.map(() => "?").join(", ")}) ` +
-          `USING TIMESTAMP ?${ttlSeconds === null ? "" : ` AND TTL ${ttlSeconds}`}`
-    const prepared = await this.#connection.run(true, (connection) => {
-      this.#hasUnset = connection.protocolVersion >= 4
-      return connection.prepare(text)
-    })
     const indexes = counters.concat(keys).map((column) => columns.indexOf(column))
-    return { prepared, indexes, isCounter: counters.length > 0, hasList: keys.some(({ type }) => type.kind === "list") }
+    const planOf = async (text: string, hasTimestamp: boolean): Promise<WritePlan> => {
+      const prepared = await this.#connection.run(true, (connection) => {
+        this.#hasUnset = connection.protocolVersion >= 4
+        return connection.prepare(text)
+      })
+      return {
+        prepared,
+        indexes,
+        hasTimestamp,
+        isCounter: counters.length > 0,
+        hasList: keys.some(({ type }) => type.kind === "list"),
+      }
+    }
+    if (counters.length > 0)
+      return planOf(
+        `UPDATE ${table.cqlName} SET ${increments.join(", ")} WHERE ${names(keys).join(" = ? AND ")} = ?`,
+        false,
+      )
+    const insert = `INSERT INTO ${table.cqlName} (${names(keys).join(", ")}) VALUES (${keys.map(() => "?").join(", ")})`
+    const ttl = (word: string): string => (ttlSeconds === null ? "" : ` ${word} TTL ${ttlSeconds}`)
+    try {
+      return await planOf(`${insert} USING TIMESTAMP ?${ttl("AND")}`, true)
+    } catch (error) {
+      // system_schema does not show a table's transactional_mode.
+      if (!(error instanceof ServerError) || !error.message.includes(NO_TIMESTAMP)) throw error
+      return planOf(insert + ttl("USING"), false)
+    }
   }
 
   add(plan: WritePlan, converted: readonly (Buffer | null)[], origin: Origin, record: CsvRecord): void {
@@ -107,11 +127,11 @@ export class RowWriter {
     let bytes = 0
     for (const value of values) bytes += CELL_OVERHEAD_BYTES + (value?.length ?? 0)
     const timestampMicros = this.#reserveTimestamps(plan.hasList ? 1 + SPARE_TIMESTAMPS : 1)
-    if (!plan.isCounter) values.push(timestampBytes(timestampMicros))
+    if (plan.hasTimestamp) values.push(timestampBytes(timestampMicros))
     if (this.#batchBytes + bytes > MAX_BATCH_BYTES) this.#flush()
     this.#batch.push({ prepared: plan.prepared, values, plan, origin, record, timestampMicros, repeats: 0 })
     this.#batchBytes += bytes
-    if (plan.isCounter || this.#batch.length >= this.#options.maxBatchRows) this.#flush()
+    if (!plan.hasTimestamp || this.#batch.length >= this.#options.maxBatchRows) this.#flush()
   }
 
   async ready(): Promise<void> {
@@ -173,7 +193,7 @@ export class RowWriter {
 
   #send(connection: Connection, rows: readonly PendingRow[], isRepeat: boolean): Promise<unknown> {
     for (const row of isRepeat ? rows : []) {
-      if (!row.plan.hasList || row.plan.isCounter) continue
+      if (!row.plan.hasList || !row.plan.hasTimestamp) continue
       const micros = ++row.repeats <= SPARE_TIMESTAMPS ? row.timestampMicros + row.repeats : this.#reserveTimestamps(1)
       row.values[row.values.length - 1] = timestampBytes(micros)
     }

@@ -45,8 +45,8 @@ export function withInnerOptions(keyspace: KeyspaceDescriptor, { id, options }: 
 export function withoutUnusedStages(keyspace: KeyspaceDescriptor): KeyspaceDescriptor {
   if (!keyspace.tables.some(isHidden)) return keyspace
   const byId: TableLookup = (id) => tableWithId(keyspace, id)
-  const visible = keyspace.tables.filter((table) => !isHidden(table))
-  const used = new Set(visible.flatMap((table) => upstreamOf(table, byId)).map(({ id }) => id))
+  const kept = keyspace.tables.filter((table) => !isHidden(table) || table.isTransactionState)
+  const used = new Set(kept.flatMap((table) => upstreamOf(table, byId)).map(({ id }) => id))
   return { ...keyspace, tables: keyspace.tables.filter(({ id, view }) => used.has(view?.partOf ?? id)) }
 }
 

@@ -1,0 +1,135 @@
+// A view that transactions can read equals its query, whatever replicas have missed.
+import { expect, test, vi } from "vitest"
+import { VERB } from "../../coordinator/requests/messages.ts"
+import { operate, untilMembers } from "../simulated/members.ts"
+import { BY_A, Bank, TOTALS, transaction } from "./bank.ts"
+import { firstTable } from "../../data/mutation-updates.ts"
+
+const claim = (k: number): string =>
+  transaction(
+    `LET x = (SELECT k FROM ks.by_a WHERE a = 9 LIMIT 1); IF x IS NULL THEN UPDATE ks.t SET a = 9 WHERE k = ${k}; END IF`,
+  )
+
+/** Runs the statement without node 3, and keeps later reads from repairing that node. */
+async function missedByNode3(bank: Bank, text: string): Promise<() => void> {
+  const [restoreReads, restoreWrites] = [VERB.read, VERB.write].map((verb) => bank.drop(verb, [3]))
+  await bank.prepare(text)
+  restoreWrites!()
+  return restoreReads!
+}
+
+test("of two rows that claim one key of a view, one gets it", async () => {
+  const bank = await Bank.start([BY_A])
+  const first = await bank.pause(1, claim(0), "decide")
+  expect([await bank.ask(2, claim(1)), await first.resume()]).toEqual(["", ""])
+  expect(await bank.serial("SELECT k FROM ks.by_a WHERE a = 9")).toBe("1")
+})
+
+test("writers to one group do not wait for each other", async () => {
+  const bank = await Bank.start([TOTALS])
+  const first = await bank.pause(1, "UPDATE ks.t SET a = 9 WHERE k = 0", "decide")
+  expect([await bank.ask(3, "UPDATE ks.t SET a = 9 WHERE k = 1"), await first.resume()]).toEqual(["", ""])
+  expect([1, 3].map((node) => bank.cluster.node(node).parts.transactions.restarts)).toEqual([0, 0])
+  expect(await bank.serial("SELECT total FROM ks.totals WHERE a = 9")).toBe("200")
+})
+
+test("a replica that missed a transaction derives no key from two versions", async () => {
+  const bank = await Bank.start(["pairs REFRESH ON COMMIT AS SELECT * FROM ks.t PRIMARY KEY ((a, b), k)"])
+  await missedByNode3(bank, "UPDATE ks.t SET a = 9 WHERE k = 0")
+  await bank.prepare("UPDATE ks.t SET b = 9 WHERE k = 0", "WAIT FOR VIEW ks.pairs")
+  expect(await bank.serial("SELECT a, b FROM ks.pairs WHERE a IN (0, 9) AND b IN (0, 9)")).toBe("9 9")
+})
+
+test("a row leaves its old key although no base replica reaches the view", async () => {
+  const bank = await Bank.start([BY_A], { nodes: 7 })
+  bank.drop(VERB.view, [1, 2, 3, 4, 5, 6, 7])
+  for (let a = 10; a < 30; a++) {
+    await bank.prepare(`UPDATE ks.t SET a = ${a} WHERE k = 0`)
+    expect(await bank.serial(`SELECT a FROM ks.by_a WHERE a IN (${a - 1}, ${a})`)).toBe(`${a}`)
+  }
+})
+
+test("a view keeps the entries that one replica has missed when another is removed", async () => {
+  const bank = await Bank.start([BY_A], { nodes: 5 })
+  const { cluster } = bank
+  const keys = Array.from({ length: 60 }, (_, at) => 10 + at)
+  bank.drop(VERB.view, [1, 2, 3, 4, 5])
+  const restore = await missedByNode3(
+    bank,
+    transaction(keys.map((k) => `UPDATE ks.t SET a = ${k} WHERE k = ${-k};`).join(" ")),
+  )
+  restore()
+  for (const { parts } of cluster.running) parts.dirtyWork.stop()
+  cluster.kill(5)
+  await cluster.sleep(8000)
+  await operate(cluster, 1, "removenode", { host: cluster.state.nodes.find(({ node }) => node === 5)!.hostId })
+  await untilMembers(cluster, 4)
+  for (const silent of [1, 2, 4]) {
+    const heal = bank.drop(VERB.read, [silent])
+    for (const a of keys) expect(await bank.serial(`SELECT k FROM ks.by_a WHERE a = ${a}`, 3)).toBe(`${-a}`)
+    heal()
+  }
+})
+
+test.each([BY_A, TOTALS])("a new view has no entry from an outdated replica: %s", async (view) => {
+  const bank = await Bank.start()
+  const restore = await missedByNode3(bank, "UPDATE ks.t SET a = 9 WHERE k = 0")
+  restore()
+  await bank.prepare(`CREATE MATERIALIZED VIEW ks.${view}`)
+  expect(await bank.serial(`SELECT a FROM ks.${view.split(" ")[0]} WHERE a IN (0, 9)`)).toBe("9")
+})
+
+test.each(["read", "decide", "rows"] as const)(
+  "a view is created while a transaction is at the step %s",
+  async (step) => {
+    const bank = await Bank.start([], { nodes: 7 })
+    const stalled = await bank.pause(3, "UPDATE ks.t SET a = 9 WHERE k IN (0, 1, 2, 3)", step)
+    await bank.createView(BY_A)
+    bank.drop(VERB.view, [1, 2, 3, 4, 5, 6, 7])
+    expect(await stalled.resume()).toBe("")
+    expect(await bank.serial("SELECT a, k FROM ks.by_a WHERE a IN (0, 1, 2, 3, 9)")).toBe("9 0; 9 1; 9 2; 9 3")
+  },
+)
+
+test("a new view becomes readable under constant writes", async () => {
+  const bank = await Bank.start()
+  let [isDone, count] = [false, 0]
+  const writing = (async () => {
+    for (; !isDone; count++)
+      expect(await bank.send(3, transaction(`UPDATE ks.t SET v += 1, a = ${8 + (count % 2)} WHERE k = 0;`))).toBe("")
+  })()
+  await bank.createView(TOTALS)
+  isDone = true
+  await bank.cluster.wait(writing)
+  expect(await bank.serial("SELECT total FROM ks.totals WHERE a IN (0, 8, 9)")).toBe(`${100 + count}`)
+})
+
+test("a view that is created while a node is down is not read before that node returns", async () => {
+  const bank = await Bank.start()
+  const read = "SELECT k FROM ks.by_a WHERE a = 1"
+  bank.cluster.kill(3)
+  await bank.cluster.sleep(8000)
+  await bank.prepare(`CREATE MATERIALIZED VIEW ks.${BY_A}`)
+  expect(await bank.serial(read)).toContain("waiting for materialized view ks.by_a to be built")
+  await bank.cluster.restart(3)
+  await bank.cluster.sleep(15_000)
+  expect(await bank.serial(read)).toBe("1")
+})
+
+test("a new view gets no entry from a write that is older than the view and arrives late", async () => {
+  const bank = await Bank.start()
+  const { coordinator } = bank.cluster.node(2).parts
+  const written = vi.spyOn(coordinator, "write")
+  const restoreReads = [
+    await missedByNode3(bank, "INSERT INTO ks.t (k, a) VALUES (9, 9)"),
+    await missedByNode3(bank, "DELETE FROM ks.t WHERE k = 9"),
+  ]
+  const [, insertion] = written.mock.calls.find(
+    ([, mutation]) => firstTable(mutation) === bank.cluster.table("ks", "t").id,
+  )!
+  for (const restore of restoreReads) restore()
+  await bank.createView(BY_A)
+  await bank.cluster.wait(Promise.resolve(bank.cluster.node(3).parts.coordinator.openCopySession().apply(insertion)))
+  await bank.prepare("WAIT FOR VIEW ks.by_a")
+  expect(await bank.serial("SELECT k FROM ks.by_a WHERE a = 9")).toBe("")
+})

@@ -1,0 +1,135 @@
+// What each kind of statement does within an attempt of its transaction.
+import { InvalidRequestError } from "../../cql/errors.ts"
+import type { CasRequest, EncodeContext, ReadPlan, Select, TransactionPlan, TransactionValues } from "../../cql/plan.ts"
+import type { QueryOptions } from "../../cql/request.ts"
+import type { CasMember } from "../../cql/writes/cas-request.ts"
+import { BallotPaths } from "../../cql/writes/list-paths.ts"
+import type { ModificationPlan } from "../../cql/writes/write-plan.ts"
+import { ByteReader, asBuffer } from "../../data/bytes.ts"
+import { type ReadCommand, copyReadCommand } from "../../data/read-command.ts"
+import { toNumber } from "../../data/timestamp.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import type { Body, Encode, Scope } from "../transactions/transaction.ts"
+import { distinctReads } from "../../cql/writes/existing-rows.ts"
+import { checkWrittenBytes } from "../transactions/write-set.ts"
+import { checkPartitionCount } from "../transactions/locks.ts"
+
+export type Page = ReturnType<Select["result"]>
+
+/** What an attempt needs of its request. */
+export interface BodyContext {
+  /** A copy that outlives the request's frame. */
+  readonly options: QueryOptions
+  readonly nowSeconds: number
+  readonly maxBytes: number
+  /** These add the guardrails and limits. */
+  guardRead(plan: ReadPlan): ReadPlan
+  guardWrite(encode: Encode): Encode
+}
+
+/** One page of a SELECT. */
+export function pageBody(plan: ReadPlan, { options, nowSeconds, guardRead }: BodyContext): Body<Page> {
+  const select = guardRead(plan).bind(options, nowSeconds)
+  const next = (): ReadCommand | null => {
+    const command = select.next()
+    return command && copyReadCommand(command)
+  }
+  const first = next()
+  return {
+    reads: first?.target.kind === "partition" ? [{ table: first.table, key: asBuffer(first.target.key) }] : [],
+    writes: [],
+    async run(scope) {
+      for (let command = first; command !== null; command = next()) await scope.read(command, select)
+      const page = select.result()
+      return { ...page, rows: Buffer.from(page.rows), pagingState: page.pagingState && Buffer.from(page.pagingState) }
+    },
+  }
+}
+
+/**
+ * Writes without conditions. In a plain batch, a range or partition deletion also covers the batch's own rows. In BEGIN
+ * TRANSACTION it does not.
+ */
+export function writesBody(
+  members: readonly CasMember[],
+  isBatch: boolean,
+  { nowSeconds, maxBytes, guardWrite }: BodyContext,
+): Body<null> {
+  return {
+    reads: [],
+    writes: members.flatMap(({ plan, values }) => {
+      const keys = plan.keys(values)
+      checkPartitionCount(keys.length)
+      return keys.map((key) => ({ table: plan.table, key: Buffer.from(key) }))
+    }),
+    async run(scope) {
+      const prior = members.map(({ plan, values }) => plan.priorOrdered(values, nowSeconds))
+      await Promise.all(
+        distinctReads(prior.flatMap(({ reads }) => reads)).map(({ command, sink }) => scope.read(command, sink)),
+      )
+      const encode = (plain: EncodeContext): number => {
+        const ordered = { ...plain, listPaths: new BallotPaths(toNumber(plain.timestampHigh, plain.timestampLow)) }
+        let count = 0
+        for (const [index, { plan, values }] of members.entries()) {
+          count += plan.encodeOrdered(values, isBatch && plan.definition.deletes ? plain : ordered, prior[index])
+          checkWrittenBytes(plain.writer.out.length, maxBytes)
+        }
+        return count
+      }
+      scope.write(guardWrite(encode))
+      return null
+    },
+  }
+}
+
+export function conditionalBody(request: CasRequest, hidesMasked: boolean, { guardWrite }: BodyContext): Body<Page> {
+  return {
+    reads: [],
+    writes: [request],
+    async run(scope) {
+      const { command, sink } = request.read()
+      await scope.read(command, sink)
+      const applies = request.applies()
+      if (applies) scope.write(guardWrite((context) => request.encode(context)))
+      return { ...request.result(applies, hidesMasked), pagingState: null, warnings: [] }
+    },
+  }
+}
+
+/** BEGIN TRANSACTION. Its result is never paged, because fetching a page would run the writes again. */
+export function statementBody(
+  plan: TransactionPlan,
+  values: TransactionValues,
+  context: BodyContext,
+): Body<Page | null> {
+  const unpaged = { ...context, options: { ...context.options, values, pageSize: -1, pagingState: null } }
+  const reads = plan.reads.map((read) => pageBody(read, unpaged))
+  const writes = writesBody(
+    plan.writes.map((write) => ({ plan: write as ModificationPlan, values })),
+    false,
+    context,
+  )
+  const run = async (scope: Scope): Promise<Page | null> => {
+    const pages = await Promise.all(reads.map((read) => read.run(scope)))
+    if (pages.some(({ pagingState }) => pagingState !== null))
+      throw new InvalidRequestError("The result of a SELECT within a transaction must fit in one response")
+    values.rows = pages.map(firstRow)
+    if (plan.writes.length > 0 && plan.holds(values)) await writes.run(scope)
+    const { resultMetadata: metadata, returnedRow } = plan
+    if (metadata === null) return null
+    const warnings = pages.flatMap((page) => page.warnings)
+    return returnedRow === null
+      ? { ...(pages.at(-1) as Page), warnings }
+      : { metadata, count: 1, rows: returnedRow(values), pagingState: null, warnings }
+  }
+  return { reads: reads.flatMap((read) => read.reads), writes: writes.writes, run }
+}
+
+function firstRow({ metadata, count, rows }: Page): (Buffer | null)[] | null {
+  if (count === 0) return null
+  const reader = new ByteReader(rows)
+  return metadata.columns.map(() => {
+    const size = reader.int32("value size")
+    return size < 0 ? null : reader.bytes(size, "value")
+  })
+}

@@ -1,0 +1,120 @@
+// Decides when transactions may read a new atomic view. Transactions keep a view exact only if it starts so. The live
+// member with the lowest id establishes that, and then writes a row of `$ready_views`:
+//
+// 1. It waits until a quorum of each range knows the view. They refuse the intents of a coordinator that does not.
+// 2. It drains the lanes, which ends the attempts that were planned without the view.
+// 3. It repairs the base table, because a replica that had missed transactions derives entries from outdated rows.
+// 4. It waits until all entries are delivered.
+import { collectFromTables } from "../../data/schema-changes.ts"
+import type { TableSchema } from "../../data/schema.ts"
+import { canBeAtomic, isTransactional } from "../../data/transactional.ts"
+import { maintenanceOf } from "../../data/view-maintenance.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import { Quorums, type TransactionDeps } from "./quorums.ts"
+import { drainKeyspace } from "./recovery.ts"
+import { EMPTY, StateRows, partitionCommand, stateMutation } from "./state-rows.ts"
+import { ringPieces } from "../cluster/ring-pieces.ts"
+import { FULL_RANGE } from "../../data/token.ts"
+import { RepairError } from "../repair/range-repair.ts"
+
+const POLL_MS = 50
+const STEP_TIMEOUT_MS = 60_000
+
+const atomicViews = collectFromTables((table) => (isTransactional(table) ? table.views.filter(canBeAtomic) : []))
+
+export class ReadyViews {
+  readonly #deps: TransactionDeps
+  /** The keys (`keyOf`) of the views that are known to be ready, and of those that this node is working on. */
+  readonly #ready = new Set<string>()
+  readonly #preparing = new Set<string>()
+  #isStopped = false
+
+  constructor(deps: TransactionDeps) {
+    this.#deps = deps
+  }
+
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  /** Starts on the views that are not ready. It is called after schema changes, and periodically to try again. */
+  follow(): void {
+    for (const view of atomicViews(this.#deps.metadata.current().schema)) {
+      const key = keyOf(view)
+      if (this.#ready.has(key) || this.#preparing.has(key)) continue
+      this.#preparing.add(key)
+      const quorums = new Quorums(this.#deps, view.keyspace)
+      void this.#prepare(quorums, view)
+        .catch(quorums.tolerate)
+        .then(() => this.#preparing.delete(key))
+    }
+  }
+
+  /** Resolves with whether the view became ready before the deadline. Rejects with a RequestError. */
+  async waitFor(view: TableSchema, deadlineMs: number): Promise<boolean> {
+    const { clock } = this.#deps
+    while (!(await this.#isReady(view))) {
+      if (this.#isStopped || clock.monotonicMs() >= deadlineMs) return false
+      await clock.sleep(POLL_MS)
+    }
+    return true
+  }
+
+  async #isReady(view: TableSchema): Promise<boolean> {
+    const key = keyOf(view)
+    if (this.#ready.has(key)) return true
+    const [quorums, found] = [new Quorums(this.#deps, view.keyspace), new StateRows()]
+    await quorums.read(
+      partitionCommand(quorums.table("$ready_views"), Buffer.from(key), null, quorums.nowSeconds),
+      found,
+    )
+    if (found.rows.length > 0) this.#ready.add(key)
+    return found.rows.length > 0
+  }
+
+  async #prepare(quorums: Quorums, view: TableSchema): Promise<void> {
+    const { metadata, coordinator, viewJobs, clock } = this.#deps
+    const { epoch, nodes } = metadata.current()
+    const cluster = coordinator.clusterView
+    if (await this.#isReady(view)) return
+    if ([...nodes.keys()].some((node) => node < cluster.self && cluster.isAlive(node))) return
+    await viewJobs.waitFor(view, STEP_TIMEOUT_MS)
+    await metadata.waitForAll(epoch, clock.monotonicMs() + STEP_TIMEOUT_MS)
+    if (this.#isStopped || !coordinator.isAppliedByQuorums(view.keyspace, epoch)) return
+    await drainKeyspace(quorums)
+    if (!(await this.#repair(view))) return
+    await viewJobs.waitFor(view, STEP_TIMEOUT_MS)
+    const row = { key: Buffer.from(keyOf(view)), clustering: EMPTY, timestamp: coordinator.timestamps.nextMicros() }
+    await quorums.write(stateMutation(quorums.table("$ready_views"), row, EMPTY, 0), { isSynced: true })
+  }
+
+  /** Returns false if the repair failed, or if ranges moved meanwhile, which may have copied outdated rows. */
+  async #repair({ keyspace, view }: TableSchema): Promise<boolean> {
+    const { metadata, repairs } = this.#deps
+    const snapshot = metadata.current()
+    const table = snapshot.schema.tableById(view?.baseTable ?? 0)
+    if (table === null) return false
+    const pieces = ringPieces(
+      { target: { kind: "range", range: FULL_RANGE }, after: null },
+      snapshot.ranges(keyspace),
+      () => true,
+    )
+    if (pieces.some(({ placement }) => placement.pending.length > 0)) return false
+    try {
+      for (const {
+        range,
+        placement: { read },
+      } of pieces)
+        if (read.length > 1) await repairs.run({ table, range, replicas: read }, false)
+    } catch (error) {
+      if (error instanceof RepairError) return false
+      throw error
+    }
+    return !this.#isStopped && metadata.current().ownersEpoch(keyspace) === snapshot.ownersEpoch(keyspace)
+  }
+}
+
+/** A view that was deferred and is filled again has the same id, but must be prepared again. */
+function keyOf(view: TableSchema): string {
+  return `${view.id} ${maintenanceOf(view).sinceSeconds}`
+}

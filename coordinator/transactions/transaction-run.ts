@@ -1,0 +1,257 @@
+// Runs one transaction: it makes attempts until one is decided, applies that, and reports what is known of the outcome.
+//
+//   a result                        committed and applied
+//   WriteTimeoutError, type SIMPLE  committed. Later transactions see it, but other reads may not yet
+//   CasWriteUnknownError            may commit or may have committed
+//   any other error                 certainly not committed
+import {
+  CONSISTENCY,
+  CasWriteUnknownError,
+  type Consistency,
+  InvalidRequestError,
+  ReadFailureError,
+  ReadTimeoutError,
+  type RequestError,
+  UnavailableError,
+  WriteTimeoutError,
+  WriteFailureError,
+} from "../../cql/errors.ts"
+import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
+import { FAILURE } from "../requests/failure.ts"
+import { Attempt } from "./attempt.ts"
+import type { Blockers } from "./blockers.ts"
+import { type CommitRecord, encodeRecord } from "./commit-record.ts"
+import { type Owner, clear } from "./intents.ts"
+import type { Lane, LanePool } from "./lane-pool.ts"
+import { abort, commit, isLaneOpen } from "./lanes.ts"
+import type { LocalQueue } from "./local-queue.ts"
+import { Locks } from "./locks.ts"
+import { Quorums, type TransactionDeps } from "./quorums.ts"
+import type { ReadyViews } from "./ready-views.ts"
+import { apply, finish } from "./recovery.ts"
+import { type Body, Restart, type Transaction } from "./transaction.ts"
+
+const RETRY_MS = 100
+
+/** What the transactions of one node share. */
+export interface RunParts {
+  readonly deps: TransactionDeps
+  readonly queue: LocalQueue
+  readonly lanes: LanePool
+  readonly blockers: Blockers
+  readonly views: ReadyViews
+}
+
+export class TransactionRun<Result> {
+  state: "uncommitted" | "unknown" | "committed" = "uncommitted"
+  restarts = 0
+  readonly #parts: RunParts
+  readonly #transaction: Transaction<Result>
+  readonly #quorums: Quorums
+  readonly #level: Consistency
+  readonly #arrivedMicros: number
+  #body: Body<Result>
+  #nowSeconds: number
+  /** The number of attempts whose lane was closed, or could not decide. */
+  #aborts = 0
+  /** Once set, no attempt is proposed, so that the error which the client has received stays true. */
+  #isExpired = false
+  #waitsFor = "earlier transactions on its coordinator"
+  /** The clearing of the last attempt's intents, for which the client does not wait. It never rejects. */
+  #released: Promise<void> = Promise.resolve()
+
+  /** Throws InvalidRequestError. */
+  constructor(parts: RunParts, transaction: Transaction<Result>) {
+    this.#parts = parts
+    this.#transaction = transaction
+    this.#quorums = new Quorums(parts.deps, transaction.keyspace, transaction.trace)
+    this.#level = transaction.writeLevel
+    this.#arrivedMicros = parts.deps.coordinator.timestamps.nextMicros()
+    this.#nowSeconds = transaction.nowSeconds()
+    this.#body = transaction.begin(this.#nowSeconds)
+  }
+
+  /** Settles by the deadline, although a step may still be running then. */
+  async run(): Promise<Result> {
+    const {
+      deps: {
+        clock,
+        coordinator: { timeouts },
+      },
+      queue,
+      views,
+    } = this.#parts
+    const deadlineMs = this.#transaction.deadlineMs ?? clock.monotonicMs() + Math.max(timeouts.readMs, timeouts.writeMs)
+    for (const { table } of this.#body.reads)
+      if (table.view !== null && !(await views.waitFor(table, deadlineMs)))
+        throw this.#timeout(`materialized view ${table.keyspace}.${table.name} to be built and checked on all nodes`)
+    if (clock.monotonicMs() >= deadlineMs) throw this.#timeout("replicas")
+    const ticket = queue.join(this.#body)
+    return new Promise((resolve, reject) => {
+      const timer = clock.after(deadlineMs - clock.monotonicMs(), () => {
+        this.#isExpired = true
+        ticket.start()
+        reject(this.#timeout(this.#waitsFor))
+      })
+      void this.#attempts(ticket.turn)
+        .then(resolve, (error: unknown) => reject(this.#clientError(error)))
+        .then(async () => {
+          clock.cancel(timer)
+          await this.#released
+          queue.leave(ticket)
+        })
+    })
+  }
+
+  async #attempts(turn: Promise<void>): Promise<Result> {
+    await turn
+    this.#waitsFor = "locks or replicas"
+    for (; ; this.restarts++) {
+      this.#checkDeadline()
+      const nowSeconds = this.#transaction.nowSeconds()
+      if (this.restarts > 0 || nowSeconds !== this.#nowSeconds) this.#body = this.#transaction.begin(nowSeconds)
+      this.#nowSeconds = nowSeconds
+      try {
+        return await this.#attempt(await this.#parts.lanes.take(this.#quorums, this.#aborts > 0))
+      } catch (error) {
+        if (!(error instanceof Restart)) throw error
+        this.#quorums.trace?.event(`Restarting the transaction, because ${error.reason}`)
+        await this.#released
+        await error.waiting?.()
+      }
+    }
+  }
+
+  async #attempt(lane: Lane): Promise<Result> {
+    const { deps, lanes, blockers } = this.#parts
+    const owner: Owner = {
+      lane: lane.key,
+      attempt: lane.attempt,
+      arrivedMicros: this.#arrivedMicros,
+      aborts: this.#aborts,
+    }
+    const locks = new Locks(this.#quorums, owner, blockers, this.#level)
+    const attempt = new Attempt(this.#quorums, locks, this.#nowSeconds)
+    let isOpen = true
+    const release = async (): Promise<void> => {
+      await clear(new Quorums(deps, this.#quorums.keyspace), locks.seal(), owner).catch(this.#quorums.tolerate)
+      if (isOpen) lanes.release(lane)
+    }
+    try {
+      const result = await attempt.run(this.#body)
+      this.#checkDeadline()
+      if (attempt.isOutdated) throw this.#schemaChanged()
+      if (this.#transaction.nowSeconds() >= attempt.expirySeconds) throw new Restart("a row has expired")
+      const { rows, entries } = attempt.writes
+      const record = { attempt: owner.attempt, epoch: attempt.snapshot.epoch, locks: locks.seal(), rows, entries }
+      isOpen = rows.length === 0 ? await isLaneOpen(this.#quorums, lane.key) : await this.#commit(owner, record)
+      if (!isOpen) {
+        this.#aborts++
+        throw new Restart("it was aborted")
+      }
+      if (rows.length > 0) lane.changedMs = deps.clock.monotonicMs()
+      this.#released = release()
+      return result
+    } catch (error) {
+      // An attempt that may have committed keeps its locks and its lane until a recovery has finished it.
+      if (this.state !== "uncommitted") throw error
+      this.#released = release()
+      throw isTruncating(error) ? this.#schemaChanged() : error
+    }
+  }
+
+  /** Decides the attempt and applies it. Returns false if it was aborted. */
+  async #commit(owner: Owner, record: CommitRecord): Promise<boolean> {
+    const quorums = this.#quorums
+    const lockedAtMicros = quorums.deps.clock.nowMicros()
+    this.state = "unknown"
+    this.state = (await this.#decide(owner, record)) ? "committed" : "uncommitted"
+    if (this.state !== "committed") return false
+    quorums.trace?.event("Transaction is committed; applying its writes")
+    try {
+      await apply(quorums, record, lockedAtMicros, this.#level)
+    } catch (error) {
+      quorums.tolerate(error)
+      await this.#retried(() => finish(quorums, owner.lane, record))
+      if (this.#level === CONSISTENCY.all) throw error
+    }
+    return true
+  }
+
+  async #decide(owner: Owner, record: CommitRecord): Promise<boolean> {
+    try {
+      return await commit(this.#quorums, owner, encodeRecord(record))
+    } catch (error) {
+      // These errors of a conditional update are certain (paxos/paxos-proposer.ts).
+      if (error instanceof UnavailableError || (error instanceof WriteTimeoutError && error.writeType === "CAS"))
+        return false
+      if (error instanceof InvalidRequestError) {
+        this.state = "uncommitted"
+        throw error
+      }
+      this.#quorums.tolerate(error)
+      const found = await this.#retried(() => abort(this.#quorums, owner))
+      if (found !== "closed") return found !== "aborted"
+      // Another node has either aborted or finished the attempt, and no record says which.
+      await clear(this.#quorums, record.locks, owner)
+      throw error
+    }
+  }
+
+  async #retried<T>(step: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await step()
+      } catch (error) {
+        if (this.#isExpired) throw error
+        this.#quorums.tolerate(error)
+        await this.#parts.deps.clock.sleep(RETRY_MS)
+      }
+    }
+  }
+
+  #schemaChanged(): Restart {
+    return new Restart("a table was altered or truncated", () => this.#parts.deps.clock.sleep(RETRY_MS))
+  }
+
+  #checkDeadline(): void {
+    if (this.#isExpired) throw this.#timeout(this.#waitsFor)
+  }
+
+  /** The timeout of a step says nothing about the transaction, so it is replaced. */
+  #clientError(error: unknown): unknown {
+    const isTimeout = [ReadTimeoutError, WriteTimeoutError, CasWriteUnknownError, MetadataUnavailableError].some(
+      (kind) => error instanceof kind,
+    )
+    if (this.state === "uncommitted" && !isTimeout) {
+      // Protocol v3 reports a failure as a timeout, whose type SIMPLE would mean that the transaction is committed.
+      if (!(error instanceof WriteFailureError)) return error
+      return new WriteFailureError(CONSISTENCY.serial, error.received, error.required, error.failures, "CAS")
+    }
+    this.#quorums.tolerate(error)
+    return this.#timeout("replicas")
+  }
+
+  #timeout(awaited: string): RequestError {
+    const { serial } = CONSISTENCY
+    const required = this.#parts.deps.coordinator.clusterView.requiredForWrite(this.#quorums.keyspace, this.#level)
+    if (this.state === "unknown") return new CasWriteUnknownError(serial, 0, required)
+    if (this.state === "committed")
+      return new WriteTimeoutError(
+        this.#level,
+        0,
+        required,
+        "SIMPLE",
+        0,
+        "The transaction is committed, but too few replicas have applied it yet",
+      )
+    const message = `The transaction timed out waiting for ${awaited}, and changed nothing`
+    return this.#body.writes.length === 0
+      ? new ReadTimeoutError(serial, 0, required, false, message)
+      : new WriteTimeoutError(serial, 0, required, "CAS", this.restarts, message)
+  }
+}
+
+function isTruncating(error: unknown): boolean {
+  return error instanceof ReadFailureError && error.failures.some(({ code }) => code === FAILURE.incompatibleSchema)
+}

@@ -1,0 +1,106 @@
+// The table option `transactional_mode`, which every dialect has, and the rules for keyspaces that use it.
+import { isCounterType } from "../../data/counters.ts"
+import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
+import { shownName } from "../../data/stages.ts"
+import { MIN_GRACE_SECONDS, STATE_TABLES, canBeAtomic, stateTable } from "../../data/transactional.ts"
+import { isSynchronous } from "../../data/view-maintenance.ts"
+import { findKeyspace, findVisibleTable, withKeyspace, withTables } from "../catalog/edit.ts"
+import { Properties } from "../catalog/properties.ts"
+import { ConfigurationError, InvalidRequestError } from "../errors.ts"
+import type { SchemaStatement } from "../language/ast-schema.ts"
+import type { SchemaPlan } from "../plan.ts"
+import { modeOption } from "./cassandra-6-table-options.ts"
+import { tablePropertiesOf } from "./table-properties.ts"
+import { assert } from "../../runtime/pure.ts"
+
+type Transform = SchemaPlan["transform"]
+type Mode = NonNullable<TableDescriptor["transactionalMode"]> | "off"
+
+const OPTION = "transactional_mode"
+
+/** Compiles any schema statement without the option, applies that, and then enforces the rules on the result. */
+export function withTransactionalTables(
+  statement: SchemaStatement,
+  compile: (statement: SchemaStatement) => Transform,
+): Transform {
+  const table = tablePropertiesOf(statement)
+  const given = table?.properties.filter(({ name }) => name === OPTION) ?? []
+  const mode = given.length === 0 ? null : parseMode(new Properties(given, new Set([OPTION])))
+  const transform = compile(table?.replace(table.properties.filter(({ name }) => name !== OPTION)) ?? statement)
+  return (schema, before, nowMicros, newUuid, cluster) => {
+    const outcome = transform(schema, before, nowMicros, newUuid, cluster)
+    const found = outcome.event && findKeyspace(outcome.next, outcome.event.keyspace)
+    if (found === null) return outcome
+    const named = table && findVisibleTable(found, table.name.name)
+    const isNew = outcome.event?.change === "CREATED"
+    const keyspace = named && mode ? withTables(found, withMode(named, mode, isNew)) : found
+    const usesTransactions = keyspace.tables.some((each) => each.transactionalMode ?? each.isTransactionState)
+    if (keyspace === found && !usesTransactions) return outcome
+    checkRules(keyspace, findKeyspace(before, keyspace.name))
+    return { ...outcome, next: withStateTables(outcome.next, keyspace, newUuid) }
+  }
+}
+
+function parseMode(given: Properties): Mode {
+  const mode = modeOption(given, OPTION, "off") ?? "off"
+  if (mode === "off" || mode === "mixed_reads" || mode === "full") return mode
+  throw new ConfigurationError(
+    `Transactional mode ${mode} can't be used if cassandra.test.accord.allow_test_modes is not set`,
+  )
+}
+
+function withMode(table: TableDescriptor, mode: Mode, isNew: boolean): TableDescriptor {
+  const { transactionalMode: former = "off", ...rest } = table
+  if (mode === former) return table
+  const name = `${table.keyspace}.${table.name}`
+  if (table.view !== null)
+    throw new InvalidRequestError(
+      `Cannot set ${OPTION} on materialized view ${name}: a view with REFRESH ON COMMIT follows its base table`,
+    )
+  refuseCounters(table)
+  if (!isNew && (mode === "off" || former === "off"))
+    throw new InvalidRequestError(
+      `Cannot change transactional mode to ${mode} for ${name}: create a table with that mode, and copy the rows`,
+    )
+  return mode === "off" ? rest : { ...rest, transactionalMode: mode }
+}
+
+function refuseCounters({ keyspace, name, columns }: TableDescriptor): void {
+  if (columns.some(({ type }) => isCounterType(type)))
+    throw new InvalidRequestError(`Counters are not supported with Accord for table ${keyspace}.${name}`)
+}
+
+function checkRules({ tables }: KeyspaceDescriptor, before: KeyspaceDescriptor | null): void {
+  const stateOf = (all: readonly TableDescriptor[] = []): string =>
+    all.flatMap(({ id, isTransactionState }) => (isTransactionState ? id : [])).join()
+  assert(stateOf(tables) === stateOf(before?.tables), "no statement replaces the state of transactions")
+  const bases = new Set(tables.filter((table) => table.transactionalMode !== undefined).map(({ id }) => id))
+  for (const table of tables) {
+    if (!bases.has(table.view?.baseTable ?? table.id)) continue
+    const name = `${table.keyspace}.${shownName(table)}`
+    if (table.view === null) refuseCounters(table)
+    if (table.view === null || isSynchronous(table)) {
+      if (table.options.gcGraceSeconds < MIN_GRACE_SECONDS)
+        throw new InvalidRequestError(
+          `gc_grace_seconds of ${name} must be at least ${MIN_GRACE_SECONDS}, because transactions write to it`,
+        )
+    } else if (before?.tables.some((former) => former.id === table.id && canBeAtomic(former)) === true)
+      throw new InvalidRequestError(
+        `Materialized view ${name} must stay synchronous, because transactions may read it: drop it instead`,
+      )
+  }
+}
+
+/** Stores the keyspace. It has the state tables exactly while it has a transactional table. */
+function withStateTables(
+  schema: SchemaDescriptor,
+  keyspace: KeyspaceDescriptor,
+  newUuid: () => string,
+): SchemaDescriptor {
+  const tables = keyspace.tables.filter((table) => table.isTransactionState !== true)
+  if (tables.every((table) => table.transactionalMode === undefined))
+    return withKeyspace(schema, { ...keyspace, tables })
+  if (tables.length < keyspace.tables.length) return withKeyspace(schema, keyspace)
+  const added = STATE_TABLES.map((name, at) => stateTable(keyspace.name, name, schema.nextTableId + at, newUuid()))
+  return { ...withKeyspace(schema, withTables(keyspace, added)), nextTableId: schema.nextTableId + added.length }
+}

@@ -1,0 +1,127 @@
+// Compiles the reads and writes of a transaction, and refuses those that it cannot run. The checks are in Cassandra's
+// order, so that a statement with several errors reports the same one.
+import type { TableSchema } from "../../data/schema.ts"
+import { shownTable } from "../../data/shown-table.ts"
+import { rootsOf } from "../../data/stages.ts"
+import { isAtomicView, isTransactional } from "../../data/transactional.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { ModificationStatement, SelectStatement } from "../language/ast-dml.ts"
+import type { LetAssignment, TransactionPart } from "../language/ast-transactions.ts"
+import { statementLocation } from "../language/syntax-error.ts"
+import type { BoundValues } from "../request.ts"
+import type { SelectPlan } from "../select/select-plan.ts"
+import { compileSelect } from "../select/select.ts"
+import { NO_VALUES } from "../terms/bind-variables.ts"
+import { findTable } from "../terms/find-table.ts"
+import { termText } from "../terms/term-text.ts"
+import { type CompileContext, UNSET } from "../terms/term.ts"
+import { compileModification } from "../writes/batch.ts"
+import { compileUpdate } from "../writes/update.ts"
+import type { ModificationPlan } from "../writes/write-plan.ts"
+import { findColumn, isKeyColumn } from "../writes/write-table.ts"
+
+const DISABLED = "Accord transactions are disabled on table (See transactional_mode in table options)"
+const NOT_ATOMIC =
+  "A transaction can read a view only if it has REFRESH ON COMMIT, and re-keys, filters or aggregates one table without stages"
+const EQUALITY = "key elements must be always specified with equality operators"
+const NOT_ONE_ROW = `SELECT must specify either all primary key elements or all partition key elements and LIMIT 1. In both cases partition ${EQUALITY}`
+
+export class TransactionParts {
+  /** The checks that need the bound values. Each throws InvalidRequestError. */
+  readonly checks: ((values: BoundValues) => void)[] = []
+  readonly #source: string
+  readonly #context: CompileContext
+
+  constructor(source: string, context: CompileContext) {
+    this.#source = source
+    this.#context = context
+  }
+
+  assignment(part: LetAssignment): SelectPlan {
+    const plan = this.#read(part)
+    const { where, limit, grouping } = plan.definition
+    const refusal = (reason: string): InvalidRequestError => this.#refusal(reason, part, `LET assignment ${part.name}`)
+    if (where.keys === null) throw refusal("Range queries are not allowed for reads within a transaction")
+    if (where.keys.some(({ kind }) => kind === "in"))
+      throw refusal("Within a transaction, SELECT statements must select a single partition")
+    // A row of an aggregate view is a group of stored rows.
+    const depth = grouping?.clusteringColumns ?? shownTable(plan.table).clustering.length
+    if (plan.table.clustering.slice(0, depth).every((column) => where.fixed.has(column))) return plan
+    const check = (values: BoundValues): void => {
+      const rows = limit?.value(values) ?? UNSET
+      if (rows === UNSET || rows.length === 0 || rows.readInt32BE() !== 1) throw refusal(NOT_ONE_ROW)
+    }
+    if (limit !== null && limit.constant === undefined) this.checks.push(check)
+    else check(NO_VALUES)
+    return plan
+  }
+
+  select(part: TransactionPart<SelectStatement>): SelectPlan {
+    const plan = this.#read(part)
+    if (plan.definition.where.keys !== null) return plan
+    throw this.#refusal(
+      `SELECT must specify either all partition key elements. Partition ${EQUALITY}`,
+      part,
+      "returning select",
+    )
+  }
+
+  write(part: TransactionPart<ModificationStatement>): ModificationPlan {
+    const { statement } = part
+    const table = findTable(statement.table, this.#context)
+    if (table.view !== null && !this.#readsTransactional(table)) throw this.#refusal(DISABLED, part)
+    const forbidden = (what: string): InvalidRequestError =>
+      this.#refusal(`Updates within transactions may not specify ${what}`, part)
+    if (isTransactional(table) && statement.using.timestamp !== null) throw forbidden("custom timestamps")
+    refuseKeyReferences(statement, table)
+    const plan =
+      statement.kind === "update"
+        ? compileUpdate(statement, this.#context, true)
+        : compileModification(statement, this.#context)
+    if (!isTransactional(table)) throw this.#refusal(DISABLED, part)
+    if ((plan.definition.conditions ?? null) !== null) throw forbidden("their own conditions")
+    if (statement.using.timeToLive !== null) throw forbidden("custom ttls")
+    if (statement.using.timeout !== undefined) throw forbidden("custom timeouts")
+    return plan
+  }
+
+  #read(part: TransactionPart<SelectStatement>): SelectPlan {
+    const { statement } = part
+    if (statement.orderBy.length > 0) throw this.#refusal("No ORDER BY clause allowed within a transaction", part)
+    if (statement.groupBy.length > 0) throw this.#refusal("No GROUP BY clause allowed within a transaction", part)
+    const plan = compileSelect(statement, this.#context)
+    const table = findTable(statement.table, this.#context)
+    if (!isTransactional(table) && !isAtomicView(table, this.#context.schema))
+      throw this.#refusal(this.#readsTransactional(table) ? NOT_ATOMIC : DISABLED, part)
+    const { where, selection, across, limit, ann } = plan.definition
+    if (table.view?.groups === undefined ? selection.aggregates.length > 0 : across !== null)
+      throw this.#refusal("No aggregation functions allowed within a transaction", part)
+    if (where.usesIndex || ann !== null) throw this.#refusal("No secondary index allowed within a transaction", part)
+    if (limit !== null && where.keys?.some(({ kind }) => kind === "in") === true)
+      throw this.#refusal(
+        "Partition key is present in IN clause and there is a LIMIT... this is currently not supported",
+        part,
+      )
+    return plan
+  }
+
+  #readsTransactional(view: TableSchema): boolean {
+    return rootsOf(view, this.#context.schema).some(isTransactional)
+  }
+
+  #refusal(reason: string, { statement: { kind }, offset }: TransactionPart, what?: string): InvalidRequestError {
+    const name = what ?? `${kind === "insertJson" ? "INSERT" : kind.toUpperCase()} statement`
+    return new InvalidRequestError(`${reason}; ${name} ${statementLocation(this.#source, offset)}`)
+  }
+}
+
+function refuseKeyReferences(statement: ModificationStatement, table: TableSchema): void {
+  if (statement.kind !== "insert") return
+  for (const [index, name] of statement.columns.entries()) {
+    const value = statement.values[index]
+    if (value?.kind === "reference" && isKeyColumn(findColumn(table, name)))
+      throw new InvalidRequestError(
+        `Value reference ${termText(value)} cannot be used to insert PRIMARY KEY column ${name}`,
+      )
+  }
+}
