@@ -9,6 +9,7 @@ import { parseScenario } from "../../simulation/scenario/parse-scenario.ts"
 import { simulate } from "../../simulation/scenario/simulate.ts"
 import { WORKLOADS } from "../../simulation/workloads/find-workload.ts"
 import { type SeedOptions, runCommand, runSeeds, seedCommand } from "./run-seeds.ts"
+import { planWithTransactions, transactionsExtension } from "../../simulation/operator/with-transactions.ts"
 
 /** The options that affect the generated scenario, and that the replay command must therefore repeat. */
 const GENERATION_OPTIONS = ["nodes", "workload", "faults", "knobs"] as const
@@ -33,7 +34,7 @@ export function runSimulateCommand(args: readonly string[]): Promise<void> {
       .option("--nodes <range>", "number of nodes, such as 5, or a range (default: 3..7)")
       .option(
         "--workload <names>",
-        `comma separated: ${[...WORKLOADS.keys()].join(", ")}, or the path of a module (default: each in turn); or ${OPERATOR}, alone`,
+        `comma separated: ${[...WORKLOADS.keys()].join(", ")}, or the path of a module (default: each but transactions in turn); or ${OPERATOR}, alone or with transactions`,
       )
       .option(
         "--faults <count>",
@@ -70,20 +71,30 @@ async function run(options: SimulateOptions): Promise<void> {
 
 async function runOperatorSeeds(options: SimulateOptions): Promise<void> {
   const { nodes, workload, faults } = options
-  if (workload !== OPERATOR) throw new Error(`the workload ${OPERATOR} cannot be combined with others`)
+  const others = workload
+    ?.split(",")
+    .filter((name) => name !== OPERATOR)
+    .join()
+  if (others !== "" && others !== "transactions")
+    throw new Error(`the workload ${OPERATOR} cannot be combined with others, except transactions`)
   for (const name of ["knobs", "minimise"] as const) {
     if (options[name] !== undefined) throw new Error(`--${name} does not apply to the workload ${OPERATOR}`)
   }
-  const planOf = (seed: number): Plan =>
+  const drawn = (seed: number): Plan =>
     drawPlan(seed, {
       ...(nodes === undefined ? {} : { nodes: rangeOf(nodes) }),
       ...(faults === undefined ? {} : { operations: faults }),
     })
+  const planOf = others === "" ? drawn : (seed: number): Plan => planWithTransactions(drawn(seed))
+  const extend = others === "" ? undefined : transactionsExtension
   const text = (seed: number): string => planText(planOf(seed))
   if (options.print === true) return void process.stdout.write(text(options.seed))
   const title = (seed: number): string =>
-    `seed ${seed}, ${OPERATOR} on ${planOf(seed).nodes} nodes (${planOf(seed).kinds.join(", ")})`
-  await runSeeds({ title, text, run: (_, seed) => runOperator(planOf(seed)), args: replayArgs(options) }, options)
+    `seed ${seed}, ${workload} on ${planOf(seed).nodes} nodes (${planOf(seed).kinds.join(", ")})`
+  await runSeeds(
+    { title, text, run: (_, seed) => runOperator(planOf(seed), extend), args: replayArgs(options) },
+    options,
+  )
 }
 
 function replayArgs(options: SimulateOptions): string[] {

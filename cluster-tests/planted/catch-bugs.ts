@@ -1,12 +1,13 @@
-// `npm run test:planted [-- NAME...]` checks that the tests catch planted bugs. It plants each view bug in turn and
-// prints the first test that fails. For each operator bug, it runs up to 500 seeds of the operator workload and prints
-// the first that fails.
+// `npm run test:planted [-- NAME...]` checks that the tests catch planted bugs. It plants each view or transaction
+// bug in turn and prints the first test that fails. For each operator bug, it runs up to 500 seeds of the operator
+// workload and prints the first that fails.
 import { spawnSync } from "node:child_process"
 import { readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { OPERATOR_BUGS } from "./operator-bugs.ts"
 import { VIEW_BUGS } from "./view-bugs.ts"
+import { TRANSACTION_BUGS } from "./transaction-bugs.ts"
 
 interface Report {
   readonly testResults: readonly {
@@ -15,7 +16,10 @@ interface Report {
 }
 
 const ROOT = resolve(import.meta.dirname, "../..")
-const names = process.argv.length > 2 ? process.argv.slice(2) : [...VIEW_BUGS, ...OPERATOR_BUGS].map(({ name }) => name)
+const names =
+  process.argv.length > 2
+    ? process.argv.slice(2)
+    : [...VIEW_BUGS, ...TRANSACTION_BUGS, ...OPERATOR_BUGS].map(({ name }) => name)
 for (const name of names) {
   const bug = OPERATOR_BUGS.find((each) => each.name === name)
   if (bug === undefined) catchByTest(name)
@@ -38,7 +42,7 @@ function catchBySeed(name: string, symptom: RegExp): void {
 }
 
 function catchByTest(name: string): void {
-  const bug = VIEW_BUGS.find((each) => each.name === name)
+  const bug = [...VIEW_BUGS, ...TRANSACTION_BUGS].find((each) => each.name === name)
   if (bug === undefined) throw new Error(`there is no bug ${name}`)
   const [file, pattern = "."] = bug.test
   const report = join(tmpdir(), `belvedere-planted-${process.pid}.json`)

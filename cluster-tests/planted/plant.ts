@@ -7,8 +7,9 @@ import { OPERATOR_BUGS } from "./operator-bugs.ts"
 import { chosenBug, filesOf, planted } from "./planted-bug.ts"
 import { STORE_BUGS } from "./store-bugs.ts"
 import { VIEW_BUGS } from "./view-bugs.ts"
+import { TRANSACTION_BUGS } from "./transaction-bugs.ts"
 
-const bug = chosenBug([...STORE_BUGS, ...VIEW_BUGS, ...OPERATOR_BUGS])
+const bug = chosenBug([...STORE_BUGS, ...VIEW_BUGS, ...TRANSACTION_BUGS, ...OPERATOR_BUGS])
 const sources = new Map(
   filesOf(bug).map((file) => {
     const url = new URL(`../../${file}`, import.meta.url)

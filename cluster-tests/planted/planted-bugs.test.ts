@@ -5,8 +5,9 @@ import { OPERATOR_BUGS } from "./operator-bugs.ts"
 import { filesOf, planted } from "./planted-bug.ts"
 import { STORE_BUGS } from "./store-bugs.ts"
 import { VIEW_BUGS } from "./view-bugs.ts"
+import { TRANSACTION_BUGS } from "./transaction-bugs.ts"
 
-const BUGS = [...STORE_BUGS, ...VIEW_BUGS, ...OPERATOR_BUGS].map((bug) => [bug.name, bug] as const)
+const BUGS = [...STORE_BUGS, ...VIEW_BUGS, ...TRANSACTION_BUGS, ...OPERATOR_BUGS].map((bug) => [bug.name, bug] as const)
 
 test.each(BUGS)("%s still matches its source", (_, bug) => {
   for (const file of filesOf(bug)) {

@@ -2,11 +2,12 @@ import { defineConfig } from "vitest/config"
 import { chosenBug, planted } from "./planted-bug.ts"
 import { STORE_BUGS } from "./store-bugs.ts"
 import { VIEW_BUGS } from "./view-bugs.ts"
+import { TRANSACTION_BUGS } from "./transaction-bugs.ts"
 
 // Runs tests with a planted bug, and stops at the first failure:
 //
 //   PLANTED_BUG=name vitest run --config cluster-tests/planted/vitest.config.ts FILE
-const bug = chosenBug([...STORE_BUGS, ...VIEW_BUGS])
+const bug = chosenBug([...STORE_BUGS, ...VIEW_BUGS, ...TRANSACTION_BUGS])
 const isStruck = (id: string): boolean => id.endsWith(`/${bug.file}`)
 export default defineConfig({
   plugins: [

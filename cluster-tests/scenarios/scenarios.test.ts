@@ -10,6 +10,7 @@ import { planted } from "../planted/planted-bug.ts"
 import { STORE_BUGS } from "../planted/store-bugs.ts"
 import { VIEW_BUGS } from "../planted/view-bugs.ts"
 import { ROOT, belvedere } from "./command.ts"
+import { TRANSACTION_BUGS } from "../planted/transaction-bugs.ts"
 
 const read = (file: string): string => readFileSync(join(ROOT, file), "utf8")
 const FILES = readdirSync(join(ROOT, "scenarios")).map((name) => `scenarios/${name}`)
@@ -31,10 +32,13 @@ test.each(STORE_BUGS)("planted bug $name makes $scenario fail", async ({ name, s
   expect(output.split("FAILED")[1], output).toMatch(symptom)
 })
 
-test.each([...STORE_BUGS, ...VIEW_BUGS])("$name still matches its source and is listed in testing.md", (bug) => {
-  expect(planted(bug, read(bug.file))).not.toBe(read(bug.file))
-  expect(read("docs/internals/testing.md")).toContain(`\`${bug.name}\``)
-})
+test.each([...STORE_BUGS, ...VIEW_BUGS, ...TRANSACTION_BUGS])(
+  "$name still matches its source and is listed in testing.md",
+  (bug) => {
+    expect(planted(bug, read(bug.file))).not.toBe(read(bug.file))
+    expect(read("docs/internals/testing.md")).toContain(`\`${bug.name}\``)
+  },
+)
 
 test("a user's workload that fails is minimised, and the command that is printed replays it", async () => {
   const folder = mkdtempSync(join(tmpdir(), "belvedere-simulate-"))

@@ -6,3 +6,17 @@ test("300 seeds over all workloads", async () => {
   expect(code, output.slice(-3000)).toBe(0)
   expect(output.match(/: ok/g)).toHaveLength(300)
 })
+
+test.each([
+  ["transactions --nodes 3..5", 30],
+  ["operator,transactions", 3],
+])("the workload %s, with %i seeds", async (workload, seeds) => {
+  const { code, output } = await belvedere(`simulate --workload ${workload} --seeds ${seeds}`)
+  expect(code, output.slice(-3000)).toBe(0)
+  expect(output.match(/: ok/g)).toHaveLength(seeds)
+})
+
+test("the checker of transactions finds a planted bug", async () => {
+  const { code, output } = await belvedere("simulate --workload transactions --nodes 3 --seeds 100", "no-view-intents")
+  expect([code, output]).toEqual([1, expect.stringContaining("not strictly serializable")])
+})

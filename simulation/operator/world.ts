@@ -16,6 +16,7 @@ import { Model, type Outcome, type RowModel, type Value } from "./model.ts"
 import { numberOf } from "./numbers.ts"
 import type { Plan } from "./plan.ts"
 import { PurgeCheck } from "./purge-check.ts"
+import { cqlLiteral } from "../../cql/terms/cql-literal.ts"
 
 export const HOUR_MS = 3_600_000
 export const DAY_MS = 24 * HOUR_MS
@@ -23,6 +24,8 @@ export const DAY_MS = 24 * HOUR_MS
 const RESPONSE_TIMEOUT_MS = 120_000
 
 export interface StatementResult {
+  /** The rows as CQL literals. Absent after an error. */
+  readonly literals?: readonly (readonly string[])[]
   readonly outcome: Outcome | "invalid"
   /** The rows, with every column as a number. A boolean true is 1. */
   readonly rows: readonly (readonly Value[])[]
@@ -134,7 +137,9 @@ export class World {
     try {
       const result = await fleet.whileRunning(machine, fleet.cluster.client(machine.id).query(text, { consistency }))
       if (result === null) return { outcome: "unknown", rows: [], error: "the connection was lost" }
-      return { outcome: "done", rows: result.rows.map((row) => row.map(numberOf)), error: "" }
+      const columns = result.metadata?.columns ?? []
+      const literals = result.rows.map((row) => columns.map(({ type }, at) => cqlLiteral(type, row[at] ?? null)))
+      return { outcome: "done", literals, rows: result.rows.map((row) => row.map(numberOf)), error: "" }
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
       const isRefused = error instanceof UnavailableError || error instanceof OverloadedError

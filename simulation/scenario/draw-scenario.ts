@@ -4,7 +4,7 @@
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { Environment, type Knobs } from "../cluster/environment.ts"
-import { WORKLOADS } from "../workloads/find-workload.ts"
+import { DEFAULT_WORKLOADS } from "../workloads/find-workload.ts"
 import { scenarioText } from "./parse-scenario.ts"
 
 export interface DrawOptions {
@@ -19,6 +19,8 @@ export interface DrawOptions {
 }
 
 interface FaultKind {
+  /** Whether it changes the membership. */
+  readonly streams?: true
   readonly fits?: (knobs: Knobs) => boolean
   /**
    * Returns the scenario lines that start and end the fault. `node` is one random node, and `some` a comma-separated
@@ -48,6 +50,22 @@ const FAULT_KINDS: readonly FaultKind[] = [
   { lines: (node) => [`flush ${node}`, `compact ${node}`] },
 ]
 
+/** Further faults for transactions, which always sync their writes and do not rely on clocks. */
+const TRANSACTION_FAULT_KINDS: readonly FaultKind[] = [
+  { lines: (_, some) => [`power-loss ${some}`, `start ${some}`] },
+  {
+    lines: (node, _, random) => [
+      `clock ${node} ${random.below(2) === 0 ? "+" : "-"}${1 + random.below(3600)}s`,
+      "heal",
+    ],
+  },
+  { streams: true, lines: () => ["heal\nadd", "heal"] },
+  { streams: true, fits: ({ copies }) => copies >= 3, lines: (node) => [`heal\nreplace ${node}`, "heal"] },
+]
+
+/** With worse links and disks, streaming takes longer than a step of a scenario may. */
+const STREAMING_KNOBS: Partial<Knobs> = { lostPerMille: 0, linkDelayMs: 5, diskStallMs: 50, linkStallMs: 50 }
+
 /** Returns the text of the seed's scenario file. */
 export function drawScenario(
   seed: number,
@@ -56,17 +74,21 @@ export function drawScenario(
   const random = new SimulatedRandom(`faults ${seed}`)
   const { knobs } = new Environment(seed, { nodes: min + random.below(max - min + 1), ...fixed })
   const pick = <T>(choices: readonly T[]): T => choices[random.below(choices.length)] as T
-  const possible = FAULT_KINDS.filter(({ fits }) => fits?.(knobs) ?? true)
+  const further = workloads?.join() === "transactions" ? TRANSACTION_FAULT_KINDS : []
+  const possible = [...FAULT_KINDS, ...further].filter(({ fits }) => fits?.(knobs) ?? true)
   const kinds = [pick(possible), ...possible.filter(() => random.below(3) === 0)]
   const node = (): string => `node${1 + random.below(knobs.nodes)}`
-  const loads = workloads ?? [[...WORKLOADS.keys()][seed % WORKLOADS.size] as string]
+  const loads = workloads ?? [DEFAULT_WORKLOADS[seed % DEFAULT_WORKLOADS.length] as string]
   const lines = [`load ${loads.map((name) => (/\s/.test(name) ? `"${name}"` : name)).join(" ")}`]
+  let used = knobs
   for (let left = faults; left > 0; left--) {
     const some = new Set(Array.from({ length: 1 + random.below(Math.max(1, knobs.nodes - 1)) }, node))
-    const [begin, end] = pick(kinds).lines(node(), [...some].toSorted().join(","), random)
+    const kind = pick(kinds)
+    if (kind.streams) used = { ...knobs, ...STREAMING_KNOBS, ...fixed }
+    const [begin, end] = kind.lines(node(), [...some].toSorted().join(","), random)
     lines.push(`wait ${1 + random.below(500)}ms`, begin, `wait ${1 + random.below(pick([100, 1000, 5000]))}ms`)
     // Sometimes skip the heal, so that a link, clock or disk fault overlaps the next fault.
     if (end !== "heal" || random.below(3) > 0) lines.push(end)
   }
-  return scenarioText(knobs, [...lines, "check"])
+  return scenarioText(used, [...lines, "check"])
 }

@@ -121,7 +121,8 @@ function isStatement(text: string): boolean {
   const [, word = "", next = ""] = /^(\S*)\s*(\S*)/.exec(text) ?? []
   const verb = word.toLowerCase()
   if (verb === "eventually" || verb === "repeat") return false
-  // `drop` is both a fault and a statement.
+  // `wait` and `drop` are both steps and statements.
+  if (verb === "wait" && next.toLowerCase() === "for") return true
   if (verb === "drop") return DROP_TARGET.test(next) || (word === "DROP" && !/^\d.*%$/.test(next))
   // An unknown word in upper case goes to the node, so that a scenario can expect a syntax error.
   const isUpperCase = /^[A-Z_]+$/.test(word)

@@ -203,8 +203,14 @@ export class ScenarioRun {
     while (this.#loading.has(workload)) {
       await workload.step(index, session, random)
       if (random.below(STEPS_PER_CONNECTION) === 0) session.disconnect()
-      // Skip the pause half of the time, so that requests overlap.
-      await sleep(this.#bed.time, random.below(2) * random.below(MAX_PAUSE_MS))
+      const [{ time }, { roundMs }] = [this.#bed, workload]
+      // Without rounds, skip the pause half of the time, so that requests overlap.
+      await sleep(
+        time,
+        roundMs === undefined
+          ? random.below(2) * random.below(MAX_PAUSE_MS)
+          : roundMs - (time.nowMs() % roundMs) + random.below(4),
+      )
     }
     session.end()
   }

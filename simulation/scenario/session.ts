@@ -20,7 +20,8 @@ import type { SocketClient } from "../client/socket-client.ts"
  * replica that fails because of a bug also logs an error.
  */
 const UNKNOWN_OUTCOME = /^error (closed|writeTimeout|readTimeout|writeFailure|readFailure|casWriteUnknown|truncate):/
-const NOT_APPLIED = /^error (unavailable|isBootstrapping|overloaded):|^error server: .*\. Nothing has changed$/
+const NOT_APPLIED =
+  /^error (unavailable|isBootstrapping|overloaded):|^error server: .*\. Nothing has changed$|^error \w+Timeout: .*, and changed nothing/
 const CLOSED: ResponseText = {
   kind: "error",
   lines: ["error closed: the connection was lost"],

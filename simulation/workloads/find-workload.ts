@@ -12,6 +12,7 @@ import { Sets } from "./sets.ts"
 import { Truncations } from "./truncations.ts"
 import { Views } from "./views.ts"
 import type { Workload } from "./workload.ts"
+import { Transactions } from "./transactions.ts"
 
 export const WORKLOADS: ReadonlyMap<string, () => Workload> = new Map<string, () => Workload>([
   ["registers", () => new Registers(true)],
@@ -22,7 +23,11 @@ export const WORKLOADS: ReadonlyMap<string, () => Workload> = new Map<string, ()
   ["conditional-updates", () => new Increments()],
   ["views", () => new Views()],
   ["truncations", () => new Truncations()],
+  ["transactions", () => new Transactions()],
 ])
+
+/** The workloads that seeds run in turn. The list is fixed, so that a seed means the same run in every release. */
+export const DEFAULT_WORKLOADS: readonly string[] = [...WORKLOADS.keys()].filter((name) => name !== "transactions")
 
 /**
  * Returns a factory that creates a new instance of the workload. A path is relative to the working directory. Error

@@ -39,6 +39,8 @@ export interface Verdict {
 export interface Workload {
   readonly name: string
   readonly clients: number
+  /** If set, the clients start their steps together at this interval, so that even short steps overlap. */
+  readonly roundMs?: number
   /** The statements that create the workload's tables. They run before the first step. */
   readonly schema: readonly string[]
   /** Runs one step of the given client. REQUIRES: that client's previous step has ended. */

@@ -1,0 +1,104 @@
+// Ways to break the transaction protocol, each of which leaves out one of its rules.
+import type { PlantedBug } from "./planted-bug.ts"
+
+const FOLDER = "coordinator/transactions"
+const PROTOCOL = "cluster-tests/transactions/protocol.test.ts"
+const VIEWS = "cluster-tests/transactions/views.test.ts"
+
+/** `test` is as in view-bugs.ts. */
+export const TRANSACTION_BUGS: readonly (PlantedBug & { readonly test: readonly [string, string] })[] = [
+  {
+    name: "no-view-intents",
+    file: `${FOLDER}/attempt.ts`,
+    right: "locks.acquire(partition, MODE.append)",
+    wrong: "partition",
+    test: [VIEWS, "claim one key"],
+  },
+  {
+    name: "unconfirmed-read",
+    file: `${FOLDER}/transaction-run.ts`,
+    right: "await isLaneOpen(this.#quorums, lane.key)",
+    wrong: "true",
+    test: [PROTOCOL, "lost its locks"],
+  },
+  {
+    name: "clear-without-decision",
+    file: `${FOLDER}/recovery.ts`,
+    right: "await abort(quorums, intent)",
+    wrong: '"aborted"',
+    test: [PROTOCOL, "stalls at the step decide"],
+  },
+  {
+    name: "read-beside-look",
+    file: `${FOLDER}/attempt.ts`,
+    right: "    await Promise.all([\n      ...body.writes",
+    wrong: "    void Promise.allSettled([\n      ...body.writes",
+    more: [{ file: `${FOLDER}/attempt.ts`, right: "await this.#locks.acquire({ table, key }, MODE.read)", wrong: "" }],
+    test: [PROTOCOL, "only after its lock"],
+  },
+  {
+    name: "clear-during-apply",
+    file: `${FOLDER}/transaction-run.ts`,
+    right: "await apply(quorums, record,",
+    wrong: "void clear(quorums, record.locks, owner); await apply(quorums, record,",
+    test: [PROTOCOL, "stalls at the step rows"],
+  },
+  {
+    name: "unsynced-intents",
+    file: `${FOLDER}/intents.ts`,
+    right: "isSynced: true",
+    wrong: "isSynced: false",
+    test: [PROTOCOL, "locks survive"],
+  },
+  {
+    name: "timestamp-from-clock",
+    file: `${FOLDER}/attempt.ts`,
+    right: "if (micros < minMicros)",
+    wrong: "if (false)",
+    test: [PROTOCOL, "clock that is ahead"],
+  },
+  {
+    name: "changed-cells-only",
+    file: `${FOLDER}/write-set.ts`,
+    right: "for (const { after } of changes) writer.row(stored(after))",
+    wrong:
+      "for (const { before, after } of changes) writer.row({ ...after, cells: after.cells.filter((cell) => !before?.cells.includes(cell)) })",
+    test: [VIEWS, "two versions"],
+  },
+  {
+    name: "early-lane-reuse",
+    file: `${FOLDER}/transaction-run.ts`,
+    right: "      if (isOpen) lanes.release(lane)\n",
+    wrong: "",
+    more: [
+      {
+        file: `${FOLDER}/transaction-run.ts`,
+        right: "      isOpen = rows.length",
+        wrong: "lanes.release(lane); isOpen = rows.length",
+      },
+    ],
+    test: [PROTOCOL, "kept until it is applied"],
+  },
+  {
+    name: "no-recovery",
+    file: `${FOLDER}/blockers.ts`,
+    right: "waitedMs < timeoutMs()",
+    wrong: "true",
+    test: [PROTOCOL, "dies at the step decide"],
+  },
+  {
+    name: "old-key-left-to-replicas",
+    file: `${FOLDER}/write-set.ts`,
+    right: "[before, after].flatMap",
+    wrong: "[after].flatMap",
+    test: [VIEWS, "leaves its old key"],
+  },
+  {
+    name: "view-from-one-source",
+    file: "coordinator/moves/ownership-copy.ts",
+    right: "(range) => this.#sources(table.keyspace, range),",
+    wrong:
+      "async (range) => (await this.#sources(table.keyspace, range))?.slice(0, table.view === null ? 9 : 1) ?? null,",
+    test: [VIEWS, "another is removed"],
+  },
+]
