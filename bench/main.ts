@@ -27,6 +27,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   start: async (args) => (await import("./start.ts")).benchStart(args),
   storage: async (args) => (await import("./storage.ts")).benchStorage(args),
   subscriptions: async (args) => (await import("./subscriptions.ts")).benchSubscriptions(args),
+  transactions: async (args) => (await import("./transactions.ts")).benchTransactions(args),
   vectors: async (args) => (await import("./vectors.ts")).benchVectors(args),
   views: async (args) => (await import("./views.ts")).benchViews(args),
 }
