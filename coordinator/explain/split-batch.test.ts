@@ -4,13 +4,14 @@ import type { ClientState } from "../../cql/request.ts"
 import { noteInvalidQuery } from "./split-batch.ts"
 
 test.each([
-  ["EXPLAIN BEGIN BATCH a;", true],
-  ["EXPLAIN ANALYZE BEGIN BATCH a;", true],
-  ["explain plan for\nbegin unlogged batch a;", true],
-  ["EXPLAIN ANALYZE BEGIN BATCH a; APPLY BATCH;", false],
-  ["EXPLAIN SELECT 'begin;", false],
-])("%j starts a split batch: %s", (text, isSplit) => {
-  const client = { isInSplitExplain: false } as ClientState
+  ["EXPLAIN BEGIN BATCH a;", "batch"],
+  ["EXPLAIN ANALYZE BEGIN BATCH a;", "batch"],
+  ["explain plan for\nbegin unlogged batch a;", "batch"],
+  ["EXPLAIN ANALYZE BEGIN BATCH a; APPLY BATCH;", undefined],
+  ["EXPLAIN BEGIN TRANSACTION a;", "transaction"],
+  ["EXPLAIN SELECT 'begin;", undefined],
+])("%j starts a split statement: %s", (text, kind) => {
+  const client = {} as ClientState
   noteInvalidQuery(text, new SyntaxError("invalid"), client)
-  expect(client.isInSplitExplain).toBe(isSplit)
+  expect(client.splitExplain).toBe(kind)
 })
