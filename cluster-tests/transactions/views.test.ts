@@ -4,6 +4,7 @@ import { VERB } from "../../coordinator/requests/messages.ts"
 import { operate, untilMembers } from "../simulated/members.ts"
 import { BY_A, Bank, TOTALS, transaction } from "./bank.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
+import { hold } from "../simulated/hold-moves.ts"
 
 const claim = (k: number): string =>
   transaction(
@@ -132,4 +133,56 @@ test("a new view gets no entry from a write that is older than the view and arri
   await bank.cluster.wait(Promise.resolve(bank.cluster.node(3).parts.coordinator.openCopySession().apply(insertion)))
   await bank.prepare("WAIT FOR VIEW ks.by_a")
   expect(await bank.serial("SELECT k FROM ks.by_a WHERE a = 9")).toBe("")
+})
+
+function startWithSpareNode(): Promise<Bank> {
+  const configure = (node: number) => ({ hasViewExtensions: true, tokensPerNode: 2, joinRing: node !== 4 })
+  return Bank.start([], { nodes: 4, configure })
+}
+
+const KEYS = Array.from({ length: 12 }, (_, at) => 10 + at).join(", ")
+
+test("a joining node derives no entry from an old write that arrives before its ranges", async () => {
+  const bank = await startWithSpareNode()
+  const { cluster } = bank
+  const written = vi.spyOn(cluster.node(2).parts.coordinator, "write")
+  await bank.prepare(`UPDATE ks.t SET a = 9 WHERE k IN (${KEYS})`)
+  const old = written.mock.calls.filter(([, mutation]) => firstTable(mutation) === cluster.table("ks", "t").id)
+  await bank.prepare(`DELETE FROM ks.t WHERE k IN (${KEYS})`)
+  await bank.createView(BY_A)
+  for (const verb of [VERB.blocks, VERB.repairRows]) bank.drop(verb, [1, 2, 3, 4])
+  await operate(cluster, 4, "join")
+  await cluster.sleep(1000)
+  expect(cluster.state.move).toMatchObject({ step: "copy" })
+  for (const [, mutation] of old)
+    await cluster.wait(Promise.resolve(cluster.node(4).parts.coordinator.openCopySession().apply(mutation)))
+  await cluster.sleep(1000)
+  expect(await bank.serial("SELECT k FROM ks.by_a WHERE a = 9")).toBe("")
+})
+
+test.each(["copy", "switch"] as const)("a view that is created in a join's step %s is ready after it", async (step) => {
+  const bank = await startWithSpareNode()
+  const { cluster } = bank
+  await bank.prepare(`UPDATE ks.t SET a = 8, v = 1 WHERE k IN (${KEYS})`)
+  const release = hold(cluster, step)
+  await operate(cluster, 4, "join")
+  await cluster.simulation.run(() => cluster.state.move?.step === step, { maxMs: 30_000 })
+  await bank.prepare(`CREATE MATERIALIZED VIEW ks.${TOTALS}`, "UPDATE ks.t SET a = 9 WHERE k IN (10, 11, 12, 13, 14)")
+  await cluster.sleep(10_000)
+  release()
+  await bank.prepare("WAIT FOR VIEW ks.totals")
+  expect(await bank.serial("SELECT total FROM ks.totals WHERE a IN (8, 9)")).toBe("7; 5")
+})
+
+test("the unchanged cells that a transaction writes again do not cause a scrub", async () => {
+  const bank = await Bank.start([BY_A])
+  const [scrub, { id }] = [bank.cluster.node(1).store.scrub!, bank.cluster.table("ks", "t")]
+  await bank.prepare("DELETE FROM ks.t WHERE k = 3")
+  await bank.passDays(11)
+  await bank.purge()
+  expect(scrub.purgedUpTo(id)).not.toBeNull()
+  for (const { parts } of bank.cluster.running) parts.dirtyWork.stop()
+  await bank.prepare("UPDATE ks.t SET v = 1 WHERE k = 0")
+  await bank.cluster.sleep(100)
+  expect(scrub.lateRanges(id)).toEqual([])
 })

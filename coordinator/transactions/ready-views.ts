@@ -27,6 +27,8 @@ export class ReadyViews {
   /** The keys (`keyOf`) of the views that are known to be ready, and of those that this node is working on. */
   readonly #ready = new Set<string>()
   readonly #preparing = new Set<string>()
+  /** For the views that have passed step 3, the epoch of the range owners that were repaired. */
+  readonly #repaired = new Map<string, number>()
   #isStopped = false
 
   constructor(deps: TransactionDeps) {
@@ -81,36 +83,34 @@ export class ReadyViews {
     await viewJobs.waitFor(view, STEP_TIMEOUT_MS)
     await metadata.waitForAll(epoch, clock.monotonicMs() + STEP_TIMEOUT_MS)
     if (this.#isStopped || !coordinator.isAppliedByQuorums(view.keyspace, epoch)) return
-    await drainKeyspace(quorums)
-    if (!(await this.#repair(view))) return
+    const owners = (): number => metadata.current().ownersEpoch(view.keyspace)
+    if (this.#repaired.get(keyOf(view)) !== owners()) await this.#repair(quorums, view)
+    // A range that has moved meanwhile may have been copied with outdated rows.
+    if (this.#isStopped || this.#repaired.get(keyOf(view)) !== owners()) return
     await viewJobs.waitFor(view, STEP_TIMEOUT_MS)
     const row = { key: Buffer.from(keyOf(view)), clustering: EMPTY, timestamp: coordinator.timestamps.nextMicros() }
     await quorums.write(stateMutation(quorums.table("$ready_views"), row, EMPTY, 0), { isSynced: true })
   }
 
-  /** Returns false if the repair failed, or if ranges moved meanwhile, which may have copied outdated rows. */
-  async #repair({ keyspace, view }: TableSchema): Promise<boolean> {
+  /** Runs steps 2 and 3, unless ranges are moving. */
+  async #repair(quorums: Quorums, view: TableSchema): Promise<void> {
     const { metadata, repairs } = this.#deps
     const snapshot = metadata.current()
-    const table = snapshot.schema.tableById(view?.baseTable ?? 0)
-    if (table === null) return false
+    const table = snapshot.schema.tableById(view.view?.baseTable ?? 0)
     const pieces = ringPieces(
       { target: { kind: "range", range: FULL_RANGE }, after: null },
-      snapshot.ranges(keyspace),
+      snapshot.ranges(view.keyspace),
       () => true,
     )
-    if (pieces.some(({ placement }) => placement.pending.length > 0)) return false
+    if (table === null || pieces.some(({ placement }) => placement.pending.length > 0)) return
+    await drainKeyspace(quorums)
     try {
-      for (const {
-        range,
-        placement: { read },
-      } of pieces)
-        if (read.length > 1) await repairs.run({ table, range, replicas: read }, false)
+      for (const { range, placement } of pieces)
+        if (placement.read.length > 1) await repairs.run({ table, range, replicas: placement.read }, false)
+      this.#repaired.set(keyOf(view), snapshot.ownersEpoch(view.keyspace))
     } catch (error) {
-      if (error instanceof RepairError) return false
-      throw error
+      if (!(error instanceof RepairError)) throw error
     }
-    return !this.#isStopped && metadata.current().ownersEpoch(keyspace) === snapshot.ownersEpoch(keyspace)
   }
 }
 

@@ -9,7 +9,7 @@
 //    out.
 // 5. A hint is stored for a replica that is down, times out, rejects the write, has too many unacknowledged bytes, or
 //    cannot be sent to. This node also hints itself if its store is overloaded. Writes to a view's table are never
-//    hinted, because only base replicas produce view rows. If too many replicas are overloaded and the mutation is the
+//    hinted, because base replicas resend their entries. If too many replicas are overloaded and the mutation is the
 //    client's whole request, nothing is written (OverloadedError).
 // 6. A replica with newer metadata may reject the write as `truncated` (the table was truncated or dropped after the
 //    mutation was created) or `staleEpoch` (the range has other owners). This node catches up with the replica's epoch

@@ -24,6 +24,7 @@ import {
 } from "../merge/mutation-layout.ts"
 import { PART, type Part, putUpdate } from "../memtable/put-update.ts"
 import type { TableStore } from "../tables/table-store.ts"
+import { isTransactional } from "../../data/transactional.ts"
 
 /**
  * Checks that the mutation at `at` is well formed and that its tables are known, before any of it is stored. Returns
@@ -142,7 +143,9 @@ export function putInMemtable(
   table.hiddenRanges?.written(bytes, mutation, update)
   table.changes++
   if (!table.watches.isEmpty) table.watches.reached(table.schema, bytes, mutation, update)
-  if (table.late.horizon !== null && table.schema.views.length > 0) table.late.check(bytes, mutation, update)
+  // A transaction repeats the unchanged cells of a row with their old timestamps, but never adds an old one.
+  if (table.late.horizon !== null && table.schema.views.length > 0 && !isTransactional(table.schema))
+    table.late.check(bytes, mutation, update)
 }
 
 function hasDeletions(bytes: Buffer, update: number): boolean {

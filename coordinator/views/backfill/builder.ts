@@ -252,7 +252,7 @@ export class ViewBuilder {
   #ownedRanges(base: TableSchema): OwnedRange[] {
     const { self, metadata } = this.#options
     const snapshot = metadata.current()
-    const senders = allReplicasSendUpdates(snapshot, base.keyspace) ? "write" : "read"
+    const senders = allReplicasSendUpdates(snapshot, base) ? "write" : "read"
     const owned = snapshot
       .ranges(base.keyspace)
       .filter(({ placement }) => placement[senders].includes(self))

@@ -1,19 +1,19 @@
-// Decides which base replicas send view updates for a row. Normally all of them do. The exception is a node that has
-// just become a replica through a higher replication factor and does not serve reads yet.
+// Decides which base replicas send view updates for a row. Normally all of them do. In two cases, only those that serve
+// reads do, which loses no update, because they receive every write too:
 //
-// Such a node may have been a replica in the past, and may still hold rows that have since been deleted. Those rows
-// must not become visible through a view. No update is lost, because the replicas that serve reads also receive every
-// write and send the updates for it.
+// - While a keyspace's replication changes. A new replica may have been one in the past, and may still hold rows that
+//   have since been deleted.
+// - While the ranges of a transactional table move. A new replica may receive an old hint before the current row, and
+//   a transaction must not see the hint's entry even briefly.
 import type { Token } from "../../../data/topology.ts"
 import type { NodeId } from "../../../runtime/network.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { isTransactional } from "../../../data/transactional.ts"
 
-/**
- * True unless a change of the keyspace's replication is in progress. This is on the hot path: it runs for every row
- * written to a table with views.
- */
-export function allReplicasSendUpdates(snapshot: Snapshot, keyspace: string): boolean {
-  return snapshot.replication(keyspace).readers === null
+/** This is on the hot path: it runs for every row written to a table with views. */
+export function allReplicasSendUpdates(snapshot: Snapshot, base: TableSchema): boolean {
+  return snapshot.replication(base.keyspace).readers === null && (snapshot.move === null || !isTransactional(base))
 }
 
 /** Whether `node` sends view updates for the token when `allReplicasSendUpdates` is false. */

@@ -100,10 +100,7 @@ class ObjectDerivation {
     out: ObligationWriter,
   ): void {
     const snapshot = this.#current()
-    if (
-      !allReplicasSendUpdates(snapshot, base.keyspace) &&
-      !sendsViewUpdates(this.#self, snapshot, base.keyspace, merged.token)
-    )
+    if (!allReplicasSendUpdates(snapshot, base) && !sendsViewUpdates(this.#self, snapshot, base.keyspace, merged.token))
       return
     for (const view of base.immediateViews) {
       const viewKeys = this.#failedRows.keysToNotify(base, view, existing, incoming, merged)
@@ -190,7 +187,7 @@ class FlatViewUpdates implements FlatDerive {
     const keys = this.#keys
     const snapshot = this.#current()
     if (
-      !allReplicasSendUpdates(snapshot, base.keyspace) &&
+      !allReplicasSendUpdates(snapshot, base) &&
       !sendsViewUpdates(this.#self, snapshot, base.keyspace, tokenOf(key.subarray(keyStart, keyEnd)))
     )
       return
