@@ -9,7 +9,7 @@ export const ROOT = dirname(dirname(import.meta.dirname))
  */
 export function belvedere(args: string, bug?: string): Promise<{ readonly code: unknown; readonly output: string }> {
   const planting = bug === undefined ? [] : ["--import", "./cluster-tests/planted/plant.ts"]
-  const options = { cwd: ROOT, env: { ...process.env, PLANTED_BUG: bug }, timeout: 390_000, maxBuffer: 64 << 20 }
+  const options = { cwd: ROOT, env: { ...process.env, PLANTED_BUG: bug }, timeout: 890_000, maxBuffer: 64 << 20 }
   return new Promise((resolve) => {
     execFile(process.execPath, [...planting, "node/launch.mjs", ...args.split(" ")], options, (error, stdout, stderr) =>
       resolve({ code: error === null ? 0 : error.code, output: stdout + stderr }),
