@@ -161,10 +161,3 @@ test("an explained transaction that cqlsh splits is not executed", async () => {
     await bank.cluster.wait(client.query(piece, { consistency: CONSISTENCY.quorum }).catch(String))
   expect(await bank.ask(1, BALANCES)).toBe("100; 7")
 })
-
-test.each(["USING TIMEOUT 1s", "BYPASS CACHE"])("%s is refused on a transaction's SELECT", async (clause) => {
-  const bank = await Bank.start([], { configure: () => ({ dialect: "scylla" }) })
-  const text = transaction(`SELECT v FROM ks.t WHERE k = 0 ${clause}; DELETE FROM ks.t WHERE k = 0;`)
-  expect(await bank.ask(1, text)).toContain("No USING TIMEOUT or BYPASS CACHE clause allowed within a transaction")
-  expect(await bank.ask(1, BALANCES)).toBe("100; 100")
-})

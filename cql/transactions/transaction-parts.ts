@@ -89,8 +89,6 @@ export class TransactionParts {
     const { statement } = part
     if (statement.orderBy.length > 0) throw this.#refusal("No ORDER BY clause allowed within a transaction", part)
     if (statement.groupBy.length > 0) throw this.#refusal("No GROUP BY clause allowed within a transaction", part)
-    if (statement.timeout !== undefined || statement.bypassesCache === true)
-      throw this.#refusal("No USING TIMEOUT or BYPASS CACHE clause allowed within a transaction", part)
     const plan = compileSelect(statement, this.#context)
     const table = findTable(statement.table, this.#context)
     if (!isTransactional(table) && !isAtomicView(table, this.#context.schema))
