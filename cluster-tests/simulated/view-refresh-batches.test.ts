@@ -47,6 +47,22 @@ test("even the first refresh visits only the written rows, and not the others in
   expect(await session.shown("v")).toEqual(await session.shown("t"))
 })
 
+test.for([`${REFRESH} COMPLETE`, "REPAIR MATERIALIZED VIEW k.v"])(
+  "%s looks up only entries that may differ",
+  async (job) => {
+    const session = await ViewSession.start(600)
+    await session.createView(ON_DEMAND)
+    await session.run("UPDATE k.t SET a = 1007 WHERE p IN (1, 2)")
+    await session.run("UPDATE k.t SET b = 1007 WHERE p = 3")
+    await session.run("DELETE FROM k.t WHERE p = 4")
+    const lookups = vi.spyOn(EntryScrub.prototype, "catchUp")
+    expect(await session.one(job)).toMatchObject({ ...NOTHING_FOUND, missing: 6, ghost: 9, stale: 3, checked: 1806 })
+    expect(lookups.mock.calls.length).toBeLessThan(200)
+    lookups.mockRestore()
+    expect(await session.shown("v")).toEqual(await session.shown("t"))
+  },
+)
+
 test("a refresh scans the view once, although its keys exceed the memory and its tokens the write marks", async () => {
   const sizes = { ...DEFAULT_SIZES, refreshWindowBytes: 1000, refreshBucketTokens: 1 }
   const session = await ViewSession.start(300, { sizes })

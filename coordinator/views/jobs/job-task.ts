@@ -12,7 +12,7 @@
 //    held entries have been replaced.
 // 4. Repairs are made durable before each checkpoint, and before the task reports its completion to the metadata log.
 //
-// A job on the whole of an immediate view begins with a digest comparison (scrub/view-digests.ts), which all tasks share, and
+// A job on the whole of a view begins with a digest comparison (scrub/view-digests.ts), which all tasks share, and
 // then checks only what differs. A task that has restarted needs a new comparison, but keeps its position.
 import { type LocalStore, allDurable } from "../../../data/local-store.ts"
 import type { Epoch, TableId, TableSchema } from "../../../data/schema.ts"
@@ -196,11 +196,9 @@ export class JobTask {
 
   /** Runs rounds until all entries are settled or the task gives up. Resolves with false if it was interrupted. */
   async #rounds(work: TaskPlan): Promise<boolean> {
-    const { clock, scrubber } = this.#deps
-    const { id, scope, isByRow } = this.#job
+    const { clock } = this.#deps
     const position = this.#position
-    const compared = scope === undefined && isByRow !== true ? work.views.filter((view) => !isResult(view)) : []
-    this.#differences = await scrubber.digests.obtain(id, compared, work.shouldContinue, this.#throttle.compared)
+    this.#differences = this.#job.isByRow === true ? new Map() : await this.#compare(work)
     const job = new RangeJob({
       clock,
       ranges: work.steps,
@@ -231,13 +229,19 @@ export class JobTask {
     return false
   }
 
+  #compare({ views, shouldContinue }: TaskPlan): Promise<Map<TableId, Differences>> {
+    const compared = this.#job.scope === undefined ? views.filter((view) => !isResult(view)) : []
+    return this.#deps.scrubber.digests.obtain(this.#job.id, compared, shouldContinue, this.#throttle.compared)
+  }
+
   #endRound(): void {
     this.#refresh?.close()
     this.#refresh = null
   }
 
   /** Runs the next step or, if the job works row by row, all remaining steps, which are often tiny. */
-  async #walk({ within, steps }: TaskPlan, job: RangeJob<Step>, step: Step, range: TokenRange): Promise<boolean> {
+  async #walk(work: TaskPlan, job: RangeJob<Step>, step: Step, range: TokenRange): Promise<boolean> {
+    const { within, steps } = work
     const { kind, isDryRun, concurrency, scope } = this.#job
     const { walk } = this.#deps.scrubber
     const { view, base } = step
@@ -260,9 +264,14 @@ export class JobTask {
     if (this.#job.isByRow === true) {
       this.#refresh ??= this.#deps.refresh.round(base, view)
       const later = this.#position.left.slice(1).map((number) => steps[number] as Step)
+      const dirty = (await this.#writtenTokens(base, [range, ...later])) ?? new DirtyTokens(within)
+      // Digests scan the whole table, which is wasted on a job that looks up only a few entries.
+      if (within === ALL_BUCKETS && dirty.whole !== 0n && kind !== "prune")
+        this.#differences = await this.#compare(work)
       const isDone = await this.#refresh.walk([range, ...later], {
         ...withKind,
-        dirty: (await this.#writtenTokens(base, [range, ...later])) ?? new DirtyTokens(within),
+        differences: this.#differences,
+        dirty,
         filtersByViewKey: scope?.of === "view",
         hasRateLimit: () => this.#throttle.rate > 0,
       })

@@ -243,11 +243,25 @@ export class RefreshRound {
     for (const row of rows) {
       const located = window.take(row)
       const entries = this.#entriesOf(row, located)
+      if (this.#isUpToDate(row, located.length, entries, params)) {
+        this.#options.walk.countMatching(entries, params.counts)
+        continue
+      }
       const reasons = params.only === "ghosts" ? this.#ghostsOf(row, located) : entries
       if (reasons.some((entryKey) => params.wants?.(entryKey) !== false)) pushAll(wanted, entries)
       if (wanted.length >= MAX_BATCH_ENTRIES) await this.#write(wanted.splice(0), params)
     }
     await this.#write(wanted, params)
+  }
+
+  /**
+   * Whether the view replicas need not look up the row's entries, which costs a random read for each. Digests say
+   * nothing about retractions. A row that has gained or left a key since the comparison is updated as a whole.
+   */
+  #isUpToDate({ row }: ReadRow, locatedKeys: number, entries: readonly FoundEntry[], params: RefreshParams): boolean {
+    if (row === null || params.differences?.get(this.#view.id)?.anywhere.hasToken(row.token.high) !== false)
+      return false
+    return entries.length === locatedKeys && entries.every(({ entry }) => isWitnessed(this.#view, entry))
   }
 
   /** REQUIRES: `wanted` has all entries of its rows. */

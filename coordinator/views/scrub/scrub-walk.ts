@@ -390,6 +390,14 @@ export class ScrubWalk {
     return this.#send(wanted, COMPARE.shouldRepair | COMPARE.given, counts)
   }
 
+  /** Counts entries that are known to match as checked, once for each replica. */
+  countMatching(entries: readonly EntryKey[], counts: ScrubCounts): void {
+    for (const { view, key } of entries) {
+      const { high, low } = tokenOf(key)
+      counts.checked += this.#options.current().placement(view.keyspace, high, low).read.length
+    }
+  }
+
   async #send(wanted: readonly FoundEntry[], flagBits: number, counts: ScrubCounts): Promise<void> {
     const batch: SentEntry[] = []
     let bytes = 0

@@ -1,4 +1,4 @@
-// Digest comparisons, which find where an immediate view may differ from its base table without sending rows between
+// Digest comparisons, which find where a view may differ from its base table without sending rows between
 // nodes (docs/internals/views.md, section 6). Any base row can have entries on any node, so all owners of the keyspace
 // take part. One of them, the coordinator (digest-coordinator.ts), takes them through four steps:
 //
@@ -9,7 +9,6 @@
 //
 // A comparison changes nothing. A write during the scans may make a leaf differ, which only costs a check of that leaf.
 import type { TableId, TableSchema } from "../../../data/schema.ts"
-import { isImmediate } from "../../../data/view-maintenance.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
@@ -110,7 +109,7 @@ export class ViewDigests {
     const { self, metadata } = this.#deps
     const results = new Map<TableId, Differences>()
     for (const [index, view] of views.entries()) {
-      if (!this.isSupported || view.view === null || !isImmediate(view)) continue
+      if (!this.isSupported || view.view === null) continue
       if (!ownersOf(metadata.current(), view.keyspace).includes(self)) continue
       const ofView = (fraction: number): void => reached((index + fraction) / views.length)
       results.set(view.id, await this.#obtain(purpose, view, shouldContinue, ofView))
