@@ -142,3 +142,12 @@ test("a cursor that continues after the store is closed fails with an expected e
   await machine.settle(store.close())
   await expect(machine.settle(cursor.next(10, new TextSink()))).rejects.toThrow(StoreClosedError)
 })
+
+test("a flush that is cut short by closing the store fails with an expected error", async () => {
+  const machine = new Machine()
+  const store = await machine.open()
+  await machine.settle(Promise.resolve(store.apply(simplePut("k", 1, 1, "v"), "replica", null)))
+  const failure = store.flush().catch((error: unknown) => error)
+  await machine.settle(store.close())
+  expect(await failure).toBeInstanceOf(StoreClosedError)
+})

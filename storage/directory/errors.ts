@@ -53,7 +53,7 @@ export class CommitLogError extends Error {
   }
 }
 
-/** A read started or resumed after the files that it needs were closed. */
+/** The store was closed before a read, a flush or another job could finish. */
 export class StoreClosedError extends Error {
   override readonly name = "StoreClosedError"
 }

@@ -13,11 +13,6 @@ import type { TableStore } from "../tables/table-store.ts"
 
 import type {} from "./digest-job.ts"
 
-/** Thrown when the node stops during a repair. It is a typed error so that it is not reported as a bug. */
-class StoreClosingError extends Error {
-  override readonly name = "StoreClosingError"
-}
-
 /** Implements `FileDigests.digestFiles`. Returns "declined" if the caller should compute the digests itself. */
 export async function digestFiles(
   { jobs, options }: StoreState,
@@ -42,7 +37,6 @@ export async function digestFiles(
       jobs.run("digest", { table: table.schema.descriptor, paths, order: digestSpec, timeoutMs }, files.closing),
     )
   } catch (error) {
-    if (error === files.closing.reason) throw new StoreClosingError("the store is being closed")
     if (kindOfError(error) !== "expected" || files.closing.aborted) throw error
     return "declined"
   }

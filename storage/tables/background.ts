@@ -1,6 +1,7 @@
 // Tracks a store's background work, such as flushes and compactions. No caller awaits this work, so failures are
 // reported through StoreEvents. The work is aborted when the store closes.
 import type { StoreEvents } from "../../data/local-store.ts"
+import { StoreClosedError } from "../directory/errors.ts"
 
 export class Background {
   readonly #events: StoreEvents
@@ -25,7 +26,7 @@ export class Background {
 
   close(): void {
     this.isClosed = true
-    this.#abort.abort(new Error("the store is being closed"))
+    this.#abort.abort(new StoreClosedError("the store is being closed"))
   }
 
   /** Resolves when no background work is running. */
