@@ -63,6 +63,38 @@ test.for([`${REFRESH} COMPLETE`, "REPAIR MATERIALIZED VIEW k.v"])(
   },
 )
 
+test("a complete refresh looks up the entries of deleted rows, which digests leave out", async () => {
+  const session = await ViewSession.start(0)
+  await session.run("CREATE TABLE k.wide (p int, b int, a int, PRIMARY KEY (p, b))")
+  await session.run("INSERT INTO k.wide (p, b, a) VALUES (1, 2, 3)")
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.wide PRIMARY KEY (b, p) ${ON_DEMAND}`)
+  await session.run(REFRESH)
+  await session.run("DELETE FROM k.wide WHERE p = 1 AND b = 2")
+  await session.run(REFRESH)
+  const lookups = vi.spyOn(EntryScrub.prototype, "catchUp")
+  await session.run(`${REFRESH} COMPLETE`)
+  expect(lookups).toHaveBeenCalledTimes(3)
+  lookups.mockRestore()
+})
+
+test("a refresh that is interrupted does not rely on its earlier digests", async () => {
+  const session = await ViewSession.start(40)
+  await session.createView(ON_DEMAND)
+  const { store } = session.cluster.node(2)
+  const interrupted = new Set<EntryLocator>()
+  const locating = vi.spyOn(EntryLocator.prototype, "locate").mockImplementation(async function (
+    this: EntryLocator,
+    view,
+  ) {
+    if (interrupted.add(this).size === 3) {
+      await store.truncate(view.id)
+      locating.mockRestore()
+    }
+    return false
+  })
+  expect(await session.one(`${REFRESH} COMPLETE`)).toMatchObject({ ...NOTHING_FOUND, missing: 40 })
+})
+
 test("a refresh scans the view once, although its keys exceed the memory and its tokens the write marks", async () => {
   const sizes = { ...DEFAULT_SIZES, refreshWindowBytes: 1000, refreshBucketTokens: 1 }
   const session = await ViewSession.start(300, { sizes })

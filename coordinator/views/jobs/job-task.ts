@@ -124,6 +124,8 @@ export class JobTask {
   /** The state of the current round if the job works row by row (`isByRow`), and null otherwise. */
   #refresh: RefreshRound | null = null
   #differences: ReadonlyMap<TableId, Differences> = new Map()
+  /** A row-by-row job trusts digests only once. A later walk follows a failure, in which a replica may have lost data. */
+  #isFirstWalk = true
 
   constructor(job: ViewJob, deps: TaskDeps, checkpoints: Checkpoints<TaskCheckpoint>, marks: TokenSource) {
     this.#marks = marks
@@ -198,7 +200,7 @@ export class JobTask {
   async #rounds(work: TaskPlan): Promise<boolean> {
     const { clock } = this.#deps
     const position = this.#position
-    this.#differences = this.#job.isByRow === true ? new Map() : await this.#compare(work)
+    this.#differences = this.#job.isByRow === true || this.#isSuperseded() ? new Map() : await this.#compare(work)
     const job = new RangeJob({
       clock,
       ranges: work.steps,
@@ -229,8 +231,9 @@ export class JobTask {
     return false
   }
 
-  #compare({ views, shouldContinue }: TaskPlan): Promise<Map<TableId, Differences>> {
-    const compared = this.#job.scope === undefined ? views.filter((view) => !isResult(view)) : []
+  #compare({ views, within, shouldContinue }: TaskPlan): Promise<Map<TableId, Differences>> {
+    const compared =
+      this.#job.scope === undefined && within === ALL_BUCKETS ? views.filter((view) => !isResult(view)) : []
     return this.#deps.scrubber.digests.obtain(this.#job.id, compared, shouldContinue, this.#throttle.compared)
   }
 
@@ -266,8 +269,9 @@ export class JobTask {
       const later = this.#position.left.slice(1).map((number) => steps[number] as Step)
       const dirty = (await this.#writtenTokens(base, [range, ...later])) ?? new DirtyTokens(within)
       // Digests scan the whole table, which is wasted on a job that looks up only a few entries.
-      if (within === ALL_BUCKETS && dirty.whole !== 0n && kind !== "prune")
-        this.#differences = await this.#compare(work)
+      const shouldCompare = this.#isFirstWalk && dirty.isMostlyWhole && kind !== "prune"
+      this.#isFirstWalk = false
+      this.#differences = shouldCompare ? await this.#compare(work) : new Map()
       const isDone = await this.#refresh.walk([range, ...later], {
         ...withKind,
         differences: this.#differences,

@@ -2,7 +2,14 @@
 // token is listed by its high half.
 import { MIN_TOKEN, commonRange } from "../../../data/token.ts"
 import type { TokenRange } from "../../../data/topology.ts"
-import { BUCKET_COUNT, type Buckets, bucketIndex, bucketRange, bucketsText } from "../../cluster/ring-buckets.ts"
+import {
+  BUCKET_COUNT,
+  type Buckets,
+  bucketIndex,
+  bucketRange,
+  bucketsText,
+  bucketIndexes,
+} from "../../cluster/ring-buckets.ts"
 
 const MAX_LOW = 0xffffffff
 
@@ -28,6 +35,10 @@ export class DirtyTokens {
 
   get sent(): SentTokens {
     return { buckets: bucketsText(this.whole), ...(this.#listed.size > 0 && { tokens: [...this.#listed] }) }
+  }
+
+  get isMostlyWhole(): boolean {
+    return bucketIndexes(this.whole).length > this.#listed.size
   }
 
   has(tokenHigh: number): boolean {

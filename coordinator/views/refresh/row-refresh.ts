@@ -259,9 +259,9 @@ export class RefreshRound {
    * nothing about retractions. A row that has gained or left a key since the comparison is updated as a whole.
    */
   #isUpToDate({ row }: ReadRow, locatedKeys: number, entries: readonly FoundEntry[], params: RefreshParams): boolean {
-    if (row === null || params.differences?.get(this.#view.id)?.anywhere.hasToken(row.token.high) !== false)
-      return false
-    return entries.length === locatedKeys && entries.every(({ entry }) => isWitnessed(this.#view, entry))
+    const differences = params.differences?.get(this.#view.id)
+    if (row === null || differences === undefined || entries.length !== locatedKeys) return false
+    return entries.every(({ entry }) => differences.matchesEverywhere(row.token, entry))
   }
 
   /** REQUIRES: `wanted` has all entries of its rows. */

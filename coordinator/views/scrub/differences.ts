@@ -6,6 +6,8 @@ import type { Buffer } from "../../../runtime/pure.ts"
 import type { DigestScope } from "./digest-scope.ts"
 import { EntryHasher } from "./entry-hash.ts"
 import type { LeafSet } from "./leaves.ts"
+import type { Row } from "../../../data/row.ts"
+import { comparablePart } from "./scrub-verdict.ts"
 
 /**
  * What the digests say about a stored entry:
@@ -49,6 +51,13 @@ export class Differences {
   matchesIn(range: TokenRange): number | null {
     const { local, hashedRanges } = this.#options
     return local.isEmpty ? (hashedRanges.get(rangeName(range)) ?? null) : null
+  }
+
+  /** Whether every view replica had the entry that the base row with this token produces, or the row was written since. */
+  matchesEverywhere(base: Token, entry: Row): boolean {
+    const { view, cutSeconds } = this.#options.scope
+    if (this.anywhere.hasToken(base.high) || entry.deletion !== null) return false
+    return comparablePart(view, entry, cutSeconds) !== null
   }
 
   /** Classifies the entry at `bytes[at, …)` in the view partition with this token and key. */
