@@ -1,6 +1,6 @@
 // Reads a cluster's schema from system_schema, which Cassandra has since 3.0, as do ScyllaDB and Belvedere. DESCRIBE is
-// missing from older servers, so it is used only for what those tables do not hold in a usable form: column masks, and
-// the definitions of Belvedere's views.
+// missing from older servers, so it is used only for what those tables do not hold in a usable form: column masks,
+// transactional modes, and the definitions of Belvedere's views.
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { type TextMap, displayName, qualified, quoted, stringLiteral } from "./cql-text.ts"
 import { readMasks } from "./masks.ts"
@@ -121,9 +121,15 @@ export async function readKeyspace(reader: Reader, name: string): Promise<Keyspa
   }
   const indexes = await rowsOf<IndexRow>("indexes")
   type Described = { type: string; name: string; create_statement: string }
-  const described = (await isBelvedere(reader))
-    ? await reader.objects<Described>(`DESCRIBE KEYSPACE ${quoted(name)}`)
-    : null
+  const isOwn = await isBelvedere(reader)
+  const described = await reader
+    .objects<Described>(`DESCRIBE KEYSPACE ${quoted(name)}`)
+    .catch(isOwn ? null : nullIfRejected)
+  for (const table of described ?? [])
+    if (table.type === "table" && /AND transactional_mode = '(full|mixed_reads)'/.test(table.create_statement))
+      omissions.push(
+        `transactional_mode of ${displayName(name, table.name)}: such a table cannot keep the rows' timestamps`,
+      )
   const views = (await rowsOf<OptionsRow>("views")).map((row) =>
     tableOf(name, row["view_name"] as string, row, columns),
   )
@@ -138,7 +144,7 @@ export async function readKeyspace(reader: Reader, name: string): Promise<Keyspa
     indexes,
     // ScyllaDB stores an index as a view with this name.
     views: views.filter((view) => !indexes.some((index) => view.name === `${index.index_name}_index`)),
-    describedViews: described?.filter(({ type }) => type === "materialized_view") ?? null,
+    describedViews: isOwn && described !== null ? described.filter(({ type }) => type === "materialized_view") : null,
     omissions,
   }
 }

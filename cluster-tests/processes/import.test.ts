@@ -300,6 +300,19 @@ test("masked values are refused, and with UNMASK the values and the masks are co
   expect(await json(target, masks)).toEqual([["v", ["a), b"]]])
 })
 
+test("a transactional table is reported as becoming an ordinary one", async () => {
+  await create(
+    "tx",
+    "CREATE TABLE tx.t (k int PRIMARY KEY) WITH transactional_mode = 'mixed_reads'",
+    "CREATE TABLE tx.plain (k int PRIMARY KEY) WITH comment = ' AND transactional_mode = ''full'' '",
+  )
+  const { code, out } = await importHere("tx")
+  expect([code, out.match(/skipped transactional_mode of [\w.]+/g)]).toEqual([
+    0,
+    ["skipped transactional_mode of tx.t"],
+  ])
+})
+
 test("mistakes are refused with their cause", { timeout: 120_000 }, async () => {
   await create("x")
   await expect(importHere("nope")).rejects.toThrow("The source has no user keyspace nope")
