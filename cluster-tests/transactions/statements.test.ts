@@ -68,6 +68,23 @@ test("a transaction beyond a limit changes nothing", async () => {
   expect(await bank.ask(1, "SELECT count(*) FROM ks.w")).toBe("99")
 })
 
+test("the rows that a transaction deletes count towards its size", async () => {
+  const bank = await Bank.start([], { storeOptions: { commitlogSegmentBytes: 128 << 10 } })
+  await bank.prepare(`CREATE TABLE ks.w (k int, c int, v text, PRIMARY KEY (k, c)) ${MODE}`)
+  for (const k of [0, 1])
+    await bank.prepare(`UPDATE ks.w SET v = '${"x".repeat(4096)}' WHERE k = ${k} AND c IN (${numbers(9)})`)
+  for (const rows of ["", "AND c >= 0", `AND c IN (${numbers(9)})`])
+    expect(await bank.ask(1, `DELETE FROM ks.w WHERE k IN (0, 1) ${rows}`)).toContain("max_mutation_size")
+  await bank.prepare("DELETE FROM ks.w WHERE k = 0")
+  expect(await bank.ask(1, "SELECT count(*) FROM ks.w")).toBe("9")
+  await bank.prepare("ALTER TABLE ks.w ADD s text STATIC")
+  for (const k of [2, 3]) await bank.prepare(`UPDATE ks.w SET s = '${"x".repeat(40_000)}' WHERE k = ${k}`)
+  expect(await bank.ask(1, "DELETE FROM ks.w WHERE k IN (2, 3)")).toContain("max_mutation_size")
+  expect(await bank.ask(1, "UPDATE ks.w SET v = 'x' WHERE k IN (2, 3) AND c = 0")).toBe("")
+  vi.spyOn(bank.cluster.node(1).parts.coordinator, "maxMutationBytes", "get").mockReturnValue(2000)
+  expect(await bank.ask(1, "DELETE FROM ks.w WHERE k = 1 AND c = 0"), "a row above a lowered limit").toBe("")
+})
+
 test("a transaction needs permission for all that it reads and writes", async () => {
   const { ask, prepareWith } = await securedNode({}, { hasColumnMasks: true })
   await prepareWith(

@@ -5,6 +5,7 @@ import { operate, untilMembers } from "../simulated/members.ts"
 import { BY_A, Bank, TOTALS, transaction } from "./bank.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
 import { hold } from "../simulated/hold-moves.ts"
+import { RepairError } from "../../coordinator/repair/range-repair.ts"
 
 const claim = (k: number): string =>
   transaction(
@@ -115,6 +116,19 @@ test("a view that is created while a node is down is not read before that node r
   await bank.cluster.restart(3)
   await bank.cluster.sleep(15_000)
   expect(await bank.serial(read)).toBe("1")
+})
+
+test("the repair for a new view is retried less often while it keeps failing", async () => {
+  const bank = await Bank.start()
+  const repair = vi
+    .spyOn(bank.cluster.node(1).parts.repairs, "run")
+    .mockRejectedValue(new RepairError("a disk is full"))
+  await bank.prepare(`CREATE MATERIALIZED VIEW ks.${BY_A}`)
+  await bank.cluster.sleep(120_000)
+  expect(repair.mock.calls.length).toSatisfy((count) => count > 2 && count < 8)
+  repair.mockRestore()
+  await bank.cluster.sleep(130_000)
+  expect(await bank.serial("SELECT k FROM ks.by_a WHERE a = 1")).toBe("1")
 })
 
 test("a new view gets no entry from a write that is older than the view and arrives late", async () => {

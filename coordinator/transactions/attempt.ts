@@ -17,8 +17,8 @@ import type { Locks } from "./locks.ts"
 import type { Quorums } from "./quorums.ts"
 import { EMPTY } from "./state-rows.ts"
 import type { Body, Encode, Scope } from "./transaction.ts"
-import { type Clocks, StoredRows, commandsFor, withDatedTombstones } from "./whole-rows.ts"
-import { WriteSet } from "./write-set.ts"
+import { type Clocks, StoredRows, commandsFor, withDatedTombstones, RowBudget } from "./whole-rows.ts"
+import { WriteSet, tooManyBytes } from "./write-set.ts"
 import { checkRowCount } from "../../cql/writes/transactional-writes.ts"
 import type { CopySession } from "../node-coordinator.ts"
 import { MAX_CLOCK_LAG_MICROS } from "../../data/transactional.ts"
@@ -112,7 +112,10 @@ export class Attempt implements Scope {
       nowSeconds,
       reachedSeconds: Math.min(nowSeconds, this.#quorums.deps.coordinator.purgeClockSeconds()),
     }
-    const stored = await Promise.all(updates.map((update) => this.#rowsUnder(update, clocks)))
+    const { maxMutationBytes } = this.#quorums.deps.coordinator
+    const budget = new RowBudget(maxMutationBytes)
+    const stored = await Promise.all(updates.map((update) => this.#rowsUnder(update, clocks, budget)))
+    if (budget.isExceeded) throw tooManyBytes(maxMutationBytes)
     // Overwriting a collection also uses the timestamp before the transaction's.
     const minMicros =
       2 + stored.reduce((max, rows) => Math.max(max, rows.newestMicros, this.#lastDropMicros(rows.table)), 0)
@@ -130,10 +133,10 @@ export class Attempt implements Scope {
     return descriptor.droppedColumns.reduce((max, { droppedAtMicros: at }) => (at > max && isPast(at) ? at : max), 0)
   }
 
-  async #rowsUnder(update: PartitionUpdate, clocks: Clocks): Promise<StoredRows> {
+  async #rowsUnder(update: PartitionUpdate, clocks: Clocks, budget: RowBudget): Promise<StoredRows> {
     const table = this.#table(update.table)
     await this.#locks.acquire({ table, key: update.key }, MODE.write)
-    const rows = new StoredRows(table, update, clocks)
+    const rows = new StoredRows(table, update, clocks, budget)
     for (const command of commandsFor(table, update, this.#nowSeconds)) await this.read(command, rows)
     return rows
   }

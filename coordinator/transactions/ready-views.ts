@@ -16,9 +16,12 @@ import { EMPTY, StateRows, partitionCommand, stateMutation } from "./state-rows.
 import { ringPieces } from "../cluster/ring-pieces.ts"
 import { FULL_RANGE } from "../../data/token.ts"
 import { RepairError } from "../repair/range-repair.ts"
+import { backoffMs } from "../../runtime/scheduled-task.ts"
 
 const POLL_MS = 50
 const STEP_TIMEOUT_MS = 60_000
+const FIRST_RETRY_MS = 2000
+const MAX_RETRY_MS = 300_000
 
 const atomicViews = collectFromTables((table) => (isTransactional(table) ? table.views.filter(canBeAtomic) : []))
 
@@ -29,6 +32,8 @@ export class ReadyViews {
   readonly #preparing = new Set<string>()
   /** For the views that have passed step 3, the epoch of the range owners that were repaired. */
   readonly #repaired = new Map<string, number>()
+  /** For the views whose last repair failed. Each try aborts the keyspace's running attempts, and reads the whole table. */
+  readonly #retries = new Map<string, { readonly failures: number; readonly dueMs: number }>()
   #isStopped = false
 
   constructor(deps: TransactionDeps) {
@@ -92,9 +97,11 @@ export class ReadyViews {
     await quorums.write(stateMutation(quorums.table("$ready_views"), row, EMPTY, 0), { isSynced: true })
   }
 
-  /** Runs steps 2 and 3, unless ranges are moving. */
+  /** Runs steps 2 and 3, unless ranges are moving or a retry is not due. */
   async #repair(quorums: Quorums, view: TableSchema): Promise<void> {
-    const { metadata, repairs } = this.#deps
+    const { metadata, repairs, clock } = this.#deps
+    const { failures, dueMs } = this.#retries.get(keyOf(view)) ?? { failures: 0, dueMs: -Infinity }
+    if (clock.monotonicMs() < dueMs) return
     const snapshot = metadata.current()
     const table = snapshot.schema.tableById(view.view?.baseTable ?? 0)
     const pieces = ringPieces(
@@ -108,7 +115,10 @@ export class ReadyViews {
       for (const { range, placement } of pieces)
         if (placement.read.length > 1) await repairs.run({ table, range, replicas: placement.read }, false)
       this.#repaired.set(keyOf(view), snapshot.ownersEpoch(view.keyspace))
+      this.#retries.delete(keyOf(view))
     } catch (error) {
+      const pauseMs = backoffMs(failures + 1, FIRST_RETRY_MS, MAX_RETRY_MS)
+      this.#retries.set(keyOf(view), { failures: failures + 1, dueMs: clock.monotonicMs() + pauseMs })
       if (!(error instanceof RepairError)) throw error
     }
   }

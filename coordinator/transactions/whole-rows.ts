@@ -43,6 +43,27 @@ export interface Clocks {
   readonly reachedSeconds: number
 }
 
+/** The size of the stored rows that an attempt changes, which it keeps in memory. Its reads stop beyond the limit. */
+export class RowBudget {
+  readonly #maxBytes: number
+  #bytes = 0
+  #rows = 0
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes
+  }
+
+  /** One row is always allowed, so that it can be deleted after the limit was lowered. */
+  get isExceeded(): boolean {
+    return this.#rows > 1 && this.#bytes > this.#maxBytes
+  }
+
+  add(bytes: number): void {
+    this.#bytes += bytes
+    this.#rows++
+  }
+}
+
 /** Collects the rows that an update of one partition changes. A transactional table has no range tombstones. */
 export class StoredRows implements RowSink {
   readonly table: TableSchema
@@ -53,14 +74,16 @@ export class StoredRows implements RowSink {
   expirySeconds = Infinity
   readonly #update: PartitionUpdate
   readonly #clocks: Clocks
+  readonly #budget: RowBudget
   #statics: Row | null = null
   readonly #rows: ByClustering<{ before: Row | null; readonly written: Row | null }>
 
-  constructor(table: TableSchema, update: PartitionUpdate, clocks: Clocks) {
+  constructor(table: TableSchema, update: PartitionUpdate, clocks: Clocks, budget: RowBudget) {
     this.table = table
     this.key = update.key
     this.#update = update
     this.#clocks = clocks
+    this.#budget = budget
     this.#rows = new ByClustering(table)
     for (const written of update.rows)
       if (!written.isStatic) this.#rows.set(written.clustering, { before: null, written })
@@ -70,17 +93,31 @@ export class StoredRows implements RowSink {
   rangeTombstone(): void {}
   partitionEnd(): void {}
   row(bytes: Uint8Array, from: number, to: number): boolean {
+    if (this.#budget.isExceeded) return false
     const stored = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
     this.#noteTimes(stored)
     const row = this.table.dropped === null ? stored : this.table.dropped.hidden.filter(stored)
-    if (row?.isStatic === true) this.#statics = row
-    else if (row !== null) {
-      const known = this.#rows.get(row.clustering)
-      if (known !== null) known.before = row
-      else if (this.#deletionOf(row) !== null && isLive(row, this.#clocks.reachedSeconds))
-        this.#rows.set(row.clustering, { before: row, written: null })
-    }
+    if (row !== null && (row.isStatic ? this.#keepStatic(row) : this.#keep(row))) this.#budget.add(to - from)
     return true
+  }
+
+  #keepStatic(row: Row): boolean {
+    const { deletion, rows } = this.#update
+    const isNew = this.#statics === null && (deletion !== null || rows.some(({ isStatic }) => isStatic))
+    if (isNew) this.#statics = row
+    return isNew
+  }
+
+  /** Returns false if the update does not change the row, or if an earlier read has returned it. */
+  #keep(row: Row): boolean {
+    const known = this.#rows.get(row.clustering)
+    const isNew =
+      known === null
+        ? this.#deletionOf(row) !== null && isLive(row, this.#clocks.reachedSeconds)
+        : known.before === null
+    if (known !== null) known.before = row
+    else if (isNew) this.#rows.set(row.clustering, { before: row, written: null })
+    return isNew
   }
 
   /** Returns the changes in the order of a mutation. */

@@ -62,8 +62,11 @@ export class WriteSet {
 }
 
 export function checkWrittenBytes(bytes: number, maxBytes: number): void {
-  if (bytes > maxBytes)
-    throw new InvalidRequestError(
-      `A transaction may write at most ${maxBytes} bytes (max_mutation_size), counting whole rows and their views`,
-    )
+  if (bytes > maxBytes) throw tooManyBytes(maxBytes)
+}
+
+export function tooManyBytes(maxBytes: number): InvalidRequestError {
+  return new InvalidRequestError(
+    `A transaction may write at most ${maxBytes} bytes (max_mutation_size), counting whole rows and their views`,
+  )
 }
