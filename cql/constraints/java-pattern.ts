@@ -11,14 +11,14 @@ const MAX_STEPS = 2 ** 25
 const MAX_REPETITIONS = 1000
 
 const QUOTATION_OR_ESCAPE = /\\Q([^]*?)(?:\\E|$)|\\[^]/g
-const ESCAPE = /\\(?:[pPx]\{\w+\}|[pP]\w|u[\da-fA-F]{4}|x[\da-fA-F]{2}|[^])/
+const ESCAPE = /\\(?:[pPx]\{[\w =-]+\}|b\{g\}|[pP]\w|u[\da-fA-F]{4}|x[\da-fA-F]{2}|[^])/
 const GROUP_START = /\(\?(?:[a-zA-Z-]+[:)]|<?[=!]|[>P]|<\w+>)/
 const QUANTIFIER = /(?:[*+?]|\{\d+(?:,\d*)?\})\+?/
 const TOKENS = new RegExp(`${ESCAPE.source}|${GROUP_START.source}|${QUANTIFIER.source}|\\[\\^?\\]?|&&|[^]`, "gu")
 const FLAGS = /^\(\?([is]*)(?:-([is]*))?([:)])$/
 const LETTERS = Array.from("abcdefghijklmnopqrstuvwxyz")
 const POSIX_CLASS = /^\\[pP]\{(Alnum|Alpha|ASCII|Blank|Cntrl|Digit|Graph|Lower|Print|Punct|Space|Upper|XDigit)\}$/
-const UNSUPPORTED_ESCAPE = /^\\(?:[\dcekhvGHNRVXZ]|u[dD][89a-fA-F]..|[pP]\{(?:Is|In|java)\w+\})$/
+const UNSUPPORTED_ESCAPE = /^\\(?:[\dcekhvGHNRVXZ]|b\{g\}|u[dD][89a-fA-F]..|[pP]\{(?:Is|In|java)\w+\})$/
 /** Look-around, atomic groups, possessive quantifiers, and flags other than `i` and `s`. */
 const UNSUPPORTED_OPERATOR = /^(?:\(\?(?![is-]+[:)]|<\w).*|.+\+)$/
 const NOT_LINE_END = String.raw`[^\n\r\x{85}\x{2028}\x{2029}]`
@@ -39,9 +39,18 @@ export function wholeMatcher(pattern: string): (text: string) => boolean {
 function compile(translated: string, pattern: string): LinearPattern {
   try {
     return compileLinearPattern(translated)
-  } catch {
-    throw invalid(pattern)
+  } catch (error) {
+    const limit = limitOfEngine((error as Error).message)
+    throw limit === null ? invalid(pattern) : unsupported(limit)
   }
+}
+
+/** Returns what RE2 lacks, or null if its error is one that Java reports too. */
+function limitOfEngine(message: string): string | null {
+  if (message.includes("invalid repeat count")) return `nested counts whose product exceeds ${MAX_REPETITIONS}`
+  if (/nests too deeply|too large/.test(message)) return "so many groups or repetitions"
+  // Java has more properties, and accepts a count after another quantifier or after nothing.
+  return /(?:class range: `(?=\\[pP]|\[:)|repetition operator: `(?=.*\}\??`))(.*)`$/.exec(message)?.[1] ?? null
 }
 
 function translate(pattern: string): string {
@@ -63,7 +72,7 @@ function translate(pattern: string): string {
     if (token.startsWith("\\")) return cased(translateEscape(token, false))
     if (token === "{" || token === "(?P") throw invalid(pattern)
     if (UNSUPPORTED_OPERATOR.test(token)) throw unsupported(token)
-    if (token.startsWith("{")) return token.replace(/\d+/g, checkedCount)
+    if (token.startsWith("{")) return checkedCounts(token, pattern)
     if (token.startsWith("(") && !token.endsWith(")")) outerFlags.push(flags)
     if (token === ")") flags = outerFlags.pop() ?? []
     if (token === ".") return flags.includes("s") ? "(?s:.)" : NOT_LINE_END
@@ -82,9 +91,11 @@ function withoutQuotations(pattern: string): string {
   )
 }
 
-function checkedCount(digits: string): string {
-  if (Number(digits) > MAX_REPETITIONS) throw unsupported(`more than ${MAX_REPETITIONS} repetitions`)
-  return String(Number(digits))
+function checkedCounts(quantifier: string, pattern: string): string {
+  const [least = 0, most = least] = Array.from(quantifier.matchAll(/\d+/g), ([digits]) => Number(digits))
+  if (least > most) throw invalid(pattern)
+  if (most > MAX_REPETITIONS) throw unsupported(`more than ${MAX_REPETITIONS} repetitions`)
+  return quantifier.replace(/\d+/g, (digits) => String(Number(digits)))
 }
 
 /** Applies Java's `i` flag, which covers only ASCII. With RE2's flag, `[a-z]` would match the Kelvin sign. */
