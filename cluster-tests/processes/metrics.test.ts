@@ -53,7 +53,7 @@ async function metrics(node: number): Promise<Sample[]> {
       /^([a-z_]+)\{((?:[a-z_]+="(?:[^"\\]|\\.)*",?)*)\} (\S+)$/.exec(line) ?? []
     expect({
       line,
-      isRead: name !== "" && Number.isFinite(Number(value)) && types.has(name.replace(/_count$/, "")),
+      isRead: name !== "" && Number.isFinite(Number(value)) && types.has(name.replace(/_(count|sum)$/, "")),
     }).toEqual({ line, isRead: true })
     samples.push({
       name,
@@ -97,6 +97,11 @@ test("requests are counted under the Cassandra exporter's metric names", async (
   ).toBe(270)
   expect(value("cassandra_client_request_latency_seconds", { operation: "read", quantile: "0.5" })).toBeGreaterThan(0)
   expect(value("cassandra_client_request_latency_seconds", { operation: "read", quantile: "0.5" })).toBeLessThan(10)
+  for (const { name, labels } of samples.filter((sample) => sample.labels["quantile"] === "0.5")) {
+    const { quantile: _, ...series } = labels
+    expect(value(`${name}_count`, series), name).toBeGreaterThan(0)
+    expect(value(`${name}_sum`, series), name).toBeGreaterThan(0)
+  }
   expect(value("cassandra_endpoint_active")).toBe(1)
   expect(value("belvedere_view_built", { keyspace: "ks", view: "by_v" })).toBe(1)
   expect(value("belvedere_event_loop_delay_seconds_count")).toBeGreaterThan(0)

@@ -42,6 +42,8 @@ export const NO_VALUES: Distribution = { count: 0, perSecond: 0, median: 0, perc
 
 export class LatencyHistogram {
   #count = 0
+  #sum = 0
+  #last = 0
   #window = new Int32Array(BUCKETS)
   #windowMax = 0
   #before = new Int32Array(BUCKETS)
@@ -58,15 +60,23 @@ export class LatencyHistogram {
     this.#window[bucket] = (this.#window[bucket] as number) + times
     if (whole > this.#windowMax) this.#windowMax = whole
     this.#count += times
+    this.#sum += value * times
+    this.#last = value
   }
 
   /** Counts an event that was not measured. The sampled values stand in for it. */
   skip(): void {
     this.#count++
+    this.#sum += this.#last
   }
 
   get count(): number {
     return this.#count
+  }
+
+  /** The sum of all values since the process started. A skipped event counts as the last measured one. */
+  get sum(): number {
+    return this.#sum
   }
 
   /** Updates the rate and rotates the windows. `seconds` is the time since the last call. */

@@ -1,13 +1,15 @@
 // Renders metrics in the Prometheus text format, version 0.0.4: the help text, type and samples of each metric family.
 // No client library is used, because each component keeps its own statistics, which a library's counters would only
 // duplicate.
-import type { Spread } from "../../coordinator/requests/latency-histogram.ts"
+import { type LatencyHistogram, spreadOf } from "../../coordinator/requests/latency-histogram.ts"
 
 export type Labels = Readonly<Record<string, string>>
 
 export interface Sample {
   readonly labels: Labels
   readonly value: number
+  /** Marks the totals of a summary. */
+  readonly suffix?: "_sum" | "_count"
 }
 
 export interface Family {
@@ -15,8 +17,6 @@ export interface Family {
   readonly type: "counter" | "gauge" | "summary"
   readonly help: string
   readonly samples: Iterable<Sample>
-  /** For a summary, the number of observations since the node started (its `_count` samples). */
-  readonly counts?: Iterable<Sample>
 }
 
 /** Limits each piece to a few milliseconds of work. */
@@ -37,31 +37,33 @@ const QUANTILES = [
 export function* metricsPieces(families: readonly Family[], shared: Labels): Generator<string> {
   const sharedText = labelsText(shared)
   let lines: string[] = []
-  for (const { name, type, help, samples, counts = [] } of families) {
+  for (const { name, type, help, samples } of families) {
     let head = `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`
-    for (const [suffix, all] of [
-      ["", samples],
-      ["_count", counts],
-    ] as const) {
-      for (const { labels, value } of all) {
-        lines.push(`${head}${name}${suffix}{${[...sharedText, ...labelsText(labels)].join(",")}} ${value}\n`)
-        head = ""
-        if (lines.length < LINES_PER_PIECE) continue
-        yield lines.join("")
-        lines = []
-      }
+    for (const { labels, value, suffix = "" } of samples) {
+      lines.push(`${head}${name}${suffix}{${[...sharedText, ...labelsText(labels)].join(",")}} ${value}\n`)
+      head = ""
+      if (lines.length < LINES_PER_PIECE) continue
+      yield lines.join("")
+      lines = []
     }
   }
   yield lines.join("")
 }
 
 /**
- * Returns the quantile samples of a summary over the last few minutes, with each value divided by `perUnit`. Returns no
- * samples if nothing was recorded, so that dashboards draw nothing.
+ * Returns the samples of a summary of the combined histograms, with each value divided by `perUnit`. The totals cover
+ * the node's uptime, and the quantiles the last few minutes. Without recent values there are no quantiles, so that
+ * dashboards draw nothing.
  */
-export function quantiles(labels: Labels, spread: Spread, perUnit: number): Sample[] {
-  if (spread.max === 0 && spread.mean === 0) return []
-  return QUANTILES.map(([quantile, of]) => ({ labels: { ...labels, quantile }, value: spread[of] / perUnit }))
+export function summary(labels: Labels, histograms: readonly LatencyHistogram[], perUnit: number): Sample[] {
+  const spread = spreadOf(histograms)
+  const total = (of: "sum" | "count"): number => histograms.reduce((sum, histogram) => sum + histogram[of], 0)
+  const quantiles = spread.max === 0 && spread.mean === 0 ? [] : QUANTILES
+  return [
+    ...quantiles.map(([quantile, of]) => ({ labels: { ...labels, quantile }, value: spread[of] / perUnit })),
+    { labels, suffix: "_sum", value: total("sum") / perUnit },
+    { labels, suffix: "_count", value: total("count") },
+  ]
 }
 
 function labelsText(labels: Labels): string[] {

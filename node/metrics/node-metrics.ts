@@ -2,7 +2,7 @@
 // cassandra_client_request_latency_seconds), so that existing dashboards work. Metrics specific to Belvedere begin with
 // belvedere_.
 import type { HeldBytes } from "../../coordinator/purging/held-tombstones.ts"
-import { type LatencyHistogram, spreadOf } from "../../coordinator/requests/latency-histogram.ts"
+import type { LatencyHistogram } from "../../coordinator/requests/latency-histogram.ts"
 import { OPERATION, type OperationHistograms } from "../../coordinator/requests/request-latencies.ts"
 import { ERROR_CODE, type ErrorCode } from "../../cql/errors.ts"
 import { pushAll } from "../../data/arrays.ts"
@@ -11,7 +11,7 @@ import { cachesRows, storedTablesOf, threadPoolsRows } from "../system-tables/st
 import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
 import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
 import type { SystemRow } from "../system-tables/virtual-rows.ts"
-import { type Family, type Labels, type Sample, metricsPieces, quantiles } from "./exposition.ts"
+import { type Family, type Labels, type Sample, metricsPieces, summary } from "./exposition.ts"
 import { viewStatusFamilies } from "./view-metrics.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import { transactionFamilies } from "./transaction-metrics.ts"
@@ -116,8 +116,7 @@ function nodeFamilies({
       name: "belvedere_event_loop_delay_seconds",
       type: "summary",
       help: "Event loop delay, measured as how late timers fired.",
-      samples: quantiles({}, spreadOf([eventLoopDelay]), MICROS_PER_SECOND),
-      counts: one(eventLoopDelay.count),
+      samples: summary({}, [eventLoopDelay], MICROS_PER_SECOND),
     },
     {
       name: "belvedere_uptime_seconds",
@@ -236,12 +235,8 @@ function requestFamilies(
       type: "summary",
       help: "Latency of the client requests that this node coordinated.",
       samples: byOperation.flatMap(({ operation, histograms }) =>
-        quantiles({ operation }, spreadOf(histograms), MICROS_PER_SECOND),
+        summary({ operation }, histograms, MICROS_PER_SECOND),
       ),
-      counts: byOperation.map(({ operation, histograms }) => ({
-        labels: { operation },
-        value: histograms.reduce((sum, { count }) => sum + count, 0),
-      })),
     },
     {
       name: "cassandra_client_request_timeouts_total",
@@ -329,7 +324,7 @@ function tableFamilies(
   const spreads = (of: "rows" | "tombstones" | "sstables"): Iterable<Sample> =>
     lazySamples(labelled, ({ table, labels }) => {
       const tableStats = local.of(table.id)
-      return tableStats === null ? [] : quantiles(labels, spreadOf([tableStats[of]]), 1)
+      return tableStats === null ? [] : summary(labels, [tableStats[of]], 1)
     })
   return [
     {
@@ -342,13 +337,13 @@ function tableFamilies(
       name: "cassandra_table_operation_latency_seconds",
       type: "summary",
       help: "Latency of local reads and writes of the table.",
-      ...tableLatencies(labelled, (id) => local.of(id)?.latencies),
+      samples: tableLatencies(labelled, (id) => local.of(id)?.latencies),
     },
     {
       name: "cassandra_table_coordinator_latency_seconds",
       type: "summary",
       help: "Latency of the client requests that this node coordinated.",
-      ...tableLatencies(labelled, (id) => requests().of(id)),
+      samples: tableLatencies(labelled, (id) => requests().of(id)),
     },
     ...tableGauges(labelled, storage),
     {
@@ -375,19 +370,14 @@ function tableFamilies(
 function tableLatencies(
   labelled: readonly LabelledTable[],
   of: (id: number) => OperationHistograms | null | undefined,
-): Pick<Family, "samples" | "counts"> {
+): Iterable<Sample> {
   const histograms = labelled.flatMap(({ table, labels }) =>
     OPERATIONS.flatMap(([operation, index]) => {
       const histogram = of(table.id)?.[index]
       return histogram === undefined || histogram.count === 0 ? [] : [{ labels: { ...labels, operation }, histogram }]
     }),
   )
-  return {
-    samples: lazySamples(histograms, ({ labels, histogram }) =>
-      quantiles(labels, spreadOf([histogram]), MICROS_PER_SECOND),
-    ),
-    counts: histograms.map(({ labels, histogram }) => ({ labels, value: histogram.count })),
-  }
+  return lazySamples(histograms, ({ labels, histogram }) => summary(labels, [histogram], MICROS_PER_SECOND))
 }
 
 function tableGauges(labelled: readonly LabelledTable[], storage: NodeActivity["storage"]): Family[] {

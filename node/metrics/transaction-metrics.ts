@@ -1,7 +1,6 @@
 // The metrics of the transactions that this node coordinates.
-import { spreadOf } from "../../coordinator/requests/latency-histogram.ts"
 import type { SystemSource } from "../system-tables/system-source.ts"
-import { type Family, quantiles } from "./exposition.ts"
+import { type Family, summary } from "./exposition.ts"
 
 export function transactionFamilies(system: SystemSource): Family[] {
   const transactions = system.transactions?.()
@@ -39,8 +38,7 @@ export function transactionFamilies(system: SystemSource): Family[] {
       name: "belvedere_transaction_latency_seconds",
       type: "summary",
       help: "Latency of transactions, including waits and restarts.",
-      samples: quantiles({}, spreadOf([latency]), 1e6),
-      counts: [{ labels: {}, value: latency.count }],
+      samples: summary({}, [latency], 1e6),
     },
   ]
 }
