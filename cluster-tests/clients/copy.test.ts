@@ -116,6 +116,10 @@ test.each([
   [String.raw`1,a\,b,😀\\😀`, "", "a,b", "😀\\😀"],
   [String.raw`1,C:\x,\😀`, String.raw`ESCAPE = '\'`, "C:x", "😀"],
   [String.raw`1,a\\b,"\r"`.replace("\\r", "\r"), `ESCAPE = '"'`, "a\\\\b", "\r"],
+  [String.raw`1,{"a":"say \"hi\""},["C:\\x"]`, "", String.raw`{"a":"say \"hi\""}`, String.raw`["C:\\x"]`],
+  [String.raw`1|[1, "\"\n"]|"say \"hi\""`, "", String.raw`[1, "\"\n"]`, 'say "hi"'],
+  [String.raw`1,{\"a\":\"\\\\\"},["\\"x"]`, "", String.raw`{"a":"\\"}`, String.raw`["\"x"]`],
+  [String.raw`1,["\\\\"],b`, "QUOTE = '~'", String.raw`["\\"]`, "b"],
 ])("backslashes and quotes in %s", async (line, options, a, b) => {
   expect(await load("t", `${line}\r\n`, options)).toMatchObject({ ok: true })
   expect(await take("t")).toEqual([[1, a, b]])
@@ -356,4 +360,29 @@ test("a row that a terminal sent in another encoding is rejected", async () => {
   const { errors } = await copy("COPY t FROM STDIN", { isTerminal: true, readLine: async () => lines.shift() ?? null })
   expect(await take("t")).toEqual([[2, "tea", null]])
   expect(errors).toMatch(/<stdin>:1: .*UTF-8/)
+})
+
+test("a number that is unlikely to be milliseconds gets one warning for its column", async () => {
+  await connection.query("CREATE TABLE ks.times (k int PRIMARY KEY, at timestamp, seen list<timestamp>)")
+  const warnings = async (content: string, options = "") => {
+    const { ok, out } = await load("times", content, options)
+    expect(ok).toBe(true)
+    return out.match(/rows\.csv:\d+: column \w+ has the number \d+/g)
+  }
+  expect(await warnings("1,1709510400000,[0]\n2,1970-01-02,\n")).toBeNull()
+  expect(await warnings("1,1709510400,\n", "DATETIMEFORMAT = '%s'")).toBeNull()
+  expect(await warnings("1,,\n2,20240304,\n3,1709510400,[1709510400000000]\n")).toEqual([
+    "rows.csv:2: column at has the number 20240304",
+    "rows.csv:3: column seen has the number 1709510400000000",
+  ])
+  expect(await take("times", "k, at")).toContainEqual([2, "1970-01-01 05:37:20.304Z"])
+})
+
+test("ESCAPEFORMULAS keeps text from becoming a formula, and leaves numbers alone", async () => {
+  await connection.query('CREATE TABLE ks.sheet (k int PRIMARY KEY, "=a" text, b text, c text)')
+  await connection.query(`INSERT INTO ks.sheet (k, "=a", b, c) VALUES (-1, '=1+1', 'x",=2', ' -3')`)
+  const exported = (options: string) => copy(`COPY sheet TO STDOUT WITH HEADER = true ${options}`)
+  expect((await exported("")).out).toBe('k,=a,b,c\r\n-1,=1+1,"x\\",=2", -3\r\n')
+  expect((await exported("AND ESCAPEFORMULAS = true")).out).toBe(`k,'=a,b,c\r\n-1,'=1+1,"x"",=2",' -3\r\n`)
+  expect((await exported("AND ESCAPEFORMULAS = true AND ESCAPE = '~'")).errors).toContain("ESCAPE must equal QUOTE")
 })

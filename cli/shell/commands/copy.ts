@@ -14,6 +14,7 @@ export const COPY: Command = {
     "FROM: SKIPROWS SKIPCOLS MAXROWS TTL ERRFILE MAXPARSEERRORS MAXINSERTERRORS INGESTRATE MAXBATCHSIZE",
     "      MAXINFLIGHTMESSAGES REQUESTTIMEOUT",
     "TO:   BEGINTOKEN ENDTOKEN MAXOUTPUTSIZE FLOATPRECISION DOUBLEPRECISION PAGESIZE PAGETIMEOUT",
+    "      ESCAPEFORMULAS (keeps a spreadsheet from evaluating text such as =1+1 as a formula)",
   ].join("\n  "),
   usesFiles: true,
   async run({ session, input, statement, fail }) {

@@ -37,6 +37,7 @@ export class CsvImport {
   readonly #progress: Progress
   readonly #rejects: RejectsFile
   readonly #failed = { parse: 0, insert: 0, uncertain: 0, unsaved: 0 }
+  readonly #warnedColumns = new Set<string>()
   #imported = 0
   #stopReason: string | null = null
 
@@ -149,6 +150,12 @@ export class CsvImport {
       return this.#count(1)
     }
     const { plan, staticPlan, layout } = target
+    for (const { column, message } of layout.warnings) {
+      if (this.#warnedColumns.has(column)) continue
+      this.#warnedColumns.add(column)
+      this.#progress.erase()
+      this.#context.print(`Warning: ${target.source}:${record.line}: column ${column} ${message}`)
+    }
     this.#writer.add(staticPlan !== null && layout.isStaticRow(values) ? staticPlan : plan, values, target, record)
   }
 

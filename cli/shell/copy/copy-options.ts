@@ -11,7 +11,7 @@ const EFFECTIVE = {
   from:
     `${SHARED} maxrows skiprows skipcols maxparseerrors maxinserterrors errfile ttl ingestrate maxbatchsize ` +
     "maxinflightmessages requesttimeout",
-  to: `${SHARED} pagesize pagetimeout begintoken endtoken maxoutputsize floatprecision doubleprecision`,
+  to: `${SHARED} pagesize pagetimeout begintoken endtoken maxoutputsize floatprecision doubleprecision escapeformulas`,
 }
 /** These tune cqlsh's worker processes. */
 const TUNING =
@@ -45,7 +45,11 @@ export function resolveOptions(
   if (decimalSeparator === thousandsSeparator) throw new CopyError("DECIMALSEP must differ from THOUSANDSSEP")
   if (booleans.length !== 2 || booleans.includes("") || booleans[0]?.toLowerCase() === booleans[1]?.toLowerCase())
     throw new CopyError(`Invalid boolean styles '${given.get("boolstyle")}': expected two words, such as 'yes,no'`)
-  return resolved
+  if (direction === "from" || !resolved.escapesFormulas) return resolved
+  // A spreadsheet would end a field at a quote after a backslash, and the rest of the field could be a formula.
+  if ((escape ?? quote) !== quote)
+    throw new CopyError("With ESCAPEFORMULAS, ESCAPE must equal QUOTE, because spreadsheets expect doubled quotes")
+  return { ...resolved, escape: quote }
 }
 
 function readOptions(given: ReadonlyMap<string, string>, withoutEffect: readonly string[]) {
@@ -60,6 +64,8 @@ function readOptions(given: ReadonlyMap<string, string>, withoutEffect: readonly
   }
   const character = (name: string): string | null =>
     matching(name, /^(?:[^\r\n]|\\t)$/, "one character")?.replace("\\t", "\t") ?? null
+  const flag = (name: string): boolean =>
+    /^(?:true|yes|on|1)$/i.test(matching(name, /^(?:true|false|yes|no|on|off|1|0|)$/i, "true or false") ?? "")
   const positive = (name: string): number | null => number(name, /^0*[1-9]\d{0,8}$/, "a positive integer")
   const digits = (name: string): number | null => number(name, /^\d{1,2}$/, "an integer from 0 to 99")
   /** A negative value means the same as none. */
@@ -77,9 +83,8 @@ function readOptions(given: ReadonlyMap<string, string>, withoutEffect: readonly
     delimiter: character("delimiter"),
     quote: character("quote") ?? '"',
     escape: character("escape"),
-    hasHeader: /^(?:true|yes|on|1)$/i.test(
-      matching("header", /^(?:true|false|yes|no|on|off|1|0|)$/i, "true or false") ?? "",
-    ),
+    hasHeader: flag("header"),
+    escapesFormulas: flag("escapeformulas"),
     nullText: given.get("null") ?? "",
     encoding: given.get("encoding") ?? null,
     timestampFormat: given.get("datetimeformat") || null,

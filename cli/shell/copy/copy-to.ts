@@ -1,4 +1,5 @@
 // COPY TO. It pages through the table in token order, and fetches the next page while it formats the current one.
+import { numericName } from "../../../cql/values/numbers.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import type { Result } from "../../client/response.ts"
 import { type DisplayOptions, EXPORT_DISPLAY } from "../display/display-options.ts"
@@ -28,10 +29,12 @@ export async function copyTo(
   const printers = names.map((name) => {
     const column = table.columns.get(name)
     if (column === undefined) throw new CopyError(`Invalid column name ${name}`)
-    return new ValuePrinter(column.type, display)
+    const printer = new ValuePrinter(column.type, display)
+    const isEscaped = options.escapesFormulas && numericName(column.type) === null
+    return (value: Buffer): string => (isEscaped ? withoutFormula(printer.print(value)) : printer.print(value))
   })
   const formatRecord = recordFormatter(options)
-  const header = options.hasHeader ? formatRecord(names) : ""
+  const header = options.hasHeader ? formatRecord(options.escapesFormulas ? names.map(withoutFormula) : names) : ""
   const encoding = options.encoding ?? context.encoding
   const files = path === null ? null : new ExportFiles(expandHome(path), header, options.maxRowsPerFile, encoding)
   const printLines = (text: string): void => void (text === "" || context.print(text.slice(0, -1)))
@@ -41,7 +44,7 @@ export async function copyTo(
   else context.print(`\nStarting copy of ${table.keyspace}.${table.name} with columns [${names.join(", ")}].`)
   let likeNull = 0
   const formatField = (value: Buffer | null, index: number): string => {
-    const text = value === null ? null : (printers[index] as ValuePrinter).print(value)
+    const text = value === null ? null : (printers[index] as (value: Buffer) => string)(value)
     if (text === options.nullText) likeNull++
     return text ?? options.nullText
   }
@@ -71,6 +74,11 @@ export async function copyTo(
     )
   if (files.leftover !== null) context.print(`${files.leftover} is not part of this export, and was left as it is.`)
   context.print(`${progress.rows} rows exported to ${files.count} files in ${progress.elapsedText}.`)
+}
+
+/** Puts an apostrophe before text that a spreadsheet would evaluate. */
+function withoutFormula(text: string): string {
+  return /^\s*[=+@-]/.test(text) ? `'${text}` : text
 }
 
 /** cqlsh rounds floating-point numbers by default. This does so only if an option asks for it. */

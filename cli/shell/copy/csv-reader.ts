@@ -18,7 +18,10 @@ export interface Dialect {
   /** "\n" also accepts CRLF. */
   readonly newline: "\n" | "\r"
   readonly escape: string | null
-  /** If false, the escape character is ordinary text unless it precedes itself, a quote or a delimiter. */
+  /**
+   * If false, the escape character is ordinary text unless it precedes itself, a quote or a delimiter. It is also text
+   * in an unquoted field that is valid JSON, because a writer that uses escapes would have escaped that field's quotes.
+   */
   readonly escapesAll: boolean
 }
 
@@ -94,17 +97,37 @@ export class CsvReader {
   }
 
   #mask(text: string): string {
-    const { escape, escapesAll } = this.dialect
+    const { escape, escapesAll, quote, delimiter } = this.dialect
     if (escape === null || !text.includes(escape)) return text
     const specials = this.#specials()
     const escaped = escapesAll ? "[^]" : `[${inPattern(specials.slice(0, 3).join(""))}]`
-    return text.replace(new RegExp(`${inPattern(escape)}(${escaped})`, "g"), (_, character: string) => {
-      const index = specials.indexOf(character)
-      return String.fromCharCode(FIRST_MASK, index === -1 ? character.charCodeAt(0) : FIRST_MASK + 1 + index)
-    })
+    const sequences = new RegExp(`${inPattern(escape)}(${escaped})`, "g")
+    const mask = (part: string): string =>
+      part.replace(sequences, (_, character: string) => {
+        const index = specials.indexOf(character)
+        return String.fromCharCode(FIRST_MASK, index === -1 ? character.charCodeAt(0) : FIRST_MASK + 1 + index)
+      })
+    if (escapesAll || quote !== '"') return mask(text)
+    const inField = `[^${inPattern(delimiter)}\\r\\n]`
+    const bracketedField = new RegExp(`(?<!${inField})( *[[{]${inField}*[\\]}])(?!${inField})`)
+    return text
+      .split(bracketedField)
+      .map((part, index) => (!part.includes(escape) || (index % 2 === 1 && isJson(part)) ? part : mask(part)))
+      .join("")
   }
 
   #specials(): string[] {
     return [this.dialect.escape ?? "", this.dialect.quote, this.dialect.delimiter, "\n", "\r"]
+  }
+}
+
+function isJson(text: string): boolean {
+  // This rules out cqlsh's fields without the cost of an exception.
+  if (!/[^\\]"/.test(text)) return false
+  try {
+    JSON.parse(text)
+    return true
+  } catch {
+    return false
   }
 }

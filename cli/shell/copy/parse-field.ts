@@ -7,15 +7,14 @@ import { packCollection, sortedElements } from "../../../data/types/collections.
 import { packMap, packVector } from "../../../data/types/pack-values.ts"
 import { packTuple } from "../../../data/types/tuples.ts"
 import { compareValues } from "../../../data/types/type-operations.ts"
-import type { CopyOptions } from "./copy-options.ts"
-import { type ValueParser, fail, isText, scalarParser } from "./parse-scalar.ts"
+import { type ParseOptions, type ValueParser, fail, isText, scalarParser } from "./parse-scalar.ts"
 
 export type FieldParser = (text: string) => Buffer | null
 
 const CLOSING: Readonly<Record<string, string>> = { "[": "]", "{": "}", "(": ")" }
 
 /** The parser throws an Error that says what is wrong with the text. */
-export function fieldParser(type: CqlType, options: CopyOptions): FieldParser {
+export function fieldParser(type: CqlType, options: ParseOptions): FieldParser {
   const parse = valueParser(type, options)
   const { nullText } = options
   if (isText(type)) return (text) => (text === nullText ? null : parse(text))
@@ -25,7 +24,7 @@ export function fieldParser(type: CqlType, options: CopyOptions): FieldParser {
   }
 }
 
-function valueParser(type: CqlType, options: CopyOptions): ValueParser {
+function valueParser(type: CqlType, options: ParseOptions): ValueParser {
   switch (type.kind) {
     case "native":
       return scalarParser(type, options)
@@ -80,7 +79,7 @@ function valueParser(type: CqlType, options: CopyOptions): ValueParser {
   }
 }
 
-function nullableParser(type: CqlType, options: CopyOptions): FieldParser {
+function nullableParser(type: CqlType, options: ParseOptions): FieldParser {
   const parse = valueParser(type, options)
   // cqlsh writes a null element of a tuple as None.
   const nulls = ["", options.nullText, "null", "NULL", "None"]
@@ -91,14 +90,14 @@ function nullableParser(type: CqlType, options: CopyOptions): FieldParser {
   }
 }
 
-function requiredParser(type: CqlType, options: CopyOptions): ValueParser {
+function requiredParser(type: CqlType, options: ParseOptions): ValueParser {
   const parse = valueParser(type, options)
   if (isText(type)) return (text) => parse(unquote(text))
   return (text) => parse(unquote(text).trim() || fail("Empty values are not allowed"))
 }
 
 /** Returns the trimmed texts between the outermost brackets. `types` are the types that they can have. */
-function elementsOf(text: string, types: readonly CqlType[], options: CopyOptions): string[] {
+function elementsOf(text: string, types: readonly CqlType[], options: ParseOptions): string[] {
   if (CLOSING[text.charAt(0)] !== text.at(-1)) fail("expected a value in matching brackets, such as [1, 2]")
   const inner = text.slice(1, -1)
   if (inner.trim() === "") return []

@@ -10,6 +10,10 @@ import { timestampParser } from "./parse-timestamp.ts"
 
 /** Throws an Error that says what is wrong with the text. */
 export type ValueParser = (text: string) => Buffer
+export interface ParseOptions extends CopyOptions {
+  /** Reports a value that is accepted but probably misread. The message continues "column NAME". */
+  readonly warn: (message: string) => void
+}
 type NativeType = Extract<CqlType, { kind: "native" }>
 
 /** The days since 1970 of the years 1 and 9999. cqlsh writes dates outside them as a number of days. */
@@ -21,7 +25,7 @@ export function isText(type: CqlType): boolean {
 }
 
 /** REQUIRES: unless the type is text, the parser's argument is trimmed and not empty. */
-export function scalarParser(type: NativeType, options: CopyOptions): ValueParser {
+export function scalarParser(type: NativeType, options: ParseOptions): ValueParser {
   const general: ValueParser = (text) => valueOfText(type, text, () => Date.now() * 1000)
   switch (type.name) {
     case "text":
@@ -51,7 +55,7 @@ export function scalarParser(type: NativeType, options: CopyOptions): ValueParse
         return type.name === "uuid" || hex[12] === "1" ? Buffer.from(hex, "hex") : fail("expected a version 1 UUID")
       }
     case "timestamp": {
-      const parse = timestampParser(options.timestampFormat)
+      const parse = timestampParser(options.timestampFormat, options.warn)
       const expected = `expected ${options.timestampFormat ?? "yyyy-mm-dd hh:mm:ss"}; DATETIMEFORMAT sets another format`
       return (text) => {
         const bytes = Buffer.allocUnsafe(8)

@@ -7,6 +7,8 @@ import { inPattern } from "./csv-writer.ts"
 
 const MS_PER_DAY = 86_400_000
 const EXPORTED = /^[1-9]\d{3}-\d\d-\d\d (?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d\.\d{3}\+0000$/
+/** Zero, or between about 3 and 300 years from 1970. */
+const LIKELY_MILLISECONDS = /^(?:0|-?\d{12,13})$/
 const MONTHS = "january february march april may june july august september october november december".split(" ")
 const MONTH_NAME = `${MONTHS.join("|")}|${MONTHS.map((name) => name.slice(0, 3)).join("|")}`
 const SHORTHANDS: Readonly<Record<string, string>> = {
@@ -41,9 +43,24 @@ const DIRECTIVES = {
 type Letter = keyof typeof DIRECTIVES
 type Parts = { [letter in Letter]?: string | undefined }
 
-/** The function returns milliseconds since 1970, or null. Throws CopyError if the format cannot be used for parsing. */
-export function timestampParser(format: string | null): (text: string) => bigint | null {
-  if (format === null) return standardTimestamp
+/**
+ * The function returns milliseconds since 1970, or null. It calls `warn` for a number that probably has another unit.
+ * Throws CopyError if the format cannot be used for parsing.
+ */
+export function timestampParser(
+  format: string | null,
+  warn: (message: string) => void,
+): (text: string) => bigint | null {
+  const withoutFormat = (text: string): bigint | null => {
+    if (!/^-?\d{1,19}$/.test(text)) return standardTimestamp(text)
+    if (!LIKELY_MILLISECONDS.test(text))
+      warn(
+        `has the number ${text}, which is read as milliseconds since 1970. If that is wrong, set DATETIMEFORMAT, ` +
+          "such as '%s' for seconds or '%Y%m%d' for 20240304.",
+      )
+    return BigInt(text)
+  }
+  if (format === null) return withoutFormat
   const letters: Letter[] = []
   const source = format
     .replace(/%./g, (directive) => SHORTHANDS[directive] ?? directive)
@@ -57,7 +74,7 @@ export function timestampParser(format: string | null): (text: string) => bigint
   const pattern = new RegExp(`^${source}$`, "i")
   return (text) => {
     const match = pattern.exec(text)
-    if (match === null) return standardTimestamp(text)
+    if (match === null) return withoutFormat(text)
     const parts: Parts = {}
     letters.forEach((letter, index) => (parts[letter] = match[index + 1]?.toLowerCase()))
     return timestampOf(parts)
@@ -72,7 +89,6 @@ function standardTimestamp(text: string): bigint | null {
     const ms = ((pair(11) * 60 + pair(14)) * 60 + pair(17)) * 1000 + pair(20) * 10 + text.charCodeAt(22) - 48
     return days === null ? null : BigInt(days * MS_PER_DAY + ms)
   }
-  if (/^-?\d{1,19}$/.test(text)) return BigInt(text)
   // CQL would move February 30 to the end of the month, and read 01-02-03 as a date in the year 1. cqlsh writes years
   // below 1000 without leading zeros, but always with a fraction and a zone.
   const date = /^(\d+)-(\d+)-(\d+)/.exec(text)

@@ -21,6 +21,8 @@ export class RowLayout {
   readonly names: readonly string[]
   /** The columns to write, in the order of the values that `convert` returns. */
   readonly columns: readonly Column[]
+  /** Values of the last converted record that were probably misread. */
+  readonly warnings: { readonly column: string; readonly message: string }[] = []
   readonly #table: CopyTable
   readonly #options: CopyOptions
   readonly #targets: readonly Target[]
@@ -37,7 +39,9 @@ export class RowLayout {
       const column = table.columns.get(name)
       if (column === undefined) throw new CopyError(`Invalid column name ${name}`)
       if (names.indexOf(name) !== index) throw new CopyError(`Column ${name} is listed twice`)
-      return [{ index, column, isKey: table.primaryKey.includes(name), parse: fieldParser(column.type, options) }]
+      const warn = (message: string): void => void this.warnings.push({ column: name, message })
+      const parse = fieldParser(column.type, { ...options, warn })
+      return [{ index, column, isKey: table.primaryKey.includes(name), parse }]
     })
     this.columns = this.#targets.map(({ column }) => column)
     const missing = table.primaryKey.find((key) => !this.columns.some(({ name }) => name === key))
@@ -48,6 +52,7 @@ export class RowLayout {
   convert(fields: readonly string[]): (Buffer | null)[] {
     if (fields.length !== this.names.length) fail(`Invalid row length ${fields.length} should be ${this.names.length}`)
     for (const index of this.#unnamed) if (fields[index]?.trim() !== "") fail(`Field ${index + 1} has no column name`)
+    this.warnings.length = 0
     let nullKey: string | null = null
     const values = this.#targets.map(({ index, column, isKey, parse }) => {
       const text = fields[index] as string
