@@ -6,14 +6,20 @@ import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { withConfig } from "../options/config-file.ts"
 import type { StartOptions } from "./start-options.ts"
 
-/** Returns the additional arguments of every node, including --dialect if it is needed. */
-export async function argumentsWithDialect(directory: string, options: StartOptions): Promise<readonly string[]> {
+/** Returns the additional arguments of every node, including --dialect if it is needed. Prints a dialect that it reuses. */
+export async function argumentsWithDialect(
+  directory: string,
+  options: StartOptions,
+  print: (line: string) => void,
+): Promise<readonly string[]> {
   const { dialect, nodeArguments } = options
   if (dialect !== undefined) return ["--dialect", dialect, ...nodeArguments]
   const last = lastDialect(directory)
   if (last === DEFAULT_DIALECT.name) return nodeArguments
-  const isNamed = (await withConfig(["", "", "node", ...nodeArguments])).includes("--dialect")
-  return isNamed ? nodeArguments : ["--dialect", last, ...nodeArguments]
+  const given = await withConfig(["", "", "node", ...nodeArguments])
+  if (given.some((arg) => /^--dialect(=|$)/.test(arg))) return nodeArguments
+  print(`Using the dialect ${last}, which this cluster last ran. --dialect chooses another.`)
+  return ["--dialect", last, ...nodeArguments]
 }
 
 /** Returns the dialect that most nodes have recorded. */

@@ -73,7 +73,7 @@ async function runCluster(options: StartOptions, stopRequest?: Promise<unknown>)
   const cluster = await LocalCluster.create({
     ...options,
     layout,
-    nodeArguments: [...semantics, ...(await argumentsWithDialect(directory, options))],
+    nodeArguments: [...semantics, ...(await argumentsWithDialect(directory, options, print))],
     directory,
     // Print the errors of running nodes, which the user would otherwise not see. The errors of a node that fails to
     // start are printed with its last lines by reportEnd.

@@ -107,14 +107,16 @@ function info(parts: ReportParts): Report {
   const { system, storage, clock, controls } = parts
   const snapshot = system.snapshot()
   const node = snapshot.nodes.get(system.self)
-  const sstables = storedTablesOf([...snapshot.schema.keyspaces.values()]).flatMap(({ id }) => storage.sstableStats(id))
+  const tables = storedTablesOf([...snapshot.schema.keyspaces.values()])
+  const sstables = tables.flatMap(({ id }) => storage.sstableStats(id))
+  const memtableBytes = tables.reduce((sum, { id }) => sum + system.stats(id).memtableBytes, 0)
   const memory = process.memoryUsage()
   return {
     hostId: node?.hostId ?? null,
     isGossipActive: controls.isGossipActive(),
     isNativeActive: controls.isBinaryOpen(),
-    loadBytes: sstables.reduce((sum, { bytes }) => sum + bytes, 0),
-    plainBytes: sstables.reduce((sum, { plainBytes }) => sum + plainBytes, 0),
+    loadBytes: sstables.reduce((sum, { bytes }) => sum + bytes, memtableBytes),
+    plainBytes: sstables.reduce((sum, { plainBytes }) => sum + plainBytes, memtableBytes),
     generation: system.generation,
     uptimeSeconds: Math.floor(clock.nowMicros() / 1e6) - system.generation,
     heapMebibytes: memory.heapUsed / BYTES_PER_MEBIBYTE,

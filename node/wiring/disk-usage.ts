@@ -5,19 +5,23 @@ import type { LocalStore } from "../../data/local-store.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { Base } from "./base.ts"
 
-/** Returns the node's load: the total size of all tables' files. It does no disk I/O. */
+/** Returns the node's load: the total size of all tables' files and memtables. It does no disk I/O. */
 export function loadBytes(metadata: MetadataService, store: LocalStore): number {
-  let bytes = 0
-  for (const table of storedTables(metadata.current())) bytes += store.stats(table.id).diskBytes
-  return bytes
+  const { sstableBytes, memtableBytes } = tableBytes(metadata, store)
+  return sstableBytes + memtableBytes
 }
 
 /** Throws DiskError. */
 export function diskSpaceOf({ ports, config }: Base, metadata: MetadataService, store: LocalStore): DiskSpace {
-  const memtableBytes = storedTables(metadata.current()).reduce((sum, { id }) => sum + store.stats(id).memtableBytes, 0)
-  return {
-    sstableBytes: loadBytes(metadata, store),
-    memtableBytes,
-    freeBytes: ports.disk.freeBytes(`${config.dataDirectory}/data`),
+  return { ...tableBytes(metadata, store), freeBytes: ports.disk.freeBytes(`${config.dataDirectory}/data`) }
+}
+
+function tableBytes(metadata: MetadataService, store: LocalStore): Omit<DiskSpace, "freeBytes"> {
+  const total = { sstableBytes: 0, memtableBytes: 0 }
+  for (const table of storedTables(metadata.current())) {
+    const { diskBytes, memtableBytes } = store.stats(table.id)
+    total.sstableBytes += diskBytes
+    total.memtableBytes += memtableBytes
   }
+  return total
 }
