@@ -4,6 +4,6 @@ import { typeDocument } from "./typed-document.ts"
 
 beforeAll(async () => void (await installPython()), 300_000)
 
-test("every command prints what docs/guides/break-it.md shows", async () => {
-  expect(await typeDocument("docs/guides/break-it.md")).toBeGreaterThan(20)
+test("the first guide and the tour of failures can be followed in sequence", async () => {
+  expect(await typeDocument("docs/guides/getting-started.md", "docs/guides/break-it.md")).toBeGreaterThan(35)
 }, 300_000)

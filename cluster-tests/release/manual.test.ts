@@ -14,7 +14,6 @@ import { temporaryDirectory } from "../processes/launcher.ts"
 
 const ROOT = resolve(import.meta.dirname, "../..")
 const PAGES = [
-  "guides/getting-started",
   "guides/coming-from-cassandra",
   "operations/deployment",
   "operations/backup",
@@ -35,10 +34,7 @@ test.each(PAGES)(
     let nodes: Foreground | null = null
     for (const [, language, block = ""] of blocks) {
       if (language === "js") writeFileSync(`${cwd}/example.mjs`, block)
-      // Skip `npm ci`, because this checkout is already installed.
-      for (const command of language === "js"
-        ? ["node example.mjs"]
-        : block.replace("npm ci && ", "").split(/(?<!\\)\n/)) {
+      for (const command of language === "js" ? ["node example.mjs"] : block.split(/(?<!\\)\n/)) {
         if (/npm (start|run node) /.test(command)) {
           await nodes?.stop()
           nodes = await inForeground("sh", ["-c", command], /Cluster is ready|Startup complete/, { cwd })
