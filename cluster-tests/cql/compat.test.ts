@@ -1,12 +1,13 @@
-// Checks that COMPAT.md and the golden files name the same differences from Cassandra, and that the tests it cites
-// exist.
+// Checks that the manual and the golden files name the same differences from Cassandra, and that the tests which
+// COMPAT.md cites exist.
 import { existsSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, test } from "vitest"
 import { goldenFiles } from "./golden-file.ts"
 
 const ROOT = join(import.meta.dirname, "../..")
-const [features = "", differences = ""] = readFileSync(join(ROOT, "COMPAT.md"), "utf8").split("\n## Differences\n")
+const features = readFileSync(join(ROOT, "COMPAT.md"), "utf8")
+const differences = readFileSync(join(ROOT, "docs/reference/differences.md"), "utf8")
 /** Warnings that the oracle omits from every result, so that no golden file shows them. */
 const EVERYWHERE = ["no-use-warning", "no-view-warning"]
 
@@ -19,7 +20,7 @@ function rows(table: string): string[][] {
 }
 const quoted = (text: string): string[] => [...text.matchAll(/`([^`]+)`/g)].map((match) => match[1] as string)
 
-const listed = rows(differences).map(([name = ""]) => quoted(name)[0] as string)
+const listed = rows(differences).flatMap(([name = ""]) => quoted(name))
 const used = new Set(
   goldenFiles().flatMap(({ cases }) =>
     cases
@@ -28,7 +29,7 @@ const used = new Set(
   ),
 )
 
-test("COMPAT.md lists exactly the differences that the golden files use", () => {
+test("the manual lists exactly the differences that the golden files use", () => {
   expect([...used, ...EVERYWHERE].toSorted()).toEqual(listed.toSorted())
 })
 

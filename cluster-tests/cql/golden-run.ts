@@ -13,7 +13,7 @@
 //
 // In input, $(x*65536) expands to that many x. In output, runs of 10,000 or more x are abbreviated in the same way.
 //
-// `differs=ID` marks a case to which Cassandra responds differently; the line with that ID in COMPAT.md explains why.
+// `differs=ID` marks a case to which Cassandra responds differently; the line with that ID in differences.md explains why.
 // `apart=ID` does the same for a case that is not run against Cassandra, because it would harm the server or its output
 // is not reproducible.
 import { CONSISTENCY } from "../../cql/errors.ts"

@@ -14,7 +14,7 @@ const TIME_LIMITS: Readonly<Record<string, string>> = {
 
 /**
  * Whether the column may get a constraint. A comparison avoids those that Cassandra mishandles (`unchecked-constraints`
- * and `quoted-constraints` in COMPAT.md), because a write that only one server accepts ends the world.
+ * and `quoted-constraints` in differences.md), because a write that only one server accepts ends the world.
  */
 export function canConstrain({ profile }: Choices, column: Column): boolean {
   if (!profile.isComparable) return true

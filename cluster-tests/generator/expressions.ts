@@ -232,7 +232,7 @@ export class Expressions {
     const first = this.#operand(depth, aggregates)
     const kept = { isDeterministic: first.isDeterministic, isAggregate: first.isAggregate }
     // Avoid sets of a descending column when comparing servers. After one such set, Cassandra sorts all sets of that
-    // type backwards, even in later worlds (`remembered-orders` in COMPAT.md).
+    // type backwards, even in later worlds (`remembered-orders` in differences.md).
     const isDescending =
       this.#table?.columns.some((column) => column.reversed && first.fragment.includes(nameOf(column))) === true
     const kind = choices.one(["list", isDescending && choices.profile.isComparable ? "list" : "set", "tuple"] as const)

@@ -1,7 +1,7 @@
 // Normalises responses before they are compared, by removing accidental differences and the warnings that Belvedere
 // deliberately omits.
 
-/** Cassandra warnings that Belvedere deliberately omits. See `no-view-warning` and `no-use-warning` in COMPAT.md. */
+/** Cassandra warnings that Belvedere deliberately omits. See `no-view-warning` and `no-use-warning` in differences.md. */
 const LEFT_OUT = /^warning: (Materialized views are experimental|`USE <keyspace>` with prepared statements)/
 
 export function withoutWarnings(lines: readonly string[]): string[] {

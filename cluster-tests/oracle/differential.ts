@@ -1,5 +1,5 @@
 // Differential testing of generated statements. It replays a transcript of Cassandra's responses (transcript.ts)
-// against Belvedere. A difference that COMPAT.md names is only counted. Any other is a finding, and is shrunk to the
+// against Belvedere. A difference that differences.md names is only counted. Any other is a finding, and is shrunk to the
 // few steps that reproduce it.
 import type { DialectName } from "../../data/dialect.ts"
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
@@ -34,11 +34,11 @@ export interface DifferentialOptions {
   /** A directory in which transcripts are cached, or null for no cache. */
   readonly directory: string | null
   readonly onFind?: (find: Finding) => void
-  /** Receives each world's transcript, cut off before the first difference that COMPAT.md does not name. */
+  /** Receives each world's transcript, cut off before the first difference that differences.md does not name. */
   readonly onWorld?: (seed: number, transcript: readonly TranscriptEntry[]) => void
 }
 
-/** A difference that COMPAT.md does not name, with the steps that lead to it. */
+/** A difference that differences.md does not name, with the steps that lead to it. */
 export interface Finding {
   readonly seed: number
   readonly kind: string
@@ -54,7 +54,7 @@ export interface Tally {
   worlds: number
   /** The worlds that ended early because the servers' data had diverged. */
   parted: number
-  /** Counts of intentional differences, by their name in COMPAT.md. */
+  /** Counts of intentional differences, by their name in differences.md. */
   readonly named: Map<string, number>
   /** Counts of unexpected differences, by kind. */
   readonly found: Map<string, number>

@@ -4,7 +4,7 @@
 //     [--keep DIRECTORY] [--quick] [--record]
 //
 // Prints each kind of unexpected difference with the few statements that reproduce it, and counts the differences that
-// COMPAT.md names. Exits with 1 if there is an unexpected difference. CASSANDRA_VERSION chooses the server, and with
+// differences.md names. Exits with 1 if there is an unexpected difference. CASSANDRA_VERSION chooses the server, and with
 // it the dialect.
 //
 //   --nodes   the number of Belvedere nodes; with several, each SELECT runs with several page sizes
@@ -71,7 +71,7 @@ try {
   )
   if (DIALECTS[ORACLE_DIALECT].reportsCassandra6) console.log(String(tally.features))
   console.log(
-    `named in COMPAT.md:\n${byCount(tally.named)}unexpected differences, ${tally.found.size} kinds:\n${byCount(tally.found)}`,
+    `named in differences.md:\n${byCount(tally.named)}unexpected differences, ${tally.found.size} kinds:\n${byCount(tally.found)}`,
   )
   if (values.record) writeRecording(worlds, ORACLE_DIALECT)
   process.exitCode = tally.found.size === 0 ? 0 : 1

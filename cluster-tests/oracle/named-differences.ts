@@ -1,5 +1,5 @@
 // Recognises the intentional differences from Cassandra that generated statements can hit. Each rule is named after an
-// entry in COMPAT.md, and identifies it from the two responses. Rules are kept as narrow as possible, because only a
+// entry in differences.md, and identifies it from the two responses. Rules are kept as narrow as possible, because only a
 // difference that matches no rule fails the run.
 //
 // The patterns rely on the generator's name prefixes: t for tables, w for views, u for user types, k for partition key
@@ -165,7 +165,7 @@ const RULES: Readonly<Record<string, Rule>> = {
 export const NAMES: readonly string[] = Object.keys({ ...RULES, ...CASSANDRA_6_RULES, ...QUERY_6_RULES, ...CELL_RULES })
 
 /**
- * Returns the difference's name in COMPAT.md, or null if it is not intentional. It never is if Belvedere returned an
+ * Returns the difference's name in differences.md, or null if it is not intentional. It never is if Belvedere returned an
  * error other than invalid, syntax or functionFailure.
  */
 export function nameOfDifference(difference: Difference): string | null {

@@ -41,8 +41,8 @@ test("the recording has statements of every kind", () => {
   }
 })
 
-test("every known difference that the comparison accepts is listed in COMPAT.md", () => {
-  const listed = readFileSync(new URL("../../COMPAT.md", import.meta.url), "utf8")
+test("every known difference that the comparison accepts is listed in differences.md", () => {
+  const listed = readFileSync(new URL("../../docs/reference/differences.md", import.meta.url), "utf8")
   expect(NAMES.filter((name) => !listed.includes(`\n| \`${name}\` |`))).toEqual([])
 })
 

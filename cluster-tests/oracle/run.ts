@@ -9,7 +9,7 @@
 // CASSANDRA_VERSION selects the server, and with it the dialect and its files. A file of another dialect is compared
 // only if it is named, and is never written.
 //
-// A case with `differs=ID` must differ, and COMPAT.md explains why under that ID. A case with `apart=ID` is not run on
+// A case with `differs=ID` must differ, and differences.md explains why under that ID. A case with `apart=ID` is not run on
 // Cassandra at all. Exits with 1 if anything else differs.
 //
 //   --at      uses a server that is already running, and drops all its keyspaces
@@ -35,7 +35,7 @@ const files = goldenFiles().filter(
     (cluster === null || cluster.nodes === 1) &&
     (positionals.length === 0 ? dialect === ORACLE_DIALECT : positionals.includes(name)),
 )
-const compatibility = readFileSync(new URL("../../COMPAT.md", import.meta.url), "utf8")
+const compatibility = readFileSync(new URL("../../docs/reference/differences.md", import.meta.url), "utf8")
 const tally = { statements: 0, differing: 0, listed: 0 }
 
 // Accord gets a server of its own, because it changes other responses, and its keyspaces cannot be dropped.
@@ -53,7 +53,7 @@ for (const [server, some] of Map.groupBy(files, serverOf)) {
   }
 }
 console.log(
-  `Cassandra ${CASSANDRA_VERSION}: ${files.length} files, ${tally.statements} statements; ${tally.differing} differ, ${tally.listed} more as COMPAT.md says`,
+  `Cassandra ${CASSANDRA_VERSION}: ${files.length} files, ${tally.statements} statements; ${tally.differing} differ, ${tally.listed} more as differences.md says`,
 )
 process.exitCode = tally.differing === 0 ? 0 : 1
 
@@ -109,7 +109,7 @@ function compareCase(
   tally.statements += theirs.length
   const apart = one.arguments.get("apart")
   if (apart !== undefined) {
-    if (!isListed(apart)) report(file, one, one.input, `COMPAT.md has no \`${apart}\``)
+    if (!isListed(apart)) report(file, one, one.input, `differences.md has no \`${apart}\``)
     return
   }
   const id = one.arguments.get("differs")
@@ -121,7 +121,7 @@ function compareCase(
   }
   tally.listed += differing.length
   const problem = !isListed(id)
-    ? `COMPAT.md has no \`${id}\``
+    ? `differences.md has no \`${id}\``
     : differing.length === 0
       ? "does not differ any more"
       : null

@@ -8,15 +8,23 @@ import { main } from "../../cli/main.ts"
 /** `cqlsh` passes its arguments to another program, and `fault` does not use commander. */
 const WITHOUT_PARSER = new Set(["cqlsh", "fault"])
 
-export async function commandLines(): Promise<string[]> {
+/** Returns the main parser, and by name the parsers of the commands that have their own. */
+export async function commandParsers(): Promise<{ program: Command; own: Map<string, Command> }> {
   const program = await parserOf(() => main(["node", "belvedere"]))
-  const lines = linesOf("belvedere", program)
+  const own = new Map<string, Command>()
   for (const command of program.commands) {
     const hasOwnParser = command.registeredArguments[0]?.name() === "args" && !WITHOUT_PARSER.has(command.name())
     if (!hasOwnParser) continue
     const parseAsync = Command.prototype.parseAsync.bind(command)
-    lines.push(...linesOf(`belvedere ${command.name()}`, await parserOf(() => parseAsync([], { from: "user" }))))
+    own.set(command.name(), await parserOf(() => parseAsync([], { from: "user" })))
   }
+  return { program, own }
+}
+
+export async function commandLines(): Promise<string[]> {
+  const { program, own } = await commandParsers()
+  const lines = linesOf("belvedere", program)
+  for (const [name, parser] of own) lines.push(...linesOf(`belvedere ${name}`, parser))
   for (const usage of FAULT_USAGE) {
     const name = `command belvedere fault ${usage[0].split(" ")[0]}`
     lines.push(name, ...(usage.join(" ").match(/--[a-z-]+/g) ?? []).map((flag) => `${name} ${flag}`))
