@@ -1,13 +1,17 @@
 // Builds the command lines that messages suggest to the user.
 import { relative, resolve } from "node:path"
+import { isSea } from "node:sea"
 
 export const DEFAULT_DATA = ".belvedere"
-/**
- * Returns how to invoke a command: through npm scripts in a checkout, or through npx in an installed package. Arguments
- * can be appended.
- */
+
+/** Returns how to invoke the installed program. Users of the single executable may have no npx. */
+export function installedProgramText(): string {
+  return isSea() ? shellWord(process.argv0) : "npx belvedere"
+}
+
+/** Returns how to invoke a command, which a checkout does through npm scripts. Arguments can be appended. */
 export function commandText(command: "chaos" | "cluster" | "cqlsh" | "start"): string {
-  if (!import.meta.url.endsWith(".ts")) return `npx belvedere ${command}`
+  if (!import.meta.url.endsWith(".ts")) return `${installedProgramText()} ${command}`
   // An npm script would run the user's command in another directory.
   if (command === "chaos") return `node ${shellWord(relative(".", process.argv[1] as string))} chaos`
   return { cluster: "npm run belvedere -- cluster", cqlsh: "npm run cqlsh --", start: "npm start --" }[command]

@@ -2,6 +2,7 @@
 // Exit codes: 0 if all runs passed, 1 if one failed, 2 for a usage error.
 import { writeFileSync } from "node:fs"
 import { Command } from "commander"
+import { installedProgramText } from "../local/command-text.ts"
 import { integer } from "../options/integer-option.ts"
 import { minimise } from "../../simulation/scenario/minimise.ts"
 import type { RunResult } from "../../simulation/scenario/scenario-run.ts"
@@ -94,7 +95,7 @@ function statsText(result: RunResult | SimulationResult): string {
 
 function commandLine(args: readonly string[], seed: number): string {
   const quoted = args.map((arg) => (/^[\w./,=:-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", "'\\''")}'`))
-  return `${import.meta.url.endsWith(".ts") ? "npm run belvedere --" : "npx belvedere"} ${quoted.join(" ")} --seed ${seed}`
+  return `${import.meta.url.endsWith(".ts") ? "npm run belvedere --" : installedProgramText()} ${quoted.join(" ")} --seed ${seed}`
 }
 
 function print(text: string): void {
