@@ -19,8 +19,8 @@ import { createRequire } from "node:module"
 import { tmpdir } from "node:os"
 import { dirname, join, relative, resolve } from "node:path"
 import { zstdCompressSync } from "node:zlib"
+import { ROOT, readJson, runtimePackages } from "./release/build.ts"
 
-const ROOT = resolve(import.meta.dirname, "../..")
 /** The sentinel in the Node.js binary that postject flips to mark that an application has been injected. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2"
 
@@ -40,11 +40,8 @@ console.log(`${output}: ${(statSync(output).size / 1e6).toFixed(1)} MB`)
 
 /** Lists the files of an installed package, relative to the root, without Node.js itself, types and source maps. */
 function programFiles(): string[] {
-  const json = (name: string): unknown => JSON.parse(readFileSync(join(ROOT, name), "utf8"))
-  const { files } = json("package.json") as { files: string[] }
-  const { packages } = json("package-lock.json") as { packages: Record<string, { dev?: boolean }> }
-  const needed = Object.keys(packages).filter((path) => path !== "" && packages[path]?.dev !== true)
-  const all = ["package.json", ...files.filter((name) => name !== "docs"), ...needed]
+  const { files } = readJson("package.json") as { files: string[] }
+  const all = ["package.json", ...files.filter((name) => name !== "docs"), ...runtimePackages()]
     .map((name) => join(ROOT, name))
     .filter(existsSync)
     .flatMap(filesOf)

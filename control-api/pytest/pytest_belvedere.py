@@ -8,6 +8,7 @@ import shutil
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from importlib import metadata
 from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError
@@ -91,7 +92,7 @@ class Belvedere:
 @contextmanager
 def start_cluster(args: Sequence[str] = (), cwd: Path | None = None) -> Iterator[Belvedere]:
     """Runs a temporary cluster on free ports. `args` are options of `belvedere start`."""
-    name = os.environ.get("BELVEDERE_COMMAND") or "belvedere"
+    name = os.environ.get("BELVEDERE_COMMAND") or _bundled_executable() or "belvedere"
     program = shutil.which(name)
     if program is None:
         raise RuntimeError(f"cannot run {name}: put belvedere on the PATH, or set BELVEDERE_COMMAND")
@@ -109,6 +110,15 @@ def start_cluster(args: Sequence[str] = (), cwd: Path | None = None) -> Iterator
         yield Belvedere.attach(json.loads(line)["dataDirectory"])
     finally:
         process.communicate(timeout=_TIMEOUT_SECONDS)
+
+
+def _bundled_executable() -> str | None:
+    """Finds the executable that the wheel installed. It is on the PATH only while its environment is activated."""
+    try:
+        files = metadata.files("pytest-belvedere") or []
+    except metadata.PackageNotFoundError:
+        return None
+    return next((shutil.which(str(file.locate())) for file in files if file.name == "belvedere"), None)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

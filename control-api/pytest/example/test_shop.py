@@ -17,7 +17,12 @@ def session(belvedere: Belvedere) -> Iterator[Session]:
         consistency_level=ConsistencyLevel.QUORUM,
         request_timeout=60,
     )
-    with Cluster(belvedere.contact_points, execution_profiles={EXEC_PROFILE_DEFAULT: profile}) as cluster:
+    with Cluster(
+        belvedere.contact_points,
+        execution_profiles={EXEC_PROFILE_DEFAULT: profile},
+        connect_timeout=60,
+        control_connection_timeout=60,
+    ) as cluster:
         session = cluster.connect(wait_for_all_pools=True)
         session.execute(
             "CREATE KEYSPACE IF NOT EXISTS shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"
