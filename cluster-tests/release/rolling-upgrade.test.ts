@@ -1,8 +1,9 @@
-// A rolling upgrade of three nodes from an earlier commit to this one, under load. Needs the git history.
+// A rolling upgrade of three nodes from an earlier release to this one, under load. Needs the git history.
 //
-//   RELEASE_TESTS=1 UPGRADE_FROM=COMMIT npx vitest run cluster-tests/release/rolling-upgrade.test.ts
+//   RELEASE_TESTS=1 UPGRADE_FROM=0.2.0 npx vitest run cluster-tests/release/rolling-upgrade.test.ts
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
+import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { Client, types } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
@@ -10,9 +11,15 @@ import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
 
-/** The commit to upgrade from. The default is the latest release. */
-const EARLIER = process.env["UPGRADE_FROM"] ?? "94ba2146"
+/** The version or commit to upgrade from. The default is the previous release. */
+const EARLIER = commitOf(process.env["UPGRADE_FROM"] ?? "0.3.0")
 const POLL_OPTIONS = { timeout: 120_000, interval: 200 }
+
+/** Looks a version up in the upgrade guide's table of releases. Any other name is returned unchanged. */
+function commitOf(name: string): string {
+  const guide = readFileSync(new URL("../../docs/operations/upgrades.md", import.meta.url), "utf8")
+  return [...guide.matchAll(/^\| ([\d.]+) \| (\w+) \|/gm)].find(([, version]) => version === name)?.[2] ?? name
+}
 
 /** Installs the earlier commit into `directory`, and returns the path of its launcher. */
 function installEarlier(directory: string): string {
@@ -110,7 +117,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
   await client.execute(
     "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
   )
-  // Release 2aff1fc ignores the condition; once all nodes are upgraded, the view is rebuilt.
+  // Release 0.2.0 ignores the condition; once all nodes are upgraded, the view is rebuilt.
   await client.execute("CREATE TABLE ks.orders (id int PRIMARY KEY, shop int, shipped int)")
   await client.execute(
     "CREATE MATERIALIZED VIEW ks.sent AS SELECT count(*) FROM ks.orders WHERE shipped IS NOT NULL " +
@@ -120,7 +127,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
   await client.execute("INSERT INTO ks.orders (id, shop) VALUES (2, 7)")
   const sent = async (): Promise<number> => Number((await client.execute("SELECT count FROM ks.sent")).first()["count"])
   const sentBefore = await sent()
-  if (EARLIER === "2aff1fc") expect(sentBefore).toBe(2)
+  if (EARLIER === commitOf("0.2.0")) expect(sentBefore).toBe(2)
   const checkShortcutReads = await createShortcutReads(client)
 
   const failures: string[] = []
