@@ -160,6 +160,14 @@ function addDataCommands(program: Command): void {
       await (await import("./backup/backup-command.ts")).runRestoreCommand(args)
     },
   )
+  addPassThroughCommand(
+    program,
+    "backups",
+    "list, verify and prune the backups in S3: backups --help",
+    async (args: string[]) => {
+      await (await import("./backup/backups-command.ts")).runBackupsCommand(args)
+    },
+  )
   program
     .command("separate-copy")
     .description("turn the copy of a stopped node's data directory into a member of a separate cluster")

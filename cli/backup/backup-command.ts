@@ -9,6 +9,9 @@ import { gapsWarning } from "../../node/admin/backup-gaps.ts"
 import { readManifest } from "../../node/admin/backup-manifest.ts"
 import { statusOf } from "./reachable-nodes.ts"
 import { restoreBackup, verifyViews } from "./restore-backup.ts"
+import { backUpToS3 } from "./s3/backup.ts"
+import { type S3Location, type S3Options, addS3Options, locationOf } from "./s3/location.ts"
+import { restoreFromS3 } from "./s3/restore.ts"
 import { takeBackup } from "./take-backup.ts"
 import { parseEndpoint } from "../../runtime/endpoint.ts"
 
@@ -26,19 +29,29 @@ Exit codes:
   3  nodes are down; the backup has every write at QUORUM or LOCAL_QUORUM
   4  nodes are down; the backup is incomplete in the token ranges that it names`
 
+interface Options extends Target, S3Options {
+  readonly hosts?: string
+  readonly replicationFactor?: string
+  readonly backup?: string
+}
+
 export async function runBackupCommand(args: readonly string[]): Promise<void> {
-  await commandOf("backup", "write a point-in-time backup of the whole cluster to a new directory")
+  await commandOf("backup", "write a point-in-time backup of the whole cluster to a new directory or to S3")
     .option(
       "--hosts <list>",
       "admin address:port of every node, comma separated (default: each node's address, with --port)",
     )
     .addHelpText("after", EXIT_CODES_HELP)
-    .action((directory: string, options: Target & { hosts?: string }) =>
+    .action((location: string, options: Options, command: Command) =>
       run(async () => {
-        const { bytes, heldMs, nodes, gaps } = await takeBackup(await targetsOf(options), directory)
+        const s3 = s3Of(location, options, command)
+        const targets = await targetsOf(options)
+        const { bytes, heldMs, nodes, gaps } = await (s3 === null
+          ? takeBackup(targets, location)
+          : backUpToS3(targets, s3))
         const count = gaps === null ? `of ${nodes}` : `from ${nodes} of ${nodes + gaps.missingNodes.length}`
         const pause = `clients waited for at most ${heldMs} ms`
-        console.log(`Backed up ${sizeText(bytes)} ${count} nodes to ${directory}; ${pause}`)
+        console.log(`Backed up ${sizeText(bytes)} ${count} nodes to ${location}; ${pause}`)
         if (gaps === null) return
         process.stderr.write(gapsWarning(gaps))
         const isWhole = gaps.incompleteRanges.length === 0 && gaps.unfinishedTransactions === undefined
@@ -55,12 +68,17 @@ export async function runRestoreCommand(args: readonly string[]): Promise<void> 
       "--hosts <list>",
       "admin address:port of the nodes to send rows to, comma separated (default: each node that responds on --port)",
     )
-    .action((directory: string, options: Target & { replicationFactor?: string; hosts?: string }) =>
+    .option("--backup <id>", "the backup in S3 to restore (default: the newest complete one)")
+    .action((location: string, options: Options, command: Command) =>
       run(async () => {
-        const { gaps } = readManifest(directory)
-        if (gaps !== undefined) process.stderr.write(gapsWarning(gaps))
+        const s3 = s3Of(location, options, command)
         const hosts = options.hosts === undefined ? null : parseHosts(options.hosts, options.port)
-        const { rows, manifest } = await restoreBackup(options, directory, options.replicationFactor ?? null, hosts)
+        const factor = options.replicationFactor ?? null
+        const gaps = s3 === null ? readManifest(location).gaps : undefined
+        if (gaps !== undefined) process.stderr.write(gapsWarning(gaps))
+        const { rows, manifest } = await (s3 === null
+          ? restoreBackup(options, location, factor, hosts)
+          : restoreFromS3(options, s3, options.backup ?? null, factor, hosts))
         console.log(`Restored the backup of ${manifest.takenAt}: ${rows} rows`)
         for await (const view of verifyViews(options, manifest)) console.log(`Built and verified ${view}`)
       }),
@@ -69,12 +87,20 @@ export async function runRestoreCommand(args: readonly string[]): Promise<void> 
 }
 
 function commandOf(name: string, description: string): Command {
-  return new Command(name)
+  return addS3Options(new Command(name))
     .description(description)
     .helpOption("--help")
-    .argument("<directory>", "backup directory on this machine", directoryPath)
+    .argument("<location>", "a directory on this machine, or s3://bucket/prefix", directoryPath)
     .option("-h, --host <host>", "admin address of a node", "127.0.0.1")
     .option("-p, --port <port>", "admin port of that node", String(DEFAULTS.adminPort))
+}
+
+/** Returns null if the location is a directory. Exits on a usage error. */
+function s3Of(location: string, options: Options, command: Command): S3Location | null {
+  if (/^s3:\//i.test(location)) return locationOf(location, command)
+  for (const name of ["endpoint", "region", "backup"] as const)
+    if (options[name] !== undefined) command.error(`error: --${name} requires an s3:// location`)
+  return null
 }
 
 /** Returns the admin endpoints to contact: those in `--hosts`, or else each member's address with `--port`. */

@@ -5,6 +5,7 @@ import type { RowMutation } from "../../data/row-parts.ts"
 import { parseToken } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
 import { type BackupManifest, partsOf } from "../../node/admin/backup-manifest.ts"
+import type { Disk } from "../../runtime/disk.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { type SnapshotPart, checkBlocks, mutationsOf } from "../../storage/snapshot-rows.ts"
 
@@ -18,8 +19,18 @@ export interface BackupTable {
 }
 
 /** Lists the tables of a backup, after reading every block once. Throws if the backup is damaged. */
-export function checkedTables(directory: string, { nodes }: BackupManifest): BackupTable[] {
+export function checkedTables(directory: string, manifest: BackupManifest): BackupTable[] {
   const disk = new RealDisk()
+  checkBlocks(disk, partsOf(directory, manifest.nodes))
+  return backupTables(disk, directory, manifest)
+}
+
+/** Lists the tables of a backup whose files are in `directory` on `disk`. */
+export function backupTables(
+  disk: Pick<Disk, "readFile">,
+  directory: string,
+  { nodes }: BackupManifest,
+): BackupTable[] {
   const parts = nodes.flatMap((node) =>
     partsOf(directory, [node]).map(({ folder, info }): SnapshotPart => {
       const ranges = node.ownedRanges
@@ -28,7 +39,6 @@ export function checkedTables(directory: string, { nodes }: BackupManifest): Bac
       return { folder, info, ranges }
     }),
   )
-  checkBlocks(disk, parts)
   return [...Map.groupBy(parts, ({ info }) => info.table.id).values()].map((replicas) => {
     const table = resolveTable((replicas[0] as SnapshotPart).info.table)
     return { keyspace: table.keyspace, mutations: () => mutationsOf(disk, replicas, table, MUTATION_BYTES) }

@@ -14,6 +14,8 @@ export interface NodeStatus {
 
 export interface ReachableNodes {
   readonly targets: readonly Target[]
+  /** The host id of each of `targets`. */
+  readonly hostIds: readonly string[]
   /** True if at least one member of the cluster is missing from `targets`. */
   readonly isPartial: boolean
 }
@@ -54,5 +56,5 @@ export async function reachableNodes(targets: readonly Target[]): Promise<Reacha
     const fault = `${formatEndpoint(up.address, up.port)} is up, but its admin port was not reached`
     throw new Error([fault, advice, ...failures].join("; "))
   }
-  return { targets: reached, isPartial: absent.length > 0 }
+  return { targets: reached, hostIds: statuses.map(({ self }) => self), isPartial: absent.length > 0 }
 }

@@ -16,7 +16,7 @@ import { type Parameters, type Target, UnreachableError, askNode } from "../../n
 import { type BackupManifest, readManifest } from "../../node/admin/backup-manifest.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import type { BackupRing } from "../../node/admin/backup-ring.ts"
-import { checkedTables } from "./backup-rows.ts"
+import { type BackupTable, checkedTables } from "./backup-rows.ts"
 import { adminEndpoints, routesOf } from "./restore-routes.ts"
 import { sendRows } from "./send-rows.ts"
 
@@ -40,7 +40,17 @@ export async function restoreBackup(
   hosts: readonly Target[] | null = null,
 ): Promise<RestoreResult> {
   const manifest = readManifest(directory)
-  const tables = checkedTables(directory, manifest)
+  return restoreTables(target, manifest, checkedTables(directory, manifest), replicationFactor, hosts)
+}
+
+/** Like `restoreBackup`, for a backup whose files the caller has checked. */
+export async function restoreTables(
+  target: Target,
+  manifest: BackupManifest,
+  tables: readonly BackupTable[],
+  replicationFactor: string | null,
+  hosts: readonly Target[] | null,
+): Promise<RestoreResult> {
   const factor: Parameters = replicationFactor === null ? [] : [["replication-factor", replicationFactor]]
   const definitions = Buffer.from(JSON.stringify({ schema: manifest.schema, roles: manifest.roles }))
   await checkKnowsDialects(target, manifest)

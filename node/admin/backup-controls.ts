@@ -1,11 +1,14 @@
 // A node's side of a backup, as admin operations (control.ts). cli/backup/take-backup.ts drives the steps: `backuphold`
 // pauses the node's clients and waits for their running requests, `backupdrain` on one node finishes or aborts the
 // transactions that have outlived their requests, `backupsnapshot` snapshots the base tables, `backuprelease` resumes
-// the clients, and `backupread` downloads a piece of an SSTable.
+// the clients, and `backupread` downloads a piece of an SSTable. With `digest=BYTES`, `backupread` returns only the
+// SHA-256 of that many bytes, so that an incremental backup need not download what it already has.
 //
 // The parameter `tag` names the backup. `partial` is present if some nodes are down.
+import { createHash } from "node:crypto"
 import { canonicalJson } from "../../data/canonical-json.ts"
 import type { Timer } from "../../runtime/clock.ts"
+import type { ReadFile } from "../../runtime/disk.ts"
 import { sstablePath } from "../../storage/directory/data-directory.ts"
 import { checkSnapshotName } from "../../storage/directory/snapshots.ts"
 import type { NodeBackup } from "./backup-manifest.ts"
@@ -77,7 +80,8 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
       .listSnapshots()
       .filter(({ name }) => name === tag)
     const members = [...nodes.values()].map(({ hostId }) => hostId)
-    const part = { hostId: node.identity.hostId, members, schema, roles, tables }
+    const { clusterId } = node.metadata.state()
+    const part = { hostId: node.identity.hostId, clusterId, members, schema, roles, tables }
     return (ring === null ? part : { ...part, ring: checkRingUnchanged(ring, node) }) satisfies NodeBackup
   },
   backuprelease: (node, parameters) => {
@@ -89,13 +93,30 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
     const at = wholeNumber(parameters, "at", 0, Number.MAX_SAFE_INTEGER)
     const folder = storageOf(node).snapshotFolder(tag, wholeNumber(parameters, "table"))
     const file = node.ports.disk.readFile(sstablePath(folder, wholeNumber(parameters, "number")))
-    const piece = Buffer.allocUnsafe(PIECE_BYTES)
-    const reading = new Promise<number>((resolve, reject) =>
-      file.read(piece, at, (error, count) => (error === null ? resolve(count) : reject(error))),
-    )
-    return { base64: piece.toString("base64", 0, await reading.finally(() => file.close())) }
+    try {
+      if (parameters.has("digest")) return { sha256: await digestOf(file, at, wholeNumber(parameters, "digest", 1)) }
+      return { base64: (await readInto(Buffer.allocUnsafe(PIECE_BYTES), file, at)).toString("base64") }
+    } finally {
+      file.close()
+    }
   },
 })
+
+/** Resolves with the filled part of `buffer`, which is shorter only at the end of the file. */
+function readInto(buffer: Buffer, file: ReadFile, at: number): Promise<Buffer> {
+  return new Promise((resolve, reject) =>
+    file.read(buffer, at, (error, count) => (error === null ? resolve(buffer.subarray(0, count)) : reject(error))),
+  )
+}
+
+async function digestOf(file: ReadFile, start: number, bytes: number): Promise<string> {
+  if (start + bytes > file.size) throw new OperationError(`The file ends after ${file.size} of ${start + bytes} bytes`)
+  const digest = createHash("sha256")
+  const buffer = Buffer.allocUnsafe(Math.min(bytes, PIECE_BYTES))
+  for (let done = 0; done < bytes; done += buffer.length)
+    digest.update(await readInto(buffer.subarray(0, bytes - done), file, start + done))
+  return digest.digest("hex")
+}
 
 function checkRingUnchanged(ring: BackupRing, { metadata }: NodeParts): BackupRing {
   if (canonicalJson(ring) === canonicalJson(backupRing(metadata.current()))) return ring

@@ -53,6 +53,8 @@ export interface NodeFiles {
 export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> &
   NodeFiles & {
     readonly members: readonly string[]
+    /** Absent up to release 0.4.0, whose nodes also cannot compute the digests that a backup to S3 needs. */
+    readonly clusterId?: string
     /** Present only for a partial backup, and only if the node's release supports partial backups. */
     readonly ring?: BackupRing
   }
@@ -93,7 +95,11 @@ export function partsOf(
 export function readManifest(directory: string): BackupManifest {
   const path = manifestPath(directory)
   if (!existsSync(path)) throw new Error(`${directory} is not a complete backup: it has no backup.json`)
-  const manifest = JSON.parse(readFileSync(path, "utf8")) as BackupManifest
+  return checkFormat(JSON.parse(readFileSync(path, "utf8")) as BackupManifest, path)
+}
+
+/** Returns the manifest, or throws if this release cannot read it. */
+export function checkFormat(manifest: BackupManifest, path: string): BackupManifest {
   if (!Number.isInteger(manifest.format) || manifest.format < BACKUP_FORMAT || manifest.format > LATEST_BACKUP_FORMAT) {
     throw new Error(`${path} has format ${manifest.format}; this release reads up to ${LATEST_BACKUP_FORMAT}`)
   }
