@@ -23,7 +23,12 @@ export interface ReachableNodes {
 /** Fetches a node's view of the cluster. Throws UnreachableError if the node does not respond in time. */
 export async function statusOf(target: Target): Promise<NodeStatus> {
   const signal = AbortSignal.timeout(STATUS_TIMEOUT_MS)
-  return (await askNode(target, "status", [], undefined, signal)) as unknown as NodeStatus
+  const ask = (): Promise<unknown> => askNode(target, "status", [], undefined, signal)
+  // The node may have closed the pooled connection while this thread was busy, for example loading the S3 client.
+  return (await ask().catch((error: unknown) => {
+    if (!(error instanceof UnreachableError) || signal.aborted) throw error
+    return ask()
+  })) as NodeStatus
 }
 
 /**
