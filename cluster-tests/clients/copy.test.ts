@@ -380,9 +380,15 @@ test("a number that is unlikely to be milliseconds gets one warning for its colu
 
 test("ESCAPEFORMULAS keeps text from becoming a formula, and leaves numbers alone", async () => {
   await connection.query('CREATE TABLE ks.sheet (k int PRIMARY KEY, "=a" text, b text, c text)')
-  await connection.query(`INSERT INTO ks.sheet (k, "=a", b, c) VALUES (-1, '=1+1', 'x",=2', ' -3')`)
+  await connection.query(`INSERT INTO ks.sheet (k, "=a", b, c) VALUES (-1, '=1+1', 'x",=2', ' -3;=4')`)
   const exported = (options: string) => copy(`COPY sheet TO STDOUT WITH HEADER = true ${options}`)
-  expect((await exported("")).out).toBe('k,=a,b,c\r\n-1,=1+1,"x\\",=2", -3\r\n')
-  expect((await exported("AND ESCAPEFORMULAS = true")).out).toBe(`k,'=a,b,c\r\n-1,'=1+1,"x"",=2",' -3\r\n`)
+  expect((await exported("")).out).toBe('k,=a,b,c\r\n-1,=1+1,"x\\",=2", -3;=4\r\n')
+  expect((await exported("AND ESCAPEFORMULAS = true")).out).toBe(`k,'=a,b,c\r\n-1,'=1+1,"x"",=2","' -3;=4"\r\n`)
   expect((await exported("AND ESCAPEFORMULAS = true AND ESCAPE = '~'")).errors).toContain("ESCAPE must equal QUOTE")
+})
+
+test("JSON that is also valid without its escapes, as PostgreSQL writes it, loses them with a notice", async () => {
+  const { out } = await load("t", `1\t${String.raw`{"q":"a\\nb"}`}\tb\n`)
+  expect(out).toContain(`ESCAPE = '"' keeps them`)
+  expect(await take("t")).toEqual([[1, String.raw`{"q":"a\nb"}`, "b"]])
 })

@@ -20,7 +20,7 @@ export interface Dialect {
   readonly escape: string | null
   /**
    * If false, the escape character is ordinary text unless it precedes itself, a quote or a delimiter. It is also text
-   * in an unquoted field that is valid JSON, because a writer that uses escapes would have escaped that field's quotes.
+   * in an unquoted field that is valid JSON only as it stands.
    */
   readonly escapesAll: boolean
 }
@@ -34,6 +34,8 @@ export interface CsvRecord {
 
 export class CsvReader {
   dialect: Dialect
+  /** True once a field has lost its escapes although it was valid JSON with them too. */
+  hasAmbiguousJson = false
   #pending = ""
   #line = 1
   /** An incomplete record is parsed again when it has doubled in length, which keeps the total work linear. */
@@ -110,9 +112,17 @@ export class CsvReader {
     if (escapesAll || quote !== '"') return mask(text)
     const inField = `[^${inPattern(delimiter)}\\r\\n]`
     const bracketedField = new RegExp(`(?<!${inField})( *[[{]${inField}*[\\]}])(?!${inField})`)
+    const keepsEscapes = (field: string): boolean => {
+      if (!isJson(field)) return false
+      // PostgreSQL and MySQL double the backslashes of a field, but leave its quotes alone.
+      const unescaped = field.replace(sequences, "$1")
+      if (unescaped === field || !isJson(unescaped)) return true
+      this.hasAmbiguousJson = true
+      return false
+    }
     return text
       .split(bracketedField)
-      .map((part, index) => (!part.includes(escape) || (index % 2 === 1 && isJson(part)) ? part : mask(part)))
+      .map((part, index) => (!part.includes(escape) || (index % 2 === 1 && keepsEscapes(part)) ? part : mask(part)))
       .join("")
   }
 

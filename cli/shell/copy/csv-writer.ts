@@ -6,8 +6,10 @@ import type { CopyOptions } from "./copy-options.ts"
 export function recordFormatter(options: CopyOptions): (fields: readonly string[]) => string {
   const [delimiter, quote, escape] = [options.delimiter ?? ",", options.quote, options.escape ?? "\\"]
   const escaped = new RegExp(`[${inPattern(quote + escape)}]`, "g")
+  // A spreadsheet may split at several delimiters, and the rest of the field could be a formula.
+  const delimiters = options.escapesFormulas ? `${delimiter},;\t` : delimiter
   // Without quotes, U+FEFF at the start of a file would be read as a byte order mark.
-  const quoted = new RegExp(`^\\ufeff|[\\r\\n${inPattern(escape === quote ? delimiter + quote : delimiter)}]`)
+  const quoted = new RegExp(`^\\ufeff|[\\r\\n${inPattern(escape === quote ? delimiters + quote : delimiters)}]`)
   const format = (field: string): string => {
     const text = field.replace(escaped, (character) => escape + character)
     return quoted.test(field) ? quote + text + quote : text

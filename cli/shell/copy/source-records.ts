@@ -38,6 +38,8 @@ export async function* sourceRecords(
     yield reader.read(text, false).filter(start.isData)
   }
   if (start !== null) yield start.reader.read("", true).filter(start.isData)
+  if (start?.reader.hasAmbiguousJson === true)
+    notify(`backslashes in unquoted JSON were read as escapes, so \\\\ became \\. ESCAPE = '"' keeps them.`)
 }
 
 function begin(head: string, layout: RowLayout, options: CopyOptions, notify: (message: string) => void) {
