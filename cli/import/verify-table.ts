@@ -13,7 +13,8 @@ import { type CellRow, lookUp } from "./rows.ts"
 import { scan } from "./scan.ts"
 import type { Side } from "./session.ts"
 import type { TablePair } from "./table-pair.ts"
-import { forEachConcurrently } from "./throttle.ts"
+import { CONCURRENCY } from "./throttle.ts"
+import { forEachLimited } from "../client/concurrency.ts"
 
 /** For each direction. */
 const MAX_EXAMPLES = 5
@@ -59,7 +60,7 @@ class Verification {
     let total = 0
     for await (const { rows, count, fraction } of scan(this.#transfer[side], this.#pair[side], options)) {
       await limiter.take(count)
-      await forEachConcurrently(rows, action)
+      await forEachLimited(rows, CONCURRENCY, action)
       total += count
       report.progress(`${this.#pair.source.name}: verifying the ${side}, ${rowsText(total)}`, fraction)
     }

@@ -1,7 +1,7 @@
 // An ObjectStore on the AWS SDK. The SDK is loaded on first use, so that backups to a directory do not wait for it.
 import { hash } from "node:crypto"
 import type { CompletedPart, ListMultipartUploadsOutput, ListObjectsV2Output, S3 } from "@aws-sdk/client-s3"
-import { forEachLimited } from "./concurrency.ts"
+import { forEachLimited } from "../../client/concurrency.ts"
 import type { S3Location } from "./location.ts"
 import type { ByteRange, ObjectStore } from "./object-store.ts"
 

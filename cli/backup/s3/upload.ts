@@ -3,7 +3,7 @@
 import { hash } from "node:crypto"
 import type { BackupManifest } from "../../../node/admin/backup-manifest.ts"
 import { backupIds } from "./catalog.ts"
-import { forEachLimited } from "./concurrency.ts"
+import { forEachLimited } from "../../client/concurrency.ts"
 import {
   type BackupFile,
   filesOf,

@@ -9,7 +9,11 @@ export async function forEachLimited<T>(
   const work = async (): Promise<void> => {
     for (const [index, item] of queue) {
       if (failures.length > 0) return
-      await action(item, index).catch((error: unknown) => failures.push(error))
+      try {
+        await action(item, index)
+      } catch (error) {
+        failures.push(error)
+      }
     }
   }
   await Promise.all(Array.from({ length: limit }, work))
