@@ -40,6 +40,8 @@ describe.skipIf(!HAS_BROWSER)("the Traffic panel", () => {
     await shows("Throughput", /reads [1-9]/)
     await shows("Throughput", /writes [1-9]/)
     await shows("Latency", /p99 [\d.]+ m?s/)
+    await shows("CPU", /node2 [1-9]\d{0,2}%/)
+    await shows("Memory", /node2 \d{2,3} MB/)
     await fillPicture(30)
     if (process.env["SCREENSHOTS"] !== undefined) {
       await ui.control("POST", "/faults", ["delay", "300ms±200ms"])
@@ -94,6 +96,7 @@ describe.skipIf(!HAS_BROWSER)("the Traffic panel", () => {
     await ui.control("POST", "/nodes/node1/kill")
     await shows("Errors", /Unavailable [1-9]/)
     await ui.page.locator("#fault-spans").getByText("node1 stopped").waitFor()
+    for (const chart of ["CPU", "Memory"]) await shows(chart, /node1 –/)
     await ui.control("POST", "/nodes/node1/start")
     await expect.poll(() => ui.page.locator("#ring .caption").first().textContent()).toMatch(/^[1-9]\d*\/s$/)
   })

@@ -27,6 +27,7 @@ const ERROR_COLORS: Readonly<Record<string, string>> = {
   Unauthorized: "#12a594",
 }
 const formatCount = formatter(["", "k", "M"])
+const formatBytes = formatter([" B", " kB", " MB", " GB"])
 const formatMs = formatter([" ms", " s"])
 
 export const CHART_SPECS: readonly ChartSpec[] = [
@@ -64,7 +65,7 @@ export const CHART_SPECS: readonly ChartSpec[] = [
     absent: null,
     valuesOf: ({ hintBytes }) => hintBytes,
     colorOf,
-    format: formatter([" B", " kB", " MB", " GB"]),
+    format: formatBytes,
   },
   {
     title: "View lag",
@@ -74,6 +75,24 @@ export const CHART_SPECS: readonly ChartSpec[] = [
     valuesOf: ({ viewLagMs }) => viewLagMs,
     colorOf,
     format: formatMs,
+  },
+  {
+    title: "CPU",
+    note: "100% is one core",
+    minTop: 20,
+    absent: null,
+    valuesOf: ({ cpuPercent }) => cpuPercent,
+    colorOf,
+    format: (percent) => `${Math.round(percent)}%`,
+  },
+  {
+    title: "Memory",
+    note: "resident",
+    minTop: 100e6,
+    absent: null,
+    valuesOf: ({ residentBytes }) => residentBytes,
+    colorOf,
+    format: formatBytes,
   },
 ]
 

@@ -85,7 +85,7 @@ export class Chart {
           size: hasTimeAxis ? 22 : 0,
           values: (plot, ticks) => ticks.map((atMs) => (hasTimeAxis ? this.#timeLabel(plot, atMs) : "")),
         },
-        { ...axis, space: 24, size: AXIS_WIDTH, values: (_, ticks) => ticks.map(format) },
+        { ...axis, space: 18, size: AXIS_WIDTH, values: (_, ticks) => ticks.map(format) },
       ],
       hooks: { drawAxes: [(plot) => this.#shadeFaults(plot)], setCursor: [(plot) => this.#updateLegend(plot)] },
     }

@@ -21,6 +21,10 @@ export interface NodeWatch {
   readonly viewUpdates: number
   readonly hintBytes: number
   readonly traffic: TrafficMetrics
+  /** The CPU time of all the process's threads since it started. */
+  readonly cpuMicros: number
+  readonly residentBytes: number
+  readonly uptimeMs: number
   /** The nodes that this node considers up, including itself. */
   readonly up: readonly string[]
   /** The number of messages sent to each peer since the node started. */
@@ -47,11 +51,15 @@ export function watchNode({
   )
   const { preparedExecuted, regularExecuted } = executor.stats
   const links: readonly LinkStats[] = network.linkStats?.() ?? []
+  const cpu = process.cpuUsage()
   return {
     requests: preparedExecuted + regularExecuted,
     clients: protocol.connectionCount,
     viewUpdates: views.pending,
     traffic: trafficMetrics(system, protocol.errors),
+    cpuMicros: cpu.user + cpu.system,
+    residentBytes: process.memoryUsage.rss(),
+    uptimeMs: Math.round(process.uptime() * 1000),
     stoppedBy: failures.stoppedBy ?? admission.rejection?.reason ?? null,
     hintBytes: nodes.reduce((sum, { node }) => sum + hints.pendingBytes(node), 0),
     up: nodes.filter(({ node }) => heartbeats.isAlive(node)).map(({ node }) => endpoints.get(node) as string),

@@ -14,7 +14,7 @@ function node(
   const counts = new Float64Array(512)
   histogram.addTo(counts)
   const traffic = { reads: histogram.count, writes: 0, errors, latencyBuckets: [...counts.entries()], viewLagMs: 7 }
-  return { name, figures: { hintBytes: 5, traffic } }
+  return { name, figures: { hintBytes: 5, traffic, cpuMicros: 0, residentBytes: 9, uptimeMs: 0 } }
 }
 
 test("a sample combines all nodes, and covers only the time since the previous one", () => {
@@ -44,6 +44,19 @@ test("a sample combines all nodes, and covers only the time since the previous o
   expect(sample.errorsPerSecond).toEqual({ Unavailable: 4 })
   expect(sample.p50Ms! / 2).toBeCloseTo(1, 1)
   expect(sample.p99Ms! / 50).toBeCloseTo(1, 1)
+})
+
+test("CPU use is a share of one core by the node's own clock, and has a gap at a restart", () => {
+  const used = (name: string, cpuMicros: number, uptimeMs: number): Reading["nodes"][number] => ({
+    name,
+    figures: { ...node(name, {}).figures!, cpuMicros, uptimeMs },
+  })
+  const sample = sampleBetween(
+    { atMs: 0, nodes: [used("a", 1e6, 5000), used("b", 1e6, 5000)] },
+    { atMs: 3000, nodes: [used("a", 4e6, 7000), used("b", 2e6, 900), used("c", 1e6, 900)] },
+  )
+  expect(sample.cpuPercent).toEqual({ a: 150 })
+  expect(sample.residentBytes).toEqual({ a: 9, b: 9, c: 9 })
 })
 
 test("nodes that restart, return or stop cause no spikes or negative rates", () => {

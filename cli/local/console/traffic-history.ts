@@ -2,6 +2,7 @@
 // because browsers throttle hidden tabs, and so that it survives a reload. Sampling starts with the first request, and
 // stops when no page has asked for the length of the history.
 import { setTimeout as sleep } from "node:timers/promises"
+import type { NodeWatch } from "../../../node/admin/node-watch.ts"
 import type { LocalCluster } from "../../../node/local/local-cluster.ts"
 import { type TrafficMetrics, bucketsBetween, percentilesOf } from "../../../node/metrics/traffic-metrics.ts"
 import { watchCluster } from "../cluster-watch.ts"
@@ -13,7 +14,7 @@ export interface Reading {
   readonly atMs: number
   readonly nodes: readonly {
     readonly name: string
-    readonly figures: { readonly hintBytes: number; readonly traffic: TrafficMetrics } | null
+    readonly figures: Pick<NodeWatch, "hintBytes" | "traffic" | "cpuMicros" | "residentBytes" | "uptimeMs"> | null
   }[]
 }
 
@@ -86,5 +87,18 @@ export function sampleBetween(before: Reading, now: Reading): Omit<TrafficSample
     errorsPerSecond: Object.fromEntries(errorRates.filter(([, rate]) => rate > 0)),
     hintBytes: Object.fromEntries(responding.map(({ name, hintBytes }) => [name, hintBytes])),
     viewLagMs: Object.fromEntries(responding.map(({ name, traffic }) => [name, traffic.viewLagMs])),
+    cpuPercent: Object.fromEntries(cpuBetween(before, now)),
+    residentBytes: Object.fromEntries(responding.map(({ name, residentBytes }) => [name, residentBytes])),
   }
+}
+
+/** Uses each node's own clock, because the time of a reading is that of its slowest response. */
+function cpuBetween(before: Reading, now: Reading): (readonly [node: string, percent: number])[] {
+  return now.nodes.flatMap(({ name, figures }) => {
+    const old = before.nodes.find((node) => node.name === name)?.figures ?? null
+    if (old === null || figures === null) return []
+    const [usedMs, elapsedMs] = [(figures.cpuMicros - old.cpuMicros) / 1000, figures.uptimeMs - old.uptimeMs]
+    const hasRestarted = usedMs < 0 || elapsedMs <= 0
+    return hasRestarted ? [] : [[name, (100 * usedMs) / elapsedMs] as const]
+  })
 }

@@ -17,6 +17,9 @@ export interface TrafficSample {
   /** By the name of the node that stores the hints or view updates. Nodes that do not respond are left out. */
   readonly hintBytes: Readonly<Record<string, number>>
   readonly viewLagMs: Readonly<Record<string, number>>
+  /** By node. A node that keeps one core busy has 100. */
+  readonly cpuPercent: Readonly<Record<string, number>>
+  readonly residentBytes: Readonly<Record<string, number>>
   /** The active faults, and the nodes that are not running. */
   readonly faults: readonly string[]
 }
