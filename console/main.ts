@@ -19,7 +19,7 @@ const status = make("p", { id: "command-status", role: "status" })
 const ring = new Ring(fault)
 const login = new Login(connection)
 const context: PanelContext = {
-  request: (method, path, body) => connection.request(method, path, body),
+  request: (...request) => connection.request(...request),
   onWatch: (callback) => poller.listen(callback),
   onLogin: (callback) => login.listen(callback),
   command,

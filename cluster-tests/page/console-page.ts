@@ -77,13 +77,14 @@ export function useConsole({
     await executeAll(statements)
   })
   beforeEach(async () => {
-    page = await browser.newPage({ viewport: { width: 1366, height: 768 }, reducedMotion: "reduce" })
+    const context = await browser.newContext({ viewport: { width: 1366, height: 768 }, reducedMotion: "reduce" })
+    page = await context.newPage()
     problems = collectProblems(page)
     await page.goto(`${ORIGIN}/#${panel}`)
     await page.getByText(/(\d+) of \1 nodes responding/).waitFor()
   })
   afterEach(async () => {
-    await page?.close()
+    await page?.context().close()
     if (launched.process.exitCode === null) await control("POST", "/faults", ["heal"])
     expect(problems).toEqual([])
   })

@@ -19,11 +19,21 @@ export function eventually<Value>(read: () => Promise<Value>): ReturnType<typeof
 export async function run(page: Page, script: string, choices: Record<string, string> = {}): Promise<string> {
   await page.getByRole("tab", { name: "Query" }).click()
   for (const [name, value] of Object.entries(choices)) await page.getByRole("combobox", { name }).selectOption(value)
-  await page.getByLabel("CQL statements").press("ControlOrMeta+a")
-  await page.keyboard.insertText(script)
+  await typeScript(page, script)
   await page.keyboard.press("Control+Enter")
   await page.getByRole("button", { name: "Run", exact: true, disabled: false }).waitFor()
   return page.locator("#result-messages").innerText()
+}
+
+/** Replaces the editor's text. */
+export async function typeScript(page: Page, script: string): Promise<void> {
+  await page.getByLabel("CQL statements").press("ControlOrMeta+a")
+  await page.keyboard.insertText(script)
+}
+
+/** Presses a button by keyboard. */
+export function press(page: Page, name: string): Promise<void> {
+  return page.getByRole("button", { name, exact: true }).press("Enter")
 }
 
 export function resultCells(page: Page): Promise<string[]> {

@@ -1,5 +1,5 @@
 // Asks before a node is removed, because that deletes its data directory.
-import { make } from "../frame/dom.ts"
+import { make, openDialog } from "../frame/dom.ts"
 
 export function confirmRemoval(node: string, isRunning: boolean, servesPage: boolean): Promise<boolean> {
   const effect = isRunning
@@ -7,20 +7,11 @@ export function confirmRemoval(node: string, isRunning: boolean, servesPage: boo
     : `The other nodes take over the ranges of ${node}. It is not running, so data that only it has is lost.`
   const cancel = make("button", { autofocus: true, click: () => dialog.close() }, "Cancel")
   const remove = make("button", { class: "danger", click: () => dialog.close("remove") }, `Remove ${node}`)
-  const dialog: HTMLDialogElement = make(
-    "dialog",
-    { "aria-label": `Remove ${node}?` },
-    make("h2", {}, `Remove ${node}?`),
+  const dialog: HTMLDialogElement = openDialog(
+    `Remove ${node}?`,
     make("p", {}, `${effect} Its data directory is then deleted.`),
     make("p", { hidden: !servesPage }, "This page then reloads from another node."),
     make("div", { class: "actions" }, cancel, remove),
   )
-  document.body.append(dialog)
-  dialog.showModal()
-  return new Promise((resolve) => {
-    dialog.addEventListener("close", () => {
-      dialog.remove()
-      resolve(dialog.returnValue === "remove")
-    })
-  })
+  return new Promise((resolve) => dialog.addEventListener("close", () => resolve(dialog.returnValue === "remove")))
 }

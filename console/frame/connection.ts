@@ -38,7 +38,12 @@ export class Connection {
     this.#nodes = new Map(nodes.map(({ name, admin }) => [name, admin]))
   }
 
-  async request<Result>(method: "GET" | "POST", path: string, body: object = {}): Promise<Result> {
+  async request<Result>(
+    method: "GET" | "POST",
+    path: string,
+    body: object = {},
+    signal?: AbortSignal,
+  ): Promise<Result> {
     if (method === "GET") {
       const timeoutMs = path.startsWith("/watch") ? WATCH_TIMEOUT_MS : GET_TIMEOUT_MS
       return resultOf(await this.#get(path, timeoutMs))
@@ -47,10 +52,11 @@ export class Connection {
     const target = this.#nodes.get(/\/nodes\/(\w+)\//.exec(path)?.[1] ?? "")
     const { origin } = new URL((await this.#get("/console/ping", PING_TIMEOUT_MS, target)).url)
     const { credentials } = this
+    const timeout = AbortSignal.timeout(POST_TIMEOUT_MS)
     const response = await fetch(`${origin}/cluster${path}`, {
       method: "POST",
       body: JSON.stringify(credentials === null || Array.isArray(body) ? body : { credentials, ...body }),
-      signal: AbortSignal.timeout(POST_TIMEOUT_MS),
+      signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
     }).catch((cause: unknown) => {
       throw new Error("the connection was lost, so the request may or may not have taken effect", { cause })
     })

@@ -78,6 +78,15 @@ export function keyedList<Item>(
   }
 }
 
+/** Opens a modal dialog, which leaves the document when it closes. */
+export function openDialog(title: string, ...children: Child[]): HTMLDialogElement {
+  const dialog = make("dialog", { "aria-label": title }, make("h2", {}, title), ...children)
+  dialog.addEventListener("close", () => dialog.remove())
+  document.body.append(dialog)
+  dialog.showModal()
+  return dialog
+}
+
 /** Creates a form that calls `submit` instead of navigating. */
 export function makeForm(attributes: Attributes, submit: () => unknown, ...children: Child[]): HTMLFormElement {
   const listener = (event: Event): void => {

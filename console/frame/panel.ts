@@ -25,9 +25,9 @@ export interface PanelContext {
   /**
    * Sends a request to the process that runs the cluster, for example ("POST", "/console/query", { … }), through any
    * node that responds. The user's login is added to an object body as `credentials: { username, password }`. A POST is
-   * sent at most once. Rejects with a ResponseError if the status is not 2xx.
+   * sent at most once. Rejects with a ResponseError if the status is not 2xx. `signal` abandons a POST.
    */
-  request<Result>(method: "GET" | "POST", path: string, body?: object): Promise<Result>
+  request<Result>(method: "GET" | "POST", path: string, body?: object, signal?: AbortSignal): Promise<Result>
   /** Calls back with the latest state of the cluster, if there is one, and then after every poll. */
   onWatch(callback: (watch: Watch) => void): void
   /** Calls back whenever the user logs in or out. */

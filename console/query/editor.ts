@@ -9,12 +9,21 @@ import { KEYWORDS, type Names, TYPES, complete } from "./completion.ts"
 
 export interface Editor {
   readonly element: HTMLElement
+  text(): string
   /** Returns the selection, or all text if nothing is selected. */
   script(): string
   /** Adds a statement at the end, and selects it. */
   append(statement: string): void
   /** Inserts text at the cursor. */
   insert(text: string): void
+}
+
+export interface EditorOptions {
+  readonly text: string
+  readonly styleNonce: string
+  names(): Names
+  run(): void
+  onChange(): void
 }
 
 const CQL = SQLDialect.define({
@@ -31,14 +40,16 @@ const HIGHLIGHTS = HighlightStyle.define([
   { tag: tags.comment, class: "cql-comment" },
 ])
 
-export function makeEditor(styleNonce: string, names: () => Names, run: () => void): Editor {
+export function makeEditor({ text, styleNonce, names, run, onChange }: EditorOptions): Editor {
   const runCommand = (target: EditorView): boolean => {
     closeCompletion(target)
     run()
     return true
   }
   const view = new EditorView({
+    doc: text,
     extensions: [
+      EditorView.updateListener.of(({ docChanged }) => docChanged && onChange()),
       EditorView.cspNonce.of(styleNonce),
       EditorView.contentAttributes.of({ "aria-label": "CQL statements" }),
       EditorView.lineWrapping,
@@ -61,6 +72,7 @@ export function makeEditor(styleNonce: string, names: () => Names, run: () => vo
   })
   return {
     element: view.dom,
+    text: () => view.state.doc.toString(),
     script() {
       const { from, to, empty } = view.state.selection.main
       return empty ? view.state.doc.toString() : view.state.sliceDoc(from, to)

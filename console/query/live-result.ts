@@ -99,7 +99,7 @@ export class LiveResult {
     }
     const rows = this.#copy.slice(0, MAX_SHOWN_ROWS)
     const isChanged = (row: Values): boolean => !isReset && !before.has(row)
-    this.#elements.rows.replaceChildren(makeGrid({ ...page, columns: selectedPart(page.columns), rows }, isChanged))
+    this.#elements.rows.replaceChildren(makeGrid({ columns: selectedPart(page.columns), rows }, { isChanged }))
     const { length } = this.#copy
     const shown = length > rows.length ? `first ${rows.length} of ` : ""
     setText(this.#count, ` · ${shown}${length} ${length === 1 ? "row" : "rows"}`)

@@ -4,30 +4,32 @@ import { isSubscription } from "../../cql/language/subscription-text.ts"
 import { make } from "../frame/dom.ts"
 import type { PanelContext } from "../frame/panel.ts"
 import type { Names } from "./completion.ts"
+import { Draft } from "./draft.ts"
 import { makeEditor } from "./editor.ts"
 import { ResultView } from "./result-view.ts"
+import { SavedQueries } from "./saved-queries.ts"
 import { SchemaSource } from "./schema-source.ts"
 import { makeSchemaTree } from "./schema-tree.ts"
 import { makeToolbar } from "./toolbar.ts"
 
 export function mount(element: HTMLElement, context: PanelContext): void {
-  const runButton = make("button", { class: "primary", title: "Ctrl+Enter" }, "Run")
-  // A statement can finish before the second click of a double click, or before a held key repeats.
-  runButton.addEventListener("click", ({ detail }) => void (detail > 1 || run()))
-  element.addEventListener(
-    "keydown",
-    (event) => {
-      if (!event.repeat || event.key !== "Enter") return
-      if (!event.ctrlKey && !event.metaKey && event.target !== runButton) return
-      event.preventDefault()
-      event.stopPropagation()
-    },
-    { capture: true },
-  )
+  const runButton = makeRunButton(element, () => void run())
   const toolbar = makeToolbar(context, runButton)
   const result = new ResultView(context, toolbar.settings)
   const names = (): Names => ({ keyspaces: schema.keyspaces, current: toolbar.settings().keyspace ?? "" })
-  const editor = makeEditor(context.styleNonce, names, () => void run())
+  const draft = new Draft()
+  const keepDraft = (): void => draft.keep({ text: editor.text(), keyspace: names().current })
+  const { styleNonce } = context
+  const editor = makeEditor({ text: draft.initial.text, styleNonce, names, run: () => void run(), onChange: keepDraft })
+  toolbar.showKeyspaces([], draft.initial.keyspace)
+  toolbar.element.addEventListener("change", keepDraft)
+  const saved = new SavedQueries({
+    current: () => ({ text: editor.script(), keyspace: names().current }),
+    open({ text, keyspace }) {
+      toolbar.showKeyspaces(schema.keyspaces, keyspace)
+      editor.append(text)
+    },
+  })
   const tree = makeSchemaTree({
     insert: editor.insert,
     run(statement) {
@@ -56,13 +58,41 @@ export function mount(element: HTMLElement, context: PanelContext): void {
       if (response.keyspace === null) continue
       settings = { ...settings, keyspace: response.keyspace }
       toolbar.showKeyspaces(schema.keyspaces, response.keyspace)
+      keepDraft()
     }
     runButton.ariaDisabled = "false"
     if (hasChangedSchema) await schema.refresh()
   }
 
   context.onLogin(() => result.clear())
-  element.append(make("section", { id: "statements" }, editor.element, toolbar.element), result.element, tree.element)
+  element.addEventListener(
+    "keydown",
+    // Escape first closes the list of completions.
+    ({ key }) => key === "Escape" && element.querySelector(".cm-tooltip-autocomplete") === null && result.cancel(),
+    { capture: true },
+  )
+  element.append(
+    make("section", { id: "statements" }, editor.element, toolbar.element, draft.note),
+    result.element,
+    make("div", { id: "query-sidebar" }, saved.element, tree.element),
+  )
+}
+
+/** Ignores the second click of a double click and a held key, because a statement can finish before either. */
+function makeRunButton(panel: HTMLElement, run: () => void): HTMLElement {
+  const button = make("button", { class: "primary", title: "Ctrl+Enter" }, "Run")
+  button.addEventListener("click", ({ detail }) => detail > 1 || run())
+  panel.addEventListener(
+    "keydown",
+    (event) => {
+      if (!event.repeat || event.key !== "Enter") return
+      if (!event.ctrlKey && !event.metaKey && event.target !== button) return
+      event.preventDefault()
+      event.stopPropagation()
+    },
+    { capture: true },
+  )
+  return button
 }
 
 /** Returns null if the last statement lacks more than its semicolon. An open comment could hide part of a WHERE clause. */

@@ -4,31 +4,17 @@ import { isSubscription } from "../../cql/language/subscription-text.ts"
 import { make } from "../frame/dom.ts"
 import type { PanelContext } from "../frame/panel.ts"
 import { LiveResult } from "./live-result.ts"
-import { makeGrid } from "./result-grid.ts"
+import type { Page, StatementRequest } from "./result-page.ts"
+import { ResultRows } from "./result-rows.ts"
 import { makeTimeline } from "./trace-timeline.ts"
 
-export interface StatementRequest {
-  readonly statement: string
-  readonly node: string | undefined
-  readonly keyspace: string | undefined
-  readonly consistency: string
-  readonly isTraced: boolean
-}
-
-/** A page of a result. Paging states lead only forwards, so each page links to the one before. */
-interface Page {
-  readonly request: StatementRequest
-  readonly pagingState: string | null
-  readonly rowsBefore: number
-  readonly previous: Page | null
-}
-
+const CANCELLED =
+  "The console stopped waiting, but the cluster may still finish the statement. A write or schema change may still apply."
 const OUTCOMES = {
   void: "Done",
   schema: "Schema changed",
   keyspace: "Keyspace selected",
   error: "Failed",
-  rows: "No rows",
 }
 
 export class ResultView {
@@ -41,26 +27,27 @@ export class ResultView {
   readonly #rowsButton = button("Result", () => this.#showTrace(false))
   readonly #traceButton = button("Timeline", () => this.#showTrace(true))
   readonly #switch = make("div", {}, this.#rowsButton, this.#traceButton)
-  readonly #previousButton = button("Previous", () => this.#turnTo(this.#previous))
-  readonly #nextButton = button("Next", () => this.#turnTo(this.#next))
-  readonly #pager = make("div", {}, this.#previousButton, this.#nextButton)
+  readonly #cancelButton = make("button", { class: "small", title: "Esc", click: () => this.cancel() }, "Cancel")
   readonly #stopButton = button("Stop", () => this.#live?.stop())
   readonly #settings: () => Omit<StatementRequest, "statement">
+  readonly #table: ResultRows
   #live: LiveResult | null = null
-  #previous: Page | null = null
-  #next: Page | null = null
+  #running: AbortController | null = null
   /** Increases with each request, so that a late response to an earlier one is ignored. */
   #requests = 0
 
   constructor(context: PanelContext, settings: () => Omit<StatementRequest, "statement">) {
     this.#settings = settings
     this.#context = context
-    const heading = make("div", { class: "heading" }, this.#status, this.#stopButton, this.#pager, this.#switch)
+    this.#table = new ResultRows(context, this.#rows, (page) => this.#turnTo(page))
+    const buttons = [this.#cancelButton, this.#stopButton, this.#table.buttons, this.#switch]
+    const heading = make("div", { class: "heading" }, this.#status, ...buttons)
     this.element = make(
       "section",
       { id: "result", "aria-label": "Result" },
       heading,
       this.#messages,
+      this.#table.note,
       this.#rows,
       this.#trace,
     )
@@ -69,11 +56,17 @@ export class ResultView {
 
   clear(): void {
     this.#requests++
+    this.cancel()
+    this.#table.clear()
     this.#live?.stop()
     this.#status.textContent = "Ctrl+Enter runs the selection, or all statements. Ctrl+Space completes."
-    for (const part of [this.#messages, this.#rows, this.#trace]) part.replaceChildren()
-    this.#stopButton.hidden = this.#pager.hidden = this.#switch.hidden = true
+    for (const part of [this.#messages, this.#trace]) part.replaceChildren()
+    this.#stopButton.hidden = this.#cancelButton.hidden = this.#switch.hidden = true
     this.#showTrace(false)
+  }
+
+  cancel(): void {
+    this.#running?.abort()
   }
 
   refuse(reason: string): void {
@@ -81,18 +74,16 @@ export class ResultView {
     this.#messages.append(make("p", { class: "error" }, reason))
   }
 
-  /** Runs the statement at `index` of a script. Resolves with null if it failed, or if the view was cleared meanwhile. */
+  /** Runs the statement at `index` of a script. Resolves with null if it failed or was cancelled. */
   run(request: StatementRequest, index: number, count: number): Promise<StatementResponse | null> {
     this.#live?.stop()
     if (index === 0) this.#messages.replaceChildren()
-    this.#rows.replaceChildren()
-    this.#pager.hidden = true
+    this.#table.clear()
     const prefix = count === 1 ? "" : `Statement ${index + 1} of ${count}: `
     return this.#load({ request, pagingState: null, rowsBefore: 0, previous: null }, prefix, index === count - 1)
   }
 
-  #turnTo(page: Page | null): void {
-    if (page === null) return
+  #turnTo(page: Page): void {
     this.#messages.replaceChildren()
     void this.#load(page, "", true)
   }
@@ -101,29 +92,52 @@ export class ResultView {
     const number = ++this.#requests
     this.#status.textContent = `${prefix}Running…`
     this.#trace.replaceChildren()
-    const response = await this.#context
-      .request<StatementResponse>("POST", "/console/query", { ...page.request, pagingState: page.pagingState })
-      .catch((error: Error) => error)
+    const response = await this.#fetch(page)
     if (number !== this.#requests) return null
-    this.#switch.hidden = response instanceof Error || response.traceId === null
+    this.#switch.hidden = response === null || response instanceof Error || response.traceId === null
     if (this.#switch.hidden) this.#showTrace(false)
+    if (response === null) {
+      this.#status.replaceChildren(make("b", {}, `${prefix}Cancelled`))
+      this.#messages.prepend(make("p", {}, CANCELLED, isLast ? "" : " The statements after it were not sent."))
+      return null
+    }
     if (response instanceof Error) {
       this.#status.textContent = prefix + OUTCOMES.error
       this.#messages.prepend(make("p", { class: "error" }, response.message))
       return null
     }
-    const { kind, rows, error, warnings, coordinator, elapsedMs, traceId } = response
-    const outcome = rows.length === 0 ? OUTCOMES[kind] : rowsText(page, response)
+    const { kind, error, warnings, coordinator, elapsedMs, traceId } = response
     const details = ` · ${coordinator} · ${page.request.consistency} · ${elapsedMs.toFixed(1)} ms`
-    this.#status.replaceChildren(make("b", {}, prefix + outcome), details)
+    this.#status.replaceChildren(make("b", {}, prefix, kind === "rows" ? this.#table.range : OUTCOMES[kind]), details)
     const isLive = kind === "rows" && isSubscription(page.request.statement)
     if (!isLive) for (const warning of warnings) this.#messages.append(make("p", {}, `${prefix}Warning: ${warning}`))
     // After an error the pager keeps its pages, so that the user can try again.
     if (error !== null) this.#messages.prepend(make("p", { class: "error" }, error))
     else if (isLive) this.#follow(page.request, response)
-    else if (kind === "rows") this.#showRows(page, response)
+    else if (kind === "rows") this.#table.show(page, response)
     if (traceId !== null && (isLast || error !== null)) void this.#loadTrace(number, response)
     return error === null ? response : null
+  }
+
+  /** Resolves with null as soon as the request is cancelled, even if no node responds. */
+  async #fetch({ request, pagingState }: Page): Promise<StatementResponse | Error | null> {
+    this.cancel()
+    const running = (this.#running = new AbortController())
+    this.#cancelButton.hidden = false
+    const response = await new Promise<StatementResponse | Error | null>((resolve) => {
+      running.signal.addEventListener("abort", () => resolve(null))
+      this.#context
+        .request<StatementResponse>("POST", "/console/query", { ...request, pagingState }, running.signal)
+        .then(resolve, resolve)
+    })
+    if (this.#running === running) this.#running = null
+    // The button keeps the focus if a script's next statement follows at once.
+    setTimeout(() => {
+      if (this.#running !== null) return
+      if (document.activeElement === this.#cancelButton) this.#rows.focus()
+      this.#cancelButton.hidden = true
+    })
+    return response
   }
 
   /** A live query follows the toolbar's coordinator and consistency level, so the user can compare them in a fault. */
@@ -131,19 +145,6 @@ export class ResultView {
     const elements = { status: this.#status, messages: this.#messages, rows: this.#rows, stopButton: this.#stopButton }
     this.#live = new LiveResult(this.#context, elements)
     void this.#live.follow(first, request, () => ({ ...request, ...this.#settings(), keyspace: request.keyspace }))
-  }
-
-  #showRows(page: Page, response: StatementResponse): void {
-    const { pagingState, rows } = response
-    this.#rows.replaceChildren(makeGrid(response))
-    this.#rows.scrollTop = 0
-    this.#previous = page.previous
-    this.#next =
-      pagingState === null ? null : { ...page, pagingState, rowsBefore: page.rowsBefore + rows.length, previous: page }
-    // A button that is really disabled would lose the keyboard focus.
-    this.#previousButton.ariaDisabled = String(this.#previous === null)
-    this.#nextButton.ariaDisabled = String(this.#next === null)
-    this.#pager.hidden = this.#previous === null && this.#next === null
   }
 
   async #loadTrace(number: number, { traceId, coordinator, kind }: StatementResponse): Promise<void> {
@@ -169,9 +170,4 @@ export class ResultView {
 
 function button(text: string, click: () => void): HTMLButtonElement {
   return make("button", { class: "small", click }, text)
-}
-
-function rowsText({ rowsBefore }: Page, { rows: { length }, pagingState }: StatementResponse): string {
-  if (rowsBefore > 0 || pagingState !== null) return `Rows ${rowsBefore + 1}–${rowsBefore + length}`
-  return length === 1 ? "1 row" : `${length} rows`
 }

@@ -3,6 +3,7 @@ import type { SchemaKeyspace, SchemaResponse, SchemaTable } from "../../cli/loca
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { ResponseError } from "../frame/connection.ts"
 import type { PanelContext } from "../frame/panel.ts"
+import type { Watch } from "../frame/watch.ts"
 
 const REFRESH_MS = 5000
 
@@ -21,8 +22,7 @@ export class SchemaSource {
     this.#onChange = onChange
     context.onLogin(() => void this.refresh())
     context.onWatch(({ nodes }) => {
-      // A node that is cut off misses schema changes, so ask the one that reaches the most others.
-      this.#node = nodes.toSorted((a, b) => (b.figures?.up.length ?? 0) - (a.figures?.up.length ?? 0))[0]?.name
+      this.#node = bestConnected(nodes)
       if (panel.hidden) this.#dueMs = 0
       else if (performance.now() >= this.#dueMs && !isLoginError(this.error)) void this.refresh()
     })
@@ -41,6 +41,11 @@ export class SchemaSource {
     else if (isLoginError(result)) this.keyspaces = []
     this.#onChange()
   }
+}
+
+/** Returns the node that reaches the most others. A node that is cut off misses schema changes. */
+export function bestConnected(nodes: Watch["nodes"]): string | undefined {
+  return nodes.toSorted((a, b) => (b.figures?.up.length ?? 0) - (a.figures?.up.length ?? 0))[0]?.name
 }
 
 /** Such a request must not be repeated automatically, because failed logins delay all logins from this address. */

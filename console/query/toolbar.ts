@@ -3,7 +3,7 @@ import type { SchemaKeyspace } from "../../cli/local/console/query-responses.ts"
 import { make } from "../frame/dom.ts"
 import type { PanelContext } from "../frame/panel.ts"
 import { makeChoice } from "./choice.ts"
-import type { StatementRequest } from "./result-view.ts"
+import type { StatementRequest } from "./result-page.ts"
 
 export interface Toolbar {
   readonly element: HTMLElement

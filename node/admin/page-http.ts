@@ -92,8 +92,12 @@ async function forward(request: IncomingMessage, response: ServerResponse, dataD
   // instead: a host name that resolves here by accident or through DNS rebinding must be rejected like a foreign page.
   const origin = headers.origin ?? `http://${headers.host}`
   const method = request.method === "POST" ? "POST" : "GET"
+  // The control server learns from its closed connection that the page has cancelled the request.
+  const closed = new AbortController()
+  response.once("close", () => closed.abort())
   const answer = await fetch(controlServer.url + (request.url as string).slice("/cluster".length), {
     method,
+    signal: closed.signal,
     headers: { authorization: `Bearer ${controlServer.token}`, "x-page": origin },
     ...(method === "POST" ? { body: sent } : {}),
   })

@@ -1,5 +1,12 @@
 // The responses of query-routes.ts. The browser imports this file, so it must not import anything of Node.js.
 
+/** A row's values without the rounding, escapes and shortening of those that are shown. */
+export interface ExactRow {
+  readonly texts: readonly (string | null)[]
+  /** The text of a JSON object, whose numbers may have more digits than JavaScript's. */
+  readonly json: string
+}
+
 export interface StatementResponse {
   readonly coordinator: string
   readonly elapsedMs: number
@@ -10,6 +17,10 @@ export interface StatementResponse {
   readonly warnings: readonly string[]
   readonly columns: readonly { readonly name: string; readonly type: string }[]
   readonly rows: readonly (readonly (string | null)[])[]
+  /** For each column, each row's rank in the order of the column's type. Equal values have equal ranks. */
+  readonly ranks?: readonly (readonly (number | null)[])[]
+  /** Absent for a live query, and for very large rows unless the request has `isExport`. An export has no `rows`. */
+  readonly exactRows?: readonly ExactRow[]
   readonly pagingState: string | null
   /** The keyspace that USE selected. */
   readonly keyspace: string | null

@@ -1,20 +1,28 @@
 // Runs one statement of the Query panel, and formats one page of its result. The statement's own failure is an ordinary
 // response, because it has a coordinator, a duration and perhaps a trace.
+//
+// With `isBulk`, the response joins several pages. CQL cannot cancel a request, so when the browser cancels its own,
+// this only closes the connection and reads no further pages.
 import { CONSISTENCY, ERROR_CODE, consistencyName } from "../../../cql/errors.ts"
 import { isSubscription, maxPageWaitMs } from "../../../cql/language/subscription-text.ts"
 import { typeName } from "../../../data/types/type-name.ts"
-import type { RequestOptions } from "../../client/connection.ts"
+import type { Connection, RequestOptions } from "../../client/connection.ts"
 import { ClientTimeoutError, ConnectionError } from "../../client/frame-socket.ts"
 import { type Result, ServerError } from "../../client/response.ts"
 import { ControlError, type RouteContext } from "../control/route.ts"
 import { fieldOf, optionalTextField, textField } from "./body-fields.ts"
 import type { StatementResponse } from "./query-responses.ts"
+import { exactRowsOf, ranksOf, sizeOf } from "./result-values.ts"
 import { shownValue } from "./shown-value.ts"
 import { runningNode, withUserConnection } from "./user-connection.ts"
 
 type Outcome = Omit<StatementResponse, "coordinator" | "elapsedMs">
 
 const PAGE_SIZE = 100
+const MAX_BULK_ROWS = 10_000
+const MAX_BULK_BYTES = 4 * 1024 * 1024
+/** The page that passes MAX_BULK_BYTES is kept, so this is larger. */
+const MAX_EXACT_BYTES = 2 * MAX_BULK_BYTES
 /** The drivers' names for the errors, where they differ from those in ERROR_CODE. */
 const ERROR_NAMES: Readonly<Record<string, string>> = {
   syntax: "SyntaxException",
@@ -28,18 +36,40 @@ const ERROR_NAMES: Readonly<Record<string, string>> = {
 export function runStatement(context: RouteContext): Promise<StatementResponse> {
   const statement = textField(context.body, "statement")
   const options = optionsOf(context.body)
+  const isBulk = fieldOf(context.body, "isBulk") === true && !isSubscription(statement)
+  const isExport = fieldOf(context.body, "isExport") === true
   const { name } = runningNode(context.cluster, optionalTextField(context.body, "node"))
   return withUserConnection(context, name, async (connection) => {
+    context.signal.throwIfAborted()
+    context.signal.addEventListener("abort", () => connection.close())
     const timeoutMs = connection.options.requestTimeoutMs + (isSubscription(statement) ? maxPageWaitMs(statement) : 0)
     const startMs = performance.now()
-    const result = await connection.query(statement, { ...options, timeoutMs }).catch((error: Error) => error)
+    const reading = isBulk
+      ? readPages(connection, statement, options)
+      : connection.query(statement, { ...options, timeoutMs })
+    const result = await reading.catch((error: Error) => error)
     const elapsedMs = performance.now() - startMs
     return {
       coordinator: name,
       elapsedMs,
-      ...(result instanceof Error ? failureOf(result) : outcomeOf(statement, result)),
+      ...(result instanceof Error ? failureOf(result) : resultOf(statement, result, isExport)),
     }
   })
+}
+
+async function readPages(connection: Connection, statement: string, options: RequestOptions): Promise<Result> {
+  let all = await connection.query(statement, options)
+  let bytes = sizeOf(all)
+  while (all.pagingState !== null && all.rows.length < MAX_BULK_ROWS && bytes < MAX_BULK_BYTES) {
+    // Pages grow with the rows read so far, so wide rows reach the limit in bytes with small pages.
+    const pageSize = Math.min(Math.max(PAGE_SIZE, all.rows.length >> 1), MAX_BULK_ROWS - all.rows.length)
+    const page = await connection.query(statement, { ...options, pageSize, pagingState: all.pagingState })
+    if (JSON.stringify(page.columns) !== JSON.stringify(all.columns))
+      throw new ControlError(409, "the columns changed while the rows were being read")
+    bytes += sizeOf(page)
+    all = { ...page, rows: all.rows.concat(page.rows), warnings: [...new Set([...all.warnings, ...page.warnings])] }
+  }
+  return all
 }
 
 function optionsOf(body: unknown): RequestOptions {
@@ -54,6 +84,14 @@ function optionsOf(body: unknown): RequestOptions {
     ...(keyspace === undefined ? {} : { keyspace }),
     ...(pagingState === undefined ? {} : { pagingState: Buffer.from(pagingState, "base64") }),
   }
+}
+
+function resultOf(statement: string, result: Result, isExport: boolean): Outcome {
+  if (isSubscription(statement)) return outcomeOf(statement, result)
+  if (isExport) return { ...outcomeOf(statement, { ...result, rows: [] }), exactRows: exactRowsOf(result) }
+  // The exact values come with the rows, because a statement such as a conditional write must not run again for an export.
+  const exact = sizeOf(result) > MAX_EXACT_BYTES ? {} : { exactRows: exactRowsOf(result) }
+  return { ...outcomeOf(statement, result), ranks: ranksOf(result), ...exact }
 }
 
 function outcomeOf(

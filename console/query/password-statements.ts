@@ -1,0 +1,38 @@
+// Finds the statements that must not be stored in the browser. The text is often half typed or wrongly quoted, so this
+// omits whole statements, and errs towards omitting too many.
+
+export const OMITTED = "/* A statement was left out, because it may contain a secret. */"
+
+const COMMENT = String.raw`(?:--|//)[^\n]*|/\*[^]*?(?:\*/|$)`
+const PIECES = new RegExp(String.raw`${COMMENT}|'[^']*'?|"[^"]*"?|\$\$[^]*?(?:\$\$|$)|;`, "g")
+const COMMENTS = new RegExp(COMMENT, "g")
+const KEYWORDS =
+  "select|insert|update|delete|create|alter|drop|truncate|use|begin|grant|revoke|list|desc|describe|explain|subscribe|wait|refresh|repair|prune"
+/** A semicolon that is followed by anything else may be part of a password with a stray quote. */
+const NEXT_STATEMENT = new RegExp(String.raw`[ \t]*(?:(?:--|//).*)?(?=\n)|(?=\s+(?:${KEYWORDS})\s)`, "iy")
+const SECRETS = [
+  /(passw|pwd)([^]*(['"‘“]|\$\$)|\w*\s*[=:])/i,
+  /\b(with|and|hashed)\s+password/i,
+  /\b(create|alter)\s+(generated\s+)?(role|user)\b[^]*['"‘“$]/i,
+  /\b(role|user)\s+\S+\s+with\b[^]*['"‘“$]/i,
+  // These are not CQL, but get typed by mistake.
+  /(^|;|--|\/[/*])[ \t]*login[ \t]+\S+[ \t]+['"$]|^[ \t]*login[ \t]+\w+[ \t]+\w+;?$|\bidentified\s+by\b/im,
+  /^\s*login\s/i,
+]
+
+export function withoutPasswordStatements(script: string): string {
+  const parts: string[] = []
+  let from = 0
+  for (const { 0: piece, index } of script.matchAll(PIECES)) {
+    NEXT_STATEMENT.lastIndex = index + 1
+    if (piece !== ";" || !NEXT_STATEMENT.test(script)) continue
+    parts.push(script.slice(from, NEXT_STATEMENT.lastIndex))
+    from = NEXT_STATEMENT.lastIndex
+  }
+  parts.push(script.slice(from))
+  return parts.map((part) => (hasSecret(part) ? part.replace(/\S[^]*/, OMITTED) : part)).join("")
+}
+
+function hasSecret(statement: string): boolean {
+  return [statement, statement.replace(COMMENTS, " ")].some((text) => SECRETS.some((pattern) => pattern.test(text)))
+}
