@@ -100,7 +100,7 @@ describe.skipIf(!HAS_BROWSER)("the Cluster panel", () => {
     ] as const) {
       await ui.page.emulateMedia({ colorScheme })
       await ui.page.setViewportSize({ width, height })
-      for (const tab of ["Traffic", "Cluster"]) {
+      for (const tab of ["Traffic", "Query", "Views", "Cluster"]) {
         await ui.page.getByRole("tab", { name: tab }).click()
         expect(await ui.page.evaluate("document.documentElement.scrollWidth"), name).toBeLessThanOrEqual(width)
       }

@@ -7,7 +7,7 @@ import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { HAS_BROWSER, ORIGIN, WITH_LOGINS, useConsole } from "./console-page.ts"
 import { compare, createKeyspace, eventually, replicaLines, resultCells, run, verdict } from "./query-actions.ts"
 
-const ROUTES = ["query", "trace", "schema", "sample-key", "replicas"]
+const ROUTES = ["query", "trace", "schema", "sample-key", "replicas", "views", "view-plan"]
 const SUPERUSER = { username: "cassandra", password: "cassandra" }
 /** Valid for every route. */
 const BODY = {
@@ -65,6 +65,18 @@ describe.skipIf(!HAS_BROWSER)("with logins, permissions and masks", () => {
     await eventually(() => page.content()).not.toContain("secret")
   })
 
+  test("the views appear after a login, and disappear at the logout", async () => {
+    const panel = (): Promise<string> => ui.page.locator("#panel-views").innerText()
+    await ui.page.getByRole("tab", { name: "Views" }).click()
+    await eventually(panel).toContain("requires a login")
+    await logIn("cassandra")
+    await eventually(panel).toContain("Table cards")
+    await ui.page.getByRole("button", { name: "Log out" }).click()
+    expect(await panel()).not.toMatch(/cards|by_pin/)
+    await logIn("clerk")
+    await eventually(panel).toContain("no SELECT permission on <table system_views.view_status>")
+  })
+
   test("a role sees only what its permissions and the masks allow", async () => {
     const { page } = ui
     await logIn("clerk")
@@ -102,6 +114,7 @@ describe.skipIf(!HAS_BROWSER)("with logins, permissions and masks", () => {
       ["query", { consistency: "MOST" }, "not a consistency level"],
       ["query", { node: "node9" }, "there is no node9"],
       ["query", { pagingState: "AAAA" }, "paging state"],
+      ["view-plan", { view: "cards" }, "there is no view bank.cards"],
       ["replicas", { key: [] }, "expected values for id"],
       ["replicas", { key: [""] }, "Key may not be empty"],
       ["replicas", { table: "by_pin" }, "is a view or a system table"],

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs"
 import Papa from "papaparse"
 import { describe, expect, test } from "vitest"
-import { HAS_BROWSER, useConsole } from "./console-page.ts"
+import { HAS_BROWSER, ORIGIN, useConsole } from "./console-page.ts"
 import { createKeyspace, eventually, press, resultCells, run, typeScript } from "./query-actions.ts"
 
 const NUMBERS = Array.from({ length: 10_050 }, (_, n) => n)
@@ -125,8 +125,8 @@ describe.skipIf(!HAS_BROWSER)("a result in the Query panel", () => {
 
   test.each(["Cancel", "Escape"])("%s closes the statement's connection, and ends the script", async (action) => {
     const { page } = ui
-    const clients = async (): Promise<number | undefined> =>
-      ((await ui.control("GET", "/watch"))["nodes"] as { figures: { clients: number } | null }[])[0]?.figures?.clients
+    const clients = async (): Promise<number> =>
+      ((await (await fetch(`${ORIGIN}/watch`)).json()) as { clients: number }).clients
     await page.locator("#schema").getByText("numbers").waitFor()
     await ui.control("POST", "/faults", ["reply", "--table", "ks.numbers", "--delay", "60s"])
     await typeScript(page, "DELETE FROM ks.numbers WHERE k = 2; INSERT INTO ks.notes (k, n) VALUES (2, 2);")

@@ -40,11 +40,16 @@ export function operatorsOf(view: TableDescriptor, byId: TableLookup): Operator[
   )
 }
 
+/** Returns the function that prints the expressions of a plan's operators. */
+export function printerFor(plan: Operator): Print {
+  const fullNames = new Set(operatorsIn(plan).flatMap((each) => (each instanceof Join ? each.names : [])))
+  return (node) =>
+    expressionCql(replaceColumns(node, (name) => (fullNames.has(name) ? parseExpression(name) : columnNode(name))))
+}
+
 /** Lists the operators in the order in which rows pass them. Numbers stand for indentation, which shells misalign. */
 function planLines(plan: Operator): string[] {
-  const fullNames = new Set(operatorsIn(plan).flatMap((each) => (each instanceof Join ? each.names : [])))
-  const print: Print = (node) =>
-    expressionCql(replaceColumns(node, (name) => (fullNames.has(name) ? parseExpression(name) : columnNode(name))))
+  const print = printerFor(plan)
   const lines: string[] = []
   const add = (operator: Operator): number => {
     const inputs = operator.inputs.map(add)

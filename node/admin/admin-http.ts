@@ -11,6 +11,7 @@
 //   PUT  /faults            fault injection (node/faults/node-faults.ts)
 //   POST /fault             fault injection by query parameters (node/faults/query-faults.ts)
 //   GET  /watch, /replicas  data for the cluster page (node-watch.ts)
+//   GET  /view-plan         the operators of one view, for the cluster page (cql/explain/plan-tree.ts)
 //   POST /stored-rows       this replica's rows, for the process that runs a local cluster (stored-rows-http.ts)
 //   GET  /                  the cluster page (page-http.ts)
 import { timingSafeEqual } from "node:crypto"
@@ -112,6 +113,7 @@ function handleRequest(request: IncomingMessage, response: ServerResponse, state
     case "/fault":
       return handleFaultQuery(url, request, response, state, log)
     default:
+      if (state.testing !== null && url.pathname === "/view-plan") return handleViewPlan(url, response, state)
       if (state.testing !== null && handleTestingRoute(url, request, response, state.testing)) return
       if (url.pathname.startsWith("/operations/")) return handleOperation(url, request, response, state, log)
       return send(response, 404, { error: `known paths: ${KNOWN_PATHS}` })
@@ -211,6 +213,13 @@ function handleTestingRoute(
     testing.serveStoredRows(request, response).catch((error: Error) => send(response, 500, { error: error.message }))
   else return servePage(request, response, url.pathname, testing.dataDirectory)
   return true
+}
+
+function handleViewPlan({ searchParams }: URL, response: ServerResponse, { operations }: AdminState): void {
+  const [keyspace, view] = [searchParams.get("keyspace") ?? "", searchParams.get("view") ?? ""]
+  import("../../cql/explain/plan-tree.ts")
+    .then(({ planTree }) => send(response, 200, planTree(operations.schema(), keyspace, view)))
+    .catch((error: Error) => send(response, 400, { error: error.message }))
 }
 
 function handleFaults(request: IncomingMessage, response: ServerResponse, { testing }: AdminState, log: Log): void {

@@ -1,0 +1,43 @@
+// Describes an existing view as a tree that leads back to the tables and views that its definition names. Hidden views
+// and stages are expanded, each only once, so that the tree is no larger than the stored definitions.
+import type { Schema, TableDescriptor, TableId } from "../../data/schema.ts"
+import { isHiddenView } from "../../data/shown-table.ts"
+import { lookupIn } from "../../data/stages.ts"
+import { decodeView } from "../views/plan/decode.ts"
+import type { Operator } from "../views/plan/operator.ts"
+import { Scan } from "../views/plan/scan.ts"
+import type { PlanStep } from "./plan-step.ts"
+import { printerFor } from "./view-plan.ts"
+
+/** Throws an Error whose message is meant for the user. */
+export function planTree(schema: Schema, keyspace: string, name: string): PlanStep {
+  const root = schema.table(keyspace, name)
+  if (root === null || root.view === null || isHiddenView(root)) throw new Error(`there is no view ${keyspace}.${name}`)
+  const byId = lookupIn(schema)
+  const expanded = new Set<TableId>()
+
+  function operatorsOf(view: TableDescriptor): PlanStep[] {
+    if (expanded.has(view.id)) return []
+    expanded.add(view.id)
+    const plan = decodeView(view, byId)
+    const print = printerFor(plan)
+    const stepOf = (operator: Operator): PlanStep => {
+      if (operator instanceof Scan) return sourceOf(byId(operator.table.id))
+      const [kind = "", ...words] = operator.describe(print).split(" ")
+      return { kind, text: words.join(" "), inputs: operator.inputs.map(stepOf) }
+    }
+    return [stepOf(plan)]
+  }
+
+  function sourceOf(table: TableDescriptor): PlanStep {
+    const text = table.name
+    if (table.stage !== undefined) {
+      const source = byId(table.stage.source)
+      return { kind: "Stage", text, inputs: isHiddenView(source) ? operatorsOf(source) : [sourceOf(source)] }
+    }
+    if (isHiddenView(table)) return { kind: "Subquery", text, inputs: operatorsOf(table) }
+    return { kind: table.view === null ? "Table" : "View", text, inputs: [] }
+  }
+
+  return { kind: "View", text: name, inputs: operatorsOf(root.descriptor) }
+}
