@@ -10,6 +10,8 @@ const KEYWORDS =
   "select|insert|update|delete|create|alter|drop|truncate|use|begin|grant|revoke|list|desc|describe|explain|subscribe|wait|refresh|repair|prune"
 /** A semicolon that is followed by anything else may be part of a password with a stray quote. */
 const NEXT_STATEMENT = new RegExp(String.raw`[ \t]*(?:(?:--|//).*)?(?=\n)|(?=\s+(?:${KEYWORDS})\s)`, "iy")
+const BLOCK_START = /^\s*begin\s/i
+const BLOCK_END = /\b(apply\s+batch|commit\s+transaction)\s*$/i
 const SECRETS = [
   /(passw|pwd)([^]*(['"‘“]|\$\$)|\w*\s*[=:])/i,
   /\b(with|and|hashed)\s+password/i,
@@ -23,9 +25,16 @@ const SECRETS = [
 export function withoutPasswordStatements(script: string): string {
   const parts: string[] = []
   let from = 0
+  let statementStart = 0
+  let isInBlock = false
   for (const { 0: piece, index } of script.matchAll(PIECES)) {
     NEXT_STATEMENT.lastIndex = index + 1
     if (piece !== ";" || !NEXT_STATEMENT.test(script)) continue
+    // A batch or transaction counts as one statement, because what remained of it could be run.
+    const statement = script.slice(statementStart, index).replace(COMMENTS, " ")
+    statementStart = index + 1
+    isInBlock = (isInBlock || BLOCK_START.test(statement)) && !BLOCK_END.test(statement)
+    if (isInBlock) continue
     parts.push(script.slice(from, NEXT_STATEMENT.lastIndex))
     from = NEXT_STATEMENT.lastIndex
   }

@@ -38,3 +38,11 @@ test("other statements are kept, also when the result is stored again", () => {
   expect(kept).toBe(before + OMITTED + after)
   expect(withoutPasswordStatements(kept)).toBe(kept)
 })
+
+test.each([
+  ["BEGIN BATCH", "APPLY BATCH"],
+  ["BEGIN TRANSACTION", "COMMIT TRANSACTION"],
+])("%s is left out whole if one of its statements has a password", (begin, end) => {
+  const block = `${begin}\nUPDATE u SET password = 'x' WHERE k = 1;\nDELETE FROM t WHERE k = 1;\n${end};`
+  expect(withoutPasswordStatements(`USE a;\n${block}\nUSE b;`)).toBe(`USE a;\n${OMITTED}\nUSE b;`)
+})
