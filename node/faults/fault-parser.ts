@@ -47,6 +47,7 @@ export const FAULT_USAGE: readonly (readonly [string, string])[] = [
   ["reply --applied-on 1", "the same, but a write reaches only one replica; skips conditional updates"],
   ["reply --disconnect after", "close the client's connection after (or before) the statement runs"],
   ["reply --applied --rate 5% [--seed 7]", "apply any reply rule to a percentage of the matching requests"],
+  ["reply --applied --suspect", "apply any reply rule only to writes that may be unsafe to repeat or abandon"],
 ]
 
 export class FaultWordsError extends Error {}
@@ -142,7 +143,7 @@ function reply(cursor: FaultArgs): Fault {
 
 function optionalEffects(
   cursor: FaultArgs,
-): Pick<ReplyRule, "isApplied" | "appliedOn" | "disconnect" | "rate" | "seed"> {
+): Pick<ReplyRule, "isApplied" | "isSuspectOnly" | "appliedOn" | "disconnect" | "rate" | "seed"> {
   const [replicas, rate, seed] = ["applied-on", "rate", "seed"].map((name) => cursor.option(name))
   const time = cursor.option("disconnect", "before or after")
   const disconnect = DISCONNECT_TIMES.find((each) => each === time)
@@ -150,6 +151,7 @@ function optionalEffects(
     throw new FaultWordsError(`--disconnect needs before or after, not "${time}"`)
   return {
     ...(cursor.flag("applied") ? { isApplied: true } : {}),
+    ...(cursor.flag("suspect") ? { isSuspectOnly: true } : {}),
     ...(replicas === undefined ? {} : { appliedOn: parseInteger(replicas, "--applied-on", 1) }),
     ...(disconnect === undefined ? {} : { disconnect }),
     ...(rate === undefined ? {} : { rate: parseFraction(rate) }),

@@ -100,6 +100,7 @@ function readOptionalEffects(given: Record<string, unknown>): Partial<ReplyRule>
   const salt = textOf(given["salt"], "salt")
   return {
     ...(given["isApplied"] === true ? { isApplied: true } : {}),
+    ...(given["isSuspectOnly"] === true ? { isSuspectOnly: true } : {}),
     ...(has("appliedOn") ? { appliedOn: integerOf(given["appliedOn"], "appliedOn", 1) } : {}),
     ...(disconnect === undefined ? {} : { disconnect }),
     ...(has("rate") ? { rate: numberOf(given["rate"], "rate", 0, 1) } : {}),

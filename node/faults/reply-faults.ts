@@ -22,6 +22,7 @@ import { type ReplyRule, appliesWrite, consistencyOf } from "./reply-rule.ts"
 import { type PartitionWrite, RequestSummary } from "./request-summary.ts"
 import { type StatementSource, findStatement } from "./statement-lookup.ts"
 import { DiscardingReply } from "./discarding-reply.ts"
+import { SuspectWrites } from "./suspect-writes.ts"
 
 export interface ReplyFaultsParts extends ReplicaCounts, StatementSource {
   readonly handler: RequestHandler
@@ -37,6 +38,7 @@ interface ActiveRule {
   readonly json: string
   /** The number of requests that the rule's rate has decided on. */
   draws: number
+  readonly suspects: SuspectWrites | null
 }
 
 /** Passes the request to the wrapped handler. */
@@ -56,7 +58,8 @@ export class ReplyFaults implements RequestHandler {
   set(rules: readonly ReplyRule[]): void {
     const active = rules.map((rule) => {
       const json = JSON.stringify(rule)
-      return this.#rules?.find((each) => each.json === json) ?? { rule, json, draws: 0 }
+      const suspects = rule.isSuspectOnly === true ? new SuspectWrites() : null
+      return this.#rules?.find((each) => each.json === json) ?? { rule, json, draws: 0, suspects }
     })
     this.#rules = active.length === 0 ? null : active
   }
@@ -120,8 +123,10 @@ export class ReplyFaults implements RequestHandler {
   /** Awaits nothing unless a rule fires, so that other requests are executed in the order of their arrival. */
   async #applyFirstRule(request: RequestSummary, options: QueryOptions, reply: Reply, run: Run): Promise<void> {
     for (const active of this.#rules ?? []) {
-      const { rule } = active
-      if (!ruleMatches(rule, request, options.consistency) || !this.#canApply(rule, request) || !draw(active)) continue
+      const { rule, suspects } = active
+      if (!ruleMatches(rule, request, options.consistency)) continue
+      if (suspects !== null && !suspects.selects(request, () => draw(active))) continue
+      if (!this.#canApply(rule, request) || (suspects === null && !draw(active))) continue
       if (rule.isOnce && !(await this.#parts.claim(rule.id))) continue
       return this.#applyRule(rule, request, options, reply, run)
     }

@@ -37,6 +37,8 @@ export interface ReplyRule {
   readonly appliedOn?: number
   /** Closes the client's connection instead of responding, before or after the statement is executed. */
   readonly disconnect?: (typeof DISCONNECT_TIMES)[number]
+  /** Matches only the writes that suspect-writes.ts selects. */
+  readonly isSuspectOnly?: boolean
   /** The fraction of the matching requests for which the rule fires. The default is 1. */
   readonly rate?: number
   /** Determines which requests `rate` selects. The default is 0. */
