@@ -8,7 +8,14 @@ import type { Cell, Deletion, Marker, Row } from "../../data/row.ts"
 import { decodeClustering } from "../../data/row-format.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { toNumber } from "../../data/timestamp.ts"
-import { ROW_MARKER, ROW_RANGE, type RecordedCell, type RecordedPartition, STATIC_ROW } from "./request-record.ts"
+import {
+  CUT_SUFFIX,
+  ROW_MARKER,
+  ROW_RANGE,
+  type RecordedCell,
+  type RecordedPartition,
+  STATIC_ROW,
+} from "./request-record.ts"
 
 const MAX_VALUE_LENGTH = 64
 /** Larger values are only hashed. */
@@ -71,8 +78,12 @@ function timesOf({ timestampHigh, timestampLow, ttlSeconds, expiresAt }: Marker)
   return { timestamp: toNumber(timestampHigh, timestampLow), ...(ttlSeconds > 0 ? { expiresAt } : {}) }
 }
 
-function contentOf(type: CqlType, { path, value }: Cell): Pick<RecordedCell, "path" | "value"> {
-  if (path === null) return value === null ? {} : { value: valueText(type, value) }
+function contentOf(type: CqlType, { path, value }: Cell): Pick<RecordedCell, "path" | "value" | "bytes"> {
+  if (path === null) {
+    if (value === null) return {}
+    const text = valueText(type, value)
+    return CUT_SUFFIX.test(text) ? { value: text, bytes: value.length } : { value: text }
+  }
   const pathText = valueText(type.kind === "set" ? type.element : type.kind === "map" ? type.key : null, path)
   if (value === null) return { path: pathText }
   if (type.kind === "set") return { path: pathText, value: pathText }

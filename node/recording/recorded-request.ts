@@ -21,6 +21,7 @@ export class RecordedRequest implements RequestObserver {
   readonly #id: string
   readonly #tables: readonly TableSchema[]
   readonly isConditional: boolean
+  readonly #hasUnrecordedWrites: boolean
   /** The properties that are not in the file yet. */
   #unwritten: Partial<RequestRecord>
   #reads: ReadCapture | null = null
@@ -33,7 +34,8 @@ export class RecordedRequest implements RequestObserver {
     this.#tables = tables
     this.#unwritten = arrival
     this.isConditional = arrival.tested !== undefined
-    if (arrival.resets !== undefined) this.#write({})
+    this.#hasUnrecordedWrites = arrival.isTransaction === true && arrival.targets !== undefined
+    if (this.#hasUnrecordedWrites || arrival.resets !== undefined) this.#write({})
   }
 
   writing(mutations: Buffer): void {
@@ -82,8 +84,9 @@ export class RecordedRequest implements RequestObserver {
   /** Notes how the execution ended. A reply fault may tell the client something else, or nothing. */
   executed(outcome: Outcome): void {
     const reads = this.#reads
+    const effect = this.#writtenCells === 0 ? "none" : effectOf(outcome, this.isConditional)
     this.#write({
-      effect: this.#writtenCells === 0 ? "none" : effectOf(outcome, this.isConditional),
+      effect: this.#hasUnrecordedWrites ? "unknown" : effect,
       endMicros: monotonicMicros(),
       ...(reads === null ? {} : { reads: reads.partitions }),
       ...(reads?.isPartial === true ? { isPartial: true } : {}),

@@ -10,6 +10,9 @@
 export const REQUEST_FILE = "requests.jsonl"
 export const REQUEST_FILE_VERSION = 1
 
+/** Matches the end of a value that was cut. */
+export const CUT_SUFFIX = /\.{3}#[\da-f]{12}$/
+
 /** The `row` of static cells, and of a range tombstone, whose bounds are not recorded. */
 export const STATIC_ROW = "(static)"
 export const ROW_RANGE = "(range)"
@@ -26,6 +29,8 @@ export interface RecordedCell {
   readonly column?: string
   readonly path?: string
   readonly value?: string
+  /** The size of a value that was cut. */
+  readonly bytes?: number
   readonly timestamp: number
   /** In seconds since 1970. */
   readonly expiresAt?: number
@@ -54,6 +59,14 @@ export interface RequestRecord {
   /** The text, without passwords and cut to a maximum length. */
   readonly statement: string
   readonly values: readonly string[]
+  /** The column of each of `values`, or null if its marker is not named after one. */
+  readonly boundColumns?: readonly (string | null)[]
+  /** The columns of the request's tables that are masked or look secret. Their values are recorded like any other. */
+  readonly secretColumns?: readonly string[]
+  /** The tables that the request is meant to write, even if it was not executed. */
+  readonly targets?: readonly string[]
+  /** True if the request runs as a transaction, whose reads and writes are not recorded. */
+  readonly isTransaction?: boolean
   /** A hash of the whole text and all values. A retry has the same fingerprint. */
   readonly fingerprint: string
   readonly consistency: string
