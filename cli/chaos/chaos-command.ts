@@ -12,14 +12,17 @@ import { basename } from "node:path"
 import { STOP_SIGNALS } from "../../node/launcher/stop-requests.mjs"
 import { onStopSignal } from "../../node/process/stop-signals.ts"
 import { type ChaosOptions, parseChaosOptions, replayCommand } from "./chaos-options.ts"
+import { Secrets } from "./findings/secrets.ts"
 import { reportStem, unusedStem } from "./report/file-names.ts"
 import { htmlReport } from "./report/html-report.ts"
+import { junitReport } from "./report/junit-report.ts"
 import {
   type Report,
   type RunReport,
   type ShrinkReport,
   failuresOf,
   hasClusterFailed,
+  isFailure,
   mergeFindings,
 } from "./report/report.ts"
 import { textReport } from "./report/text-report.ts"
@@ -54,6 +57,7 @@ export async function runChaosCommand(args: readonly string[]): Promise<number> 
     timeoutMs: given.timeout,
     isOutputRedirected: given.json === true,
     interrupt,
+    secrets: new Secrets(given.showSecrets),
   }
   const results: Results = { runs: [], shrunk: null }
   const exitCode = await runAll(options, results).then(
@@ -81,7 +85,7 @@ async function runAll(options: Options, results: Results): Promise<void> {
   mkdirSync(options.report, { recursive: true })
   accessSync(options.report, constants.W_OK)
   for (let index = 0; index < runs; index++) {
-    const schedule = saved ?? generateSchedule(profile, seed + index, nodes)
+    const schedule = saved ?? generateSchedule(profile, seed + index, nodes, options.steer)
     progress(`Run ${index + 1} of ${runs}: ${replay ?? `seed ${schedule.seed}, profile ${profile}`}`)
     const run = await runOnce(schedule, options)
     const [failure] = failuresOf(run.report)
@@ -128,30 +132,35 @@ async function shrink({ schedule }: Run, failure: string, options: Options, resu
   })
 }
 
-function exitCodeOf(runs: readonly RunReport[], { failOnFindings }: Options): number {
+function exitCodeOf(runs: readonly RunReport[], options: Options): number {
   const failed = runs.find(({ exitCode }) => exitCode !== 0)
   if (failed !== undefined) return failed.exitCode
   if (runs.some(hasClusterFailed)) return EXIT.chaosFailed
-  return failOnFindings === true && runs.some(({ findings }) => findings.length > 0) ? 1 : 0
+  return runs.some(({ findings }) => findings.some((finding) => isFailure(finding, options))) ? 1 : 0
 }
 
 async function publish(options: Options, { runs, shrunk }: Results, exitCode: number): Promise<void> {
   const file = (shrunk ?? runs.find(({ scheduleFile }) => scheduleFile !== null))?.scheduleFile ?? null
   const report: Report = {
     version: 1,
-    command: options.command,
+    command: options.secrets.words(options.command),
     profile: options.replay === undefined ? options.profile : null,
     exitCode,
     findings: mergeFindings(runs),
     runs,
     shrunk,
-    replay: file === null ? null : replayCommand(options, file),
+    replay: file === null ? null : replayCommand(options, file, options.secrets),
   }
-  const formats = { txt: textReport(report), json: `${JSON.stringify(report, null, 2)}\n`, html: htmlReport(report) }
+  const formats = {
+    txt: textReport(report),
+    json: `${JSON.stringify(report, null, 2)}\n`,
+    html: htmlReport(report),
+    xml: junitReport(report, options),
+  }
   await new Promise((resolve) => process.stdout.write(options.json ? formats.json : `\n${formats.txt}`, resolve))
   const stem = reportStem(options.report)
   for (const [extension, text] of Object.entries(formats)) writeFileSync(`${stem}.${extension}`, text)
-  progress(`Wrote ${stem}.html, ${basename(stem)}.json and ${basename(stem)}.txt`)
+  progress(`Wrote ${stem}.html, ${basename(stem)}.json, ${basename(stem)}.xml and ${basename(stem)}.txt`)
 }
 
 function progress(line: string): void {

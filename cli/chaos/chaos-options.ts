@@ -4,11 +4,13 @@ import { parseDuration } from "../../node/faults/fault-parser.ts"
 import { commandText, shellWord } from "../local/command-text.ts"
 import { integer } from "../options/integer-option.ts"
 import { directoryPath } from "../options/path-option.ts"
+import type { Secrets } from "./findings/secrets.ts"
+import type { FailurePolicy } from "./report/report.ts"
 import { EXIT } from "./run/user-command.ts"
 import { PROFILE_NAMES, type Profile } from "./schedule/profiles.ts"
 import { MAX_DURATION_MS, MAX_NODES, MAX_SEED, MIN_NODES } from "./schedule/schedule.ts"
 
-export interface ChaosOptions {
+export interface ChaosOptions extends FailurePolicy {
   readonly command: readonly string[]
   readonly profile: Profile
   readonly seed?: number
@@ -21,7 +23,8 @@ export interface ChaosOptions {
   readonly shrink?: true
   /** In milliseconds. */
   readonly timeout?: number
-  readonly failOnFindings?: true
+  readonly steer: boolean
+  readonly showSecrets?: true
   readonly report: string
   readonly json?: true
 }
@@ -52,16 +55,24 @@ export function parseChaosOptions(args: readonly string[]): ChaosOptions {
     .argument("<command...>", "the program and its arguments; no shell interprets them")
     .addOption(new Option("--profile <name>", "the faults to inject").choices(PROFILE_NAMES).default("survivable"))
     .option("--seed <number>", "seed of the first run (default: random)", integer(0, MAX_SEED))
+    .option("--no-steer", "do not aim additional faults at suspect writes")
     .option("--runs <count>", "try this many consecutive seeds, or replay this often", integer(1, MAX_RUNS), 1)
     .option("--init <path>", "run a CQL script, or a directory of them, before the command")
     .option("--nodes <count>", "number of nodes", integer(MIN_NODES, MAX_NODES), 3)
     .option("--native-port <port>", "client port (default: a free one)", integer(1, 65535 - MAX_NODES))
     .option("--node-option <option>", "an option of `belvedere node`, as one word; repeatable", addNodeOption)
-    .addOption(new Option("--replay <file>", "use a saved schedule").conflicts(["profile", "seed", "nodes"]))
+    .addOption(new Option("--replay <file>", "use a saved schedule").conflicts(["profile", "seed", "nodes", "steer"]))
     .option("--shrink", "stop at the first failing run, and remove the faults that it does not need")
     .option("--timeout <time>", "end the command after this time, such as 90s or 10m", duration)
-    .option("--fail-on-findings", "exit with code 1 if the command succeeds but there are findings")
-    .option("--report <directory>", "directory for reports and failing schedules", directoryPath, "chaos-report")
+    .option("--fail-on-findings", "exit with code 1 if the command succeeds but has findings that are not inferred")
+    .option("--fail-on-inferences", "like --fail-on-findings, but inferred findings count too")
+    .option("--show-secrets", "show the values of masked and secret-looking columns in reports")
+    .option(
+      "--report <directory>",
+      "directory for reports (text, JSON, HTML, JUnit XML) and failing schedules",
+      directoryPath,
+      "chaos-report",
+    )
     .option("--json", "print the report as JSON, and the command's output to standard error")
     .addHelpText("after", HELP)
     .showHelpAfterError("(--help lists the options)")
@@ -73,16 +84,17 @@ export function parseChaosOptions(args: readonly string[]): ChaosOptions {
 }
 
 /** Returns the command line that runs the same command on the same kind of cluster, under the schedule in `file`. */
-export function replayCommand(options: ChaosOptions, file: string): string {
-  const { init, nativePort, timeout, nodeOption = [], failOnFindings, command } = options
+export function replayCommand(options: ChaosOptions, file: string, secrets: Secrets): string {
+  const { init, nativePort, timeout, nodeOption = [], failOnFindings, failOnInferences, command } = options
   const args = [
     ["--replay", file],
     init === undefined ? [] : ["--init", init],
     nativePort === undefined ? [] : ["--native-port", String(nativePort)],
     timeout === undefined ? [] : ["--timeout", `${timeout}ms`],
-    nodeOption.map((option) => `--node-option=${option}`),
+    secrets.words(nodeOption).map((option) => `--node-option=${option}`),
     failOnFindings === true ? ["--fail-on-findings"] : [],
-    ["--", ...command],
+    failOnInferences === true ? ["--fail-on-inferences"] : [],
+    ["--", ...secrets.words(command)],
   ]
   return `${commandText("chaos")} ${args.flat().map(shellWord).join(" ")}`
 }

@@ -115,6 +115,31 @@ test("a write on one replica is repaired, and shrinking drops a fault that the f
 })
 
 test.each([
+  [["--fail-on-findings"], 0, false],
+  [["--fail-on-inferences", "--show-secrets"], 1, true],
+])(
+  "steering hits a command's only write, and with %j the inference gives exit code %i",
+  async (flags, exitCode, isShown) => {
+    const init = `${scratch.path}/users.cql`
+    writeFileSync(
+      init,
+      `${readFileSync(INIT[1]!, "utf8")} CREATE TABLE shop.users (id uuid PRIMARY KEY, password text);`,
+    )
+    const script = `
+    const { client } = await import(process.argv[1])
+    const insert = () => client.execute("INSERT INTO shop.users (id, password) VALUES (" + crypto.randomUUID() + ", 'made-up-phrase')")
+    for (let count = 0; count < 100 && !(await insert().catch(() => null)); count++);
+    await client.shutdown()`
+    const options = ["--profile", "timeouts", "--seed", "1", "--init", init, ...LONG_TIMEOUTS, ...flags]
+    const report = await chaos(...options, "--", NODE, "-e", script, `${SHOP}/database.mjs`)
+    expect(report, report.error).toMatchObject({ exitCode, findings: [{ kind: "new-id-on-retry", isInferred: true }] })
+    expect(readSchedule(report.runs[0]!.scheduleFile!).steps[0]!.faults.join()).toContain("--suspect")
+    for (const extension of ["txt", "json", "html", "xml"])
+      expect(readFileSync(`${scratch.path}/report.${extension}`, "utf8").includes("made-up-phrase")).toBe(isShown)
+  },
+)
+
+test.each([
   [["--", "no-such-program"], 127, "no-such-program: command not found"],
   [["--timeout", "50ms", "--", "sleep", "600"], 124, "report.html"],
   [["--init", `${scratch.path}/bad.cql`, "--", "true"], 125, "bad.cql:1"],

@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs"
 import { type Client, type QueryOptions, types } from "cassandra-driver"
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest"
 import { type Analysis, analyze } from "../../cli/chaos/findings/analyze.ts"
+import { Secrets } from "../../cli/chaos/findings/secrets.ts"
 import { type TestCluster, startCluster } from "./cluster.ts"
 import { belvedere, temporaryDirectory } from "./launcher.ts"
 
@@ -17,10 +18,11 @@ let sinceMs = 0
 function run(text: string, values: unknown[] = [], options: QueryOptions = {}, node = 1): Promise<types.ResultSet> {
   return clients[node - 1]!.execute(text, values, { prepare: values.length > 0, ...options })
 }
-function analysis(): Promise<Analysis> {
+function analysis(secrets?: Secrets): Promise<Analysis> {
   return analyze(
     cluster.local.nodes.map(({ dataDirectory }) => dataDirectory),
     sinceMs,
+    secrets,
   )
 }
 async function kinds(): Promise<string[]> {
@@ -46,12 +48,17 @@ async function reconnect(): Promise<void> {
 }
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 3, nodeArguments: ["--record-requests"] })
+  cluster = await startCluster({ nodes: 3, nodeArguments: ["--record-requests", "--dynamic-data-masking"] })
   await reconnect()
   await run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await run("CREATE TABLE ks.t (id int PRIMARY KEY, v text, w text, at timeuuid, l list<text>, s set<text>)")
   await run("CREATE TABLE ks.events (id int, at timeuuid, v text, PRIMARY KEY (id, at))")
   await run("CREATE TABLE ks.wide (id int, c int, v text, PRIMARY KEY (id, c))")
+  await run("CREATE TABLE ks.accounts (id int PRIMARY KEY, balance decimal, version int, tags map<text, text>)")
+  await run("CREATE TABLE ks.ledger (id int PRIMARY KEY, v text, n int) WITH transactional_mode = 'full'")
+  await run(
+    "CREATE TABLE ks.logins (api_key text, at timeuuid, name text, card text MASKED WITH DEFAULT, PRIMARY KEY (api_key, at))",
+  )
   await run("CREATE TABLE ks.counts (id int PRIMARY KEY, n counter)")
   await run(
     "CREATE MATERIALIZED VIEW ks.by_c AS SELECT * FROM ks.wide WHERE id IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, id)",
@@ -165,6 +172,101 @@ describe("conditional update retried", () => {
     expect(await kinds()).toEqual([])
   })
 })
+
+describe("inferences", () => {
+  const expectInferred = async (kind: string) =>
+    expect((await analysis()).findings).toMatchObject([{ kind, isInferred: true, count: 1 }])
+
+  test("a batch with a new id for each attempt", async () => {
+    const send = (id = types.TimeUuid.now()) =>
+      clients[0]!.batch([
+        `INSERT INTO ks.events (id, at, v) VALUES (70, ${id}, 'x')`,
+        `UPDATE ks.t SET at = ${id} WHERE id = 70`,
+      ])
+    await failing("--applied", send)
+    await send()
+    await expectInferred("new-id-on-retry")
+  })
+
+  test("a charge that starts again", async () => {
+    const charge = async () => {
+      const { balance, version } = (await run("SELECT * FROM ks.accounts WHERE id = 1")).first()
+      await run(
+        `UPDATE ks.accounts SET balance = ${Number(balance) - 2.5}, version = ${version + 1} WHERE id = 1 IF version = ${version}`,
+      )
+    }
+    await run("INSERT INTO ks.accounts (id, balance, version) VALUES (1, 100, 0) IF NOT EXISTS")
+    await failing("--applied", charge)
+    await charge()
+    await expectInferred("change-repeated")
+  })
+
+  test("a set that two clients read and rewrite", async () => {
+    const read = async () => (await run("SELECT s FROM ks.t WHERE id = 71")).first()["s"] as string[]
+    const write = (set: string[]) => run("UPDATE ks.t SET s = ? WHERE id = 71", [set])
+    await write(["a"])
+    for (const [index, set] of [await read(), await read()].entries()) await write([...set, `b${index}`])
+    expect(await read()).toEqual(["a", "b1"])
+    await expectInferred("lost-update")
+  })
+
+  test("a second table that is left out, until a later request writes it", async () => {
+    const second = (id: number) => run(`INSERT INTO ks.wide (id, c, v) VALUES (72, ${id}, 'user${id}')`)
+    for (const id of [72, 73, 74]) {
+      await run("INSERT INTO ks.t (id, v) VALUES (?, ?)", [id, `user${id}`])
+      await (id === 73 ? failing("--error Unavailable", () => second(id)) : second(id))
+    }
+    await expectInferred("partial-write")
+    await run("UPDATE ks.wide SET v = ? WHERE id = 72 AND c = ?", ["user73", 73])
+    expect(await kinds()).toEqual([])
+  })
+
+  test("not for transactions, whose writes are not recorded", async () => {
+    const record = "BEGIN TRANSACTION UPDATE ks.ledger SET v = ? WHERE id = ?; COMMIT TRANSACTION"
+    const claim = "INSERT INTO ks.t (id, v) VALUES (?, ?) IF NOT EXISTS"
+    for (const id of [75, 76, 77]) {
+      await (id === 77 ? retried("--applied", claim, [id, `user${id}`]) : run(claim, [id, `user${id}`]))
+      await failing("--applied", () => run(record, [`user${id}`, id]))
+      await retried("--applied", "UPDATE ks.ledger SET n = 1 WHERE id = ?", [id])
+      await run("SELECT * FROM ks.ledger WHERE id = ?", [id])
+    }
+    expect(await kinds()).toEqual([])
+  })
+})
+
+test("secrets are hidden in values, literals, keys, maps and copies", async () => {
+  const insert = "INSERT INTO ks.logins (api_key, at, name, card) VALUES"
+  await retried("--applied", `${insert} (?, now(), ?, ?)`, ["~1", "ann", "~2-made-up"])
+  await retried("--applied", `${insert} (:a, now(), 'bob', :b)`, ["~3", "~4"])
+  for (const text of [
+    `${insert} ('~5', now(), 'eve', $$~6$$)`,
+    "UPDATE ks.accounts SET tags['password'] = '~7' WHERE id = 2",
+    `UPDATE ks.t SET v = '{"token": "~8"}' WHERE id = 80`,
+    "UPDATE ks.t SET l = l + ['~2-made-up'] WHERE id = 80",
+  ])
+    await retried("--applied", text)
+  const hidden = JSON.stringify(await analysis())
+  expect(hidden).not.toContain("~")
+  expect(hidden).toContain("ann")
+  expect(new Set(JSON.stringify(await analysis(new Secrets(true))).match(/~\d/g)).size).toBe(8)
+})
+
+test("reply --suspect hits each suspect statement at once, and a limited number of times", async () => {
+  const failures = async (text: string): Promise<number[]> => {
+    const failed: number[] = []
+    for (let index = 0; index < 22; index++)
+      await run(`${text} WHERE id = ${100 + index}`).catch(() => failed.push(index))
+    return failed
+  }
+  await cluster.fault("reply --error Overloaded --suspect --rate 0.001%")
+  expect(await failures("UPDATE ks.t SET v = 'x'")).toEqual([])
+  expect(await failures("UPDATE ks.t SET l = l + ['x']")).toEqual([0])
+  expect(await failures("SELECT v FROM ks.t")).toEqual([])
+  expect(await failures("UPDATE ks.t SET w = 'after a read'")).toEqual([0])
+  await cluster.heal()
+  await cluster.fault("reply --error Overloaded --suspect")
+  expect(await failures("UPDATE ks.counts SET n = n - 1")).toHaveLength(20)
+}, 60_000)
 
 describe("mixed conditional and plain writes", () => {
   test.each([

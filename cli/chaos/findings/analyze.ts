@@ -1,13 +1,19 @@
 // Turns the requests that the nodes recorded (--record-requests) into findings about the application. Each rule is in a
-// file of its own, and reports only what the records prove.
+// file of its own, and marks as inferred what the records do not prove.
+import { shapeOf } from "../../../node/faults/statement-shape.ts"
 import { findAppliedTwice } from "./applied-twice.ts"
 import { ClientClocks } from "./client-clocks.ts"
 import { findConditionalRetries } from "./conditional-retried.ts"
-import type { Finding, Occurrence } from "./finding.ts"
-import { type Request, loadHistory } from "./history.ts"
+import { type Finding, type Occurrence, Wording } from "./finding.ts"
+import { FollowUps } from "./follow-ups.ts"
+import { type Request, isAnswered, loadHistory } from "./history.ts"
+import { findLostUpdates } from "./lost-updates.ts"
 import { findLostWrites } from "./lost-writes.ts"
 import { findMixedWrites } from "./mixed-conditional.ts"
-import { shapeOf } from "./retries.ts"
+import { findNewIds } from "./new-ids.ts"
+import { findPartialWrites } from "./partial-writes.ts"
+import { findRepeatedChanges } from "./repeated-changes.ts"
+import { Secrets } from "./secrets.ts"
 import { findStaleReads } from "./stale-reads.ts"
 
 export type { Finding }
@@ -37,12 +43,22 @@ export interface Analysis {
 }
 
 /** Analyzes the requests that arrived from `sinceMs` on. REQUIRES: all nodes ran on this machine. */
-export async function analyze(dataDirectories: readonly string[], sinceMs = 0): Promise<Analysis> {
+export async function analyze(
+  dataDirectories: readonly string[],
+  sinceMs = 0,
+  secrets = new Secrets(),
+): Promise<Analysis> {
   const history = await loadHistory(dataDirectories, sinceMs)
   const clocks = new ClientClocks(history.requests)
+  const followUps = new FollowUps(history.requests)
+  secrets.learn(history.requests)
   const occurrences = [
     findAppliedTwice(history, clocks),
-    findConditionalRetries(history, clocks),
+    findNewIds(history, clocks),
+    findRepeatedChanges(history, clocks),
+    findConditionalRetries(history, clocks, followUps),
+    findLostUpdates(history, clocks),
+    findPartialWrites(history, followUps),
     findStaleReads(history),
     findMixedWrites(history),
     findLostWrites(history, clocks),
@@ -50,37 +66,40 @@ export async function analyze(dataDirectories: readonly string[], sinceMs = 0): 
   return {
     requests: history.requests.length,
     isComplete: history.isComplete,
-    ...errorsOf(history.requests),
-    findings: occurrences.flatMap(findingsOf),
+    ...errorsOf(history.requests, secrets),
+    findings: occurrences.flatMap((each) => findingsOf(each, secrets)),
   }
 }
 
-/** Merges the occurrences of each statement into one finding, with the earliest as its example. */
-function findingsOf(occurrences: readonly Occurrence[]): Finding[] {
-  const inOrder = occurrences.toSorted((a, b) => a.request.startMicros - b.request.startMicros)
+/** Merges the occurrences of each statement into one finding, whose example is the earliest of the most certain. */
+function findingsOf(occurrences: readonly Occurrence[], secrets: Secrets): Finding[] {
+  const inOrder = occurrences.toSorted(
+    (a, b) => Number(a.isInferred) - Number(b.isInferred) || a.request.startMicros - b.request.startMicros,
+  )
   const groups = Map.groupBy(inOrder, ({ title, request }) => `${title}\0${shapeOf(request.statement)}`)
   return [...groups.values()]
     .map((group) => {
-      const { kind, title, request, example, advice } = group[0] as Occurrence
+      const { kind, title, isInferred, request, example, advice } = group[0] as Occurrence
       const count = new Set(group.map((each) => each.request)).size
-      return { kind, title, statement: request.statement, count, example, advice }
+      const statement = secrets.statement(request)
+      return { kind, title, isInferred, statement, count, example: example(new Wording(secrets)), advice }
     })
-    .toSorted((a, b) => b.count - a.count)
+    .toSorted((a, b) => Number(a.isInferred) - Number(b.isInferred) || b.count - a.count)
     .slice(0, MAX_FINDINGS_PER_KIND)
 }
 
-function errorsOf(requests: readonly Request[]): Pick<Analysis, "errors" | "errorCounts"> {
-  const failed = requests.filter(({ response }) => response !== "ok" && response !== "not applied")
+function errorsOf(requests: readonly Request[], secrets: Secrets): Pick<Analysis, "errors" | "errorCounts"> {
+  const failed = requests.filter((request) => !isAnswered(request))
   const stride = Math.ceil(failed.length / MAX_ERRORS)
   const errorCounts: Record<string, number> = {}
   for (const { response = "NoResponse" } of failed) errorCounts[response] = (errorCounts[response] ?? 0) + 1
   const errors = failed
     .filter((_, index) => index % stride === 0)
-    .map(({ atMs, startMicros, endMicros, node, response = "NoResponse", statement }) => ({
-      atMs: atMs + Math.round((endMicros - startMicros) / 1000),
-      node,
-      type: response,
-      statement,
+    .map((request) => ({
+      atMs: request.atMs + Math.round((request.endMicros - request.startMicros) / 1000),
+      node: request.node,
+      type: request.response ?? "NoResponse",
+      statement: secrets.statement(request),
     }))
     .toSorted((a, b) => a.atMs - b.atMs)
   return { errors, errorCounts }

@@ -1,10 +1,18 @@
 // Finds retried writes of which both attempts took effect. Idempotence is judged by the cells, not by the statement: a
 // retry is harmless if it overwrites what the first attempt wrote, even with another value of now().
-import { type Occurrence, cellText, rowName, step } from "./finding.ts"
+import type { Occurrence, Wording } from "./finding.ts"
 import type { RecordedCell, RecordedPartition } from "../../../node/recording/request-record.ts"
 import type { ClientClocks } from "./client-clocks.ts"
-import { type History, type Request, cellId, enclosingIds, isResetBetween, partitionId } from "./history.ts"
-import { findRetries } from "./retries.ts"
+import {
+  type History,
+  type Request,
+  cellId,
+  enclosingIds,
+  finalWrites,
+  isResetBetween,
+  partitionId,
+} from "./history.ts"
+import { findRetries, writesByShape } from "./retries.ts"
 
 interface WrittenCell {
   readonly partition: RecordedPartition
@@ -13,22 +21,24 @@ interface WrittenCell {
 
 export function findAppliedTwice(history: History, clocks: ClientClocks): Occurrence[] {
   const isHarmful = (first: Request, next: Request): boolean => duplicateOf(first, next) !== null
-  return findRetries(history.requests, clocks, isHarmful).flatMap(({ first, retry }): Occurrence[] => {
+  const retries = writesByShape(history.requests).flatMap((group) => findRetries(group, clocks, { isHarmful }))
+  return retries.flatMap(({ first, retry, isInferred }): Occurrence[] => {
     const duplicate = duplicateOf(first, retry)
     if (duplicate === null || first.effect !== "applied" || retry.effect !== "applied") return []
     const [original, copy] = duplicate
     if (isResetBetween(history, copy.partition.table, first, retry)) return []
-    const describe = ({ partition, cell }: WrittenCell): string =>
-      `${first.isCounter ? `added ${cell.value} to ${cell.column}` : `wrote ${cellText(cell)}`} in ${rowName(partition, cell.row)}`
+    const describe = ({ partition, cell }: WrittenCell, { rowName, cellText, valueText }: Wording): string =>
+      `${first.isCounter ? `added ${valueText(cell)} to ${cell.column}` : `wrote ${cellText(cell)}`} in ${rowName(partition, cell.row)}`
     const lateness = first.response === "ok" ? "The response came late. " : ""
     return [
       {
         kind: "applied-twice",
         title: "A write that is not idempotent was retried and applied twice",
         request: retry,
-        example: [
-          step(first, `${lateness}The write was applied: it ${describe(original)}.`),
-          step(retry, `The retry was applied too: it ${describe(copy)}.`),
+        isInferred,
+        example: (wording) => [
+          wording.step(first, `${lateness}The write was applied: it ${describe(original, wording)}.`),
+          wording.step(retry, `The retry was applied too: it ${describe(copy, wording)}.`),
         ],
         advice:
           "A write that timed out or lost its connection may have been applied. Do not retry it, or make it " +
@@ -47,11 +57,8 @@ function duplicateOf(first: Request, second: Request): readonly [WrittenCell, Wr
   return original === undefined || copy === undefined ? null : [original, copy]
 }
 
-/** Returns the cells of a request, or of the last Paxos round of a conditional update. */
-function cellsOf({ writes = [], tested }: Request): WrittenCell[] {
-  return (tested === undefined ? writes : writes.slice(-1)).flatMap((partition) =>
-    partition.cells.map((cell) => ({ partition, cell })),
-  )
+function cellsOf(request: Request): WrittenCell[] {
+  return finalWrites(request).flatMap((partition) => partition.cells.map((cell) => ({ partition, cell })))
 }
 
 /** Returns one of `cells` in a place that `others` do not write or, if `canBeDeleted`, do not delete either. */

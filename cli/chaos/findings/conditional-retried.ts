@@ -2,46 +2,76 @@
 // that the retry read a cell with the first attempt's ballot as its timestamp.
 //
 // The cluster cannot see what the application concludes, only signs that it checked the outcome: a serial read of the
-// partition, or a later conditional update that names an id which the first attempt wrote. An update that only deletes
-// is exempt, because what it was to delete is gone either way.
+// partition, a later conditional update that names an id which the first attempt wrote, or the writes that usually follow
+// a success. An update that only deletes is exempt, because what it was to delete is gone either way. The finding is an
+// inference unless such usual writes exist and were left out.
 import type { ClientClocks } from "./client-clocks.ts"
-import { type Occurrence, cellText, rowName, step } from "./finding.ts"
+import type { Occurrence } from "./finding.ts"
+import type { FollowUp, FollowUps } from "./follow-ups.ts"
 import { type History, type Request, cellId, firstFrom, partitionId } from "./history.ts"
 import type { RecordedCell, RecordedPartition } from "../../../node/recording/request-record.ts"
-import { type Retry, findRetries } from "./retries.ts"
+import { type Retry, findRetries, writesByShape } from "./retries.ts"
 
 /** A later serial read is not taken as a check of the outcome. A paused node may hold the read for seconds. */
 const CHECK_WINDOW_MICROS = 15_000_000
+/** An application that goes on this often recognizes its own write. The rest may have been cut short. */
+const MIN_CONTINUED_FRACTION = 0.8
 
 /** Identical requests by fingerprint, in the order of arrival. */
 type Attempts = ReadonlyMap<string, readonly Request[]>
 
-export function findConditionalRetries(history: History, clocks: ClientClocks): Occurrence[] {
-  const conditionals = history.requests.filter(({ tested }) => tested !== undefined)
+export function findConditionalRetries(history: History, clocks: ClientClocks, followUps: FollowUps): Occurrence[] {
+  const groups = writesByShape(history.requests)
   const attempts = Map.groupBy(history.requests, ({ fingerprint }) => fingerprint)
   const isHarmful = (first: Request, next: Request): boolean => ownCell(first, next) !== undefined
-  return findRetries(conditionals, clocks, isHarmful).flatMap((pair): Occurrence[] => {
-    const { first, retry } = pair
-    const cell = ownCell(first, retry)
-    const partition = first.writes?.[0]
-    if (cell === undefined || partition === undefined) return []
-    if (isReadSerially(history, attempts, partition, pair) || continuesAsOwner(history, partition, pair)) return []
-    return [
-      {
-        kind: "conditional-retried",
-        title: 'A conditional update was retried, and its own write answered "not applied"',
-        request: retry,
-        example: [
-          step(first, `The update was applied: it wrote ${cellText(cell)} in ${rowName(partition, cell.row)}.`),
-          step(retry, "The condition failed on the first attempt's own write, and no SERIAL read followed."),
-        ],
-        advice:
-          'After a timeout, "not applied" does not mean that the update failed. Write a unique id with the update, ' +
-          "and after an unknown outcome read the row at SERIAL to see whose id it holds. If the application already " +
-          'compares the id in the "not applied" row, it is correct; the cluster cannot see that comparison.',
-      },
-    ]
+  return groups.flatMap((group) => {
+    const [sample] = group as [Request]
+    const pairs = sample.tested === undefined ? [] : findRetries(group, clocks, { isHarmful })
+    if (pairs.length === 0) return []
+    const usual = followUps.of(sample)
+    if (usual.length === 0 && groups.some((other) => followsEveryWin(group, other))) return []
+    const abandoned = pairs.filter((pair) => usual.length === 0 || !usual.every((each) => isFollowed(pair, each)))
+    if (pairs.length - abandoned.length >= MIN_CONTINUED_FRACTION * pairs.length) return []
+    return abandoned.flatMap((pair) => {
+      const partition = pair.first.writes?.[0] as RecordedPartition
+      if (isReadSerially(history, attempts, partition, pair) || continuesAsOwner(history, partition, pair)) return []
+      return [describe(pair, partition, usual.length > 0)]
+    })
   })
+}
+
+/** Whether the follow-up was sent before the next successful update that could account for it. */
+function isFollowed({ first, retry }: Retry, { peersOf, partnersOf }: FollowUp): boolean {
+  const partner = partnersOf(first).find(({ startMicros }) => startMicros > first.startMicros)
+  const next = peersOf(first).find(({ startMicros, response }) => startMicros > retry.endMicros && response === "ok")
+  return partner !== undefined && partner.startMicros < (next?.endMicros ?? Infinity)
+}
+
+/** Recognizes a follow-up that repeats none of the update's values, by its one success for each applied update. */
+function followsEveryWin(updates: readonly Request[], others: readonly Request[]): boolean {
+  const wins = updates.filter(({ effect }) => effect === "applied")
+  const successes = others.filter(({ response }) => response === "ok")
+  if (updates === others || wins.length !== successes.length) return false
+  return wins.every((win, index) => win.startMicros < (successes[index] as Request).startMicros)
+}
+
+function describe({ first, retry, isInferred }: Retry, partition: RecordedPartition, hasFollowUp: boolean): Occurrence {
+  const cell = ownCell(first, retry) as RecordedCell
+  const sequel = hasFollowUp ? "the write that usually follows a success was not sent" : "no SERIAL read followed"
+  return {
+    kind: "conditional-retried",
+    title: 'A conditional update was retried, and its own write answered "not applied"',
+    isInferred: isInferred || !hasFollowUp,
+    request: retry,
+    example: ({ step, rowName, cellText }) => [
+      step(first, `The update was applied: it wrote ${cellText(cell)} in ${rowName(partition, cell.row)}.`),
+      step(retry, `The condition failed on the first attempt's own write, and ${sequel}.`),
+    ],
+    advice:
+      'After a timeout, "not applied" does not mean that the update failed. Write a unique id with the update, and ' +
+      'compare it with the id in the "not applied" row or in a SERIAL read.' +
+      (hasFollowUp ? "" : " An application that already compares the row is correct; the cluster cannot see that."),
+  }
 }
 
 /** Returns a live cell of `first` that the "not applied" `retry` read, preferably one with a value to show. */

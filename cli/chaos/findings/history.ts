@@ -96,6 +96,27 @@ export function isResetBetween(history: History, table: string, first: Request, 
   )
 }
 
+/** Whether the client was sent the request's outcome. */
+export function isAnswered({ response }: Request): boolean {
+  return response === "ok" || response === "not applied"
+}
+
+/** Returns what a request wrote. For a conditional update, that is the mutation of its last Paxos round. */
+export function finalWrites({ writes = [], tested }: Request): readonly RecordedPartition[] {
+  return tested === undefined ? writes : writes.slice(-1)
+}
+
+/** Returns the later writes, other than retries of the request, that may have changed the rows that it wrote. */
+export function laterWritesTo(history: History, request: Request, written: RecordedPartition): Access[] {
+  const { writes = [] } = history.partitions.get(partitionId(written)) ?? {}
+  const rows = new Set([undefined, ROW_RANGE, ...written.cells.map(({ row }) => row)])
+  const isPartitionDeletion = written.cells.some(({ row }) => row === undefined)
+  return writes
+    .slice(firstFrom(writes, request.startMicros))
+    .filter((later) => later.request.fingerprint !== request.fingerprint && later.request.effect !== "none")
+    .filter(({ partition }) => isPartitionDeletion || partition.cells.some(({ row }) => rows.has(row)))
+}
+
 /** Returns the index of the first access that arrived at or after the time. */
 export function firstFrom(accesses: readonly { readonly request: Request }[], micros: number): number {
   return partitionPoint(accesses, ({ request }) => request.startMicros < micros)

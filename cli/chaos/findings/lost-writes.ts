@@ -5,7 +5,7 @@
 // the later one arrived, or the later one's connection is behind in all its requests. USING TIMESTAMP is deliberate.
 import { ROW_MARKER, type RecordedCell } from "../../../node/recording/request-record.ts"
 import { type ClientClocks, apparentOffsetMs } from "./client-clocks.ts"
-import { type Occurrence, cellText, rowName, step } from "./finding.ts"
+import type { Occurrence } from "./finding.ts"
 import { type Access, type History, type Request, cellId, enclosingIds, isResetBetween } from "./history.ts"
 
 /** Arrival times are rounded to milliseconds, and drivers count up within a millisecond. */
@@ -79,7 +79,8 @@ function describe(winner: Version, { request, partition, cell }: Version): Occur
     kind: "client-clock",
     title: "A write was lost to an earlier one because of client clocks",
     request,
-    example: [
+    isInferred: false,
+    example: ({ step, rowName, cellText }) => [
       step(
         winner.request,
         `It wrote ${cellText(winner.cell)} in ${rowName(partition, winner.cell.row)}, with ${clockText(winner.request)}.`,

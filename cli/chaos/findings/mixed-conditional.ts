@@ -5,7 +5,7 @@
 // same row tests or writes, and must fall between conditional updates of that row, or overlap one. Seeding a row before
 // the first conditional update, and cleaning up after the last, are therefore not findings.
 import { ROW_RANGE, type RecordedCell, STATIC_ROW } from "../../../node/recording/request-record.ts"
-import { type Occurrence, cellText, rowName, step } from "./finding.ts"
+import type { Occurrence } from "./finding.ts"
 import { type Access, type History, type Request, firstFrom, isResetBetween } from "./history.ts"
 
 /** Writes that are further apart than this are ordered correctly by any reasonable clocks. */
@@ -42,7 +42,8 @@ function mixingOf(history: History, { request, partition }: Access, conditionals
       kind: "mixed-conditional",
       title: "Conditional and plain writes were mixed on one row",
       request,
-      example: [
+      isInferred: false,
+      example: ({ step, rowName, cellText }) => [
         step(before, `This conditional update used ${rowName(partition, cell.row)}.`),
         step(request, `This plain write bypassed Paxos with ${cellText(cell)}.`),
         ...(after === before ? [] : [step(after, "This conditional update used the same row.")]),

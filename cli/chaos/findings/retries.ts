@@ -1,106 +1,148 @@
 // Finds the writes that were sent again after the client could not know their outcome.
 //
-// The protocol does not mark retries, so the next request with the same text and values is only a candidate: an
-// application that adds 1 to a counter sends the same request again without retrying anything. A candidate counts if
+// The protocol does not mark retries, so the next request for the same operation is only a candidate: an application
+// that adds 1 to a counter sends the same request again without retrying anything. A candidate counts if
 // 1. it has the same client timestamp, which drivers keep when they retry; or
-// 2. the application never repeats the statement with the same values after a success; or
-// 3. repeats follow failures so much sooner than they follow successes that chance does not explain it.
+// 2. the application never repeats an operation after a success, but does so at once, or usually, after this error; or
+// 3. repeats follow failures so much more often than successes that chance does not explain it. This is an inference.
+//
+// Distances are counted in requests and not in time, because an application may pause after an error without retrying.
+import { shapeOf } from "../../../node/faults/statement-shape.ts"
+import { chanceOfScores } from "./chance.ts"
 import type { ClientClocks } from "./client-clocks.ts"
-import type { Request } from "./history.ts"
+import { type Request, isAnswered } from "./history.ts"
 
 export interface Retry {
   readonly first: Request
   readonly retry: Request
+  readonly isInferred: boolean
 }
 
-/** The shortest default request timeout of the common drivers. A later response may have found no one waiting. */
-const CLIENT_TIMEOUT_MS = 2000
+export interface RetryRule {
+  /** Whether the second of two requests for one operation would show the mistake, if it were a retry. */
+  readonly isHarmful: (first: Request, next: Request) => boolean
+  /** What all attempts of an operation have in common, or null to skip the request. The default is the fingerprint. */
+  readonly operationOf?: (request: Request) => string | null
+  /** True if two different operations easily look alike, so that case 2 needs several successes to compare with. */
+  readonly isAmbiguous?: boolean
+}
+
 const MAX_RETRY_DELAY_MICROS = 60_000_000
-/** The accepted probability of taking a statement's ordinary repeats for retries. */
-const MAX_CHANCE = 1e-5
+/** The accepted bound on the probability of taking a statement's ordinary repeats for retries. Wider windows get less. */
+const MAX_CHANCE = 1e-3
+/** The numbers of following requests in which repeats are counted. Concurrency and backoff push a retry further away. */
+const WINDOWS = [1, 2, 4, 8, 16, 32]
+const MAX_WINDOW = 32
+const MAX_IN_FLIGHT = 256
+const MIN_SUCCESSES = 6
+const MIN_EXPECTED_OVERLAPS = 4
 
-/** A request, the next identical one that was executed, and the number of the statement's requests between them. */
-interface Repeat {
-  readonly first: Request
-  readonly next: Request | null
-  readonly distance: number
+interface Attempt {
+  readonly request: Request
+  readonly operation: string
+  readonly hasFailed: boolean
+  /** The next attempt at the same operation if it is harmful, and how many requests later it came. */
+  next: Request | null
+  distance: number
 }
 
-/** Returns the statement with its literals replaced by `?`, which groups the requests of unprepared statements. */
-export function shapeOf(statement: string): string {
-  return statement.replaceAll(
-    /("(?:[^"]|"")*")|'(?:[^']|'')*'?|\$\$.*?\$\$|\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b|-?\b\d[\w.]*/gis,
-    (_, name?: string) => name ?? "?",
-  )
-}
-
-/** `isHarmful` says whether the second of two identical requests would show the mistake, if it were a retry. */
-export function findRetries(
-  requests: readonly Request[],
-  clocks: ClientClocks,
-  isHarmful: (first: Request, next: Request) => boolean,
-): Retry[] {
-  const isUncertain = (request: Request): boolean =>
-    (request.response !== "ok" && request.response !== "not applied") ||
-    clocks.delayMs(request) + (request.endMicros - request.startMicros) / 1000 >= CLIENT_TIMEOUT_MS
+/** Groups the writes that were executed by their statement. */
+export function writesByShape(requests: readonly Request[]): Request[][] {
   const executed = requests.filter(({ writes, reads, selected }) => (writes ?? reads) && selected === undefined)
-  const sentMicros = (request: Request): number => request.startMicros - clocks.delayMs(request) * 1000
-  return [...Map.groupBy(executed, ({ statement }) => shapeOf(statement)).values()].flatMap((group) => {
-    const repeats = repeatsOf(inSendingOrder(group, sentMicros)).map((repeat) =>
-      repeat.next !== null && isHarmful(repeat.first, repeat.next)
-        ? repeat
-        : { ...repeat, next: null, distance: Infinity },
-    )
-    const applied = repeats.filter(({ first }) => first.effect !== "none")
-    return chooseRetries(
-      applied.filter(({ first }) => isUncertain(first)),
-      applied.filter(({ first }) => !isUncertain(first)),
-    )
+  return [...Map.groupBy(executed, ({ statement }) => shapeOf(statement)).values()]
+}
+
+/** REQUIRES: `group` is one of `writesByShape`. */
+export function findRetries(group: readonly Request[], clocks: ClientClocks, rule: RetryRule): Retry[] {
+  const attempts = attemptsOf(group, clocks, rule)
+  const failed = attempts.filter((each) => isApplied(each) && each.hasFailed)
+  if (!failed.some(isRepeated)) return []
+  const succeeded = attempts.filter((each) => isApplied(each) && !each.hasFailed)
+  // Clients with coarse clocks give different requests the same timestamp.
+  const areTimestampsUnique = !succeeded.some(keepsTimestamp)
+  const isOnlyAfterFailure = !succeeded.some(isRepeated) && (!rule.isAmbiguous || succeeded.length >= MIN_SUCCESSES)
+  const isContended = group.some(({ response }) => response === "not applied")
+  const isSystematic = followsFailures(attempts, rule, !isContended && hasOneSenderEach(attempts))
+  return [...Map.groupBy(failed, ({ request }) => request.response).values()].flatMap((sameError) => {
+    const repeated = sameError.filter(isRepeated)
+    const isUsual = 2 * repeated.length >= sameError.length
+    return repeated.flatMap((attempt) => {
+      const [first, retry] = [attempt.request, attempt.next as Request]
+      if (retry.startMicros - first.endMicros > MAX_RETRY_DELAY_MICROS) return []
+      const isResentAtOnce = attempt.distance === 1 && first.fingerprint === retry.fingerprint
+      const isEvident =
+        (areTimestampsUnique && keepsTimestamp(attempt)) ||
+        (isOnlyAfterFailure && (isUsual || isSystematic || isResentAtOnce))
+      return isEvident || isSystematic ? [{ first, retry, isInferred: !isEvident }] : []
+    })
   })
 }
 
+const isApplied = ({ request }: Attempt): boolean => request.effect !== "none"
+const isRepeated = ({ next }: Attempt): boolean => next !== null
+const keepsTimestamp = ({ request, next }: Attempt): boolean =>
+  request.timestamp !== undefined && request.timestamp === next?.timestamp && request.fingerprint === next.fingerprint
+
+function attemptsOf(group: readonly Request[], clocks: ClientClocks, rule: RetryRule): Attempt[] {
+  const { isHarmful, operationOf = ({ fingerprint }): string => fingerprint } = rule
+  const attempts = inSendingOrder(group, clocks).flatMap((request): Attempt[] => {
+    // An attempt that was rejected, as with Unavailable, is skipped in favour of the attempt after it.
+    const operation = request.effect === "none" && !isAnswered(request) ? null : operationOf(request)
+    if (operation === null) return []
+    return [{ request, operation, hasFailed: clocks.isUncertain(request), next: null, distance: Infinity }]
+  })
+  const lastIndexes = new Map<string, number>()
+  for (const [index, { request, operation }] of attempts.entries()) {
+    const lastIndex = lastIndexes.get(operation) ?? -1
+    const last = attempts[lastIndex]
+    lastIndexes.set(operation, index)
+    if (last === undefined || !isHarmful(last.request, request)) continue
+    last.next = request
+    last.distance = index - lastIndex
+  }
+  return attempts
+}
+
 /** Requests with the same timestamp are attempts of one request, and stay in the order of their arrival. */
-function inSendingOrder(requests: readonly Request[], sentMicros: (request: Request) => number): Request[] {
+function inSendingOrder(requests: readonly Request[], clocks: ClientClocks): Request[] {
+  const sentMicros = (request: Request): number => request.startMicros - clocks.delayMs(request) * 1000
   const attempts = Map.groupBy(requests, ({ id, fingerprint, timestamp }) => `${fingerprint} ${timestamp ?? id}`)
   return [...attempts.values()].toSorted(([a], [b]) => sentMicros(a as Request) - sentMicros(b as Request)).flat()
 }
 
-function repeatsOf(requests: readonly Request[]): Repeat[] {
-  const nextIndexes = new Map<string, number>()
-  const repeats: Repeat[] = []
-  for (let index = requests.length - 1; index >= 0; index--) {
-    const first = requests[index] as Request
-    const nextIndex = nextIndexes.get(first.fingerprint) ?? Infinity
-    repeats.push({ first, next: requests[nextIndex] ?? null, distance: nextIndex - index })
-    // An attempt that was rejected, as with Unavailable, is skipped in favour of the attempt after it.
-    if (first.effect !== "none" || first.response === "not applied") nextIndexes.set(first.fingerprint, index)
-  }
-  return repeats.toReversed()
-}
-
-function chooseRetries(failed: readonly Repeat[], succeeded: readonly Repeat[]): Retry[] {
-  const keepsTimestamp = ({ first, next }: Repeat): boolean =>
-    first.timestamp !== undefined && first.timestamp === next?.timestamp
-  // Clients with coarse clocks give different requests the same timestamp.
-  const areTimestampsUnique = !succeeded.some(keepsTimestamp)
-  const distances = succeeded.map(({ distance }) => distance).filter((distance) => distance !== Infinity)
-  const chanceOf = ({ distance }: Repeat): number =>
-    distance === Infinity ? 1 : (distances.filter((each) => each <= distance).length + 1) / (succeeded.length + 1)
-  const isSystematic = distances.length > 0 && combinedChance(failed.map(chanceOf)) < MAX_CHANCE
-  return failed.flatMap((repeat) => {
-    const { first, next } = repeat
-    if (next === null || next.startMicros - first.endMicros > MAX_RETRY_DELAY_MICROS) return []
-    const isRetry =
-      distances.length === 0 ||
-      (areTimestampsUnique && keepsTimestamp(repeat)) ||
-      (isSystematic && chanceOf(repeat) < 0.5)
-    return isRetry ? [{ first, retry: next }] : []
+function followsFailures(attempts: readonly Attempt[], { isHarmful }: RetryRule, ignoresDistance: boolean): boolean {
+  const everRepeated = attempts
+    .filter(isApplied)
+    .map((each) => ({ hasFailed: each.hasFailed, score: Number(isRepeated(each)) }))
+  if (chanceOfScores(everRepeated) < MAX_CHANCE) return true
+  if (ignoresDistance) return false
+  const repeats = attempts.flatMap((attempt, index) => {
+    if (!isApplied(attempt)) return []
+    const { request, operation, hasFailed } = attempt
+    const offsets = attempts
+      .slice(index + 1, index + MAX_IN_FLIGHT)
+      .filter((later) => later.request.startMicros > request.endMicros)
+      .slice(0, MAX_WINDOW)
+      .flatMap((later, offset) => (later.operation === operation && isHarmful(request, later.request) ? offset : []))
+    return [{ hasFailed, offsets }]
+  })
+  return WINDOWS.some((window) => {
+    const scoreOf = (offsets: number[]): number => offsets.filter((offset) => offset < window).length
+    return (
+      chanceOfScores(repeats.map(({ hasFailed, offsets }) => ({ hasFailed, score: scoreOf(offsets) }))) <
+      MAX_CHANCE / window
+    )
   })
 }
 
-/** Combines independent probabilities by Fisher's method, using the Chernoff bound on the gamma distribution's tail. */
-function combinedChance(chances: readonly number[]): number {
-  const count = chances.length
-  const sum = chances.reduce((total, chance) => total - Math.log(chance), 0)
-  return sum <= count ? 1 : Math.exp(count * Math.log(sum / count) + count - sum)
+/**
+ * Whether each thread seems to repeat an operation of its own: requests overlap, but equal ones never do. A thread that
+ * skips some work after an error then sends its next request sooner, which is no retry.
+ */
+function hasOneSenderEach(attempts: readonly Attempt[]): boolean {
+  const groups = [...Map.groupBy(attempts, ({ operation }) => operation).values()]
+  const chanceOfEqual = groups.reduce((sum, { length }) => sum + (length / attempts.length) ** 2, 0)
+  const overlaps = (list: readonly Attempt[]): number =>
+    list.filter(({ request }, index) => (list[index + 1]?.request.startMicros ?? Infinity) < request.endMicros).length
+  return overlaps(attempts) * chanceOfEqual >= MIN_EXPECTED_OVERLAPS && groups.every((group) => overlaps(group) === 0)
 }

@@ -3,7 +3,7 @@
 // A read is stale only if the client could tell: it selected the column, and got something other than the newest
 // acknowledged write. What it got must also not be explained by a later write (acknowledged or not), a TTL or a TRUNCATE.
 import { ROW_MARKER, ROW_RANGE, type RecordedCell } from "../../../node/recording/request-record.ts"
-import { type Occurrence, cellText, rowName, step } from "./finding.ts"
+import type { Occurrence, Wording } from "./finding.ts"
 import { type Access, type History, type Request, cellId, encloses, enclosingIds, isResetBetween } from "./history.ts"
 
 interface Version {
@@ -130,14 +130,16 @@ function mustOverlap({ consistency: written }: Request, { consistency: read }: R
 
 function describe({ request, partition }: Access, { write, seen }: Miss): Occurrence {
   const delayMs = Math.round((request.startMicros - write.request.endMicros) / 1000)
-  const result = seen === undefined ? "did not find it" : `still returned ${cellText(seen)}`
+  const result = (cellText: Wording["cellText"]): string =>
+    seen === undefined ? "did not find it" : `still returned ${cellText(seen)}`
   return {
     kind: "stale-read",
     title: `A read at ${request.consistency} returned older data than a write acknowledged at ${write.request.consistency}`,
     request,
-    example: [
+    isInferred: false,
+    example: ({ step, rowName, cellText }) => [
       step(write.request, `It wrote ${cellText(write.cell)} in ${rowName(partition, write.cell.row)}.`),
-      step(request, `The read arrived ${delayMs} ms after that response, and ${result}.`),
+      step(request, `The read arrived ${delayMs} ms after that response, and ${result(cellText)}.`),
     ],
     advice:
       "A read sees every acknowledged write only if the replicas of the two consistency levels must overlap. Write " +

@@ -8,6 +8,7 @@ const REPORT_PATTERNS = {
   ".txt": /^\n?Timeline of seed \d/,
   ".json": /^\{\s+"version": \d+,\s+"command": \[[^]*"shrunk": /,
   ".html": /^<title>belvedere chaos: /m,
+  ".xml": /^<testsuites name="belvedere chaos">/m,
 }
 
 /** Returns a path that does not exist with any of the extensions. */

@@ -4,6 +4,7 @@ import { type Markup, markup } from "./markup.ts"
 import { type MergedFinding, type Report, type RunReport, failuresOf } from "./report.ts"
 import { timelineChart } from "./timeline-chart.ts"
 import {
+  INFERENCE_NOTE,
   TIMING_NOTE,
   convergenceText,
   frequencyText,
@@ -60,10 +61,11 @@ ${runs.map((run) => runCard(run, report, run === opened))}
 
 function findingCard(finding: MergedFinding): Markup {
   return markup`<article class="card">
-  <h3>${finding.title}</h3>
+  <h3>${finding.title}${finding.isInferred ? " (inferred)" : ""}</h3>
   <pre>${finding.statement}</pre>
   <p class="note">${finding.kind}: seen ${frequencyText(finding)}. For example:</p>
   <ol>${finding.example.map(({ text }) => markup`<li>${text}</li>`)}</ol>
+  ${finding.isInferred ? markup`<p class="note">${INFERENCE_NOTE}</p>` : ""}
   <p><b>Fix:</b> ${finding.advice}</p>
 </article>`
 }

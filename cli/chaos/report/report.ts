@@ -1,7 +1,7 @@
 // The result of `belvedere chaos`. It is serialized as report.json; property names are part of the format. Times are
 // in milliseconds since 1970.
 import type { Analysis, Finding } from "../findings/analyze.ts"
-import { shapeOf } from "../findings/retries.ts"
+import { shapeOf } from "../../../node/faults/statement-shape.ts"
 
 export interface InjectedFault {
   readonly fault: string
@@ -59,6 +59,16 @@ export interface Report {
   readonly replay: string | null
 }
 
+export interface FailurePolicy {
+  readonly failOnFindings?: true
+  readonly failOnInferences?: true
+}
+
+/** Whether the finding sets the exit code. */
+export function isFailure({ isInferred }: Finding, { failOnFindings, failOnInferences }: FailurePolicy): boolean {
+  return failOnInferences === true || (failOnFindings === true && !isInferred)
+}
+
 export function hasClusterFailed({ convergence, problems }: RunReport): boolean {
   return convergence.state !== "converged" || problems.length > 0
 }
@@ -68,7 +78,7 @@ export function failuresOf(run: RunReport): string[] {
   return [
     ...(run.exitCode === 0 ? [] : [`exit code ${run.exitCode}`]),
     ...(hasClusterFailed(run) ? ["cluster check"] : []),
-    ...new Set(run.findings.map(({ kind }) => kind)),
+    ...new Set(run.findings.toSorted((a, b) => Number(a.isInferred) - Number(b.isInferred)).map(({ kind }) => kind)),
   ]
 }
 
@@ -78,7 +88,10 @@ export function mergeFindings(runs: readonly RunReport[]): MergedFinding[] {
     for (const finding of findings) {
       const key = `${finding.title}\0${shapeOf(finding.statement)}`
       const before = merged.get(key) ?? { ...finding, count: 0, seeds: [] }
-      merged.set(key, { ...before, count: before.count + finding.count, seeds: [...before.seeds, seed] })
+      const count = before.count + finding.count
+      if (before.isInferred && !finding.isInferred)
+        merged.set(key, { ...finding, count, seeds: [seed, ...before.seeds] })
+      else merged.set(key, { ...before, count, seeds: [...before.seeds, seed] })
     }
   }
   return [...merged.values()]

@@ -1,6 +1,7 @@
 // The report for a terminal. It shows the timeline of one run: the first that failed, or else the first.
 import { type MergedFinding, type Report, type RunReport, failuresOf } from "./report.ts"
 import {
+  INFERENCE_NOTE,
   TIMING_NOTE,
   convergenceText,
   frequencyText,
@@ -37,12 +38,13 @@ function timeline(run: RunReport): string[] {
   ]
 }
 
-function findingLines(finding: MergedFinding): string[] {
+export function findingLines(finding: MergedFinding): string[] {
   return [
-    `${finding.title} [${finding.kind}]`,
+    `${finding.title} [${finding.kind}]${finding.isInferred ? " (inferred)" : ""}`,
     `  ${finding.statement}`,
     `  Seen ${frequencyText(finding)}. For example:`,
     ...finding.example.map(({ text }, index) => `    ${index + 1}. ${text}`),
+    ...(finding.isInferred ? [`  ${INFERENCE_NOTE}`] : []),
     `  ${finding.advice}`,
   ]
 }

@@ -3,6 +3,7 @@ import { type Convergence, type MergedFinding, type Report, type RunReport, fail
 
 export const TIMING_NOTE =
   "A seed or a schedule repeats the faults, not the application's timing, so a failure may need several runs to recur."
+export const INFERENCE_NOTE = "This is inferred from the pattern of requests. Check it against the application's code."
 const MAX_LISTED_SEEDS = 10
 
 export function counted(count: number, noun: string): string {
@@ -15,7 +16,9 @@ export function seconds(ms: number): string {
 
 export function headline({ runs, findings }: Report): string {
   const passed = runs.filter((run) => failuresOf(run).length === 0).length
-  return `${passed} of ${counted(runs.length, "run")} passed, with ${counted(findings.length, "finding")}`
+  const inferred = findings.filter(({ isInferred }) => isInferred).length
+  const note = inferred === 0 ? "" : ` (${inferred} inferred)`
+  return `${passed} of ${counted(runs.length, "run")} passed, with ${counted(findings.length, "finding")}${note}`
 }
 
 export function runSummary(run: RunReport): string {

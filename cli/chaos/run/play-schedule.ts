@@ -2,6 +2,7 @@
 //
 // The schedule starts at the command's first request to a table, so that the time a build tool needs to start does not
 // shift the faults. A step ends only when its stopped nodes serve again, so outages of different steps never overlap.
+// Only the first step's steered faults are injected earlier, because a suspect write may be the very first request.
 import { setTimeout as sleep } from "node:timers/promises"
 import { splitArgs } from "../../../node/faults/fault-parser.ts"
 import type { LocalCluster } from "../../../node/local/local-cluster.ts"
@@ -22,14 +23,30 @@ export interface Played {
   readonly problems: string[]
 }
 
+type Heal = () => Promise<unknown>
+
+/** Injects the faults that must be in place before the command starts. Pass the result to `playSchedule`. */
+export async function injectEarly(cluster: LocalCluster, [first]: Iterable<Step>): Promise<Map<string, Heal | null>> {
+  const early = new Map<string, Heal | null>()
+  for (const fault of new Set(first?.waitMs === 0 ? first.faults : []))
+    if (splitArgs(fault).includes("--suspect")) early.set(fault, await retried(() => inject(cluster, fault)))
+  return early
+}
+
 /** Resolves when the steps have run out or `signal` is aborted, after healing the current step. Never rejects. */
-export async function playSchedule(cluster: LocalCluster, steps: Iterable<Step>, signal: AbortSignal): Promise<Played> {
+export async function playSchedule(
+  cluster: LocalCluster,
+  steps: Iterable<Step>,
+  early: Map<string, Heal | null>,
+  signal: AbortSignal,
+): Promise<Played> {
   const played: Played = { steps: [], faults: [], problems: [] }
   const wait = (ms: number): Promise<unknown> => sleep(ms, null, { signal }).catch(() => undefined)
   const play = async (fault: string, durationMs: number): Promise<void> => {
     const startMs = Date.now()
     try {
-      const heal = await retried(() => inject(cluster, fault))
+      const heal = early.get(fault) ?? (await retried(() => inject(cluster, fault)))
+      early.delete(fault)
       if (heal === null) return
       await wait(durationMs)
       await retried(heal).finally(() => played.faults.push({ fault, startMs, endMs: Date.now() }))
@@ -37,19 +54,23 @@ export async function playSchedule(cluster: LocalCluster, steps: Iterable<Step>,
       played.problems.push(`the schedule stopped at "${fault}": ${(error as Error).message}`)
     }
   }
-  for (const before = recordedBytes(cluster); !signal.aborted && recordedBytes(cluster) === before;) await wait(POLL_MS)
+  const before = recordedBytes(cluster)
+  while (!signal.aborted && recordedBytes(cluster) === before) await wait(POLL_MS)
   for (const step of steps) {
     await wait(step.waitMs)
-    if (signal.aborted || played.problems.length > 0) break
+    // A brief command may have met the early faults and ended already. Its replay needs this step.
+    const hasBegun = early.size > 0 && recordedBytes(cluster) !== before
+    if ((signal.aborted && !hasBegun) || played.problems.length > 0) break
     played.steps.push(step)
-    await Promise.all([wait(step.durationMs), ...step.faults.map((fault) => play(fault, step.durationMs))])
+    const faults = signal.aborted ? [...early.keys()] : step.faults
+    await Promise.all([wait(step.durationMs), ...faults.map((fault) => play(fault, step.durationMs))])
   }
   played.faults.sort((a, b) => a.startMs - b.startMs)
   return played
 }
 
 /** Resolves with a function that heals the fault, or with null if the command has already taken the node down. */
-async function inject(cluster: LocalCluster, fault: string): Promise<(() => Promise<unknown>) | null> {
+async function inject(cluster: LocalCluster, fault: string): Promise<Heal | null> {
   const target = processFault(fault)
   if (target === null) {
     const { number } = await cluster.faults.add(splitArgs(fault))

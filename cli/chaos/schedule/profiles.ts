@@ -2,7 +2,7 @@
 //
 // A profile has one or two lists of faults, and each step takes one fault from each list. A list is used up in random
 // order before any of its faults repeats. Steps start short, so that a brief command meets several faults, and grow
-// until they outlast request timeouts and the failure detector.
+// until they outlast request timeouts and the failure detector. Steering adds a fault for suspect writes to each step.
 import type { Random } from "../../../runtime/random.ts"
 import { IS_WINDOWS } from "../../../runtime/real/windows-files.ts"
 import { SimulatedRandom } from "../../../runtime/simulated/simulated-random.ts"
@@ -75,8 +75,23 @@ const PROFILES = {
 export type Profile = keyof typeof PROFILES
 export const PROFILE_NAMES = Object.keys(PROFILES) as Profile[]
 
-export function generateSchedule(profile: Profile, seed: number, nodes: number): Schedule {
-  return { seed, nodes, steps: { [Symbol.iterator]: () => stepsOf(profile, new SimulatedRandom(seed), nodes) } }
+/** A timeout shows how the application retries. A delay lets another client read the value that is being replaced. */
+const STEERED_EFFECTS: Partial<Record<Profile, string>> = {
+  survivable: "--delay 20ms",
+  timeouts: "--applied",
+  all: "--applied",
+}
+
+export function generateSchedule(profile: Profile, seed: number, nodes: number, isSteered = true): Schedule {
+  const effect = isSteered ? STEERED_EFFECTS[profile] : undefined
+  function* steps(): Generator<Step> {
+    let ruleSeed = seed * 10
+    for (const step of stepsOf(profile, new SimulatedRandom(seed), nodes)) {
+      const steered = effect === undefined ? [] : [`reply ${effect} --suspect --rate 30% --seed ${ruleSeed++}`]
+      yield { ...step, faults: [...step.faults, ...steered] }
+    }
+  }
+  return { seed, nodes, steps: { [Symbol.iterator]: steps } }
 }
 
 function* stepsOf(profile: Profile, random: Random, nodes: number): Generator<Step> {

@@ -10,9 +10,9 @@ const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
 const file = join(directory, "schedule.json")
 afterAll(() => rmSync(directory, { recursive: true }))
 
-function firstSteps(profile: Profile, seed: number): Step[] {
+function firstSteps(profile: Profile, seed: number, isSteered = true): Step[] {
   const steps: Step[] = []
-  for (const step of generateSchedule(profile, seed, 3).steps) if (steps.push(step) === 40) break
+  for (const step of generateSchedule(profile, seed, 3, isSteered).steps) if (steps.push(step) === 40) break
   return steps
 }
 
@@ -42,6 +42,13 @@ test.each([
 ])("a file with %j is rejected", (change, message) => {
   writeFileSync(file, JSON.stringify({ version: 1, seed: 1, nodes: 3, steps: [], ...change }))
   expect(() => readSchedule(file)).toThrow(message)
+})
+
+test("steering adds one fault to each step, and leaves the seed's other faults as they are", () => {
+  const steered = expect.stringContaining("reply --applied --suspect") as string
+  expect(firstSteps("all", 7)).toEqual(
+    firstSteps("all", 7, false).map((step) => ({ ...step, faults: [...step.faults, steered] })),
+  )
 })
 
 test("shrinking keeps the faults that the failure needs, at their times", async () => {
