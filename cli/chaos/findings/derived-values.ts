@@ -16,6 +16,7 @@ type Measure = (value: ColumnValue) => number
 const MAX_USUAL_STEPS = 200
 const MIN_FIXED_FRACTION = 0.8
 const MIN_VARYING_STEPS = 12
+const MIN_WANDERING_STEPS = 40
 const MAX_CLOCK_JITTER = Math.log10(1.07)
 const MAX_CLOCK_DRIFT = Math.log10(1.015)
 
@@ -54,7 +55,7 @@ function followReads(series: readonly (readonly Rewrite[])[], measure: Measure):
   const direction = mean(steps.map(({ fromRead }) => Math.sign(fromRead)))
   if (Math.abs(direction) > 0.9) return lead > 0 && steps.some(({ fromReplaced }) => fromReplaced * direction <= 0)
   const wanders = mean(steps.map(({ fromRead }) => Math.abs(fromRead))) < 0.6 * spreadOf(series, measure)
-  return wanders && lead > 1.5
+  return steps.length >= MIN_WANDERING_STEPS && wanders && lead > 1.5
 }
 
 /** Numbers from one shared sequence are evenly spaced and never equal, in whatever order they are written. */

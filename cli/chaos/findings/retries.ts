@@ -35,7 +35,7 @@ const WINDOWS = [1, 2, 4, 8, 16, 32]
 const MAX_WINDOW = 32
 const MAX_IN_FLIGHT = 256
 const MIN_SUCCESSES = 6
-const MIN_EXPECTED_OVERLAPS = 4
+const MIN_EXPECTED_OVERLAPS = 1
 
 interface Attempt {
   readonly request: Request
