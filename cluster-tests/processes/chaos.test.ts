@@ -131,7 +131,7 @@ test.each([
     for (let count = 0; count < 100 && !(await insert().catch(() => null)); count++);
     await client.shutdown()`
     const options = ["--profile", "timeouts", "--seed", "1", "--init", init, ...LONG_TIMEOUTS, ...flags]
-    const report = await chaos(...options, "--", NODE, "-e", script, `${SHOP}/database.mjs`)
+    const report = await chaos(...options, "--", NODE, "--input-type=module", "-e", script, `${SHOP}/database.mjs`)
     expect(report, report.error).toMatchObject({ exitCode, findings: [{ kind: "new-id-on-retry", isInferred: true }] })
     expect(readSchedule(report.runs[0]!.scheduleFile!).steps[0]!.faults.join()).toContain("--suspect")
     for (const extension of ["txt", "json", "html", "xml"])
