@@ -8,7 +8,7 @@ import {
   type Row,
   type Thread,
   type Value,
-} from "./testdata/model-cluster.ts"
+} from "../testdata/model-cluster.ts"
 
 const SEEDS = 2
 

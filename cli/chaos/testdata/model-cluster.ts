@@ -3,9 +3,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { REQUEST_FILE, type RecordedCell, type RequestRecord } from "../../../../node/recording/request-record.ts"
-import { SimulatedRandom } from "../../../../runtime/simulated/simulated-random.ts"
-import { type Analysis, analyze } from "../analyze.ts"
+import { REQUEST_FILE, type RecordedCell, type RequestRecord } from "../../../node/recording/request-record.ts"
+import { SimulatedRandom } from "../../../runtime/simulated/simulated-random.ts"
+import { type Analysis, analyze } from "../findings/analyze.ts"
 
 export type Value = string | number
 export type Row = Readonly<Record<string, Value>>
