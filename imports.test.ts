@@ -47,7 +47,7 @@ const PORTS_ONLY = new Set(["coordinator", "storage", "cql", "data"])
 const PARTS: Readonly<Record<string, string>> = {
   cli: "main.ts simulate chaos backup nodetool view-command.ts import local shell client cdc-command.ts sstable-dump.ts separate-copy-command.ts several-nodes.ts packaging options",
   simulation: "operator scenario embedded workloads checkers testbeds cluster client public-types.ts",
-  node: "process admin local wiring metrics members ports.ts metadata raft system-tables cdc security recording faults settings support launcher",
+  node: "kubernetes process admin local wiring metrics members ports.ts metadata raft system-tables cdc security recording faults settings support launcher",
   coordinator:
     "statements explain guardrails transactions moves purging repair node-coordinator.ts subscriptions batchlog paxos views indexes replica.ts reads counters hints writes requests cluster",
   "coordinator/views": "jobs stages view-manager.ts refresh scrub backfill outbox aggregates entries state",

@@ -1,0 +1,49 @@
+{{- if .Values.backup.location -}}
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ include "belvedere.name" . }}-backup
+  labels: {{- include "belvedere.labels" . | nindent 4 }}
+spec:
+  schedule: {{ quote .Values.backup.schedule }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 3
+      # These codes mean that a backup was taken, but without the nodes that are down. A retry would only add another.
+      podFailurePolicy:
+        rules:
+          - { action: FailJob, onExitCodes: { operator: In, values: [3, 4] } }
+      template:
+        metadata:
+          labels: {{- include "belvedere.labels" . | nindent 12 }}
+        spec:
+          {{- include "belvedere.pod" . | nindent 10 }}
+          restartPolicy: Never
+          containers:
+            - name: backup
+              {{- include "belvedere.container" . | nindent 14 }}
+              command: [sh, -ec]
+              args:
+                - |
+                  host=$(node /opt/belvedere/dist/node/kubernetes/live-node.js)
+                  belvedere backup --host "$host" "$LOCATION"
+                  {{- with .Values.backup.keep }}
+                  belvedere backups prune "$LOCATION" --keep {{ int . }}
+                  {{- end }}
+              env:
+                {{- include "belvedere.env" . | nindent 16 }}
+                - { name: LOCATION, value: {{ quote .Values.backup.location }} }
+                - { name: AWS_REGION, value: {{ quote .Values.backup.region }} }
+                {{- with .Values.backup.endpoint }}
+                - { name: AWS_ENDPOINT_URL, value: {{ quote . }} }
+                {{- end }}
+              envFrom:
+                - secretRef:
+                    name: {{ required "backup.location requires backup.existingSecret" .Values.backup.existingSecret | quote }}
+              resources: {{ toJson .Values.backup.resources }}
+              volumeMounts:
+                - { name: tmp, mountPath: /tmp }
+          volumes:
+            - { name: tmp, emptyDir: {} }
+{{- end }}

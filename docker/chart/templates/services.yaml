@@ -1,0 +1,25 @@
+# The contact point for clients.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "belvedere.name" . }}
+  labels: {{- include "belvedere.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "belvedere.selector" . | nindent 4 }}
+  ports:
+    - { name: cql, port: 9042 }
+---
+# Gives each pod a DNS name even before it is ready, because nodes discover each other during startup.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "belvedere.name" . }}-nodes
+  labels: {{- include "belvedere.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "belvedere.selector" . | nindent 4 }}
+  ports:
+    - { name: cql, port: 9042 }
+    - { name: internode, port: 7000 }
+    - { name: admin, port: 7199 }
