@@ -35,6 +35,22 @@ if [ -z "$snitch" ] && [ -n "$config" ] && [ -f "$rackdc" ] && ! file_sets endpo
   snitch=SimpleSnitch
 fi
 
+has_simple_snitch() {
+  if [ -n "$snitch" ]; then
+    [ "${snitch##*.}" = SimpleSnitch ]
+  else
+    [ -z "$config" ] || grep -Eqs "^[\"']?endpoint_snitch[\"']? *:[^#]*SimpleSnitch" "$config"
+  fi
+}
+# warn_of_placement VARIABLE VALUE DEFAULT
+warn_of_placement() {
+  [ -n "$2" ] && [ "$2" != "$3" ] && has_simple_snitch || return 0
+  echo "warning: $1=$2 applies to a new node here, but Cassandra's image ignores it under SimpleSnitch and uses $3." \
+    "Set CASSANDRA_ENDPOINT_SNITCH=GossipingPropertyFileSnitch to get $2 in both" >&2
+}
+warn_of_placement CASSANDRA_DC "${CASSANDRA_DC:-}" datacenter1
+warn_of_placement CASSANDRA_RACK "${CASSANDRA_RACK:-}" rack1
+
 [ -n "$snitch" ] && [ -n "$config" ] && set -- --endpoint-snitch "$snitch" "$@"
 [ -n "$broadcast_rpc" ] && set -- --broadcast-native-address "$broadcast_rpc" "$@"
 [ -n "${BELVEDERE_NODES:-}" ] && set -- --nodes "$BELVEDERE_NODES" "$@"

@@ -118,6 +118,23 @@ test("any user can edit the configuration and start cassandra in the background"
   expect(text).toContain("-Dssl.enable has no effect")
 })
 
+test("CASSANDRA_DC and CASSANDRA_RACK cause a warning only where Cassandra's image would ignore them", async () => {
+  const text = await runScript(
+    ["--env", "CASSANDRA_LISTEN_ADDRESS=127.0.0.1", "--env", "CASSANDRA_DC=east"],
+    `show() { env "$@" /docker-entrypoint.sh --list-ignored-settings 2>&1 || true; echo ====; }
+    show CASSANDRA_RACK=r2
+    show CASSANDRA_DC=datacenter1 CASSANDRA_RACK=rack1
+    show CASSANDRA_ENDPOINT_SNITCH=GossipingPropertyFileSnitch
+    echo '# Edited.' >> /etc/cassandra/cassandra.yaml
+    show
+    sed -i 's/: SimpleSnitch/: GossipingPropertyFileSnitch # not SimpleSnitch/' /etc/cassandra/cassandra.yaml
+    show
+    show CASSANDRA_ENDPOINT_SNITCH=org.apache.cassandra.locator.SimpleSnitch`,
+  )
+  const warned = text.split("====\n", 6).map((part) => part.match(/(?<=^warning: CASSANDRA_)\S+/gm) ?? [])
+  expect(warned).toEqual([["DC=east", "RACK=r2"], [], [], ["DC=east"], [], ["DC=east"]])
+})
+
 test("the default files change no setting, and a data directory keeps its place in the cluster", async () => {
   const text = await runScript(
     ["--env", "CASSANDRA_LISTEN_ADDRESS=127.0.0.1"],
