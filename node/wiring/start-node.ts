@@ -30,6 +30,8 @@ const FIRST_ROLE_WAIT_MS = 45_000
 const ANNOUNCE_RETRY_MS = 50
 const REJECTION_WAIT_MS = 100
 const MOVED_WAIT_MS = 3000
+const FIRST_JOIN_ADVICE_MS = 10_000
+const JOIN_ADVICE_INTERVAL_MS = 60_000
 const KEEP_WARNING =
   "With --on-stale-data keep, this node serves from its disk even if that is an old copy. Remove the option once " +
   "every other node has been up"
@@ -158,11 +160,23 @@ export function isLoopback(address: string): boolean {
 }
 
 /** Waits for bootstrap: a node that joins a cluster with data serves clients only after it has streamed its ranges. */
-async function untilOwner({ ports: { clock }, log, metadata, self }: NodeParts, watch: StaleDataWatch): Promise<void> {
+async function untilOwner(parts: NodeParts, watch: StaleDataWatch): Promise<void> {
+  const { ports, log, metadata, mover, self } = parts
   const isJoining = (): boolean =>
     metadata.current().move !== null && metadata.current().nodes.get(self)?.state === "joining"
   if (isJoining()) log.info("JOINING: waiting for this node's ranges to be streamed")
-  while (isJoining()) await clock.sleep(20).then(() => watch.checkAdmitted())
+  let adviseAtMs = ports.clock.monotonicMs() + FIRST_JOIN_ADVICE_MS
+  while (isJoining()) {
+    await ports.clock.sleep(20).then(() => watch.checkAdmitted())
+    if (ports.clock.monotonicMs() < adviseAtMs) continue
+    adviseAtMs = ports.clock.monotonicMs() + JOIN_ADVICE_INTERVAL_MS
+    for (const down of mover.blockers.flatMap((node) => metadata.current().nodes.get(node) ?? [])) {
+      log.warn(
+        `JOINING: waiting for ${formatEndpoint(down.listenAddress, down.listenPort)}, which is down. Start it. If its ` +
+          `disk is lost, or this is that node with an empty disk, run: nodetool removenode ${down.hostId}`,
+      )
+    }
+  }
   if (!metadata.current().nodes.has(self)) throw new JoinRefusedError(watch.leftReason)
 }
 
