@@ -64,6 +64,8 @@ backup:
   # s3://bucket/prefix. Naming a location enables scheduled backups.
   location: ""
   schedule: "0 3 * * *"
+  # Pauses the schedule.
+  suspend: false
   # The number of backups to keep. With 0, none is deleted.
   keep: 7
   # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
@@ -71,6 +73,8 @@ backup:
   # The URL of an S3-compatible server. Default: AWS.
   endpoint: ""
   region: us-east-1
+  # Further options of the restore job, such as [--backup, ID].
+  restoreArgs: []
   resources:
     requests: { cpu: 100m, memory: 256Mi }
 

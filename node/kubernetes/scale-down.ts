@@ -18,10 +18,14 @@ async function scaleDown(replicas: number): Promise<void> {
   const surplus = pods.filter((pod) => ordinalOf(pod) >= replicas)
   // Other upgrades must not depend on the cluster, because they may be meant to repair it.
   if (surplus.length === 0) return
-  const members = allMembers(await askPods(pods.filter((pod) => !surplus.includes(pod))))
+  const remaining = pods.filter((pod) => !surplus.includes(pod))
+  const members = allMembers(await askPods(remaining))
   // Pods that could not be scheduled have never started a node.
   if (members.length === 0 && history.size > 0 && !surplus.some((pod) => history.has(pod))) return
   decommission(chooseLeavers(history, members, replicas))
+  const known = new Set(members.map(({ hostId }) => hostId))
+  if (allMembers(await askPods(remaining)).some(({ hostId }) => !known.has(hostId)))
+    throw new Error("another node has joined in the meantime. Repeat the command")
   for (const pod of surplus) {
     await forgetPod(pod)
     process.stdout.write(`${pod} is no longer a member. Delete the claim data-${pod} before you scale up again.\n`)

@@ -14,7 +14,7 @@ import { createLog } from "../support/log.ts"
 import { type ApiObject, callApi, ownNamespace, variable } from "./api.ts"
 import { decideLostVolume } from "./decisions.ts"
 import { historyName, recordHostId } from "./pod-history.ts"
-import { allMembers, askPods, currentPods, hostOf } from "./pods.ts"
+import { allMembers, askPods, currentPods, hostOf, ordinalOf } from "./pods.ts"
 
 const DATA_DIRECTORY = "/var/lib/cassandra"
 const ENTRY_POINT = "/opt/belvedere/docker/entrypoint.sh"
@@ -61,9 +61,22 @@ async function untilAllowedToJoin(): Promise<string[]> {
 async function joinOptions(hostId: string): Promise<string[]> {
   const history = await recordHostId(POD, hostId)
   const former = (history.get(POD) ?? []).filter((id) => id !== hostId)
+  if (former.length === 0) await checkTurn()
   const pod = await callApi(`/api/v1/namespaces/${ownNamespace()}/pods/${POD}`)
   const rejoining = former.length === 0 ? [] : await lostVolumeOptions(former, pod)
   return [...rejoining, ...(await rackOptions(pod))]
+}
+
+/**
+ * New pods join in order. During a join, a write also needs a quorum of the future replicas, so it would fail if two of
+ * them were still starting. Seeds do not wait, because a new cluster needs all of them to respond.
+ */
+async function checkTurn(): Promise<void> {
+  if (variable("CASSANDRA_SEEDS").split(",").includes(hostOf(POD))) return
+  const previous = `${variable("BELVEDERE_STATEFUL_SET")}-${ordinalOf(POD) - 1}`
+  const [status] = await askPods([previous])
+  if (status?.members.find(({ hostId }) => hostId === status.self)?.state !== "normal")
+    throw new Error(`${POD} joins once ${previous} is up and has joined`)
 }
 
 async function lostVolumeOptions(former: readonly string[], { metadata }: ApiObject): Promise<string[]> {

@@ -1,7 +1,7 @@
 {{/* The name of the StatefulSet, and the prefix of all other names. A CronJob's name may have 52 characters. */}}
 {{- define "belvedere.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-belvedere" .Release.Name) (contains "belvedere" .Release.Name) -}}
-{{- if gt (len $name) 45 }}{{ fail (printf "%s exceeds 45 characters: choose a shorter release name" $name) }}{{ end -}}
+{{- if gt (len $name) 44 }}{{ fail (printf "%s exceeds 44 characters: choose a shorter release name" $name) }}{{ end -}}
 {{- $name -}}
 {{- end }}
 

@@ -1,11 +1,15 @@
-{{- if .Values.backup.location -}}
+{{- if .Values.backup.location }}
+{{- /* The restore is never scheduled. Its CronJob is only a template for `kubectl create job --from`. */}}
+{{- range $task := list "backup" "restore" }}
+---
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ include "belvedere.name" . }}-backup
-  labels: {{- include "belvedere.labels" . | nindent 4 }}
+  name: {{ include "belvedere.name" $ }}-{{ $task }}
+  labels: {{- include "belvedere.labels" $ | nindent 4 }}
 spec:
-  schedule: {{ quote .Values.backup.schedule }}
+  schedule: {{ quote $.Values.backup.schedule }}
+  suspend: {{ or (eq $task "restore") $.Values.backup.suspend }}
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
@@ -16,34 +20,43 @@ spec:
           - { action: FailJob, onExitCodes: { operator: In, values: [3, 4] } }
       template:
         metadata:
-          labels: {{- include "belvedere.labels" . | nindent 12 }}
+          labels: {{- include "belvedere.labels" $ | nindent 12 }}
         spec:
-          {{- include "belvedere.pod" . | nindent 10 }}
+          {{- include "belvedere.pod" $ | nindent 10 }}
           restartPolicy: Never
           containers:
-            - name: backup
-              {{- include "belvedere.container" . | nindent 14 }}
+            - name: {{ $task }}
+              {{- include "belvedere.container" $ | nindent 14 }}
               command: [sh, -ec]
               args:
                 - |
                   host=$(node /opt/belvedere/dist/node/kubernetes/live-node.js)
+                  {{- if eq $task "restore" }}
+                  belvedere restore --host "$host" "$LOCATION" "$@"
+                - restore
+                {{- range $.Values.backup.restoreArgs }}
+                - {{ quote . }}
+                {{- end }}
+                  {{- else }}
                   belvedere backup --host "$host" "$LOCATION"
-                  {{- with .Values.backup.keep }}
+                  {{- with $.Values.backup.keep }}
                   belvedere backups prune "$LOCATION" --keep {{ int . }}
                   {{- end }}
+                  {{- end }}
               env:
-                {{- include "belvedere.env" . | nindent 16 }}
-                - { name: LOCATION, value: {{ quote .Values.backup.location }} }
-                - { name: AWS_REGION, value: {{ quote .Values.backup.region }} }
-                {{- with .Values.backup.endpoint }}
+                {{- include "belvedere.env" $ | nindent 16 }}
+                - { name: LOCATION, value: {{ quote $.Values.backup.location }} }
+                - { name: AWS_REGION, value: {{ quote $.Values.backup.region }} }
+                {{- with $.Values.backup.endpoint }}
                 - { name: AWS_ENDPOINT_URL, value: {{ quote . }} }
                 {{- end }}
               envFrom:
                 - secretRef:
-                    name: {{ required "backup.location requires backup.existingSecret" .Values.backup.existingSecret | quote }}
-              resources: {{ toJson .Values.backup.resources }}
+                    name: {{ required "backup.location requires backup.existingSecret" $.Values.backup.existingSecret | quote }}
+              resources: {{ toJson $.Values.backup.resources }}
               volumeMounts:
                 - { name: tmp, mountPath: /tmp }
           volumes:
             - { name: tmp, emptyDir: {} }
+{{- end }}
 {{- end }}
