@@ -13,6 +13,7 @@ export default defineConfig({
       "examples/**",
       "cluster-tests/scenarios/**",
       "cluster-tests/containers/**",
+      "cluster-tests/kubernetes/**",
       "cluster-tests/page/**",
       "cluster-tests/clients/{drivers,mappers,test-frameworks}.test.ts",
       "cluster-tests/processes/main-job.test.ts",
