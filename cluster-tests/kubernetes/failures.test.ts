@@ -74,7 +74,8 @@ test("an emptied first pod creates no cluster while the others are stopped, whic
 })
 
 test("installing again after helm uninstall brings back the data and the password", async () => {
-  await run(`helm -n ${release.name} uninstall belvedere --wait --cascade foreground`)
+  await run(`helm -n ${release.name} uninstall belvedere`)
+  await expect.poll(() => release.kubectl("get pods -l !job-name -o name")).toBe("")
   await release.deploy()
   await release.load.verify()
 })
