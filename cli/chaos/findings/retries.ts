@@ -3,7 +3,8 @@
 // The protocol does not mark retries, so the next request for the same operation is only a candidate: an application
 // that adds 1 to a counter sends the same request again without retrying anything. A candidate counts if
 // 1. it has the same client timestamp, which drivers keep when they retry; or
-// 2. the application never repeats an operation after a success, but does so at once, or usually, after this error; or
+// 2. the application never repeats an operation after a success, but does so at once, or usually, after this error
+//    (an inference if there are too few successes to compare with); or
 // 3. repeats follow failures so much more often than successes that chance does not explain it. This is an inference.
 //
 // Distances are counted in requests and not in time, because an application may pause after an error without retrying.
@@ -70,10 +71,11 @@ export function findRetries(group: readonly Request[], clocks: ClientClocks, rul
       const [first, retry] = [attempt.request, attempt.next as Request]
       if (retry.startMicros - first.endMicros > MAX_RETRY_DELAY_MICROS) return []
       const isResentAtOnce = attempt.distance === 1 && first.fingerprint === retry.fingerprint
+      const isLikely = isSystematic || (isOnlyAfterFailure && (isUsual || isResentAtOnce))
+      const hasEnoughSuccesses = succeeded.length >= (isResentAtOnce ? 1 : MIN_SUCCESSES)
       const isEvident =
-        (areTimestampsUnique && keepsTimestamp(attempt)) ||
-        (isOnlyAfterFailure && (isUsual || isSystematic || isResentAtOnce))
-      return isEvident || isSystematic ? [{ first, retry, isInferred: !isEvident }] : []
+        (areTimestampsUnique && keepsTimestamp(attempt)) || (isLikely && isOnlyAfterFailure && hasEnoughSuccesses)
+      return isEvident || isLikely ? [{ first, retry, isInferred: !isEvident }] : []
     })
   })
 }

@@ -30,3 +30,24 @@ test("command lines lose secret options, passwords in URLs and known values", ()
   )
   expect(new Secrets(true).words(words)).toEqual(words)
 })
+
+test.each([
+  [["sh", "-c", "app --password hunter22"], "sh -c app --password *******"],
+  [["cqlsh", "-u", "a", "-p", "hunter22"], "cqlsh -u a -p *******"],
+  [["db://app:S3cretPassw0rdLo...#0123456789ab"], "db://app:*******...#0123456789ab"],
+  [["curl", "-H", "Authorization: Bearer abc"], "curl -H Authorization: *******"],
+])("the command %j loses its secret", (words, shown) => expect(secrets.words(words).join(" ")).toBe(shown))
+
+test("a command without a secret can be replayed", () => {
+  const words = [
+    "pytest",
+    "-p",
+    "x",
+    "test_auth.py::test_login",
+    ":auth-service:test",
+    "--no-auth",
+    "tests/",
+    "--tokens=4",
+  ]
+  expect(secrets.words(words)).toEqual(words)
+})

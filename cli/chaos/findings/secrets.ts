@@ -13,7 +13,10 @@ import { keyParts, plainText, termsOf } from "./values.ts"
 /** Shorter values occur in other text by chance, so they are hidden only in their own columns. */
 const MIN_TRACKED_LENGTH = 6
 const ASSIGNED_NAME = /(?<![\w.-])([\w.-]+)\\?["']?\s*[:=]\s*/g
-const URL_PASSWORD = /(?<=:\/\/[^\s:/@]*:)[^\s@/]+(?=@)/g
+const URL_PASSWORD = /(?<=:\/\/[^\s:/@]*:)[^\s@/]+?(?=@|\.\.\.#)/g
+/** In a command, a space also ends an option, and a bare colon is part of a test's or task's name. */
+const NAME_IN_COMMAND = /(?<![\w.-])([\w.-]+)(?:\\?["']\s*[:=]|\s*=|:\s|(?<=(?:^|\s)-[\w.-]+)\s)\s*/g
+const HARMLESS_OPTION = /^--(?:no-|tokens$)/
 
 export class Secrets {
   readonly #isShown: boolean
@@ -72,17 +75,18 @@ export class Secrets {
   }
 
   /** For text of any form, such as a line of a log. Everything after `password=` or the like is hidden. */
-  text(text: string): string {
+  text(text: string, names = ASSIGNED_NAME): string {
     if (this.#isShown) return text
     const lines = this.#withoutKnown(text).replaceAll(URL_PASSWORD, REDACTED).split("\n")
-    return lines.map((line) => this.#withoutAssigned(line)).join("\n")
+    return lines.map((line) => this.#withoutAssigned(line, names)).join("\n")
   }
 
   /** For the words of a command line, in which a secret may also follow its option. */
   words(words: readonly string[]): string[] {
     return words.map((word, index) => {
       const option = /^--?[\w.-]+$/.exec(words[index - 1] ?? "")?.[0] ?? ""
-      return !this.#isShown && looksSecret(option) && !word.startsWith("--") ? REDACTED : this.text(word)
+      const isSecret = option === "-p" ? words.includes("-u") : looksSecret(option) && !HARMLESS_OPTION.test(option)
+      return !this.#isShown && isSecret && !word.startsWith("--") ? REDACTED : this.text(word, NAME_IN_COMMAND)
     })
   }
 
@@ -98,9 +102,10 @@ export class Secrets {
     return this.text(text) !== text
   }
 
-  #withoutAssigned(line: string): string {
-    const isSecret = (name = ""): boolean => looksSecret(name) || this.#columns.has(name)
-    const found = [...line.matchAll(ASSIGNED_NAME)].find(([, name]) => isSecret(name))
+  #withoutAssigned(line: string, names: RegExp): string {
+    const isSecret = (name = ""): boolean =>
+      (looksSecret(name) && !HARMLESS_OPTION.test(name)) || this.#columns.has(name)
+    const found = [...line.matchAll(names)].find(([, name]) => isSecret(name))
     return found === undefined ? line : line.slice(0, found.index + found[0].length) + REDACTED
   }
 
