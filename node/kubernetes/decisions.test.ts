@@ -33,3 +33,8 @@ test.each([
 ])("scaling down is refused: %s", (reason, members) => {
   expect(() => chooseLeavers(HISTORY, members, 3)).toThrow(reason)
 })
+
+test("scaling down is refused if a volume has been in both a remaining and a surplus pod", () => {
+  const swapped = new Map(Object.entries({ "db-0": ["a", "b"], "db-3": ["b", "a"] }))
+  expect(() => chooseLeavers(swapped, [up("a"), up("b")], 3)).toThrow("db-0 and db-3")
+})

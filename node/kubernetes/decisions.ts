@@ -28,9 +28,14 @@ export function decideLostVolume(
 export function chooseLeavers(history: PodHistory, members: readonly Member[], replicas: number): Member[] {
   if (members.length === 0) throw new Error("none of the remaining pods responds")
   const podOf = ({ hostId }: Member): string => {
-    const [pod] = [...history].find(([, hostIds]) => hostIds.includes(hostId)) ?? []
+    const [pod, ...others] = [...history].flatMap(([name, hostIds]) => (hostIds.includes(hostId) ? [name] : []))
     if (pod === undefined) throw new Error(`no pod has recorded the host id ${hostId}. Restart or remove that node`)
-    return pod
+    const other = others.find((name) => ordinalOf(name) < replicas !== ordinalOf(pod) < replicas)
+    if (other === undefined) return pod
+    throw new Error(
+      `both ${pod} and ${other} have run the node ${hostId}. In the ConfigMap of members, remove that host id from ` +
+        "the pod that no longer has its volume",
+    )
   }
   const leavers = members.filter((member) => ordinalOf(podOf(member)) >= replicas)
   const obstacle = members.find(({ isUp, state }) => !isUp || state === "joining")
