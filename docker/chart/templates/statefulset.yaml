@@ -22,6 +22,8 @@ spec:
       {{- include "belvedere.pod" . | nindent 6 }}
       # SIGTERM drains the node, so no preStop hook is needed.
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      # As PID 1, a node would ignore a SIGTERM that arrives before it has installed its handler.
+      shareProcessNamespace: true
       affinity:
         podAntiAffinity:
           {{- if eq .Values.spread "required" }}
