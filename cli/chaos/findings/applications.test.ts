@@ -51,6 +51,21 @@ const claim = (compares: boolean, then: (db: ModelCluster, me: string, job: numb
     if (response === "ok" || (compares && row["v"] === me)) yield* retry(() => then(db, me, job))
   }
 
+const timedClaim = (compares: boolean): Operation =>
+  function* (db, n, thread) {
+    const v = `worker ${thread}`
+    const { response, row } = yield* retry(() => db.write("jobs", n, { v, at: db.nowMs }, {}))
+    if (response === "ok" || (compares && row["v"] === v)) yield* retry(() => db.write("done", n, { v }))
+  }
+
+const offsets = new WeakMap<ModelCluster, number>()
+
+function nextOffset(db: ModelCluster): number {
+  const offset = (offsets.get(db) ?? 0) + 1 + db.random.below(500)
+  offsets.set(db, offset)
+  return offset
+}
+
 const pair = (onFailure: Operation | null): Operation =>
   function* (db, n, thread) {
     const isDone =
@@ -62,6 +77,12 @@ const WRONG: [FindingKind, string, number[], Operation][] = [
   ["applied-twice", "two hot counters", [1, 2], count(2, {})],
   ["applied-twice", "hot counters, one retry", [1, 4], count(5, { attempts: 2 })],
   ["applied-twice", "counters with backoff", [1, 4], count(50, { pauseMicros: 5000 })],
+  [
+    "applied-twice",
+    "a list append with a new time",
+    [1, 4],
+    (db, n) => retry(() => db.append("t", n % 9, { v: `x${n}`, at: db.nowMs })),
+  ],
   [
     "new-id-on-retry",
     "with a new time",
@@ -111,6 +132,16 @@ const WRONG: [FindingKind, string, number[], Operation][] = [
     "only the worker is passed on",
     [1, 4],
     claim(false, (db, me) => db.write("busy", me, { v: "yes" })),
+  ],
+  ["conditional-retried", "a new time for each attempt", [1, 4], timedClaim(false)],
+  [
+    "conditional-retried",
+    "equal rows that only their creator updates",
+    [1, 4],
+    function* (db, n) {
+      const { response } = yield* retry(() => db.write("t", n, { v: "pending" }, {}))
+      if (response === "ok") yield* retry(() => db.write("t", n, { v: "paid" }))
+    },
   ],
   ["partial-write", "giving up", [1, 8], pair(null)],
   [
@@ -168,6 +199,7 @@ const CORRECT: [string, Operation][] = [
   ],
   ["measurements written after a read", rewrite((_, db) => 1000 + db.random.below(10))],
   ["a sequence written after a read", rewrite((_, _db, n) => n)],
+  ["an offset written after a read", rewrite((_, db) => nextOffset(db), 2)],
   ["an uptime written after a read", rewrite((_, db) => db.nowMs % 1e6)],
   ["heartbeats written after a read", rewrite((_, db) => db.nowMs)],
   ["the thread's number written after a read", rewrite((_, _db, _n, thread) => thread)],
@@ -184,7 +216,24 @@ const CORRECT: [string, Operation][] = [
     },
   ],
   ["a versioned assignment that starts again", (db, n) => update(db, n % 40, () => ({ v: `title ${n}` }))],
+  [
+    "a versioned assignment of an id that starts again",
+    (db, n) => {
+      const v = db.newId()
+      return update(db, n % 40, () => ({ v }))
+    },
+  ],
   ["a claim that compares the row", claim(true, (db, me, job) => db.write("done", job, { v: me }))],
+  ["a compared claim with a new time for each attempt", timedClaim(true)],
+  [
+    "rows created with defaults before they are updated",
+    function* (db, n) {
+      if (n < 30) return yield* retry(() => db.write("t", `k${n}`, { v: 100 }, {}))
+      // The updates come much later, and are too far away to be learned as follow-ups.
+      yield 50_000
+      return yield* update(db, `k${n < 170 ? 0 : n - 170}`, () => ({ op: `title ${n}` }))
+    },
+  ],
   ["a compared claim with an unrelated follow-up", claim(true, (db) => db.write("state", "last", { v: "won" }))],
   [
     "two tables, undone after an error",
@@ -219,5 +268,12 @@ async function expectKinds(operation: Operation, threadCounts: number[], kinds: 
 }
 
 test.each(WRONG)("%s: %s", (kind, _, threads, operation) => expectKinds(operation, threads, [kind]), 120_000)
+
+test("lost-update: widely varying amounts in a short run", async () => {
+  const deposit = rewrite((v = 0, db) => Number(v) + 1 + db.random.below(5000), 4)
+  // With this seed, no more steps resemble a usual step from the read than one from the replaced value.
+  const { findings } = await new ModelCluster(10).run(deposit, 2, 90)
+  expect(findings).toMatchObject([{ kind: "lost-update" }])
+})
 
 test.each(CORRECT)("no finding: %s", (_, operation) => expectKinds(operation, [1, 2, 5], []), 120_000)

@@ -12,7 +12,7 @@ import {
   isResetBetween,
   partitionId,
 } from "./history.ts"
-import { findRetries, writesByShape } from "./retries.ts"
+import { type Retry, findRetries, writesByShape } from "./retries.ts"
 
 interface WrittenCell {
   readonly partition: RecordedPartition
@@ -22,30 +22,33 @@ interface WrittenCell {
 export function findAppliedTwice(history: History, clocks: ClientClocks): Occurrence[] {
   const isHarmful = (first: Request, next: Request): boolean => duplicateOf(first, next) !== null
   const retries = writesByShape(history.requests).flatMap((group) => findRetries(group, clocks, { isHarmful }))
-  return retries.flatMap(({ first, retry, isInferred }): Occurrence[] => {
-    const duplicate = duplicateOf(first, retry)
-    if (duplicate === null || first.effect !== "applied" || retry.effect !== "applied") return []
-    const [original, copy] = duplicate
-    if (isResetBetween(history, copy.partition.table, first, retry)) return []
-    const describe = ({ partition, cell }: WrittenCell, { rowName, cellText, valueText }: Wording): string =>
-      `${first.isCounter ? `added ${valueText(cell)} to ${cell.column}` : `wrote ${cellText(cell)}`} in ${rowName(partition, cell.row)}`
-    const lateness = first.response === "ok" ? "The response came late. " : ""
-    return [
-      {
-        kind: "applied-twice",
-        title: "A write that is not idempotent was retried and applied twice",
-        request: retry,
-        isInferred,
-        example: (wording) => [
-          wording.step(first, `${lateness}The write was applied: it ${describe(original, wording)}.`),
-          wording.step(retry, `The retry was applied too: it ${describe(copy, wording)}.`),
-        ],
-        advice:
-          "A write that timed out or lost its connection may have been applied. Do not retry it, or make it " +
-          "idempotent: generate ids in the application, and use a set or one row per event instead of a list or counter.",
-      },
-    ]
-  })
+  return retries.flatMap((retry) => describeAppliedTwice(history, retry))
+}
+
+/** Returns an occurrence if both attempts took effect. */
+export function describeAppliedTwice(history: History, { first, retry, isInferred }: Retry): Occurrence[] {
+  const duplicate = duplicateOf(first, retry)
+  if (duplicate === null || first.effect !== "applied" || retry.effect !== "applied") return []
+  const [original, copy] = duplicate
+  if (isResetBetween(history, copy.partition.table, first, retry)) return []
+  const describe = ({ partition, cell }: WrittenCell, { rowName, cellText, valueText }: Wording): string =>
+    `${first.isCounter ? `added ${valueText(cell)} to ${cell.column}` : `wrote ${cellText(cell)}`} in ${rowName(partition, cell.row)}`
+  const lateness = first.response === "ok" ? "The response came late. " : ""
+  return [
+    {
+      kind: "applied-twice",
+      title: "A write that is not idempotent was retried and applied twice",
+      request: retry,
+      isInferred,
+      example: (wording) => [
+        wording.step(first, `${lateness}The write was applied: it ${describe(original, wording)}.`),
+        wording.step(retry, `The retry was applied too: it ${describe(copy, wording)}.`),
+      ],
+      advice:
+        "A write that timed out or lost its connection may have been applied. Do not retry it, or make it " +
+        "idempotent: generate ids in the application, and use a set or one row per event instead of a list or counter.",
+    },
+  ]
 }
 
 /** Returns a cell of each request that adds to the other's effect instead of replacing it, or null if there is none. */

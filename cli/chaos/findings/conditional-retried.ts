@@ -4,13 +4,15 @@
 // The cluster cannot see what the application concludes, only signs that it checked the outcome: a serial read of the
 // partition, a later conditional update that names an id which the first attempt wrote, or the writes that usually follow
 // a success. An update that only deletes is exempt, because what it was to delete is gone either way. The finding is an
-// inference unless such usual writes exist and were left out.
+// inference unless such usual writes exist and were left out. Creating a row with default values and then updating it
+// is exempt too, because it does not matter which attempt created it.
 import type { ClientClocks } from "./client-clocks.ts"
 import type { Occurrence } from "./finding.ts"
 import type { FollowUp, FollowUps } from "./follow-ups.ts"
-import { type History, type Request, cellId, firstFrom, partitionId } from "./history.ts"
-import type { RecordedCell, RecordedPartition } from "../../../node/recording/request-record.ts"
+import { type History, type Request, cellId, finalWrites, firstFrom, laterWritesTo, partitionId } from "./history.ts"
+import { ROW_MARKER, type RecordedCell, type RecordedPartition } from "../../../node/recording/request-record.ts"
 import { type Retry, findRetries, writesByShape } from "./retries.ts"
+import { isCurrentTime, termsOf } from "./values.ts"
 
 /** A later serial read is not taken as a check of the outcome. A paused node may hold the read for seconds. */
 const CHECK_WINDOW_MICROS = 15_000_000
@@ -23,20 +25,59 @@ type Attempts = ReadonlyMap<string, readonly Request[]>
 export function findConditionalRetries(history: History, clocks: ClientClocks, followUps: FollowUps): Occurrence[] {
   const groups = writesByShape(history.requests)
   const attempts = Map.groupBy(history.requests, ({ fingerprint }) => fingerprint)
-  const isHarmful = (first: Request, next: Request): boolean => ownCell(first, next) !== undefined
   return groups.flatMap((group) => {
     const [sample] = group as [Request]
-    const pairs = sample.tested === undefined ? [] : findRetries(group, clocks, { isHarmful })
-    if (pairs.length === 0) return []
+    if (sample.tested === undefined) return []
     const usual = followUps.of(sample)
+    const pairs = retriesOf(group, clocks, usual.length > 0)
+    if (pairs.length === 0) return []
     if (usual.length === 0 && groups.some((other) => followsEveryWin(group, other))) return []
-    const abandoned = pairs.filter((pair) => usual.length === 0 || !usual.every((each) => isFollowed(pair, each)))
+    const isInitialization = createsEqualRows(group)
+    const abandoned = pairs
+      .filter((pair) => usual.length === 0 || !usual.every((each) => isFollowed(pair, each)))
+      .filter(({ first }) => !(isInitialization && isUpdatedNext(history, first)))
     if (pairs.length - abandoned.length >= MIN_CONTINUED_FRACTION * pairs.length) return []
     return abandoned.flatMap((pair) => {
       const partition = pair.first.writes?.[0] as RecordedPartition
       if (isReadSerially(history, attempts, partition, pair) || continuesAsOwner(history, partition, pair)) return []
       return [describe(pair, partition, usual.length > 0)]
     })
+  })
+}
+
+/** Attempts that differ in the current time are weaker evidence, and count only if a follow-up can show the harm. */
+function retriesOf(group: readonly Request[], clocks: ClientClocks, hasFollowUp: boolean): Retry[] {
+  const isHarmful = (first: Request, next: Request): boolean => ownCell(first, next) !== undefined
+  const identical = findRetries(group, clocks, { isHarmful })
+  if (identical.length > 0 || !hasFollowUp) return identical
+  const operationOf = (request: Request): string =>
+    termsOf(request)
+      .filter((term) => !isCurrentTime(`"${term}"`, request))
+      .join("\0")
+  return findRetries(group, clocks, { isHarmful, operationOf }).map(({ first, retry }) => ({
+    first,
+    retry,
+    isInferred: true,
+  }))
+}
+
+/** Whether the statement only creates rows with the same initial values, which do not say who created them. */
+function createsEqualRows(group: readonly Request[]): boolean {
+  if (group.some(({ tested = [] }) => tested.some((column) => column !== ROW_MARKER))) return false
+  const contents = group.flatMap((request) =>
+    finalWrites(request).map(({ cells }) =>
+      cells.map(({ value = "" }) => (isCurrentTime(value, request) ? "" : value)).join("\0"),
+    ),
+  )
+  return new Set(contents).size === 1
+}
+
+/** Whether the next write to the created row updates it. A lock is instead deleted, or expires and is created again. */
+function isUpdatedNext(history: History, creation: Request): boolean {
+  return finalWrites(creation).some((created) => {
+    if (created.cells.some(({ expiresAt }) => expiresAt !== undefined)) return false
+    const [next] = laterWritesTo(history, creation, created)
+    return next?.partition.cells.some(({ value }) => value !== undefined) === true
   })
 }
 

@@ -9,6 +9,14 @@ export interface Rewrite {
   readonly read: ColumnValue
   readonly replaced: ColumnValue
   readonly written: ColumnValue
+  /** Whether the first attempt at this write was sent after the first attempt at the replaced one. */
+  readonly isSentLater: boolean
+}
+
+interface Step {
+  readonly fromRead: number
+  readonly fromReplaced: number
+  readonly isSentLater: boolean
 }
 
 type Measure = (value: ColumnValue) => number
@@ -17,6 +25,7 @@ const MAX_USUAL_STEPS = 200
 const MIN_FIXED_FRACTION = 0.8
 const MIN_VARYING_STEPS = 12
 const MIN_WANDERING_STEPS = 40
+const MIN_UNORDERED_FRACTION = 0.1
 const MAX_CLOCK_JITTER = Math.log10(1.07)
 const MAX_CLOCK_DRIFT = Math.log10(1.015)
 
@@ -32,7 +41,8 @@ function followReads(series: readonly (readonly Rewrite[])[], measure: Measure):
   const steps = series
     .flat()
     .filter(({ read }) => read.timestamp !== -Infinity)
-    .map(({ read, replaced, written }) => ({
+    .map(({ read, replaced, written, isSentLater }) => ({
+      isSentLater,
       fromRead: difference(measure(written), measure(read)),
       fromReplaced: difference(measure(written), measure(replaced)),
     }))
@@ -53,9 +63,28 @@ function followReads(series: readonly (readonly Rewrite[])[], measure: Measure):
   if (steps.length < MIN_VARYING_STEPS || isSequence(all.map(measure)) || isClock(all, measure)) return false
   // Unrelated values fall as often as they rise, and do not wander further than one step.
   const direction = mean(steps.map(({ fromRead }) => Math.sign(fromRead)))
-  if (Math.abs(direction) > 0.9) return lead > 0 && steps.some(({ fromReplaced }) => fromReplaced * direction <= 0)
+  const contended = steps.filter(({ fromRead, fromReplaced }) => fromRead !== fromReplaced)
+  if (areInSendingOrder(contended, direction)) return false
+  if (Math.abs(direction) > 0.9) {
+    const goesBack = contended.some(({ fromReplaced }) => fromReplaced * direction <= 0)
+    return goesBack && (lead > 0 || followReadsOnAverage(contended, mean(usual)))
+  }
   const wanders = mean(steps.map(({ fromRead }) => Math.abs(fromRead))) < 0.6 * spreadOf(series, measure)
   return steps.length >= MIN_WANDERING_STEPS && wanders && lead > 1.5
+}
+
+/** When amounts vary widely, their mean says more than the votes of single steps. */
+function followReadsOnAverage(steps: readonly Step[], usualStep: number): boolean {
+  const error = (values: number[]): number => Math.abs(mean(values) - usualStep)
+  return error(steps.map(({ fromRead }) => fromRead)) < error(steps.map(({ fromReplaced }) => fromReplaced))
+}
+
+/** A total that the application keeps itself, such as an offset, goes back only when a write is delayed or retried. */
+function areInSendingOrder(steps: readonly Step[], direction: number): boolean {
+  const unordered = steps.filter(
+    ({ fromReplaced, isSentLater }) => fromReplaced * (isSentLater ? direction : -direction) <= 0,
+  )
+  return unordered.length <= MIN_UNORDERED_FRACTION * steps.length
 }
 
 /** Numbers from one shared sequence are evenly spaced and never equal, in whatever order they are written. */

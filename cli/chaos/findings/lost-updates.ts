@@ -6,7 +6,7 @@
 import { shapeOf } from "../../../node/faults/statement-shape.ts"
 import type { RecordedPartition } from "../../../node/recording/request-record.ts"
 import type { ClientClocks } from "./client-clocks.ts"
-import { areDerived } from "./derived-values.ts"
+import { type Rewrite, areDerived } from "./derived-values.ts"
 import type { Occurrence } from "./finding.ts"
 import { type Access, type History, type Request, isResetBetween } from "./history.ts"
 import { type ColumnValue, columnValues, isCurrentTime } from "./values.ts"
@@ -30,13 +30,22 @@ interface Update {
 }
 
 export function findLostUpdates(history: History, clocks: ClientClocks): Occurrence[] {
+  const firstAttempts = new Map(history.requests.toReversed().map((request) => [request.fingerprint, request]))
+  const sentMicros = ({ request }: Version): number => {
+    const first = firstAttempts.get(request.fingerprint) as Request
+    return first.startMicros - clocks.delayMs(first) * 1000
+  }
+  const rewriteOf = (update: Update): Rewrite => ({
+    ...update,
+    isSentLater: sentMicros(update.written) > sentMicros(update.replaced),
+  })
   const columnOf = ({ writes: [write] }: Register): string => `${write?.partition.table}\0${write?.column}`
   return [...Map.groupBy(registersOf(history, clocks), columnOf).values()].flatMap((registers) => {
     // The oldest read suits threads that take turns. The newest suits clients that also read without writing.
     for (const take of ["shift", "pop"] as const) {
       const series = registers.map((register) => updatesOf(history, register, take))
       const lost = series.flat().filter(({ isLost }) => isLost)
-      if (lost.length > 0 && areDerived(series)) return lost.map(describe)
+      if (lost.length > 0 && areDerived(series.map((updates) => updates.map(rewriteOf)))) return lost.map(describe)
     }
     return []
   })

@@ -2,11 +2,15 @@
 //
 // A statement's ids are the parts of its keys whose values never recur, or that hold the current time. Two requests are
 // attempts at one operation if they agree in everything else, apart from other generated values.
+import { describeAppliedTwice } from "./applied-twice.ts"
 import type { ClientClocks } from "./client-clocks.ts"
 import type { Occurrence } from "./finding.ts"
 import { type History, type Request, finalWrites, isResetBetween, laterWritesTo } from "./history.ts"
 import { findRetries, writesByShape } from "./retries.ts"
 import { isCurrentTime, keyParts, looksGenerated } from "./values.ts"
+
+/** The server generates the positions of list elements, so the application cannot keep them for a retry. */
+const LIST_POSITIONS = /^(?:0x[\da-f]{32},?)+$/
 
 interface Field {
   readonly name: string
@@ -36,7 +40,11 @@ export function findNewIds(history: History, clocks: ClientClocks): Occurrence[]
       operationOf: (request) => operations.get(request) ?? null,
       isHarmful: (first, next) => first.fingerprint !== next.fingerprint && ids.get(first) !== ids.get(next),
       isAmbiguous: ![...ids].every(([request, id]) => looksGenerated(id, request)),
-    }).flatMap(({ first, retry }) => (remains(history, first, retry) ? [describe(first, retry)] : []))
+    }).flatMap(({ first, retry }) => {
+      if (!remains(history, first, retry)) return []
+      const isAppend = LIST_POSITIONS.test(ids.get(first) ?? "")
+      return isAppend ? describeAppliedTwice(history, { first, retry, isInferred: true }) : [describe(first, retry)]
+    })
   })
 }
 

@@ -21,6 +21,8 @@ const MAX_READS = 16
 interface Change {
   readonly operation: string
   readonly hasGeneratedValue: boolean
+  /** The ids that the request assigns, if its only other change is to increment a version. Otherwise empty. */
+  readonly assignedIds: string
   readonly partition: RecordedPartition
   /** A column that the request added to. */
   readonly before: ColumnValue
@@ -35,7 +37,9 @@ export function findRepeatedChanges(history: History, clocks: ClientClocks): Occ
     return findRetries(group, clocks, {
       operationOf: (request) => changes.get(request)?.operation ?? null,
       isHarmful: (first, next) =>
-        first.fingerprint !== next.fingerprint && of(next).before.timestamp >= of(first).after.timestamp,
+        first.fingerprint !== next.fingerprint &&
+        of(next).before.timestamp >= of(first).after.timestamp &&
+        (of(first).assignedIds === "" || of(first).assignedIds !== of(next).assignedIds),
       isAmbiguous: [...changes].some(([{ tested }, change]) => tested === undefined || change?.hasGeneratedValue),
     })
       .filter(({ first, retry }) => !isResetBetween(history, of(first).partition.table, first, retry))
@@ -61,13 +65,15 @@ function changeOf(history: History, request: Request): Change | null {
   // Incrementing a version twice does no harm.
   const growing = columns.filter(({ added }) => added !== null)
   const isVersion = ({ after, added }: (typeof columns)[number]): boolean =>
-    columns.length > 1 && added === "1" && request.tested?.includes(after.column) === true
-  const main = growing.find((each) => !isVersion(each))
+    added === "1" && request.tested?.includes(after.column) === true
+  const main = growing.find((each) => columns.length === 1 || !isVersion(each))
   if (main?.before === undefined) return null
   const parts = columns.map(({ after, added }) => `${after.id} ${added === null ? `= ${after.text}` : `+ ${added}`}`)
+  const ids = written.filter((each) => each !== main.after && !isCurrentTime(each.text, request))
   return {
     operation: [partitionId(partition), ...parts].join("\0"),
     hasGeneratedValue: columns.length < written.length,
+    assignedIds: isVersion(main) ? ids.map(({ text }) => text).join() : "",
     partition,
     before: main.before,
     after: main.after,

@@ -20,7 +20,7 @@ export interface Result {
 }
 
 interface Statement {
-  readonly verb: "SELECT" | "UPDATE" | "ADD" | "DELETE"
+  readonly verb: "SELECT" | "UPDATE" | "ADD" | "APPEND" | "DELETE"
   readonly table: string
   readonly key: Value
   readonly set?: Row
@@ -54,6 +54,10 @@ export class ModelCluster {
   }
   write(table: string, key: Value, set: Row, condition?: Row): Thread<Result> {
     return this.#send({ verb: "UPDATE", table, key, set, condition })
+  }
+  /** Appends `set.v` to a list, and assigns the other columns. */
+  append(table: string, key: Value, set: Row): Thread<Result> {
+    return this.#send({ verb: "APPEND", table, key, set })
   }
   increment(key: Value): Thread<Result> {
     return this.#send({ verb: "ADD", table: "counts", key, set: { n: 1 } })
@@ -124,7 +128,10 @@ export class ModelCluster {
     const holds = tests.length === 0 ? stored.size === 0 : tests.every(([name, value]) => (row[name] ?? 0) === value)
     if (verb === "SELECT" || (condition && !holds)) return { row, reads, effect: "none" }
     const timestamp = this.#nowMicros
-    const cells = Object.entries(set).map(([column, value]) => ({ row: "", column, value: JSON.stringify(value), timestamp }))
+    const cells = Object.entries(set).map(([column, value]) => {
+      const cell = { row: "", column, value: JSON.stringify(value), timestamp }
+      return verb === "APPEND" && column === "v" ? Object.assign(cell, { path: `0x${this.newId()}` }) : cell
+    })
     if (verb === "DELETE") stored.clear()
     for (const cell of cells) stored.set(cell.column, cell)
     const writes = [{ ...place, cells: verb === "DELETE" ? [{ timestamp }] : cells }]
