@@ -276,4 +276,12 @@ test("lost-update: widely varying amounts in a short run", async () => {
   expect(findings).toMatchObject([{ kind: "lost-update" }])
 })
 
+test("no finding: a worker stops after a compared claim", async () => {
+  const work: Operation = function* (db, n, thread) {
+    yield* retry(() => db.write("polls", `worker ${thread}`, { op: "poll" }))
+    yield* claim(true, (_, me, job) => db.write("done", job, { v: me }))(db, n, thread)
+  }
+  for (let seed = 0; seed < 10; seed++) expect((await new ModelCluster(seed).run(work, 2, 16)).findings).toEqual([])
+})
+
 test.each(CORRECT)("no finding: %s", (_, operation) => expectKinds(operation, [1, 2, 5], []), 120_000)

@@ -85,7 +85,11 @@ function isUpdatedNext(history: History, creation: Request): boolean {
 function isFollowed({ first, retry }: Retry, { peersOf, partnersOf }: FollowUp): boolean {
   const partner = partnersOf(first).find(({ startMicros }) => startMicros > first.startMicros)
   const next = peersOf(first).find(({ startMicros, response }) => startMicros > retry.endMicros && response === "ok")
-  return partner !== undefined && partner.startMicros < (next?.endMicros ?? Infinity)
+  if (partner !== undefined) return partner.startMicros < (next?.endMicros ?? Infinity)
+  // The statement that begins each round of a loop seems to follow the previous round, but cannot follow the last one.
+  const [earliest = first] = peersOf(first)
+  const beginsRounds = partnersOf(first).some(({ endMicros }) => endMicros < earliest.startMicros)
+  return beginsRounds && earliest !== first && next === undefined
 }
 
 /** Recognizes a follow-up that repeats none of the update's values, by its one success for each applied update. */
