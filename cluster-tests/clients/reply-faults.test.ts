@@ -10,6 +10,7 @@ const cluster = await startCluster({
   nodes: 3,
   schema: `CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}; USE ks;
     CREATE TABLE t (k int PRIMARY KEY, v int, l list<int>);
+    CREATE TABLE plain (k int PRIMARY KEY, v int);
     CREATE TABLE c (k int PRIMARY KEY, v counter);
     CREATE MATERIALIZED VIEW by_v AS SELECT k, v FROM t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k);
     CREATE KEYSPACE single WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};
@@ -109,11 +110,9 @@ test("a policy that retries an applied write counts twice, and is refused its ow
   ])
 })
 
-test("a write applied on one replica gets no hints, and a read repair spreads it to the table and its view", async () => {
+test("a read repair spreads a write applied on one replica to the table and its view", async () => {
   await cluster.fault("reply --applied-on 1")
   expect(await errorOf(INSERT, { consistency: all }, 2)).toMatchObject({ code: writeTimeout, received: 1, blockFor: 3 })
-  await cluster.advance("1m")
-  await cluster.heal()
   expect(await onReplicas()).toEqual([null, 5, null])
   await ask(SELECT, { consistency: all })
   expect(await onReplicas()).toEqual([5, 5, 5])
@@ -136,6 +135,15 @@ test("the batch log later completes a logged batch that was applied on one repli
     await cluster.advance("10s")
     expect(await onReplicas()).toEqual([5, 5, 5])
   })
+})
+
+// The table has no view, because the view scrub that the passing time can start would repair the row.
+test("a write applied on one replica gets no hints", async () => {
+  await cluster.fault("reply --applied-on 1")
+  expect(await errorOf(INSERT.replace("ks.t", "ks.plain"), { consistency: all }, 2)).toMatchObject({ received: 1 })
+  await cluster.advance("1m")
+  await cluster.heal()
+  expect(await onReplicas(SELECT.replace("ks.t", "ks.plain"))).toEqual([null, 5, null])
 })
 
 test("--applied-on skips conditional updates, and counters that another node leads", async () => {
