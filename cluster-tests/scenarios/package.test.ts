@@ -33,7 +33,7 @@ beforeAll(async () => {
   const [packed] = Object.values(report as Record<string, { filename: string; files: { path: string }[] }>)
   packedFiles = packed!.files.map((file) => file.path)
   await npm(folder, "install", "--prefer-offline", "--no-audit", "--no-fund", join(folder, packed!.filename))
-}, 180_000)
+})
 
 afterAll(async () => {
   for (const child of processes) child.kill("SIGKILL")
