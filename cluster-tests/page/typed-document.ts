@@ -14,7 +14,7 @@ import { temporaryDirectory } from "../processes/launcher.ts"
 const ROOT = resolve(import.meta.dirname, "../..")
 const LAUNCHER = `"${process.execPath}" "${ROOT}/node/launch.mjs"`
 const ENV = { ...process.env, LC_ALL: "C.UTF-8", CQLSH_HOST: FIRST_ADDRESS, FORCE_COLOR: "0" }
-const RETRY_TIMEOUT_MS = 90_000
+const RETRY_TIMEOUT_MS = 30_000
 const COMMAND_TIMEOUT_MS = 120_000
 
 export interface Step {
