@@ -53,7 +53,7 @@ export interface NodeFiles {
 export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> &
   NodeFiles & {
     readonly members: readonly string[]
-    /** Absent up to release 0.4.0, whose nodes also cannot compute the digests that a backup to S3 needs. */
+    /** Absent up to release 0.3.0, whose nodes also cannot compute the digests that a backup to S3 needs. */
     readonly clusterId?: string
     /** Present only for a partial backup, and only if the node's release supports partial backups. */
     readonly ring?: BackupRing

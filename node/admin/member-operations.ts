@@ -46,7 +46,7 @@ export interface MemberParts {
   heldTombstones?(): readonly HeldBytes[]
   /** The Raft voters of the metadata log, which order schema and topology changes. */
   voters(): readonly number[]
-  /** The size of a node's SSTables in bytes, or null if it is not known. */
+  /** The size of a node's SSTables and memtables in bytes, or null if it is not known. */
   loadOf(node: number): number | null
   /** Stops serving clients and flushes all memtables. Resolves with false if the node was already drained. */
   drain(): Promise<boolean>

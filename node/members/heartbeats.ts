@@ -100,7 +100,7 @@ export class Heartbeats implements Liveness {
   readonly #levels = new Map<number, number>()
   /** Each peer's last reported load, in KiB. */
   readonly #loads = new Map<number, number>()
-  /** The bytes of SSTables on this node's disk, which heartbeats report to peers. */
+  /** The bytes of this node's SSTables and memtables, which heartbeats report to peers. */
   ownLoad = 0
   /**
    * The last reported DISK_STATE of each node, including this one, whose disk is short of space. The disk usage
@@ -314,7 +314,7 @@ export class Heartbeats implements Liveness {
     return (nowMs - (this.#downSinceMs.get(peer) ?? nowMs)) / 1000
   }
 
-  /** Returns the bytes of SSTables on the node's disk, or null if the node has not reported them. */
+  /** Returns the bytes of the node's SSTables and memtables, or null if the node has not reported them. */
   loadOf(node: number): number | null {
     if (node === this.#router.self) return this.ownLoad
     const kibibytes = this.#loads.get(node)
