@@ -6,8 +6,8 @@ import { once } from "node:events"
 import { type IncomingMessage, type Server, type ServerResponse, createServer, request } from "node:http"
 import type { AddressInfo } from "node:net"
 import { pipeline } from "node:stream"
+import { setTimeout } from "node:timers/promises"
 import { S3 } from "@aws-sdk/client-s3"
-import { vi } from "vitest"
 import { parseLocation } from "../../cli/backup/s3/location.ts"
 import type { ObjectStore } from "../../cli/backup/s3/object-store.ts"
 import { openStore } from "../../cli/backup/s3/s3-store.ts"
@@ -30,8 +30,14 @@ export class S3Server {
   readonly #directory = temporaryDirectory()
   readonly #proxy = createServer((incoming, response) => void this.#forward(incoming, response))
   readonly #children: ChildProcess[] = []
+  readonly #launcher: string
   #port = 0
   #endpoint = ""
+
+  /** `launcher` is the launch.mjs that `run` uses. BELVEDERE_LAUNCHER may name that of a build. */
+  constructor(launcher = process.env["BELVEDERE_LAUNCHER"] ?? LAUNCHER) {
+    this.#launcher = launcher
+  }
 
   /** Starts the server with one bucket, `test`. */
   async start(): Promise<void> {
@@ -63,7 +69,16 @@ export class S3Server {
       credentials: { ...KEYS },
       defaultsMode: "standard",
     })
-    await vi.waitFor(() => client.createBucket({ Bucket: "test" }), { timeout: 120_000, interval: 200 })
+    // write-stored-data.ts runs this outside vitest, where `vi.waitFor` is not available.
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await client.createBucket({ Bucket: "test" })
+        break
+      } catch (error) {
+        if (attempt === 600) throw error
+        await setTimeout(200)
+      }
+    }
     client.destroy()
   }
 
@@ -71,12 +86,12 @@ export class S3Server {
     return openStore(parseLocation(url, { endpoint: this.#endpoint }, this.#environment()))
   }
 
-  /** Runs `belvedere`. BELVEDERE_LAUNCHER may name the launch.mjs of a build to test instead of the sources. */
+  /** Runs `belvedere`. */
   run(args: readonly string[], keys: { AWS_SECRET_ACCESS_KEY?: string } = {}): Promise<Outcome> & { kill(): void } {
     const { promise, resolve } = Promise.withResolvers<Outcome>()
     const child = execFile(
       process.execPath,
-      [process.env["BELVEDERE_LAUNCHER"] ?? LAUNCHER, ...args],
+      [this.#launcher, ...args],
       { env: { ...this.#environment(), ...keys }, cwd: this.#directory.path },
       (_, out, error) => resolve({ code: child.exitCode, out, error }),
     )

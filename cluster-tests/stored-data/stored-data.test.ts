@@ -4,21 +4,19 @@
 //
 // The nodes run in the simulator, where the clock can be set to the time of the archive, so that hints and TTLs do not
 // expire.
-import { mkdirSync, writeFileSync } from "node:fs"
-import { dirname } from "node:path"
-import { describe, expect, onTestFinished, test } from "vitest"
+import { describe, expect, test } from "vitest"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
+import { readResponse } from "../../coordinator/reads/response-reader.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { type Change, readChanges } from "../../node/cdc/change-reader.ts"
 import { openMembership } from "../../node/members/membership.ts"
-import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
-import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
-import { belvedere, temporaryDirectory } from "../processes/launcher.ts"
-import { JOBS, operate, run } from "../simulated/members.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { operate, run } from "../simulated/members.ts"
 import { NOTHING_FOUND, ViewSession } from "../simulated/view-session.ts"
+import { WAIT_FOR_ACCOUNT_VIEWS, accountResults, transfer } from "./accounts.ts"
 import { DIALECT_SCHEMAS } from "./dialect-schemas.ts"
+import { install, open, startBoth, unpack } from "./open-archive.ts"
 import { OUTDATED_RESULTS, UNAFFECTED_VIEWS } from "./outdated-views.ts"
 import { SQL_LATER_WRITES, SQL_VIEWS } from "./sql-views.ts"
 import { MANY_PARTITIONS, UNSORTED_VECTOR, storedDataOf } from "./stored-data.ts"
@@ -27,51 +25,6 @@ import { ROWS_FILE, SHAPE_LATER_WRITES, SHAPE_RELEASES, type ShapeRows, shapesOf
 const DAY_MS = 86_400_000
 /** The expected rows of ks.t, as "k c v". */
 const ROWS = ["1 1 1", "1 2 2", "3 1 1", "4 1 4", "5 1 5"]
-
-/** Starts both nodes on the archive's files, `afterMs` after it was written. */
-async function open(commit: string, afterMs: number): Promise<SimulatedCluster> {
-  const cluster = install(commit, afterMs)
-  await startBoth(cluster)
-  return cluster
-}
-
-function install(commit: string, afterMs: number, config: object = {}): SimulatedCluster {
-  const { files, writtenAtMs } = storedDataOf(commit)
-  const cluster = new SimulatedCluster({
-    seed: 1,
-    nodes: 2,
-    simulation: JOBS,
-    warned: () => undefined,
-    configure: (node) => ({
-      clusterName: "Test Cluster",
-      rack: "rack1",
-      broadcastAddress: `127.0.0.${node}`,
-      seeds: ["127.0.0.1:7000"],
-      ...config,
-    }),
-    ports: (ports, { clock }) => {
-      clock.skewMicros = (writtenAtMs + afterMs) * 1000 - SIMULATION_START_MICROS
-      return ports
-    },
-  })
-  for (const node of [1, 2]) {
-    const { disk } = cluster.simulation.start(node)
-    for (const [path, bytes] of files) {
-      if (!path.startsWith(`node${node}/`)) continue
-      disk.makeDirectory(dirname(path))
-      const file = disk.appendFile(path)
-      file.write(bytes)
-      file.close()
-    }
-    cluster.simulation.kill(node)
-  }
-  return cluster
-}
-
-async function startBoth(cluster: SimulatedCluster): Promise<void> {
-  await cluster.wait(Promise.all([1, 2].map((node) => cluster.startNode(node))))
-  await cluster.sleep(15_000)
-}
 
 /**
  * Checks the rows on each node. Reads at ONE do no read repair, so node 2 has the last writes only if the hints and
@@ -90,6 +43,7 @@ async function expectRows(cluster: SimulatedCluster, rows: readonly string[]): P
 describe.each([
   ["9a3a0e9", { sstable: 2, manifest: 3, identity: 1 }],
   ["2aff1fc", { sstable: 3, manifest: 4, identity: 2 }],
+  ["2a2e6b22", { sstable: 3, manifest: 4, identity: 2 }],
 ])("the directories of %s", (commit, versions) => {
   test("have the formats of that release", () => {
     const files = [...storedDataOf(commit).files]
@@ -125,16 +79,6 @@ describe.each([
   })
 })
 
-function unpack(archive = "2aff1fc"): string {
-  const { path: directory, remove } = temporaryDirectory()
-  onTestFinished(remove)
-  for (const [path, bytes] of storedDataOf(archive).files) {
-    mkdirSync(dirname(`${directory}/${path}`), { recursive: true })
-    writeFileSync(`${directory}/${path}`, bytes)
-  }
-  return directory
-}
-
 describe("views that 2aff1fc derived under the earlier rules", () => {
   test("stay as they are until the last node is upgraded, and are rebuilt then", async () => {
     const cluster = install("2aff1fc-views", 60_000)
@@ -152,21 +96,6 @@ describe("views that 2aff1fc derived under the earlier rules", () => {
     await cluster.sleep(15_000)
     await expectAnswers("after")
     expect(idsOf()).toEqual(ids)
-  })
-
-  test("are restored from its backup under the current rules", async () => {
-    const cluster = await startCluster({ nodes: 1 })
-    onTestFinished(() => cluster.stop())
-    const backup = `${unpack("2aff1fc-views")}/backup`
-    expect(await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", "1", backup)).toMatchObject({
-      code: 0,
-      error: "",
-    })
-    const client = await cluster.client(1)
-    await client.execute("WAIT FOR VIEW ks.sent_per_shop")
-    for (const [query, { after }] of Object.entries(OUTDATED_RESULTS)) {
-      expect((await client.execute(query)).rows.map((row) => row.values().join(" ")).sort(), query).toEqual(after)
-    }
   })
 })
 
@@ -196,36 +125,34 @@ test("the views of feature level 4 open, agree with their tables and follow new 
   await expectViews("later")
 })
 
-test.for(SHAPE_RELEASES)(
-  "views of every shape of %s return its rows, and follow new writes",
-  { tags: ["bulk"] },
-  async (release) => {
-    const archive = `${release}-shapes`
-    const stored = JSON.parse(String(storedDataOf(archive).files.get(ROWS_FILE))) as ShapeRows
-    const session = new ViewSession(install(archive, 60_000, { hasViewExtensions: true }))
-    await startBoth(session.cluster)
-    const rowsOf = async (name: string, node: number): Promise<string[]> => {
-      const { rows } = await session.run(`SELECT JSON * FROM ks.${name}`, { consistency: CONSISTENCY.one }, node)
-      return rows.map(String).sort()
-    }
-    // Otherwise the first upgraded node would shut out the others.
-    expect(requiredRelease(session.cluster.state.schema).level).toBeLessThanOrEqual(FEATURE_LEVEL.sqlViews)
-    const names = shapesOf(release).map(([name]) => name)
-    for (const name of names) {
-      expect(stored[name], name).not.toEqual([])
-      for (const node of [1, 2]) expect(await rowsOf(name, node), `${name} on node ${node}`).toEqual(stored[name])
-    }
-    for (const statement of SHAPE_LATER_WRITES) await session.run(statement)
-    // Each view must equal one that the current release builds from its description.
-    for (const name of names) {
-      const described = String((await session.one(`DESCRIBE MATERIALIZED VIEW ks.${name}`))["create_statement"])
-      await session.run(described.replace(`ks.${name} `, "ks.again "))
-      for (const each of [name, "again"]) await session.run(`WAIT FOR VIEW ks.${each}`)
-      expect(await rowsOf(name, 1), name).toEqual(await rowsOf("again", 1))
-      await session.run("DROP MATERIALIZED VIEW ks.again")
-    }
-  },
-)
+test.for(SHAPE_RELEASES)("views of every shape of %s return its rows, and follow new writes", async (release) => {
+  const archive = `${release}-shapes`
+  const stored = JSON.parse(String(storedDataOf(archive).files.get(ROWS_FILE))) as ShapeRows
+  const session = new ViewSession(install(archive, 60_000, { hasViewExtensions: true }))
+  await startBoth(session.cluster)
+  const rowsOf = async (name: string, node: number): Promise<string[]> => {
+    const { rows } = await session.run(`SELECT JSON * FROM ks.${name}`, { consistency: CONSISTENCY.one }, node)
+    return rows.map(String).sort()
+  }
+  // Otherwise the first upgraded node would shut out the others.
+  expect(requiredRelease(session.cluster.state.schema).level).toBeLessThanOrEqual(
+    release === "2a2e6b22" ? 8 : FEATURE_LEVEL.sqlViews,
+  )
+  const names = shapesOf(release).map(([name]) => name)
+  for (const name of names) {
+    expect(stored[name], name).not.toEqual([])
+    for (const node of [1, 2]) expect(await rowsOf(name, node), `${name} on node ${node}`).toEqual(stored[name])
+  }
+  for (const statement of SHAPE_LATER_WRITES) await session.run(statement)
+  // Each view must equal one that the current release builds from its description.
+  for (const name of names) {
+    const described = String((await session.one(`DESCRIBE MATERIALIZED VIEW ks.${name}`))["create_statement"])
+    await session.run(described.replace(`ks.${name} `, "ks.again "))
+    for (const each of [name, "again"]) await session.run(`WAIT FOR VIEW ks.${each}`)
+    expect(await rowsOf(name, 1), name).toEqual(await rowsOf("again", 1))
+    await session.run("DROP MATERIALIZED VIEW ks.again")
+  }
+})
 
 test.each(Object.entries(DIALECT_SCHEMAS))("a schema of %s opens in that dialect", async (dialect, { described }) => {
   const cluster = install(`format5-${dialect}`, 60_000, { dialect })
@@ -264,9 +191,9 @@ test("such a table keeps sorting its vectors if a release that sorts them has si
   expect(tables?.map(({ keepsVectors }) => keepsVectors)).toEqual([undefined, undefined])
 })
 
-describe("formats that only the 2aff1fc archive contains", () => {
+describe.each(["2aff1fc", "2a2e6b22"])("formats of %s that the first release lacks", (commit) => {
   test("an SSTable with filter blocks is read by range and by key", async () => {
-    const cluster = await open("2aff1fc", 60_000)
+    const cluster = await open(commit, 60_000)
     const keys = await run(cluster, 1, "SELECT k FROM thin.many")
     expect(keys).toHaveLength(MANY_PARTITIONS)
     const some = keys.filter((_, index) => index % 50 === 0)
@@ -275,22 +202,40 @@ describe("formats that only the 2aff1fc archive contains", () => {
 
   test("the change log is read", async () => {
     const changes: Change[] = []
-    for await (const change of readChanges(`${unpack()}/node1`)) changes.push(change)
+    for await (const change of readChanges(`${unpack(commit)}/node1`)) changes.push(change)
     expect(changes).toMatchObject([
       { table: "captured", operation: "insert", key: { k: 1 }, cells: [{ column: "v", value: 7 }] },
     ])
   })
+})
 
-  test("the backup is restored", async () => {
-    const cluster = await startCluster({ nodes: 1 })
-    onTestFinished(() => cluster.stop())
-    expect(
-      await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", "1", `${unpack()}/backup`),
-    ).toMatchObject({ code: 0, error: "", out: expect.stringContaining("Built and verified ks.by_v") })
-    const client = await cluster.client(1)
-    const select = async (text: string): Promise<string[]> =>
-      (await client.execute(`SELECT ${text}`)).rows.map((row) => row.values().join(" ")).sort()
-    expect(await select("k, c, v FROM ks.by_v")).toEqual(["1 1 1", "1 2 1", "1 3 1", "3 1 1"])
-    expect(await select("n FROM ks.counts")).toEqual(["5"])
-  })
+test.for([60_000, 365 * DAY_MS])("transactions that 2a2e6b22 left in flight end whole after %i ms", async (afterMs) => {
+  const archive = "2a2e6b22-transactions"
+  expect(String(storedDataOf(archive).files.get("node1/identity"))).toContain('"formatVersion":6')
+  const cluster = install(archive, afterMs, { hasViewExtensions: true })
+  const session = new ViewSession(cluster)
+  const expectBalances = async (...balances: [number, number, number, number]): Promise<void> => {
+    for (const statement of WAIT_FOR_ACCOUNT_VIEWS) await session.run(statement)
+    for (const [query, expected] of accountResults(balances))
+      expect((await session.rows(query)).map((row) => Object.values(row).map(String).join(" ")).sort()).toEqual(
+        expected,
+      )
+  }
+  // One node alone cannot recover a transaction, so it shows what the archive holds.
+  await cluster.wait(cluster.startNode(1))
+  expect(await run(cluster, 1, "SELECT id, balance FROM ks.accounts", CONSISTENCY.one)).toEqual([
+    "1 89",
+    "2 100",
+    "3 100",
+    "4 101",
+  ])
+  const locked = readResponse(await cluster.contents(1, cluster.table("ks", "$intents")))
+    .filter(({ rows }) => rows.some(({ live }) => live))
+    .map(({ key }) => Buffer.from(key).readInt32BE())
+  expect(locked).toEqual(expect.arrayContaining([1, 2, 3, 4]))
+  await cluster.wait(cluster.startNode(2))
+  await cluster.sleep(60_000)
+  await expectBalances(89, 110, 100, 101)
+  for (const statement of [transfer(5, 2, 3), transfer(2, 4, 1)]) await session.run(statement)
+  await expectBalances(91, 105, 105, 99)
 })

@@ -37,6 +37,7 @@ const SOLD = "FROM ks.orders AS o JOIN ks.products AS p ON o.product = p.id"
 const KEYED = "shop IS NOT NULL AND seq IS NOT NULL"
 const TOTALS = "(SELECT shop, sum(quantity) AS total FROM ks.orders GROUP BY shop)"
 const MOVES = "(SELECT product, -quantity AS units FROM ks.orders UNION ALL SELECT id, units FROM ks.stock)"
+const SQL = "WITH semantics = 'sql'"
 
 /** The queries that each release added, by the name of the view. */
 const ADDED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
@@ -102,6 +103,29 @@ const ADDED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     ranked_groups: "SELECT guest, sum(spent) AS total FROM ks.visits GROUP BY guest ORDER BY total DESC LIMIT 2",
     ranked_join: `SELECT o.id, p.price ${SOLD} ORDER BY p.price DESC LIMIT 2`,
     nested_groups: `WITH t AS ${TOTALS} SELECT total % 2 AS odd, count(*) AS n FROM t GROUP BY odd`,
+  },
+  "2a2e6b22": {
+    null_groups: `SELECT spent, count(*) AS n, avg(seq) AS mean FROM ks.visits GROUP BY spent ${SQL}`,
+    null_ranking: `SELECT DISTINCT ON (shop) shop, guest, spent FROM ks.visits ORDER BY shop, spent DESC ${SQL}`,
+    sql_values: `SELECT guest || '!' AS greeting, round(spent / 3, 2) AS third, at + interval '1 day' AS due
+      FROM ks.visits ${SQL}`,
+    sql_join_groups: `SELECT p.category, sum(o.quantity * p.price) AS total ${SOLD} GROUP BY p.category ${SQL}`,
+    full_join: `SELECT o.id, p.category FROM ks.orders o FULL JOIN ks.products p ON o.product = p.id ${SQL}`,
+    right_join: "SELECT p.id, s.units FROM ks.stock s RIGHT JOIN ks.products p ON s.id = p.id",
+    cross_join: "SELECT p.id, s.units FROM ks.products p CROSS JOIN ks.stock s",
+    unsold: `SELECT p.id FROM ks.products p WHERE NOT EXISTS (SELECT 1 FROM ks.orders o WHERE o.product = p.id) ${SQL}`,
+    in_stock: "SELECT id FROM ks.orders WHERE product IN (SELECT id FROM ks.stock)",
+    scalar: `SELECT p.id, (SELECT count(*) FROM ks.orders o WHERE o.product = p.id) AS n FROM ks.products p ${SQL}`,
+    either: `SELECT product FROM ks.orders UNION SELECT id FROM ks.products ${SQL}`,
+    unstocked: "SELECT id FROM ks.products EXCEPT SELECT id FROM ks.stock",
+    running: `SELECT shop, seq, sum(spent) OVER w AS so_far, lag(guest) OVER w AS previous FROM ks.visits
+      WINDOW w AS (PARTITION BY shop ORDER BY seq) ${SQL}`,
+    on_window: `SELECT previous, max(so_far) AS most FROM ks.running GROUP BY previous ${SQL}`,
+    sorted_values: `SELECT shop, percentile_cont(0.5) WITHIN GROUP (ORDER BY seq) AS median,
+      string_agg(guest, ',' ORDER BY at) AS guests, bool_or(spent > 5) AS has_large FROM ks.visits GROUP BY shop ${SQL}`,
+    sorted: "SELECT id, quantity FROM ks.orders ORDER BY quantity DESC",
+    joined_tags: `SELECT tag, p.category ${SOLD}, UNNEST(o.tags) AS tag`,
+    recent: "SELECT shop, count(*) AS n FROM ks.visits WHERE at > now() - interval '30000 days' GROUP BY shop",
   },
 }
 

@@ -13,13 +13,16 @@
 //   --sql      instead writes the views of sql-views.ts
 //   --shapes   COMMIT instead writes that release's views of view-shapes.ts, and the rows that they return
 //   --dialect  NAME instead writes that dialect's schema of dialect-schemas.ts
+//   --transactions  instead writes the tables of accounts.ts, two backups and two transactions in flight; needs MinIO
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
-import { join, resolve } from "node:path"
+import { dirname, join, resolve } from "node:path"
 import { setTimeout } from "node:timers/promises"
 import { Client, errors, types } from "cassandra-driver"
+import { S3Server } from "../s3/server.ts"
+import { ACCOUNTS, FINISHED, HALF_APPLIED, UNDECIDED, WAIT_FOR_ACCOUNT_VIEWS } from "./accounts.ts"
 import { DIALECT_SCHEMAS } from "./dialect-schemas.ts"
 import { OUTDATED_ROWS, OUTDATED_SCHEMA } from "./outdated-views.ts"
 import { SQL_FLUSHED_WRITES, SQL_LOGGED_WRITES, SQL_TABLES, SQL_VIEWS } from "./sql-views.ts"
@@ -34,7 +37,7 @@ const SETTLE_MS = 12_000
 const [checkout = "", archive = "", flag, value] = process.argv.slice(2)
 if (checkout === "" || archive === "") {
   throw new Error(
-    "Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors | --sql | --shapes COMMIT | --dialect NAME]",
+    "Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors | --sql | --shapes COMMIT | --dialect NAME | --transactions]",
   )
 }
 const isBasic = flag === "--basic" || flag === "--vectors" || flag === "--shapes"
@@ -49,6 +52,7 @@ try {
   else if (flag === "--sql") await writeSqlViews()
   else if (flag === "--shapes") await writeShapes()
   else if (flag === "--dialect") for (const each of DIALECT_SCHEMAS[value].statements) await run("all", each)
+  else if (flag === "--transactions") await writeTransactions()
   else await writeFormats()
   await setTimeout(SETTLE_MS)
   await Promise.all(nodes.map(kill))
@@ -64,8 +68,11 @@ async function startNode(node: number): Promise<void> {
   const args = ["--data", `node${node}`, "--address", address, "--admin-address", address, "--seeds", "127.0.0.1:7000"]
   const more = isBasic ? [] : ["--commitlog-segment-size", "1"]
   if (flag === "--dialect") more.push(flag, value)
-  const child = spawn(process.execPath, [launcher, "node", ...args, "--no-auto-snapshot", ...more], {
+  const preload = flag === "--transactions" ? ["--import", import.meta.resolve("./stall-transactions.ts")] : []
+  const child = spawn(process.execPath, [...preload, launcher, "node", ...args, "--no-auto-snapshot", ...more], {
     cwd: directory,
+    // A preloaded module cannot reach into the bundle.
+    env: { ...process.env, BELVEDERE_BUNDLE: "off" },
     stdio: ["ignore", "ignore", "inherit"],
   })
   nodes.push(child)
@@ -126,6 +133,36 @@ async function writeShapes(): Promise<void> {
   writeFileSync(join(directory, ROWS_FILE), JSON.stringify(rows))
   // Node 2 keeps its rows in the commit log.
   belvedere("nodetool", "flush", "ks")
+}
+
+async function writeTransactions(): Promise<void> {
+  await run("all", ...ACCOUNTS, FINISHED, ...WAIT_FOR_ACCOUNT_VIEWS)
+  belvedere("backup", "backup")
+  await backUpToS3()
+  for (const [step, statement] of Object.entries({ rows: HALF_APPLIED, decide: UNDECIDED })) {
+    writeFileSync(join(directory, "stall"), step)
+    // The statement gets no response.
+    run("all", statement).catch(() => undefined)
+    await setTimeout(SETTLE_MS)
+  }
+}
+
+/** Takes a backup in S3, and copies its objects to the folder s3. */
+async function backUpToS3(): Promise<void> {
+  const server = new S3Server(launcher)
+  try {
+    await server.start()
+    const { code, error } = await server.run(["backup", "s3://test/stored"])
+    if (code !== 0) throw new Error(error)
+    const store = await server.store("s3://test/stored")
+    for await (const { key } of store.list("")) {
+      const path = join(directory, "s3", key)
+      mkdirSync(dirname(path), { recursive: true })
+      writeFileSync(path, (await store.get(key))!)
+    }
+  } finally {
+    await server.stop()
+  }
 }
 
 async function writeVectors(): Promise<void> {

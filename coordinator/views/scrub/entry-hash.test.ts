@@ -60,6 +60,32 @@ test.each<ViewDefinition>([
   }
 })
 
+// Nodes of different releases compare sums of these hashes.
+test("the hashes are those of release 0.4.0", () => {
+  const view = makeView({ keys: ["a"], select: ["b", "c", "m"] })
+  const [viewKey] = keysToNotify(BASE, view, null, rowView("p", ROW), rowView("p", ROW))
+  const hasher = new EntryHasher(view, CUT)
+  const hashOf = (change: Partial<Row>): number[] => {
+    expect(hasher.decoded(KEY, projectEntry(BASE, view, rowView("p", { ...ROW, ...change }), viewKey!))).toBe(true)
+    return [hasher.high, hasher.low]
+  }
+  expect({
+    plain: hashOf({}),
+    expiring: hashOf({ cells: [A, { ...B, kind: CELL_KIND.expiring, ttlSeconds: 5, expiresAt: CUT + 1 }] }),
+    tombstone: hashOf({ cells: [A, { ...B, kind: CELL_KIND.tombstone, value: null, expiresAt: CUT + 1 }] }),
+    collection: hashOf({ cells: [A, { ...B, column: BASE_ID.m, path: Buffer.from("k") }] }),
+    deletion: hashOf({ deletion: { timestampHigh: 0, timestampLow: 1, localDeletionTime: CUT + 1 } }),
+  }).toEqual({
+    plain: [-1672712150, 320467286],
+    expiring: [-1093000511, -1490177174],
+    tombstone: [-1234797571, 456266495],
+    collection: [-767493618, 1379687686],
+    deletion: [-1354950396, 796946644],
+  })
+  hasher.raw([KEY, Buffer.from("ff80000102", "hex")])
+  expect([hasher.high, hasher.low]).toEqual([828837713, 1496156166])
+})
+
 test("a matching leaf does not settle a visible entry that has a deletion", () => {
   const view = makeView({ keys: ["a"], select: ["b"] })
   const token = { high: 0, low: 0 }
