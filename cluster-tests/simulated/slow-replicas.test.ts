@@ -12,15 +12,22 @@ import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import type { CommitLogSync } from "../../storage/log/commit-log.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { forSeeds } from "./seeds.ts"
 
 const MEMTABLE_BYTES = 1 << 19
 const VALUE = "x".repeat(1000)
+/** An upper bound on the size of one write. */
+const WRITE_BYTES = 1100
 const SLOW = 3
 /**
  * The bytes of hints that may be in flight to the slow replica, from each of the other nodes and from itself. The
  * replica counts as up, so hint delivery keeps probing whether it has recovered.
  */
-const HINT_BYTES = 3 * 64 * 1100
+const HINT_BYTES = 3 * 64 * WRITE_BYTES
+/** A queued write is dropped after two seconds, since its coordinator has timed out by then. */
+const MAX_QUEUED_MS = 2100
+const WRITES_PER_SECOND = 200
+const QUEUED_BYTES = (MAX_QUEUED_MS / 1000) * WRITES_PER_SECOND * WRITE_BYTES
 
 /** Wraps a node's store to measure the writes that wait in it. */
 class Waiting {
@@ -41,7 +48,8 @@ class Waiting {
       this.peakBytes = Math.max(this.peakBytes, this.bytes)
       const ended = (): void => {
         this.bytes -= size
-        this.longestMs = Math.max(this.longestMs, nowMs() - begunMs)
+        // The node's probe of its own disk has no coordinator, and so no timeout.
+        if (timeoutMs !== undefined) this.longestMs = Math.max(this.longestMs, nowMs() - begunMs)
       }
       applied.then(ended, ended)
       return applied
@@ -138,42 +146,49 @@ function slowLink(cluster: SimulatedCluster): () => void {
   }
 }
 
-test.each([
+for (const [how, commitlogSync, makeSlow] of [
   ["cannot flush", "periodic", hangJobs],
   ["has a disk that stalls", "batch", stallDisk],
   ["has a link that lags", "periodic", slowLink],
-] as const)(
-  "a replica that %s: waiting writes are bounded, every client gets a response, and nothing is missing afterwards",
-  async (_how, commitlogSync, makeSlow) => {
-    const cluster = await start(1, commitlogSync)
-    const waiting = new Waiting()
-    waiting.watch(cluster, SLOW)
-    const load: Load = { written: new Set(), refused: [], unanswered: 0 }
-    const resume = makeSlow(cluster)
-    let peakBytes = 0
-    await write(cluster, load, 200, 12, () => {
-      for (const { parts } of cluster.running) peakBytes = Math.max(peakBytes, parts.waiting.bytes)
-    })
-    await cluster.sleep(3000)
-    expect(load.unanswered).toBe(0)
-    expect(load.refused.filter((error) => !(error instanceof RequestError))).toEqual([])
-    expect(load.written.size).toBeGreaterThan(1200)
-    // A queued write is dropped after two seconds, since its coordinator has timed out by then. This does not hold in
-    // batch mode, where a write that is already in the commit log waits for the disk indefinitely.
-    if (commitlogSync === "periodic") expect(waiting.longestMs).toBeLessThan(2100)
-    expect(waiting.bytes).toBeLessThan(HINT_BYTES)
-    resume()
-    await cluster.sleep(10_000)
-    await cluster.converged("ks", "t")
-    const { rows } = await cluster.wait(
-      cluster.client(SLOW).query("SELECT k FROM ks.t", { consistency: CONSISTENCY.one }),
-    )
-    const found = new Set(rows.map(([key]) => (key as Buffer).readInt32BE(0)))
-    expect([...load.written].filter((key) => !found.has(key))).toEqual([])
-    for (const { parts } of cluster.running) expect([parts.waiting.bytes, parts.waiting.count]).toEqual([0, 0])
-  },
-  120_000,
-)
+] as const)
+  forSeeds(
+    `a replica that ${how}: waiting writes are bounded, every client gets a response, and nothing is missing afterwards`,
+    "cluster-tests/simulated/slow-replicas.test.ts",
+    5,
+    async (seed) => {
+      const cluster = await start(seed, commitlogSync)
+      const waiting = new Waiting()
+      waiting.watch(cluster, SLOW)
+      const load: Load = { written: new Set(), refused: [], unanswered: 0 }
+      const resume = makeSlow(cluster)
+      let peakBytes = 0
+      await write(cluster, load, WRITES_PER_SECOND, 12, () => {
+        for (const { parts } of cluster.running) peakBytes = Math.max(peakBytes, parts.waiting.bytes)
+      })
+      await cluster.sleep(3000)
+      expect(load.unanswered).toBe(0)
+      expect(load.refused.filter((error) => !(error instanceof RequestError))).toEqual([])
+      expect(load.written.size).toBeGreaterThan(1200)
+      // In batch mode, a write that is already in the commit log waits for the disk indefinitely. It is also in a memtable,
+      // which bounds such writes however long a sync takes.
+      const unsyncedBytes = commitlogSync === "batch" ? MEMTABLE_BYTES : 0
+      if (commitlogSync === "periodic") expect(waiting.longestMs).toBeLessThan(MAX_QUEUED_MS)
+      const boundBytes = QUEUED_BYTES + HINT_BYTES + unsyncedBytes
+      expect(waiting.peakBytes).toBeLessThan(boundBytes)
+      // A node charges each waiting request a further kilobyte, which is about the size of these writes.
+      expect(peakBytes).toBeLessThan(2 * boundBytes)
+      expect(waiting.bytes).toBeLessThan(HINT_BYTES + unsyncedBytes)
+      resume()
+      await cluster.sleep(10_000)
+      await cluster.converged("ks", "t")
+      const { rows } = await cluster.wait(
+        cluster.client(SLOW).query("SELECT k FROM ks.t", { consistency: CONSISTENCY.one }),
+      )
+      const found = new Set(rows.map(([key]) => (key as Buffer).readInt32BE(0)))
+      expect([...load.written].filter((key) => !found.has(key))).toEqual([])
+      for (const { parts } of cluster.running) expect([parts.waiting.bytes, parts.waiting.count]).toEqual([0, 0])
+    },
+  )
 
 /** Waits for `work`, and returns the simulated time that it took and its error, or null. */
 async function timed(
