@@ -1,5 +1,5 @@
 // Array helpers, most of which replace spreading an array into the arguments of a call. Arguments live on the stack, so
-// `Math.max(...a)` and `b.push(...a)` throw a RangeError once `a` has about 100,000 elements. spreads.test.ts rejects
+// `Math.max(...a)` and `b.push(...a)` throw a RangeError once `a` has about 100,000 elements. cluster-tests/checks/spreads.test.ts rejects
 // such calls.
 
 /** Appends `items` to `target`, which must be a different array. */

@@ -9,17 +9,16 @@ const PRETEND = `data:text/javascript,Object.defineProperty(process, "versions",
 Object.defineProperty(process, "version", { value: "v20.1.0" })`
 
 /** The Node.js that is installed on this machine, besides the one that npm scripts run under. */
-function machineNode(): { readonly path: string; readonly major: number } | null {
+function machineNode(): string {
   const path = (process.env["PATH"] ?? "")
     .split(delimiter)
     .filter((entry) => !entry.includes("node_modules"))
     .join(delimiter)
-  const found = spawnSync("node", ["-p", "process.execPath + ' ' + process.versions.node"], {
+  const found = spawnSync("node", ["-p", "process.execPath"], {
     env: { PATH: path },
     encoding: "utf8",
   })
-  const match = /^(.*) (\d+)\.[\d.]+\n$/.exec(found.stdout ?? "")
-  return match === null ? null : { path: match[1] as string, major: Number(match[2]) }
+  return found.stdout?.trim() || process.execPath
 }
 
 function belvedere(...args: readonly string[]): ReturnType<typeof launch> {
@@ -39,9 +38,9 @@ test("an older Node.js hands the command over to the pinned one", () => {
   expect(launch(process.execPath, ["--import", PRETEND])).toMatchObject(STARTED)
 })
 
-const machine = machineNode()
-test.runIf(machine !== null && machine.major < 24)("so does a real older Node.js that cannot parse the sources", () => {
-  expect(launch(machine!.path, [])).toMatchObject(STARTED)
+// An older Node.js cannot parse the sources, which the pretence above does not show.
+test("the machine's own Node.js starts the command, whatever its version", () => {
+  expect(launch(machineNode(), [])).toMatchObject(STARTED)
 })
 
 test("when there is no build to download, an older Node.js prints a one-sentence error", () => {

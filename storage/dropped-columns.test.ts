@@ -100,7 +100,7 @@ test("flushes, compactions and replays do not change what readers see", async ()
     }),
     { numRuns: 150 },
   )
-}, 60_000)
+})
 
 test("compaction removes cells older than the drop, and keeps newer ones that may reappear", async () => {
   const rig = await new StoreRig([tableWith(MANUAL)]).open()

@@ -2,7 +2,7 @@
 // testdata/node-directory-1.json.gz maps each path to the file's bytes in base64, or to another path for a hard link.
 // node-directory-1.txt holds what the store of that time read from the files.
 //
-// cluster-tests/processes/old-directory.test.ts describes the data, and opens it with a whole node. A change that fails
+// cluster-tests/stored-data/old-directory.processes.test.ts describes the data, and opens it with a whole node. A change that fails
 // here needs a new format version, and code that still reads this one.
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { gunzipSync } from "node:zlib"

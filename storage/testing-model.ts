@@ -1,4 +1,4 @@
-// A reference model of the store for model.test.ts. It keeps every write and computes each read from scratch.
+// A reference model of the store for model.slow.test.ts. It keeps every write and computes each read from scratch.
 import { pushAll } from "../data/arrays.ts"
 import { tokenOf } from "../data/token.ts"
 import { COLUMN, type CellSpec, type RowSpec } from "./testing.ts"

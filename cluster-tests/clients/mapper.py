@@ -1,4 +1,4 @@
-"""What an application does with the Python driver's object mapper. The lines that it prints are in mappers.test.ts."""
+"""What an application does with the Python driver's object mapper. The lines that it prints are in mappers.toolchains.test.ts."""
 import sys
 
 from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile

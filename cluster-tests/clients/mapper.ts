@@ -1,4 +1,4 @@
-// A sample application that uses the Node.js driver's object mapper. mappers.test.ts holds the expected output.
+// A sample application that uses the Node.js driver's object mapper. mappers.toolchains.test.ts holds the expected output.
 import { once } from "node:events"
 import { Client, mapping, types } from "cassandra-driver"
 

@@ -15,6 +15,9 @@ const PACKAGES = ["cqlsh==6.2.2", "cassandra-driver==3.30.1", "lz4==4.4.5", "pyt
 const INSTALLED = PACKAGES.join("\n") + "\n"
 const LOCK = ENVIRONMENT + ".lock"
 const INSTALL_TIMEOUT_MS = 240_000
+const RUN_TIMEOUT_MS = 300_000
+/** On a busy machine, a statement such as TRUNCATE can take longer than the default of 10 seconds. */
+const CQLSH_OPTIONS = ["--no-color", "--connect-timeout=60", "--request-timeout=90"]
 /**
  * Makes output independent of the machine: no user settings, a fixed time zone and locale, and no buffering that could
  * reorder stdout and stderr.
@@ -79,27 +82,27 @@ function takeLock(): boolean {
 
 /** Runs cqlsh without colours against one node. `input` holds its commands, and `args` any additional options. */
 export function cqlsh(address: string, port: number, input: string, args: readonly string[] = []): Promise<Output> {
-  return run(CQLSH, [...CQLSH_ARGS, "--no-color", ...args, address, String(port)], 60_000, input)
+  return run(CQLSH, [...CQLSH_ARGS, ...CQLSH_OPTIONS, ...args, address, String(port)], RUN_TIMEOUT_MS, input)
 }
 
 /** Runs cqlsh as if in a terminal: `stdout` includes the prompts, with errors interleaved where they occurred. */
 export function interactiveCqlsh(address: string, port: number, input: string): Promise<Output> {
   return run(
     "sh",
-    ["-c", 'exec "$0" "$@" 2>&1', CQLSH, ...CQLSH_ARGS, "--no-color", "--tty", address, String(port)],
-    60_000,
+    ["-c", 'exec "$0" "$@" 2>&1', CQLSH, ...CQLSH_ARGS, ...CQLSH_OPTIONS, "--tty", address, String(port)],
+    RUN_TIMEOUT_MS,
     input,
   )
 }
 
 /** Runs a Python file that uses the driver, with `args` as its arguments. */
 export function python(file: string, args: readonly string[]): Promise<Output> {
-  return run(PYTHON, [file, ...args], 240_000)
+  return run(PYTHON, [file, ...args], RUN_TIMEOUT_MS)
 }
 
 /** Runs Python source text that uses the driver. */
 export function pythonText(program: string): Promise<Output> {
-  return run(PYTHON, ["-c", program], 60_000)
+  return run(PYTHON, ["-c", program], RUN_TIMEOUT_MS)
 }
 
 function run(command: string, args: readonly string[], timeoutMs: number, input = ""): Promise<Output> {

@@ -1,4 +1,4 @@
-// Defines the tests that run the CQL golden files on simulated clusters. Two test files share it.
+// Defines the tests that run the CQL golden files on simulated clusters.
 import { expect, test } from "vitest"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { goldenFiles, writeGoldenFile } from "./golden-file.ts"
@@ -16,36 +16,34 @@ const SIZES_SEED = Number(process.env["SIMULATION_SEED"] ?? 0)
  * Registers tests for every golden file that can run on `nodes` nodes. Unless a file sets its own replication factor,
  * every node is a replica.
  */
-export function testGoldens(nodes: number): void {
-  for (const flushAfterWrites of [false, true]) {
-    for (const file of goldenFiles()) {
-      if (file.cluster !== null && file.cluster.nodes !== nodes) continue
-      const variant = flushAfterWrites ? ", everything flushed after every write, shrunken sizes" : ""
-      test(`${file.name}${variant}`, { tags: flushAfterWrites && nodes > 1 ? ["bulk"] : [] }, async () => {
-        const { cluster, dialect, hasViewExtensions, viewSemantics } = file
-        const backEnd = await SimulatedBackEnd.start({
-          seed: 1,
-          nodes,
-          replicationFactor: cluster?.replicationFactor ?? nodes,
-          flushAfterWrites,
-          dialect,
-          hasViewExtensions,
-          viewSemantics,
-          logins: cluster?.logins === true,
-          slowDisk: flushAfterWrites && nodes > 1,
-          sizes: drawSizes(`${file.name} ${nodes} ${SIZES_SEED}`, flushAfterWrites ? "small" : "production"),
-        })
-        const outputs = (await runGoldenFile(file, backEnd)).map(outputOf)
-        if (UPDATE && !flushAfterWrites && nodes === (file.cluster?.nodes ?? 1)) {
-          writeGoldenFile(file, outputs)
-          return
-        }
-        const text = (output: (index: number) => string): string =>
-          file.cases
-            .map((one, index) => `${one.head} # line ${one.line}\n${one.input}\n----\n${output(index)}`)
-            .join("\n\n")
-        expect(text((index) => outputs[index] ?? "")).toBe(text((index) => file.cases[index]?.expected ?? ""))
+export function testGoldens({ nodes, flushAfterWrites }: { nodes: number; flushAfterWrites: boolean }): void {
+  for (const file of goldenFiles()) {
+    if (file.cluster !== null && file.cluster.nodes !== nodes) continue
+    const variant = flushAfterWrites ? ", everything flushed after every write, shrunken sizes" : ""
+    test(`${file.name}${variant}`, async () => {
+      const { cluster, dialect, hasViewExtensions, viewSemantics } = file
+      const backEnd = await SimulatedBackEnd.start({
+        seed: 1,
+        nodes,
+        replicationFactor: cluster?.replicationFactor ?? nodes,
+        flushAfterWrites,
+        dialect,
+        hasViewExtensions,
+        viewSemantics,
+        logins: cluster?.logins === true,
+        slowDisk: flushAfterWrites && nodes > 1,
+        sizes: drawSizes(`${file.name} ${nodes} ${SIZES_SEED}`, flushAfterWrites ? "small" : "production"),
       })
-    }
+      const outputs = (await runGoldenFile(file, backEnd)).map(outputOf)
+      if (UPDATE && !flushAfterWrites && nodes === (file.cluster?.nodes ?? 1)) {
+        writeGoldenFile(file, outputs)
+        return
+      }
+      const text = (output: (index: number) => string): string =>
+        file.cases
+          .map((one, index) => `${one.head} # line ${one.line}\n${one.input}\n----\n${output(index)}`)
+          .join("\n\n")
+      expect(text((index) => outputs[index] ?? "")).toBe(text((index) => file.cases[index]?.expected ?? ""))
+    })
   }
 }

@@ -1,3 +1,3 @@
 import { testGoldens } from "./goldens.ts"
 
-testGoldens(1)
+testGoldens({ nodes: 1, flushAfterWrites: false })

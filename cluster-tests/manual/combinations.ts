@@ -1,5 +1,5 @@
 // Generates the manual's tables of what can be combined, by asking a cluster about the queries that
-// operator-pairs.test.ts compares with SQLite.
+// operator-pairs.slow.test.ts compares with SQLite.
 import { ServerError } from "../../cli/client/response.ts"
 import { ERROR_CODE } from "../../cql/errors.ts"
 import { createTable } from "../sql-views/harness/tables.ts"

@@ -12,7 +12,7 @@
 //   --keep    caches Cassandra's responses in this directory by seed, and reuses those already there
 //   --quick   does not shrink the findings
 //   --record  writes Cassandra's responses to the recording, each world up to its first unexpected difference;
-//             recorded.test.ts replays them without Cassandra
+//             recorded.slow.test.ts replays them without Cassandra
 import { parseArgs } from "node:util"
 import { DIALECTS } from "../../data/dialect.ts"
 import { CASSANDRA_VERSION, Cassandra, ORACLE_DIALECT } from "./cassandra.ts"

@@ -1,7 +1,7 @@
 // The fixture of the console's browser tests: one cluster and browser for a suite, and a new page for each test. A test
 // fails if its page throws an error, violates the Content-Security-Policy, or sends a request outside the cluster.
 //
-//   describe.skipIf(!HAS_BROWSER)("a panel", () => {
+//   describe("a panel", () => {
 //     const ui = useConsole({ panel: "traffic" })
 //     test("…", () => ui.page.getByRole("button").click())
 //   })
@@ -40,6 +40,7 @@ export interface ConsoleFixture {
   screenshot(name: string): Promise<void>
 }
 
+/** .ci/browser installs a browser. CHROMIUM names one in another location. */
 const BROWSER = [
   process.env["CHROMIUM"] ?? "",
   "/usr/bin/chromium",
@@ -48,8 +49,6 @@ const BROWSER = [
   "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
 ].find((path) => existsSync(path))
 
-/** .ci/browser installs a browser. CHROMIUM names one in another location. */
-export const HAS_BROWSER = BROWSER !== undefined
 export const ORIGIN = `http://${FIRST_ADDRESS}:7199`
 /** The node arguments of a cluster with logins and permissions. */
 export const WITH_LOGINS =
@@ -71,9 +70,10 @@ export function useConsole({
 
   beforeAll(async () => {
     directory = temporaryDirectory()
+    if (BROWSER === undefined) throw new Error("These tests need Chromium: run them with .ci/browser, or set CHROMIUM")
     const options = ["--empty", "--nodes", String(nodes)]
     launched = await launch("belvedere start", directory.path, FIRST_ADDRESS, options, nodeArguments)
-    browser = await chromium.launch({ executablePath: BROWSER as string, args: ["--no-sandbox", "--disable-lcd-text"] })
+    browser = await chromium.launch({ executablePath: BROWSER, args: ["--no-sandbox", "--disable-lcd-text"] })
     await executeAll(statements)
   })
   beforeEach(async () => {

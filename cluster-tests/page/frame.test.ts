@@ -1,7 +1,7 @@
 // What must hold for the console as a whole: a stable layout, no lost clicks, the keyboard, and text that stays text.
 import type { Locator } from "playwright-core"
 import { describe, expect, test } from "vitest"
-import { HAS_BROWSER, ORIGIN, useConsole } from "./console-page.ts"
+import { ORIGIN, useConsole } from "./console-page.ts"
 
 const HOSTILE = "<img/src=x/onerror=alert(1)>"
 const statements = [
@@ -11,7 +11,7 @@ const statements = [
   `INSERT INTO ks.t (k, v) VALUES ('''${HOSTILE}', '${HOSTILE}!')`,
 ]
 
-describe.skipIf(!HAS_BROWSER)("the console", () => {
+describe("the console", () => {
   const ui = useConsole({ statements })
   const button = (name: string): Locator => ui.page.getByRole("button", { name, exact: true })
   const nodeButton = (node: string, name: string): Locator =>
@@ -143,5 +143,5 @@ describe.skipIf(!HAS_BROWSER)("the console", () => {
     await button("Remove node2").click()
     await page.locator("#command-status.error", { hasText: /replication factor/i }).waitFor()
     expect(await page.locator("#nodes b").allTextContents()).toEqual(["node2", "node3", "node4"])
-  }, 300_000)
+  })
 })

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest"
-import { HAS_BROWSER, useConsole } from "./console-page.ts"
+import { useConsole } from "./console-page.ts"
 import {
   HOSTILE,
   HOSTILE_STRING,
@@ -14,7 +14,7 @@ const subscription = (game: number): string =>
   `SUBSCRIBE TO (SELECT player, points FROM ks.scores WHERE game = ${game})`
 const insert = (values: string): string => `INSERT INTO ks.scores (game, player, points) VALUES (${values});`
 
-describe.skipIf(!HAS_BROWSER)("a live query in the Query panel", () => {
+describe("a live query in the Query panel", () => {
   const ui = useConsole({
     panel: "query",
     statements: [

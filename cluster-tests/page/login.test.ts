@@ -1,6 +1,6 @@
 // The console on a cluster with logins and permissions.
 import { describe, expect, test } from "vitest"
-import { HAS_BROWSER, ORIGIN, WITH_LOGINS, useConsole } from "./console-page.ts"
+import { ORIGIN, WITH_LOGINS, useConsole } from "./console-page.ts"
 
 const READER = "<i>o'neil</i>"
 const statements = [
@@ -14,7 +14,7 @@ async function post(path: string, username?: string, origin = ORIGIN): Promise<n
   return (await fetch(`${ORIGIN}/cluster/console/${path}`, { method: "POST", headers: { origin }, body })).status
 }
 
-describe.skipIf(!HAS_BROWSER)("the console with logins", () => {
+describe("the console with logins", () => {
   const ui = useConsole({ nodes: 1, nodeArguments: WITH_LOGINS, statements })
   const click = (name: string): Promise<void> => ui.page.getByRole("button", { name }).last().click()
   const status = (hasText: string): Promise<void> => ui.page.locator("#command-status", { hasText }).waitFor()

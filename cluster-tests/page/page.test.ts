@@ -3,7 +3,7 @@
 import type { Locator } from "playwright-core"
 import { describe, expect, test } from "vitest"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
-import { HAS_BROWSER, ORIGIN, useConsole } from "./console-page.ts"
+import { ORIGIN, useConsole } from "./console-page.ts"
 
 const statements = [
   "CREATE KEYSPACE atlas WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
@@ -12,7 +12,7 @@ const statements = [
   "INSERT INTO atlas.cities (id, country) VALUES (3413829, 'I''S:1')",
 ]
 
-describe.skipIf(!HAS_BROWSER)("the Cluster panel", () => {
+describe("the Cluster panel", () => {
   const ui = useConsole({ statements })
   const { faults } = ui
   const inject = (button: Locator): Promise<unknown> =>

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net"
 import { afterAll, describe, expect, onTestFinished, test } from "vitest"
 import { makeCertificates } from "../../runtime/testdata/certificates.ts"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
-import { HAS_BROWSER, ORIGIN, WITH_LOGINS, useConsole } from "./console-page.ts"
+import { ORIGIN, WITH_LOGINS, useConsole } from "./console-page.ts"
 import { compare, createKeyspace, eventually, replicaLines, resultCells, run, verdict } from "./query-actions.ts"
 
 const ROUTES = ["query", "trace", "schema", "sample-key", "replicas", "views", "view-plan"]
@@ -28,7 +28,7 @@ function post(route: string, fields: object = {}, headers: Record<string, string
   })
 }
 
-describe.skipIf(!HAS_BROWSER)("with logins, permissions and masks", () => {
+describe("with logins, permissions and masks", () => {
   const ui = useConsole({
     nodes: 1,
     panel: "query",
@@ -144,7 +144,7 @@ describe.skipIf(!HAS_BROWSER)("with logins, permissions and masks", () => {
   })
 })
 
-describe.skipIf(!HAS_BROWSER)("with TLS", () => {
+describe("with TLS", () => {
   const certificates = makeCertificates()
   const nodeArguments = (needsCertificate: boolean): string[] => [
     "--client-encryption-options",

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest"
-import { HAS_BROWSER, useConsole } from "./console-page.ts"
+import { useConsole } from "./console-page.ts"
 import {
   HOSTILE,
   HOSTILE_NAME,
@@ -15,7 +15,7 @@ import {
 
 const NUMBERS = Array.from({ length: 250 }, (_, index) => String(index))
 
-describe.skipIf(!HAS_BROWSER)("the Query panel", () => {
+describe("the Query panel", () => {
   const ui = useConsole({
     panel: "query",
     statements: [

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs"
 import Papa from "papaparse"
 import { describe, expect, test } from "vitest"
-import { HAS_BROWSER, ORIGIN, useConsole } from "./console-page.ts"
+import { ORIGIN, useConsole } from "./console-page.ts"
 import { createKeyspace, eventually, press, resultCells, run, typeScript } from "./query-actions.ts"
 
 const NUMBERS = Array.from({ length: 10_050 }, (_, n) => n)
@@ -21,7 +21,7 @@ const ASCENDING = {
   "list<int>": ["[2]", "[2, 1]", "[10]"],
 }
 
-describe.skipIf(!HAS_BROWSER)("a result in the Query panel", () => {
+describe("a result in the Query panel", () => {
   const ui = useConsole({
     nodes: 1,
     panel: "query",

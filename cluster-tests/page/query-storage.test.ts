@@ -1,7 +1,7 @@
 // What the Query panel keeps in the browser: the editor's text, and saved queries.
 import type { Page } from "playwright-core"
 import { describe, expect, test } from "vitest"
-import { HAS_BROWSER, useConsole } from "./console-page.ts"
+import { useConsole } from "./console-page.ts"
 import { HOSTILE, eventually, expectNoMarkup, press, resultCells, run, typeScript } from "./query-actions.ts"
 
 const SELECT = "SELECT key FROM local;"
@@ -16,7 +16,7 @@ async function save(page: Page, name: string): Promise<void> {
   await page.keyboard.press("Enter")
 }
 
-describe.skipIf(!HAS_BROWSER)("the Query panel's storage", () => {
+describe("the Query panel's storage", () => {
   const ui = useConsole({ nodes: 1, panel: "query" })
   const dialog = (): Promise<string> => ui.page.getByRole("dialog").innerText()
 

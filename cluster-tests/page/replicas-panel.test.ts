@@ -2,12 +2,12 @@
 import { execFileSync } from "node:child_process"
 import { resolve } from "node:path"
 import { beforeEach, describe, expect, test } from "vitest"
-import { HAS_BROWSER, useConsole } from "./console-page.ts"
+import { useConsole } from "./console-page.ts"
 import { compare, createKeyspace, eventually, replicaLines, run, verdict } from "./query-actions.ts"
 
 const IMAGE = resolve(import.meta.dirname, "../../docs/images/console-replicas.png")
 
-describe.skipIf(!HAS_BROWSER)("the Replicas panel", { timeout: 120_000 }, () => {
+describe("the Replicas panel", () => {
   const ui = useConsole({
     panel: "replicas",
     statements: [

@@ -25,7 +25,7 @@ test("every command prints what docs/guides/three-machines.md shows", async () =
     }
   }
   expect(machines.size).toBe(4)
-}, 600_000)
+})
 
 function startMachine(command: string, cwd: string) {
   const child = spawn("sh", ["-c", `exec 2>&1; ${forTest(command)}`], { cwd, detached: true })

@@ -1,12 +1,12 @@
 // The Traffic panel in a real browser. SCREENSHOTS=1 retakes the picture in the README.
 import { afterEach, describe, expect, test } from "vitest"
 import type { TrafficSample } from "../../cli/local/console/traffic-types.ts"
-import { HAS_BROWSER, useConsole } from "./console-page.ts"
+import { useConsole } from "./console-page.ts"
 
 const REPLICATION = "replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"
 const statements = [`CREATE KEYSPACE app WITH ${REPLICATION}`, "CREATE TABLE app.t (k int PRIMARY KEY)"]
 
-describe.skipIf(!HAS_BROWSER)("the Traffic panel", () => {
+describe("the Traffic panel", () => {
   const ui = useConsole({ panel: "traffic", statements })
   const click = (name: string): Promise<void> => ui.page.getByRole("button", { name }).click()
   /** Waits for the button, because the charts may still show the requests of an earlier test. */
@@ -69,7 +69,7 @@ describe.skipIf(!HAS_BROWSER)("the Traffic panel", () => {
     await click("Stop sample workload")
     await shows("Throughput", /writes 0$/)
     expect(await ui.execute("SELECT * FROM belvedere_sample.stock_by_shelf LIMIT 1")).toHaveLength(1)
-  }, 300_000)
+  })
 
   test("an application's own requests and injected errors are charted", async () => {
     const startMs = Date.now()

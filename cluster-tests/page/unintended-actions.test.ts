@@ -1,9 +1,9 @@
 // The console does only what the user asked for, and only once.
 import { describe, expect, test } from "vitest"
-import { HAS_BROWSER, useConsole } from "./console-page.ts"
+import { useConsole } from "./console-page.ts"
 import { createKeyspace, run } from "./query-actions.ts"
 
-describe.skipIf(!HAS_BROWSER)("the console", () => {
+describe("the console", () => {
   const ui = useConsole({
     statements: [createKeyspace("ks", 1), "CREATE TABLE ks.hits (k int PRIMARY KEY, n counter)"],
   })

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest"
-import { HAS_BROWSER, useConsole } from "./console-page.ts"
+import { useConsole } from "./console-page.ts"
 import { HOSTILE_STRING, createKeyspace, eventually, expectNoMarkup, run } from "./query-actions.ts"
 
 const REVENUE = `SELECT p.category, sum(o.amount) AS total
   FROM shop.orders o JOIN shop.products p ON o.product = p.name WHERE o.amount > 0 GROUP BY p.category`
 
-describe.skipIf(!HAS_BROWSER)("the Views panel", () => {
+describe("the Views panel", () => {
   const ui = useConsole({
     panel: "views",
     statements: [

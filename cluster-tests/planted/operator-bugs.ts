@@ -1,12 +1,13 @@
 // Planted bugs that only a sequence of operator actions exposes. `symptom` matches the failure that the operator
-// workload reports when it finds the bug.
+// workload reports when it finds the bug. It is null if the workload is not expected to find it.
 import type { PlantedBug } from "./planted-bug.ts"
 
 const LOST = /an acknowledged write is lost|a deleted row is back/
 
-export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })[] = [
+export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp | null })[] = [
   {
     name: "too-few-sources",
+    test: ["cluster-tests/membership/data-centres.slow.test.ts", "joins after a removal"],
     symptom: LOST,
     file: "coordinator/moves/copy-sources.ts",
     right: "readReplication(snapshot, keyspace), ordered), losingRange)",
@@ -14,7 +15,8 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })
   },
   {
     name: "fresh-paxos-lifetime",
-    symptom: /a deleted row is back.*ks\.locks/,
+    test: ["cluster-tests/paxos/paxos-lifetimes.slow.test.ts", "original expiry"],
+    symptom: null,
     file: "coordinator/paxos/paxos-table.ts",
     right: "this.#set(columns[0], updateExpiresAt,",
     wrong: "this.#set(columns[0], this.#expirySeconds,",
@@ -33,6 +35,7 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })
   },
   {
     name: "future-ballot-spreads",
+    test: ["cluster-tests/paxos/wrong-clocks.test.ts", "ballot"],
     symptom: /a deleted row is back.*ks\.locks/,
     file: "coordinator/paxos/ballots.ts",
     right: "Math.max(this.#timestamps.nextMicros(),",
@@ -40,6 +43,7 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })
   },
   {
     name: "diverged-logs-admitted",
+    test: ["cluster-tests/recovery/restored-clusters.slow.test.ts", "different times"],
     symptom: /different schemas|never written to it/,
     file: "node/metadata/history.ts",
     right: "if (epoch > history.epoch) return false",
@@ -47,6 +51,7 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })
   },
   {
     name: "old-copy-checked-once",
+    test: ["cluster-tests/recovery/stale-nodes.slow.test.ts", "comes up late"],
     symptom: LOST,
     file: "node/members/peer-checks.ts",
     right: "const verdict = this.#options.judge.judge(hello)",
@@ -55,6 +60,7 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })
   },
   {
     name: "counter-led-by-former-owner",
+    test: ["cluster-tests/membership/late-ownership.slow.test.ts", "counter update"],
     symptom: /is lost.*ks\.counters/,
     file: "coordinator/counters/counter-leader.ts",
     right: "placement === LOCAL_PLACEMENT || placement.read.includes(this.#self)",
@@ -62,6 +68,7 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })
   },
   {
     name: "no-replica-left",
+    test: ["cluster-tests/membership/data-centres.slow.test.ts", "without a replica"],
     symptom: LOST,
     file: "coordinator/cluster/stranded-data.ts",
     right: "willOwn(node) && factorOf(replication, node.dataCenter) > 0",
@@ -69,6 +76,7 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })
   },
   {
     name: "purge-without-proof",
+    test: ["cluster-tests/repair/purge-proof.slow.test.ts", "CDC log is full"],
     symptom: /a tombstone was purged too early/,
     file: "coordinator/purging/purge-policy.ts",
     right: "const proven = needsProof(table) ? this.#provenBefore(table) : Infinity",
@@ -76,6 +84,7 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })
   },
   {
     name: "pending-replica-ignored",
+    test: ["cluster-tests/repair/purge-proof.slow.test.ts", "paused join"],
     symptom: /a tombstone was purged too early/,
     file: "coordinator/cluster/replica-set.ts",
     right: "own.flatMap(({ placement }) => movingNodes(placement))",

@@ -3,13 +3,10 @@
 //   PLANTED_BUG=lost-hint node --import ./cluster-tests/planted/plant.ts node/launch.mjs scenario scenarios/hints.txt
 import { readFileSync } from "node:fs"
 import { registerHooks } from "node:module"
-import { OPERATOR_BUGS } from "./operator-bugs.ts"
-import { chosenBug, filesOf, planted } from "./planted-bug.ts"
-import { STORE_BUGS } from "./store-bugs.ts"
-import { VIEW_BUGS } from "./view-bugs.ts"
-import { TRANSACTION_BUGS } from "./transaction-bugs.ts"
+import { bugNamed } from "./bugs.ts"
+import { filesOf, planted } from "./planted-bug.ts"
 
-const bug = chosenBug([...STORE_BUGS, ...VIEW_BUGS, ...TRANSACTION_BUGS, ...OPERATOR_BUGS])
+const bug = bugNamed(process.env["PLANTED_BUG"])
 const sources = new Map(
   filesOf(bug).map((file) => {
     const url = new URL(`../../${file}`, import.meta.url)

@@ -1,6 +1,5 @@
 // A planted bug is a deliberate defect that checks whether the tests catch it. Production code has no switch for it.
-// Instead, with PLANTED_BUG=name, a piece of source text is replaced as its file is loaded: by plant.ts for the command
-// line, and by cluster-tests/planted/vitest.config.ts for tests.
+// Instead, with PLANTED_BUG=name, plant.ts replaces a piece of source text as its file is loaded.
 
 export interface Edit {
   /** The path relative to the repository root. */
@@ -12,6 +11,8 @@ export interface Edit {
 
 export interface PlantedBug extends Edit {
   readonly name: string
+  /** The test that catches the bug in CI: a file, and a pattern for the names of its tests. */
+  readonly test: readonly [file: string, pattern?: string]
   /** Further edits, for a bug that the code guards against in several places. */
   readonly more?: readonly Edit[]
 }
@@ -29,11 +30,4 @@ export function planted(bug: PlantedBug, source: string, file = bug.file): strin
       if (parts.length === 2) return parts.join(wrong)
       throw new Error(`${bug.name} cannot be planted: ${file} has this ${parts.length - 1} times: ${right}`)
     }, source)
-}
-
-/** Returns the bug that PLANTED_BUG names. */
-export function chosenBug(bugs: readonly PlantedBug[]): PlantedBug {
-  const bug = bugs.find(({ name }) => name === process.env["PLANTED_BUG"])
-  if (bug === undefined) throw new Error(`PLANTED_BUG must be one of ${bugs.map(({ name }) => name).join(", ")}`)
-  return bug
 }

@@ -5,6 +5,7 @@ import type { PlantedBug } from "./planted-bug.ts"
 export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; readonly symptom: RegExp })[] = [
   {
     name: "skipped-fsync",
+    test: ["storage/log/commit-log.test.ts"],
     scenario: "power-loss",
     symptom: /is lost|acknowledged|that was synced/,
     file: "storage/log/commit-log-sync.ts",
@@ -13,6 +14,7 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
   },
   {
     name: "ack-before-quorum",
+    test: ["cluster-tests/replication/replication.test.ts"],
     scenario: "quorum-overlap",
     symptom: /is lost/,
     file: "coordinator/writes/write-record.ts",
@@ -21,6 +23,7 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
   },
   {
     name: "lost-hint",
+    test: ["coordinator/hints/hints.test.ts"],
     scenario: "hints",
     symptom: /but got nothing/,
     file: "coordinator/hints/hints.ts",
@@ -29,6 +32,7 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
   },
   {
     name: "reused-ballot",
+    test: ["coordinator/paxos/ballots.test.ts"],
     scenario: "contended-conditions",
     symptom: /balances|applied|counts/,
     file: "coordinator/paxos/ballots.ts",
@@ -37,6 +41,7 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
   },
   {
     name: "forgotten-obligation",
+    test: ["coordinator/views/view-manager.test.ts"],
     scenario: "owed-view-rows",
     symptom: /(missing|ghost) row/,
     file: "coordinator/views/view-manager.ts",
@@ -45,6 +50,7 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
   },
   {
     name: "early-purge",
+    test: ["storage/compaction/purging.test.ts"],
     scenario: "tombstone-outlives-compaction",
     symptom: /but got 1/,
     file: "storage/tables/purge-fence.ts",

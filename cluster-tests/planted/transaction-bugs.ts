@@ -3,10 +3,10 @@ import type { PlantedBug } from "./planted-bug.ts"
 
 const FOLDER = "coordinator/transactions"
 const PROTOCOL = "cluster-tests/transactions/protocol.test.ts"
-const VIEWS = "cluster-tests/transactions/views.test.ts"
+const VIEWS = "cluster-tests/transactions/views.slow.test.ts"
 
 /** `test` is as in view-bugs.ts. */
-export const TRANSACTION_BUGS: readonly (PlantedBug & { readonly test: readonly [string, string] })[] = [
+export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "no-view-intents",
     file: `${FOLDER}/attempt.ts`,

@@ -6,7 +6,7 @@ import type { PlantedBug } from "./planted-bug.ts"
  * In each bug, `test` holds the test file that catches it and, optionally, a pattern for the titles of the tests to
  * run.
  */
-export const VIEW_BUGS: readonly (PlantedBug & { readonly test: readonly [string, string?] })[] = [
+export const VIEW_BUGS: readonly PlantedBug[] = [
   // 1. A single liveness marker stands for several unselected columns.
   {
     name: "one-liveness",
@@ -45,7 +45,7 @@ export const VIEW_BUGS: readonly (PlantedBug & { readonly test: readonly [string
     file: "storage/read/read-run.ts",
     right: "return this.#visibility === null\n      ? isLiveRow",
     wrong: "return true ? isLiveRow",
-    test: ["cluster-tests/simulated/view-reads.test.ts"],
+    test: ["cluster-tests/views/view-reads.test.ts"],
   },
   // 6. A row stays in the view after it stops matching a filter on a regular column.
   {
@@ -117,7 +117,7 @@ export const VIEW_BUGS: readonly (PlantedBug & { readonly test: readonly [string
     file: "coordinator/reads/read-merge.ts",
     right: 'table.kind === "view" || table.options',
     wrong: "table.options",
-    test: ["cluster-tests/simulated/views.test.ts", "without read repair"],
+    test: ["cluster-tests/views/views.slow.test.ts", "without read repair"],
   },
   // 15. Deferred view updates are lost in a restart.
   {
@@ -141,7 +141,7 @@ export const VIEW_BUGS: readonly (PlantedBug & { readonly test: readonly [string
     file: "coordinator/views/backfill/build-agreement.ts",
     right: "return answer.equals(",
     wrong: "return true || answer.equals(",
-    test: ["cluster-tests/simulated/view-losses.test.ts", "only some replicas"],
+    test: ["cluster-tests/views/view-losses.slow.test.ts", "only some replicas"],
   },
   // 18. An update reaches a replica that does not have the view's schema yet.
   {
@@ -173,7 +173,7 @@ export const VIEW_BUGS: readonly (PlantedBug & { readonly test: readonly [string
     file: "coordinator/views/entries/key-limits.ts",
     right: "if (excess !== null)\n    throw",
     wrong: "if (false) throw",
-    test: ["cluster-tests/simulated/view-keys.test.ts"],
+    test: ["cluster-tests/views/view-keys.test.ts"],
   },
   // 22. A view row remains for a losing value that only a now dead replica had sent to the view.
   {

@@ -12,9 +12,14 @@ import { LocalCluster } from "../../node/local/local-cluster.ts"
  */
 export const FIRST_ADDRESS = `127.${1 + ((process.pid >> 8) % 250)}.${process.pid % 256}.1`
 
+/** On a busy machine, a replica may stall for longer than the default timeouts. */
+export const LONG_TIMEOUTS = ["--write-timeout", "30000", "--read-timeout", "30000", "--range-timeout", "30000"]
+
 export interface TestClusterOptions {
   readonly nodes: number
   readonly nodeArguments?: readonly string[]
+  /** Keeps the default request timeouts, for a test that waits for them to expire or prints them. */
+  readonly hasDefaultTimeouts?: boolean
 }
 
 export class TestCluster {
@@ -56,7 +61,7 @@ export class TestCluster {
         ]),
         retry: new policies.retry.FallthroughRetryPolicy(),
       },
-      socketOptions: { readTimeout: 20_000 },
+      socketOptions: { readTimeout: 90_000 },
       queryOptions: { consistency: types.consistencies.quorum },
     })
     await client.connect()
@@ -132,7 +137,7 @@ export async function startCluster(options: TestClusterOptions): Promise<TestClu
     nodes: options.nodes,
     directory,
     firstAddress: FIRST_ADDRESS,
-    nodeArguments: options.nodeArguments ?? [],
+    nodeArguments: [...(options.hasDefaultTimeouts === true ? [] : LONG_TIMEOUTS), ...(options.nodeArguments ?? [])],
   })
   const cluster = new TestCluster(local, directory)
   try {

@@ -9,26 +9,25 @@
 import { test } from "vitest"
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { Environment, type Knobs } from "../../simulation/cluster/environment.ts"
+import { sampled } from "../tiers/sample.ts"
 
 /**
- * Registers one test per seed, `usual` of them by default. `fixed` holds the knobs that the test requires, which are
- * not drawn from the seed.
+ * Registers one test per seed: the first by default, and `all` of them with ALL_SEEDS=1. `fixed` holds the knobs that
+ * the test requires, which are not drawn from the seed.
  */
 export function forSeeds(
   name: string,
-  file: string,
-  usual: number,
+  all: number,
   run: (seed: number, environment: Environment) => Promise<void>,
   fixed: Partial<Knobs> = {},
 ): void {
   const only = process.env["SIMULATION_SEED"]
-  const count = Number(process.env["SIMULATION_SEEDS"] ?? usual)
+  const count = Number(process.env["SIMULATION_SEEDS"] ?? sampled(1, all))
   const first = Number(process.env["SIMULATION_FIRST_SEED"] ?? 1)
   const seeds = only === undefined ? Array.from({ length: count }, (_, index) => index + first) : [Number(only)]
   let leftSeconds = Number(process.env["SIMULATION_SECONDS"] ?? Infinity)
   for (const seed of seeds) {
-    // `npm test` runs the first seed, and `npm run test:bulk` the others.
-    test(`${name}, seed ${seed}`, { tags: seed === seeds[0] ? [] : ["bulk"] }, async ({ skip }) => {
+    test(`${name}, seed ${seed}`, async ({ skip, task }) => {
       if (leftSeconds <= 0) skip()
       const before = process.cpuUsage()
       const environment = new Environment(seed, fixed)
@@ -36,7 +35,7 @@ export function forSeeds(
         await withAmbientStubs(() => run(seed, environment))
       } catch (error) {
         if (error instanceof Error)
-          error.message += `\nreplay: SIMULATION_SEED=${seed} npx vitest run ${file}\nto change a knob: SIMULATION_KNOBS="${environment.toString()}"`
+          error.message += `\nreplay: SIMULATION_SEED=${seed} npx vitest run ${task.file.name} -t "${name.replaceAll(/[^\w ,:-]/g, ".")}"\nto change a knob: SIMULATION_KNOBS="${environment.toString()}"`
         throw error
       } finally {
         leftSeconds -= process.cpuUsage(before).user / 1e6

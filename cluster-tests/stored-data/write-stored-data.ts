@@ -1,4 +1,4 @@
-// Creates an archive for stored-data.test.ts by running another release, which must be checked out with its
+// Creates an archive for stored-data.slow.test.ts by running another release, which must be checked out with its
 // dependencies installed:
 //
 //   node cluster-tests/stored-data/write-stored-data.ts CHECKOUT COMMIT.json.gz [OPTION]

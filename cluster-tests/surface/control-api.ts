@@ -1,4 +1,4 @@
-// Lists the control API's names from its description. control-api.test.ts checks that the server follows it.
+// Lists the control API's names from its description. control-api.processes.test.ts checks that the server follows it.
 import { Validator } from "@seriousme/openapi-schema-validator"
 import { OPENAPI } from "../../cli/local/control/openapi.ts"
 

@@ -6,7 +6,7 @@ import { type Client, types } from "cassandra-driver"
 import { expect, onTestFinished } from "vitest"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { belvedere, launch, temporaryDirectory } from "../processes/launcher.ts"
-import { withClient } from "../scenarios/installed.ts"
+import { withClient } from "../release/installed.ts"
 import { fieldLines } from "./json-fields.ts"
 
 const ADMIN = `http://${FIRST_ADDRESS}:7199`

@@ -1,4 +1,4 @@
-// One query for each operator. operator-pairs.test.ts compares every pair with SQLite, and the manual's tables of
+// One query for each operator. operator-pairs.slow.test.ts compares every pair with SQLite, and the manual's tables of
 // combinations are generated from the same queries (cluster-tests/manual/combinations.ts).
 import type { Table } from "../sql-views/harness/tables.ts"
 

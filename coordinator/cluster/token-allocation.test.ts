@@ -57,14 +57,10 @@ test.each([1, 2, 3, 4, 6, 24])("24 nodes that join %i racks in turn are within 1
   expect(imbalanceOf(cluster(24, racks, (index) => ({ rack: `r${index % racks}` })))).toBeLessThan(0.15)
 })
 
-test.each([2, 8, 32])(
-  "nodes that join in whole racks of %i are within 15 percent after each rack",
-  (size) => {
-    const nodes = cluster(5 * size, size, (index) => ({ rack: `r${Math.floor(index / size)}` }))
-    for (let racks = 2; racks <= 5; racks++) expect(imbalanceOf(nodes.slice(0, racks * size))).toBeLessThan(0.15)
-  },
-  120_000,
-)
+test.each([2, 8, 32])("nodes that join in whole racks of %i are within 15 percent after each rack", (size) => {
+  const nodes = cluster(5 * size, size, (index) => ({ rack: `r${Math.floor(index / size)}` }))
+  for (let racks = 2; racks <= 5; racks++) expect(imbalanceOf(nodes.slice(0, racks * size))).toBeLessThan(0.15)
+})
 
 test("each data centre is balanced by itself, also for the factors of existing keyspaces", () => {
   const replication = { class: "NetworkTopologyStrategy", dc1: "5", dc2: "5" }

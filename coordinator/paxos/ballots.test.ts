@@ -13,3 +13,14 @@ test("a future ballot is outbid without moving other ballots, and never twice wi
   expect(made[4]?.micros).toBeLessThan(clock.nowMicros() + 10)
   expect(new Set(made.map(ballotText)).size).toBe(made.length)
 })
+
+test("each ballot is later than the rival's ballot that beat the last one", () => {
+  const { clock, random } = createSimulation(1)
+  const [first, second] = [1, 2].map((node) => new Ballots(new WriteTimestamps(clock), node, random))
+  let newest = first!.next(null)
+  for (const proposer of [second, first, second, first]) {
+    const ballot = proposer!.next(newest)
+    expect(ballot.micros).toBeGreaterThan(newest.micros)
+    newest = ballot
+  }
+})

@@ -34,7 +34,7 @@ const proposal = (micros: number, node: number, text: string): Proposal => ({
 })
 
 /**
- * Models the effect of a commit's mutation on the acceptor's state row. cluster-tests/simulated/paxos-state.test.ts
+ * Models the effect of a commit's mutation on the acceptor's state row. cluster-tests/paxos/paxos-state.test.ts
  * checks the real mutation.
  */
 function commit(state: AcceptorState, proposal: Proposal): AcceptorState {

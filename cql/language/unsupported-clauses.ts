@@ -1,4 +1,4 @@
-// The SQL clauses that views lack, and what to write instead. foreign-sql.test.ts runs every example.
+// The SQL clauses that views lack, and what to write instead. foreign-sql.slow.test.ts runs every example.
 
 export interface Refusal {
   /** Matches a definition's words and symbols, with spaces around each. Literals and quoted names appear as `_`. */

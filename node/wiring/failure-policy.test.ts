@@ -1,5 +1,5 @@
 // Tests only the policy's decisions. Tests in storage/ check that the store reports failures, and tests in
-// cluster-tests/processes that the node stops serving.
+// cluster-tests/recovery that the node stops serving.
 import { expect, test } from "vitest"
 import { DiskError } from "../../runtime/disk.ts"
 import { CommitLogError, CorruptFileError, DiskFullError, MemtablesFullError } from "../../storage/directory/errors.ts"

@@ -10,7 +10,7 @@
 //
 // Each knob has its own random generator, named after it, so that changing one knob does not change the others.
 //
-//   SIMULATION_SEED=42 SIMULATION_KNOBS="nodes=3 diskStallMs=0" npx vitest run cluster-tests/simulated/counters.test.ts
+//   SIMULATION_SEED=42 SIMULATION_KNOBS="nodes=3 diskStallMs=0" npx vitest run cluster-tests/replication/counters.test.ts
 //
 // A failure message lists the knobs, so that you can change them one at a time to find the one that matters.
 import { type DialectName, dialectNamed } from "../../data/dialect.ts"

@@ -83,7 +83,7 @@ test.each([
   expect(isExpectedResponse(response, expected)).toBe(isMet)
 })
 
-test("a file in UTF-16 runs, and one in Windows-1252 is refused with its line", { tags: ["bulk"] }, async () => {
+test("a file in UTF-16 runs, and one in Windows-1252 is refused with its line", async () => {
   const directory = mkdtempSync(join(tmpdir(), "scenario-"))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   const file = join(directory, "scenario.txt")

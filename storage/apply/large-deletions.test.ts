@@ -1,7 +1,7 @@
 // Tests deferred deletions, which cover too many rows to derive their view updates in one event loop iteration. Each
 // iteration must process at most one chunk, Derive must see each row as it was before the deletion, and nothing may be
 // lost whatever happens between two chunks. The effect on views is tested in
-// cluster-tests/engine/large-deletions.test.ts.
+// cluster-tests/views/large-deletions.slow.test.ts.
 import { expect, test } from "vitest"
 import { DiskError } from "../../runtime/disk.ts"
 import type { DirectRead } from "../../data/direct-read.ts"

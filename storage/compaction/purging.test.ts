@@ -55,64 +55,60 @@ const step = fc.oneof(
   { weight: 2, arbitrary: fc.constant({ kind: "flush" as const }) },
 )
 
-test.each(STRATEGIES)(
-  "purging does not change what readers see: $class",
-  async (compaction) => {
-    let purged = 0
-    await fc.assert(
-      fc.asyncProperty(
-        fc.array(step, { minLength: 4, maxLength: 24 }),
-        fc.integer({ min: 0, max: 40 }),
-        fc.nat(1000),
-        async (steps, wait, seed) => {
-          const rigs = await Promise.all(
-            [GRACE, 2 ** 31 - 1].map((gcGraceSeconds) =>
-              new StoreRig([tableWith({ gcGraceSeconds, compaction: { ...compaction, enabled: "false" } })], {
-                seed,
-              }).open(),
-            ),
-          )
-          const [rig, other] = rigs as [StoreRig, StoreRig]
-          // Apply all writes before the first purge. This test does not cover writes that arrive after
-          // gc_grace_seconds.
-          for (const { write, flush } of steps.map((one) =>
-            one.kind === "write" ? { write: one, flush: false } : { write: null, flush: true },
-          )) {
-            for (const each of rigs) {
-              if (write !== null) each.write(itemMutation(write.key, write.timestamp, write.item))
-              if (flush) await each.flush()
-            }
-          }
-          const seconds = (): number[] =>
-            [0, 1, 30, GRACE, 10 * GRACE].map((more) => Math.max(rig.nowSeconds, other.nowSeconds) + more)
-          const check = (): void => {
-            for (const at of seconds()) expect(rig.visible(at)).toEqual(other.visible(at))
-          }
-          check()
-          for (const each of rigs)
-            each.store.setTables([tableWith({ gcGraceSeconds: each === rig ? GRACE : 2 ** 31 - 1, compaction })])
-          for (const each of rigs) await each.quiet()
-          check()
+test.each(STRATEGIES)("purging does not change what readers see: $class", async (compaction) => {
+  let purged = 0
+  await fc.assert(
+    fc.asyncProperty(
+      fc.array(step, { minLength: 4, maxLength: 24 }),
+      fc.integer({ min: 0, max: 40 }),
+      fc.nat(1000),
+      async (steps, wait, seed) => {
+        const rigs = await Promise.all(
+          [GRACE, 2 ** 31 - 1].map((gcGraceSeconds) =>
+            new StoreRig([tableWith({ gcGraceSeconds, compaction: { ...compaction, enabled: "false" } })], {
+              seed,
+            }).open(),
+          ),
+        )
+        const [rig, other] = rigs as [StoreRig, StoreRig]
+        // Apply all writes before the first purge. This test does not cover writes that arrive after
+        // gc_grace_seconds.
+        for (const { write, flush } of steps.map((one) =>
+          one.kind === "write" ? { write: one, flush: false } : { write: null, flush: true },
+        )) {
           for (const each of rigs) {
-            await each.pass(wait)
-            await each.flush()
-            await each.quiet()
+            if (write !== null) each.write(itemMutation(write.key, write.timestamp, write.item))
+            if (flush) await each.flush()
           }
-          check()
-          for (const each of rigs) await each.settle(each.store.compact(1000))
-          check()
-          for (const each of rigs) await each.restart()
-          check()
-          purged += other.raw().length - rig.raw().length
-          expect([...rig.failures, ...other.failures]).toEqual([])
-        },
-      ),
-      { numRuns: Number(process.env["PURGE_RUNS"] ?? 6) },
-    )
-    expect(purged).toBeGreaterThan(0)
-  },
-  600_000,
-)
+        }
+        const seconds = (): number[] =>
+          [0, 1, 30, GRACE, 10 * GRACE].map((more) => Math.max(rig.nowSeconds, other.nowSeconds) + more)
+        const check = (): void => {
+          for (const at of seconds()) expect(rig.visible(at)).toEqual(other.visible(at))
+        }
+        check()
+        for (const each of rigs)
+          each.store.setTables([tableWith({ gcGraceSeconds: each === rig ? GRACE : 2 ** 31 - 1, compaction })])
+        for (const each of rigs) await each.quiet()
+        check()
+        for (const each of rigs) {
+          await each.pass(wait)
+          await each.flush()
+          await each.quiet()
+        }
+        check()
+        for (const each of rigs) await each.settle(each.store.compact(1000))
+        check()
+        for (const each of rigs) await each.restart()
+        check()
+        purged += other.raw().length - rig.raw().length
+        expect([...rig.failures, ...other.failures]).toEqual([])
+      },
+    ),
+    { numRuns: Number(process.env["PURGE_RUNS"] ?? 6) },
+  )
+  expect(purged).toBeGreaterThan(0)
+})
 
 const DEAD: readonly (readonly [string, Item])[] = [
   ["a cell's tombstone", { kind: "cell", clustering: 1, column: COLUMN.a, second: START }],

@@ -1,6 +1,6 @@
 // Regression tests for the order of steps around a manifest update. Steps that can fail must come before the update,
 // and later steps must not change what is served. Otherwise rows are lost, deleted rows return, or the next start
-// fails. ../disk-errors.test.ts fails every disk operation systematically.
+// fails. ../disk-errors.slow.test.ts fails every disk operation systematically.
 import { expect, test } from "vitest"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { TableSchema } from "../../data/schema.ts"

@@ -1,4 +1,4 @@
-// Long outages, which cluster-tests/processes/findings.test.ts would have to wait for.
+// Long outages, which cluster-tests/chaos/findings.processes.test.ts would have to wait for.
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"

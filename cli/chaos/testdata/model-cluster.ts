@@ -1,5 +1,5 @@
 // Runs small applications against a map of rows, on a simulated clock, and analyzes the records that a node would write.
-// cluster-tests/processes/findings.test.ts checks the rules against real nodes.
+// cluster-tests/chaos/findings.processes.test.ts checks the rules against real nodes.
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"

@@ -1,4 +1,4 @@
-// The checks and failures of `npm run release`. cluster-tests/release/artifacts.test.ts tests what it builds.
+// The checks and failures of `npm run release`. cluster-tests/release/artifacts.release.test.ts tests what it builds.
 import { spawnSync } from "node:child_process"
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"

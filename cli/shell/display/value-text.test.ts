@@ -1,4 +1,4 @@
-// The cases that cluster-tests/clients/shell-display.test.ts cannot compare with cqlsh: exports, and values that cqlsh
+// The cases that cluster-tests/clients/shell-display.processes.test.ts cannot compare with cqlsh: exports, and values that cqlsh
 // prints wrongly.
 import { expect, test } from "vitest"
 import type { CqlType } from "../../../data/cql-type.ts"

@@ -1,4 +1,4 @@
-// What an application does with gocql. The lines that it prints, and what it asks of the test, are in ../drivers.test.ts.
+// What an application does with gocql. The lines that it prints, and what it asks of the test, are in ../drivers.toolchains.test.ts.
 // The same program is built with each major version: versionN.go has what differs, and the import's path is exchanged.
 package main
 

@@ -45,7 +45,7 @@ export interface Feature {
   readonly name: string
   /** Draws a view, preceded by any views that it is defined on. All their names start with `name`. */
   draw(random: Random, name: string): readonly View[]
-  /** The views for lifecycle.ts and processes.test.ts. Each must have rows after `exampleWrites`. */
+  /** The views for lifecycle.ts and features.processes.test.ts. Each must have rows after `exampleWrites`. */
   readonly examples: readonly View[]
   /** The examples that may be created while a member lacks FEATURE_LEVEL.sqlViews. */
   readonly olderExamples?: readonly string[]

@@ -2,7 +2,7 @@
 //
 //   SQL_VIEWS_VERBOSE=1      prints the writes, and the base rows of a failed comparison
 //   SQL_VIEWS_OPERATIONS=N   sets the number of the operator's operations in a run with faults
-import { describe, test } from "vitest"
+import { test } from "vitest"
 import type { Knobs } from "../../../simulation/cluster/environment.ts"
 import { forSeeds } from "../../simulated/seeds.ts"
 import { runWithFaults } from "./fault-run.ts"
@@ -14,21 +14,16 @@ const KNOBS: Partial<Knobs> = { dataCenters: 1, repairEverySeconds: 0, sync: "pe
 
 export function testFeature(feature: Feature): void {
   const { name, examples } = feature
-  const file = `cluster-tests/sql-views/${name}.test.ts`
   const withoutFaults = (nodes: number, seeds: number): void => {
     const title = `without faults on ${nodes === 1 ? "one node" : `${nodes} nodes`}`
-    forSeeds(`${name} ${title}`, `${file} -t "${title}"`, seeds, (_, environment) => runHistory(feature, environment), {
+    forSeeds(`${name} ${title}`, seeds, (_, environment) => runHistory(feature, environment), {
       ...KNOBS,
       nodes,
     })
   }
   withoutFaults(1, 3)
-  describe("clusters", { tags: ["bulk"] }, () => {
-    withoutFaults(3, 2)
-    forSeeds(`${name} under faults`, `${file} -t "under faults"`, 3, (_, environment) =>
-      runWithFaults(feature, environment),
-    )
-    if (examples.length > 0) test("lifecycle of the examples", () => runLifecycle(feature))
-  })
+  withoutFaults(3, 2)
+  forSeeds(`${name} under faults`, 3, (_, environment) => runWithFaults(feature, environment))
+  if (examples.length > 0) test("lifecycle of the examples", () => runLifecycle(feature))
   if (examples.length > 0) test("the examples are refused without extensions", () => runWithoutExtensions(feature))
 }

@@ -1,4 +1,4 @@
-// What an application does with the Java driver. The lines that it prints, and what it asks of the test, are in ../../drivers.test.ts.
+// What an application does with the Java driver. The lines that it prints, and what it asks of the test, are in ../../drivers.toolchains.test.ts.
 import com.datastax.oss.driver.api.core.*;
 import com.datastax.oss.driver.api.core.config.*;
 import com.datastax.oss.driver.api.core.cql.*;

@@ -1,4 +1,4 @@
-// What an application does with the Java driver's object mapper. The lines that it prints are in ../../mappers.test.ts.
+// What an application does with the Java driver's object mapper. The lines that it prints are in ../../mappers.toolchains.test.ts.
 import com.datastax.oss.driver.api.core.*;
 import com.datastax.oss.driver.api.core.config.*;
 import com.datastax.oss.driver.api.core.cql.*;

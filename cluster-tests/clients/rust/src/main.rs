@@ -1,4 +1,4 @@
-// What an application does with the Rust driver. The lines that it prints, and what it asks of the test, are in ../../drivers.test.ts.
+// What an application does with the Rust driver. The lines that it prints, and what it asks of the test, are in ../../drivers.toolchains.test.ts.
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::{session::Session, session_builder::SessionBuilder};
 use scylla::policies::speculative_execution::SimpleSpeculativeExecutionPolicy;

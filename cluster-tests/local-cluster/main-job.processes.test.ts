@@ -1,0 +1,5 @@
+import { readCities } from "../../cli/local/atlas.ts"
+import { sampled } from "../tiers/sample.ts"
+import { testMainJob } from "./main-job.ts"
+
+testMainJob({ cities: readCities(), updates: sampled(5000, 20_000), readers: sampled(1, 3) })

@@ -1,0 +1,82 @@
+import { existsSync } from "node:fs"
+import { Client } from "cassandra-driver"
+import { expect, onTestFinished, test } from "vitest"
+import { FIRST_ADDRESS } from "../processes/cluster.ts"
+import { type Foreground, inForeground } from "../processes/foreground.ts"
+import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
+
+test("--nodes starts a cluster on one address, and advertises the mapped ports to clients", async () => {
+  const { path, remove } = temporaryDirectory()
+  onTestFinished(remove)
+  const args = ["node", "--data", path, "--address", FIRST_ADDRESS, "--admin-address", FIRST_ADDRESS]
+  const mapped = ["--broadcast-native-address", "127.9.9.9", "--broadcast-native-port", "19042"]
+  const machine = await inForeground(
+    process.execPath,
+    [LAUNCHER, ...args, "--nodes", "2", ...mapped],
+    /Startup complete/,
+  )
+  const client = new Client({ contactPoints: [`${FIRST_ADDRESS}:9042`], localDataCenter: "datacenter1" })
+  const { rows } = await client
+    .execute("SELECT JSON peer_port, native_address, native_port FROM system.peers_v2")
+    .finally(() => client.shutdown())
+  expect(rows.map((row) => JSON.parse(row["[json]"] as string) as unknown)).toEqual([
+    { peer_port: 7001, native_address: "127.9.9.9", native_port: 19043 },
+  ])
+  expect((await fetch(`http://${FIRST_ADDRESS}:7200/ready`)).status).toBe(200)
+  expect(await machine.stop()).toBe(0)
+  // Without --nodes the command is rejected, because it would start an empty cluster beside the existing data.
+  expect(await belvedere(...args)).toMatchObject({
+    code: 1,
+    error: expect.stringContaining("has the data of more nodes") as string,
+  })
+})
+
+test("a machine is added, replaced, decommissioned and removed with one command each", async () => {
+  const { path, remove } = temporaryDirectory()
+  onTestFinished(remove)
+  // The machines differ in their ports, so only the machine ids tell them apart.
+  const start = (machine: number, ...more: string[]): Promise<Foreground> => {
+    const ports = Object.entries({ native: 9042, listen: 7000, admin: 7199 }).flatMap(([name, port]) => [
+      `--${name}-port`,
+      String(port + 10 * machine),
+    ])
+    const addresses = ["--address", FIRST_ADDRESS, "--admin-address", FIRST_ADDRESS, "--seeds", `${FIRST_ADDRESS}:7000`]
+    const args = ["node", "--data", `${path}/${machine}`, "--nodes", "2", ...addresses, ...ports, ...more]
+    return inForeground(process.execPath, [LAUNCHER, ...args], /Startup complete/)
+  }
+  const nodetool = async (...args: string[]): Promise<string> => {
+    const { code, out, error } = await belvedere("nodetool", "-h", FIRST_ADDRESS, ...args)
+    expect(code, error).toBe(0)
+    return out
+  }
+  const racks = async (): Promise<string[]> => (await nodetool("status")).match(/auto-\w+/g) ?? []
+  await start(0, "--begin", "--nodes", "3")
+  const replication = "{'class': 'SimpleStrategy', 'replication_factor': 3}"
+  await belvedere("shell", FIRST_ADDRESS, "-e", `CREATE KEYSPACE ks WITH replication = ${replication}`)
+  const second = await start(1)
+  const before = await racks()
+  expect(before.map((rack) => before.indexOf(rack))).toEqual([0, 0, 0, 3, 3])
+  expect(await nodetool("status")).toContain("Warning: Keyspace ks keeps several replicas of 100%")
+
+  await second.stop()
+  const replacement = await start(2, "--replace", `${FIRST_ADDRESS}:7010`)
+  await expect.poll(racks, { timeout: 60_000 }).toEqual(before)
+  await nodetool("-p", "7220", "decommission", "--machine")
+  await replacement.stop()
+  expect(await racks()).toHaveLength(3)
+
+  await (await start(3, "--nodes", "auto", "--addresses", FIRST_ADDRESS)).stop()
+  await expect.poll(() => nodetool("status"), { timeout: 60_000 }).toMatch(/^DN/m)
+  await nodetool("removenode", "--machine", `${FIRST_ADDRESS}:7030`)
+  expect(await racks()).toHaveLength(3)
+})
+
+test("the only node of --nodes auto keeps its data when it restarts without the option", async () => {
+  const { path, remove } = temporaryDirectory()
+  onTestFinished(remove)
+  const args = [LAUNCHER, "node", "--data", path, "--address", FIRST_ADDRESS, "--admin-address", FIRST_ADDRESS]
+  for (const more of [["--nodes", "auto", "--addresses", FIRST_ADDRESS], []]) {
+    await (await inForeground(process.execPath, [...args, ...more], /Startup complete/)).stop()
+    expect([existsSync(`${path}/node1/metadata`), existsSync(`${path}/metadata`)]).toEqual([true, false])
+  }
+})

@@ -1,0 +1,34 @@
+// Tests the placement of metadata voters. A cluster that grew one data centre or rack at a time must still be able to
+// change its schema and members after losing any one of them.
+import { expect, test } from "vitest"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { JOBS, operate, run, untilMembers } from "../simulated/members.ts"
+
+test.each([
+  ["dataCenter", "aaabbbccc"],
+  ["rack", "aaaabbc"],
+  ["rack", "aaabc"],
+] as const)("the first %s of %s is lost", async (domain, places) => {
+  const configure = (node: number): object => ({ tokensPerNode: 1, [domain]: places[node - 1] })
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, simulation: JOBS, warned: () => {}, configure })
+  for (let node = 4; node <= places.length; node++) {
+    await cluster.restart(node)
+    await untilMembers(cluster, node)
+  }
+  await cluster.sleep(2000)
+  const { voters, epoch } = cluster.state
+  for (const place of "abc") {
+    expect(voters.filter((node) => places[node - 1] === place).length * 2, place).toBeLessThan(voters.length)
+  }
+  await cluster.sleep(5000)
+  expect(cluster.state).toMatchObject({ voters, epoch })
+
+  const survivor = places.indexOf("b") + 1
+  for (let node = 1; node < survivor; node++) cluster.kill(node)
+  await cluster.sleep(10_000)
+  const replication = "{'class': 'SimpleStrategy', 'replication_factor': 1}"
+  await run(cluster, survivor, `CREATE KEYSPACE ks WITH replication = ${replication}`)
+  await operate(cluster, survivor, "assassinate", { address: "10.0.0.1" })
+  await untilMembers(cluster, places.length - 1)
+  expect(cluster.state.voters).not.toContain(1)
+})

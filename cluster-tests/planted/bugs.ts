@@ -1,0 +1,14 @@
+import { OPERATOR_BUGS } from "./operator-bugs.ts"
+import type { PlantedBug } from "./planted-bug.ts"
+import { STORE_BUGS } from "./store-bugs.ts"
+import { TRANSACTION_BUGS } from "./transaction-bugs.ts"
+import { VIEW_BUGS } from "./view-bugs.ts"
+
+export const BUGS: readonly PlantedBug[] = [...STORE_BUGS, ...VIEW_BUGS, ...TRANSACTION_BUGS, ...OPERATOR_BUGS]
+
+export function bugNamed(name: string | undefined): PlantedBug {
+  const bug = BUGS.find((each) => each.name === name)
+  if (bug === undefined)
+    throw new Error(`There is no planted bug ${name}. Choose from: ${BUGS.map((each) => each.name).join(", ")}`)
+  return bug
+}

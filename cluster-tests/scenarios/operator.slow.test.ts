@@ -1,0 +1,29 @@
+// Checks that the operator workload passes, and that its failures can be replayed.
+import { expect, test } from "vitest"
+import { belvedere } from "./command.ts"
+import { sampled } from "../tiers/sample.ts"
+
+const SEEDS = sampled(4, 30)
+
+test(`${SEEDS} seeds of the operator workload`, async () => {
+  const { code, output } = await belvedere(`simulate --workload operator --seeds ${SEEDS}`)
+  expect(code, output.slice(-6000)).toBe(0)
+  expect(output.match(/: ok/g)).toHaveLength(SEEDS)
+})
+
+test("a failure lists the operations, and the command that is printed replays it event for event", async () => {
+  const { code, output } = await belvedere("simulate --workload operator --seeds 500", "purge-without-proof")
+  expect(code, output).toBe(1)
+  expect(output).toMatch(/operations:\n.* start \d+ nodes[^]* days pass/)
+  const again = await belvedere(/replay: npm run belvedere -- (.*)/.exec(output)![1]!, "purge-without-proof")
+  expect(again.output).toContain("FAILED")
+  expect(output.endsWith(again.output), again.output).toBe(true)
+})
+
+test.each([
+  ["operator,bank", "cannot be combined"],
+  ["operator --knobs copies=3", "--knobs does not apply"],
+  ["operator --minimise least.txt", "--minimise does not apply"],
+])("--workload %s is a usage error", async (args, message) => {
+  expect(await belvedere(`simulate --workload ${args}`)).toEqual({ code: 2, output: expect.stringContaining(message) })
+})

@@ -1,0 +1,14 @@
+import { readFileSync, readdirSync } from "node:fs"
+import { join } from "node:path"
+import { expect, test } from "vitest"
+import { parseScenario } from "../../simulation/scenario/parse-scenario.ts"
+import { runForReal } from "../../simulation/scenario/run-for-real.ts"
+import { ROOT } from "./command.ts"
+
+const FOLDER = join(ROOT, "scenarios")
+/** The container tests run the excluded scenarios. */
+const FILES = readdirSync(FOLDER).filter((file) => !/blackhole|disconnect|rolling-restart|replace/.test(file))
+
+test.each(FILES)("on processes: %s", async (file) => {
+  expect((await runForReal(parseScenario(readFileSync(join(FOLDER, file), "utf8")), 1)).failure).toBeNull()
+})

@@ -1,5 +1,0 @@
-// @module-tag bulk
-import { FEATURE } from "./features/stage-sources.ts"
-import { testFeature } from "./harness/suite.ts"
-
-testFeature(FEATURE)

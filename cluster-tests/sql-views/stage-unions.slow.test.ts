@@ -1,0 +1,4 @@
+import { FEATURE } from "./features/stage-unions.ts"
+import { testFeature } from "./harness/suite.ts"
+
+testFeature(FEATURE)

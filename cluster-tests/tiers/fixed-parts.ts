@@ -1,0 +1,34 @@
+// The parts of `npm run test:long` that run once, and do the same each time.
+
+export interface FixedPart {
+  readonly name: string
+  /** The arguments of Node.js. */
+  readonly args: readonly string[]
+  readonly environment?: Readonly<Record<string, string>>
+}
+
+const vitest = (...args: string[]): string[] => ["node_modules/vitest/vitest.mjs", "run", ...args]
+
+export const FIXED_PARTS: readonly FixedPart[] = [
+  { name: "all seeds in simulations", args: vitest("--project=quick", "--project=slow") },
+  { name: "all seeds on processes", args: vitest("--project=processes") },
+  { name: "planted bugs under their tests", args: ["cluster-tests/planted/catch-bugs.ts"] },
+  {
+    name: "planted bugs under the operator workload",
+    args: vitest("cluster-tests/planted/operator-search.long.test.ts"),
+  },
+  ...["0.2.0", "0.3.0", "0.4.0"].map((version) => ({
+    name: `upgrade from release ${version}`,
+    args: vitest("cluster-tests/upgrades/rolling-upgrade.processes.test.ts"),
+    environment: { UPGRADE_FROM: version },
+  })),
+  {
+    name: "release: installations, the executable, the manual's commands and a rolling restart",
+    args: vitest(
+      "cluster-tests/release/install.long.test.ts",
+      "cluster-tests/release/standalone.long.test.ts",
+      "cluster-tests/manual/commands.processes.test.ts",
+      "cluster-tests/upgrades/rolling-restart.processes.test.ts",
+    ),
+  },
+]

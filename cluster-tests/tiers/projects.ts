@@ -1,0 +1,42 @@
+// The vitest projects, in the order in which they run. A test file's folder or suffix puts it into exactly one, and
+// the scripts of package.json choose among them. docs/internals/testing.md describes the tiers.
+//
+// Projects never overlap in time, so that simulations cannot starve real processes into timeouts.
+import type { TestProjectInlineConfiguration } from "vitest/config"
+
+type Options = NonNullable<TestProjectInlineConfiguration["test"]>
+export type Project = Options & { readonly include: string[]; readonly exclude: string[] }
+
+const NOT_TESTS = ["**/node_modules/**", "dist/**", "build/**", "examples/**"]
+const MAIN_JOB = "cluster-tests/local-cluster/main-job.test.ts"
+
+/** These have a configuration of their own, so that they never run against a developer's current cluster. */
+export const KUBERNETES_TESTS = "cluster-tests/kubernetes/*.test.ts"
+
+export const PROJECTS: Readonly<Record<string, Project>> = {
+  checks: project("cluster-tests/checks/*.test.ts", { maxWorkers: 2 }),
+  quick: project("**/*.test.ts", {
+    exclude: ["**/*.*.test.ts", "cluster-tests/{checks,page,containers}/**", KUBERNETES_TESTS, MAIN_JOB],
+    maxWorkers: 2,
+  }),
+  "main-job": project(MAIN_JOB),
+  slow: project("**/*.slow.test.ts", { maxWorkers: 2 }),
+  // One more than two cores, because these tests often wait.
+  processes: project("**/*.processes.test.ts", { maxWorkers: 3 }),
+  page: project("cluster-tests/page/*.test.ts", {
+    maxWorkers: 2,
+    expect: { poll: { timeout: 30_000, interval: 100 } },
+  }),
+  containers: project("cluster-tests/containers/*.test.ts", {
+    maxWorkers: 2,
+    globalSetup: ["cluster-tests/containers/image.ts"],
+  }),
+  long: project("**/*.long.test.ts"),
+  // The first build of a driver takes minutes.
+  toolchains: project("**/*.toolchains.test.ts", { testTimeout: 1_200_000 }),
+  release: project("**/*.release.test.ts"),
+}
+
+function project(pattern: string, { exclude = [], ...options }: Options = {}): Project {
+  return { include: [pattern], exclude: [...NOT_TESTS, ...exclude], maxWorkers: 1, ...options }
+}

@@ -1,0 +1,180 @@
+// A rolling upgrade of three nodes from an earlier release to this one, under load. Needs the git history.
+//
+//   UPGRADE_FROM=0.2.0 npx vitest run cluster-tests/upgrades/rolling-upgrade.processes.test.ts
+import { type ChildProcess, execFileSync, spawn } from "node:child_process"
+import { once } from "node:events"
+import { readFileSync } from "node:fs"
+import { join } from "node:path"
+import { Client, types } from "cassandra-driver"
+import { expect, onTestFinished, test } from "vitest"
+import { addressAfter } from "../../node/local/local-cluster.ts"
+import { FIRST_ADDRESS, LONG_TIMEOUTS } from "../processes/cluster.ts"
+import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
+
+/** The version or commit to upgrade from. The default is the previous release. */
+const EARLIER = commitOf(process.env["UPGRADE_FROM"] ?? "0.4.0")
+const POLL_OPTIONS = { timeout: 120_000, interval: 200 }
+
+/** Looks a version up in the upgrade guide's table of releases. Any other name is returned unchanged. */
+function commitOf(name: string): string {
+  const guide = readFileSync(new URL("../../docs/operations/upgrades.md", import.meta.url), "utf8")
+  return [...guide.matchAll(/^\| ([\d.]+) \| (\w+) \|/gm)].find(([, version]) => version === name)?.[2] ?? name
+}
+
+/** Installs the earlier commit into `directory`, and returns the path of its launcher. */
+function installEarlier(directory: string): string {
+  execFileSync("git", ["archive", "--prefix=earlier/", "--output", join(directory, "earlier.tar"), EARLIER])
+  execFileSync("tar", ["xf", "earlier.tar"], { cwd: directory })
+  execFileSync("npm", ["ci", "--ignore-scripts", "--prefer-offline"], {
+    cwd: join(directory, "earlier"),
+    stdio: "pipe",
+  })
+  return join(directory, "earlier/node/launch.mjs")
+}
+
+/**
+ * Creates views and an index whose reads use newer messages once all nodes are upgraded. Returns a function that checks
+ * those reads through every coordinator.
+ */
+async function createShortcutReads(client: Client): Promise<() => Promise<void>> {
+  const consistency = types.consistencies.all
+  await client.execute("CREATE TABLE ks.jobs (id int PRIMARY KEY, status text, team int, tags set<int>)")
+  await client.execute("CREATE INDEX ON ks.jobs (team) USING 'sai'")
+  for (const view of [
+    "queue AS SELECT status, id FROM ks.jobs PRIMARY KEY (status, id)",
+    "teams AS SELECT team, sum(id) AS total FROM ks.jobs GROUP BY team",
+  ])
+    await client.execute(`CREATE MATERIALIZED VIEW ks.${view} WITH synchronous_updates = true`)
+  const insert = "INSERT INTO ks.jobs (id, status, team, tags) VALUES (?, ?, ?, {1, 2})"
+  for (const [status, length] of Object.entries({ new: 600, done: 598 })) {
+    const rows = Array.from({ length }, (_, id) => [id, status, id % 300])
+    // A few at a time, so that no write times out on a busy machine.
+    while (rows.length > 0)
+      await Promise.all(rows.splice(0, 20).map((row) => client.execute(insert, row, { prepare: true, consistency })))
+  }
+  const expected = {
+    "SELECT id FROM ks.queue WHERE status = 'new' LIMIT 10": [598, 599],
+    "SELECT total FROM ks.teams ORDER BY total DESC LIMIT 2": [898, 896],
+    "SELECT sum(id) FROM ks.jobs WHERE team = 7": [314],
+    "SELECT team FROM ks.jobs WHERE id = 301": [1],
+  }
+  return async () => {
+    for (const host of client.hosts.values()) {
+      for (const [query, values] of Object.entries(expected)) {
+        const { rows } = await client.execute(query, [], { host, consistency })
+        expect(
+          rows.map((row) => row.get(0)),
+          query,
+        ).toEqual(values)
+      }
+    }
+  }
+}
+
+test("no request fails; DDL, conditional updates, repair and range movements work in a mixed-version cluster", async () => {
+  const directory = temporaryDirectory()
+  const nodes: ChildProcess[] = []
+  const client = new Client({
+    contactPoints: [FIRST_ADDRESS],
+    localDataCenter: "datacenter1",
+    socketOptions: { readTimeout: 90_000 },
+    queryOptions: { consistency: types.consistencies.quorum, isIdempotent: true, fetchSize: 1_000_000 },
+  })
+  const stop = async (node: ChildProcess): Promise<unknown> => node.kill("SIGTERM") && once(node, "exit")
+  onTestFinished(() =>
+    client
+      .shutdown()
+      .then(() => Promise.all(nodes.map(stop)))
+      .then(directory.remove),
+  )
+  const start = async (index: number, launcher: string, ...more: string[]): Promise<void> => {
+    const address = addressAfter(FIRST_ADDRESS, index)
+    const args = [
+      "node",
+      "--data",
+      join(directory.path, address),
+      "--address",
+      address,
+      "--admin-address",
+      address,
+      "--seeds",
+      `${FIRST_ADDRESS}:7000`,
+      ...LONG_TIMEOUTS,
+      ...more,
+    ]
+    const node = (nodes[index] = spawn(process.execPath, [launcher, ...args], {
+      stdio: ["ignore", "ignore", "inherit", "ipc"],
+    }))
+    await Promise.race([once(node, "message"), once(node, "exit")])
+    expect(node.exitCode).toBeNull()
+  }
+  const nodetool = async (index: number, ...args: string[]): Promise<void> => {
+    expect(await belvedere("nodetool", "-h", addressAfter(FIRST_ADDRESS, index), ...args)).toMatchObject({
+      code: 0,
+      error: "",
+    })
+  }
+  const earlier = installEarlier(directory.path)
+  await start(0, earlier, "--begin")
+  for (const index of [1, 2]) await start(index, earlier)
+  await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+  await client.execute("CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
+  await client.execute(
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
+  )
+  // Release 0.2.0 ignores the condition; once all nodes are upgraded, the view is rebuilt.
+  await client.execute("CREATE TABLE ks.orders (id int PRIMARY KEY, shop int, shipped int)")
+  await client.execute(
+    "CREATE MATERIALIZED VIEW ks.sent AS SELECT count(*) FROM ks.orders WHERE shipped IS NOT NULL " +
+      "GROUP BY shop WITH synchronous_updates = true",
+  )
+  await client.execute("INSERT INTO ks.orders (id, shop, shipped) VALUES (1, 7, 1)")
+  await client.execute("INSERT INTO ks.orders (id, shop) VALUES (2, 7)")
+  const sent = async (): Promise<number> => Number((await client.execute("SELECT count FROM ks.sent")).first()["count"])
+  const sentBefore = await sent()
+  if (EARLIER === commitOf("0.2.0")) expect(sentBefore).toBe(2)
+  const checkShortcutReads = await createShortcutReads(client)
+
+  const failures: string[] = []
+  let count = 0
+  let isDone = false
+  const load = Array.from({ length: 2 }, async () => {
+    while (!isDone && failures.length < 20) {
+      const k = count++
+      await client
+        .execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [k, k], { prepare: true })
+        .then(async () =>
+          expect((await client.execute("SELECT v FROM ks.t WHERE k = ?", [k], { prepare: true })).first()["v"]).toBe(k),
+        )
+        .catch((error: unknown) => failures.push(String(error)))
+    }
+  })
+  for (const index of [0, 1, 2]) {
+    expect(await sent()).toBe(sentBefore)
+    await nodetool(index, "drain")
+    await stop(nodes[index]!)
+    await start(index, LAUNCHER)
+    // The driver forgets the fourth node a second after it has left.
+    await expect.poll(() => client.hosts.values().map((host) => host.isUp()), POLL_OPTIONS).toEqual([true, true, true])
+    for (const [place, host] of client.hosts.values().entries()) {
+      await client.execute(`CREATE TABLE ks.t${index}_${place} (k int PRIMARY KEY)`, [], { host })
+      expect(
+        (await client.execute(`INSERT INTO ks.t${index}_0 (k) VALUES (1) IF NOT EXISTS`, [], { host })).wasApplied(),
+      ).toBe(place === 0)
+    }
+    await checkShortcutReads()
+    await nodetool(1, "repair", "--full", "ks", "t")
+    if (index > 0) continue
+    await start(3, LAUNCHER)
+    await nodetool(3, "decommission")
+  }
+  isDone = true
+  await Promise.all(load)
+  console.log(`reported: ${2 * count} requests during a rolling upgrade from ${EARLIER}, ${failures.length} failed`)
+  expect(failures).toEqual([])
+  await expect.poll(sent, POLL_OPTIONS).toBe(1)
+  for (const table of ["t", "by_v"])
+    await expect
+      .poll(async () => (await client.execute(`SELECT k FROM ks.${table}`)).rowLength, POLL_OPTIONS)
+      .toBe(count)
+}, 900_000)
