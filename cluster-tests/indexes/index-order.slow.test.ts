@@ -79,42 +79,46 @@ async function expectSame(
   expect(await rows("t", pageSize), `${query}, pages of ${pageSize}`).toEqual(expected)
 }
 
-forSeeds("index queries return the rows of wide partitions in order", 4, async (seed) => {
-  const random = new SimulatedRandom(seed)
-  const { type, order, value } = ORDERS[seed % ORDERS.length] as (typeof ORDERS)[number]
-  const cluster = await start(
-    seed,
-    seed % 3 === 0 ? 3 : 1,
-    drawSizes(seed, seed % 2 === 0 ? "mixed" : "small"),
-    `(
+forSeeds(
+  "index queries return the rows of wide partitions in order",
+  { all: 4, sample: [1, 2, 3, 4] },
+  async (seed) => {
+    const random = new SimulatedRandom(seed)
+    const { type, order, value } = ORDERS[seed % ORDERS.length] as (typeof ORDERS)[number]
+    const cluster = await start(
+      seed,
+      seed % 3 === 0 ? 3 : 1,
+      drawSizes(seed, seed % 2 === 0 ? "mixed" : "small"),
+      `(
     p int, q int, c ${type}, d int, s int STATIC, legacy int, sai int, sasi text, tags set<int>, m map<int, int>,
     plain int, PRIMARY KEY ((p, q), c, d)) WITH CLUSTERING ORDER BY (c ${order}, d ASC)`,
-  )
-  for (const index of INDEXES) {
-    await execute(cluster, `CREATE ${index.includes("SASI") ? "CUSTOM " : ""}INDEX ON app.t ${index}`)
-  }
-  await built(cluster, INDEXES.length)
-  // Matches are dense in partition 1 and sparse in partition 2. Rows that are written twice leave stale entries.
-  for (let count = 0; count < 130; count++) {
-    const p = [0, 1, 1, 1, 1, 2, 2, 3][random.below(8)] as number
-    const v = Number(random.below(10) < (p === 2 ? 2 : 9))
-    await write(
-      cluster,
-      `INSERT INTO $ (p, q, c, d, s, legacy, sai, sasi, tags, m, plain) VALUES (${p}, 0,
+    )
+    for (const index of INDEXES) {
+      await execute(cluster, `CREATE ${index.includes("SASI") ? "CUSTOM " : ""}INDEX ON app.t ${index}`)
+    }
+    await built(cluster, INDEXES.length)
+    // Matches are dense in partition 1 and sparse in partition 2. Rows that are written twice leave stale entries.
+    for (let count = 0; count < 130; count++) {
+      const p = [0, 1, 1, 1, 1, 2, 2, 3][random.below(8)] as number
+      const v = Number(random.below(10) < (p === 2 ? 2 : 9))
+      await write(
+        cluster,
+        `INSERT INTO $ (p, q, c, d, s, legacy, sai, sasi, tags, m, plain) VALUES (${p}, 0,
       ${value(random.below(60))}, ${random.below(2)}, 1, ${v}, ${v}, 'a${v}', {${v}}, {0: ${v}},
       ${Number(random.below(8) === 0)})`,
-    )
-    if (count === 80) await cluster.wait(cluster.node(1).store.flush())
-  }
-  for (const condition of CONDITIONS) {
-    const level = LEVELS[random.below(LEVELS.length)] as (typeof LEVELS)[number]
-    const pageSize = [2, 7, 33, 5000][random.below(4)] as number
-    const limit = ["", " LIMIT 3", " LIMIT 40", " PER PARTITION LIMIT 2"][random.below(4)]
-    await expectSame(cluster, `SELECT p, c, d FROM $ WHERE ${condition}`, level, pageSize)
-    await expectSame(cluster, `SELECT p, c, d FROM $ WHERE ${condition}${limit}`, level, 5)
-    await expectSame(cluster, `SELECT count(*) FROM $ WHERE ${condition}`, level, 5000)
-  }
-})
+      )
+      if (count === 80) await cluster.wait(cluster.node(1).store.flush())
+    }
+    for (const condition of CONDITIONS) {
+      const level = LEVELS[random.below(LEVELS.length)] as (typeof LEVELS)[number]
+      const pageSize = [2, 7, 33, 5000][random.below(4)] as number
+      const limit = ["", " LIMIT 3", " LIMIT 40", " PER PARTITION LIMIT 2"][random.below(4)]
+      await expectSame(cluster, `SELECT p, c, d FROM $ WHERE ${condition}`, level, pageSize)
+      await expectSame(cluster, `SELECT p, c, d FROM $ WHERE ${condition}${limit}`, level, 5)
+      await expectSame(cluster, `SELECT count(*) FROM $ WHERE ${condition}`, level, 5000)
+    }
+  },
+)
 
 test("with production sizes, small pages of a descending partition return every row once", async () => {
   const columns = "(p int, c int, v int, PRIMARY KEY (p, c)) WITH CLUSTERING ORDER BY (c DESC)"

@@ -53,7 +53,7 @@ function vectorOf(hex: string): Vector {
   return Array.from({ length: DIMENSION }, (_, place) => bytes.readFloatBE(4 * place))
 }
 
-forSeeds("nearest-neighbor reads match a sort of all rows", 3, async (seed) => {
+forSeeds("nearest-neighbor reads match a sort of all rows", { all: 3, sample: [1, 2, 3] }, async (seed) => {
   const cluster = await SimulatedCluster.start({
     seed,
     nodes: 1,
@@ -126,7 +126,7 @@ forSeeds("nearest-neighbor reads match a sort of all rows", 3, async (seed) => {
 
 forSeeds(
   "nearest-neighbor reads across nodes need no table scan, even when the replicas have diverged",
-  2,
+  { all: 2, sample: [1, 2] },
   async (seed) => {
     const cluster = await SimulatedCluster.start({
       seed,

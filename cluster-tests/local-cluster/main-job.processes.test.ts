@@ -2,4 +2,4 @@ import { readCities } from "../../cli/local/atlas.ts"
 import { sampled } from "../tiers/sample.ts"
 import { testMainJob } from "./main-job.ts"
 
-testMainJob({ cities: readCities(), updates: sampled(5000, 20_000), readers: sampled(1, 3) })
+testMainJob({ cities: readCities(), updates: 20_000, readers: sampled(1, 3) })

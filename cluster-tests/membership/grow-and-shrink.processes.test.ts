@@ -78,7 +78,7 @@ async function expectPlaced(contactPoint: string, nodes: number): Promise<void> 
   }
 }
 
-test(`from 3 nodes to ${MAX_NODES} and back: no error, and no row is lost`, { timeout: 600_000 }, async () => {
+test(`from 3 nodes to ${MAX_NODES} and back: no error, and no row is lost`, async () => {
   const directory = temporaryDirectory()
   const first = addressAfter(FIRST_ADDRESS, 140)
   const launched = await launch("belvedere start", directory.path, first, ["--empty", "--nodes", "3"])

@@ -184,14 +184,14 @@ class History {
   }
 }
 
-forSeeds("nodes that start for the first time form one cluster", 8, async (seed) => {
+forSeeds("nodes that start for the first time form one cluster", { all: 8, sample: [1, 6] }, async (seed) => {
   const history = new History(seed)
   await history.startAll(oneOf(history.random, [1, 500, 20_000]))
   await history.trouble(history.random.below(13))
   await history.settled(history.nodes)
 })
 
-forSeeds("a restarted cluster keeps its identity at any addresses", 8, async (seed) => {
+forSeeds("a restarted cluster keeps its identity at any addresses", { all: 8, sample: [1, 6] }, async (seed) => {
   const history = new History(seed)
   await history.settled(history.nodes)
   const id = history.cluster.state.clusterId
@@ -206,22 +206,26 @@ forSeeds("a restarted cluster keeps its identity at any addresses", 8, async (se
   expect(history.cluster.state.clusterId).toBe(id)
 })
 
-forSeeds("a member serves clients without the first node, also at a new address", 4, async (seed) => {
-  const history = new History(seed)
-  await history.settled(history.nodes)
-  history.stopAll()
-  // If no seed is up, members with new addresses find each other through one that kept its address.
-  if (history.way === "single") history.moveOne()
-  else if (seed % 2 === 0) history.moveAll()
-  const others = history.nodes.slice(1)
-  for (const node of others) history.start(node)
-  await history.until(() => others.every((node) => history.cluster.isRunning(node)))
-  const sees = (node: number): boolean => others.every((other) => history.cluster.node(node).liveness.isAlive(other))
-  await history.until(() => others.every(sees))
-  await history.settled(history.nodes)
-})
+forSeeds(
+  "a member serves clients without the first node, also at a new address",
+  { all: 4, sample: [1, 2] },
+  async (seed) => {
+    const history = new History(seed)
+    await history.settled(history.nodes)
+    history.stopAll()
+    // If no seed is up, members with new addresses find each other through one that kept its address.
+    if (history.way === "single") history.moveOne()
+    else if (seed % 2 === 0) history.moveAll()
+    const others = history.nodes.slice(1)
+    for (const node of others) history.start(node)
+    await history.until(() => others.every((node) => history.cluster.isRunning(node)))
+    const sees = (node: number): boolean => others.every((other) => history.cluster.node(node).liveness.isAlive(other))
+    await history.until(() => others.every(sees))
+    await history.settled(history.nodes)
+  },
+)
 
-forSeeds("a node that lost its disk is rejected, and the others continue", 8, async (seed) => {
+forSeeds("a node that lost its disk is rejected, and the others continue", { all: 8, sample: [1, 6] }, async (seed) => {
   const history = new History(seed)
   await history.settled(history.nodes)
   if (history.nodes.length === 1) return

@@ -150,11 +150,15 @@ async function expectEverything({ cluster, oracle }: Clusters, node: number): Pr
   }
 }
 
-forSeeds("reads in small pages match a single node that has all writes", SEEDS, async (seed) => {
-  await compareQueries(await startDiverged(seed), false)
-})
+forSeeds(
+  "reads in small pages match a single node that has all writes",
+  { all: SEEDS, sample: [1, 5] },
+  async (seed) => {
+    await compareQueries(await startDiverged(seed), false)
+  },
+)
 
-forSeeds("a repair in small pages gives every replica everything", SEEDS, async (seed) => {
+forSeeds("a repair in small pages gives every replica everything", { all: SEEDS, sample: [1, 5] }, async (seed) => {
   const clusters = await startDiverged(seed)
   const { cluster } = clusters
   const { repairs } = cluster.node(1).parts
@@ -168,7 +172,7 @@ forSeeds("a repair in small pages gives every replica everything", SEEDS, async 
   await compareQueries(clusters, true)
 })
 
-forSeeds("a rebuild in small pages streams all data", SEEDS, async (seed) => {
+forSeeds("a rebuild in small pages streams all data", { all: SEEDS, sample: [1, 5] }, async (seed) => {
   const clusters = await startDiverged(seed)
   await operate(clusters.cluster, 1, "rebuild")
   await expectEverything(clusters, 1)

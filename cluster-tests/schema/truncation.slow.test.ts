@@ -354,7 +354,7 @@ class Run {
   }
 }
 
-forSeeds("writes during TRUNCATE and DROP", 8, async (seed) => {
+forSeeds("writes during TRUNCATE and DROP", { all: 8, sample: [1, 4] }, async (seed) => {
   const nodes = 3 + (seed % 3)
   const cluster = await SimulatedCluster.start({
     seed,

@@ -12,19 +12,16 @@ import { Environment, type Knobs } from "../../simulation/cluster/environment.ts
 import { sampled } from "../tiers/sample.ts"
 
 /**
- * Registers one test per seed: the first by default, and `all` of them with ALL_SEEDS=1. `fixed` holds the knobs that
- * the test requires, which are not drawn from the seed.
+ * Registers one test per seed: the first by default, and all with ALL_SEEDS=1. A test whose seeds select its cases names a
+ * `sample` that covers them. `fixed` holds the knobs that the test requires, which are not drawn from the seed.
  */
 export function forSeeds(
   name: string,
-  all: number,
+  size: number | { readonly all: number; readonly sample: readonly number[] },
   run: (seed: number, environment: Environment) => Promise<void>,
   fixed: Partial<Knobs> = {},
 ): void {
-  const only = process.env["SIMULATION_SEED"]
-  const count = Number(process.env["SIMULATION_SEEDS"] ?? sampled(1, all))
-  const first = Number(process.env["SIMULATION_FIRST_SEED"] ?? 1)
-  const seeds = only === undefined ? Array.from({ length: count }, (_, index) => index + first) : [Number(only)]
+  const seeds = typeof size === "number" ? seedsOf(size, [1]) : seedsOf(size.all, size.sample)
   let leftSeconds = Number(process.env["SIMULATION_SECONDS"] ?? Infinity)
   for (const seed of seeds) {
     test(`${name}, seed ${seed}`, async ({ skip, task }) => {
@@ -42,4 +39,11 @@ export function forSeeds(
       }
     })
   }
+}
+
+function seedsOf(all: number, sample: readonly number[]): readonly number[] {
+  const { SIMULATION_SEED: only, SIMULATION_SEEDS: count, SIMULATION_FIRST_SEED: first } = process.env
+  if (only !== undefined) return [Number(only)]
+  const seeds = Array.from({ length: Number(count ?? all) }, (_, index) => index + Number(first ?? 1))
+  return (count ?? first) === undefined ? sampled(sample, seeds) : seeds
 }

@@ -3,7 +3,9 @@
 //
 //   --list        prints the names of the parts and campaigns
 //   --only TEXT   runs those whose names contain the text
-//   --minutes N   sets the time of the campaigns; without --only, only they run
+//   --minutes N   sets the time of the campaigns
+//
+// With any option, fixed parts run only if --only names them.
 //
 // Simulated clusters resume at the seed where the previous run ended (seed-ledger.ts). In each round, every workload
 // that matches `--workloads PATTERN` gets `--seconds` of CPU time. A seed takes between 0.05 and 5 seconds.
@@ -43,7 +45,7 @@ const campaigns = CAMPAIGNS.filter(
     (values.only === undefined ? !isScript : name.includes(values.only)) && (hasJava || !isScript),
 )
 const parts = FIXED_PARTS.filter(({ name }) =>
-  values.only === undefined ? values.minutes === undefined : name.includes(values.only),
+  values.only === undefined ? process.argv.length === 2 : name.includes(values.only),
 )
 if (parts.length + campaigns.length === 0) fail(`--only: no part has this name. The parts are:\n${names}`)
 

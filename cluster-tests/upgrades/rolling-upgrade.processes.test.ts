@@ -10,6 +10,7 @@ import { expect, onTestFinished, test } from "vitest"
 import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS, LONG_TIMEOUTS } from "../processes/cluster.ts"
 import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
+import { sampled } from "../tiers/sample.ts"
 
 /** The version or commit to upgrade from. The default is the previous release. */
 const EARLIER = commitOf(process.env["UPGRADE_FROM"] ?? "0.4.0")
@@ -77,7 +78,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
   const client = new Client({
     contactPoints: [FIRST_ADDRESS],
     localDataCenter: "datacenter1",
-    socketOptions: { readTimeout: 90_000 },
+    socketOptions: sampled({ readTimeout: 90_000 }, {}),
     queryOptions: { consistency: types.consistencies.quorum, isIdempotent: true, fetchSize: 1_000_000 },
   })
   const stop = async (node: ChildProcess): Promise<unknown> => node.kill("SIGTERM") && once(node, "exit")
@@ -99,7 +100,8 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
       address,
       "--seeds",
       `${FIRST_ADDRESS}:7000`,
-      ...LONG_TIMEOUTS,
+      // The full run also fails if a request stalls, which needs an idle machine.
+      ...sampled(LONG_TIMEOUTS, []),
       ...more,
     ]
     const node = (nodes[index] = spawn(process.execPath, [launcher, ...args], {
@@ -177,4 +179,4 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
     await expect
       .poll(async () => (await client.execute(`SELECT k FROM ks.${table}`)).rowLength, POLL_OPTIONS)
       .toBe(count)
-}, 900_000)
+})

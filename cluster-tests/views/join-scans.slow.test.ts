@@ -22,7 +22,7 @@ test("a LEFT JOIN reads again between long runs of rows that fail ON, so that ot
   expect(read.mock.calls.filter(([{ table }]) => table.name === "v$right").length).toBeGreaterThan(4)
 })
 
-forSeeds("a scan of a join is exact at QUORUM while one replica is stale", 3, async (seed) => {
+forSeeds("a scan of a join is exact at QUORUM while one replica is stale", { all: 3, sample: [1, 2] }, async (seed) => {
   const limits = { joinCommandRows: 4 + (seed % 9), joinCommandBytes: seed % 2 === 0 ? 400 : 1 << 20 }
   const sizes = { ...drawSizes(seed, "mixed"), ...limits, selectCommandRows: 50 }
   const session = await ViewSession.start(0, { seed, sizes })

@@ -174,7 +174,7 @@ class Run {
 for (const nodes of [3, 5]) {
   forSeeds(
     `a read at QUORUM after a wait has every write, on ${nodes} nodes`,
-    2,
+    { all: 2, sample: [1, 2] },
     async (seed, environment) => {
       const isOutboxSmall = seed % 2 === 0
       // Updates for a live replica that accepts none stay in memory, and a full outbox sends nothing new.

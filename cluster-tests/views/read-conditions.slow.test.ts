@@ -15,7 +15,7 @@ const CONDITIONS: readonly (readonly [string, (row: Values) => boolean])[] = [
   ["coalesce(a, 0) + coalesce(b, 0) = 2", ({ a, b }) => a === 1 && b === 1],
 ]
 
-forSeeds("read conditions apply to merged rows", 3, async (seed) => {
+forSeeds("read conditions apply to merged rows", { all: 3, sample: [1, 2, 3] }, async (seed) => {
   const random = new SimulatedRandom(`conditions ${seed}`)
   const [condition, holds] = CONDITIONS[seed % CONDITIONS.length]!
   // Only the sizes of reads are drawn. A tiny outbox could start a scrub, which would make the replicas agree.

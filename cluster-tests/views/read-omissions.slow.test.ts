@@ -91,7 +91,7 @@ function seededOptions(seed: number): Partial<ClusterOptions> {
 
 forSeeds(
   "reads that skip hidden entries",
-  6,
+  { all: 6, sample: [1, 2, 3] },
   async (seed, environment) => {
     const random = new SimulatedRandom(`hidden ${seed}`)
     const pick = (...choices: string[]): string => choices[random.below(choices.length)]!
@@ -145,7 +145,7 @@ forSeeds(
 
 forSeeds(
   "reads that omit collections",
-  4,
+  { all: 4, sample: [1, 2] },
   async (seed, environment) => {
     const random = new SimulatedRandom(`collections ${seed}`)
     const pick = (...choices: string[]): string => choices[random.below(choices.length)]!

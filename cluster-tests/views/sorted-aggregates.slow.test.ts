@@ -52,7 +52,7 @@ const COLLECTED: typeof CACHED = [
 const twice = <T>(value: T): [T, T] => [value, value]
 const ALL = [...CACHED, ...COLLECTED]
 
-forSeeds("sorted aggregates", 2, async (seed, environment) => {
+forSeeds("sorted aggregates", { all: 2, sample: [1, 2] }, async (seed, environment) => {
   const random = new SimulatedRandom(`sorted aggregates ${seed}`)
   const pick = <T>(...from: T[]): T => from[random.below(from.length)] as T
   const aggregateSizes = {

@@ -21,7 +21,7 @@ function optionsOf(random: Random): HistoryOptions {
   }
 }
 
-forSeeds("views after a random history", 6, async (seed, environment) => {
+forSeeds("views after a random history", { all: 6, sample: [1, 2] }, async (seed, environment) => {
   const history = await ViewHistory.start(environment, optionsOf(new SimulatedRandom(`history ${seed}`)))
   await history.run()
   try {

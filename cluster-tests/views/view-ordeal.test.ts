@@ -143,7 +143,7 @@ async function check(
   expect(await scrub(`${pick(random, views).name} DRY RUN`), "law 3").toMatchObject(NOTHING_FOUND)
 }
 
-forSeeds("views under all faults and operations at once", 3, async (seed, environment) => {
+forSeeds("views under all faults and operations at once", { all: 3, sample: [1, 3] }, async (seed, environment) => {
   const isPurged = seed % 3 === 0
   const changes = await MembershipChanges.start(environment, "k", { hasViewExtensions: true })
   const { cluster } = changes

@@ -224,28 +224,32 @@ async function expectRight(cluster: SimulatedCluster, but: ReadonlySet<string>):
   }
 }
 
-forSeeds("a scrub during other operations leaves correct entries unchanged", 2, async (seed) => {
-  const schema = hasty(schemaOf(namedViews(SHAPES), 3))
-  const cluster = await SimulatedCluster.start({
-    seed,
-    nodes: 3,
-    schema,
-    simulation: { bodies: { flush, compact } },
-    storeOptions: { commitlogSyncPeriodMs: 2000 },
-    warned: () => undefined,
-    // Purging needs a repair since the last restart.
-    configure: () => ({ tuning: { repairEverySeconds: 20 } }),
-  })
-  const race = new Race(cluster)
-  const wrong = seed % 2 === 0 ? addGarbage(cluster, cluster.simulation.random.child("garbage")) : new Set<string>()
-  await race.run()
-  await cluster.sleep(70_000)
-  // Skip the corrupted rows here: an entry whose row keeps being written is not replaced until the writes pause.
-  await expectRight(cluster, wrong)
-  expect(race.scrubs).toBeGreaterThan(5)
-  expect(race.acknowledged).toBeGreaterThan(100)
-  if (wrong.size === 0) return
-  expect(race.held).toBeGreaterThan(0)
-  for (const [index] of SHAPES.entries()) await race.scrubToEnd(`v${index}`)
-  await expectRight(cluster, new Set())
-})
+forSeeds(
+  "a scrub during other operations leaves correct entries unchanged",
+  { all: 2, sample: [1, 2] },
+  async (seed) => {
+    const schema = hasty(schemaOf(namedViews(SHAPES), 3))
+    const cluster = await SimulatedCluster.start({
+      seed,
+      nodes: 3,
+      schema,
+      simulation: { bodies: { flush, compact } },
+      storeOptions: { commitlogSyncPeriodMs: 2000 },
+      warned: () => undefined,
+      // Purging needs a repair since the last restart.
+      configure: () => ({ tuning: { repairEverySeconds: 20 } }),
+    })
+    const race = new Race(cluster)
+    const wrong = seed % 2 === 0 ? addGarbage(cluster, cluster.simulation.random.child("garbage")) : new Set<string>()
+    await race.run()
+    await cluster.sleep(70_000)
+    // Skip the corrupted rows here: an entry whose row keeps being written is not replaced until the writes pause.
+    await expectRight(cluster, wrong)
+    expect(race.scrubs).toBeGreaterThan(5)
+    expect(race.acknowledged).toBeGreaterThan(100)
+    if (wrong.size === 0) return
+    expect(race.held).toBeGreaterThan(0)
+    for (const [index] of SHAPES.entries()) await race.scrubToEnd(`v${index}`)
+    await expectRight(cluster, new Set())
+  },
+)

@@ -107,4 +107,4 @@ test(`views are right after ${UPDATES} conflicting writes under faults`, async (
   console.log(
     `reported: ${acknowledged} writes, ${FAULTS} faults; equal at ALL ${seconds} s after healing; the scrub repaired ${repaired} entries`,
   )
-}, 1_800_000)
+})

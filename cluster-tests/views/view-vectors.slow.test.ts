@@ -151,7 +151,7 @@ class Run {
 
 forSeeds(
   "golden vectors as statements through three nodes",
-  2,
+  { all: 2, sample: [1, 2] },
   async (seed, environment) => {
     const cluster = await environment.start({ configure: () => ({ hasViewExtensions: true }) })
     for (const statement of schemaWith(environment.replicationText))
