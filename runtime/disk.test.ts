@@ -326,6 +326,9 @@ describe("real disk", () => {
     })
     await new Promise((resolve) => child.stdout.once("data", resolve))
     expect(() => disk.lock(`${at}/lock`)).toThrow(`held by process ${child.pid}`)
+    // From another container, the holder's process id means nothing.
+    fs.writeFileSync(`${at}/lock`, "999999999 1 x\n")
+    expect.soft(() => disk.lock(`${at}/lock`)).toThrow("held by another process, possibly in another container")
     const exited = new Promise((resolve) => child.once("exit", resolve))
     child.kill("SIGKILL")
     await exited

@@ -91,7 +91,7 @@ export interface Disk {
   syncDirectory(path: string, done: DiskDone): void
   /**
    * Acquires the lock file for this process. If a live process holds it, throws a DiskError EBUSY whose message names
-   * that process id (except on Windows). A lock left by a dead process is taken over.
+   * that process id if it is known. A lock left by a dead process is taken over.
    */
   lock(path: string): DiskLock
 }

@@ -19,7 +19,7 @@ import { createRequire } from "node:module"
 import { tmpdir } from "node:os"
 import { dirname, join, relative, resolve } from "node:path"
 import { zstdCompressSync } from "node:zlib"
-import { ROOT, readJson, runtimePackages } from "./release/build.ts"
+import { ROOT, isForThisPlatform, readJson, runtimePackages } from "./release/build.ts"
 
 /** The sentinel in the Node.js binary that postject flips to mark that an application has been injected. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2"
@@ -47,7 +47,7 @@ function programFiles(): string[] {
     .flatMap(filesOf)
   return [...new Set(all)]
     .map((path) => relative(ROOT, path))
-    .filter((path) => !/\.(map|d\.[cm]?ts)$/.test(path))
+    .filter((path) => !/\.(map|d\.[cm]?ts)$/.test(path) && isForThisPlatform(path))
     .sort()
 }
 

@@ -12,7 +12,7 @@
 // Drawbacks: only files that the same process has open block a rename, and paths keep Linux's syntax.
 import { ChildProcess } from "node:child_process"
 import fs from "node:fs"
-import { syncBuiltinESMExports } from "node:module"
+import { createRequire, syncBuiltinESMExports } from "node:module"
 import { Server } from "node:net"
 
 // oxlint-disable-next-line typescript/no-explicit-any -- The wrappers forward the arguments of many overloads.
@@ -27,6 +27,8 @@ const ONE_PATH =
 const real = { ...fs }
 const log = real.openSync(`${ROOT}.log`, "a")
 
+// The addon chooses its binary by the platform, and needs the real one.
+createRequire(import.meta.url)("fs-native-extensions")
 Object.defineProperty(process, "platform", { value: PLATFORM })
 if (PLATFORM === "win32") {
   enforceWindowsFiles()

@@ -1,21 +1,23 @@
-// A lock file that names the process holding it ("pid startedAt bootId\n") and is taken over once that process is gone.
+// A lock file, on which its holder keeps the operating system's lock (system-lock.ts). Releases before 0.5.0 know only
+// its content, which names the holder ("pid startedAt bootId\n"), so their protocol runs as well:
 //
-// 1. The text is written to a temporary file, which is then hard-linked to the lock's name, so a lock is never half
-//    written.
-// 2. If the lock exists, its holder is looked up. Process ids are reused (in a container the main process is always 1),
-//    so the process's start time and the machine's boot id must match too. A zombie process does not count as a holder.
-// 3. A takeover runs under a second lock of the same kind (".takeover"). Otherwise two processes that both saw the dead
+// 1. The existing file is locked, which excludes all other processes of this release from the following steps.
+// 2. The holder that it names is looked up. Process ids are reused (in a container the main process is always 1), so
+//    the process's start time and the machine's boot id must match too. A zombie process does not count as a holder.
+// 3. The text is written to a locked temporary file, which then replaces the existing one, so a lock is never half
+//    written. That happens under a second lock file (".takeover"). Otherwise two processes that both saw the dead
 //    holder could each replace the file, and both would believe that they hold the lock.
 //
 // Windows reuses process ids quickly, and Node.js cannot read start times there. The lock is instead a file that the
 // holder keeps open without sharing it, and that the system releases when the process ends.
 //
-// Limits: the lock does not exclude processes on other machines or in other process id namespaces that share the
-// directory. Where start times are unavailable, any live process with the holder's id counts as the holder.
+// Limits: earlier releases in other process id namespaces are not excluded, and other machines only if the file system
+// forwards locks. Where start times are unavailable, any live process with the holder's id counts as the holder.
 import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"
 import { DiskError } from "../disk.ts"
 import type { DiskLock } from "../disk.ts"
+import { isFileAt, openLocked } from "./system-lock.ts"
 import { IS_WINDOWS, retryWhileBusy } from "./windows-files.ts"
 
 /** libuv's flag for opening a file on Windows with no sharing. Node.js passes it on, but has no constant for it. */
@@ -28,25 +30,47 @@ let ownText: string | null = null
 /** Acquires the lock. Throws DiskError EBUSY if a live process holds it. */
 export function takeLockFile(path: string): DiskLock {
   if (IS_WINDOWS) return openExclusively(path)
-  ownText ??= describe(process.pid)
-  const text = ownText
+  const existing = lockOrThrow(path)
+  let fd: number | null
+  try {
+    throwIfHeld(path)
+    fd = replaceWithOwn(path)
+  } finally {
+    fs.closeSync(existing)
+  }
+  return {
+    release() {
+      if (fd === null) return
+      if (isFileAt(fd, path)) fs.rmSync(path, { force: true })
+      fs.closeSync(fd)
+      fd = null
+    },
+  }
+}
+
+function lockOrThrow(path: string): number {
+  const fd = openLocked(path)
+  if (fd !== null) return fd
+  // This names the holder if it is visible from here.
+  throwIfHeld(path)
+  throw busy(path, "another process, possibly in another container")
+}
+
+/** Returns the descriptor of the new, locked file. */
+function replaceWithOwn(path: string): number {
   const draft = `${path}.${process.pid}`
   // A dead process with the same id may have left this file behind as a hard link to the lock, so unlink it before
   // writing.
   fs.rmSync(draft, { force: true })
-  fs.writeFileSync(draft, text)
+  const fd = lockOrThrow(draft)
   try {
-    if (!tryLink(draft, path)) takeOver(draft, path)
-  } finally {
+    fs.writeFileSync(fd, (ownText ??= describe(process.pid)))
+    takeOver(draft, path)
+    return fd
+  } catch (error) {
+    fs.closeSync(fd)
     fs.rmSync(draft, { force: true })
-  }
-  let released = false
-  return {
-    release() {
-      if (released) return
-      released = true
-      if (readText(path) === text) fs.rmSync(path, { force: true })
-    },
+    throw error
   }
 }
 
@@ -67,7 +91,6 @@ function openExclusively(path: string): DiskLock {
 
 function takeOver(draft: string, path: string): void {
   const guard = `${path}.takeover`
-  throwIfHeld(path)
   if (!tryLink(draft, guard)) {
     throwIfHeld(guard)
     // The guard's holder died during its takeover. Remove the stale guard.
@@ -76,8 +99,7 @@ function takeOver(draft: string, path: string): void {
   }
   try {
     throwIfHeld(path)
-    fs.rmSync(path, { force: true })
-    if (!tryLink(draft, path)) throw busy(path, "another process")
+    fs.renameSync(draft, path)
   } finally {
     fs.rmSync(guard, { force: true })
   }

@@ -22,10 +22,20 @@ export function readJson(pathFromRoot: string): unknown {
 
 /** Lists the directories of the packages that the program needs at run time, including those of other platforms. */
 export function runtimePackages(): string[] {
-  const { packages } = readJson("package-lock.json") as { packages: Record<string, { dev?: boolean; link?: boolean }> }
+  const { packages } = readJson("package-lock.json") as {
+    packages: Record<string, { dev?: boolean; devOptional?: boolean; link?: boolean }>
+  }
   return Object.entries(packages)
-    .filter(([path, { dev, link }]) => path !== "" && dev !== true && link !== true)
+    .filter(
+      ([path, { dev, devOptional, link }]) => path !== "" && dev !== true && devOptional !== true && link !== true,
+    )
     .map(([path]) => path)
+}
+
+/** False for the binaries that a package ships for other platforms. */
+export function isForThisPlatform(path: string): boolean {
+  const platform = /[\\/]prebuilds[\\/]([^\\/]+)/.exec(path)?.[1]
+  return platform === undefined || platform === `${process.platform}-${process.arch}`
 }
 
 /** Runs a program in the checkout, and returns its standard output. If it fails, the error holds all that it printed. */

@@ -1,7 +1,7 @@
 // Builds the single executable, and the Python wheel that contains it.
 import { copyFileSync, existsSync, globSync, mkdirSync, writeFileSync } from "node:fs"
 import { delimiter, join } from "node:path"
-import { type Build, ROOT, VERSION, run, runtimePackages } from "./build.ts"
+import { type Build, ROOT, VERSION, isForThisPlatform, run, runtimePackages } from "./build.ts"
 import { bundledLicenses } from "./licenses.ts"
 
 export function buildExecutable(build: Build): void {
@@ -24,7 +24,9 @@ export function buildWheel(build: Build): void {
   copyFileSync(executableOf(build), join(project, "belvedere"))
   writeFileSync(join(project, "LICENSES.txt"), bundledLicenses())
   const patterns = runtimePackages().map((path) => `${path}/**/*.node`)
-  const addons = globSync(patterns, { cwd: ROOT }).map((path) => join(ROOT, path))
+  const addons = globSync(patterns, { cwd: ROOT })
+    .filter(isForThisPlatform)
+    .map((path) => join(ROOT, path))
   run("python3", ["-m", "pip", "wheel", "--no-deps", "--wheel-dir", build.output, project], {
     BELVEDERE_ADDONS: addons.join(delimiter),
     BELVEDERE_PLATFORM: `${process.platform}-${process.arch}`,
