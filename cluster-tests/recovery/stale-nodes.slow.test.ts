@@ -7,7 +7,7 @@ import { SupersededError } from "../../node/members/self-replacement.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { writeStateFile } from "../../node/support/state-file.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { type OperatedCluster, copyDisk, restoreDisk, startOperated } from "../simulated/disk-copies.ts"
+import { type OperatedCluster, copyDisk, fillDisk, restoreDisk, startOperated } from "../simulated/disk-copies.ts"
 import { firstRows, operate, rowsOf, run, startMembers, untilMembers } from "../simulated/members.ts"
 
 const REPLACE = { onStaleData: "replace" } as const
@@ -36,16 +36,6 @@ function setAside(cluster: SimulatedCluster, node: number): string[] {
 async function purge(cluster: SimulatedCluster, ...nodes: number[]): Promise<void> {
   for (const node of nodes)
     for (const verb of ["flush", "compact"]) await operate(cluster, node, verb, { keyspace: "ks" })
-}
-
-async function fillDisk(cluster: SimulatedCluster, node: number): Promise<void> {
-  await run(cluster, 1, "CREATE TABLE ks.filler (k int PRIMARY KEY, pad text)")
-  cluster.simulation.disk(node).capacityBytes = 0
-  // Use up the space that the commit log has already allocated.
-  for (const size of [60_000, 1000, 10]) {
-    for (let k = 0; k < 100; k++)
-      await run(cluster, 1, `INSERT INTO ks.filler (k, pad) VALUES (${k}, '${"x".repeat(size)}')`)
-  }
 }
 
 test("an old copy whose network comes up late is rejected, however long and often it has run alone", async () => {

@@ -74,3 +74,13 @@ export async function startOperated(options: Partial<ClusterOptions> = {}): Prom
   }
   return { cluster, log, start, passDays }
 }
+
+export async function fillDisk(cluster: SimulatedCluster, node: number): Promise<void> {
+  await run(cluster, 1, "CREATE TABLE ks.filler (k int PRIMARY KEY, pad text)")
+  cluster.simulation.disk(node).capacityBytes = 0
+  // Use up the space that the commit log has already allocated.
+  for (const size of [60_000, 1000, 10]) {
+    for (let k = 0; k < 100; k++)
+      await run(cluster, 1, `INSERT INTO ks.filler (k, pad) VALUES (${k}, '${"x".repeat(size)}')`)
+  }
+}

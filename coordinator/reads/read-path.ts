@@ -288,7 +288,7 @@ export class ReadPath {
     } else {
       trace?.event("Digest mismatch: replicas differ, reading full data from all of them")
       const contacts = exchange.answers.map(({ node }) => node)
-      const replicas = { required: contacts.length, contacts, spares: [] }
+      const replicas = { required: exchange.required, contacts, spares: [...exchange.spares, ...exchange.waiting] }
       await this.#reconciler.read(command, replicas, consistency, sink, trace)
     }
     for (let next = pages?.next() ?? null; next !== null; next = pages?.next() ?? null) {

@@ -3,14 +3,23 @@
 // from the merge's frontier, the last position that every response covers, until the limit is reached or all rows are
 // read.
 //
+// If a replica fails its read or its repair, as with a full disk, the round is repeated with a spare in its place. Rows
+// reach the sink only from a round in which all contacts were read and repaired, so quorum reads stay monotonic.
+//
 // It reads one page: when a response ends at its byte limit, the sink receives the rows merged so far, and then a `cut`
 // call with the position where the page ended.
-import type { Consistency, RequestError } from "../../cql/errors.ts"
+import type { Consistency } from "../../cql/errors.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { Epoch } from "../../data/schema.ts"
-import { ReadFailureError, ReadTimeoutError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
+import {
+  ReadFailureError,
+  ReadTimeoutError,
+  type RequestError,
+  WriteFailureError,
+  WriteTimeoutError,
+} from "../../cql/errors.ts"
 import { disjointRangeTombstones, strongerDeletion } from "../../data/range-tombstones.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
@@ -19,7 +28,7 @@ import { type Completion, ORIGIN, type WriteOrigin } from "../requests/coordinat
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { readSettled } from "./disputed-entries.ts"
 import type { Exchanges } from "./exchanges.ts"
-import { withFailedReplica } from "./failed-replica.ts"
+import { failedReplicaOf, withFailedReplica } from "./failed-replica.ts"
 import { VERB } from "../requests/messages.ts"
 import type { Trace } from "../requests/trace.ts"
 import type { ExchangeListener, ReadExchange } from "./read-exchange.ts"
@@ -46,7 +55,7 @@ export class ReadReconciler {
 
   /**
    * Writes the merged rows to the sink. `repaired` is called with the number of repair mutations sent in each round.
-   * Rejects only with a RequestError. REQUIRES: `replicas.required` is the number of contacts.
+   * Rejects only with a RequestError. After speculative retry, there may be more contacts than required.
    */
   async read(
     command: ReadCommand,
@@ -61,6 +70,8 @@ export class ReadReconciler {
      * them.
      */
     let open: MergedPartition | null = null
+    let { contacts } = replicas
+    const spares = [...replicas.spares]
     let left = command.limit
     let next: ReadCommand | null = command
     const emit = (partition: MergedPartition): boolean => {
@@ -69,7 +80,17 @@ export class ReadReconciler {
       return emitPartition(partition, live, sink) && left > 0
     }
     while (next !== null) {
-      const merged: MergeResult = await this.#round(next, replicas, consistency, trace)
+      let merged: MergeResult
+      try {
+        merged = await this.#round(next, { required: contacts.length, contacts, spares: [] }, consistency, trace)
+      } catch (error) {
+        const failed = error instanceof ReadFailureError ? failedReplicaOf(error) : null
+        if (failed === null) throw error
+        contacts = [...contacts.filter((node) => node !== failed), ...spares.splice(0, 1)]
+        if (contacts.length < replicas.required) throw error
+        trace?.event(`/${this.#view.addressOf(failed)} failed: reading again without it`)
+        continue
+      }
       repaired?.(merged.repairs.length)
       for (const partition of merged.partitions) {
         if (open !== null && comparePartitions(open.token, open.key, partition.token, partition.key) === 0) {

@@ -8,7 +8,7 @@
 // cloned, except for SharedArrayBuffers.
 //
 // Aborting is cooperative: the job's promise settles only when its body does. A worker that dies (out of memory,
-// uncaught error) fails its job and is replaced on demand. Errors cross the thread boundary as a name and a message;
+// uncaught error) fails its job and is replaced on demand. Errors cross the thread boundary as a name, message and path;
 // only DiskError and AssertionError get their class back.
 import { Worker } from "node:worker_threads"
 import { DiskError } from "../disk.ts"
@@ -269,5 +269,5 @@ function reviveBare(failure: JobFailure): Error {
   }
   const error = new Error(failure.message)
   error.name = failure.name
-  return error
+  return failure.path === undefined ? error : Object.assign(error, { path: failure.path })
 }

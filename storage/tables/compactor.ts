@@ -33,6 +33,7 @@ import { purgeTimes } from "./purge-fence.ts"
 import { chooseCompaction, chooseMajor } from "../compaction/strategy.ts"
 import { NORMAL_BACKLOG, type WriteThrottle } from "./write-throttle.ts"
 import { CompactionRunner, type CompactionTask } from "./compaction-runner.ts"
+import { CorruptInputs } from "./corrupt-inputs.ts"
 
 const CHECK_EVERY_MS = 60_000
 const MAX_STREAMED_FILES = 512
@@ -57,6 +58,7 @@ export class Compactor {
   readonly #reserved = new Set<TableStore>()
   /** For each table, the monotonic time of the last check for fully expired SSTables. */
   readonly #checkedExpiredMs = new WeakMap<TableStore, number>()
+  readonly #corrupt = new CorruptInputs()
   #lastId = 0
   #timer: Timer | null = null
 
@@ -295,6 +297,7 @@ export class Compactor {
       memtableMinTimestamp: memtableMinTimestamp(table),
       flushBytes: this.#state.options.memtableSpaceBytes,
       checkExpired,
+      corrupt: table.sstables.filter((sstable) => this.#corrupt.has(sstable)).map(({ number }) => number),
     })
   }
 
@@ -354,6 +357,7 @@ export class Compactor {
       },
       (error: unknown) => {
         end()
+        this.#corrupt.failed(inputs, error)
         // Do not retry immediately. The next flush or periodic check does.
         this.#wanted.delete(table)
         this.#startQueued()
