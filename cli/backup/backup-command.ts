@@ -1,12 +1,11 @@
 // The `belvedere backup` and `belvedere restore` commands. They exit with 1 for a usage error and 2 for a failure. A
-// backup taken with nodes down exits with one of the codes in PARTIAL_EXIT_CODE.
+// partial backup, or a restore that finds damage, exits with one of the codes in PARTIAL_EXIT_CODE.
 import { Command } from "commander"
 import { DEFAULTS } from "../../node/settings/config.ts"
 import { type Target, UnreachableError, run } from "../../node/admin/admin-client.ts"
 import { sizeText } from "../nodetool/text.ts"
 import { directoryPath } from "../options/path-option.ts"
 import { gapsWarning } from "../../node/admin/backup-gaps.ts"
-import { readManifest } from "../../node/admin/backup-manifest.ts"
 import { statusOf } from "./reachable-nodes.ts"
 import { restoreBackup, verifyViews } from "./restore-backup.ts"
 import { backUpToS3 } from "./s3/backup.ts"
@@ -26,7 +25,7 @@ Exit codes:
   0  the backup is complete
   1  usage error
   2  no backup was taken
-  3  nodes are down; the backup has every write at QUORUM or LOCAL_QUORUM
+  3  nodes are down or files are damaged; the backup has every write at QUORUM or LOCAL_QUORUM
   4  nodes are down; the backup is incomplete in the token ranges that it names`
 
 interface Options extends Target, S3Options {
@@ -66,7 +65,7 @@ export async function runRestoreCommand(args: readonly string[]): Promise<void> 
     .option("--replication-factor <count>", "for every keyspace, in each data centre (default: as in the backup)")
     .option(
       "--hosts <list>",
-      "admin address:port of the nodes to send rows to, comma separated (default: each node that responds on --port)",
+      "admin address:port of the nodes to send rows to, comma separated (default: each node that responds on --port; with an admin token, only --host)",
     )
     .option("--backup <id>", "the backup in S3 to restore (default: the newest complete one)")
     .action((location: string, options: Options, command: Command) =>
@@ -74,13 +73,12 @@ export async function runRestoreCommand(args: readonly string[]): Promise<void> 
         const s3 = s3Of(location, options, command)
         const hosts = options.hosts === undefined ? null : parseHosts(options.hosts, options.port)
         const factor = options.replicationFactor ?? null
-        const gaps = s3 === null ? readManifest(location).gaps : undefined
-        if (gaps !== undefined) process.stderr.write(gapsWarning(gaps))
-        const { rows, manifest } = await (s3 === null
+        const { rows, manifest, hasFoundDamage } = await (s3 === null
           ? restoreBackup(options, location, factor, hosts)
           : restoreFromS3(options, s3, options.backup ?? null, factor, hosts))
         console.log(`Restored the backup of ${manifest.takenAt}: ${rows} rows`)
         for await (const view of verifyViews(options, manifest)) console.log(`Built and verified ${view}`)
+        if (hasFoundDamage) process.exitCode = PARTIAL_EXIT_CODE.nodesMissing
       }),
     )
     .parseAsync(args, { from: "user" })

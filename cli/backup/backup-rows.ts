@@ -5,9 +5,12 @@ import type { RowMutation } from "../../data/row-parts.ts"
 import { parseToken } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
 import { type BackupManifest, partsOf } from "../../node/admin/backup-manifest.ts"
-import type { Disk } from "../../runtime/disk.ts"
+import { type Disk, DiskError } from "../../runtime/disk.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { type SnapshotPart, checkBlocks, mutationsOf } from "../../storage/snapshot-rows.ts"
+import type { DamagedReplica } from "../../node/admin/backup-gaps.ts"
+import { CorruptFileError } from "../../storage/directory/errors.ts"
+import { damagedReplica } from "./damaged-replicas.ts"
 
 /** The size at which rows are split into mutations. Any node accepts it, regardless of its commit log segment size. */
 const MUTATION_BYTES = 512 * 1024
@@ -18,11 +21,21 @@ export interface BackupTable {
   mutations(): Iterable<RowMutation | null>
 }
 
-/** Lists the tables of a backup, after reading every block once. Throws if the backup is damaged. */
-export function checkedTables(directory: string, manifest: BackupManifest): BackupTable[] {
+/** Reads every block of the backup in `directory`, and returns the replicas that have a corrupt or missing file. */
+export function findDamage(directory: string, { nodes }: BackupManifest): DamagedReplica[] {
   const disk = new RealDisk()
-  checkBlocks(disk, partsOf(directory, manifest.nodes))
-  return backupTables(disk, directory, manifest)
+  const damaged: DamagedReplica[] = []
+  for (const node of nodes) {
+    for (const part of partsOf(directory, [node])) {
+      try {
+        checkBlocks(disk, [part])
+      } catch (error) {
+        if (!(error instanceof CorruptFileError || (error instanceof DiskError && error.code === "ENOENT"))) throw error
+        damaged.push(damagedReplica(node.hostId, part.info, error))
+      }
+    }
+  }
+  return damaged
 }
 
 /** Lists the tables of a backup whose files are in `directory` on `disk`. */

@@ -67,13 +67,15 @@ async function verify(store: ObjectStore, { backup }: { backup?: string }, locat
 }
 
 async function pruneAndReport(store: ObjectStore, retention: Retention): Promise<void> {
-  const { deleted, kept, freedBytes } = await prune(store, retention)
+  const { deleted, kept, holds, freedBytes } = await prune(store, retention)
   const [deletes, keeps, frees] = retention.dryRun
     ? ["Would delete", "Would keep", "free"]
     : ["Deleted", "Kept", "freed"]
   for (const { id, takenAt } of deleted) console.log(`${deletes} backup ${id} of ${takenAt}`)
   for (const { id } of kept.filter(({ state }) => state === "unfinished"))
     console.log(`Backup ${id} is unfinished; if it cannot be resumed, run 'belvedere backups abandon'`)
+  for (const { id, key } of holds)
+    console.log(`Backup ${id} is held by a restore; if that was given up, delete ${store.url}${key}`)
   console.log(
     `${keeps} ${kept.length} of ${kept.length + deleted.length} backups, and ${frees} ${sizeText(freedBytes)}`,
   )

@@ -1,6 +1,6 @@
 // Restores a backup into a new cluster of any size.
 //
-// 1. Read every file once, so that a damaged backup is detected before anything changes.
+// 1. Read every file once, so that damage is found before anything changes (damaged-replicas.ts).
 // 2. Create the tables (node/admin/restore-controls.ts).
 // 3. Merge the files of all replicas, and send each row to one of its owners, which writes it at consistency ALL with
 //    the original timestamps, deletions and expiry times. This is idempotent, so an interrupted restore can be run again.
@@ -16,21 +16,29 @@ import { type Parameters, type Target, UnreachableError, askNode } from "../../n
 import { type BackupManifest, readManifest } from "../../node/admin/backup-manifest.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import type { BackupRing } from "../../node/admin/backup-ring.ts"
-import { type BackupTable, checkedTables } from "./backup-rows.ts"
+import { type BackupTable, backupTables, findDamage } from "./backup-rows.ts"
 import { adminEndpoints, routesOf } from "./restore-routes.ts"
 import { sendRows } from "./send-rows.ts"
+import { gapsWarning } from "../../node/admin/backup-gaps.ts"
+import { RealDisk } from "../../runtime/real/real-disk.ts"
+import { withoutReplicas } from "./damaged-replicas.ts"
 
 const POLL_MS = 100
+
+/** The cluster has part of the backup, and accepts no other. */
+export class UnfinishedRestoreError extends Error {}
 
 export interface RestoreResult {
   /** The number of rows and tombstones written, after the replicas' copies were merged. */
   readonly rows: number
   readonly manifest: BackupManifest
+  /** Whether the restore left out replicas that the backup lists as intact. */
+  readonly hasFoundDamage: boolean
 }
 
 /**
  * Restores the backup in `directory`. `replicationFactor` overrides the factor of every keyspace; null keeps the
- * factors in the backup. `hosts` lists further nodes to send rows to; null tries all members. Throws an Error whose
+ * factors in the backup. `hosts` lists further nodes to send rows to; for null, see `adminEndpoints`. Throws an Error whose
  * message is meant for the user.
  */
 export async function restoreBackup(
@@ -40,32 +48,48 @@ export async function restoreBackup(
   hosts: readonly Target[] | null = null,
 ): Promise<RestoreResult> {
   const manifest = readManifest(directory)
-  return restoreTables(target, manifest, checkedTables(directory, manifest), replicationFactor, hosts)
+  const intact = withoutReplicas(manifest, findDamage(directory, manifest))
+  const rows = await restoreTables(
+    target,
+    intact,
+    backupTables(new RealDisk(), directory, intact),
+    replicationFactor,
+    hosts,
+  )
+  return { rows, manifest, hasFoundDamage: intact !== manifest }
 }
 
-/** Like `restoreBackup`, for a backup whose files the caller has checked. */
+/** Like `restoreBackup`, for a backup whose files the caller has checked. Resolves with the number of rows. */
 export async function restoreTables(
   target: Target,
   manifest: BackupManifest,
   tables: readonly BackupTable[],
   replicationFactor: string | null,
   hosts: readonly Target[] | null,
-): Promise<RestoreResult> {
+): Promise<number> {
   const factor: Parameters = replicationFactor === null ? [] : [["replication-factor", replicationFactor]]
-  const definitions = Buffer.from(JSON.stringify({ schema: manifest.schema, roles: manifest.roles }))
+  const { schema, roles, takenAt, gaps } = manifest
+  if (gaps !== undefined) process.stderr.write(gapsWarning(gaps))
+  const definitions = Buffer.from(
+    JSON.stringify({ schema, roles, takenAt, nodes: manifest.nodes.map(({ hostId }) => ({ hostId })) }),
+  )
   await checkKnowsDialects(target, manifest)
   await checkUpgraded(target, requiredRelease(manifest.schema))
   const endpoints = await adminEndpoints(target, hosts)
   const { ring } = await askNode(target, "restoretables", factor, definitions)
   // A node of an older release does not report the ring, and receives all rows.
   const routes = ring === undefined ? null : routesOf(ring as BackupRing, endpoints)
-  const rows = await sendRows(
-    tables,
-    (keyspace) => routes?.get(keyspace) ?? (() => target),
-    (to, batch) => sendBatch(to, target, batch),
-  )
-  await askNode(target, "restorerest", factor, definitions)
-  return { rows, manifest }
+  try {
+    const rows = await sendRows(
+      tables,
+      (keyspace) => routes?.get(keyspace) ?? (() => target),
+      (to, batch) => sendBatch(to, target, batch),
+    )
+    await askNode(target, "restorerest", factor, definitions)
+    return rows
+  } catch (cause) {
+    throw new UnfinishedRestoreError((cause as Error).message, { cause })
+  }
 }
 
 /** If the connection fails, as when a node closes an idle one at that moment, sends the batch to `fallback`. */

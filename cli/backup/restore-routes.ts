@@ -5,7 +5,7 @@ import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { compareInt64 } from "../../data/timestamp.ts"
 import { compareTokens, parseToken } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
-import type { Target } from "../../node/admin/admin-client.ts"
+import { type Target, adminToken } from "../../node/admin/admin-client.ts"
 import type { BackupRing } from "../../node/admin/backup-ring.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import { statusOf } from "./reachable-nodes.ts"
@@ -15,6 +15,7 @@ export type Route = (mutation: Buffer) => Target
 /**
  * Finds the admin endpoints of the cluster of `first`, by host id. Each of `hosts` must respond and be a member. If
  * `hosts` is null, every member's address is tried with the port of `first`, and those that fail are left out.
+ * With an admin token, no address is tried, because whatever listens there would receive the token in clear text.
  */
 export async function adminEndpoints(first: Target, hosts: readonly Target[] | null): Promise<Map<string, Target>> {
   const { members, self } = await statusOf(first)
@@ -26,8 +27,9 @@ export async function adminEndpoints(first: Target, hosts: readonly Target[] | n
     endpoints.set(status.self, target)
   }
   const others = new Set(members.filter(({ hostId, isUp }) => isUp && hostId !== self).map(({ address }) => address))
-  if (hosts === null) await Promise.allSettled([...others].map((host) => add({ host, port: first.port })))
-  else await Promise.all(hosts.map(add))
+  if (hosts !== null) await Promise.all(hosts.map(add))
+  else if (adminToken() === undefined)
+    await Promise.allSettled([...others].map((host) => add({ host, port: first.port })))
   return endpoints.set(self, first)
 }
 

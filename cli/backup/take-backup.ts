@@ -7,8 +7,11 @@ import { sstablePath } from "../../storage/directory/data-directory.ts"
 import { type Parameters, type Target, askNode } from "../../node/admin/admin-client.ts"
 import type { BackupGaps } from "../../node/admin/backup-gaps.ts"
 import { type BackupManifest, type NodeFiles, manifestPath, partsOf } from "../../node/admin/backup-manifest.ts"
-import { allAfterSettling, clearSnapshot, snapshotCluster } from "./cluster-snapshot.ts"
-import { reachableNodes } from "./reachable-nodes.ts"
+import { type ClusterSnapshot, allAfterSettling, clearSnapshot, snapshotCluster } from "./cluster-snapshot.ts"
+import { type ReachableNodes, reachableNodes } from "./reachable-nodes.ts"
+import { findDamage } from "./backup-rows.ts"
+import { withoutReplicas } from "./damaged-replicas.ts"
+import { sizeOf } from "./s3/format.ts"
 
 export interface BackupResult {
   readonly bytes: number
@@ -30,23 +33,26 @@ export async function takeBackup(endpoints: readonly Target[], directory: string
   // Only the owner gets access, because the directory will hold all data and all password hashes.
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   const name = `backup-${Date.now()}-${process.pid}`
-  try {
-    const { manifest, heldMs } = await snapshotCluster(reached, name)
-    const sizes = await allAfterSettling(
-      manifest.nodes.map((part, index) =>
-        fetchPart(reached.targets[index] as Target, [["tag", name]], part, directory),
-      ),
-    )
-    writeManifest(directory, manifest)
-    return { bytes: sizes.reduce((sum, size) => sum + size), heldMs, nodes: sizes.length, gaps: manifest.gaps ?? null }
-  } finally {
-    await clearSnapshot(reached.targets, name)
-  }
+  const { manifest: copied, heldMs } = await copySnapshot(reached, name, directory).finally(() =>
+    clearSnapshot(reached.targets, name),
+  )
+  const manifest = withoutReplicas(copied, findDamage(directory, copied))
+  writeManifest(directory, manifest)
+  return { bytes: sizeOf(manifest), heldMs, nodes: manifest.nodes.length, gaps: manifest.gaps ?? null }
 }
 
-/** Downloads one node's snapshot. Resolves with its size in bytes once the files are synced to disk. */
-async function fetchPart(target: Target, tag: Parameters, part: NodeFiles, directory: string): Promise<number> {
-  let total = 0
+async function copySnapshot(reached: ReachableNodes, name: string, directory: string): Promise<ClusterSnapshot> {
+  const snapshot = await snapshotCluster(reached, name)
+  await allAfterSettling(
+    snapshot.manifest.nodes.map((part, index) =>
+      fetchPart(reached.targets[index] as Target, [["tag", name]], part, directory),
+    ),
+  )
+  return snapshot
+}
+
+/** Downloads one node's snapshot. Resolves once the files are synced to disk. */
+async function fetchPart(target: Target, tag: Parameters, part: NodeFiles, directory: string): Promise<void> {
   for (const { folder, info } of partsOf(directory, [part])) {
     mkdirSync(folder, { recursive: true })
     for (const { number, bytes } of info.sstables) {
@@ -56,11 +62,9 @@ async function fetchPart(target: Target, tag: Parameters, part: NodeFiles, direc
         bytes,
         sstablePath(folder, number),
       )
-      total += bytes
     }
     for (const path of [folder, dirname(folder)]) syncDirectory(path)
   }
-  return total
 }
 
 async function fetchFile(target: Target, name: Parameters, bytes: number, path: string): Promise<void> {

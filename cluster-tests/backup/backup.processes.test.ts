@@ -9,6 +9,7 @@ import { takeBackup } from "../../cli/backup/take-backup.ts"
 import { askNode } from "../../node/admin/admin-client.ts"
 import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
 import { belvedere, temporaryDirectory } from "../processes/launcher.ts"
+import { FIRST_USER_TABLE } from "../../data/schema.ts"
 
 const [BEFORE, AFTER] = (process.env["BACKUP_SIZES"] ?? "2,3").split(",").map(Number) as [number, number]
 const FIRST = { host: FIRST_ADDRESS, port: "7199" }
@@ -85,7 +86,8 @@ test("backup and restore", async () => {
   client = await cluster.client(1)
   const factor = String(Math.min(AFTER, 2))
   await expect(restoreBackup(FIRST, path, "9")).rejects.toThrow("choose a --replication-factor")
-  const file = globSync(`${path}/*/*/*.sst`).at(-1)!
+  // The first table has only one replica.
+  const file = globSync(`${path}/*/${FIRST_USER_TABLE}/*.sst`).at(-1)!
   const whole = readFileSync(file)
   writeFileSync(file, whole.with(20, whole[20]! ^ 1))
   await expect(restoreBackup(FIRST, path, factor)).rejects.toThrow(file)

@@ -131,13 +131,24 @@ test("a cluster is restored from S3 after an interrupted backup, a prune and the
   expect(disks.filter(existsSync)).toEqual([])
 
   const [, restored] = await newCluster(2)
-  const key = (await finishedBackup(store, listed[1]!.id)).keys[0]!
-  const whole = (await store.get(key))!
+  // At factor 2, the restore can do without one replica of a table, but not without two.
+  const { manifest, keys } = await finishedBackup(store, listed[1]!.id)
+  const unique = filesOf(manifest)
+    .filter(({ info }) => info.table.name === "orders")
+    .map(({ hostId, chunks }) => [hostId, keys[chunks[0]!.index]!] as const)
+    .filter(([, key]) => keys.indexOf(key) === keys.lastIndexOf(key))
+  const [key, other] = [...new Map(unique).values()] as [string, string]
+  const [whole, otherWhole] = [(await store.get(key))!, (await store.get(other))!]
   await store.put(key, Buffer.from(whole.with(20, whole[20]! ^ 1)))
+  await store.delete([other])
   await fails(2, `${key} is damaged`, ...RESTORE, url)
   await expect(restored.execute("SELECT * FROM shop.orders")).rejects.toThrow("does not exist")
-  await store.put(key, whole)
-  expect(await succeeds(...RESTORE, url)).toContain("Built and verified shop.totals")
+  await store.put(other, otherWhole)
+  expect(await server.run([...RESTORE, url])).toEqual({
+    code: 3,
+    out: expect.stringContaining("Built and verified shop.totals"),
+    error: expect.stringContaining(`${key} is damaged`),
+  })
   expect(await rowsOf(restored, ...selections)).toEqual(rows)
 })
 

@@ -57,12 +57,17 @@ export async function askNode(
   throw answer["isUsage"] === true ? new UsageError(String(answer["error"])) : new Error(String(answer["error"]))
 }
 
+/** The token that every request carries, if any. */
+export function adminToken(): string | undefined {
+  return process.env["BELVEDERE_ADMIN_TOKEN"]
+}
+
 function post(
   { host, port, path }: Target & { readonly path: string },
   body?: Buffer,
   signal?: AbortSignal,
 ): Promise<{ readonly status: number; readonly text: string; readonly address: string }> {
-  const token = process.env["BELVEDERE_ADMIN_TOKEN"]
+  const token = adminToken()
   return new Promise((resolve, reject) => {
     const refused = (error: Error): void => {
       const { code, syscall } = error as NodeJS.ErrnoException

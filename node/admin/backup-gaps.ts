@@ -23,6 +23,14 @@ export interface IncompleteRange extends BackupRange {
   readonly kind: GapKind
 }
 
+/** One node's files of one table, of which at least one is damaged. */
+export interface DamagedReplica {
+  readonly hostId: string
+  readonly keyspace: string
+  readonly table: string
+  readonly reason: string
+}
+
 /** The nodes and ranges that a partial backup lacks. Stored in backup.json; property names are part of the format. */
 export interface BackupGaps {
   readonly missingNodes: readonly Omit<RingMember, "node">[]
@@ -30,6 +38,8 @@ export interface BackupGaps {
   readonly incompleteRanges: readonly IncompleteRange[]
   /** The keyspaces that may have part of a transaction. Absent if there are none. */
   readonly unfinishedTransactions?: readonly string[]
+  /** The replicas that were left out although their nodes were reached. Absent if there are none. */
+  readonly damagedReplicas?: readonly DamagedReplica[]
 }
 
 /** Computes the gaps of a backup. `reached` holds the host ids of the nodes whose files are in it. */
@@ -63,8 +73,18 @@ export function mergeAdjacentRanges(ranges: readonly BackupRange[]): BackupRange
 }
 
 /** Returns the warning that both `backup` and `restore` print for a partial backup. */
-export function gapsWarning({ missingNodes, incompleteRanges, unfinishedTransactions = [] }: BackupGaps): string {
-  const lines = [`warning: the backup lacks the files of ${missingNodes.map(({ address }) => address).join(", ")}`]
+export function gapsWarning({
+  missingNodes,
+  incompleteRanges,
+  unfinishedTransactions = [],
+  damagedReplicas = [],
+}: BackupGaps): string {
+  const lines = damagedReplicas.map(
+    ({ hostId, keyspace, table, reason }) =>
+      `warning: the backup has no intact copy of ${keyspace}.${table} from node ${hostId}: ${reason}`,
+  )
+  if (missingNodes.length > 0)
+    lines.push(`warning: the backup lacks the files of ${missingNodes.map(({ address }) => address).join(", ")}`)
   for (const ranges of Map.groupBy(incompleteRanges, ({ keyspace, kind }) => `${keyspace} ${kind}`).values()) {
     const { keyspace, kind } = ranges[0] as IncompleteRange
     const percent = (100 * ranges.reduce((sum, range) => sum + ringFractionOf(range), 0)).toPrecision(3)

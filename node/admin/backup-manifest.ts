@@ -3,7 +3,7 @@
 //   backup.json                  BackupManifest; written last, so a directory without it is an unfinished backup
 //   HOST-ID/TABLE-ID/N.sst       each node's SSTables, except those of views and indexes
 //
-// Format 1 contains the files of every node. Format 2 adds `gaps` and `ownedRanges`. It is written only when nodes are
+// Format 1 contains the files of every node. Format 2 adds `gaps` and `ownedRanges`. It is written only when replicas are
 // missing, so that older releases reject the backup instead of restoring it without a warning. Format 3 has the same
 // fields, and is written only when a view has newer semantics (`rules` in its descriptor), for which older releases
 // would compute different rows. Format 4 does the same for a view with `needsSqlViews`, format 5 for a schema that

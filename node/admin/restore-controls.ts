@@ -37,20 +37,28 @@ import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantic
  * data it deletes may arrive later, in another batch.
  */
 const LOADING_GRACE_SECONDS = 1_000_000_000
+/** While a table is being restored, its comment is this and the name of the backup. Only that backup may continue. */
+const LOADING_COMMENT = "Being restored from "
 const APPLY_TIMEOUT_MS = 30_000
 /** Thousands of rows queue at once. With a client's timeout, a slow replica would also get their hints and retries. */
 const BATCH_TIMEOUT_MS = 30_000
 
 type Definitions = Pick<BackupManifest, "schema" | "roles">
 
+/** The body of a request. Commands before release 0.5.0 do not send the properties that identify the backup. */
+interface RestoreRequest extends Definitions {
+  readonly takenAt?: string
+  readonly nodes?: readonly { readonly hostId: string }[]
+}
+
 export const RESTORE_CONTROLS: Controls = requiringAdminToken({
   // Older releases lack this operation, which is how the restore command detects that they would not check view rules.
   restorecheck: () => ({ featureLevel: OWN_FEATURE_LEVEL, checksDialect: true }),
   restoretables: async (node, parameters, body) => {
-    const { now, schema, isBegun } = await planOf(node, parameters, body)
+    const { now, loading, isBegun } = await planOf(node, parameters, body)
     if (!isBegun) {
       checkIsNew(now.schemaDescriptor)
-      await proposeAndWait(node, { kind: "schema", expected: now.schemaEpoch, schema: forLoading(schema) })
+      await proposeAndWait(node, { kind: "schema", expected: now.schemaEpoch, schema: loading })
     }
     return { ring: backupRing(node.metadata.current()) }
   },
@@ -97,10 +105,10 @@ async function planOf(
   { metadata, config }: NodeParts,
   parameters: URLSearchParams,
   body: Buffer,
-): Promise<Definitions & { now: Snapshot; isBegun: boolean }> {
+): Promise<Definitions & { now: Snapshot; loading: SchemaDescriptor; isBegun: boolean }> {
   await metadata.catchUpToLatest()
   const now = metadata.current()
-  const backup = JSON.parse(body.toString()) as Definitions
+  const backup = JSON.parse(body.toString()) as RestoreRequest
   checkTableIds(backup.schema)
   const conflict = dialectConflict(backup.schema, dialectNamed(config.dialect))
   if (conflict !== null) throw new OperationError(`The backup ${conflict}`)
@@ -111,11 +119,13 @@ async function planOf(
     ...withDefaultSemantics(backup.schema, defaultSemantics(now.schemaDescriptor)),
     keyspaces: [...builtIn, ...users.map((keyspace) => withReplicationFactor(keyspace, now, factor))],
   }
+  const loading = forLoading(schema, backup)
   return {
     now,
+    loading,
     schema,
     roles: backup.roles,
-    isBegun: withoutEpochs(now.schemaDescriptor) === withoutEpochs(forLoading(schema)),
+    isBegun: withoutEpochs(now.schemaDescriptor) === withoutEpochs(loading),
   }
 }
 
@@ -139,6 +149,11 @@ function withViewRules(schema: SchemaDescriptor, metadata: ClusterMetadata): Sch
 
 function checkIsNew({ nextTableId, keyspaces }: SchemaDescriptor): void {
   if (nextTableId === FIRST_USER_TABLE && !keyspaces.some(isUserKeyspace)) return
+  const { comment = "" } = keyspaces.filter(isUserKeyspace).flatMap(({ tables }) => tables)[0]?.options ?? {}
+  if (comment.startsWith(LOADING_COMMENT))
+    throw new OperationError(
+      `This cluster has part of ${comment.slice(LOADING_COMMENT.length)}: restore it again with the same options (in S3, name it with --backup), or use a new cluster`,
+    )
   throw new OperationError("A backup is restored into a new cluster: this one has keyspaces, or has had tables")
 }
 
@@ -174,12 +189,19 @@ function withReplicationFactor(keyspace: KeyspaceDescriptor, now: Snapshot, fact
  * Returns the schema to use while rows are loaded. It has no views, which are built afterwards, and CDC is off, because
  * restored rows are not changes.
  */
-function forLoading(schema: SchemaDescriptor): SchemaDescriptor {
+function forLoading(schema: SchemaDescriptor, { takenAt, nodes }: RestoreRequest): SchemaDescriptor {
+  const mark =
+    takenAt === undefined
+      ? {}
+      : { comment: `${LOADING_COMMENT}the backup of ${takenAt} with node ${nodes?.[0]?.hostId}` }
   const keyspaces = schema.keyspaces.map((keyspace) => ({
     ...keyspace,
     tables: keyspace.tables
       .filter(({ view, stage }) => view === null && stage === undefined)
-      .map((table) => ({ ...table, options: { ...table.options, gcGraceSeconds: LOADING_GRACE_SECONDS, cdc: false } })),
+      .map((table) => ({
+        ...table,
+        options: { ...table.options, gcGraceSeconds: LOADING_GRACE_SECONDS, cdc: false, ...mark },
+      })),
   }))
   return { ...schema, keyspaces }
 }

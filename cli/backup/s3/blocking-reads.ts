@@ -10,12 +10,20 @@ import type { ByteRange } from "./object-store.ts"
 /** A blocked thread cannot see that the worker has died. This is longer than the S3 client's retries. */
 const WORKER_TIMEOUT_MS = 30 * 60_000
 
+/** A chunk is missing from the bucket, or has the wrong content. */
+export class DamagedChunkError extends Error {}
+
+export interface ReadFailure {
+  readonly message: string
+  readonly isDamage: boolean
+}
+
 /** Reads a range of a chunk. The result is valid until the next call. Throws if the chunk is missing or too short. */
 export type BlockingRead = (key: string, range: ByteRange) => Buffer
 
 export interface ReadWorkerData {
   readonly location: S3Location
-  /** Carries requests, and for each an error message or null. */
+  /** Carries requests, and for each a ReadFailure or null. */
   readonly port: MessagePort
   readonly isDone: Int32Array
   readonly result: SharedArrayBuffer
@@ -35,8 +43,8 @@ export async function withBlockingReads<T>(location: S3Location, use: (read: Blo
       // The notification for the previous request can arrive late, so only the flag counts.
       while (Atomics.load(isDone, 0) === 0)
         if (Atomics.wait(isDone, 0, 0, WORKER_TIMEOUT_MS) === "timed-out") throw new Error(`Reading ${key} timed out`)
-      const failure = receiveMessageOnPort(port1)?.message as string | null
-      if (failure !== null) throw new Error(failure)
+      const failure = receiveMessageOnPort(port1)?.message as ReadFailure | null
+      if (failure !== null) throw failure.isDamage ? new DamagedChunkError(failure.message) : new Error(failure.message)
       return Buffer.from(result, 0, range.bytes)
     })
   } finally {

@@ -3,7 +3,7 @@ import { checkFormat } from "../../../node/admin/backup-manifest.ts"
 import { type SnapshotRecord, idOfKey, readRecord, recordKey, sizeOf } from "./format.ts"
 import type { ObjectStore } from "./object-store.ts"
 
-/** A partial backup was finished with nodes down. An unfinished one is running or was interrupted. */
+/** A partial backup lacks down nodes or damaged replicas. An unfinished one is running or was interrupted. */
 export type BackupState = "complete" | "partial" | "unfinished" | "failed"
 
 export interface StoredBackup extends SnapshotRecord {

@@ -20,6 +20,7 @@
 import { type BackupSummary, backupIds, listBackups, readBackup } from "./catalog.ts"
 import { hashOfKey, newDeletionKey, readDeletionLists, readRecord, recordKey, writeRecord } from "./format.ts"
 import type { ObjectStore } from "./object-store.ts"
+import { readHolds } from "./holds.ts"
 
 export interface Retention {
   /** The number of complete backups to keep. At least 1. */
@@ -32,6 +33,8 @@ export interface Retention {
 export interface PruneResult {
   readonly deleted: readonly BackupSummary[]
   readonly kept: readonly BackupSummary[]
+  /** The holds of running or killed restores, each with the id of its backup. */
+  readonly holds: readonly { readonly key: string; readonly id: string }[]
   readonly freedBytes: number
 }
 
@@ -41,9 +44,10 @@ export async function prune(
 ): Promise<PruneResult> {
   const backups = await listBackups(store)
   const intact = await intactBackups(store, backups)
+  const holds = [...(await readHolds(store))].map(([key, { id }]) => ({ key, id }))
   const deleted = backups.filter(({ id, state, clusterId }) => {
     const newer = intact.filter((other) => other.id > id && (allClusters || other.clusterId === clusterId))
-    return state !== "unfinished" && newer.length >= keep
+    return state !== "unfinished" && newer.length >= keep && !holds.some((hold) => hold.id === id)
   })
   const kept = backups.filter((backup) => !deleted.includes(backup))
   const unused = await chunkSizes(store)
@@ -65,7 +69,7 @@ export async function prune(
     await deleteObsoleteRecords(store)
     await abortObsoleteUploads(store)
   }
-  return { deleted, kept, freedBytes: [...unused.values()].reduce((sum, bytes) => sum + bytes, 0) }
+  return { deleted, kept, holds, freedBytes: [...unused.values()].reduce((sum, bytes) => sum + bytes, 0) }
 }
 
 /** Returns the complete backups that have all their chunks. One that has lost a chunk must not displace older ones. */
@@ -85,7 +89,7 @@ async function chunkSizes(store: ObjectStore): Promise<Map<string, number>> {
   return sizes
 }
 
-/** Removes from `chunks` the keys whose content one of these backups needs. */
+/** Removes from `chunks` the keys whose content a restore or one of these backups needs. */
 async function removeNeeded(store: ObjectStore, chunks: Map<string, unknown>, ids: readonly string[]): Promise<void> {
   const needed = new Set<string | null>()
   for (const id of ids) {
@@ -94,6 +98,8 @@ async function removeNeeded(store: ObjectStore, chunks: Map<string, unknown>, id
     const hashes = backup.keys?.map(hashOfKey) ?? (await readRecord<string[]>(store, recordKey(id, "hashes")))
     for (const sha256 of hashes ?? []) needed.add(sha256)
   }
+  // The holds must be read after the backups.
+  for (const { keys } of (await readHolds(store)).values()) for (const key of keys) chunks.delete(key)
   for (const key of chunks.keys()) if (needed.has(hashOfKey(key))) chunks.delete(key)
 }
 

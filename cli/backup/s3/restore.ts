@@ -1,6 +1,5 @@
 // Restores a backup from S3. The files are read twice, to check them and to merge them, and never stored locally.
 import type { Target } from "../../../node/admin/admin-client.ts"
-import { gapsWarning } from "../../../node/admin/backup-gaps.ts"
 import { backupTables } from "../backup-rows.ts"
 import { type RestoreResult, restoreTables } from "../restore-backup.ts"
 import { adminEndpoints } from "../restore-routes.ts"
@@ -11,6 +10,9 @@ import type { S3Location } from "./location.ts"
 import type { ObjectStore } from "./object-store.ts"
 import { openStore } from "./s3-store.ts"
 import { ROOT, checkFiles, storedDisk } from "./stored-files.ts"
+import { withoutReplicas } from "../damaged-replicas.ts"
+import { statusOf } from "../reachable-nodes.ts"
+import { whileHolding } from "./holds.ts"
 
 /** Like `restoreBackup`. If `id` is null, it restores the newest complete backup. */
 export async function restoreFromS3(
@@ -23,21 +25,20 @@ export async function restoreFromS3(
   const store = await openStore(location)
   const backup = await finishedBackup(store, id ?? (await defaultBackup(store)))
   const { manifest, keys } = backup
-  if (manifest.gaps !== undefined) process.stderr.write(gapsWarning(manifest.gaps))
   // Report a wrong address before the whole backup is downloaded.
   await adminEndpoints(target, hosts)
+  const { self } = await statusOf(target)
   console.log(`Restoring backup ${backup.id}`)
   const files = filesOf(manifest)
-  return withBlockingReads(location, async (read) => {
-    await checkFiles(read, files, keys)
-    return restoreTables(
-      target,
-      manifest,
-      backupTables(storedDisk(read, files, keys), ROOT, manifest),
-      replicationFactor,
-      hosts,
-    )
-  })
+  return whileHolding(store, backup, self, () =>
+    withBlockingReads(location, async (read) => {
+      const damaged = (await checkFiles(read, files, keys)).map(({ replica }) => replica)
+      const intact = withoutReplicas(manifest, damaged)
+      const tables = backupTables(storedDisk(read, files, keys), ROOT, intact)
+      const rows = await restoreTables(target, intact, tables, replicationFactor, hosts)
+      return { rows, manifest, hasFoundDamage: damaged.length > 0 }
+    }),
+  )
 }
 
 async function defaultBackup(store: ObjectStore): Promise<string> {

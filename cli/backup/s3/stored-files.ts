@@ -5,10 +5,13 @@ import { partsOf } from "../../../node/admin/backup-manifest.ts"
 import type { Disk, ReadFile } from "../../../runtime/disk.ts"
 import { sstablePath } from "../../../storage/directory/data-directory.ts"
 import { type SnapshotPart, checkBlocks } from "../../../storage/snapshot-rows.ts"
-import { type BlockingRead, withBlockingReads } from "./blocking-reads.ts"
+import { type BlockingRead, DamagedChunkError, withBlockingReads } from "./blocking-reads.ts"
 import { type BackupFile, CHUNK_BYTES, hashOfKey } from "./format.ts"
 import type { S3Location } from "./location.ts"
 import type { ByteRange } from "./object-store.ts"
+import type { DamagedReplica } from "../../../node/admin/backup-gaps.ts"
+import { CorruptFileError } from "../../../storage/directory/errors.ts"
+import { damagedReplica } from "../damaged-replicas.ts"
 
 /** The directory of `storedDisk` that has the backup. */
 export const ROOT = "backup"
@@ -45,13 +48,30 @@ export function storedDisk(
   return { readFile }
 }
 
-/** Downloads the files, and rejects if one is damaged. */
+export interface DamagedFile {
+  readonly replica: DamagedReplica
+  /** False if the file was already damaged on its node. */
+  readonly isInBucket: boolean
+}
+
+export class DamagedFilesError extends Error {
+  readonly files: readonly DamagedFile[]
+
+  constructor(files: readonly DamagedFile[]) {
+    super(files.map(({ replica }) => replica.reason).join("\n"))
+    this.files = files
+  }
+}
+
+/** Downloads the files, and rejects with DamagedFilesError if any is damaged. */
 export async function verifyFiles(
   location: S3Location,
   files: readonly BackupFile[],
   keys: readonly string[],
 ): Promise<void> {
-  if (files.length > 0) await withBlockingReads(location, (read) => checkFiles(read, files, keys))
+  if (files.length === 0) return
+  const damaged = await withBlockingReads(location, (read) => checkFiles(read, files, keys))
+  if (damaged.length > 0) throw new DamagedFilesError(damaged)
 }
 
 /**
@@ -62,26 +82,36 @@ export async function checkFiles(
   read: BlockingRead,
   files: readonly BackupFile[],
   keys: readonly string[],
-): Promise<void> {
+): Promise<DamagedFile[]> {
+  const damaged: DamagedFile[] = []
   const checked = new Set<string>()
   const readChunk = (key: string, { bytes }: ByteRange): Buffer => {
     const chunk = read(key, { at: 0, bytes })
     if (hash("sha256", chunk) !== hashOfKey(key))
-      throw new Error(`The object ${key} is damaged. Delete it, so that later backups do not reuse it`)
+      throw new DamagedChunkError(`The object ${key} is damaged. Delete it, so that later backups do not reuse it`)
     checked.add(key)
     return chunk
   }
   const disk = storedDisk(readChunk, files, keys, CHUNK_BYTES)
   for (const file of files) {
-    checkBlocks(disk, [partOf(file)])
-    for (const chunk of file.chunks) {
-      const key = keys[chunk.index] as string
-      if (!checked.has(key)) readChunk(key, chunk)
+    try {
+      checkBlocks(disk, [partOf(file)])
+      for (const chunk of file.chunks) {
+        const key = keys[chunk.index] as string
+        if (!checked.has(key)) readChunk(key, chunk)
+      }
+    } catch (error) {
+      if (!(error instanceof DamagedChunkError || error instanceof CorruptFileError)) throw error
+      damaged.push({
+        replica: damagedReplica(file.hostId, file.info, error),
+        isInBucket: error instanceof DamagedChunkError,
+      })
     }
     // The second of these follows a poll for I/O, which discards the idle connections that the nodes have closed.
     await setImmediate()
     await setImmediate()
   }
+  return damaged
 }
 
 function partOf({ hostId, info, sstable }: BackupFile): SnapshotPart {
