@@ -18,6 +18,12 @@ export class DiskError extends Error {
   }
 }
 
+export const DISK_FULL_CODES: ReadonlySet<string | null> = new Set(["ENOSPC", "EDQUOT"])
+
+export function isDiskFull(error: unknown): boolean {
+  return error instanceof DiskError && DISK_FULL_CODES.has(error.code)
+}
+
 export type DiskDone = (error: DiskError | null) => void
 
 /** An append-only file. */
@@ -75,6 +81,11 @@ export interface Disk {
   exists(path: string): boolean
   /** Returns the available space of the file system that holds this directory. */
   freeBytes(directory: string): number
+  /**
+   * Grows or shrinks a file whose only purpose is to occupy space, and returns its size. It grows as far as there is
+   * room, and a missing file counts as empty. REQUIRES: no other method is called with this path.
+   */
+  resizeFiller(path: string, byBytes: number): number
   /** Returns the sorted names in the directory. Throws ENOENT if it is missing. */
   list(directory: string): string[]
   /** Creates the directory and its parents. Does nothing if it exists. */

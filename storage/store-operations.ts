@@ -139,6 +139,10 @@ export class StoreOperations implements FileDigests {
     return digestFiles(this.#state, this.#files, this.#table(table), digestSpec, timeoutMs)
   }
 
+  get memtableBytes(): number {
+    return this.#state.space.bytes
+  }
+
   cacheStats(): Readonly<Record<"blocks" | "indexBlocks" | "filterBlocks", CacheStats>> {
     const { cache } = this.#state
     return { blocks: cache.stats, indexBlocks: cache.index.stats, filterBlocks: cache.filters.stats }

@@ -9,7 +9,7 @@
 // A fork gets a new cluster id. Its nodes still know the addresses of the original nodes, so with the old id they would
 // mistake those for their peers.
 import { constants, cpSync, existsSync, mkdirSync, readFileSync, readdirSync, renameSync, statSync } from "node:fs"
-import { basename } from "node:path"
+import { basename, resolve } from "node:path"
 import { randomUUID } from "node:crypto"
 import { setTimeout as sleep } from "node:timers/promises"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
@@ -18,6 +18,7 @@ import { fileNameFault } from "../../storage/directory/file-name.ts"
 import { nodesIn } from "../../node/local/local-cluster.ts"
 import type { LocalNode } from "../../node/local/local-node.ts"
 import { readMembership, writeMembership } from "../../node/members/membership.ts"
+import { RESERVE_FILE } from "../../node/support/disk-reserve.ts"
 
 /** How long to wait for a process to stop on systems where /proc cannot confirm it. */
 const SETTLE_MS = 50
@@ -127,7 +128,10 @@ export async function copySnapshot(directory: string, name: string, target: stri
 }
 
 function copy(from: string, to: string): void {
-  // Skip lock files, which belong to the running processes. Use copy-on-write clones if the file system supports them.
-  const filter = (path: string): boolean => path === from || !/(^|[/\\.])lock(\.takeover)?$/.test(path)
+  // Skip lock files, which belong to the running processes, and the reserve, which each node rebuilds. Use copy-on-write
+  // clones if the file system supports them.
+  const reserve = resolve(from, RESERVE_FILE)
+  const filter = (path: string): boolean =>
+    path === from || (resolve(path) !== reserve && !/(^|[/\\.])lock(\.takeover)?$/.test(path))
   cpSync(from, to, { recursive: true, mode: constants.COPYFILE_FICLONE, filter })
 }

@@ -231,7 +231,7 @@ test("a movement is aborted although a node cannot store the metadata, and the o
     configure: () => ({ tokensPerNode: 2 }),
   })
   const disk = cluster.simulation.disk(3)
-  disk.capacityBytes = disk.usedBytes
+  disk.capacityBytes = 0
   await alter(cluster, 3)
   await cluster.sleep(5000)
   const { failures } = await operate(cluster, 1, "netstats")

@@ -85,9 +85,7 @@ test("an unreadable hint file is handled by disk_failure_policy, and is read aga
   for (let refused = 0; refused < 3; refused++) cluster.simulation.disk(1).failNext("readFile", "EIO", "hints")
   cluster.heal()
   await cluster.sleep(20_000)
-  expect(lines).toEqual(
-    Array(3).fill("1: readFile node1/hints/3-00000001.hints: EIO. Disk failure policy is best_effort"),
-  )
+  expect(lines).toEqual(["1: readFile node1/hints/3-00000001.hints: EIO. Disk failure policy is best_effort"])
   await cluster.converged("ks", "t", 0)
 })
 

@@ -7,6 +7,7 @@ import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import type { Schema, TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { changedDescriptors } from "../../data/schema-changes.ts"
+import { isResourceExhausted } from "../../storage/directory/errors.ts"
 import type { SnapshotTable, StoreOperations } from "../../storage/store-operations.ts"
 import type { Log } from "../support/log.ts"
 import { tableElement } from "../../cql/describe/describe-elements.ts"
@@ -14,8 +15,8 @@ import { isHidden } from "../../data/shown-table.ts"
 import { defaultSemantics } from "../../data/view-semantics.ts"
 
 /**
- * Snapshots the tables that `next` truncates or drops; call it before `next` is applied. A failed snapshot is only
- * logged, so that it does not block the cluster.
+ * Snapshots the tables that `next` truncates or drops; call it before `next` is applied. Rejects if a snapshot lacks
+ * room, so that the change is retried. Any other failure is only logged, so that it does not block the cluster.
  */
 export async function takeAutoSnapshots(
   storage: StoreOperations,
@@ -32,11 +33,19 @@ export async function takeAutoSnapshots(
     if (later === undefined) return [{ table, how: "dropped" }]
     return later.truncationEpoch > table.truncationEpoch ? [{ table, how: "truncated" }] : []
   })
+  const throwIfNoRoom = (error: unknown): void => {
+    if (!isResourceExhausted(error)) return
+    log.error("A DROP or TRUNCATE is waiting for its snapshot. Free some space, or restart with --no-auto-snapshot")
+    throw error
+  }
+  // Flush all tables first, or each retry would take another snapshot of those that fit.
+  if (ended.length > 1) await storage.flush(ended.map(({ table }) => table.id)).catch(throwIfNoRoom)
   for (const { table, how } of ended) {
     const name = `${how}-${Math.floor(nowMicros / 1000)}-${table.name}`
     const resolved = schema.tableById(table.id)
     if (resolved === null) continue
     await storage.snapshot(name, [snapshotTable(schema, resolved)], { isFlushed: true }).catch((error: unknown) => {
+      throwIfNoRoom(error)
       log.error(`No snapshot of ${table.keyspace}.${table.name} before it is ${how}: ${String(error)}`)
     })
   }

@@ -8,6 +8,7 @@ import type { NodeConfig } from "../settings/config.ts"
 import type { Identity } from "../support/identity.ts"
 import type { Log } from "../support/log.ts"
 import type { NodePorts } from "../ports.ts"
+import type { DiskReserve } from "../support/disk-reserve.ts"
 import type { NodeActivity } from "../system-tables/system-source.ts"
 
 /** The parts that exist before the node has any cluster metadata. */
@@ -15,6 +16,9 @@ export interface Base {
   readonly ports: NodePorts
   readonly config: NodeConfig
   readonly log: Log
+  /** The same log, for failures that are retried. It leaves out repeats. */
+  readonly failureLog: Log
+  readonly reserve: DiskReserve
   readonly lock: { release(): void }
   readonly identity: Identity
   readonly dialectAgreement: DialectAgreement

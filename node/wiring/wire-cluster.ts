@@ -42,7 +42,7 @@ export function wireCluster(
   wired: () => LaterParts,
   peerChanged: MemberDeps["peerChanged"],
 ): ClusterParts {
-  const { ports, config, log, identity, network, bugs } = base
+  const { ports, config, failureLog, identity, network, bugs } = base
   const { clock, disk, random } = ports
   const router: MessageRouter = new MessageRouter(network, () => metadata.current().epoch, bugs.report)
   const truncationBarrier = new TruncationBarrier()
@@ -67,7 +67,7 @@ export function wireCluster(
     discardData: async (next, snapshot, previous) => {
       const { store } = wired()
       if (config.autoSnapshot && store.operations !== undefined)
-        await takeAutoSnapshots(store.operations, previous, next, clock.nowMicros(), log)
+        await takeAutoSnapshots(store.operations, previous, next, clock.nowMicros(), failureLog)
       await truncateThenPersist(store, truncationBarrier, snapshot, previous, () => save(next))
     },
   })

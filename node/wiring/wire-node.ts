@@ -29,6 +29,9 @@ import { type Membership, openMembership } from "../members/membership.ts"
 import { recordMachine } from "../members/recorded-machine.ts"
 import { withRecordedPlacement } from "../members/recorded-placement.ts"
 import type { NodePorts } from "../ports.ts"
+import { DiskReserve } from "../support/disk-reserve.ts"
+import { reservedDisk, reservedJobs } from "../support/reserved-ports.ts"
+import { withoutRepeats } from "../support/repeated-failures.ts"
 import { makeDurableDirectory } from "../support/state-file.ts"
 import { OPEN } from "../settings/security-settings.ts"
 import { Ticker } from "../support/ticker.ts"
@@ -62,12 +65,15 @@ export interface NodeEvents {
 
 /** Throws if the data directory or an address is unusable, or the cluster rejects the node. */
 export async function wireNode(
-  ports: NodePorts,
+  givenPorts: NodePorts,
   initialConfig: NodeConfig,
   log: Log,
   events: NodeEvents,
 ): Promise<NodeParts> {
-  const { clock, disk, random } = ports
+  const reserve = new DiskReserve(givenPorts.disk, initialConfig.dataDirectory)
+  const disk = reservedDisk(givenPorts.disk, reserve, initialConfig.dataDirectory)
+  const ports = { ...givenPorts, disk, jobs: reservedJobs(givenPorts.jobs, reserve) }
+  const { clock, random } = ports
   const startedMicros = clock.nowMicros()
   await makeDurableDirectory(disk, initialConfig.dataDirectory)
   const lock = disk.lock(`${initialConfig.dataDirectory}/node.lock`)
@@ -86,12 +92,14 @@ export async function wireNode(
   const membership = saved ?? (await findMembership(config, identity, network, ports, log))
   if (saved === null) await dialectAgreement.confirm()
   await endReplacement(disk, config.dataDirectory)
-  const base = { ports, config, log, lock, identity, network, startedMicros, bugs: new BugLog(log, clock) }
+  reserve.rebuild()
+  const logs = { log, failureLog: withoutRepeats(log, clock), bugs: new BugLog(log, clock) }
+  const base = { ports, config, ...logs, reserve, lock, identity, network, startedMicros }
   return wireParts({ ...base, dialectAgreement, sizes: config.sizes ?? DEFAULT_SIZES }, membership, events)
 }
 
 async function wireParts(base: Base, membership: Membership, events: NodeEvents): Promise<NodeParts> {
-  const { ports, config, log } = base
+  const { ports, config, failureLog, reserve } = base
   let parts: NodeParts | null = null
   const wired = (): NodeParts => {
     assert(parts !== null, "no external request arrives before the node is wired")
@@ -100,7 +108,7 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
   const failures = new FailurePolicy({
     commit: config.storage.commitFailurePolicy,
     disk: config.storage.diskFailurePolicy,
-    log,
+    log: failureLog,
     stopTransports: () => (parts?.isReady === true ? events.stopTransports(parts) : ports.exit(EXIT_CODE)),
     exit: ports.exit,
   })
@@ -111,12 +119,14 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
     requestCount(wired()),
   )
   const storage = await wireStorage(base, cluster, failures, rateLimiter)
+  reserve.memtableBytes = () => storage.store.operations?.memtableBytes ?? 0
   const requests = wireRequests(base, cluster, storage)
   const { executor } = requests
   const ticker = new Ticker(ports.clock, TICK_MS, (seconds) => {
     const { schema, nodes } = cluster.metadata.current()
     cluster.clockSkew.report()
     storage.purging.tick()
+    reserve.rebuild()
     void cluster.peerAges.save((node) => nodes.has(node))
     void cluster.storeHealth.tick(storage.store)
     if (wired().isReady) void recordMachine(cluster.metadata, cluster.self, config)
@@ -159,12 +169,12 @@ function requestCount({ metadata, executor, local }: NodeParts): number {
 }
 
 function measureDisk(parts: NodeParts): void {
-  const { guardrails, self, metadata, store, heartbeats, log } = parts
+  const { guardrails, self, metadata, store, heartbeats, failureLog } = parts
   if (!guardrails.watchesDisk) return
   try {
     heartbeats.noteDisk(self, guardrails.checkDiskUsage(diskSpaceOf(parts, metadata, store)))
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
-    log.warn(`Could not measure disk usage; keeping the previous value: ${error.message}`)
+    failureLog.warn(`Could not measure disk usage; keeping the previous value: ${error.message}`)
   }
 }

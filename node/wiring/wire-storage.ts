@@ -174,7 +174,7 @@ function wireHints(
   failures: FailurePolicy,
   rateLimiter: RateLimiter,
 ): Hints {
-  const { ports, config, log } = base
+  const { ports, config, failureLog } = base
   const { clock, disk } = ports
   const hints = new Hints({
     disk,
@@ -182,7 +182,7 @@ function wireHints(
     directory: `${config.dataDirectory}/hints`,
     metadata,
     liveness: heartbeats,
-    log: (line) => log.warn(line),
+    log: (line) => failureLog.warn(line),
     diskFailed: failures.diskFailed,
     rateLimiter,
     maxWindowMs: config.storage.maxHintWindowMs,

@@ -13,12 +13,12 @@ import {
   type DiskLock,
   type ReadFile,
   type WriteFile,
+  isDiskFull,
 } from "../disk.ts"
 
 export const DISK_FAULT_KINDS = ["write", "sync", "read"] as const
 export type DiskFaultKind = (typeof DISK_FAULT_KINDS)[number]
 
-const DISK_FULL_CODES: ReadonlySet<string | null> = new Set(["ENOSPC", "EDQUOT"])
 /** How often a delayed completion checks whether its fault has been removed. */
 const RECHECK_MS = 1000
 
@@ -105,7 +105,10 @@ export class FaultyDisk implements Disk {
     return this.#disk.exists(path)
   }
   freeBytes(directory: string): number {
-    return DISK_FULL_CODES.has(this.#fault("write", directory)?.code ?? null) ? 0 : this.#disk.freeBytes(directory)
+    return isDiskFull(this.#fault("write", directory)) ? 0 : this.#disk.freeBytes(directory)
+  }
+  resizeFiller(path: string, byBytes: number): number {
+    return this.#disk.resizeFiller(path, isDiskFull(this.#fault("write", path)) ? Math.min(byBytes, 0) : byBytes)
   }
   list(directory: string): string[] {
     return this.#disk.list(directory)
@@ -134,7 +137,7 @@ export class FaultyDisk implements Disk {
 
   #runUnlessFaulted<T>(kind: DiskFaultKind, path: string, work: () => T, needsRoom = true): T {
     const fault = this.#fault(kind, path)
-    if (fault !== null && (needsRoom || !DISK_FULL_CODES.has(fault.code))) throw fault
+    if (fault !== null && (needsRoom || !isDiskFull(fault))) throw fault
     return work()
   }
   #sync(file: AppendFile | WriteFile, path: string, done: DiskDone): void {

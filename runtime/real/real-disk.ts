@@ -8,6 +8,7 @@ import { basename, dirname, resolve } from "node:path"
 import { DiskError } from "../disk.ts"
 import type { AppendFile, Disk, DiskDone, DiskLock, ReadFile, WriteFile } from "../disk.ts"
 import { assert } from "../pure.ts"
+import { resizeFiller } from "./filler-file.ts"
 import { takeLockFile } from "./lock-file.ts"
 import { IS_WINDOWS, retryWhileBusy, windowsNameFault } from "./windows-files.ts"
 
@@ -46,6 +47,10 @@ export class RealDisk implements Disk {
   freeBytes(directory: string): number {
     const { bavail, bsize } = attempt(directory, "statfs", () => fs.statfsSync(directory))
     return bavail * bsize
+  }
+
+  resizeFiller(path: string, byBytes: number): number {
+    return attempt(path, "write", () => resizeFiller(path, byBytes))
   }
 
   list(directory: string): string[] {

@@ -43,8 +43,8 @@ export interface SimulatedDiskOptions {
 
 export class SimulatedDisk implements Disk, OpenFileHost {
   /**
-   * Called before each counted operation, which excludes `exists` and `freeBytes`. If it throws, the operation fails
-   * with that error.
+   * Called before each counted operation, which excludes `exists`, `freeBytes` and `resizeFiller`. If it throws, the
+   * operation fails with that error.
    */
   onOperation: ((operation: DiskOperation) => void) | null = null
   /** Called from inside the operation that `crashAt` selected. */
@@ -62,6 +62,8 @@ export class SimulatedDisk implements Disk, OpenFileHost {
   readonly #root = new DirectoryNode()
   readonly #journal = new NameJournal()
   readonly #locks = new Set<FileNode>()
+  /** The sizes of filler files, by path. They have no content or directory entry, so that they cost nothing. */
+  readonly #fillers = new Map<string, number>()
   readonly #operations: string[] = []
   #injectedErrors: { readonly kind: DiskOperationKind; readonly code: string; readonly path: string }[] = []
   #operationCount = 0
@@ -88,11 +90,18 @@ export class SimulatedDisk implements Disk, OpenFileHost {
   get usedBytes(): number {
     let used = 0
     for (const file of filesBelow(this.#root)) used += file.length
+    for (const bytes of this.#fillers.values()) used += bytes
     return used
   }
 
   freeBytes(): number {
     return this.capacityBytes === null ? Infinity : Math.max(this.capacityBytes - this.usedBytes, 0)
+  }
+
+  resizeFiller(path: string, byBytes: number): number {
+    const bytes = (this.#fillers.get(path) ?? 0) + Math.min(byBytes, this.freeBytes())
+    this.#fillers.set(path, bytes)
+    return bytes
   }
 
   /** Simulates the death of the process that uses the disk. */

@@ -172,7 +172,9 @@ function portsOf(
 function lateMetadataDisk({ disk, clock, random }: SimulatedProcess, lag: MetadataLag, maxLagMs: number): Disk {
   const delays = random.child("metadata")
   const late = (file: AppendFile): AppendFile => ({
-    size: file.size,
+    get size() {
+      return file.size
+    },
     write: (bytes) => file.write(bytes),
     close: () => file.close(),
     sync: (done) => file.sync((error) => void clock.after(lag.ms ?? delays.float() * maxLagMs, () => done(error))),
@@ -191,6 +193,7 @@ function lateMetadataDisk({ disk, clock, random }: SimulatedProcess, lag: Metada
     removeTree: disk.removeTree.bind(disk),
     syncDirectory: disk.syncDirectory.bind(disk),
     lock: disk.lock.bind(disk),
+    resizeFiller: disk.resizeFiller.bind(disk),
     freeBytes: disk.freeBytes.bind(disk),
   }
 }
