@@ -183,8 +183,12 @@ test("overlapping, failed and abandoned backups, and damage in the bucket or on 
     const whole = readFileSync(file)
     writeFileSync(file, whole.with(20, whole[20]! ^ 1), { flag: "r+" })
   }
-  // The second run finds the damaged file already uploaded, and must not trust it.
-  for (let run = 0; run < 2; run++) await fails(2, ".sst", ...BACKUP, url)
+  // The first run stays unfinished. The second resumes it, finds the damaged file already uploaded, and must not trust it.
+  server.intercept = (line, response) => /^PUT .*\/failed/.test(line) && refuse(response, 403, "AccessDenied")
+  await fails(2, ".sst", ...BACKUP, url)
+  server.intercept = null
+  await fails(2, ".sst", ...BACKUP, url)
+  expect(await askNode(NODE, "listsnapshots", [])).toEqual({ snapshots: [] })
   await prune(store, { keep: 1 })
   expect(await statesOf(url)).toEqual(["complete", "failed", "failed"])
   expect(await succeeds("backups", "verify", url)).toContain("Verified backup 00000005-")

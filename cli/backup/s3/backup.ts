@@ -77,7 +77,12 @@ async function resumeEarlier(run: Run): Promise<void> {
       const backup = await readBackup(store, id)
       if (backup?.state === "unfinished") {
         console.log(`Resuming backup ${id} of ${backup.manifest.takenAt}`)
-        await finish(run, id, backup.manifest)
+        await finish(run, id, backup.manifest).catch(async (error: unknown) => {
+          // Every later attempt would meet the same damage.
+          if (!(error instanceof DamagedFilesError)) throw error
+          await writeRecord(store, recordKey(id, "failed"), error.message)
+          process.stderr.write(`warning: backup ${id} has failed: ${error.message}\n`)
+        })
       }
       await clearSnapshot(nodes.targets, tagOf(id))
     } catch (error) {

@@ -41,6 +41,8 @@ test("a restore that fails halfway keeps its backup until it is run again", asyn
   await backUp(store, [2])
   const fail = () => Promise.reject(new UnfinishedRestoreError("a node is down"))
   await expect(whileHolding(store, backup, "1", fail)).rejects.toThrow("a node is down")
+  const failEarly = () => Promise.reject(new Error("the node is still down"))
+  await expect(whileHolding(store, backup, "1", failEarly)).rejects.toThrow("still down")
   expect((await prune(store, { keep: 1 })).deleted).toEqual([])
   await whileHolding(store, backup, "1", async () => {})
   expect((await prune(store, { keep: 1 })).deleted).toMatchObject([{ id: backup.id }])

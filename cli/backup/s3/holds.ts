@@ -31,6 +31,7 @@ export async function whileHolding<T>(
   restore: () => Promise<T>,
 ): Promise<T> {
   const key = `holds/${id}.${hostId}.json`
+  const isRerun = (await store.get(key)) !== null
   let shouldRelease = await orWarning(
     writeRecord(store, key, { id, keys } satisfies Hold),
     `suspend pruning until the restore has finished, because backup ${id} could not be held`,
@@ -39,8 +40,8 @@ export async function whileHolding<T>(
     await existingBackup(store, id)
     return await restore()
   } catch (error) {
-    // Only this backup can complete the cluster.
-    if (error instanceof UnfinishedRestoreError) shouldRelease = false
+    // Only this backup can complete a cluster that this run or an earlier one has begun to restore.
+    if (isRerun || error instanceof UnfinishedRestoreError) shouldRelease = false
     throw error
   } finally {
     if (shouldRelease)
