@@ -308,6 +308,22 @@ describe("WebSocket network", () => {
     await cluster.until(() => cluster.log.some((line) => line.includes("has restarted")))
   })
 
+  it("accepts a lower incarnation from the process that answers at the node's address", async () => {
+    const cluster = await linked(realCluster(2))
+    const [one, two] = cluster.nodes as [Node, Node]
+    await two.network.stop()
+    const restored = cluster.create(2, { incarnation: 0, listenPort: two.port })
+    let isUp = false
+    restored.onAnonymous((bytes, reply) => reply(bytes))
+    await restored.listen()
+    restored.setPeers([{ node: 1, hostId: hostIdOf(1), address: "127.0.0.1", port: one.port }])
+    restored.start({ message: () => {}, link: () => (isUp = true) })
+    await cluster.until(() => cluster.log.some((line) => line.includes("has restarted")))
+    // Nodes send such a request to every peer that is down.
+    await one.network.requestByAddress("127.0.0.1", two.port, Buffer.from("member?"), 5000)
+    await cluster.until(() => isUp)
+  })
+
   it("connects again when a peer comes back, at the same or another address", async () => {
     const cluster = await linked(realCluster(2))
     const [one, two] = cluster.nodes as [Node, Node]

@@ -308,3 +308,17 @@ test("an idle node notices that its disk has room again", async () => {
   await cluster.sleep(20_000)
   expect(cluster.node(1).liveness.canStore(3)).toBe(true)
 })
+
+test("a copy that is kept twice gets a higher incarnation than all earlier starts", async () => {
+  const { cluster, start } = await startOperated()
+  const copy = copyDisk(cluster, 3)
+  let previous = 0
+  for (const isRestored of [true, false, true]) {
+    await cluster.sleep(2000)
+    if (isRestored) restoreDisk(cluster, 3, copy)
+    await cluster.wait(start(3, isRestored ? { onStaleData: "keep" } : {}))
+    const { incarnation } = cluster.node(3).parts.identity
+    expect(incarnation).toBeGreaterThan(previous)
+    previous = incarnation
+  }
+})

@@ -6,6 +6,7 @@
 // - A pod that has its data starts even if the Kubernetes API is down.
 import { setTimeout as sleep } from "node:timers/promises"
 import { assert } from "../../runtime/pure.ts"
+import { RealClock } from "../../runtime/real/real-clock.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { RealRandom } from "../../runtime/real/real-random.ts"
 import { type Membership, readMembership } from "../members/membership.ts"
@@ -44,7 +45,8 @@ async function memberOptions({ self, state }: Membership): Promise<string[]> {
 
 async function untilAllowedToJoin(): Promise<string[]> {
   const lock = disk.lock(`${DATA_DIRECTORY}/node.lock`)
-  const { hostId } = await openIdentity(disk, DATA_DIRECTORY, variable("CASSANDRA_CLUSTER_NAME"), new RealRandom())
+  const ports = { random: new RealRandom(), clock: new RealClock() }
+  const { hostId } = await openIdentity(disk, DATA_DIRECTORY, variable("CASSANDRA_CLUSTER_NAME"), ports)
   lock.release()
   for (let logged = ""; ; await sleep(RETRY_MS)) {
     try {

@@ -2,13 +2,14 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterEach, beforeEach, expect, test } from "vitest"
+import { RealClock } from "../../runtime/real/real-clock.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { type Identity, openIdentity } from "./identity.ts"
 import { readStateFile, writeStateFile } from "./state-file.ts"
 
 const disk = new RealDisk()
-const random = new SimulatedRandom(1)
+const ports = { random: new SimulatedRandom(1), clock: new RealClock() }
 let directory: string
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), "belvedere-identity-"))
@@ -20,7 +21,7 @@ const saved = (): Identity => readStateFile(disk, `${directory}/identity`) as Id
 test("a directory of an earlier format keeps its host id, and earlier releases can no longer open it", async () => {
   cpSync(join(import.meta.dirname, "../members/testdata/directory-without-cluster-id"), directory, { recursive: true })
   const before = saved()
-  const after = await openIdentity(disk, directory, before.clusterName, random)
+  const after = await openIdentity(disk, directory, before.clusterName, ports)
   expect(before.formatVersion).toBe(1)
   // The format version rises because earlier releases would ignore the metadata log and use an outdated schema.
   expect(after).toMatchObject({ ...before, formatVersion: 2, incarnation: before.incarnation + 1 })
@@ -28,12 +29,12 @@ test("a directory of an earlier format keeps its host id, and earlier releases c
 })
 
 test("a directory of a later format, or of another cluster, is refused and stays as it is", async () => {
-  const later = { ...(await openIdentity(disk, directory, "ours", random)), formatVersion: 7 }
-  await expect(openIdentity(disk, directory, "theirs", random)).rejects.toThrow(
+  const later = { ...(await openIdentity(disk, directory, "ours", ports)), formatVersion: 7 }
+  await expect(openIdentity(disk, directory, "theirs", ports)).rejects.toThrow(
     "Saved cluster name ours != configured name theirs",
   )
   await writeStateFile(disk, directory, "identity", later)
-  await expect(openIdentity(disk, directory, "ours", random)).rejects.toThrow(
+  await expect(openIdentity(disk, directory, "ours", ports)).rejects.toThrow(
     "was written by a newer release (format 7; this one knows 6)",
   )
   expect(saved()).toEqual(later)

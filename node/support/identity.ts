@@ -2,6 +2,7 @@
 import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import { dialectUses } from "../../data/dialect-usage.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
+import type { Clock } from "../../runtime/clock.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { Random } from "../../runtime/random.ts"
 import { readStateFile, writeStateFile } from "./state-file.ts"
@@ -25,18 +26,16 @@ const DIALECT_FORMAT_VERSION = 5
 const SQL_VIEWS_FORMAT_VERSION = 4
 const VIEW_RULES_FORMAT_VERSION = 3
 const FIRST_FORMAT_VERSION = 2
-/**
- * Peers refuse a process with a lower start count than an earlier one. A possibly old copy (--on-stale-data keep)
- * therefore advances its count by this much.
- */
-const FORGOTTEN_STARTS = 1000
+const CLOCK_ORIGIN_SECONDS = Date.UTC(2024, 0) / 1000
+/** An incarnation is stored in 32 bits, and must have room to grow even after a start with a wrong clock. */
+const MAX_CLOCK_INCARNATION = 2 ** 31
 
 /** Serialized as JSON; property names are part of the format. */
 export interface Identity {
   readonly formatVersion: number
   readonly clusterName: string
   readonly hostId: string
-  /** The number of starts of this node, including the current one. */
+  /** Increases with every start of this node. */
   readonly incarnation: number
   /** Whether the latest start lacked --on-stale-data replace. Earlier releases do not record it. */
   readonly isWithoutReplace?: boolean
@@ -54,7 +53,7 @@ export async function openIdentity(
   disk: Disk,
   directory: string,
   clusterName: string,
-  random: Random,
+  { random, clock }: { readonly random: Random; readonly clock: Clock },
   onStaleData?: "replace" | "keep",
 ): Promise<Identity> {
   const saved = readStateFile(disk, `${directory}/${FILE}`) as Identity | null
@@ -74,12 +73,20 @@ export async function openIdentity(
     formatVersion: Math.max(saved?.formatVersion ?? 0, FIRST_FORMAT_VERSION),
     clusterName,
     hostId: saved?.hostId ?? random.uuid(),
-    incarnation: (saved?.incarnation ?? 0) + (onStaleData === "keep" ? FORGOTTEN_STARTS : 1),
+    incarnation: Math.max((saved?.incarnation ?? 0) + 1, onStaleData === "keep" ? incarnationAt(clock) : 0),
     isWithoutReplace: onStaleData !== "replace",
     followsStartWithoutReplace: saved?.isWithoutReplace === true,
   }
   await writeStateFile(disk, directory, FILE, identity)
   return identity
+}
+
+/**
+ * An old copy of a disk does not know the starts since it was taken, including those from the same copy. The time in
+ * seconds exceeds their incarnations, unless the clock was set back or the node has restarted more than once a second.
+ */
+function incarnationAt(clock: Clock): number {
+  return Math.min(Math.floor(clock.nowMicros() / 1e6) - CLOCK_ORIGIN_SECONDS, MAX_CLOCK_INCARNATION)
 }
 
 /**

@@ -73,14 +73,14 @@ export async function wireNode(
   const reserve = new DiskReserve(givenPorts.disk, initialConfig.dataDirectory)
   const disk = reservedDisk(givenPorts.disk, reserve, initialConfig.dataDirectory)
   const ports = { ...givenPorts, disk, jobs: reservedJobs(givenPorts.jobs, reserve) }
-  const { clock, random } = ports
+  const { clock } = ports
   const startedMicros = clock.nowMicros()
   await makeDurableDirectory(disk, initialConfig.dataDirectory)
   const lock = disk.lock(`${initialConfig.dataDirectory}/node.lock`)
   const clusterName = clusterNameFor(disk, initialConfig.dataDirectory, initialConfig.clusterName)
   refuseKnownDuplicate(disk, initialConfig)
   const given = await putSupersededAside(disk, { ...initialConfig, clusterName }, log)
-  const identity = await openIdentity(disk, given.dataDirectory, given.clusterName, random, given.onStaleData)
+  const identity = await openIdentity(disk, given.dataDirectory, given.clusterName, ports, given.onStaleData)
   const saved = await openMembership(disk, given.dataDirectory)
   const config = withRecordedPlacement(given, saved, log)
   const dialect = dialectNamed(config.dialect)

@@ -268,7 +268,8 @@ export class WsNetwork implements NodeNetwork {
         this.#handshake(0),
         {
           open: (other) => {
-            this.#recordHandshake(other)
+            // The process that answers is the current one, even if a restored disk has lowered its incarnation.
+            if (this.#recordHandshake(other)) this.#incarnations.set(other.self, other.incarnation)
             socket.send(frameOf(LANE.control, bytes))
           },
           message: (frame) => {
