@@ -52,6 +52,7 @@ export interface ImportResult {
 }
 
 export interface SSTableSummaryStats {
+  readonly path: string
   readonly bytes: number
   /** Microseconds between the oldest and the newest timestamp in it. */
   readonly spanMicros: number
@@ -157,7 +158,8 @@ export class StoreOperations implements FileDigests {
 
   /** Returns statistics for each of the table's live SSTables. */
   sstableStats(table: TableId): SSTableSummaryStats[] {
-    return this.#table(table).sstables.map(({ bytes, filter, statistics }) => ({
+    return this.#table(table).sstables.map(({ path, bytes, filter, statistics }) => ({
+      path,
       bytes,
       spanMicros: Number(BigInt(statistics.maxTimestamp) - BigInt(statistics.minTimestamp)),
       plainBytes: statistics.plainBytes,

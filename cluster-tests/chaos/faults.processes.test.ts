@@ -254,3 +254,13 @@ test("invalid arguments change nothing, and the help shows valid ones", async ()
   expect(await typed("list")).toMatchObject({ out: "no active faults\n" })
   expect((await typed("--help")).out).toContain("clock advance 1h")
 })
+
+test.each(["corrupt", "lose"])("%s names the file that nodetool verify then reports", async (verb) => {
+  await client(1).execute(`CREATE TABLE ks.${verb} (id int PRIMARY KEY)`)
+  await expect(fault(`${verb} node1 ks.${verb}`)).rejects.toThrow("has no intact data")
+  await client(1).execute(`INSERT INTO ks.${verb} (id) VALUES (1)`, [], { consistency: all })
+  const [file] = /\d+\/\d+\.sst/.exec(JSON.stringify(await typed(`${verb} node1 ks.${verb}`)))!
+  const verified = await belvedere("nodetool", "-h", FIRST_ADDRESS, "verify", "ks", verb)
+  expect(verified.code).not.toBe(0)
+  expect(JSON.stringify(verified)).toContain(file)
+})

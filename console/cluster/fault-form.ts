@@ -16,6 +16,8 @@ const EXAMPLES = [
   "clock node2 +3s",
   "disk-slow node2 100ms",
   "disk-error node2",
+  "corrupt node2 ks.t",
+  "lose node2 ks.t",
   "reply --table ks.t --error WriteTimeout --once",
 ]
 

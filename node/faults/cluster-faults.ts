@@ -4,7 +4,7 @@
 // A starting node gets them on its command line, and a paused node gets them when it resumes. A network partition
 // therefore survives restarts of the nodes on both sides.
 import { type LinkFault, NO_LINK_FAULT } from "../../runtime/real/link-faults.ts"
-import { type Fault, parseFault } from "./fault-parser.ts"
+import { type Fault, FaultWordsError, type FileFault, parseFault } from "./fault-parser.ts"
 import { NO_FAULTS, type NodeFaults } from "./node-faults.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 
@@ -23,6 +23,8 @@ export interface FaultyNode {
    * port.
    */
   applyFaults?(faults: NodeFaults): void
+  /** Defined for a node that this process runs or has spawned. Resolves with the path of the damaged file. */
+  damageFile?(fault: FileFault): Promise<string>
 }
 
 export interface ListedFault {
@@ -30,6 +32,8 @@ export interface ListedFault {
   /** The fault command as the user typed it. The name is part of the response of the control route GET /faults. */
   readonly words: string
   readonly fault: Fault
+  /** The path that a file fault has damaged. Such a fault does not enter the list. */
+  readonly file?: string
 }
 
 const TIMEOUT_MS = 5000
@@ -65,6 +69,7 @@ export class ClusterFaults {
       this.#nodes.map(({ name }) => name),
     )
     const listed: ListedFault = { number: ++this.#lastNumber, words: args.map(quoted).join(" "), fault }
+    if (fault.kind === "file") return { ...listed, file: await this.#enqueue(() => this.#damageFile(fault)) }
     if (fault.kind === "advance") this.#advancedMs += fault.ms
     this.#list = [...this.#list, listed]
     try {
@@ -147,7 +152,17 @@ export class ClusterFaults {
     }
   }
 
-  #enqueue(work: () => Promise<void>): Promise<void> {
+  async #damageFile(fault: FileFault): Promise<string> {
+    const node = this.#nodes.find(({ name }) => name === fault.node)
+    if (node?.damageFile === undefined)
+      throw new FaultWordsError("files can be damaged only in a local or simulated cluster")
+    if (node.isPaused) throw new FaultWordsError(`${node.name} is paused`)
+    return node.damageFile(fault).catch((cause: Error) => {
+      throw new FaultWordsError(cause.message, { cause })
+    })
+  }
+
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#sendQueue.then(work)
     this.#sendQueue = done.catch(() => undefined)
     return done

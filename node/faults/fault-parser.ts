@@ -19,7 +19,17 @@ import {
 /** The link between two nodes, or null for all links. */
 type Link = readonly [string, string] | null
 
+/** Damage to one SSTable of a table. Unlike the other faults, it happens once and cannot be healed. */
+export interface FileFault {
+  readonly kind: "file"
+  readonly damage: "corrupt" | "lose"
+  readonly node: string
+  readonly keyspace: string
+  readonly table: string
+}
+
 export type Fault =
+  | FileFault
   | { readonly kind: "partition"; readonly groups: readonly (readonly string[])[]; readonly isOneWay: boolean }
   | { readonly kind: "delay"; readonly link: Link; readonly delayMs: number; readonly jitterMs: number }
   | { readonly kind: "drop"; readonly link: Link; readonly fraction: number }
@@ -39,6 +49,8 @@ export const FAULT_USAGE: readonly (readonly [string, string])[] = [
   ["disk-full node2", "fail writes (--path TEXT: only to such files)"],
   ["disk-error node2", "fail writes, syncs and reads (--operation sync: only those)"],
   ["disk-slow node2 [100ms]", "delay syncs and reads"],
+  ["corrupt node2 ks.t", "flip a bit in one SSTable of the table; heal does not undo it"],
+  ["lose node2 ks.t", "delete one SSTable of the table; heal does not undo it"],
   [
     "reply --table ks.t --error WriteTimeout --once",
     "fail statements with an error; also --statement TEXT, --consistency LEVEL, --node node2, --delay 200ms",
@@ -104,7 +116,20 @@ const PARSERS: Readonly<Record<string, (cursor: FaultArgs) => Fault>> = {
   "disk-full": (cursor) => disk(cursor, ["write"], "ENOSPC", 0),
   "disk-error": (cursor) => disk(cursor, ["write", "sync", "read"], "EIO", 0),
   "disk-slow": (cursor) => disk(cursor, ["sync", "read"], null, DISK_SLOW_MS),
+  corrupt: (cursor) => file(cursor, "corrupt"),
+  lose: (cursor) => file(cursor, "lose"),
   reply,
+}
+
+function file(cursor: FaultArgs, damage: FileFault["damage"]): Fault {
+  return { kind: "file", damage, node: cursor.node(), ...parseTable(cursor.next("a table, as in ks.t")) }
+}
+
+function parseTable(word: string): { keyspace: string; table: string } {
+  const [, keyspace, table] = /^([^.]+)\.([^.]+)$/.exec(word) ?? []
+  if (keyspace === undefined || table === undefined)
+    throw new FaultWordsError(`a table is named with its keyspace, as in ks.t, not "${word}"`)
+  return { keyspace, table }
 }
 
 function reply(cursor: FaultArgs): Fault {
@@ -116,8 +141,7 @@ function reply(cursor: FaultArgs): Fault {
     "delay",
     "node",
   ].map((name) => cursor.option(name))
-  if (table !== undefined && !/^[^.]+\.[^.]+$/.test(table))
-    throw new FaultWordsError(`a table is named with its keyspace, as in ks.t, not "${table}"`)
+  if (table !== undefined) parseTable(table)
   if (level !== undefined && consistencyOf(level) === null)
     throw new FaultWordsError(`unknown consistency level ${level}`)
   const known = REPLY_ERRORS.find((name) => name.toLowerCase() === error?.toLowerCase())

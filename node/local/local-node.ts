@@ -15,6 +15,8 @@
 import { type ChildProcess, spawn } from "node:child_process"
 import { fileURLToPath } from "node:url"
 import { IS_WINDOWS } from "../../runtime/real/windows-files.ts"
+import type { FileFault } from "../faults/fault-parser.ts"
+import { type DamageResponse, requestDamage } from "./damage-requests.ts"
 
 export type LocalNodeState = "stopped" | "starting" | "running" | "stopping"
 
@@ -48,7 +50,7 @@ export interface LocalNodeSettings {
 }
 
 /** A message from the node process on its IPC channel. Serialized as JSON. */
-export type NodeIpcMessage = { readonly ready: true } | { readonly claim: number }
+export type NodeIpcMessage = { readonly ready: true } | { readonly claim: number } | DamageResponse
 /** The parent's response to a `claim` message. Serialized as JSON. */
 export interface ClaimResponse {
   readonly claim: number
@@ -173,6 +175,11 @@ export class LocalNode {
     this.#isPaused = false
   }
 
+  async damageFile(fault: FileFault): Promise<string> {
+    if (this.#run === null || this.#state !== "running") throw new Error(`${this.name} is not running`)
+    return requestDamage(this.#run.process, fault)
+  }
+
   /** Prevents further starts, and makes the process's exit count as requested. */
   retire(): void {
     this.#isRetired = true
@@ -207,6 +214,7 @@ export class LocalNode {
     })
     const ready = new Promise<void>((resolve, reject) => {
       child.on("message", (message: NodeIpcMessage) => {
+        if ("damageId" in message) return
         if ("claim" in message) {
           child.send(
             { claim: message.claim, isGranted: this.#settings.onClaim(message.claim) } satisfies ClaimResponse,

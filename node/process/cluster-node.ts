@@ -17,6 +17,7 @@ import { SupersededError } from "../members/self-replacement.ts"
 import { AuditLog } from "../security/audit-log.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import type { EncryptionSettings } from "../settings/encryption-settings.ts"
+import type { FileFault } from "../faults/fault-parser.ts"
 import { FaultSwitch } from "./fault-switch.ts"
 import type { Log } from "../support/log.ts"
 import { findKey, watchNode } from "../admin/node-watch.ts"
@@ -67,6 +68,16 @@ export class ClusterNode {
   /** Finishes the requests in flight and then shuts down. Safe to call twice. */
   stop(): Promise<void> {
     return (this.#stopping ??= this.#end())
+  }
+
+  /** Resolves with the path of the damaged file. */
+  async damageFile(fault: FileFault): Promise<string> {
+    if (this.#faults === null) throw new Error(`${fault.node} was not started for testing`)
+    const { damageFile } = await import("../faults/file-damage.ts")
+    if (this.#running === null) throw new Error(`${fault.node} is not running`)
+    const path = await damageFile(this.#running.parts, fault)
+    this.#log.info(`Fault: ${fault.damage} ${path}`)
+    return path
   }
 
   async #run(): Promise<void> {

@@ -3,6 +3,7 @@
 import { inspect } from "node:util"
 import type { NodeConfig } from "../settings/config.ts"
 import { ClusterNode } from "./cluster-node.ts"
+import { serveDamageRequests } from "../local/damage-requests.ts"
 import type { NodeIpcMessage, StopRequest } from "../local/local-node.ts"
 import { createLog } from "../support/log.ts"
 import { onStopSignal } from "./stop-signals.ts"
@@ -33,6 +34,7 @@ export async function runNodeProcess(given: NodeConfig): Promise<void> {
   try {
     const node = await ClusterNode.start(await resolvePeers(given, log), log)
     stopOnSignals(node)
+    serveDamageRequests((fault) => node.damageFile(fault))
     process.off("SIGTERM", endAtOnce).off("SIGINT", endAtOnce)
     process.send?.({ ready: true } satisfies NodeIpcMessage)
   } catch (error) {

@@ -2,6 +2,8 @@
 // node/process/fault-switch.ts.
 import type { NodeConfig } from "../../node/settings/config.ts"
 import type { FaultyNode } from "../../node/faults/cluster-faults.ts"
+import type { FileFault } from "../../node/faults/fault-parser.ts"
+import { type DamagedNode, damageFile } from "../../node/faults/file-damage.ts"
 import { NO_FAULTS, type NodeFaults } from "../../node/faults/node-faults.ts"
 import { ReplyFaults } from "../../node/faults/reply-faults.ts"
 import type { NodePorts } from "../../node/ports.ts"
@@ -20,6 +22,8 @@ export interface MachineWorld {
   claim(id: number): boolean
   /** Reports the total time that `clock advance` has skipped so far. */
   advanced(ms: number): void
+  /** Returns null if the node is not running. */
+  partsOf(name: string): DamagedNode | null
 }
 
 export class SimulatedMachine implements FaultyNode {
@@ -90,6 +94,13 @@ export class SimulatedMachine implements FaultyNode {
     this.#replies?.set(faults.replies)
     this.#world.advanced(faults.clock.advancedMs)
     for (const peer of this.#world.machines) if (peer !== this) this.#applyLinkFault(peer)
+  }
+
+  async damageFile(fault: FileFault): Promise<string> {
+    const parts = this.#world.partsOf(this.name)
+    if (parts === null) throw new Error(`${this.name} is not running`)
+    this.hadDiskFault = true
+    return damageFile(parts, fault)
   }
 
   /** Applies the fault of the outgoing link to a peer. The peer's machine handles the opposite direction. */

@@ -63,6 +63,7 @@ export class SimulatedTestbed implements Testbed {
       hub,
       machines: this.machines,
       claim: (id) => this.faults.claim(id),
+      partsOf: (name) => (this.isRunning(name) ? this.partsOf(name) : null),
       advanced: (ms) => {
         scheduler.jump((ms - this.#advancedMs) * 1000)
         this.#advancedMs = ms

@@ -1,4 +1,5 @@
 // What the control server does to faults: list, add and heal.
+import type { ListedFault } from "../../../node/faults/cluster-faults.ts"
 import { FaultWordsError } from "../../../node/faults/fault-parser.ts"
 import type { LocalCluster } from "../../../node/local/local-cluster.ts"
 import type { FaultReport } from "../cluster-watch.ts"
@@ -9,8 +10,12 @@ export async function changeFaults(cluster: LocalCluster, args: unknown): Promis
   if (!Array.isArray(args) || !args.every((arg) => typeof arg === "string"))
     throw new FaultWordsError("expected a list of arguments")
   if (args[0] === "heal") return heal(cluster, args.slice(1))
-  const { number, words: text } = await cluster.faults.add(args)
-  return `fault ${number}: ${text}`
+  return addedText(await cluster.faults.add(args))
+}
+
+export function addedText({ number, words, fault, file }: ListedFault): string {
+  if (fault.kind !== "file") return `fault ${number}: ${words}`
+  return `${fault.node}: ${fault.damage === "lose" ? "deleted" : "flipped a bit in"} ${file}`
 }
 
 export async function heal({ faults, nodes }: LocalCluster, args: readonly string[]): Promise<string> {

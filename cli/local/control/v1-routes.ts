@@ -2,6 +2,7 @@
 import type { ListedFault } from "../../../node/faults/cluster-faults.ts"
 import type { LocalNode } from "../../../node/local/local-node.ts"
 import { describeCluster, healCluster, resetCluster, snapshotCluster } from "./cluster-actions.ts"
+import { addedText } from "./fault-actions.ts"
 import { bootstrapNode, commandNode, findNode, reportNode } from "./node-actions.ts"
 import { ControlError, type Route, done } from "./route.ts"
 import { expectNoFields, faultArgs, healSelection, snapshotName, wholeNumber } from "./v1-input.ts"
@@ -47,7 +48,7 @@ export const V1_ROUTES: readonly Route[] = [
     path: "/v1/faults",
     async handle(context) {
       const fault = await context.cluster.faults.add(faultArgs(context.body))
-      done(context, `fault ${fault.number}: ${fault.words}`)
+      done(context, addedText(fault))
       return describeFault(fault)
     },
   },
