@@ -1,15 +1,19 @@
 // Applies the disk reserve (disk-reserve.ts) to everything that a node allocates through its disk and its worker jobs.
 import type { AppendFile, Disk, WriteFile } from "../../runtime/disk.ts"
 import type { Jobs } from "../../runtime/jobs.ts"
+import type { RealJobs } from "../../runtime/real/real-jobs.ts"
 import type { DiskReserve, Writer } from "./disk-reserve.ts"
 
 import type {} from "../../storage/jobs/flush.ts"
 
+type CountedJobs = Jobs & Partial<Pick<RealJobs, "stats">>
+
 /** Matches the small files at the top of the node's and the store's directories, and the descriptions of snapshots. */
 const METADATA_PATH = /^\/((data\/)?[^/]+|data\/snapshots\/.*)$/
 
-export function reservedJobs(jobs: Jobs, reserve: DiskReserve): Jobs {
+export function reservedJobs(jobs: CountedJobs, reserve: DiskReserve): CountedJobs {
   return {
+    ...(jobs.stats === undefined ? {} : { stats: jobs.stats.bind(jobs) }),
     run: (kind, spec, signal) =>
       reserve.attemptJob(kind === "flush" ? "flush" : "data", () => jobs.run(kind, spec, signal)),
     stop: () => jobs.stop(),
