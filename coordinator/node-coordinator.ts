@@ -55,7 +55,7 @@ import { ImportWrites } from "./writes/import-writes.ts"
 import { LocalWrites, isTruncatedOrDropped } from "./writes/local-writes.ts"
 import { WritePath } from "./writes/write-path.ts"
 import { redirectedHintLevel } from "./writes/moving-ranges.ts"
-import { isIncompleteHere } from "./reads/incomplete-views.ts"
+import { isSoundHere, unlessIncomplete } from "./reads/incomplete-reads.ts"
 import { runUntil } from "./requests/deadline.ts"
 import type { ConditionalUpdate } from "./paxos/attempt.ts"
 
@@ -129,12 +129,13 @@ export class NodeCoordinator implements Coordinator {
     this.#view = view
     const latency = new ReplicaLatency(deps.random.child("replica latency"))
     this.aggregateCache = new AggregateCache(deps)
-    const readLocally = (command: ReadCommand, sink: RowSink): MaybePromise<void> =>
+    const readLocally = unlessIncomplete(deps, (command, sink) =>
       command.aggregateLevel === undefined
         ? command.lookups === undefined
           ? deps.store.read(command, sink)
           : serveLookups(deps, command.lookups, sink)
-        : this.aggregateCache.read(command, command.aggregateLevel, sink)
+        : this.aggregateCache.read(command, command.aggregateLevel, sink),
+    )
     const exchanges = new Exchanges(deps, view, this.#requests, this.#speculations, latency, readLocally)
     this.#exchanges = exchanges
     this.#writes = new WritePath(deps, view, this.#requests, this.#local)
@@ -247,7 +248,13 @@ export class NodeCoordinator implements Coordinator {
   }
 
   isIncompleteHere(table: TableSchema): boolean {
-    return isIncompleteHere(this.#groupReads.deps, table)
+    return !isSoundHere(this.#groupReads.deps, table)
+  }
+
+  /** Whether a read could meet an incomplete replica. Until then, commands are not copied to accept one. */
+  get knowsOfDamage(): boolean {
+    const own = this.#groupReads.deps.store.damage?.tables.size ?? 0
+    return own + this.#metadata.current().damage.all.length > 0 || this.incompleteReads.hasMetLastResort
   }
 
   /** The time by which tombstones are purged, in seconds since 1970. It is not ahead of any peer's clock. */

@@ -10,6 +10,7 @@
 //   a read whose response exceeds the maximum message size         READ_SIZE
 //   a mutation created before its table was truncated or dropped   truncated; its updates of other tables are applied
 //   a write that began before its table's purge mark               tooLate
+//   a read or write of a marked range                              incomplete; the write is stored
 //
 // The sender then catches up with the metadata and decides whether to retry (writes/write-path.ts).
 //
@@ -29,7 +30,6 @@ import { ENVELOPE_SIZE, type Message, type MessageHandler, type MessageRouter, V
 import { READ_SIZE, pageBytesOfFlags } from "./reads/response-size.ts"
 import { BlockServer } from "./reads/block-server.ts"
 import { StreamingReadThrottle } from "./reads/streaming-read-throttle.ts"
-import { INCOMPLETE_FLAG, isIncompleteHere } from "./reads/incomplete-views.ts"
 import { writeNearest } from "./reads/nearest-response.ts"
 import { READ_FLAG, decodeReadCommand, decodeReadHead } from "./reads/read-command-codec.ts"
 import { ResponseWriter, digestResponse } from "./reads/read-response.ts"
@@ -156,11 +156,12 @@ export class Replica {
       VERB.blocks,
       afterCatchUp(deps, ({ epoch }) => epoch, deps.timeouts.writeMs, takeBulk, refuseBulk),
     )
-    handle(
-      VERB.read,
-      (message) => ((message.flags & READ_FLAG.bulk) === 0 ? slicer : this.#bulk).take(message),
-      VERB.readFailed,
-    )
+    for (const verb of [VERB.read, VERB.readIncomplete])
+      handle(
+        verb,
+        (message) => ((message.flags & READ_FLAG.bulk) === 0 ? slicer : this.#bulk).take(message),
+        VERB.readFailed,
+      )
   }
 
   stop(): void {
@@ -241,18 +242,18 @@ export class Replica {
       this.#refuse(requester, VERB.readFailed, error)
     }
     let command: ReadCommand
-    let wasIncomplete: boolean
     let reading: MaybePromise<void>
     try {
       this.#deps.waiting.admit(message)
       command = this.#command(requester, new ByteReader(message.bytes, message.at))
+      if (message.verb === VERB.readIncomplete) command = { ...command, ignoresMarks: true }
+      if ((flags & READ_FLAG.bulk) !== 0) command = { ...command, isBulk: true }
       const { nearestKeys, table } = command
-      wasIncomplete = isIncompleteHere(this.#deps, table)
       reading =
         nearestKeys === undefined
           ? this.#readLocally(command, writer)
           : writeNearest(this.#deps.store, table.id, nearestKeys, writer.out)
-      if (!isPromise(reading)) this.#respondToRead(requester, command, writer, flags, wasIncomplete)
+      if (!isPromise(reading)) this.#respondToRead(requester, command, writer, flags)
     } catch (error) {
       failed(error)
       return
@@ -262,7 +263,7 @@ export class Replica {
         message,
         reading,
         writer,
-        () => this.#respondToRead(requester, command, writer, flags, wasIncomplete),
+        () => this.#respondToRead(requester, command, writer, flags),
         failed,
       )
   }
@@ -319,13 +320,7 @@ export class Replica {
     return command
   }
 
-  #respondToRead(
-    requester: Requester,
-    command: ReadCommand,
-    writer: ResponseWriter,
-    flags: number,
-    wasIncomplete: boolean,
-  ): void {
+  #respondToRead(requester: Requester, command: ReadCommand, writer: ResponseWriter, flags: number): void {
     const { router, truncationBarrier, metadata } = this.#deps
     const { id } = command.table
     // Check after the read, because a TRUNCATE may have removed the rows while the read waited for the disk.
@@ -337,14 +332,7 @@ export class Replica {
     const isDigest = (flags & READ_FLAG.digest) !== 0
     if (!isDigest && ENVELOPE_SIZE + writer.out.length > MAX_MESSAGE_SIZE) throw TOO_LARGE
     endTrace(requester, "Enqueuing response")
-    // A file can be lost, or its repair can end, while the read waits for the disk.
-    const responseFlags = wasIncomplete || isIncompleteHere(this.#deps, command.table) ? INCOMPLETE_FLAG : 0
-    const out = router.begin(
-      isDigest ? VERB.readDigest : VERB.readData,
-      responseFlags,
-      requester.requestId,
-      requester.timeoutMs,
-    )
+    const out = router.begin(isDigest ? VERB.readDigest : VERB.readData, 0, requester.requestId, requester.timeoutMs)
     const response = writer.out.view()
     if (isDigest) out.bytes(digestResponse(response, command.table))
     else out.copy(response, 0, response.length)

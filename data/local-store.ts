@@ -6,6 +6,7 @@
 // defines these terms, and section 7 of docs/internals/views.md has the rules F2, F3 and F6.
 import type { Buffer, MaybePromise } from "../runtime/pure.ts"
 import type { ByteWriter } from "./bytes.ts"
+import type { DamageStore } from "./damage.ts"
 import type { DirectRead, DirectSink } from "./direct-read.ts"
 import type { FlatRow } from "./flat-row.ts"
 import type { MutationWriter } from "./mutation.ts"
@@ -283,8 +284,6 @@ export interface ScrubStore {
   replace(view: TableId, rows: readonly RowReplacement[]): Promise<number>
   /** Makes the next write to each large row send the whole entry to its views, not only the added cells. */
   deriveInFull(): void
-  /** Returns how many of the table's SSTables have been quarantined as unreadable since the node started. */
-  quarantinedFiles(table: TableId): number
   /**
    * Returns a counter that increases whenever the table is written to or loses data. It starts at 0 when the node
    * starts.
@@ -396,6 +395,11 @@ export interface LocalStore {
   setTables(tables: readonly TableSchema[], replaced?: readonly TableId[]): void
   /** Reports the table's changes until the returned function is called. The table need not exist yet. */
   readonly listen?: ((table: TableId, listener: TableListener) => () => void) | undefined
+  /**
+   * Absent if the store has no files. Reads and cursors of a marked range fail with IncompleteError, except those of a
+   * view, which the scrub must read in order to repair it.
+   */
+  readonly damage?: DamageStore | undefined
   /** Absent if the store does not support view scrubs. */
   readonly scrub?: ScrubStore | undefined
   /** Absent if the store does not support the cache of partial aggregates for aggregate views. */
@@ -450,11 +454,6 @@ export interface TableStats {
    * The compaction backlog: by how many the SSTables that overlap one token exceed what the strategy would leave there.
    */
   readonly sstablesBehind: number
-  /**
-   * The number of quarantined SSTables, which are unreadable and which reads skip (disk_failure_policy best_effort).
-   * Unset means none.
-   */
-  readonly quarantinedFiles?: number
   readonly diskBytes: number
 }
 

@@ -36,12 +36,14 @@ export type ReadOmissions =
   | { readonly kind: "hiddenEntries" }
   | { readonly kind: "collections"; readonly columns: readonly ColumnId[] }
 
-/** A statement's USING TIMEOUT and BYPASS CACHE. Every command that is derived from another must inherit them. */
+/** The settings of a whole statement. Every command that is derived from another must inherit them. */
 export interface ReadClauses {
   /** The time, on the coordinator's monotonic clock, that replaces the configured timeouts. It is not encoded. */
   readonly deadlineMs?: number | undefined
   /** If true, the data blocks that the read loads are not added to the block cache. */
   readonly bypassesCache?: boolean | undefined
+  /** If true, incomplete replicas are asked when too few others respond. It is not encoded. */
+  readonly acceptsIncomplete?: boolean | undefined
 }
 
 export interface ReadCommand extends ReadClauses {
@@ -104,6 +106,8 @@ export interface ReadCommand extends ReadClauses {
   readonly isBulk?: true
   /** Lets a local range read skip the SSTables whose timestamps are all below this one. It is not encoded. */
   readonly writtenFrom?: bigint | undefined
+  /** Lets a local read return what is left of a marked range (damage.ts). It is not encoded. */
+  readonly ignoresMarks?: true
   /** Marks the read of a Paxos round. A replica that is truncating the table rejects it. */
   readonly isSerial?: true
   /** Set by the coordinator's read path, from `RowSink.omissions`. */
@@ -118,7 +122,10 @@ export function hasReadClauses({ deadlineMs, bypassesCache }: ReadClauses): bool
 
 /** Returns the command with the clauses of `from`, or the same object if there are none. */
 export function withReadClauses(command: ReadCommand, from: ReadClauses): ReadCommand {
-  return hasReadClauses(from) ? { ...command, deadlineMs: from.deadlineMs, bypassesCache: from.bypassesCache } : command
+  const { deadlineMs, bypassesCache, acceptsIncomplete } = from
+  return hasReadClauses(from) || acceptsIncomplete === true
+    ? { ...command, deadlineMs, bypassesCache, acceptsIncomplete }
+    : command
 }
 
 /**

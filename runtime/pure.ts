@@ -21,6 +21,10 @@ export function isPromise<T>(value: MaybePromise<T>): value is Promise<T> {
   return value instanceof Promise
 }
 
+export function andThen<T, U>(value: MaybePromise<T>, continuation: (value: T) => MaybePromise<U>): MaybePromise<U> {
+  return isPromise(value) ? value.then(continuation) : continuation(value)
+}
+
 /**
  * A failed assertion. It always indicates a bug in the database, never bad input. bugs.ts describes how it is handled.
  */

@@ -148,6 +148,7 @@ function open({ disk, clock, jobs }: SimulatedProcess, commitlogSync: CommitLogS
       commitlogSync,
       commitlogSyncPeriodMs: 50,
       commitlogSyncGroupWindowMs: 5,
+      diskFailurePolicy: "stop_paranoid",
     },
     events: { obligation: () => undefined },
   })
@@ -304,7 +305,9 @@ test("a flipped bit is either reported with its file or harmless, and never yiel
     const simulation = await ended(FIRST_SEED)
     const disk = simulation.disk(1)
     const random = new SimulatedRandom(seed)
-    const paths = filesOf(disk).filter((path) => !path.endsWith(".json") && !path.endsWith("lock"))
+    const paths = filesOf(disk).filter(
+      (path) => !path.endsWith(".json") && disk.contents(path).length > 0 && !path.endsWith("lock"),
+    )
     const path = paths[random.below(paths.length)] as string
     disk.corrupt(path, random.below(disk.contents(path).length), 1 << random.below(8))
     counts[path.includes("commitlog") ? "log" : path.includes("tables") ? "tables" : "manifest"]++

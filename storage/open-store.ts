@@ -1,4 +1,5 @@
 // Opens a node's storage: locks the data directory, opens the SSTables in the manifest, and replays the commit log.
+import { maxOf } from "../data/arrays.ts"
 import type { Clock } from "../runtime/clock.ts"
 import { type Disk, DiskError, syncDirectory } from "../runtime/disk.ts"
 import type { Jobs } from "../runtime/jobs.ts"
@@ -11,15 +12,16 @@ import { replayCommitLog } from "./log/commit-log-replay.ts"
 import { type ScannedLog, scanCommitLog } from "./log/commit-log-scan.ts"
 import { CommitLog } from "./log/commit-log.ts"
 import { DataDirectory, sstablePath } from "./directory/data-directory.ts"
-import { CorruptFileError, UnknownTableError } from "./directory/errors.ts"
+import { DataDirectoryError, UnknownTableError } from "./directory/errors.ts"
+import { ExpectedSegments } from "./log/expected-segments.ts"
 import { BlockCache } from "./sstable/block-cache.ts"
-import { Manifest } from "./directory/manifest.ts"
+import { filesOf, Manifest } from "./directory/manifest.ts"
 import { MemorySpace } from "./memtable/memory-space.ts"
 import { TombstoneSpace } from "./merge/range-tombstone-cache.ts"
 import { applyMutation, checkTablesKnown } from "./apply/mutation-apply.ts"
 import { BlockingReadPolicy } from "./sstable/blocking-read-policy.ts"
+import { markLostLog, type Opening, openTables, saveMarks } from "./tables/open-tables.ts"
 import { DEFAULT_STORE_OPTIONS, type StoreOptions } from "./tables/store-options.ts"
-import { SSTable } from "./sstable/sstable.ts"
 import { Store } from "./store.ts"
 import { TableFiles, withoutTable } from "./tables/table-files.ts"
 import type { StoreState } from "./tables/store-state.ts"
@@ -49,7 +51,7 @@ export async function openStore(parts: StoreParts): Promise<Store> {
   const options: StoreOptions = { ...DEFAULT_STORE_OPTIONS, ...parts.options }
   const directory = await DataDirectory.open(disk, parts.directory, parts.hostId, parts.clusterName)
   try {
-    const manifest = Manifest.open(disk, directory.manifestPath)
+    const manifest = await openManifest(directory)
     const space = new MemorySpace(options.memtableSpaceBytes)
     const cache = new BlockCache(options.blockCacheBytes, clock)
     const readPolicy = new BlockingReadPolicy(clock, options.alwaysWaitForDisk)
@@ -61,35 +63,11 @@ export async function openStore(parts: StoreParts): Promise<Store> {
     removeOrphans(directory, manifest, (error) => events.failed?.(error))
     // The previous process may have been killed after creating a table's directory but before syncing its entry.
     await syncDirectory(disk, directory.tablesPath)
-    const quarantinesFiles = options.diskFailurePolicy === "best_effort" || options.diskFailurePolicy === "ignore"
-    openSSTables(
-      directory,
-      manifest,
-      tables,
-      cache,
-      readPolicy,
-      quarantinesFiles ? (error) => events.diskFailed?.(error) : null,
-    )
-    const ignoreDamage =
-      options.commitFailurePolicy === "ignore" ? (error: Error): void => events.logFailed?.(error) : null
-    const scanned = await scanCommitLog(disk, directory.commitLogPath, manifest.state.durableSegment, ignoreDamage)
-    const log = openCommitLog({ disk, clock, events, options, directory, manifest }, scanned, () => files.shortenLog())
-    const state = {
-      disk,
-      clock,
-      jobs,
-      createVectorGraph,
-      events,
-      options,
-      directory,
-      manifest,
-      log,
-      tables,
-      space,
-      tombstoneSpace,
-      cache,
-      readPolicy,
-    }
+    const opening = { disk, clock, events, options, directory, manifest, tables, cache, readPolicy }
+    openTables(opening)
+    const { scanned, expected } = await checkCommitLog(opening)
+    const log = openCommitLog(opening, scanned, expected, () => files)
+    const state = { ...opening, jobs, createVectorGraph, log, space, tombstoneSpace }
     const files: TableFiles = new TableFiles(state)
     const pendingHolds = new Map<number, SegmentHold>()
     await replayCommitLog(disk, scanned, {
@@ -112,7 +90,35 @@ export async function openStore(parts: StoreParts): Promise<Store> {
   }
 }
 
-/** Opens the log for appending after the scanned segments. `shortenLog` runs after each new segment. */
+/** The folder of expected segments is created after the manifest, and so proves that there must be one. */
+async function openManifest({ disk, manifestPath, expectedSegmentsPath }: DataDirectory): Promise<Manifest> {
+  const isNew = !disk.exists(manifestPath)
+  if (isNew && disk.exists(expectedSegmentsPath))
+    throw new DataDirectoryError("damaged", `${manifestPath} is missing: restore the file, or replace the node`)
+  const manifest = Manifest.open(disk, manifestPath)
+  if (isNew) await manifest.commit((state) => state)
+  disk.makeDirectory(expectedSegmentsPath)
+  return manifest
+}
+
+/** Scans the commit log, marks what it has lost, and saves all marks of this start. */
+async function checkCommitLog(opening: Opening): Promise<{ scanned: ScannedLog; expected: ExpectedSegments }> {
+  const { directory, manifest, options, events } = opening
+  const { disk, commitLogPath, expectedSegmentsPath } = directory
+  const ignore = options.commitFailurePolicy === "ignore" ? (error: Error): void => events.logFailed?.(error) : null
+  const { segments, nextSegment } = await scanCommitLog(disk, commitLogPath, manifest.state.durableSegment, ignore)
+  await syncDirectory(disk, expectedSegmentsPath)
+  const expected = new ExpectedSegments(disk, expectedSegmentsPath)
+  const missing = expected.all.filter((segment) => !segments.some(({ id }) => id === segment))
+  const lost = [...missing, ...segments.filter(({ isDamaged }) => isDamaged).map(({ id }) => id)]
+  if (lost.length > 0) markLostLog(opening, maxOf(lost))
+  await saveMarks(opening)
+  for (const segment of missing) expected.withdraw(segment, () => undefined)
+  for (const { id } of segments) expected.add(id)
+  return { scanned: { segments, nextSegment: Math.max(nextSegment, maxOf(missing, 0) + 1) }, expected }
+}
+
+/** Opens the log for appending after the scanned segments. */
 function openCommitLog(
   {
     disk,
@@ -123,7 +129,8 @@ function openCommitLog(
     manifest,
   }: Pick<StoreState, "disk" | "clock" | "events" | "options" | "directory" | "manifest">,
   scanned: ScannedLog,
-  shortenLog: () => void,
+  expected: ExpectedSegments,
+  files: () => TableFiles,
 ): CommitLog {
   // Never reuse the number of a segment that a power loss removed, because the manifest may still refer to it.
   const nextSegment = manifest.state.tables.reduce(
@@ -143,7 +150,9 @@ function openCommitLog(
       syncPeriodMs: options.commitlogSyncPeriodMs,
       groupWindowMs: options.commitlogSyncGroupWindowMs,
       ignoreFailures: options.commitFailurePolicy === "ignore",
-      onSegment: () => clock.atTurnEnd(() => shortenLog()),
+      onSegment: () => clock.atTurnEnd(() => files().shortenLog()),
+      onSynced: (segment) => expected.add(segment),
+      withdraw: (segment) => expected.withdraw(segment, () => files().recycle()),
       onFailure: (error) => events.logFailed?.(error),
     },
   )
@@ -169,11 +178,11 @@ async function forgetDropped(
  * tables. They are harmless, so a failed removal is only reported, and the next start retries it.
  */
 function removeOrphans(
-  { disk, tablesPath }: DataDirectory,
+  { disk, tablesPath, expectedSegmentsPath }: DataDirectory,
   manifest: Manifest,
   onFailure: (error: DiskError) => void,
 ): void {
-  const live = new Map(manifest.state.tables.map(({ id, sstables }) => [String(id), sstables]))
+  const live = new Map(manifest.state.tables.map((table) => [String(table.id), filesOf(table)]))
   const remove = (how: "remove" | "removeTree", path: string): void => {
     try {
       disk[how](path)
@@ -184,46 +193,14 @@ function removeOrphans(
   }
   for (const name of disk.list(tablesPath)) {
     const path = `${tablesPath}/${name}`
+    if (path === expectedSegmentsPath) continue
     const numbers = live.get(name)
     if (numbers === undefined) {
       remove("removeTree", path)
       continue
     }
-    const wanted = new Set(numbers.map(({ number }) => sstablePath(path, number)))
+    const wanted = new Set(numbers.map((number) => sstablePath(path, number)))
     for (const file of disk.list(path)) if (!wanted.has(`${path}/${file}`)) remove("remove", `${path}/${file}`)
-  }
-}
-
-/**
- * Opens the live SSTables and restores each table's state from the manifest. A file that cannot be opened is
- * quarantined and reported to `onQuarantined`. If that is null, the start fails instead.
- */
-function openSSTables(
-  directory: DataDirectory,
-  manifest: Manifest,
-  tables: ReadonlyMap<TableId, TableStore>,
-  cache: BlockCache,
-  readPolicy: BlockingReadPolicy,
-  onQuarantined: ((error: Error) => void) | null,
-): void {
-  for (const { id, replayFrom, withheld: deferred, sstables, purgedUpTo, late, baselines } of manifest.state.tables) {
-    const table = tables.get(id) as TableStore
-    table.replayFrom = replayFrom
-    table.deferred.restore(deferred ?? [])
-    table.baselines.restore(baselines ?? [])
-    table.late.restore(purgedUpTo, late)
-    for (const entry of sstables) table.manifestEntries.set(entry.number, entry)
-    for (const { number } of sstables) {
-      try {
-        table.sstables.push(
-          SSTable.open(directory.disk, number, sstablePath(directory.tablePath(id), number), cache, readPolicy),
-        )
-      } catch (error) {
-        if (onQuarantined === null || !(error instanceof CorruptFileError || error instanceof DiskError)) throw error
-        table.quarantinedFiles++
-        onQuarantined(error)
-      }
-    }
   }
 }
 

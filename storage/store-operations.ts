@@ -5,13 +5,13 @@
 // truncate the table first. Drawback: an import costs as much as writing the data again.
 import { kindOfError } from "../runtime/bugs.ts"
 import { type Buffer, type MaybePromise, assert } from "../runtime/pure.ts"
-import { pushAll } from "../data/arrays.ts"
 import type { BlockStreams } from "../data/block-stream.ts"
 import type { RunningCompaction } from "../data/local-store.ts"
 import type { RangeDigestSpec, FileDigests } from "../data/range-digest.ts"
 import type { BaselineStore } from "../data/repair-baseline.ts"
 import type { TableId } from "../data/schema.ts"
 import type { Token, TokenRange } from "../data/topology.ts"
+import { sstablePath } from "./directory/data-directory.ts"
 import type { CacheStats } from "./sstable/block-cache.ts"
 import { SSTABLE_VERSION } from "./sstable/sstable-format.ts"
 import type { CompactionOptions } from "./compaction/compaction-options.ts"
@@ -203,21 +203,52 @@ export class StoreOperations implements FileDigests {
     return this.#files.runningCompactions()
   }
 
-  /** Reads and checks every byte of the tables' current SSTables. */
+  /** Checks every byte of the tables' SSTables. It marks what is lost, and takes back quarantined files that are intact. */
   async verify(tables: readonly TableId[]): Promise<readonly VerifiedFile[]> {
     const signal = new AbortController().signal
     const files: VerifiedFile[] = []
     for (const id of tables) {
       const table = this.#table(id)
+      if (table.damage.isMarked) await this.#files.damage.recheck(id)
+      const quarantined = this.#quarantined(table).map(({ path }) => path)
       // Pin the files. A compaction could otherwise remove one, which would be reported as corruption.
-      pushAll(
-        files,
-        await this.#files.withFiles(table, (paths) =>
-          this.#state.jobs.run("verify", { table: table.schema.descriptor, paths }, signal),
+      const verified = await this.#files.withFiles(table, (live) =>
+        this.#state.jobs.run(
+          "verify",
+          { table: table.schema.descriptor, paths: [...new Set([...live, ...quarantined])] },
+          signal,
         ),
       )
+      for (const { loss, ...file } of verified) {
+        files.push(file)
+        if (loss !== undefined) await this.#files.damage.examine(file.path)
+      }
     }
     return files
+  }
+
+  /** Keeps the table's quarantined files in a snapshot of their own, since a snapshot with them cannot be imported. */
+  async snapshotQuarantined(name: string, { id, createStatement }: SnapshotTable): Promise<void> {
+    const { disk, clock } = this.#state
+    const table = this.#table(id)
+    const sstables = this.#quarantined(table)
+      .filter(({ path }) => disk.exists(path))
+      .map((sstable) => {
+        const file = disk.readFile(sstable.path)
+        const bytes = file.size
+        file.close()
+        return { ...sstable, bytes }
+      })
+    if (sstables.length > 0)
+      await this.#snapshots.take(
+        name,
+        [{ table: table.schema.descriptor, sstables, createStatement }],
+        clock.nowMicros(),
+      )
+  }
+
+  #quarantined({ id, damage }: TableStore): { number: number; path: string }[] {
+    return damage.files.map((number) => ({ number, path: sstablePath(this.#state.directory.tablePath(id), number) }))
   }
 
   /**
@@ -229,6 +260,9 @@ export class StoreOperations implements FileDigests {
     tables: readonly SnapshotTable[],
     options: { readonly isFlushed: boolean },
   ): Promise<void> {
+    // An open file can be read after it was deleted, but not linked.
+    for (const { path } of tables.flatMap(({ id }) => this.#table(id).sstables))
+      if (!this.#state.disk.exists(path)) await this.#files.damage.examine(path)
     if (options.isFlushed) {
       const untilMs = this.#state.clock.monotonicMs() + SNAPSHOT_WAIT_MS
       // Start the flush in a turn of the event loop in which no table has a deferred deletion. Otherwise the snapshot

@@ -10,6 +10,7 @@
 //
 // An entry is a stored view row, and an obligation is a pending view update, which the outbox delivers to other nodes.
 // See docs/reference/glossary.md.
+import { IncompleteError } from "../data/damage.ts"
 import { escalateIfBug } from "../runtime/bugs.ts"
 import { turnEnd } from "../runtime/clock.ts"
 import { Buffer, type MaybePromise } from "../runtime/pure.ts"
@@ -51,12 +52,12 @@ import type { MemorySpace } from "./memtable/memory-space.ts"
 import { ScrubbedRows } from "./apply/scrubbed-rows.ts"
 import { applyMutation, checkMutation } from "./apply/mutation-apply.ts"
 import { EVERY_ROW } from "./merge/partition-merge.ts"
-import { ReadFailures } from "./tables/read-failures.ts"
 import { ReadCaches } from "./read/read-caches.ts"
 import { ReadRun } from "./read/read-run.ts"
 import { type Read, StoreCursor } from "./read/store-cursor.ts"
 import { TermReader, isTermSearch } from "./read/term-reader.ts"
 import { StoreOperations } from "./store-operations.ts"
+import type { StoreDamage } from "./tables/store-damage.ts"
 import type { StoreState } from "./tables/store-state.ts"
 import type { TableFiles } from "./tables/table-files.ts"
 import { TableListeners } from "./tables/table-listeners.ts"
@@ -83,7 +84,7 @@ export class Store implements LocalStore {
   readonly #termReader: TermReader
   /** Holds on replayed commit log segments whose obligations the outbox has not taken over yet. */
   readonly #replayHolds: SegmentHold[]
-  readonly #failures: ReadFailures
+  readonly damage: StoreDamage
   /** Includes the listeners of tables that this node has not created yet. */
   readonly #listeners = new Map<TableId, TableListeners>()
   #isClosed = false
@@ -101,14 +102,12 @@ export class Store implements LocalStore {
     this.#space = state.space
     this.#files = files
     this.#replayHolds = replayHolds
-    this.#failures = new ReadFailures(state)
+    this.damage = files.damage
     this.#nearestReader = new NearestReader(state)
     this.#termReader = new TermReader(state, (command, sink) => this.read(command, sink))
-    this.#writes = new DerivedWrites(state, files, this.#failures)
+    this.#writes = new DerivedWrites(state, files, this.damage)
     this.operations = new StoreOperations(state, files)
-    this.entries = new ObservedEntries(state, this.#failures, (view) =>
-      this.#table(view, "a read of partial aggregates"),
-    )
+    this.entries = new ObservedEntries(state, this.damage, (view) => this.#table(view, "a read of partial aggregates"))
     this.scrub = new ScrubbedRows(state, files, (mutation) => this.apply(mutation, "view", null), this.#writes.contexts)
   }
 
@@ -232,6 +231,7 @@ export class Store implements LocalStore {
   read(command: ReadCommand, sink: RowSink): MaybePromise<void> {
     const { id } = command.table
     const table = this.#table(id, "a read")
+    this.#checkMarks(command)
     const { target } = command
     if (target.kind === "range" && isTermSearch(command, target.range))
       return this.#termReader.read(table, command, target.range, sink)
@@ -253,16 +253,17 @@ export class Store implements LocalStore {
 
   readDirect(read: DirectRead, sink: DirectSink): boolean {
     const table = this.#table(read.table.id, "a read")
-    if (table.sstables.length > 0 && this.#state.readPolicy.shouldReadAsync()) return false
+    if (table.damage.isMarked || (table.sstables.length > 0 && this.#state.readPolicy.shouldReadAsync())) return false
     try {
       return this.#directReader.read(table, read, sink)
     } catch (error) {
-      throw this.#failures.report(error)
+      throw this.damage.report(error)
     }
   }
 
   nearest(id: TableId, nearest: Nearest): Promise<NearestRows | null> {
     const table = this.#table(id, "a search")
+    if (table.damage.isMarked) return Promise.resolve(null)
     const everything: ReadCommand = {
       table: table.schema,
       nowSeconds: 0,
@@ -400,7 +401,7 @@ export class Store implements LocalStore {
 
   #loaded(waiting: Promise<void>): Promise<void> {
     return waiting.catch((error: unknown) => {
-      throw this.#failures.report(error)
+      throw this.damage.report(error)
     })
   }
 
@@ -440,11 +441,17 @@ export class Store implements LocalStore {
   #runChunk(run: ReadRun, command: ReadCommand): boolean {
     const table = this.#table(command.table.id, "a read")
     if (this.#areFilesClosed && table.sstables.length > 0) throw new StoreClosedError("the store is closed")
+    this.#checkMarks(command)
     try {
       return command.bypassesCache === true ? this.#state.cache.bypassing(run.run.bind(run, table)) : run.run(table)
     } catch (error) {
-      throw this.#failures.report(error)
+      throw this.damage.report(error)
     }
+  }
+
+  #checkMarks(command: ReadCommand): void {
+    if (this.damage.affects(command) && command.ignoresMarks !== true && command.table.kind !== "view")
+      throw new IncompleteError(command.table)
   }
 
   #table(id: TableId, where: string): TableStore {

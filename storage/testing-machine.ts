@@ -11,6 +11,8 @@ import { openStore } from "./open-store.ts"
 import type { StoreOptions } from "./tables/store-options.ts"
 import type { Store } from "./store.ts"
 import { TextSink, commandOf, testTable } from "./testing.ts"
+import { run as verify } from "./jobs/verify.ts"
+import type { ReadCommand } from "../data/read-command.ts"
 
 export const TABLE = testTable()
 export const LOG = "data/commitlog"
@@ -21,7 +23,7 @@ export class Machine {
   #hanging: Promise<void> = Promise.resolve()
 
   constructor(seed = 1) {
-    this.simulation = createSimulation(seed, { bodies: { flush, ingest, compact } })
+    this.simulation = createSimulation(seed, { bodies: { flush, ingest, compact, verify } })
   }
 
   get disk(): SimulatedDisk {
@@ -113,8 +115,8 @@ export function chunkStarts(bytes: Buffer, segment: number): number[] {
 }
 
 /** Counts the rows of the test table. */
-export async function rowCount(store: Store): Promise<number> {
+export async function rowCount(store: Store, more: Partial<ReadCommand> = {}): Promise<number> {
   const sink = new TextSink()
-  await store.read(commandOf({ table: TABLE }), sink)
+  await store.read({ ...commandOf({ table: TABLE }), ...more }, sink)
   return sink.lines.filter((line) => line.includes("=")).length
 }

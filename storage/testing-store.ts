@@ -16,6 +16,7 @@ import { openStore } from "./open-store.ts"
 import type { StoreOptions } from "./tables/store-options.ts"
 import type { Store } from "./store.ts"
 import { COLUMN, TextSink, clusteringOf, commandOf, rowText, testTable } from "./testing.ts"
+import { run as verify } from "./jobs/verify.ts"
 
 /** The test table with other options. */
 export function tableWith(
@@ -50,7 +51,7 @@ export class StoreRig {
       options = {},
     }: { seed?: number; events?: Partial<StoreEvents>; options?: Partial<StoreOptions> } = {},
   ) {
-    this.simulation = createSimulation(seed, { bodies: { flush, ingest, compact, digest } })
+    this.simulation = createSimulation(seed, { bodies: { flush, ingest, compact, digest, verify } })
     this.process = this.simulation.start(1)
     this.tables = tables
     this.#events = events

@@ -16,6 +16,7 @@ import { type Parameters, type Target, askNode } from "../../node/admin/admin-cl
 import { gapsOf, mergeAdjacentRanges } from "../../node/admin/backup-gaps.ts"
 import { type BackupManifest, type NodeBackup, type NodeFiles, formatOf } from "../../node/admin/backup-manifest.ts"
 import type { BackupRing, RingMember } from "../../node/admin/backup-ring.ts"
+import { withoutReplicas } from "./damaged-replicas.ts"
 import type { ReachableNodes } from "./reachable-nodes.ts"
 
 const CLEANUP_TIMEOUT_MS = 60_000
@@ -32,7 +33,7 @@ export interface ClusterSnapshot {
 /** Takes a snapshot called `name` on every node. After a failure, the caller must call `clearSnapshot` too. */
 export async function snapshotCluster({ targets, isPartial }: ReachableNodes, name: string): Promise<ClusterSnapshot> {
   const partial: Parameters = isPartial ? [["partial", ""]] : []
-  const tag: Parameters = [["tag", name], ...partial]
+  const tag: Parameters = [["tag", name], ["bypass", ""], ...partial]
   const everywhere = (verb: string) => allAfterSettling(targets.map((target) => askNode(target, verb, tag)))
   await everywhere("flush")
   const heldAtMs = Date.now()
@@ -58,7 +59,8 @@ export async function snapshotCluster({ targets, isPartial }: ReachableNodes, na
   const format = formatOf(schema, gaps !== null)
   const manifest = { format, takenAt: new Date(heldAtMs).toISOString(), schema, roles, nodes }
   const clusterId = parts.every((part) => part.clusterId !== undefined) ? (parts[0].clusterId as string) : null
-  return { manifest: gaps === null ? manifest : { ...manifest, gaps }, heldMs, clusterId }
+  const damaged = parts.flatMap((part) => part.damaged ?? [])
+  return { manifest: withoutReplicas(gaps === null ? manifest : { ...manifest, gaps }, damaged), heldMs, clusterId }
 }
 
 /** Resumes the clients if they are still paused, and removes the snapshot from the nodes that respond. */

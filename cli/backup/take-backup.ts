@@ -75,7 +75,8 @@ async function fetchFile(target: Target, name: Parameters, bytes: number, path: 
         (await askNode(target, "backupread", [...name, ["at", String(at)]]))["base64"] as string,
         "base64",
       )
-      if (piece.length === 0) throw new Error(`${path}: the node's file ends after ${at} of ${bytes} bytes`)
+      // The file is truncated, which its verification then reports.
+      if (piece.length === 0) break
       await file.appendFile(piece)
       at += piece.length
     }

@@ -1,4 +1,5 @@
 // The nodetool commands that list and change cluster membership: status, decommission, removenode, move and join.
+import type { IncompleteReplica } from "../../coordinator/damage/damage-report.ts"
 import type { HeldBytes } from "../../coordinator/purging/held-tombstones.ts"
 import type { Command } from "commander"
 import { abortedText, addAbortCommands } from "./abort-commands.ts"
@@ -46,6 +47,7 @@ interface MoveProgress {
 interface Status {
   readonly members: readonly ListedMember[]
   readonly heldTombstones?: readonly HeldBytes[]
+  readonly incomplete?: readonly IncompleteReplica[]
   readonly warnings?: readonly string[]
 }
 
@@ -69,7 +71,8 @@ export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
       options: [["-r, --resolve-ip", "accepted for compatibility; addresses are always printed"]],
       parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
     },
-    ({ members, heldTombstones, warnings }) => statusText(members, heldTombstones, warnings),
+    ({ members, heldTombstones, warnings = [], incomplete = [] }) =>
+      statusText(members, heldTombstones, [...incomplete.map(({ message }) => message), ...warnings]),
   )
   tool
     .command("decommission")

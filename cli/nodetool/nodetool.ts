@@ -10,6 +10,7 @@ import { addMemberCommands } from "./member-commands.ts"
 import { addNodeCommands } from "./node-commands.ts"
 import { addOwnershipCommands } from "./ownership-commands.ts"
 import { addRecoveryCommand } from "./recovery-command.ts"
+import { addRefillCommand } from "./refill-command.ts"
 import { addRepairCommand } from "./repair-command.ts"
 import { type Format, formatted } from "./report.ts"
 import { addSnapshotCommands } from "./snapshot-commands.ts"
@@ -84,6 +85,7 @@ function nodetoolCommand(): Command {
   addOwnershipCommands(tool, ask)
   addControlCommands(tool, ask)
   addRecoveryCommand(tool, ask)
+  addRefillCommand(tool, ask)
   // Add --format to the commands that do not come from `addReport`. They may send several requests, so they print the
   // node's last response.
   for (const command of tool.commands.filter(({ options }) => !options.some(({ long }) => long === "--format"))) {

@@ -16,6 +16,7 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { securedNode } from "../simulated/secured-node.ts"
+import { WHOLE_RING } from "../../data/range-set.ts"
 
 const T = "keyspace=ks&table=t"
 
@@ -172,12 +173,20 @@ test("a backup pauses existing and new connections for a limited time, and needs
   await expect(begin(cluster, "backuprelease?tag=a")).rejects.toThrow("Clients are not held for longer")
 })
 
-test("a backup is rejected if it would lack the rows of a quarantined SSTable", async () => {
+test("a backup leaves out an incomplete table, and an older command gets an error", async () => {
   const { cluster, prepareWith } = await securedNode({ adminToken: "a token" })
   await prepareWith("CREATE TABLE ks.t (k int PRIMARY KEY)")
-  vi.spyOn(cluster.node(1).parts.store, "scrub", "get").mockReturnValue({ quarantinedFiles: () => 1 } as never)
+  vi.spyOn(cluster.node(1).parts.log, "warn").mockReturnValue()
+  cluster.node(1).store.damage!.mark(cluster.table("ks", "t").id, "file", WHOLE_RING)
   await cluster.wait(begin(cluster, "backuphold?tag=a"))
-  await expect(begin(cluster, "backupsnapshot?tag=a")).rejects.toThrow("ks.t has SSTables that cannot be read")
+  await expect(cluster.wait(begin(cluster, "backupsnapshot?tag=a"))).rejects.toThrow(
+    "ks.t has SSTables that cannot be read",
+  )
+  await cluster.wait(cluster.node(1).store.operations!.clearSnapshots("a", () => true))
+  expect(await cluster.wait(begin(cluster, "backupsnapshot?tag=a&bypass"))).toMatchObject({
+    tables: [],
+    damaged: [{ table: "t" }],
+  })
 })
 
 test("a restore brings the roles back", async () => {

@@ -5,6 +5,7 @@ import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.t
 import { fillDisk, startOperated } from "../simulated/disk-copies.ts"
 import { operate, run } from "../simulated/members.ts"
 import { transfer } from "../transactions/bank.ts"
+import { BEST_EFFORT } from "./damaged-cluster.ts"
 
 const { all, one } = CONSISTENCY
 
@@ -46,7 +47,7 @@ test("a quorum read repairs a spare replica in place of a full one, and fails wi
 test.for(["SizeTiered", "Leveled", "TimeWindow", "Unified"])(
   "%s compaction continues beside a corrupt file, and keeps its rows deleted",
   async (strategy) => {
-    const { cluster } = await startOperated({ nodes: 1 })
+    const { cluster } = await startOperated({ nodes: 1, configure: () => BEST_EFFORT })
     await run(
       cluster,
       1,
@@ -67,6 +68,7 @@ test.for(["SizeTiered", "Leveled", "TimeWindow", "Unified"])(
     expect(disk.list(folder).length).toBeLessThanOrEqual(8)
     // The same flip repairs the file.
     disk.corrupt(corrupt, 30)
+    await operate(cluster, 1, "verify")
     expect(await run(cluster, 1, "SELECT k, v FROM ks.t", one)).toEqual(["1 2", "2 2", "3 1"])
   },
 )

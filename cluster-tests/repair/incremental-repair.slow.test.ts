@@ -16,6 +16,7 @@ import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.t
 import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, run } from "../simulated/members.ts"
+import { refill } from "../recovery/damaged-cluster.ts"
 
 const ROWS = 200
 const FIRST_KEY = Buffer.alloc(4)
@@ -59,6 +60,14 @@ async function repair(cluster: SimulatedCluster, isFull = false): Promise<{ hash
   const first = await cluster.contents(1, table)
   for (const node of [2, 3]) expect((await cluster.contents(node, table)).equals(first), `node ${node}`).toBe(true)
   return { hashed: scans.mock.calls.flatMap((call) => call[2]).reduce((sum, { rows }) => sum + rows, 0), mutations }
+}
+
+/** Node 3 is damaged. After its refill, a repair finds the replicas equal, without relying on the old baseline. */
+async function expectRefillFirst(cluster: SimulatedCluster): Promise<void> {
+  await expect(repair(cluster)).rejects.toThrow("run nodetool refill")
+  await refill(cluster, 3)
+  const { hashed, mutations } = await repair(cluster)
+  expect([hashed > ROWS, mutations]).toEqual([true, 0])
 }
 
 async function restart(cluster: SimulatedCluster, node: number, meanwhile = async () => {}): Promise<void> {
@@ -160,7 +169,7 @@ test.each(["lost", "corrupt"])("the rows of a %s SSTable are restored", async (d
     if (damage === "lost") disk.remove(path!)
     else disk.corrupt(path!, disk.contents(path!).length - 1)
   })
-  expect((await repair(cluster)).mutations).toBeGreaterThan(ROWS / 2)
+  await expectRefillFirst(cluster)
 })
 
 test("a replica whose baseline is from an earlier repair is compared in full", async () => {
@@ -223,7 +232,8 @@ test.each(["quarantined", "removed"])("old rows that are %s after the baseline o
     else cluster.simulation.disk(3).corrupt(operations.sstablesWith(id, tokenOf(FIRST_KEY))[0]!, 40)
     return baseline
   })
-  expect((await repair(cluster)).mutations).toBeGreaterThan(ROWS / 2)
+  if (loss === "quarantined") await expectRefillFirst(cluster)
+  else expect((await repair(cluster)).mutations).toBeGreaterThan(ROWS / 2)
 })
 
 test("a failed scan is retried in full", async () => {

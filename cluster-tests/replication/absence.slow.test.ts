@@ -6,6 +6,7 @@ import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "../../node/setti
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, createTables, operate, rowsOf, run, startMembers } from "../simulated/members.ts"
 import { pass } from "../simulated/purging.ts"
+import { DiskError } from "../../runtime/disk.ts"
 
 const SEGMENT_BYTES = 16 << 10
 
@@ -144,16 +145,23 @@ test("an incremental repair reads only ranges that were written since the last o
   expect(Math.max(...counts)).toBe(1)
 })
 
-test("an incremental repair restores the rows that a replica lost with an unreadable SSTable", async () => {
+test("under best_effort, a file is skipped for as long as its I/O errors last", async () => {
   const storage = { ...DEFAULT_STORAGE_SETTINGS, diskFailurePolicy: "best_effort" } as const
   const configure = () => ({ tokensPerNode: 2, storage })
   const cluster = await startMembers({ seed: 2, nodes: 2, factor: 2, rows: 6, configure, onError: () => undefined })
   const table = cluster.table("ks", "t")
   await repair(cluster)
   await operate(cluster, 2, "flush", { keyspace: "ks" })
-  cluster.simulation.disk(2).failNext("read", "EIO", `tables/${table.id}/`)
+  const disk = cluster.simulation.disk(2)
+  disk.onOperation = ({ kind, path }) => {
+    if (kind === "read" && path.includes(`tables/${table.id}/`)) throw new DiskError("EIO", path, kind)
+  }
   await rowsOf(cluster, 2, "t", CONSISTENCY.one).catch(() => undefined)
-  expect(await cluster.contents(2, table)).toHaveLength(0)
+  await cluster.sleep(3000)
+  await expect(cluster.contents(2, table)).rejects.toThrow("incomplete")
+  expect(await rowsOf(cluster, 2, "t", CONSISTENCY.one)).toHaveLength(6)
+  disk.onOperation = null
+  await cluster.sleep(40_000)
   await repair(cluster)
   expect(await cluster.contents(2, table)).toEqual(await cluster.contents(1, table))
 })

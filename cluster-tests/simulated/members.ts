@@ -7,8 +7,9 @@ import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as digest } from "../../storage/read/digest-job.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { run as ingest } from "../../storage/jobs/ingest.ts"
+import { run as verify } from "../../storage/jobs/verify.ts"
 
-export const JOBS = { bodies: { flush, ingest, compact, digest } }
+export const JOBS = { bodies: { flush, ingest, compact, digest, verify } }
 
 /** Runs a statement whose result columns are ints, and returns its rows as sorted lines. */
 export async function run(

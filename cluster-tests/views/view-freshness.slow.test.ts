@@ -7,6 +7,7 @@ import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.t
 import { operate } from "../simulated/members.ts"
 import { pass } from "../simulated/purging.ts"
 import { ViewSession } from "../simulated/view-session.ts"
+import { newestFile } from "../recovery/damaged-cluster.ts"
 
 const ONE = { consistency: CONSISTENCY.one }
 const WAIT = "WAIT FOR VIEW k.v USING TIMEOUT 10s"
@@ -119,8 +120,8 @@ test.each(["immediate", "on_demand"])("the rows in an unreadable SSTable of an %
   await session.createView(`WITH refresh = '${mode}'`)
   await session.run("REFRESH MATERIALIZED VIEW k.v")
   await operate(cluster, 2, "flush", { keyspace: "k" })
-  cluster.simulation.disk(2).failNext("read", "EIO", `tables/${cluster.table("k", "v").id}/`)
-  await session.shown("v", ONE, 2).catch(() => undefined)
+  cluster.simulation.disk(2).corrupt(newestFile(cluster, 2, cluster.table("k", "v").id), 30)
+  await operate(cluster, 2, "verify")
   expect(await session.status()).toMatchObject(UNKNOWN)
   await session.run(mode === "immediate" ? WAIT : "REFRESH MATERIALIZED VIEW k.v")
   expect(await cluster.contents(2, cluster.table("k", "v"))).toEqual(await cluster.contents(1, cluster.table("k", "v")))

@@ -147,6 +147,8 @@ test("a key that only a replica with a lost base table had sent is retracted by 
   cluster.kill(1)
   const disk = cluster.simulation.disk(1)
   for (const segment of disk.list("node1/data/commitlog")) disk.remove(`node1/data/commitlog/${segment}`)
+  // The rule must also hold if the loss goes unnoticed.
+  disk.removeTree("node1/data/tables/segments")
   await cluster.restart(1)
   expect([cluster.node(1).views.pending, shownBy(cluster, 1)]).toEqual([0, ["one/p/q | b=b"]])
   cluster.heal()

@@ -50,6 +50,7 @@ function makeRow({ name, address, nativePort, admin }: WatchedNode, context: Pan
   })
   remove.classList.add("remove")
   const summary = make("span", { class: "note summary" })
+  const damage = make("p", { class: "note error damage", role: "status" })
   const bar = make("i")
   const ownership = make("span", { class: "note" })
   const element = make(
@@ -58,6 +59,7 @@ function makeRow({ name, address, nativePort, admin }: WatchedNode, context: Pan
     make("div", { class: "identity" }, make("b", {}, name), make("code", {}, `${address}:${nativePort}`), summary),
     make("div", { class: "ownership" }, ownership, make("span", { class: "bar" }, bar)),
     make("div", { class: "buttons" }, power, pause, ...faults, remove),
+    damage,
   )
   return {
     element,
@@ -68,6 +70,8 @@ function makeRow({ name, address, nativePort, admin }: WatchedNode, context: Pan
       bar.style.width = `${percent}%`
       setText(ownership, `${ranges.length} ranges · ${percent.toFixed(1)}%`)
       setText(summary, summaryOf(node, watch))
+      const [first = "", ...others] = node.figures?.incomplete ?? []
+      setText(damage, others.length === 0 ? first : `${first}. nodetool status lists ${others.length} more`)
       setAttributes(element, { "data-state": state })
       setAttributes(summary, { title: summary.textContent })
       setText(power, state === "stopped" ? "Start" : "Kill")

@@ -1,6 +1,7 @@
 // The response to GET /watch (cli/local/cluster-watch.ts), and values derived from it.
 
 export interface NodeStats {
+  readonly incomplete: readonly string[]
   /** The number of client requests since the node started. */
   readonly requests: number
   /** The number of messages sent to each other node. */

@@ -5,6 +5,7 @@ import type { MaybePromise } from "../../runtime/pure.ts"
 import type { RolesDescriptor, RolesPatch } from "../../data/roles.ts"
 import type { Epoch, Schema, SchemaDescriptor } from "../../data/schema.ts"
 import type { NodeDescriptor, Placement } from "../../data/topology.ts"
+import type { ClusterDamage, DamageChange } from "./cluster-damage.ts"
 import type { Move, MoveChange } from "./move.ts"
 import type { Replication, ReplicationOptions } from "./replication.ts"
 import type { SchemaPatch } from "./schema-patch.ts"
@@ -31,6 +32,7 @@ export type Change =
   | { readonly kind: "batch"; readonly changes: readonly Change[] }
   | { readonly kind: "remove"; readonly node: number }
   | MoveChange
+  | DamageChange
   /** Truncates a table and its views: all data written at an earlier epoch is discarded. */
   | { readonly kind: "truncate"; readonly table: number }
   /** Changes roles. Rejected with StaleSchemaError if `Snapshot.rolesEpoch` is no longer `expected`. */
@@ -73,6 +75,9 @@ export interface Snapshot {
   readonly viewJobs: ViewJobsState
   /** Epoch of the last change of token ownership anywhere in the cluster. */
   readonly ringEpoch: Epoch
+  /** Like `ringEpoch`, but the fence of a refill does not count, since it changes no owner. */
+  readonly unfencedRingEpoch: Epoch
+  readonly damage: ClusterDamage
   /**
    * The replicas of a token. Never throws; an unknown keyspace has no replicas. Costs one binary search and no
    * allocation.

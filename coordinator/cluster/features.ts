@@ -25,10 +25,12 @@ export const FEATURE_LEVEL = {
   largeClusters: 7,
   /** Tables with `transactional_mode`, and synced writes. */
   transactions: 8,
+  /** Reports of incomplete replicas, refills, and the checks that every change of owners passes. */
+  damage: 9,
 } as const
 
 /** The level of this release. */
-export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.transactions
+export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.damage
 
 /** The error message for rejecting the operation `what` because the given member runs an older release. */
 export function outdatedMessage({ listenAddress, listenPort }: NodeDescriptor, what: string): string {

@@ -231,7 +231,7 @@ function next(state: Ownership, move: Move, since: Epoch, dropped: DroppedReplic
   if (move.step === "clean") return { move: null }
   const cause = move.kind === "replication" ? {} : { lastCopiesSince: since }
   const ending = dropped === undefined ? move : { ...move, dropped, ...cause }
-  if (move.step === "revert") return abandon(state, ending, since)
+  if (move.step === "revert") return (move.kind === "replication" ? abort : abandon)(state, ending, since)
   // The switch is over: leaving nodes are removed, and joining nodes and new tokens become final.
   const nodes = state.nodes
     .filter((node) => node.state !== "leaving")

@@ -15,7 +15,7 @@
 // per range. After a topology change, a coordinator with older metadata therefore has to retry even for ranges that did
 // not move, which costs one round trip.
 import type { Epoch } from "../../data/schema.ts"
-import type { NodeDescriptor, Placement } from "../../data/topology.ts"
+import type { NodeDescriptor, Placement, TokenRange } from "../../data/topology.ts"
 import { weakensQuorums } from "./consistency.ts"
 import { replicasByToken } from "./replica-walk.ts"
 import { LOCAL_REPLICATION, type Replication } from "./replication.ts"
@@ -32,6 +32,10 @@ export interface PlacedRange {
   readonly endHigh: number
   readonly endLow: number
   readonly placement: Placement
+}
+
+export function rangeOfPlaced({ startHigh, startLow, endHigh, endLow }: PlacedRange): TokenRange {
+  return { start: { high: startHigh, low: startLow }, end: { high: endHigh, low: endLow } }
 }
 
 const NO_RANGES: readonly PlacedRange[] = []

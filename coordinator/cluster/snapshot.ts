@@ -12,10 +12,12 @@ import { NO_ROLES, type RolesDescriptor, patchRoles } from "../../data/roles.ts"
 import { rolesAfterSchema } from "../../cql/permissions/resources.ts"
 import type { NodeDescriptor, Placement } from "../../data/topology.ts"
 import { type ViewBuild, buildsByView } from "./build-index.ts"
+import { ClusterDamage, type DamageChange, type DamageState, NO_DAMAGE, withMarks } from "./cluster-damage.ts"
 import { type Change, type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
 import type { Move, Ownership } from "./move.ts"
 import { applyMove, atCopyStart, checkNoLostNodes } from "./moves.ts"
 import { type PlacedRange, TokenRing } from "./placement.ts"
+import { gapsBetween } from "./removal-gaps.ts"
 import { type Replication, type ReplicationOptions, parseReplication } from "./replication.ts"
 import { patchSchema } from "./schema-patch.ts"
 import {
@@ -63,6 +65,10 @@ export interface MetadataState extends Ownership {
   readonly roles?: RolesDescriptor
   /** Epoch of the last change of roles. */
   readonly rolesEpoch?: Epoch
+  /** Absent if no replica has ever been incomplete. */
+  readonly damage?: DamageState
+  /** The epoch of the last fence, and that of the last change of owners before it. */
+  readonly fence?: { readonly epoch: Epoch; readonly ringEpoch: Epoch }
 }
 
 /** The state for deduplicating the proposals of one node, which numbers them consecutively. */
@@ -149,6 +155,10 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
       }
     case "remove":
       return applyRemove(state, change.node, epoch)
+    case "marks":
+    case "fence":
+    case "assassinate":
+      return applyDamage(state, change, epoch)
     case "giveUp":
     case "beginMove":
     case "beginJointMove":
@@ -157,7 +167,10 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
     case "replaceInMove":
     case "abortMove":
     case "abandonMove": {
-      const restored = change.kind === "abortMove" ? revertReplications(state, epoch) : {}
+      const isUndone =
+        change.kind === "abortMove" ||
+        (change.kind === "nextStep" && change.from === "revert" && state.move?.kind === "replication")
+      const restored = isUndone ? revertReplications(state, epoch) : {}
       const next = { ...state, ...applyMove(state, change, epoch), ...restored, epoch, ringEpoch: epoch }
       const members = next.nodes.map(({ node }) => node)
       return { ...next, lastNode: maxOf(members, state.lastNode), viewBuilds: buildsOfMembers(state, members) }
@@ -187,6 +200,21 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
         `the metadata change "${(change satisfies never as Change).kind}" comes from a newer release: upgrade this node`,
       )
   }
+}
+
+function applyDamage(state: MetadataState, change: DamageChange, epoch: Epoch): MetadataState {
+  const { damage = NO_DAMAGE } = state
+  if (change.kind === "marks") return { ...state, epoch, damage: withMarks(damage, change) }
+  if (change.kind === "fence")
+    return { ...state, epoch, ringEpoch: epoch, fence: { epoch, ringEpoch: unfencedRingEpoch(state) } }
+  const next = applyRemove(state, change.node, epoch)
+  const before = buildSnapshot(state, [], null)
+  const gaps = [...damage.gaps, ...gapsBetween(before, buildSnapshot(next, [], before))]
+  return { ...next, damage: { ...damage, gaps: gaps.filter(({ node }) => node !== change.node) } }
+}
+
+function unfencedRingEpoch({ fence, ringEpoch }: MetadataState): Epoch {
+  return fence?.epoch === ringEpoch ? fence.ringEpoch : ringEpoch
 }
 
 /** Reverts the ALTER KEYSPACE changes whose data is still moving, and returns the updated fields of the state. */
@@ -417,6 +445,7 @@ class StateSnapshot implements Snapshot {
   readonly schema: Schema
   readonly nodes: ReadonlyMap<number, NodeDescriptor>
   readonly viewBuilds: ReadonlyMap<TableId, ReadonlyMap<number, "STARTED" | "SUCCESS">>
+  readonly damage: ClusterDamage
   readonly #ring: TokenRing
 
   constructor(state: MetadataState, schema: Schema, previous: StateSnapshot | null) {
@@ -425,6 +454,7 @@ class StateSnapshot implements Snapshot {
     this.nodes =
       previous?.state.nodes === state.nodes ? previous.nodes : new Map(state.nodes.map((node) => [node.node, node]))
     this.viewBuilds = buildsByView(state.viewBuilds)
+    this.damage = new ClusterDamage(state.damage ?? NO_DAMAGE, schema, this.nodes)
     const replications = new Map<string, Replication>()
     for (const { name, replication } of schema.keyspaces.values()) {
       const readers = state.readReplications?.[name]
@@ -449,6 +479,9 @@ class StateSnapshot implements Snapshot {
   }
   get ringEpoch(): Epoch {
     return this.state.ringEpoch
+  }
+  get unfencedRingEpoch(): Epoch {
+    return unfencedRingEpoch(this.state)
   }
   get viewJobs(): ViewJobsState {
     return this.state.viewJobs ?? NO_VIEW_JOBS

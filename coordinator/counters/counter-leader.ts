@@ -187,6 +187,8 @@ function rowCommand(table: TableSchema, key: Buffer, row: Row): ReadCommand {
     limit: row.isStatic ? 1 : NO_LIMIT,
     perPartitionLimit: NO_LIMIT,
     after: null,
+    // The own shard was started after the marks.
+    ignoresMarks: true,
   }
 }
 

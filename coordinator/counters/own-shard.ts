@@ -2,7 +2,7 @@
 //
 // A leader overwrites its shard with the new total, so it must hold the shard's latest value. Whenever it might not, it
 // starts a new shard, and the old one keeps its value on the replicas that have it. This happens at every start (which
-// covers a lost or restored disk), after the store quarantines an unreadable SSTable, and after the node gains a range.
+// covers a lost or restored disk), after data of the table becomes suspect, and after the node gains a range.
 // It may have owned that range before, and the data streamed back may lack its last updates.
 import { isCounterTable, shardPath } from "../../data/counters.ts"
 import type { LocalStore } from "../../data/local-store.ts"
@@ -17,8 +17,8 @@ export class OwnShard {
   readonly #self: NodeId
   readonly #random: Random
   readonly #store: LocalStore
-  /** The number of quarantined SSTables when the current shard was started, for each table that has any. */
-  readonly #quarantinedFiles = new Map<TableId, number>()
+  /** Each table's `DamageStore.versionOf` when the current shard was started. */
+  readonly #versions = new Map<TableId, number>()
   #path: Buffer
 
   constructor({ self, random, metadata, store }: CoordinatorDeps) {
@@ -37,9 +37,9 @@ export class OwnShard {
    */
   path(tables: readonly TableId[]): Buffer {
     for (const table of tables) {
-      const quarantinedFiles = this.#store.scrub?.quarantinedFiles(table) ?? 0
-      if (quarantinedFiles === (this.#quarantinedFiles.get(table) ?? 0)) continue
-      this.#quarantinedFiles.set(table, quarantinedFiles)
+      const version = this.#store.damage?.versionOf(table) ?? 0
+      if (version === (this.#versions.get(table) ?? 0)) continue
+      this.#versions.set(table, version)
       this.#path = this.#newPath()
     }
     return this.#path

@@ -22,6 +22,7 @@ import type { Placement, Token, TokenRange } from "../../data/topology.ts"
 import { Buffer, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
+import { isSoundHere } from "../reads/incomplete-reads.ts"
 import { caughtUpOr } from "../requests/catch-up.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Trace } from "../requests/trace.ts"
@@ -59,7 +60,7 @@ export interface Round {
   readonly after: ReadCommand["after"]
 }
 
-/** Token ownership changed during the search. The caller must fall back to reading the base table. */
+/** Token ownership changed, or too few replicas have a complete index. The caller must read the base table instead. */
 export class EntriesMovedError extends Error {
   override readonly name = "EntriesMovedError"
   /** The error to return to the client if the caller cannot fall back. */
@@ -119,7 +120,7 @@ export class EntrySearch {
       after,
     }
     this.#limit = 2 * command.limit
-    if (!isLocalReadEnough(view, table.keyspace, this.#placement, consistency))
+    if (!isLocalReadEnough(view, table.keyspace, this.#placement, consistency) || !isSoundHere(deps, table))
       return deps.router.tracing.run(trace, () => this.#readReplicas(command))
     const sink = new EntrySink(command.limit, deps.sizes.indexSortedBytes)
     const reading = deps.router.tracing.run(trace, () => deps.store.read(command, sink))
@@ -147,6 +148,7 @@ export class EntrySearch {
       })
     })
     if (error !== null) {
+      if (exchange.incomplete.length > 0) throw new EntriesMovedError(error)
       if (exchange.staleEpoch <= epoch) throw error
       // A replica has newer metadata. Catch up, and abandon the search, since the entries may have other owners.
       await caughtUpOr(deps, exchange.staleEpoch, error)

@@ -12,7 +12,7 @@
 // 3. The deletions are written as mutations of the index's hidden table. Compaction purges them with the entries.
 //
 // INVARIANT: entries are deleted only where the node has all its rows: in ranges that it serves, and in tables without a
-// quarantined SSTable. Elsewhere a missing row may return with its old timestamps, and the tombstone would hide it.
+// incomplete range. Elsewhere a missing row may return with its old timestamps, and the tombstone would hide it.
 // Cleanup removes the entries of other ranges, without tombstones.
 //
 // The sweep is deliberately slow, since queries are correct with any number of stale entries.
@@ -149,7 +149,7 @@ export class IndexSweeper {
 
   #hasAllRows({ table }: Sweep, { row }: StoredRow): boolean {
     const { metadata, self, store } = this.#options
-    if ((store().scrub?.quarantinedFiles(table.id) ?? 0) > 0) return false
+    if (store().damage?.tables.has(table.id) === true) return false
     const { high, low } = decodeEntry(row.clustering).token
     return metadata.current().placement(table.keyspace, high, low).read.includes(self)
   }

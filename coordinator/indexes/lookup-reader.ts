@@ -77,13 +77,14 @@ export class LookupReader {
     })
     if (end === 0) return [null]
     const lookups = end < 0 ? commands : commands.slice(0, end)
-    const batch = { ...first, lookups, pageBytes: deps.sizes.indexBatchBytes }
+    const batch = { ...first, lookups, pageBytes: deps.sizes.indexBatchBytes, acceptsIncomplete: false }
     const [exchange, error] = await new Promise<[ReadExchange, RequestError | null]>((resolve) => {
       deps.router.tracing.run(this.#trace, () =>
         exchanges.start(batch, this.#consistency, replicas, false, { exchanged: (...outcome) => resolve(outcome) }),
       )
     })
     if (error === null) return agreed(exchange.answers.map(({ bytes }) => lookupResponses(bytes)))
+    if (exchange.incomplete.length > 0) return lookups.map(() => null)
     if (exchange.staleEpoch <= epoch) throw error
     // An ordinary read catches up with the replica's newer metadata.
     return [null]

@@ -1,5 +1,6 @@
 // What the streaming of one table needs, and what it reports.
 import type { BlockStreams } from "../../data/block-stream.ts"
+import type { DamageStore } from "../../data/damage.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
@@ -42,6 +43,7 @@ export interface CopierDeps {
    * is truncated or dropped before they are applied.
    */
   openSession(): CopySession
+  readonly damage?: DamageStore | undefined
   readonly blockClient: BlockClient
   /** Durably indexes this node's rows in the range. Resolves with false if that was interrupted. */
   buildIndex(index: TableId, scope: BuildScope): Promise<boolean>

@@ -6,7 +6,7 @@
 // - For a rebuild: all other live owners, and at least as many as for a move.
 //
 // A move waits indefinitely for a required owner that is down, since it may have the last copy of a write. Only an
-// operator can declare it lost.
+// operator can declare it lost. An owner that is incomplete in the range counts as down (ownership-copy.ts).
 import type { Placement } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
@@ -63,7 +63,7 @@ export function sourcesOfRebuild(
   )
 }
 
-function readReplication(snapshot: Snapshot, keyspace: string): Replication {
+export function readReplication(snapshot: Snapshot, keyspace: string): Replication {
   const replication = snapshot.replication(keyspace)
   return replication.readers ?? replication
 }

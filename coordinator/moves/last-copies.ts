@@ -1,16 +1,67 @@
-// Protects the data of a move whose owners are lost after the copy step (see cluster/moves.ts). One node or machine can
-// have all new replicas of a range, so the cleanup on the old owners could delete its last copies.
+// The check that every change of owners passes: a quorum of the replicas that keep a range must be up and complete. They
+// have streamed what the old quorums acknowledged, so nothing then depends on the replicas that give the range up.
+//
+// The leader checks before reads switch and before the old owners stop receiving writes, and each node checks again before
+// it deletes a range (move-cleanup.ts). A movement waits for replicas that are down or incomplete. If too many are lost,
+// it is reverted where that helps, and otherwise proceeds after a snapshot.
 //
 // In the switch and revert steps, `Placement.read` has the owners that keep a range if the step ends, and `next` the
 // other set.
-import type { Placement } from "../../data/topology.ts"
+import type { Placement, TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import { incompleteIn, splitAtMarks } from "../cluster/cluster-damage.ts"
 import type { Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import { quorum } from "../cluster/consistency.ts"
 import type { DroppedReplicas } from "../cluster/move.ts"
 import { isLost } from "../cluster/moves.ts"
+import { rangeOfPlaced } from "../cluster/placement.ts"
 
 type Aliveness = Pick<Liveness, "isAlive">
+
+/** A range whose keepers fail the check. */
+export interface Shortfall {
+  readonly keyspace: string
+  readonly range: TokenRange
+  /** The keepers that are down or incomplete. Empty if so many are lost that no others are left to wait for. */
+  readonly awaited: readonly NodeId[]
+}
+
+/** Checks the keepers of each range of the keyspace. `keepersOf` returns null for a range that needs no check. */
+export function shortfalls(
+  snapshot: Snapshot,
+  liveness: Aliveness,
+  keyspace: string,
+  keepersOf: (placement: Placement) => readonly NodeId[] | null,
+): Shortfall[] {
+  // Indexes and views can be derived again, and no old owner has what is in doubt.
+  const marks = snapshot.damage.all.filter(
+    ({ table, cause }) => table.keyspace === keyspace && table.kind === "table" && cause !== "doubt",
+  )
+  const byTable = [[], ...Map.groupBy(marks, ({ table }) => table).values()]
+  return snapshot.ranges(keyspace).flatMap((placed) => {
+    const keepers = keepersOf(placed.placement) ?? []
+    const left = keepers.filter((node) => !isLost(snapshot, node))
+    return (keepers.length === 0 ? [] : byTable).flatMap((own) =>
+      splitAtMarks(own, rangeOfPlaced(placed)).flatMap((range) => {
+        const incomplete = incompleteIn(own, range)
+        const awaited = left.filter((node) => !liveness.isAlive(node) || incomplete.includes(node))
+        return left.length - awaited.length >= quorum(keepers.length) ? [] : { keyspace, range, awaited }
+      }),
+    )
+  })
+}
+
+/** The replicas for which the end of the copy, switch or revert step must wait. */
+export function awaitedKeepers(snapshot: Snapshot, liveness: Aliveness): NodeId[] {
+  const keepersOf = ({ read, next }: Placement): readonly NodeId[] | null => {
+    const [keepers, others] = snapshot.move?.step === "copy" ? [next, read] : [read, next]
+    return others.some((node) => !keepers.includes(node) && !isLost(snapshot, node)) ? keepers : null
+  }
+  const found = snapshot.schemaDescriptor.keyspaces.flatMap(({ name, tables }) =>
+    tables.length === 0 ? [] : shortfalls(snapshot, liveness, name, keepersOf),
+  )
+  return [...new Set(found.flatMap(({ awaited }) => awaited))]
+}
 
 /**
  * A move is reverted if the loss of a new owner has put a range at risk, unless another range would be worse off with its
@@ -38,7 +89,7 @@ export function dependsOnNewOwners(
   if (snapshot.move?.step !== "switch" || snapshot.move.kind === "remove") return false
   return placementsOf(snapshot).some(
     ({ read, next }) =>
-      read.some((node) => isGone(node) && !next.includes(node)) &&
+      read.some((node) => isGone(node) && (!next.includes(node) || read.length < next.length)) &&
       lastHolders(snapshot, read, next, liveness).length > 0,
   )
 }

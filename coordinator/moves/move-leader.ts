@@ -14,7 +14,7 @@ import type { Move, MoveChange, MoveStart } from "../cluster/move.ts"
 import { isLost, needsJointChanges, startOfMove } from "../cluster/moves.ts"
 import { allowsJointChanges } from "../cluster/propose-all.ts"
 import { strandedKeyspace } from "../cluster/stranded-data.ts"
-import { decideOnSwitch, snapshotTakers } from "./last-copies.ts"
+import { awaitedKeepers, decideOnSwitch, snapshotTakers } from "./last-copies.ts"
 import { awaitedNodes, droppedReplicas, isTrueOfQuorums } from "./move-ranges.ts"
 import type { StepReports } from "./step-reports.ts"
 
@@ -56,11 +56,15 @@ export class MoveLeader {
     const { metadata, needsLeaver, log } = this.#options
     const hasOlderMember = metadata.outdatedMember(FEATURE_LEVEL.operations) !== null
     const change = { kind: "nextStep", move: move.epoch, from: move.step } as const
-    const waitingFor = awaitedNodes(snapshot, hasOlderMember)
+    const waitingFor = awaitedNodes(snapshot, streamingLevel(metadata))
     if (waitingFor === null) {
-      const isRevertible = move.kind !== "replication" && (needsJointChanges(move) || allowsJointChanges(metadata))
+      const isRevertible =
+        needsJointChanges(move) ||
+        (move.kind === "replication"
+          ? metadata.outdatedMember(FEATURE_LEVEL.damage) === null
+          : allowsJointChanges(metadata))
       if (isRevertible) return this.#afterSwitch(snapshot, move)
-      if (!this.#isSwitchApplied(snapshot, move) || needsLeaver()) return null
+      if (!this.#isSwitchApplied(snapshot, move) || needsLeaver() || this.#awaitsKeepers(snapshot)) return null
       return move.kind === "replication" && !hasOlderMember ? { ...change, dropped: droppedReplicas(snapshot) } : change
     }
     if (!waitingFor.every((node) => this.#reports.hasFinished(move, node))) return this.#progress(move)
@@ -68,7 +72,7 @@ export class MoveLeader {
     // may each have passed that check.
     const stranded =
       move.step === "copy" && (move.kind === "replication" || move.kind === "leave") ? strandedKeyspace(snapshot) : null
-    if (stranded === null) return change
+    if (stranded === null) return move.step === "copy" && this.#awaitsKeepers(snapshot) ? null : change
     if (hasOlderMember && move.kind === "replication") return null
     log(`Aborting the range movement: it would leave keyspace ${stranded} with no replica`)
     return { kind: hasOlderMember ? "abandonMove" : "abortMove", move: move.epoch }
@@ -86,8 +90,16 @@ export class MoveLeader {
     if (!this.#isSwitchApplied(snapshot, move) || (move.step === "switch" && needsLeaver())) return null
     // A machine may have died after it applied the step.
     if (!isTrueOfQuorums(snapshot, (node) => isLost(snapshot, node) || liveness.isAlive(node))) return null
-    const dropped = snapshotTakers(snapshot, liveness)
+    if (this.#awaitsKeepers(snapshot)) return null
+    const dropped =
+      move.kind === "replication" && move.step === "switch"
+        ? droppedReplicas(snapshot)
+        : snapshotTakers(snapshot, liveness)
     return { kind: "nextStep", move: move.epoch, from: move.step, ...(dropped === null ? {} : { dropped }) }
+  }
+
+  #awaitsKeepers(snapshot: Snapshot): boolean {
+    return awaitedKeepers(snapshot, this.#options.liveness).length > 0
   }
 
   /** The entry that logs the collected reports, if one is due. */
@@ -125,6 +137,14 @@ export async function tryToPropose(metadata: ClusterMetadata, change: Change): P
     if (!(error instanceof StaleSchemaError) && !(error instanceof MetadataUnavailableError)) throw error
     return false
   }
+}
+
+/** The leader waits only for the ranges that every member's release streams. */
+function streamingLevel(metadata: ClusterMetadata): number {
+  return (
+    [FEATURE_LEVEL.damage, FEATURE_LEVEL.operations].find((level) => metadata.outdatedMember(level) === null) ??
+    FEATURE_LEVEL.none
+  )
 }
 
 /** The next move to start: the removal of the lost nodes, or a replication change whose data has not moved yet. */

@@ -1,9 +1,11 @@
 // Computes which token ranges a node streams or keeps during a move (a range movement), and which nodes each step of
 // the move waits for. The steps (copy, switch, clean) are described in cluster/moves.ts.
+import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { equalTokens } from "../../data/token.ts"
 import type { Placement, Token, TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "../cluster/features.ts"
 import type { DroppedReplicas } from "../cluster/move.ts"
 import { isLost, subjectsOf } from "../cluster/moves.ts"
 import type { PlacedRange } from "../cluster/placement.ts"
@@ -33,34 +35,45 @@ function rangesWhere(snapshot: Snapshot, keyspace: string, isWanted: (range: Pla
  * - Ranges that it keeps while ALTER KEYSPACE drops other replicas, which may have been the only ones to acknowledge a
  *   write.
  * - Ranges for which ALTER KEYSPACE lowers the factor without dropping a replica, because there were too few nodes for
- *   the former factor. Older releases do not stream these, so `isLegacy` omits them.
+ *   the former factor.
+ * - Ranges that it keeps while live replicas leave without a successor, as in a forced decommission.
+ *
+ * Older releases do not stream the last two kinds, so a lower feature `level` omits them.
  */
-export function missingRanges(snapshot: Snapshot, keyspace: string, node: NodeId, isLegacy = false): TokenRange[] {
+export function missingRanges(
+  snapshot: Snapshot,
+  keyspace: string,
+  node: NodeId,
+  level = OWN_FEATURE_LEVEL,
+): TokenRange[] {
   return rangesWhere(snapshot, keyspace, ({ placement }) =>
-    receiversOf(snapshot, keyspace, placement, isLegacy).includes(node),
+    receiversOf(snapshot, keyspace, placement, level).includes(node),
   )
 }
 
 /** The nodes that must stream a range with this placement; see `missingRanges`. */
-function receiversOf(snapshot: Snapshot, keyspace: string, placement: Placement, isLegacy: boolean): readonly NodeId[] {
+function receiversOf(snapshot: Snapshot, keyspace: string, placement: Placement, level: number): readonly NodeId[] {
   const { pending, read, next } = placement
   const replication = snapshot.replication(keyspace)
   const former = replication.readers
-  if (former === null) return pending
+  // The built-in keyspaces hold only logs, and shrink in any small cluster.
+  const shrinks = snapshot.move?.kind === "leave" && next.length < read.length && !isBuiltInKeyspace(keyspace)
+  if (former === null) return shrinks && level >= FEATURE_LEVEL.damage ? next : pending
   const dataCenters = read.map((owner) => snapshot.nodes.get(owner)?.dataCenter ?? "")
   const dropsReplica = read.some((owner) => !next.includes(owner))
-  return dropsReplica || (!isLegacy && weakensQuorums(former, replication, dataCenters)) ? next : pending
+  return dropsReplica || (level >= FEATURE_LEVEL.operations && weakensQuorums(former, replication, dataCenters))
+    ? next
+    : pending
 }
 
 const knownReceivers = new WeakMap<readonly PlacedRange[], ReadonlySet<NodeId>>()
 
 /** The nodes that have `missingRanges`. Every node asks at every epoch of a move, so the answer is kept with the ring. */
-function allReceivers(snapshot: Snapshot, keyspace: string, isLegacy: boolean): ReadonlySet<NodeId> {
+function allReceivers(snapshot: Snapshot, keyspace: string, level: number): ReadonlySet<NodeId> {
   const ranges = snapshot.ranges(keyspace)
-  const known = isLegacy ? undefined : knownReceivers.get(ranges)
-  const nodes =
-    known ?? new Set(ranges.flatMap(({ placement }) => receiversOf(snapshot, keyspace, placement, isLegacy)))
-  if (!isLegacy) knownReceivers.set(ranges, nodes)
+  const known = level < FEATURE_LEVEL.damage ? undefined : knownReceivers.get(ranges)
+  const nodes = known ?? new Set(ranges.flatMap(({ placement }) => receiversOf(snapshot, keyspace, placement, level)))
+  if (level >= FEATURE_LEVEL.damage) knownReceivers.set(ranges, nodes)
   return nodes
 }
 
@@ -71,14 +84,14 @@ export function ownedRanges(snapshot: Snapshot, keyspace: string, node: NodeId):
 
 /**
  * The nodes that must finish the current step before the move advances. Null if there is no move, or in the switch
- * and revert steps, which nodes do not report. For `isLegacy`, see `missingRanges`.
+ * and revert steps, which nodes do not report. For `level`, see `missingRanges`.
  */
-export function awaitedNodes(snapshot: Snapshot, isLegacy = false): readonly NodeId[] | null {
+export function awaitedNodes(snapshot: Snapshot, level = OWN_FEATURE_LEVEL): readonly NodeId[] | null {
   const { move, nodes, schema } = snapshot
   if (move === null || move.step === "switch" || move.step === "revert") return null
   const members = [...nodes.keys()].filter((node) => !isLost(snapshot, node))
   if (move.step === "clean") return members.filter((node) => node === move.node || nodes.get(node)?.tokens.length !== 0)
-  const receivers = [...schema.keyspaces.keys()].map((keyspace) => allReceivers(snapshot, keyspace, isLegacy))
+  const receivers = [...schema.keyspaces.keys()].map((keyspace) => allReceivers(snapshot, keyspace, level))
   const copying = members.filter((node) => receivers.some((ofKeyspace) => ofKeyspace.has(node)))
   // A leaving node is awaited too, because it must deliver its hints, logged batches and pending view updates.
   return move.kind === "leave" ? [...new Set([...copying, ...subjectsOf(move)])] : copying

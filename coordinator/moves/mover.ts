@@ -4,6 +4,7 @@
 //
 // Every step is idempotent and can be restarted at any time on any node: streaming twice writes the same rows, and a
 // step that is reported twice counts once.
+import type { Epoch } from "../../data/schema-ids.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -12,6 +13,8 @@ import type { Move } from "../cluster/move.ts"
 import { isLost, subjectsOf } from "../cluster/moves.ts"
 import { allowsJointChanges } from "../cluster/propose-all.ts"
 import { sourcesOfMove } from "./copy-sources.ts"
+import { awaitedKeepers } from "./last-copies.ts"
+import { checkStreamed } from "./lost-writes.ts"
 import { type CleanupOptions, cleanUpAfterMove } from "./move-cleanup.ts"
 import { MoveLeader, type MoveLeaderOptions, tryToPropose } from "./move-leader.ts"
 import { awaitedNodes, isTrueOfQuorums, missingRanges } from "./move-ranges.ts"
@@ -29,6 +32,7 @@ const PAUSE_MS = 50
 const VIEW_UPDATES_TIMEOUT_MS = 30_000
 /** How long cleanup waits for live nodes that have not applied the clean step. */
 const SENDERS_TIMEOUT_MS = 10_000
+const INCOMPLETE = "The node is incomplete in a range that it is to keep: run nodetool refill on it"
 
 export interface MoverOptions
   extends CopierDeps, MoveLeaderOptions, CleanupOptions, RebuildOptions, StepReportsOptions {
@@ -57,6 +61,8 @@ export class Mover {
   #copying: OwnershipCopy | null = null
   /** Resolves when the last streaming for a move has ended, successfully or not. */
   #copied: Promise<void> = Promise.resolve()
+  /** The streams in progress, with the epochs at which they were planned. */
+  readonly #streams = new Map<Promise<void>, Epoch>()
   #isStopped = false
   #timer: Timer | null = null
   #unsubscribe: (() => void) | null = null
@@ -65,7 +71,7 @@ export class Mover {
     this.#options = options
     this.#reports = new StepReports(options, () => this.#checkMove())
     this.#leader = new MoveLeader(options, this.#reports)
-    this.#rebuild = new Rebuild(options, (plan) => this.#copyAll(plan))
+    this.#rebuild = new Rebuild(options, (plan) => this.stream(plan))
     this.#failure = new StepFailure(options)
   }
 
@@ -93,14 +99,20 @@ export class Mover {
     const unfinished = (awaitedNodes(snapshot) ?? this.#awaitedBySwitch(snapshot)).filter(
       (node) => snapshot.move?.done.includes(node) === false,
     )
-    return [...new Set([...unfinished, ...(this.#copying?.awaited ?? [])])].filter(
+    return [...new Set([...unfinished, ...this.#awaitedKeepers, ...(this.#copying?.awaited ?? [])])].filter(
       (node) => !liveness.isAlive(node) && !isLost(snapshot, node),
     )
   }
 
   /** The reason why each node's part of the move keeps failing. */
   get failures(): ReadonlyMap<NodeId, string> {
-    return this.#failure.reasons
+    const incomplete = this.#awaitedKeepers.filter((node) => this.#options.liveness.isAlive(node))
+    return new Map([...incomplete.map((node) => [node, INCOMPLETE] as const), ...this.#failure.reasons])
+  }
+
+  get #awaitedKeepers(): NodeId[] {
+    const { metadata, liveness } = this.#options
+    return metadata.current().move === null ? [] : awaitedKeepers(metadata.current(), liveness)
   }
 
   /**
@@ -184,32 +196,38 @@ export class Mover {
   }
 
   async #copy(move: Move, shouldContinue: () => boolean): Promise<void> {
-    const { self, metadata, liveness, checkpoint } = this.#options
+    const { self, metadata, checkpoint } = this.#options
     // Wait for an abandoned earlier copy, which may still be writing its checkpoint.
     await this.#copied
     if (!shouldContinue()) return
     const snapshot = metadata.current()
     const write = (value: unknown): Promise<void> => checkpoint.write(value).then(() => this.#failure.recovered(move))
-    const copying = this.#copyAll({
+    const copying = this.stream({
       title: nameOf(move),
       snapshot,
       shouldContinue,
       checkpoint: new Checkpoint({ read: () => checkpoint.read(), write }, move.epoch),
       rangesOf: (keyspace) => missingRanges(snapshot, keyspace, self),
-      sourcesOf: (keyspace, placement) => sourcesOfMove(metadata.current(), liveness, keyspace, placement),
+      sourcesOf: (keyspace, _table, { end }, usable) =>
+        sourcesOfMove(metadata.current(), usable, keyspace, snapshot.placement(keyspace, end.high, end.low)),
     })
     this.#copied = copying.catch(() => undefined)
     await copying
+    if (shouldContinue()) await checkStreamed(this.#options, metadata.current(), self)
   }
 
-  async #copyAll(plan: OwnershipCopyPlan): Promise<void> {
+  /** Streams ranges to this node. REQUIRES: the plan ends the stream when their owners change. */
+  async stream(plan: OwnershipCopyPlan): Promise<void> {
     const { diskSpace } = this.#options
     const deps = diskSpace === undefined ? this.#options : withinDiskSpace(this.#options, diskSpace)
     const copying = new OwnershipCopy(deps, plan)
     this.#copying = copying
+    const running = copying.run()
+    this.#streams.set(running, plan.snapshot.epoch)
     try {
-      await copying.run()
+      await running
     } finally {
+      this.#streams.delete(running)
       // An abandoned copy will never complete, so its tables must not be shown as active streams.
       if (this.#copying === copying && !plan.shouldContinue()) this.#copying = null
     }
@@ -219,8 +237,7 @@ export class Mover {
     const { metadata, liveness, clock } = this.#options
     // No data for a lost range may arrive after the cleanup. Wait for abandoned streams, for nodes that still treat
     // this one as an owner and could send it hints, and for writes in progress.
-    await this.#copied
-    await this.#rebuild.settledBefore(since)
+    await Promise.allSettled([...this.#streams].flatMap(([running, epoch]) => (epoch < since ? running : [])))
     const deadlineMs = clock.monotonicMs() + SENDERS_TIMEOUT_MS
     const hasNotApplied = (node: NodeId): boolean => liveness.isAlive(node) && metadata.appliedEpoch(node) < since
     while (

@@ -3,14 +3,15 @@
 // (table-copy.ts).
 import type { TableSchema } from "../../data/schema.ts"
 import { unwrap } from "../../data/token.ts"
-import type { Placement, TokenRange } from "../../data/topology.ts"
+import type { TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
+import { incompleteIn, splitAtMarks } from "../cluster/cluster-damage.ts"
+import type { ClusterMetadata, Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import { paxosTable } from "../paxos/paxos-table.ts"
 import type { Checkpoint } from "./checkpoint.ts"
 import type { Sources } from "./copy-sources.ts"
-import { PageRetries } from "./page-retries.ts"
+import { PageRetries, StreamStalledError } from "./page-retries.ts"
 import { copyProposals, reapplyCommits } from "./paxos-copy.ts"
 import type { CopierDeps, CopyStats } from "./copy-plan.ts"
 import { RANGES_AT_ONCE, TableCopy } from "./table-copy.ts"
@@ -25,8 +26,12 @@ export interface OwnershipCopyPlan {
   readonly title: string
   readonly snapshot: Snapshot
   readonly checkpoint: Checkpoint
-  rangesOf(keyspace: string): readonly TokenRange[]
-  sourcesOf(keyspace: string, placement: Placement): Sources
+  /** The table is one of the keyspace, or system.paxos. */
+  rangesOf(keyspace: string, table: TableSchema): readonly TokenRange[]
+  /** `usable` tells which nodes are up and complete in the range. */
+  sourcesOf(keyspace: string, table: TableSchema, range: TokenRange, usable: Liveness): Sources
+  /** Set if an operator has accepted that the sources are incomplete. */
+  readonly acceptsIncomplete?: boolean
   /** Returns false once the copy is no longer needed. */
   shouldContinue(): boolean
 }
@@ -34,6 +39,7 @@ export interface OwnershipCopyPlan {
 export interface OwnershipCopyDeps extends CopierDeps {
   readonly self: NodeId
   readonly metadata: ClusterMetadata
+  readonly liveness: Liveness
 }
 
 export class OwnershipCopy {
@@ -45,7 +51,14 @@ export class OwnershipCopy {
   readonly #plan: OwnershipCopyPlan
 
   constructor(deps: OwnershipCopyDeps, plan: OwnershipCopyPlan) {
-    this.#deps = deps
+    const { acceptsIncomplete = false } = plan
+    this.#deps = acceptsIncomplete
+      ? {
+          ...deps,
+          readFrom: (command, nodes, sink) => deps.readFrom({ ...command, acceptsIncomplete }, nodes, sink),
+          reconcile: (command, nodes, sink) => deps.reconcile({ ...command, acceptsIncomplete }, nodes, sink),
+        }
+      : deps
     this.#plan = plan
   }
 
@@ -54,7 +67,7 @@ export class OwnershipCopy {
     const { title, snapshot, rangesOf, shouldContinue } = this.#plan
     const startedMs = clock.monotonicMs()
     for (const { name, tables } of snapshot.schema.keyspaces.values()) {
-      const { length } = rangesOf(name)
+      const { length } = rangesOf(name, paxosTable(snapshot.schema))
       if (length === 0) continue
       log(`${title}: copying ${length} ranges of ${name}`)
       // Base tables go first, because applying their rows generates view updates.
@@ -63,7 +76,7 @@ export class OwnershipCopy {
         .sort((a, b) => Number(a.kind === "view") - Number(b.kind === "view"))
       if (stored.length > 0 && snapshot.schemaDescriptor.keyspaces.some((keyspace) => keyspace.name === name))
         await this.#copyProposals(name)
-      for (const table of stored) if (shouldContinue()) await this.#copyTable(table, rangesOf(name))
+      for (const table of stored) if (shouldContinue()) await this.#copyTable(table, this.#pieces(name, table))
     }
     this.awaited.clear()
     const [rows, bytes] = [
@@ -75,9 +88,14 @@ export class OwnershipCopy {
     )
   }
 
+  #pieces(keyspace: string, table: TableSchema): TokenRange[] {
+    const marks = this.#deps.metadata.current().damage.of(table, keyspace)
+    return this.#plan.rangesOf(keyspace, table).flatMap((range) => splitAtMarks(marks, range))
+  }
+
   async #copyProposals(keyspace: string): Promise<void> {
-    const { rangesOf, shouldContinue } = this.#plan
-    const ranges = rangesOf(keyspace).flatMap(unwrap)
+    const { snapshot, shouldContinue } = this.#plan
+    const ranges = this.#pieces(keyspace, paxosTable(snapshot.schema)).flatMap(unwrap)
     let failure: unknown = null
     const isWanted = (): boolean => failure === null && shouldContinue()
     // Wait for all workers before throwing, so that none of them overlaps with the next attempt.
@@ -100,7 +118,7 @@ export class OwnershipCopy {
     const { schema, nodes } = this.#plan.snapshot
     const retries = new PageRetries(paxosTable(schema), range)
     for (; isWanted(); await this.#deps.clock.sleep(RETRY_MS)) {
-      const sources = (await this.#sources(keyspace, range)) ?? []
+      const sources = (await this.#sources(keyspace, paxosTable(schema), range)) ?? []
       let queriedNodes = sources
       try {
         for (const source of sources) await copyProposals(this.#deps, schema, keyspace, range, source)
@@ -118,12 +136,24 @@ export class OwnershipCopy {
   }
 
   /** Waits until enough sources of the range are up, and returns them. Returns null if the copy is no longer needed. */
-  async #sources(keyspace: string, { end }: TokenRange): Promise<readonly NodeId[] | null> {
+  async #sources(keyspace: string, table: TableSchema, range: TokenRange): Promise<readonly NodeId[] | null> {
     const { title, snapshot, sourcesOf, shouldContinue } = this.#plan
     for (let waitedMs = 0; shouldContinue(); waitedMs += WAIT_MS) {
-      const { nodes, awaited } = sourcesOf(keyspace, snapshot.placement(keyspace, end.high, end.low))
+      const { metadata, liveness } = this.#deps
+      const incomplete = incompleteIn(metadata.current().damage.of(table, keyspace), range)
+      const usable = { isAlive: (node: NodeId) => liveness.isAlive(node) && !incomplete.includes(node) }
+      const { nodes, awaited } = sourcesOf(keyspace, table, range, usable)
       if (awaited.length === 0) return nodes
-      for (const node of awaited.filter((one) => waitedMs >= SILENT_WAIT_MS && !this.awaited.has(one))) {
+      // Fail instead of waiting: that tells the operator, and the next attempt cuts the range at the new marks.
+      if (awaited.every((node) => liveness.isAlive(node))) {
+        const addresses = awaited.map((node) => snapshot.nodes.get(node)?.listenAddress).join(", ")
+        throw new StreamStalledError(
+          `${table.keyspace}.${table.name} is incomplete on ${addresses}: run nodetool refill there`,
+        )
+      }
+      for (const node of awaited.filter(
+        (one) => waitedMs >= SILENT_WAIT_MS && !liveness.isAlive(one) && !this.awaited.has(one),
+      )) {
         this.awaited.add(node)
         this.#deps.log(
           `${title}: waiting for ${snapshot.nodes.get(node)?.listenAddress}. If it is permanently down, remove or replace it`,
@@ -145,7 +175,7 @@ export class OwnershipCopy {
       table,
       ranges,
       currentSchema,
-      sources: (range) => this.#sources(table.keyspace, range),
+      sources: (range) => this.#sources(table.keyspace, table, range),
       // Stop if the table is dropped.
       shouldContinue: () => shouldContinue() && currentSchema() !== null,
       saveProgress: () => checkpoint.save(table.id, since, ranges),

@@ -67,6 +67,8 @@ async function applyPages(
       perPartitionLimit: NO_LIMIT,
       after,
       isBulk: true,
+      // What is left of this node's own state is as valid here as it was.
+      acceptsIncomplete: source === deps.self,
     }
     try {
       await deps.readFrom(command, [source], page)

@@ -1,5 +1,4 @@
 // `nodetool rebuild`: streams all ranges that this node owns again, in case it lacks data. Ownership does not change.
-import type { Epoch } from "../../data/schema.ts"
 import type { Placement } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Liveness } from "../cluster/cluster-metadata.ts"
@@ -16,7 +15,6 @@ const SOURCE_TIMEOUT_MS = 30_000
 
 export interface RebuildOptions extends Pick<OwnershipCopyDeps, "metadata" | "clock"> {
   readonly self: NodeId
-  readonly liveness: Liveness
   /** The checkpoint of a rebuild. */
   readonly rebuilding: CheckpointFile
 }
@@ -34,7 +32,6 @@ export class Rebuild {
   readonly #downSinceMs = new Map<NodeId, number>()
   #isRunning = false
   #isAborted = false
-  #attempt: { readonly epoch: Epoch; readonly ended: Promise<unknown> } | null = null
 
   constructor(options: RebuildOptions, copy: (plan: OwnershipCopyPlan) => Promise<void>) {
     this.#options = options
@@ -58,10 +55,7 @@ export class Rebuild {
       for (;;) {
         await untilStable?.(() => !this.#isAborted)
         if (this.#isAborted) return "aborted"
-        const { epoch } = this.#options.metadata.current()
-        const attempt = this.#runOnce(keyspace, dataCenter)
-        this.#attempt = { epoch, ended: attempt.catch(() => undefined) }
-        if (await attempt) return "done"
+        if (await this.#runOnce(keyspace, dataCenter)) return "done"
         if (untilStable === undefined && !this.#isAborted) return "interrupted"
       }
     } finally {
@@ -76,11 +70,6 @@ export class Rebuild {
   abort(): boolean {
     this.#isAborted = true
     return this.#isRunning
-  }
-
-  /** Resolves once any attempt that started before `epoch` has ended, so that no more of its rows can arrive. */
-  async settledBefore(epoch: Epoch): Promise<void> {
-    if (this.#attempt !== null && this.#attempt.epoch < epoch) await this.#attempt.ended
   }
 
   /** Makes one attempt. Returns false if it was interrupted or aborted. */
@@ -99,7 +88,8 @@ export class Rebuild {
       checkpoint,
       shouldContinue,
       rangesOf: (name) => (keyspace === null || name === keyspace ? ownedRanges(snapshot, name, self) : []),
-      sourcesOf: (name, placement) => this.#sources(name, placement, dataCenter),
+      sourcesOf: (name, _table, { end }, usable) =>
+        this.#sources(name, snapshot.placement(name, end.high, end.low), dataCenter, usable),
     })
     if (!shouldContinue()) return false
     // Clear the checkpoint, so that the next rebuild starts from the beginning.
@@ -107,10 +97,10 @@ export class Rebuild {
     return true
   }
 
-  #sources(keyspace: string, placement: Placement, dataCenter: string | null): Sources {
-    const { self, metadata, liveness, clock } = this.#options
+  #sources(keyspace: string, placement: Placement, dataCenter: string | null, usable: Liveness): Sources {
+    const { self, metadata, clock } = this.#options
     const snapshot = metadata.current()
-    const sources = sourcesOfRebuild(snapshot, liveness, self, placement, dataCenter, keyspace)
+    const sources = sourcesOfRebuild(snapshot, usable, self, placement, dataCenter, keyspace)
     const nowMs = clock.monotonicMs()
     for (const node of sources.nodes) this.#downSinceMs.delete(node)
     for (const node of sources.awaited) {

@@ -1,9 +1,8 @@
 // Reads one replica's copy of the rows from which a fast-path proposal is computed (fast-path-round.ts).
 import type { LocalStore } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
-import type { Buffer, MaybePromise } from "../../runtime/pure.ts"
+import { andThen, type Buffer, type MaybePromise } from "../../runtime/pure.ts"
 import { ResponseWriter } from "../reads/read-response.ts"
-import { andThen } from "./waits.ts"
 
 /** Larger results use a full round, whose ordinary read is subject to admission control. */
 const MAX_BYTES = 64 * 1024

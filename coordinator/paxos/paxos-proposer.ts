@@ -40,7 +40,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
 import { tokenOf } from "../../data/token.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
-import { Buffer, type MaybePromise, assert, isPromise } from "../../runtime/pure.ts"
+import { andThen, assert, Buffer, isPromise, type MaybePromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import type { Coordinator } from "../requests/coordinator.ts"
 import { CAS_CONTENTION_MS, type CoordinatorDeps } from "../requests/coordinator-deps.ts"
@@ -67,7 +67,7 @@ import type { PaxosReplica } from "./paxos-replica.ts"
 import { type Effect, ProposerRound } from "./proposer-round.ts"
 import type { Reconciler } from "./stale-commit.ts"
 import { isAlone, canUseFastPath, ownedSince, participantsOf, placementOf, quorumOf } from "./voters.ts"
-import { andThen, completed, untilDurable, within } from "./waits.ts"
+import { completed, untilDurable, within } from "./waits.ts"
 
 const MAX_BACKOFF_MS = 100
 /**

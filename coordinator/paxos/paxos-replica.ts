@@ -12,7 +12,7 @@ import type { LogPosition } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
-import { type MaybePromise, isPromise, assert } from "../../runtime/pure.ts"
+import { andThen, assert, isPromise, type MaybePromise } from "../../runtime/pure.ts"
 import { decodeReadCommand, decodeReadHead } from "../reads/read-command-codec.ts"
 import { digestResponse } from "../reads/read-response.ts"
 import { caughtUp } from "../requests/catch-up.ts"
@@ -40,7 +40,6 @@ import type { WaitingRequest } from "../requests/waiting-requests.ts"
 import { RecentBallots } from "./recent-ballots.ts"
 import { acceptMutation, loadState, paxosTable, promiseMutation } from "./paxos-table.ts"
 import { UnfinishedUpdates } from "./unfinished-updates.ts"
-import { andThen } from "./waits.ts"
 
 const never = (): boolean => false
 

@@ -9,6 +9,7 @@
 //
 // An update expires relative to when it was first proposed, not to when its cell was written (lifetimes.ts). Its ballot
 // may live longer and still supersedes earlier acceptances. It is then read as a proposal that changes nothing.
+import { IncompleteError } from "../../data/damage.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { tablesOf } from "../../data/mutation-updates.ts"
 import type { LocalStore, RowSink } from "../../data/local-store.ts"
@@ -95,6 +96,9 @@ export function loadState(
     perPartitionLimit: NO_LIMIT,
     after: null,
   }
+  // A commit record claims that the replica has the commit's rows.
+  if (store.damage?.tables.has(table.id) === true && store.damage.affects({ ...command, table }))
+    throw new IncompleteError(table)
   const sink = new StateSink(paxos, table, key, nowSeconds, validFrom)
   const reading = store.read(command, sink)
   return isPromise(reading) ? reading.then(() => sink.state) : sink.state

@@ -1,6 +1,6 @@
 // Helpers for conditional updates: waits with a timeout, and chaining that stays synchronous when there is no wait.
 import type { RequestError } from "../../cql/errors.ts"
-import { type MaybePromise, isPromise } from "../../runtime/pure.ts"
+import type { MaybePromise } from "../../runtime/pure.ts"
 import type { Completion, WriteOrigin } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { InFlight, RequestTable } from "../requests/request-table.ts"
@@ -47,10 +47,6 @@ export function within<T>(
       }
     work.then(ending(resolve), ending(reject))
   })
-}
-
-export function andThen<T, U>(value: MaybePromise<T>, continuation: (value: T) => MaybePromise<U>): MaybePromise<U> {
-  return isPromise(value) ? value.then(continuation) : continuation(value)
 }
 
 /**

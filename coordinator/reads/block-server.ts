@@ -2,6 +2,7 @@
 // arrive through the StreamingReadThrottle, so all writes that the new owner was not sent have been applied.
 import type { OutgoingSegment } from "../../data/block-stream.ts"
 import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
+import { IncompleteError } from "../../data/damage.ts"
 import { reportIfBug } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import { LANE, MAX_MESSAGE_SIZE } from "../../runtime/network.ts"
@@ -47,7 +48,7 @@ export class BlockServer {
   refuse(message: Message, error: unknown): void {
     if (this.#isStopped) return
     reportIfBug(error, this.#deps.reportBug, `a stream to node ${message.from}`)
-    this.#send(message, BLOCK_OUTCOME.failed)
+    this.#send(message, error instanceof IncompleteError ? BLOCK_OUTCOME.declined : BLOCK_OUTCOME.failed)
   }
 
   stop(): void {

@@ -10,19 +10,22 @@ import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { FAILURE, clientFailureCode, localRejection } from "../requests/failure.ts"
+import { FAILURE, incompleteCodeOf, isIncomplete, localRejection } from "../requests/failure.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
 import { READ_FLAG, encodeReadCommand } from "./read-command-codec.ts"
 import { flagsOfPageBytes, roundedPageBytes } from "./response-size.ts"
 import { ReadAdmission, overloadedByReads } from "./read-admission.ts"
-import { INCOMPLETE_FLAG, IncompleteReads, isIncompleteHere } from "./incomplete-views.ts"
+import { IncompleteReads } from "./incomplete-reads.ts"
 import { LocalResponse } from "./local-response.ts"
 import { type ExchangeListener, ReadExchange } from "./read-exchange.ts"
 import type { ReadReplicas } from "./read-replicas.ts"
 import type { ReplicaLatency } from "./replica-latency.ts"
 import type { RequestTable } from "../requests/request-table.ts"
 import { Speculation, roundedDelayMs, speculativeDelayMs } from "./speculation.ts"
+
+/** Releases before 0.5.0 respond from a view that has lost a file, and set this envelope flag. */
+const OLD_INCOMPLETE_FLAG = 1
 
 export class Exchanges {
   readonly admission: ReadAdmission
@@ -160,7 +163,12 @@ export class Exchanges {
       (command.isBulk === true ? READ_FLAG.bulk : 0) |
       (command.isSerial === true ? READ_FLAG.serial : 0)
     const limit = flagsOfPageBytes(this.#maxBytes(exchange))
-    const out = router.begin(VERB.read, flags | limit, exchange.requestId, timeoutMs)
+    const out = router.begin(
+      exchange.ignoresMarksOf(node) ? VERB.readIncomplete : VERB.read,
+      flags | limit,
+      exchange.requestId,
+      timeoutMs,
+    )
     encodeReadCommand(command, this.#requiredEpoch(command), out)
     if (!router.send(node)) this.#recordFailure(exchange, node, FAILURE.timeout)
   }
@@ -180,20 +188,21 @@ export class Exchanges {
   #readLocalReplica(exchange: ReadExchange): void {
     const { self } = this.#view
     const writer = new LocalResponse(exchange, this.#maxBytes(exchange))
-    const wasIncomplete = isIncompleteHere(this.#deps, exchange.command.table)
     const finished = (): void => {
-      const isIncomplete = wasIncomplete || isIncompleteHere(this.#deps, exchange.command.table)
-      if (writer.chargeRemainder()) this.#recordResponse(exchange, self, writer.out.view(), false, isIncomplete)
+      if (writer.chargeRemainder()) this.#recordResponse(exchange, self, writer.out.view(), false)
       else this.#finish(exchange, overloadedByReads())
     }
     const failed = (error: unknown): void => {
+      const code = incompleteCodeOf(error)
+      if (code !== null) return this.#recordFailure(exchange, self, code)
       const refused = localRejection(error, this.#deps.reportBug, "a read that this node coordinates")
       if (refused !== null) this.#finish(exchange, refused)
       else this.#recordFailure(exchange, self, FAILURE.unknown)
     }
     let reading: MaybePromise<void>
     try {
-      reading = this.#readLocally(exchange.command, writer)
+      const { command } = exchange
+      reading = this.#readLocally(exchange.ignoresMarksOf(self) ? { ...command, ignoresMarks: true } : command, writer)
     } catch (error) {
       failed(error)
       return
@@ -208,15 +217,9 @@ export class Exchanges {
     if (exchange.command.isBulk !== true)
       this.#latency.measured(message.from, this.#deps.clock.monotonicMs() - exchange.startedMs)
     exchange.trace?.event(`READ_RSP message received from /${this.#view.addressOf(message.from)}`)
-    const isIncomplete = (message.flags & INCOMPLETE_FLAG) !== 0
-    if (exchange.hold(message.bytes.length - message.at))
-      this.#recordResponse(
-        exchange,
-        message.from,
-        Buffer.from(message.bytes.subarray(message.at)),
-        isDigest,
-        isIncomplete,
-      )
+    if ((message.flags & OLD_INCOMPLETE_FLAG) !== 0) this.#recordFailure(exchange, message.from, FAILURE.incomplete)
+    else if (exchange.hold(message.bytes.length - message.at))
+      this.#recordResponse(exchange, message.from, Buffer.from(message.bytes.subarray(message.at)), isDigest)
     else this.#finish(exchange, overloadedByReads())
   }
 
@@ -228,31 +231,34 @@ export class Exchanges {
     this.#recordFailure(exchange, message.from, code)
   }
 
-  #recordResponse(exchange: ReadExchange, node: NodeId, bytes: Buffer, isDigest: boolean, isIncomplete: boolean): void {
-    if (exchange.isDone || !exchange.addResponse(node, bytes, isDigest, isIncomplete)) return
-    if (isIncomplete) exchange.trace?.event(`/${this.#view.addressOf(node)} has lost a file of the view`)
+  #recordResponse(exchange: ReadExchange, node: NodeId, bytes: Buffer, isDigest: boolean): void {
+    if (exchange.isDone || !exchange.addResponse(node, bytes, isDigest)) return
     if (exchange.isSatisfied()) this.#finish(exchange, null)
-    // Ask a spare if this response does not count, or if every contacted replica has responded but none with data.
-    else if (isIncomplete || exchange.waiting.length === 0) this.#trySpareOrFail(exchange)
+    // Ask a spare if every contacted replica has responded but none with data.
+    else if (exchange.waiting.length === 0) this.#trySpareOrFail(exchange)
   }
 
   #recordFailure(exchange: ReadExchange, node: NodeId, code: number): void {
-    if (exchange.isDone || !exchange.fail(node, this.#view.addressOf(node), clientFailureCode(code))) return
+    if (exchange.isDone || !exchange.fail(node, this.#view.addressOf(node), code)) return
+    if (isIncomplete(code)) exchange.trace?.event(`/${this.#view.addressOf(node)} is incomplete`)
+    if (code === FAILURE.lastResort && exchange.command.isBulk !== true) this.incompleteReads.hasMetLastResort = true
     this.#trySpareOrFail(exchange)
   }
 
   #trySpareOrFail(exchange: ReadExchange): void {
-    if (exchange.fallBackOnIncomplete() && exchange.isSatisfied()) {
-      this.incompleteReads.add(exchange.command.table)
-      this.#finish(exchange, null)
-    } else if (exchange.isHopeless()) this.#finish(exchange, exchange.failure())
-    else if (exchange.spares.length > 0) this.#contact(exchange, exchange.spares.shift(), false)
+    if (exchange.spares.length > 0) return this.#contact(exchange, exchange.spares.shift(), false)
+    while (!exchange.isDone && exchange.isHopeless()) {
+      const lastResort = exchange.takeLastResort()
+      if (lastResort === undefined) this.#finish(exchange, exchange.failure())
+      else this.#contact(exchange, lastResort, false)
+    }
   }
 
   #finish(exchange: ReadExchange, error: RequestError | null): void {
     if (exchange.isDone) return
     if (exchange.requestId !== 0) this.#requests.remove(exchange)
     if (exchange.waiting.length > 0 && exchange.command.isBulk !== true) this.#measureLate(exchange)
+    if (error === null && exchange.usesLastResort) this.incompleteReads.add(exchange.command.table)
     exchange.finish(error)
   }
 

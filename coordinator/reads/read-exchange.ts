@@ -6,7 +6,7 @@
 import { type Consistency, ReadFailureError, ReadTimeoutError, type RequestError } from "../../cql/errors.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import { areTimeouts } from "../requests/failure.ts"
+import { areTimeouts, clientFailureCode, FAILURE, isIncomplete, withIncomplete } from "../requests/failure.ts"
 import type { InFlight } from "../requests/request-table.ts"
 import type { Trace } from "../requests/trace.ts"
 import { AnswerTooLargeError, READ_SIZE } from "./response-size.ts"
@@ -25,6 +25,8 @@ export interface ReplicaResponse {
   readonly bytes: Buffer
   readonly isDigest: boolean
 }
+
+const NONE: readonly never[] = []
 
 export class ReadExchange implements InFlight {
   requestId = 0
@@ -50,8 +52,11 @@ export class ReadExchange implements InFlight {
   #chargedBytes: number
   #actualBytes = 0
   #done = false
-  /** The responses of incomplete view replicas (incomplete-views.ts), which do not count while there are spares. */
-  #incomplete: ReplicaResponse[] | null = null
+  /** The addresses of the replicas that have refused as incomplete (incomplete-reads.ts). */
+  incomplete: readonly string[] = NONE
+  /** Those of them that may be asked again if the exchange cannot succeed otherwise. */
+  #lastResorts: readonly NodeId[] = NONE
+  #lastResortsTaken = 0
 
   constructor(
     command: ReadCommand,
@@ -97,25 +102,32 @@ export class ReadExchange implements InFlight {
   }
 
   /** Records a response. Returns false if none was expected from this node. */
-  addResponse(node: NodeId, bytes: Buffer, isDigest: boolean, isIncomplete = false): boolean {
+  addResponse(node: NodeId, bytes: Buffer, isDigest: boolean): boolean {
     if (!this.#stopWaiting(node)) return false
-    const responses = isIncomplete ? (this.#incomplete ??= []) : this.answers
-    responses.push({ node, bytes, isDigest })
-    return true
-  }
-
-  /** Lets the responses of incomplete replicas count once no other can arrive. Returns whether it added any. */
-  fallBackOnIncomplete(): boolean {
-    if (this.#incomplete === null || this.waiting.length + this.spares.length > 0) return false
-    for (const response of this.#incomplete) this.answers.push(response)
-    this.#incomplete = null
+    this.answers.push({ node, bytes, isDigest })
     return true
   }
 
   fail(node: NodeId, address: string, code: number): boolean {
     if (!this.#stopWaiting(node)) return false
-    this.failures.push({ address, code })
+    this.failures.push({ address, code: clientFailureCode(code) })
+    if (isIncomplete(code)) this.incomplete = [...this.incomplete, address]
+    if (code === FAILURE.lastResort && this.command.acceptsIncomplete === true)
+      this.#lastResorts = [...this.#lastResorts, node]
     return true
+  }
+
+  takeLastResort(): NodeId | undefined {
+    return this.#lastResorts[this.#lastResortsTaken++]
+  }
+
+  get usesLastResort(): boolean {
+    return this.#lastResortsTaken > 0
+  }
+
+  /** Whether the next request to the node is the second one, for what it has left. */
+  ignoresMarksOf(node: NodeId): boolean {
+    return this.usesLastResort && this.#lastResorts.includes(node)
   }
 
   hasData(): boolean {
@@ -128,7 +140,7 @@ export class ReadExchange implements InFlight {
 
   /** Whether too few replicas remain for the exchange to succeed. */
   isHopeless(): boolean {
-    if (this.spares.length > 0 || this.#incomplete !== null) return false
+    if (this.spares.length > 0) return false
     return this.answers.length + this.waiting.length < this.required || (this.waiting.length === 0 && !this.hasData())
   }
 
@@ -138,7 +150,14 @@ export class ReadExchange implements InFlight {
       const { command, consistency, answers, required, failures } = this
       return new AnswerTooLargeError(command.table, consistency, answers.length, required, failures, this.hasData())
     }
-    return new ReadFailureError(this.consistency, this.answers.length, this.required, this.failures, this.hasData())
+    const error = new ReadFailureError(
+      this.consistency,
+      this.answers.length,
+      this.required,
+      this.failures,
+      this.hasData(),
+    )
+    return withIncomplete(error, this.incomplete)
   }
 
   finish(error: RequestError | null): void {

@@ -23,10 +23,11 @@ import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
 import { type ReadCommand, copyReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { FLAG, itemFlags } from "../../data/row-format.ts"
-import { rangeContains } from "../../data/token.ts"
+import { compareTokens, rangeContains } from "../../data/token.ts"
 import type { Placement } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import { type MaybePromise, assert, isPromise } from "../../runtime/pure.ts"
+import { splitAtMarks } from "../cluster/cluster-damage.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { validateForRead } from "../cluster/consistency.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
@@ -36,7 +37,7 @@ import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Trace } from "../requests/trace.ts"
 import { CountingSink } from "./counting-sink.ts"
 import type { Exchanges } from "./exchanges.ts"
-import { isIncompleteHere } from "./incomplete-views.ts"
+import { isSoundHere } from "./incomplete-reads.ts"
 import { overloadedByReads } from "./read-admission.ts"
 import { FAILURE } from "../requests/failure.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
@@ -107,14 +108,14 @@ export class ReadPath {
    */
   readDirect(read: DirectRead, sink: DirectSink): boolean {
     const { store } = this.#deps
-    if (store.readDirect === undefined || isIncompleteHere(this.#deps, read.table)) return false
+    if (store.readDirect === undefined) return false
     const placement = this.#view.snapshot().placement(read.table.keyspace, read.tokenHigh, read.tokenLow)
     if (placement !== LOCAL_PLACEMENT && !placement.read.includes(this.#view.self)) return false
     try {
       return store.readDirect(read, sink)
     } catch (error) {
       if (kindOfError(error) !== "expected") throw error
-      // A file is damaged. The normal path will hit the same error and report it to the client.
+      // A file is damaged. The normal path now asks the other replicas too.
       return false
     }
   }
@@ -129,7 +130,7 @@ export class ReadPath {
     return (
       this.isOneEnough(table.keyspace, consistency) &&
       placement.read.includes(this.#view.self) &&
-      !isIncompleteHere(this.#deps, table)
+      isSoundHere(this.#deps, table)
     )
   }
 
@@ -148,11 +149,11 @@ export class ReadPath {
       return
     }
     if (isPromise(reading)) {
-      const { table } = command
       reading.then(
-        // If a file of the view was quarantined meanwhile, rows may be missing. The sink already has the others, so no
+        // If a file of a view was lost meanwhile, rows may be missing. The sink already has the others, so no
         // other replica can take over.
-        () => completion.done(isIncompleteHere(this.#deps, table) ? this.#localFailure(consistency) : null),
+        () =>
+          completion.done(this.#deps.store.damage?.affects(command) === true ? this.#localFailure(consistency) : null),
         (error: unknown) => this.#failHere(error, consistency, completion),
       )
     } else completion.done(null)
@@ -359,7 +360,13 @@ export class ReadPath {
       } else this.#readHere(command, consistency, sink, completion)
       return
     }
-    this.#settle(this.#readPieces(command, pieces, consistency, sink, completion), consistency, completion)
+    // Replicas that are incomplete in different places still have a quorum everywhere.
+    const marks = snapshot.damage.of(table)
+    const { after } = command
+    const parts = pieces
+      .flatMap(({ range, placement }) => splitAtMarks(marks, range).map((part) => ({ range: part, placement })))
+      .filter(({ range }) => after === null || compareTokens(after.token, range.end) <= 0)
+    this.#settle(this.#readPieces(command, parts, consistency, sink, completion), consistency, completion)
   }
 
   async #readPieces(

@@ -138,6 +138,7 @@ export class ReadReconciler {
         command,
         exchange.answers.map(({ node, bytes }) => ({ node, partitions: readResponse(bytes) })),
       )
+      if (exchange.usesLastResort) return { ...merged, repairs: [] }
       for (const batch of batches(merged.repairs, this.#deps.sizes)) {
         await this.#deps.router.tracing.run(trace, () =>
           this.#repair(command, batch, epoch, origin, replicas, consistency),

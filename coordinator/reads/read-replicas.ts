@@ -24,6 +24,8 @@ export function chooseReplicas(
   const required = view.requiredForRead(keyspace, consistency)
   const alive = replicas.filter((node) => view.isAlive(node) && view.counts(node, consistency))
   latency.sort(alive, view.self)
+  const damaged = view.snapshot().damage.nodes
+  if (damaged.size > 0) alive.sort((a, b) => Number(damaged.has(a)) - Number(damaged.has(b)))
   const replication = view.readReplication(keyspace)
   if (!isEachQuorum(consistency, replication)) {
     if (alive.length < required) return new UnavailableError(consistency, required, alive.length)

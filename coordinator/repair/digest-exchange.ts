@@ -26,6 +26,7 @@
 import { ByteReader } from "../../data/bytes.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import { type RangeDigestSpec, type FileDigests, type LeafDigest, digestRange } from "../../data/range-digest.ts"
+import { overlaps } from "../../data/range-set.ts"
 import type { BaselineStore } from "../../data/repair-baseline.ts"
 import type { RowHashing } from "../../data/row-hashes.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
@@ -224,6 +225,7 @@ export class DigestExchange {
     timeoutMs: number,
   ): Promise<DigestResponse> {
     const { clock, reportBug, writesOf, sizes, kept, baselines } = this.#options
+    if (overlaps(this.#options.store.damage?.rangesOf(table.id) ?? [], range)) return { kind: "failed" }
     const writes = `${this.#process}:${writesOf(table.id, range)}`
     const isRequesterAhead = now > clock.nowMicros() / 1e6 + CLOCK_ERROR_SECONDS
     const counted = { kind: "digests", digests: [], writes, isRequesterAhead } as const

@@ -23,6 +23,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
+import { incompleteIn } from "../cluster/cluster-damage.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { failedReplicaOf } from "../reads/failed-replica.ts"
@@ -177,6 +178,14 @@ class RangeRepair {
     if (snapshot.schema.tableById(table.id) === null)
       throw new RepairError(`Table ${table.keyspace}.${table.name} was dropped`)
     const { read } = snapshot.placement(table.keyspace, range.end.high, range.end.low)
+    const incomplete = incompleteIn(snapshot.damage.of(table), range).find((node) => replicas.includes(node))
+    if (incomplete !== undefined) {
+      const address = snapshot.nodes.get(incomplete)?.listenAddress
+      throw new RepairError(
+        `${table.keyspace}.${table.name} is incomplete on ${address}: run nodetool refill on that node`,
+        incomplete,
+      )
+    }
     const isAnyMissed = read.length !== replicas.length && this.#task.isPartial !== true
     if (!replicas.every((node) => read.includes(node)) || isAnyMissed)
       throw new RepairError("The ownership of the range changed during the repair")

@@ -10,10 +10,12 @@
 // opened. A write that brings an older one lowers the table's bounds, including those of open repairs. Read repairs do
 // not, because their source keeps the tombstone until it has a proof of its own.
 //
-// Proofs are void once the replicas or the grace change, or a peer's disk is rolled back. They are kept in memory, so
-// that neither a crash nor a rollback of this node's own disk can leave a proof that is no longer true.
+// Proofs are void once the replicas or the grace change, a replica reports damage, or a peer's disk is rolled back. They
+// are kept in memory, so that neither a crash nor a rollback of this node's own disk can leave a proof that is no
+// longer true.
 import { minOf } from "../../data/arrays.ts"
 import { visitEarliestDeaths } from "../../data/mutation-deaths.ts"
+import { ringFraction } from "../../data/range-set.ts"
 import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { Clock } from "../../runtime/clock.ts"
@@ -166,10 +168,12 @@ export class RepairProofs {
     return proofs
   }
 
-  #conditionsOf({ id, keyspace }: TableSchema): string {
+  #conditionsOf(table: TableSchema): string {
+    const { id, keyspace } = table
     const { self, metadata, rollbacks } = this.#options
     const snapshot = metadata.current()
     const { since } = ownReplicaSet(snapshot, keyspace, self)
-    return `${since} ${snapshot.schema.tableById(id)?.options.gcGraceSeconds} ${rollbacks()}`
+    const damage = snapshot.damage.of(table).map(({ node, ranges }) => `${node}:${ringFraction(ranges)}`)
+    return `${since} ${damage.join()} ${snapshot.schema.tableById(id)?.options.gcGraceSeconds} ${rollbacks()}`
   }
 }

@@ -105,8 +105,8 @@ export interface CoordinatorDeps {
   /** Computes the view updates that a write causes, or is null if views are not maintained. */
   readonly derive: Derive | null
   readonly viewWaits?: ViewWaits
-  /** Whether the rows of all quarantined SSTables of the view have been restored (reads/incomplete-views.ts). */
-  readonly isViewRestored?: (view: TableId) => boolean
+  /** Whether this node offers its incomplete ranges as a last resort (reads/incomplete-reads.ts). */
+  readonly servesIncomplete?: boolean
   readonly virtualTables: ReadonlyMap<TableId, VirtualTable>
   readonly timeouts: CoordinatorTimeouts
   /** Whether the store completes a write only after the commit log is synced. */

@@ -3,6 +3,7 @@
 import { type Consistency, type RequestError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
 import { UnexpectedError, requestErrorOf } from "../../cql/unexpected.ts"
 import { CorruptionError } from "../../data/bytes.ts"
+import { IncompleteError } from "../../data/damage.ts"
 import { type ReportBug, reportIfBug } from "../../runtime/bugs.ts"
 import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
 
@@ -23,6 +24,10 @@ export const FAILURE = {
   overloaded: 0x104,
   /** The write began before its table's purge mark (writes/delayed-writes.ts). Nothing was applied. */
   tooLate: 0x105,
+  /** The range is incomplete on the replica (data/damage.ts). A write was stored nevertheless. */
+  incomplete: 0x106,
+  /** The same, from a replica that may be counted if too few others are left. */
+  lastResort: 0x107,
   /** The mutation was applied, but too few replicas of a synchronous view acknowledged it in time. */
   viewTimeout: 0x110,
 } as const
@@ -56,6 +61,7 @@ export class Refusal extends Error {
  */
 export function failureCodeOf(error: unknown, reportBug: ReportBug, doing: string): number {
   if (error instanceof Refusal) return error.code
+  if (error instanceof IncompleteError) return FAILURE.incomplete
   if (error instanceof ViewTimeoutError) return FAILURE.viewTimeout
   if (error instanceof MetadataUnavailableError) return FAILURE.incompatibleSchema
   if (isOverload(error)) return FAILURE.overloaded
@@ -66,6 +72,27 @@ export function failureCodeOf(error: unknown, reportBug: ReportBug, doing: strin
 /** Whether the store rejected a write because it has no room at present. Nothing was changed. */
 export function isOverload(error: unknown): boolean {
   return error instanceof Error && (error.name === "MemtablesFullError" || error.name === "CompactionBehindError")
+}
+
+export function incompleteRefusal(isLastResort: boolean): Refusal {
+  return new Refusal(isLastResort ? FAILURE.lastResort : FAILURE.incomplete)
+}
+
+export function isIncomplete(code: number): boolean {
+  return code === FAILURE.incomplete || code === FAILURE.lastResort
+}
+
+/** The failure code if the error says that the local replica is incomplete, and otherwise null. */
+export function incompleteCodeOf(error: unknown): number | null {
+  if (error instanceof IncompleteError) return FAILURE.incomplete
+  return error instanceof Refusal && isIncomplete(error.code) ? error.code : null
+}
+
+/** Names the incomplete replicas in a client's error, and returns the error. */
+export function withIncomplete(error: RequestError, addresses: readonly string[]): RequestError {
+  if (addresses.length > 0)
+    error.message += `: the data is incomplete on ${addresses.join(", ")}. See nodetool status and nodetool refill`
+  return error
 }
 
 export function isTooLate(error: unknown): boolean {

@@ -68,6 +68,7 @@ export const VERB = {
   repaired: 28,
   watch: 29,
   watchNotice: 30,
+  readIncomplete: 31,
   view: 32,
   viewAck: 33,
   buildDigest: 34,
@@ -89,6 +90,7 @@ export const VERB = {
 export const REQUEST_NAMES: Readonly<Record<number, string>> = {
   [VERB.write]: "MUTATION_REQ",
   [VERB.read]: "READ_REQ",
+  [VERB.readIncomplete]: "READ_REQ",
   [VERB.hint]: "HINT_REQ",
   [VERB.readRepair]: "READ_REPAIR_REQ",
   [VERB.batchLog]: "BATCH_STORE_REQ",

@@ -139,12 +139,11 @@ export class TimedStore implements LocalStore {
 
   /**
    * Returns a change counter for a token range. From the first call on, it changes with every write to the range, with
-   * some writes near it, and when one of the table's SSTables is quarantined, that is, skipped as unreadable. REQUIRES:
-   * the range does not wrap around.
+   * some writes near it, and when the table loses data. REQUIRES: the range does not wrap around.
    */
   writesIn(id: TableId, { start, end }: TokenRange): number {
     const arrivals = (this.#of(id).arrivals ??= new Uint32Array(BUCKET_COUNT))
-    const losses = this.scrub?.quarantinedFiles(id) ?? 0
+    const losses = this.damage?.versionOf(id) ?? 0
     return arrivals
       .subarray(bucketIndex(start.high), bucketIndex(end.high) + 1)
       .reduce((sum, count) => sum + count, losses)
@@ -272,6 +271,9 @@ export class TimedStore implements LocalStore {
   }
   get entries(): LocalStore["entries"] {
     return this.#store.entries
+  }
+  get damage(): LocalStore["damage"] {
+    return this.#store.damage
   }
   get scrub(): ScrubStore | undefined {
     return this.#store.scrub

@@ -159,8 +159,10 @@ export class ReadRun implements Completion {
     }
   }
 
-  #read(command: ReadCommand, select: Select): void {
+  #read(given: ReadCommand, select: Select): void {
     const coordinator = this.#coordinator
+    const acceptsIncomplete = coordinator.knowsOfDamage && !isSerial(this.consistency) && this.checked === null
+    const command = acceptsIncomplete ? { ...given, acceptsIncomplete } : given
     const reader = this.checked ?? coordinator
     if (this.session === null) {
       reader.read(command, this.consistency, select, this)

@@ -10,7 +10,7 @@ import { decodeClustering, encodeClustering } from "../../data/row-format.ts"
 import type { TableId } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Quorums } from "./quorums.ts"
-import { StateRows, partitionCommand, stateMutation } from "./state-rows.ts"
+import { partitionCommand, stateMutation, type StateRow, StateRows } from "./state-rows.ts"
 
 /** `write` is for tables. `append` is for views, whose writers change different entries. The values are stored. */
 export const MODE = { read: 0, write: 1, append: 2 } as const
@@ -80,22 +80,24 @@ export async function isAnnounced(quorums: Quorums, lock: Lock, { lane, attempt 
   return (await readIntents(quorums, lock, clustering, clustering))[0]?.attempt === attempt
 }
 
-async function readIntents(quorums: Quorums, { table, key }: Lock, start: Buffer, end: Buffer): Promise<Intent[]> {
+async function readIntents(quorums: Quorums, { key }: Lock, start: Buffer, end: Buffer): Promise<Intent[]> {
   const found = new StateRows()
   const slice = { start, startInclusive: true, end, endInclusive: true }
   await quorums.read(partitionCommand(quorums.table("$intents"), key, [slice], quorums.nowSeconds), found)
-  return found.rows.map(({ clustering, timestamp, value }) => {
-    const [, mode, lane] = decodeClustering(clustering) as [Buffer, Buffer, Buffer]
-    return {
-      table,
-      key,
-      mode: mode[0] as Mode,
-      lane: asBuffer(lane),
-      attempt: timestamp,
-      arrivedMicros: value.readDoubleBE(),
-      aborts: value.readUInt8(8),
-    }
-  })
+  return found.rows.map(decodeIntent)
+}
+
+export function decodeIntent({ key, clustering, timestamp, value }: StateRow): Intent {
+  const [table, mode, lane] = decodeClustering(clustering) as [Buffer, Buffer, Buffer]
+  return {
+    table: asBuffer(table).readUInt32BE(),
+    key,
+    mode: mode[0] as Mode,
+    lane: asBuffer(lane),
+    attempt: timestamp,
+    arrivedMicros: value.readDoubleBE(),
+    aborts: value.readUInt8(8),
+  }
 }
 
 function intentMutation(quorums: Quorums, { table, key, mode }: Lock, id: AttemptId, value: Buffer | null): Buffer {

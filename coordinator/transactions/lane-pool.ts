@@ -6,6 +6,7 @@ import { tokenOf } from "../../data/token.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { unavailableForWrite } from "../writes/write-availability.ts"
+import { doubtersOf } from "./in-doubt.ts"
 import { openLane } from "./lanes.ts"
 import type { Quorums } from "./quorums.ts"
 
@@ -76,7 +77,9 @@ function drawKey(quorums: Quorums): Buffer {
   return available ?? key
 }
 
-function placeOf({ deps, keyspace }: Quorums, key: Buffer): "here" | "elsewhere" | "unavailable" {
+function placeOf(quorums: Quorums, key: Buffer): "here" | "elsewhere" | "unavailable" {
+  const { deps, keyspace } = quorums
+  if (doubtersOf(quorums, { lane: key }).length > 0) return "unavailable"
   const view = deps.coordinator.clusterView
   const { high, low } = tokenOf(key)
   const placement = view.snapshot().placement(keyspace, high, low)

@@ -7,6 +7,7 @@ import { caughtUp } from "../requests/catch-up.ts"
 import { ORIGIN } from "../requests/coordinator.ts"
 import { isTruncatedOrDropped } from "../writes/local-writes.ts"
 import type { CommitRecord } from "./commit-record.ts"
+import { checkNotInDoubt } from "./in-doubt.ts"
 import { type Intent, MODE, clear, isAnnounced } from "./intents.ts"
 import { abort, lastCommit } from "./lanes.ts"
 import type { Quorums } from "./quorums.ts"
@@ -50,6 +51,7 @@ export async function finish(quorums: Quorums, lane: Buffer, record: CommitRecor
 
 /** Removes an intent that blocks another transaction. */
 export async function recover(quorums: Quorums, intent: Intent): Promise<void> {
+  checkNotInDoubt(quorums, intent)
   const found = await abort(quorums, intent)
   if (typeof found !== "string" && found.attempt === intent.attempt) await finish(quorums, intent.lane, found)
   await clear(quorums, [intent], intent)

@@ -87,7 +87,7 @@ export class StateRows implements RowSink {
   }
 }
 
-/** Yields the live rows of a table without clustering columns, a page at a time. */
+/** Yields the live rows of a table, a page at a time. */
 export async function* scanState(
   table: TableSchema,
   nowSeconds: number,
@@ -100,7 +100,7 @@ export async function* scanState(
     await reader.read({ ...command, after }, page)
     yield page.rows
     if (page.rows.length < SCAN_PAGE_ROWS) return
-    const { key } = page.rows.at(-1) as StateRow
-    after = { token: tokenOf(key), key, clustering: null }
+    const { key, clustering } = page.rows.at(-1) as StateRow
+    after = { token: tokenOf(key), key, clustering: table.clustering.length === 0 ? null : clustering }
   }
 }

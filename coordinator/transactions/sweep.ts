@@ -1,5 +1,6 @@
 // Finishes the commits that a coordinator has abandoned and no transaction has met, and closes idle lanes. Each node
 // scans its own rows of `$lanes`, and acts on those that have stopped changing. A lane's first replica acts first.
+import type { LocalStore } from "../../data/local-store.ts"
 import { tokenOf } from "../../data/token.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { IDLE_LANE_MS } from "./lane-pool.ts"
@@ -40,7 +41,11 @@ export class Sweep {
     const quorums = this.#quorums
     const { store, clock } = quorums.deps
     const present = new Map<string, Seen>()
-    for await (const page of scanState(quorums.table("$lanes"), quorums.nowSeconds, store)) {
+    // The scan only finds keys, and each lane is then read at a quorum.
+    const keys: Pick<LocalStore, "read"> = {
+      read: (command, sink) => store.read({ ...command, ignoresMarks: true }, sink),
+    }
+    for await (const page of scanState(quorums.table("$lanes"), quorums.nowSeconds, keys)) {
       const visits = page.map(({ key, timestamp }) => {
         const name = key.toString("latin1")
         const known = this.#seen.get(name)

@@ -15,6 +15,7 @@ import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import { caughtUp } from "../requests/catch-up.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal } from "../requests/failure.ts"
+import { applyBesideMarks, markedTablesOf, refusedAfter } from "./incomplete-writes.ts"
 
 /**
  * The `createdEpoch` epoch of a write that is applied as soon as it is created, so that no TRUNCATE can have
@@ -29,6 +30,9 @@ export const SYNCED: Consistency = CONSISTENCY.serial
  * The fraction of a write's timeout spent waiting for synchronous views. The rest leaves time to report the failure.
  */
 const VIEW_TIMEOUT_FRACTION = 0.9
+
+/** Writes whose acknowledgements count towards a consistency level. */
+const COUNTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["client", "replica", "import", "read_repair"])
 
 /** Writes that another node has addressed to this one as an owner. */
 const ROUTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["replica", "hint", "read_repair", "import"])
@@ -49,6 +53,7 @@ export interface BatchWatcher {
 
 export class LocalWrites {
   readonly #deps: CoordinatorDeps
+  readonly #marked: ReadonlySet<TableId>
   readonly #batches: BatchWatcher | null
   readonly #fullyApplied = (): boolean => true
   readonly #partlyApplied = (): boolean => false
@@ -61,6 +66,7 @@ export class LocalWrites {
   /** `batches` may be null if this instance never writes to system.batches. */
   constructor(deps: CoordinatorDeps, batches: BatchWatcher | null = null) {
     this.#deps = deps
+    this.#marked = deps.store.damage?.tables ?? new Set()
     this.#batches = batches
   }
 
@@ -85,7 +91,10 @@ export class LocalWrites {
     // Streamed and imported rows are not changes, so CDC does not record them.
     const captured =
       changes?.isOn === true && source !== "stream" && source !== "import" ? changes.record(stillValid) : undefined
-    const applied: MaybePromise<LogPosition> = store.apply(stillValid, source, derive, timeoutMs)
+    const applied: MaybePromise<LogPosition> =
+      this.#marked.size === 0
+        ? store.apply(stillValid, source, derive, timeoutMs)
+        : applyBesideMarks(this.#deps, stillValid, source, timeoutMs)
     if (captured !== undefined)
       return Promise.all([captured, applied]).then(
         stillValid === mutation ? this.#fullyApplied : this.#partlyApplied,
@@ -98,7 +107,7 @@ export class LocalWrites {
 
   /**
    * Like `apply`, but completes only when the synchronous views have the mutation at consistency `level`. At ANY it
-   * does not wait for them. It may also reject with ViewTimeoutError.
+   * does not wait for them. It may also reject with ViewTimeoutError, or as incomplete-writes.ts describes.
    */
   applyAt(
     level: Consistency,
@@ -106,6 +115,18 @@ export class LocalWrites {
     createdEpoch: Epoch,
     source: ApplySource,
     timeoutMs = 0,
+  ): MaybePromise<boolean> {
+    const isUncounted = this.#marked.size > 0 && COUNTED.has(source) && markedTablesOf(this.#deps, mutation).length > 0
+    const applied = this.#applyAt(level, mutation, createdEpoch, source, timeoutMs)
+    return isUncounted ? refusedAfter(this.#deps, applied) : applied
+  }
+
+  #applyAt(
+    level: Consistency,
+    mutation: Buffer,
+    createdEpoch: Epoch,
+    source: ApplySource,
+    timeoutMs: number,
   ): MaybePromise<boolean> {
     const { viewWaits, timeouts } = this.#deps
     if (level === SYNCED) return this.#synced(this.apply(mutation, createdEpoch, source, timeoutMs))

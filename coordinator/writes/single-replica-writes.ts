@@ -8,7 +8,7 @@ import { type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { FAILURE, isTooLate } from "../requests/failure.ts"
+import { FAILURE, incompleteCodeOf, isTooLate, withIncomplete } from "../requests/failure.ts"
 import type { RequestTable } from "../requests/request-table.ts"
 import { type LocalWrites, CREATED_NOW, SYNCED } from "./local-writes.ts"
 import { timeLeftMs } from "../requests/deadline.ts"
@@ -80,6 +80,9 @@ export class SingleReplicaWrites {
   #fail(error: unknown, consistency: Consistency, writeType: WriteType, completion: Completion): void {
     if (isTooLate(error)) return completion.done(new WriteTimeoutError(consistency, 0, 1, writeType))
     const failure = { address: this.#view.addressOf(this.#view.self), code: FAILURE.unknown }
-    completion.done(requestErrorOf(error) ?? new WriteFailureError(consistency, 0, 1, [failure], writeType))
+    const failed = new WriteFailureError(consistency, 0, 1, [failure], writeType)
+    const code = incompleteCodeOf(error)
+    if (code === null) completion.done(requestErrorOf(error) ?? failed)
+    else completion.done(code === FAILURE.lastResort ? null : withIncomplete(failed, [failure.address]))
   }
 }

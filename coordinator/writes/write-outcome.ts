@@ -1,8 +1,17 @@
 // Decides from the replicas' responses whether a write has reached its consistency level or can no longer reach it,
 // and builds the error for the client.
-import { type RequestError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
+import { CONSISTENCY, type RequestError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
+import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
-import { FAILURE, UndeliverableError, ViewTimeoutError, areTimeouts, clientFailureCode } from "../requests/failure.ts"
+import {
+  areTimeouts,
+  clientFailureCode,
+  FAILURE,
+  isIncomplete,
+  UndeliverableError,
+  ViewTimeoutError,
+  withIncomplete,
+} from "../requests/failure.ts"
 import { type OwnersQuorum, isReached } from "./moving-ranges.ts"
 import { REPLICA, type WriteRecord } from "./write-record.ts"
 
@@ -43,7 +52,28 @@ export function failure(view: ClusterView, record: WriteRecord): RequestError {
   const ErrorOfKind = record.failures.some(({ code }) => code === FAILURE.corrupt)
     ? UndeliverableError
     : WriteFailureError
-  return new ErrorOfKind(record.consistency, record.received, record.required, failures, record.writeType)
+  const incomplete = record.failures.filter(({ code }) => isIncomplete(code)).map(({ node }) => view.addressOf(node))
+  return withIncomplete(
+    new ErrorOfKind(record.consistency, record.received, record.required, failures, record.writeType),
+    incomplete,
+  )
+}
+
+/**
+ * Turns the refusal of an incomplete replica, which has stored the write, into an acknowledgement, and returns that
+ * replica. That needs best_effort, or the level ALL with a majority of complete replicas, on which all reads then rely.
+ */
+export function takeLastResort(record: WriteRecord): NodeId | null {
+  const { failures, nodes, states, isDelivery, isSynced, consistency, required } = record
+  const isSurplus = consistency === CONSISTENCY.all && 2 * (record.lastResorts + 1) < required
+  const refusal = failures.find(({ code }) =>
+    isSurplus ? isIncomplete(code) : code === FAILURE.lastResort && !isDelivery && !isSynced,
+  )
+  if (refusal === undefined) return null
+  record.lastResorts++
+  failures.splice(failures.indexOf(refusal), 1)
+  states[nodes.indexOf(refusal.node)] = REPLICA.acknowledged
+  return refusal.node
 }
 
 export function timeout(record: WriteRecord): RequestError {

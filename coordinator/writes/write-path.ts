@@ -43,7 +43,7 @@ import { isEachQuorum, quorumsByDataCenter, validateForWrite } from "../cluster/
 import { onceCaughtUp } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { FAILURE, isOverload, isTooLate, localRejection } from "../requests/failure.ts"
+import { FAILURE, incompleteCodeOf, isIncomplete, isOverload, isTooLate, localRejection } from "../requests/failure.ts"
 import { GroupCompletion } from "../requests/group-completion.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { mutationSizeAt, requiredEpoch } from "../requests/mutation-tables.ts"
@@ -58,7 +58,7 @@ import { UnansweredWrites } from "./unanswered-writes.ts"
 import { SOURCES, encodeWrite } from "./write-message.ts"
 import { REPLICA, WriteRecord } from "./write-record.ts"
 import { storeHint } from "./write-hints.ts"
-import { failure, isHopeless, isSatisfied, timeout } from "./write-outcome.ts"
+import { failure, isHopeless, isSatisfied, takeLastResort, timeout } from "./write-outcome.ts"
 import { WriteRecordPool } from "./write-record-pool.ts"
 import { timeLeftMs } from "../requests/deadline.ts"
 
@@ -355,7 +355,8 @@ export class WritePath {
   }
 
   #failHere(id: number, error: unknown): void {
-    if (isTooLate(error)) return this.#onResponse(id, this.#view.self, false, FAILURE.tooLate)
+    const code = isTooLate(error) ? FAILURE.tooLate : incompleteCodeOf(error)
+    if (code !== null) return this.#onResponse(id, this.#view.self, false, code)
     const refused = localRejection(error, this.#deps.reportBug, "a write that this node coordinates")
     const record = this.#requests.get(id)
     if (!(record instanceof WriteRecord)) return
@@ -428,10 +429,15 @@ export class WritePath {
 
   #fail(record: WriteRecord, node: NodeId, code: number): void {
     // The local replica gets a hint only if it was overloaded. After a disk error, a hint on the same disk is no help.
-    if (node !== this.#view.self || code === FAILURE.overloaded) storeHint(this.#deps, this.#view, record, node)
+    if (node === this.#view.self ? code === FAILURE.overloaded : !isIncomplete(code))
+      storeHint(this.#deps, this.#view, record, node)
     if (!this.#view.counts(node, record.consistency)) return
     record.failures.push({ node, code })
-    if (record.completion !== null && isHopeless(this.#view, record)) this.#finish(record, failure(this.#view, record))
+    while (record.completion !== null && isHopeless(this.#view, record)) {
+      const lastResort = takeLastResort(record)
+      if (lastResort === null) return this.#finish(record, failure(this.#view, record))
+      this.#count(record, lastResort)
+    }
   }
 
   /** Responds to the client. The record keeps waiting for the remaining replicas. */

@@ -38,6 +38,8 @@ export class WriteRecord implements InFlight {
   readonly states: number[] = []
   required = 0
   received = 0
+  /** How many of the acknowledgements are from incomplete replicas. */
+  lastResorts = 0
   waiting = 0
   /** The number of contacted replicas that count towards the consistency level. */
   candidates = 0
@@ -104,6 +106,7 @@ export class WriteRecord implements InFlight {
     this.nodes.length = 0
     this.states.length = 0
     this.received = 0
+    this.lastResorts = 0
     this.waiting = 0
     this.candidates = 0
     if (this.failures.length > 0) this.failures = []

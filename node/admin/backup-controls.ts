@@ -4,9 +4,11 @@
 // the clients, and `backupread` downloads a piece of an SSTable. With `digest=BYTES`, `backupread` returns only the
 // SHA-256 of that many bytes, so that an incremental backup need not download what it already has.
 //
-// The parameter `tag` names the backup. `partial` is present if some nodes are down.
+// The parameter `tag` names the backup. `partial` is present if some nodes are down. With `bypass`, a node leaves out and
+// reports the tables in which it is incomplete. An older command does not send it, and gets an error.
 import { createHash } from "node:crypto"
 import { canonicalJson } from "../../data/canonical-json.ts"
+import type { TableDescriptor } from "../../data/schema.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import type { ReadFile } from "../../runtime/disk.ts"
 import { sstablePath } from "../../storage/directory/data-directory.ts"
@@ -24,6 +26,7 @@ import { isHidden } from "../../data/shown-table.ts"
  * Most drivers have a longer request timeout.
  */
 const MAX_HOLD_MS = 8000
+const INCOMPLETE = "the replica is incomplete, and needs nodetool refill"
 const PIECE_BYTES = 1024 * 1024
 
 /** The backup for which each node is currently holding (pausing) its clients, with the timer that ends the hold. */
@@ -64,24 +67,28 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
     const stored = schema.keyspaces
       .flatMap(({ tables }) => tables)
       .filter((table) => table.view === null && !isHidden(table))
-    const damaged = stored.find(({ id }) => (node.store.scrub?.quarantinedFiles(id) ?? 0) > 0)
-    if (damaged !== undefined) {
-      throw new OperationError(
-        `${damaged.keyspace}.${damaged.name} has SSTables that cannot be read: the backup would lack their rows`,
-      )
-    }
+    const isMarked = ({ id }: TableDescriptor): boolean => node.store.damage?.tables.has(id) === true
+    const markedBefore = stored.filter(isMarked)
     if (stored.length > 0)
       await storageOf(node).snapshot(
         tag,
         stored.map(({ id }) => ({ id, createStatement: null })),
         { isFlushed: true },
       )
+    const incomplete = [...new Set([...markedBefore, ...stored.filter(isMarked)])]
+    const [first] = incomplete
+    if (first !== undefined && !parameters.has("bypass"))
+      throw new OperationError(
+        `${first.keyspace}.${first.name} has SSTables that cannot be read: the backup would lack their rows`,
+      )
+    const { hostId } = node.identity
+    const damaged = incomplete.map(({ keyspace, name }) => ({ hostId, keyspace, table: name, reason: INCOMPLETE }))
     const tables = storageOf(node)
       .listSnapshots()
-      .filter(({ name }) => name === tag)
-    const members = [...nodes.values()].map(({ hostId }) => hostId)
+      .filter(({ name, table }) => name === tag && !incomplete.some(({ id }) => id === table.id))
+    const members = [...nodes.values()].map((member) => member.hostId)
     const { clusterId } = node.metadata.state()
-    const part = { hostId: node.identity.hostId, clusterId, members, schema, roles, tables }
+    const part = { hostId, clusterId, members, schema, roles, tables, damaged }
     return (ring === null ? part : { ...part, ring: checkRingUnchanged(ring, node) }) satisfies NodeBackup
   },
   backuprelease: (node, parameters) => {

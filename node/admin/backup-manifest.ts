@@ -17,7 +17,7 @@ import type { RolesDescriptor } from "../../data/roles.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import { fileNameFault } from "../../storage/directory/file-name.ts"
 import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
-import type { BackupGaps } from "./backup-gaps.ts"
+import type { BackupGaps, DamagedReplica } from "./backup-gaps.ts"
 import type { BackupRange, BackupRing } from "./backup-ring.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 
@@ -57,6 +57,8 @@ export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> &
     readonly clusterId?: string
     /** Present only for a partial backup, and only if the node's release supports partial backups. */
     readonly ring?: BackupRing
+    /** The tables that the node has left out. Absent before release 0.5.0. */
+    readonly damaged?: readonly DamagedReplica[]
   }
 
 /** Returns the lowest format version that is rejected by every release that would misread the backup. */

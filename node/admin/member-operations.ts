@@ -9,10 +9,12 @@ import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import { nodesOnMachine } from "../../coordinator/cluster/machines.ts"
 import { startOfMove, subjectsOf } from "../../coordinator/cluster/moves.ts"
+import type { IncompleteReplica } from "../../coordinator/damage/damage-report.ts"
 import { dependsOnNewOwners } from "../../coordinator/moves/last-copies.ts"
 import { proposeAll } from "../../coordinator/cluster/propose-all.ts"
 import { factorOf } from "../../coordinator/cluster/replication.ts"
 import { strandedKeyspace } from "../../coordinator/cluster/stranded-data.ts"
+import { unsafeToDelete } from "../../coordinator/moves/move-cleanup.ts"
 import type { Mover } from "../../coordinator/moves/mover.ts"
 import { isSnapshotDue, ownedRanges } from "../../coordinator/moves/move-ranges.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
@@ -44,6 +46,8 @@ export interface MemberParts {
   isAlive(node: number): boolean
   /** The tombstones that this node keeps beyond gc_grace_seconds, by cause. */
   heldTombstones?(): readonly HeldBytes[]
+  /** The incomplete ranges of all nodes. */
+  incomplete?(): readonly IncompleteReplica[]
   /** The Raft voters of the metadata log, which order schema and topology changes. */
   voters(): readonly number[]
   /** The size of a node's SSTables and memtables in bytes, or null if it is not known. */
@@ -243,8 +247,8 @@ export async function removeNode(parts: MemberParts, id: string, isMachine = fal
 }
 
 /**
- * Removes a dead node from the cluster without streaming anything. This is the last resort for when `removenode` cannot
- * finish, because the other replicas of the node's data are gone too. If the node's own movement is still streaming, it
+ * Removes a dead node from the cluster at once, for when `removenode` cannot start or finish. The nodes that gain its
+ * ranges count for them only once they have refilled them. If the node's own movement is still streaming, it
  * is abandoned, so that it no longer blocks other movements.
  */
 export async function assassinate({ self, metadata, isAlive }: MemberParts, address: string): Promise<void> {
@@ -265,7 +269,8 @@ export async function assassinate({ self, metadata, isAlive }: MemberParts, addr
     )
   if (move?.step === "copy" && subjectsOf(move).includes(found.node))
     await propose(metadata, { kind: "abandonMove", move: move.epoch })
-  if (metadata.current().nodes.has(found.node)) await propose(metadata, { kind: "remove", node: found.node })
+  const kind = metadata.outdatedMember(FEATURE_LEVEL.damage) === null ? "assassinate" : "remove"
+  if (metadata.current().nodes.has(found.node)) await propose(metadata, { kind, node: found.node })
 }
 
 /**
@@ -381,11 +386,12 @@ function mayCleanUp(snapshot: Snapshot, keyspace: string, node: number): boolean
   return snapshot.move === null || (snapshot.move.step === "clean" && !isSnapshotDue(snapshot, keyspace, node))
 }
 
-/** Returns the ranges of a keyspace that this node owns and cleanup must keep. Throws if cleanup is unsafe now. */
-export function rangesToKeep({ self, metadata }: MemberParts, keyspace: string): readonly TokenRange[] {
+/** Returns the ranges of a keyspace that this node owns, or may have the last copy of. Throws if cleanup is unsafe now. */
+export function rangesToKeep({ self, metadata, isAlive }: MemberParts, keyspace: string): readonly TokenRange[] {
   const snapshot = metadata.current()
   if (!mayCleanUp(snapshot, keyspace, self)) throw new OperationError(CLEANUP_UNSAFE)
-  return ownedRanges(snapshot, keyspace, self)
+  const unsafe = unsafeToDelete(snapshot, { isAlive }, keyspace, self).map(({ range }) => range)
+  return [...ownedRanges(snapshot, keyspace, self), ...unsafe]
 }
 
 function checkFactors(

@@ -14,6 +14,8 @@ import { formatEndpoint } from "../../runtime/endpoint.ts"
 export interface NodeWatch {
   /** Why the node has stopped serving: a disk failure, or its rejection by the cluster. Null if neither happened. */
   readonly stoppedBy: string | null
+  /** A sentence for each table with incomplete ranges, which names the damage and what heals it. */
+  readonly incomplete: readonly string[]
   /** The number of client statements that this node has executed since it started. */
   readonly requests: number
   readonly clients: number
@@ -44,6 +46,7 @@ export function watchNode({
   failures,
   admission,
   system,
+  damage,
 }: NodeParts): NodeWatch {
   const nodes = [...metadata.current().nodes.values()]
   const endpoints = new Map(
@@ -61,6 +64,7 @@ export function watchNode({
     residentBytes: process.memoryUsage.rss(),
     uptimeMs: Math.round(process.uptime() * 1000),
     stoppedBy: failures.stoppedBy ?? admission.rejection?.reason ?? null,
+    incomplete: damage?.own().map(({ message }) => message) ?? [],
     hintBytes: nodes.reduce((sum, { node }) => sum + hints.pendingBytes(node), 0),
     up: nodes.filter(({ node }) => heartbeats.isAlive(node)).map(({ node }) => endpoints.get(node) as string),
     sent: Object.fromEntries(links.map(({ node, outgoing }) => [endpoints.get(node) ?? "", outgoing.sentCount])),

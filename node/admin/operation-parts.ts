@@ -33,6 +33,7 @@ export function operationParts(parts: NodeParts): OperationParts {
       mover: parts.mover,
       clockSkew: parts.clockSkew,
       heldTombstones: () => parts.purging.held.report(),
+      incomplete: () => parts.damage?.all() ?? [],
       drain: () => drainNode(parts),
       mode: () => modeOf(parts),
     },

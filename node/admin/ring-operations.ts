@@ -40,6 +40,7 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
       members: membersOf(members, parameters.get("keyspace")),
       self: members.hostId,
       heldTombstones: members.heldTombstones?.() ?? [],
+      incomplete: members.incomplete?.() ?? [],
       warnings: placementWarnings(members, parameters.get("keyspace")),
     }),
   voters: ({ members }) => ({ voters: votersOf(members) }),

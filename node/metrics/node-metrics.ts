@@ -1,6 +1,7 @@
 // The metrics that a node exports on /metrics. Names and labels follow cassandra-exporter (for example
 // cassandra_client_request_latency_seconds), so that existing dashboards work. Metrics specific to Belvedere begin with
 // belvedere_.
+import type { IncompleteReplica } from "../../coordinator/damage/damage-report.ts"
 import type { HeldBytes } from "../../coordinator/purging/held-tombstones.ts"
 import type { LatencyHistogram } from "../../coordinator/requests/latency-histogram.ts"
 import { OPERATION, type OperationHistograms } from "../../coordinator/requests/request-latencies.ts"
@@ -35,6 +36,7 @@ export interface MetricsParts {
   /** A peer's clock minus this node's clock, or null if it has not been measured. */
   skewMs(node: number): number | null
   absentSeconds(node: number): number
+  readonly incomplete: readonly IncompleteReplica[]
   readonly heldTombstones: readonly HeldBytes[]
   readonly refusedDelayedWrites: number
 }
@@ -61,6 +63,7 @@ export function nodeMetrics(parts: MetricsParts): Iterable<string> {
   const families = [
     ...nodeFamilies(parts),
     ...clusterFamilies(parts),
+    ...incompleteFamilies(parts),
     ...viewStatusFamilies(system),
     ...transactionFamilies(system),
   ]
@@ -145,6 +148,26 @@ function nodeFamilies({
       type: "counter",
       help: "CPU time of the process, including its worker threads.",
       samples: one((user + kernel) / MICROS_PER_SECOND),
+    },
+  ]
+}
+
+function incompleteFamilies({ incomplete }: MetricsParts): Family[] {
+  return [
+    {
+      name: "belvedere_incomplete_tables",
+      type: "gauge",
+      help: "The number of tables in which this node has incomplete ranges.",
+      samples: one(new Set(incomplete.map(({ keyspace, table }) => `${keyspace}.${table}`)).size),
+    },
+    {
+      name: "belvedere_incomplete_ring_ratio",
+      type: "gauge",
+      help: "The share of the ring in which this node's replica of the table is incomplete. nodetool refill heals it.",
+      samples: incomplete.map(({ keyspace, table, cause, fraction }) => ({
+        labels: { keyspace, table, cause },
+        value: fraction,
+      })),
     },
   ]
 }

@@ -52,18 +52,19 @@ export async function takeAutoSnapshots(
 }
 
 /**
- * Snapshots a table before the cleanup that follows a lowered replication factor. Rejects if the snapshot fails, in
- * which case the rows must not be deleted.
+ * Snapshots a table before some of its ranges are removed, unless it has a snapshot of this name. Quarantined files go
+ * to NAME-unreadable. Rejects if that fails, in which case the rows must not be deleted.
  */
-export async function snapshotBeforeCleanup(
+export async function preserveTable(
   storage: StoreOperations,
   schema: Schema,
   table: TableSchema,
   name: string,
 ): Promise<void> {
-  if (table.kind !== "table" || !table.options.allowAutoSnapshot) return
-  if (storage.listSnapshots().some((info) => info.name === name && info.table.id === table.id)) return
-  await storage.snapshot(name, [snapshotTable(schema, table)], { isFlushed: true })
+  const taken = new Set(storage.listSnapshots().flatMap((info) => (info.table.id === table.id ? info.name : [])))
+  const described = snapshotTable(schema, table)
+  if (!taken.has(name)) await storage.snapshot(name, [described], { isFlushed: true })
+  if (!taken.has(`${name}-unreadable`)) await storage.snapshotQuarantined(`${name}-unreadable`, described)
 }
 
 /**

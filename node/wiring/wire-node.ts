@@ -7,6 +7,7 @@
 // 4. Build the coordinator, the views and the protocol server on top.
 //
 // Nothing is running yet when `wireNode` resolves; start-node.ts starts the node.
+import type { NodeDamage } from "../../coordinator/damage/node-damage.ts"
 import { dialectNamed } from "../../data/dialect.ts"
 import { DialectAgreement } from "../members/dialect-agreement.ts"
 import { checkSavedSchema } from "../metadata/saved-schema-check.ts"
@@ -38,6 +39,7 @@ import { Ticker } from "../support/ticker.ts"
 import type { Base } from "./base.ts"
 import { diskSpaceOf, loadBytes } from "./disk-usage.ts"
 import { type ClusterParts, wireCluster } from "./wire-cluster.ts"
+import { wireDamage } from "./wire-damage.ts"
 import { type RequestParts, wireRequests } from "./wire-requests.ts"
 import { type StorageParts, wireStorage } from "./wire-storage.ts"
 
@@ -46,6 +48,8 @@ const TICK_MS = 5000
 
 export interface NodeParts extends Base, ClusterParts, StorageParts, RequestParts {
   readonly ticker: Ticker
+  /** Null if the store has no files. */
+  readonly damage: NodeDamage | null
   /** Set by startNode. */
   staleDataWatch?: { stop(): void }
   /** Whether the node is ready to serve clients. An operator may still have closed the client port (`isBinaryOpen`). */
@@ -144,6 +148,7 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
     ...storage,
     ...requests,
     ticker,
+    damage: wireDamage(base, cluster, storage, requests),
     isReady: false,
     isBinaryOpen: false,
     isStopped: false,

@@ -9,7 +9,7 @@ import { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
 import type { StatementExecutor } from "../../coordinator/statements/execute.ts"
 import { allDurable } from "../../data/local-store.ts"
-import { snapshotBeforeCleanup } from "./auto-snapshot.ts"
+import { skipsUnreadableFiles } from "../../storage/tables/store-options.ts"
 import { releaseVersionOf } from "../settings/reported-versions.ts"
 import { settingRows } from "../settings/config.ts"
 import type { Logins } from "../security/logins.ts"
@@ -17,6 +17,7 @@ import { stateFile } from "../support/state-file.ts"
 import { maxMutationBytes } from "../settings/storage-settings.ts"
 import { createVirtualTables } from "../system-tables/create-virtual-tables.ts"
 import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
+import { preserveTable } from "./auto-snapshot.ts"
 import { type RepairingParts, wireRepairs } from "./wire-repairs.ts"
 import type { Base } from "./base.ts"
 import { diskSpaceOf } from "./disk-usage.ts"
@@ -77,7 +78,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     transactions: () => transactions,
   }
   const timeouts = { ...(config.timeouts ?? DEFAULT_TIMEOUTS) }
-  const coordinator = wireCoordinator(base, cluster, storage, system, timeouts, () => viewParts)
+  const coordinator = wireCoordinator(base, cluster, storage, system, timeouts)
   const functions = functionContext(base)
   const repairing = repairingParts(base, cluster, storage, coordinator, functions)
   const mover = wireMover(base, cluster, storage, coordinator)
@@ -177,7 +178,6 @@ function wireCoordinator(
   storage: StorageParts,
   system: SystemSource,
   timeouts: Timeouts,
-  viewParts: () => ViewWorkParts,
 ): NodeCoordinator {
   const { local, views, hints } = storage
   const { self, router, metadata, truncationBarrier, waiting, heartbeats } = cluster
@@ -196,7 +196,7 @@ function wireCoordinator(
     waiting,
     derive: views.derive,
     virtualTables: createVirtualTables(system),
-    isViewRestored: (view) => views.gaps.areFilesRestored(view) || !viewParts().viewJobs.marks.hasLostFiles(view),
+    servesIncomplete: skipsUnreadableFiles(config.storage),
     viewWaits: views.synchronous,
     timeouts,
     changes: storage.changes,
@@ -234,6 +234,8 @@ function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coo
     clock,
     maxMutationBytes: maxMutationBytes(config.storage),
     log: (line) => base.log.info(line),
+    warn: (line) => base.log.warn(line),
+    damage: store.damage,
     readFrom: (command, nodes, sink) => coordinator.readFrom(command, nodes, sink),
     reconcile: (command, nodes, sink) => coordinator.reconcile(command, nodes, sink),
     writesSettled: () => local.writesSettled(),
@@ -257,10 +259,8 @@ function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coo
     isLeader: () => metadata.isLeader,
     needsLeaver: () => metadata.needsLeaver,
     cleanUp: async (table, owned) => operations?.cleanUp(table, owned),
-    autoSnapshot: async (table, name) => {
-      if (config.autoSnapshot && operations !== undefined)
-        await snapshotBeforeCleanup(operations, metadata.current().schema, table, name)
-    },
+    hasAutoSnapshots: config.autoSnapshot,
+    preserve: async (table, name) => operations && preserveTable(operations, metadata.current().schema, table, name),
     sizes,
     hasPendingViewUpdates: () => views.pending > 0,
     hasPendingHintsOrBatches: async () =>

@@ -21,6 +21,7 @@ import { run as digest } from "../../storage/read/digest-job.ts"
 import { SimulatedCluster } from "../cluster/cluster.ts"
 import type { Plan } from "./plan.ts"
 import { drawSizes } from "../cluster/shrunken-sizes.ts"
+import { run as verify } from "../../storage/jobs/verify.ts"
 
 /** The commit log segment size. It is small so that a full disk soon rejects writes and a disk copy is cheap. */
 export const SEGMENT_BYTES = 16 << 10
@@ -82,7 +83,7 @@ export class Fleet {
     this.cluster = new SimulatedCluster({
       seed: plan.seed,
       nodes: plan.nodes,
-      simulation: { bodies: { flush, ingest, compact, digest } },
+      simulation: { bodies: { flush, ingest, compact, digest, verify } },
       sizes: drawSizes(plan.seed, plan.seed % 2 === 0 ? "mixed" : "production"),
       metadataLagMs: 20,
       obligationChecksPerEvent: 1,

@@ -194,6 +194,7 @@ test("obligations and entries share a log record with the mutation, and are repl
   again = await machine.open()
   expect(machine.obligations.splice(0).map(({ text }) => text)).toEqual(texts)
   again.obligationsTaken(() => undefined)
+  await machine.simulation.run(machine.simulation.scheduler.nowMicros / 1000 + 100)
   machine.simulation.kill(1)
   again = await machine.open()
   expect(machine.obligations, "their segment is gone").toEqual([])

@@ -6,7 +6,7 @@ import { escalateIfBug } from "../../runtime/bugs.ts"
 import type { Buffer, MaybePromise } from "../../runtime/pure.ts"
 import { copyOf, readUint32 } from "../../data/bytes.ts"
 import { RECORD_KIND, type RecordKind } from "../log/commit-log-format.ts"
-import type { ReadFailures } from "../tables/read-failures.ts"
+import type { StoreDamage } from "../tables/store-damage.ts"
 import type { StoreState } from "../tables/store-state.ts"
 import type { TableFiles } from "../tables/table-files.ts"
 import { DerivedRecord, type ChunkLimits, deriveMutation } from "./derive-rows.ts"
@@ -17,13 +17,13 @@ import { RowContexts } from "./row-contexts.ts"
 export class DerivedWrites {
   readonly #state: StoreState
   readonly #files: TableFiles
-  readonly #failures: ReadFailures
+  readonly #failures: StoreDamage
   readonly #derived: DerivedRecord
   readonly #chunkLimits: ChunkLimits
   readonly largeDeletions: LargeDeletions
   readonly contexts: RowContexts
 
-  constructor(state: StoreState, files: TableFiles, failures: ReadFailures) {
+  constructor(state: StoreState, files: TableFiles, failures: StoreDamage) {
     this.#state = state
     this.#files = files
     this.#failures = failures

@@ -232,6 +232,7 @@ test("a restart replays a deferred deletion from an old segment, although everyt
   // Once the deletion is complete, the old segments are released.
   await machine.settle(again.flush())
   await machine.settle(again.flush())
+  await machine.pass(100)
   expect(Number(logs(machine)[0]?.slice(0, 10))).toBeGreaterThan(before + 1)
 })
 
@@ -452,7 +453,8 @@ test("a chunk whose disk read fails is retried", async () => {
   }
   await untilDerived(machine, store)
   expect(refused).toBeGreaterThan(2)
-  expect([recorder.rows.size, machine.failures.length]).toEqual([3000, 2])
+  // The second error hits the examination of the file, which reports and marks nothing.
+  expect([recorder.rows.size, machine.failures.length, store.damage.tables.size]).toEqual([3000, 1, 0])
 })
 
 test("range deletions derive only the rows that they cover and the rows of the same mutation", async () => {

@@ -18,11 +18,11 @@ import { MutationWriter } from "../../data/mutation.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { CommitLogError, CorruptFileError, UnknownTableError, WriteRefusedError } from "../directory/errors.ts"
+import type { StoreDamage } from "../tables/store-damage.ts"
 import { putInMemtable } from "./mutation-apply.ts"
 import { type DerivedRecord, type ChunkLimits, addMissingForChunk, deriveChunk } from "./derive-rows.ts"
 import { PART } from "../memtable/put-update.ts"
 import { loadMissingBlocks } from "../sstable/missing-blocks.ts"
-import type { ReadFailures } from "../tables/read-failures.ts"
 import type { StoreState } from "../tables/store-state.ts"
 import type { TableFiles } from "../tables/table-files.ts"
 import type { TableStore } from "../tables/table-store.ts"
@@ -47,7 +47,7 @@ interface Work {
 export class LargeDeletions {
   readonly #state: StoreState
   readonly #files: TableFiles
-  readonly #failures: ReadFailures
+  readonly #failures: StoreDamage
   readonly #chunkLimits: ChunkLimits
   readonly #derived: DerivedRecord
   readonly #record: (mutation: Buffer) => LogPosition
@@ -61,7 +61,7 @@ export class LargeDeletions {
   constructor(
     state: StoreState,
     files: TableFiles,
-    failures: ReadFailures,
+    failures: StoreDamage,
     chunkLimits: ChunkLimits,
     derived: DerivedRecord,
     record: (mutation: Buffer) => LogPosition,

@@ -37,7 +37,6 @@ export interface RowLocation {
 
 interface Cached {
   readonly schema: TableSchema
-  readonly quarantinedFiles: number
   readonly context: Row
   readonly bytes: number
   /**
@@ -91,9 +90,8 @@ export class RowContexts {
     const name = nameOf(location)
     const cached = this.#rows.get(name)
     if (cached === undefined) return null
-    const { schema, quarantinedFiles } = location.table
-    const isCurrent =
-      cached.watch.isUntouched && cached.schema === schema && cached.quarantinedFiles === quarantinedFiles
+    const { schema } = location.table
+    const isCurrent = cached.watch.isUntouched && cached.schema === schema
     if (!isCurrent || !isNewer(written, cached.newestPurgeable) || !this.#addsOnly(mutation, location.table))
       return null
     this.#rows.delete(name)
@@ -119,7 +117,6 @@ export class RowContexts {
     const bytes = ROW_OVERHEAD_BYTES + 2 * (name.length + contextBytes.length)
     const cached: Cached = {
       schema: table.schema,
-      quarantinedFiles: table.quarantinedFiles,
       context,
       bytes,
       newestPurgeable: newestPurgeable(existing, null),

@@ -14,6 +14,7 @@
 // A crash between steps 2 and 3 leaves old and new rows merged. That is no worse than before, and the next scrub finds
 // it.
 import type { LogPosition, MutationBytes, RowReplacement, RowWatch, ScrubStore } from "../../data/local-store.ts"
+import { WHOLE_RING } from "../../data/range-set.ts"
 import type { TableId } from "../../data/schema.ts"
 import { highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
 import { tokenOf, unwrap } from "../../data/token.ts"
@@ -73,14 +74,13 @@ export class ScrubbedRows implements ScrubStore {
     await this.#files.removeRows(table, () => {
       // Replace nothing while an old view update could still reach the row. An update that arrived in time but is
       // waiting for memtable space counts as still in flight.
-      const isFenced =
-        this.#files.longestWaitMs < VIEW_MESSAGE_MAX_AGE_MS &&
-        !this.#state.space.isOverfull &&
-        table.quarantinedFiles === 0
+      const isFenced = this.#files.longestWaitMs < VIEW_MESSAGE_MAX_AGE_MS && !this.#state.space.isOverfull
       replaced = isFenced ? rows.filter(({ watch }) => watch.isUntouched) : []
       const applied = replaced
         .map(({ mutation }) => (mutation === null ? null : this.#apply(mutation)))
         .filter((each) => isPromise(each))
+      // A quarantined file could bring the wrong rows back.
+      if (replaced.length > 0) table.damage.detachFiles(WHOLE_RING)
       const position = this.#state.log.last
       return {
         rows: replaced.map(({ key, clustering }) => ({ token: tokenOf(key), key, clustering })),
@@ -95,10 +95,6 @@ export class ScrubbedRows implements ScrubStore {
 
   deriveInFull(): void {
     this.#contexts.clear()
-  }
-
-  quarantinedFiles(table: TableId): number {
-    return this.#state.tables.get(table)?.quarantinedFiles ?? 0
   }
 
   changes(table: TableId): number {

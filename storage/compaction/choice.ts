@@ -45,8 +45,6 @@ export interface ChoiceContext {
   readonly retractionsBefore: number | null
   /** The lowest timestamp in the table's memtables, or null if they are empty. */
   readonly memtableMinTimestamp: bigint | null
-  /** The numbers of the SSTables that cannot be merged. Their rows still keep tombstones in others from being purged. */
-  readonly corrupt?: readonly number[]
   /** The approximate size of a flushed SSTable. */
   readonly flushBytes: number
   /** Whether it is time to check for fully expired SSTables. */

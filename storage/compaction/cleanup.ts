@@ -2,9 +2,10 @@
 // compressed again, and the others are not read. An index is partitioned differently, so its entries are filtered one by one.
 import { CorruptionError } from "../../data/bytes.ts"
 import { decodeEntry } from "../../data/index-table.ts"
+import { complementOf, intersectionOf, unionOf } from "../../data/range-set.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { FULL_RANGE, MIN_TOKEN, compareTokens, rangeContains, unwrap } from "../../data/token.ts"
+import { FULL_RANGE, rangeContains } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import { CorruptFileError } from "../directory/errors.ts"
@@ -33,11 +34,16 @@ export async function isAllOwned(cleanup: Cleanup): Promise<boolean> {
     })
     return isAll
   }
-  // If a gap between ranges has partitions, the first one after the preceding range is among them.
-  return [MIN_TOKEN, ...joined(owned).map(({ end }) => end)].every(({ high, low }) => {
-    const walk = new PartitionWalk([new SSTableCursor(input, table)])
-    walk.seek(high, low, null, true)
-    return !walk.next() || owned.some((range) => rangeContains(range, walk.tokenHigh, walk.tokenLow))
+  return !hasPartitionsIn(input, table, complementOf(owned))
+}
+
+export function hasPartitionsIn(sstable: SSTable, table: TableSchema, ranges: readonly TokenRange[]): boolean {
+  return intersectionOf(ranges, [sstable.span]).some((range) => {
+    const walk = new PartitionWalk([new SSTableCursor(sstable, table)])
+    walk.seek(range.start.high, range.start.low, null, true)
+    const isFound = walk.next() && rangeContains(range, walk.tokenHigh, walk.tokenLow)
+    walk.close()
+    return isFound
   })
 }
 
@@ -66,7 +72,7 @@ async function copy(
 ): Promise<SSTableSummary | null> {
   const copier = new BlockCopier({ dictionary: input.dictionary, openWriter, seen: null, skipsSeen: false, keeps })
   try {
-    for (const range of joined(ranges)) {
+    for (const range of unionOf(ranges)) {
       const { first, count } = input.index.blocksOf(range)
       copier.begin(range, count)
       for (let block = first; block < first + count;) {
@@ -81,15 +87,4 @@ async function copy(
     copier.writer?.abandon()
     throw error instanceof CorruptionError ? CorruptFileError.from(input.path, error) : error
   }
-}
-
-/** Returns the same tokens as ascending ranges that neither wrap around nor touch. */
-function joined(ranges: readonly TokenRange[]): TokenRange[] {
-  const all: TokenRange[] = []
-  for (const range of ranges.flatMap(unwrap).sort((a, b) => compareTokens(a.start, b.start))) {
-    const last = all.at(-1)
-    if (last === undefined || compareTokens(last.end, range.start) < 0) all.push(range)
-    else if (compareTokens(last.end, range.end) < 0) all[all.length - 1] = { ...last, end: range.end }
-  }
-  return all
 }

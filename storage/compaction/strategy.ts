@@ -23,12 +23,11 @@ export function chooseCompaction(
   context: ChoiceContext,
 ): Choice | null {
   if (!options.enabled) return null
-  const intact = sstables.filter(({ number }) => context.corrupt?.includes(number) !== true)
   return (
     (context.checkExpired ? chooseExpired(sstables, options, context) : null) ??
-    chooseByStrategy(intact, options, context) ??
-    chooseTombstones(intact, sstables, options, context) ??
-    chooseRetractions(intact, options, context)
+    chooseByStrategy(sstables, options, context) ??
+    chooseTombstones(sstables, options, context) ??
+    chooseRetractions(sstables, options, context)
   )
 }
 
@@ -110,13 +109,12 @@ function shadowsNothing(
 }
 
 function chooseTombstones(
-  candidates: readonly SSTableInfo[],
   sstables: readonly SSTableInfo[],
   options: CompactionOptions,
   context: ChoiceContext,
 ): Choice | null {
   let best: { readonly table: SSTableInfo; readonly ratio: number } | null = null
-  for (const sstable of candidates) {
+  for (const sstable of sstables) {
     if (sstable.busy || context.nowSeconds - sstable.createdAt <= options.tombstoneIntervalSeconds) continue
     const ratio = droppableRatio(sstable, context.gcBefore)
     if (ratio <= options.tombstoneThreshold || (best !== null && ratio <= best.ratio)) continue

@@ -5,6 +5,7 @@
 //   manifest                which SSTables are live (manifest.ts)
 //   commitlog/NNNNNNNNNN.log
 //   tables/<table id>/<number>.sst
+//   tables/segments/        the commit log segments that a start expects (log/expected-segments.ts)
 //
 // Opening fails if the directory belongs to another node or cluster, or has a newer format than this release reads.
 import { Buffer } from "../../runtime/pure.ts"
@@ -71,6 +72,9 @@ export class DataDirectory {
   }
   get tablesPath(): string {
     return `${this.path}/tables`
+  }
+  get expectedSegmentsPath(): string {
+    return `${this.tablesPath}/segments`
   }
   tablePath(table: TableId): string {
     return `${this.tablesPath}/${table}`

@@ -104,3 +104,8 @@ export class TableTruncatedError extends Error {
     super("A table was truncated or dropped while a write to it waited")
   }
 }
+
+/** Whether the error is a CorruptFileError, possibly from a worker thread, where it has lost its class. */
+export function isCorruption(error: unknown): error is Error & { readonly path: string } {
+  return error instanceof Error && error.name === "CorruptFileError" && "path" in error
+}

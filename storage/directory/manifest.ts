@@ -12,7 +12,7 @@
 // one. Both files have this layout:
 //
 //   0    u32  magic     "BLVm"
-//   4    u32  version   3; 4 when it has a base
+//   4    u32  version   3; 4 when it has a base; 5 while a table has marks, which older releases would ignore
 //   8    u32  length    of the text
 //   12   u32  crc       of the text
 //   16   text           JSON, see StoredState
@@ -23,6 +23,8 @@
 //
 // Drawback: a change costs two syncs and rewrites the entry of every SSTable of the listed tables, 70 bytes each, and
 // 90 more for each arrival group and 80 for each repair baseline.
+import type { Mark } from "../../data/damage.ts"
+import type { StoredRange } from "../../data/range-set.ts"
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { type Disk, readWhole } from "../../runtime/disk.ts"
 import type { LogPosition } from "../../data/local-store.ts"
@@ -33,6 +35,7 @@ import { CorruptFileError, DataDirectoryError } from "./errors.ts"
 const MAGIC = 0x424c566d
 const VERSION = 3
 const VERSION_WITH_BASE = 4
+const VERSION_WITH_MARKS = 5
 const HEADER_BYTES = 16
 const MAX_LISTED = 128
 
@@ -85,6 +88,15 @@ export interface ManifestTable {
    * first change of the table, so they never become stale.
    */
   readonly baselines?: readonly ManifestBaseline[]
+  /** Present while the table has incomplete ranges. */
+  readonly damage?: ManifestDamage
+}
+
+/** See tables/table-damage.ts. Serialized as JSON; property names are part of the format. */
+export interface ManifestDamage {
+  readonly marks: readonly (Omit<Mark, "ranges"> & { readonly ranges: readonly StoredRange[] })[]
+  /** If absent, all SSTables and the commit log are suspect. */
+  readonly suspects?: readonly number[]
 }
 
 /** Tokens and the timestamp are in decimal. */
@@ -165,9 +177,10 @@ export class Manifest {
       const state = change(this.#state)
       if (state === null) return
       const stored = diffFromBase(state, this.#base)
+      const isMarked = state.tables.some(({ damage }) => damage !== undefined)
       let mayBeRenamed = false
       try {
-        await writeWhole(this.#disk, this.#path, encode(stored), () => {
+        await writeWhole(this.#disk, this.#path, encode(stored, isMarked), () => {
           mayBeRenamed = true
         })
       } catch (error) {
@@ -187,9 +200,7 @@ export class Manifest {
   mayReference(table: TableId, number: number): boolean {
     return (
       this.#possiblyReferenced.has(nameOf(table, number)) ||
-      this.#state.tables.some(
-        ({ id, sstables }) => id === table && sstables.some((sstable) => sstable.number === number),
-      )
+      this.#state.tables.some((entry) => entry.id === table && filesOf(entry).includes(number))
     )
   }
 
@@ -217,7 +228,12 @@ function nameOf(table: TableId, number: number): string {
   return `${table}/${number}`
 }
 function namesIn({ tables }: ManifestState): string[] {
-  return tables.flatMap(({ id, sstables }) => sstables.map(({ number }) => nameOf(id, number)))
+  return tables.flatMap((table) => filesOf(table).map((number) => nameOf(table.id, number)))
+}
+
+/** The numbers of the table's live and quarantined SSTables. */
+export function filesOf({ sstables, damage }: ManifestTable): number[] {
+  return sstables.map(({ number }) => number).concat(damage?.marks.flatMap(({ file }) => file ?? []) ?? [])
 }
 
 /**
@@ -237,11 +253,11 @@ export function withTable(
   return { ...state, durableSegment, tables: state.tables.toSpliced(at, old === undefined ? 0 : 1, table) }
 }
 
-export function encode(state: StoredState): Buffer {
+export function encode(state: StoredState, isMarked = false): Buffer {
   const text = Buffer.from(JSON.stringify(state))
   const bytes = Buffer.alloc(HEADER_BYTES + text.length)
   bytes.writeUInt32BE(MAGIC, 0)
-  bytes.writeUInt32BE(state.base === undefined ? VERSION : VERSION_WITH_BASE, 4)
+  bytes.writeUInt32BE(isMarked ? VERSION_WITH_MARKS : state.base === undefined ? VERSION : VERSION_WITH_BASE, 4)
   bytes.writeUInt32BE(text.length, 8)
   bytes.writeUInt32BE(crc32(text), 12)
   text.copy(bytes, HEADER_BYTES)
@@ -252,8 +268,8 @@ export function decode(bytes: Buffer, path: string): StoredState {
   if (bytes.length < HEADER_BYTES || bytes.readUInt32BE(0) !== MAGIC)
     throw new CorruptFileError(path, 0, "expected a manifest")
   const version = bytes.readUInt32BE(4)
-  if (version < VERSION || version > VERSION_WITH_BASE) {
-    const message = `${path} has version ${version}; this version reads ${VERSION} and ${VERSION_WITH_BASE}`
+  if (version < VERSION || version > VERSION_WITH_MARKS) {
+    const message = `${path} has version ${version}; this version reads ${VERSION} to ${VERSION_WITH_MARKS}`
     throw new DataDirectoryError(version < VERSION ? "older_format" : "newer_format", message)
   }
   const length = bytes.readUInt32BE(8)

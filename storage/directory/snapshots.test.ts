@@ -341,7 +341,7 @@ test("verify reports no damage when a compaction or a drop runs concurrently", a
   expect(problems.length).toBeGreaterThan(10)
   expect(problems.filter((problem) => problem !== null)).toEqual([])
   await simulation.run(simulation.scheduler.nowMicros / 1000 + 1000)
-  expect(simulation.disk(1).list("data/tables")).toEqual([])
+  expect(simulation.disk(1).list("data/tables")).toEqual(["segments"])
 })
 
 test("verify reports the file and offset of the damage", async () => {

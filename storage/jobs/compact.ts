@@ -44,6 +44,8 @@ export interface CompactSpec {
   readonly arrivals?: ArrivalSpec
   /** Set for a cleanup: only partitions in these ranges are kept. */
   readonly owned?: readonly TokenRange[]
+  /** With `owned`: always writes a copy, and reads no block outside the ranges. */
+  readonly isSalvage?: boolean
   /** Set by the view scrub (the background repair of views): wrong view rows to omit from the output. */
   readonly forgotten?: readonly ForgottenRow[]
   /** The shared memory of a CompactionControl. */
@@ -123,7 +125,7 @@ async function cleanUp(
   const cleanup = { input, table: resolveTable(spec.table), owned, pause }
   // Skip a cleanup that would remove nothing. Rewriting needs as much free space as the input takes, which a node that
   // aborts a range movement may not have.
-  if (await isAllOwned(cleanup)) return { ...nothing, isUnchanged: true }
+  if (spec.isSalvage !== true && (await isAllOwned(cleanup))) return { ...nothing, isUnchanged: true }
   const { directory, firstNumber: number } = spec.output
   const path = sstablePath(directory, number)
   const options = {

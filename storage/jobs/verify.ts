@@ -1,14 +1,16 @@
 // The worker job that verifies SSTables. It reads every byte of the given SSTables and checks their headers, footers,
 // section and block checksums, and the order of partitions and rows. It changes nothing.
+import { WHOLE_RING } from "../../data/range-set.ts"
+import type { Token, TokenRange } from "../../data/topology.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import type { TableDescriptor, TableSchema } from "../../data/schema.ts"
-import { tokenOf } from "../../data/token.ts"
+import { MAX_TOKEN, tokenBefore, tokenOf } from "../../data/token.ts"
 import { BlockCache } from "../sstable/block-cache.ts"
-import { CorruptFileError, DataDirectoryError } from "../directory/errors.ts"
+import { CorruptFileError, DataDirectoryError, isResourceExhausted } from "../directory/errors.ts"
 import type { SSTableBlock } from "../sstable/sstable-block.ts"
 import { SSTable } from "../sstable/sstable.ts"
 
@@ -25,6 +27,8 @@ export interface VerifiedFile {
   readonly bytes: number
   readonly blocks: number
   readonly problem: string | null
+  /** Set if a part of the file is corrupt or gives an I/O error. The ranges cover all partitions in such blocks. */
+  readonly loss?: { readonly ranges: readonly TokenRange[]; readonly isCorrupt: boolean }
 }
 
 declare module "../../runtime/jobs.ts" {
@@ -47,24 +51,59 @@ export function run(spec: VerifySpec, disk: Disk, signal: AbortSignal): Promise<
 }
 
 function verifyFile(disk: Disk, table: TableSchema, path: string): VerifiedFile {
-  let sstable: SSTable | null = null
-  let blocks = 0
-  try {
-    sstable = SSTable.open(disk, 0, path, new BlockCache(CACHE_BYTES), null)
-    const order = new OrderCheck(table, path)
-    for (let index = 0; index < sstable.index.count; index++) {
-      order.block(sstable.block(index), sstable.index.blockOffset(index))
-      blocks++
+  const errors: Error[] = []
+  const attempt = (work: () => void): boolean => {
+    try {
+      work()
+      return true
+    } catch (error) {
+      if (!(error instanceof CorruptFileError || error instanceof DataDirectoryError || error instanceof DiskError))
+        throw error
+      if (!errors.some(({ name }) => name === error.name)) errors.push(error)
+      return false
     }
-    sstable.filter.verify()
-    return { path, bytes: sstable.bytes, blocks, problem: null }
-  } catch (error) {
-    if (!(error instanceof CorruptFileError || error instanceof DataDirectoryError || error instanceof DiskError))
-      throw error
-    return { path, bytes: sstable?.bytes ?? 0, blocks, problem: error.message }
-  } finally {
-    sstable?.retire()
   }
+  let found = { bytes: 0, blocks: 0, ranges: WHOLE_RING }
+  attempt(() => {
+    const sstable = SSTable.open(disk, 0, path, new BlockCache(CACHE_BYTES), null)
+    try {
+      found = { bytes: sstable.bytes, ...verifyBlocks(sstable, table, attempt) }
+      sstable.filter.verify()
+    } finally {
+      sstable.retire()
+    }
+  })
+  const { ranges, ...sizes } = found
+  const result = { path, ...sizes, problem: errors[0]?.message ?? null }
+  if (errors.every(isResourceExhausted)) return result
+  return { ...result, loss: { ranges, isCorrupt: errors.some((error) => !(error instanceof DiskError)) } }
+}
+
+/** Returns the number of intact data blocks, and the tokens of the others. */
+function verifyBlocks(
+  sstable: SSTable,
+  table: TableSchema,
+  attempt: (work: () => void) => boolean,
+): { blocks: number; ranges: TokenRange[] } {
+  const { index } = sstable
+  const order = new OrderCheck(table, sstable.path)
+  const ranges: TokenRange[] = []
+  let blocks = 0
+  let start: Token | null = null
+  for (let number = 0; number < index.count; number++) {
+    const isIntact = attempt(() => {
+      const block = sstable.block(number)
+      // The order cannot be followed across a gap.
+      if (blocks === number) order.block(block, index.blockOffset(number))
+    })
+    if (!isIntact) start ??= tokenBefore(index.tokenAt(number))
+    else {
+      blocks++
+      if (start !== null) ranges.push({ start, end: index.tokenAt(number) })
+      start = null
+    }
+  }
+  return { blocks, ranges: start === null ? ranges : [...ranges, { start, end: MAX_TOKEN }] }
 }
 
 /** Checks that partitions and rows are in order. It must be given all blocks of the SSTable, in sequence. */

@@ -8,6 +8,8 @@ import { CommitLogError, CorruptFileError, DiskFullError } from "../directory/er
 import type { Store } from "../store.ts"
 import { LOG, Machine, TABLE, chunkStarts, logs, rowCount, values } from "../testing-machine.ts"
 import { mutationOf, simplePut, testTable } from "../testing.ts"
+import { IncompleteError } from "../../data/damage.ts"
+import { WHOLE_RING } from "../../data/range-set.ts"
 
 function countSyncs(machine: Machine): number[] {
   const atMs: number[] = []
@@ -348,8 +350,11 @@ test("ignore: the intact chunks of a log are replayed, and the damage is reporte
   const reported: Error[] = []
   store = await machine.open({ commitFailurePolicy: "ignore" }, { logFailed: (error) => reported.push(error) })
   expect(reported[0]).toBeInstanceOf(CorruptFileError)
+  expect(() => values(store)).toThrow(IncompleteError)
+  await machine.settle(store.damage.clear(TABLE.id, WHOLE_RING))
   expect(values(store).map((line) => line[0])).toEqual(["1", "2", "4", "5", "6"])
   await machine.settle(store.flush())
+  await machine.pass(100)
   machine.kill()
   store = await machine.open()
   expect(values(store).length).toBe(5)
@@ -374,8 +379,13 @@ test.each([
   const reading = (): Promise<number> => machine.settle(rowCount(store))
   await expect(reading()).rejects.toThrow(path)
   expect(reported.length).toBe(1)
-  expect(await reading()).toBe(diskFailurePolicy === "best_effort" ? 1 : 2)
-  expect(store.stats(TABLE.id).sstables).toBe(diskFailurePolicy === "best_effort" ? 0 : 1)
+  await machine.pass(1000)
+  // An I/O error that passes marks nothing.
+  if (fault === "EIO") expect(await reading()).toBe(2)
+  else {
+    await expect(reading()).rejects.toThrow(IncompleteError)
+    expect(await machine.settle(rowCount(store, { ignoresMarks: true }))).toBe(1)
+  }
   await machine.settle(store.close())
 })
 
@@ -394,19 +404,22 @@ test.each(["stop", "stop_paranoid", "die", "best_effort", "ignore"] as const)(
     machine.disk.corrupt(path, end)
     const reported: Error[] = []
     const opening = machine.open({ diskFailurePolicy }, { diskFailed: (error) => reported.push(error) })
-    if (diskFailurePolicy !== "best_effort" && diskFailurePolicy !== "ignore") {
+    if (diskFailurePolicy === "stop_paranoid" || diskFailurePolicy === "die") {
       await expect(opening).rejects.toThrow(path)
       return
     }
     const store = await opening
     expect(reported[0]).toBeInstanceOf(CorruptFileError)
-    expect(await rowCount(store)).toBe(1)
+    await expect(rowCount(store)).rejects.toThrow(IncompleteError)
     await machine.settle(store.flush())
-    expect(await rowCount(store)).toBe(1)
+    expect(await rowCount(store, { ignoresMarks: true })).toBe(1)
     machine.kill()
     // The manifest still lists the file, so its rows return once it is repaired.
     machine.disk.corrupt(path, end)
-    expect(await rowCount(await machine.open())).toBe(2)
+    const again = await machine.open()
+    await machine.settle(again.damage.recheck(TABLE.id))
+    await machine.settle(again.damage.clear(TABLE.id, WHOLE_RING, "restored"))
+    expect(await machine.settle(rowCount(again))).toBe(2)
   },
 )
 

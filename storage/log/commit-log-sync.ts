@@ -32,7 +32,7 @@ export interface SyncedLog {
   /** Returns the segments with unsynced bytes, in order. */
   unsynced(): Segment[]
   /** Called after a successful sync. */
-  synced(): void
+  synced(segments: readonly Segment[]): void
   syncFailed(error: Error, isPermanent: boolean): void
 }
 
@@ -202,7 +202,7 @@ export class LogSync {
     this.#hasFailed = false
     const last = segments.at(-1)
     if (last !== undefined) this.durable = { segment: last.id, offset: last.syncedBytes }
-    this.#log.synced()
+    this.#log.synced(segments)
     const waiting = this.#waiters
     this.#waiters = waiting.filter(({ position }) => !isBefore(position, this.durable))
     // With `ignoreFailures`, a caller may be waiting for a record that was never written. If there was nothing to sync,

@@ -262,6 +262,7 @@ test("segments are released once their data is flushed, unless they are held", a
   const before = logs(machine)
   expect(before.length).toBeGreaterThan(3)
   await machine.settle(store.flush())
+  await machine.pass(100)
   expect(logs(machine)).toEqual([segmentName(2), before.at(-1)])
   for (const hold of holds) {
     hold.release()
@@ -269,6 +270,7 @@ test("segments are released once their data is flushed, unless they are held", a
   }
   store.apply(simplePut("k", 1, 50, "v"), "client", null)
   await machine.settle(store.flush())
+  await machine.pass(100)
   expect(machine.disk.list(LOG)).not.toContain(segmentName(2))
   await machine.settle(store.close())
 })

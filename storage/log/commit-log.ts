@@ -49,6 +49,10 @@ export interface CommitLogOptions {
   readonly onSegment?: () => void
   /** Called when the disk fails (CommitLogError), and for the first write that a full disk rejects (DiskFullError). */
   readonly onFailure?: (error: Error) => void
+  /** Called when records of the segment have been synced. */
+  readonly onSynced?: (segment: number) => void
+  /** Called when none of the segment's records is needed. It is kept until this returns true. */
+  readonly withdraw?: (segment: number) => boolean
   readonly segmentBytes: number
   /** No spare is kept if segments and spares together would exceed this size. */
   readonly totalBytes: number
@@ -120,7 +124,10 @@ export class CommitLog {
     this.#sync = new LogSync(disk, clock, directory, { segment: nextSegment, offset: 0 }, syncOptions, {
       writeOutQuietly: () => this.#writeOutQuietly(),
       unsynced: () => this.#unsynced(),
-      synced: () => this.#closeSynced(),
+      synced: (segments) => {
+        for (const { id } of segments) if (this.#segments.has(id)) options.onSynced?.(id)
+        this.#closeSynced()
+      },
       syncFailed: (error, isPermanent) => void (isPermanent ? this.#fail(error) : this.#report(error)),
     })
     for (const id of replayed) {
@@ -298,8 +305,9 @@ export class CommitLog {
     let refused: DiskError | null = null
     for (const segment of this.#segments.values()) {
       const { id, holds, continues } = segment
-      if (segment === this.#current || segment.isUnsynced || holds > 0 || isNeeded(id)) continue
+      if (segment.isUnsynced || holds > 0 || isNeeded(id)) continue
       if (continues !== null && this.#segments.has(continues.id)) continue
+      if (this.#options.withdraw?.(id) === false || segment === this.#current) continue
       // Reuse only files of normal size. Segments from an earlier start were truncated, and one that held an oversized
       // record would stay oversized.
       const isWhole = segment.length > SEGMENT_HEADER_BYTES && segment.length <= this.#options.segmentBytes

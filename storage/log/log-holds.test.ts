@@ -100,9 +100,11 @@ test("obligations are replayed at every restart until they are taken over, even 
   }
   const taken = opened.found.filter(({ text }) => text === "owed").map((each) => opened.store.hold(each.position))
   opened.store.obligationsTaken(() => undefined)
+  await simulation.run(simulation.scheduler.nowMicros / 1000 + 100)
   expect(segments(simulation)).toContain(position.segment)
   for (const each of taken) each.release()
   opened.store.obligationsTaken(() => undefined)
+  await simulation.run(simulation.scheduler.nowMicros / 1000 + 100)
   expect(segments(simulation)).not.toContain(position.segment)
   hold.release()
 })

@@ -33,6 +33,7 @@ export async function digestFiles(
       return "declined"
     // Otherwise the writes that repaired the previous range would each time become a tiny SSTable.
     if (table.hasUnflushed(digestSpec.range)) await files.flush(table)
+    files.damage.check(table, digestSpec.range)
     return await files.withFiles({ sstables: sstables() }, (paths) =>
       jobs.run("digest", { table: table.schema.descriptor, paths, order: digestSpec, timeoutMs }, files.closing),
     )

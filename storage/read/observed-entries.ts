@@ -18,7 +18,7 @@ import { PartitionMerge } from "../merge/partition-merge.ts"
 import { PartitionWalk } from "../merge/partition-walk.ts"
 import { replacesEntry } from "../merge/row-merge.ts"
 import type { MissingBlock } from "../sstable/sstable.ts"
-import type { ReadFailures } from "../tables/read-failures.ts"
+import type { StoreDamage } from "../tables/store-damage.ts"
 import type { StoreState } from "../tables/store-state.ts"
 import type { Observation, TableStore } from "../tables/table-store.ts"
 
@@ -33,11 +33,11 @@ const OPEN_BOUND = Buffer.alloc(0)
 
 export class ObservedEntries implements EntryStore {
   readonly #readPolicy: StoreState["readPolicy"]
-  readonly #failures: ReadFailures
+  readonly #failures: StoreDamage
   readonly #table: (view: TableId) => TableStore
   readonly #merge = new PartitionMerge()
 
-  constructor({ readPolicy }: StoreState, failures: ReadFailures, table: (view: TableId) => TableStore) {
+  constructor({ readPolicy }: StoreState, failures: StoreDamage, table: (view: TableId) => TableStore) {
     this.#readPolicy = readPolicy
     this.#failures = failures
     this.#table = table

@@ -90,7 +90,7 @@ export class SSTableIndex {
 
   /** Returns the token of the partition with which the block begins. */
   tokenAt(block: number): Token {
-    const [holder, entry] = [this.#of(block), block % INDEX_FANOUT]
+    const [holder, entry] = [this.#holder(block), block % INDEX_FANOUT || block / INDEX_FANOUT]
     return { high: holder.tokenHigh(entry), low: holder.tokenLow(entry) }
   }
 

@@ -4,6 +4,8 @@
 // `block` returns a data block from the cache, or else does a blocking read. When the disk is slow
 // (blocking-read-policy.ts), callers first call `missing` and then `load`, which fills the cache asynchronously. A
 // block's checksum is verified every time it is read from the file.
+import { parseToken, tokenBefore } from "../../data/token.ts"
+import type { Token, TokenRange } from "../../data/topology.ts"
 import type { Disk, DiskError, ReadFile } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { CorruptionError } from "../../data/bytes.ts"
@@ -117,13 +119,19 @@ export class SSTable {
     cache: BlockCache,
     readPolicy: BlockingReadPolicy | null,
   ): Steps<SSTable> {
-    const file = disk.readFile(path)
+    const file = openFile(disk, path)
     try {
       return new SSTable(number, path, file, cache, readPolicy, yield* readSections(file, path))
     } catch (error) {
       file.close()
       throw error instanceof CorruptionError ? CorruptFileError.from(path, error) : error
     }
+  }
+
+  /** The tokens from the first partition to the last. */
+  get span(): TokenRange {
+    const { firstToken, lastToken } = this.statistics
+    return { start: tokenBefore(parseToken(firstToken) as Token), end: parseToken(lastToken) as Token }
   }
 
   /** Returns false if the statistics prove that the file has nothing for a read of these slices. */
@@ -390,6 +398,15 @@ export class SSTable {
     } catch (error) {
       throw error instanceof CorruptionError ? CorruptFileError.from(this.path, error) : error
     }
+  }
+}
+
+/** A missing SSTable is damage to the table, and no failure of the disk. */
+function openFile(disk: Pick<Disk, "readFile">, path: string): ReadFile {
+  try {
+    return disk.readFile(path)
+  } catch (error) {
+    throw (error as DiskError).code === "ENOENT" ? new CorruptFileError(path, 0, "the file is missing") : error
   }
 }
 

@@ -44,18 +44,18 @@ export class BaselineSteps implements BaselineStore {
     // A manifest change that has already begun does not affect this repair's baseline, so the comparison must see it.
     await manifest.settled()
     await turnEnd(clock)
-    return table.quarantinedFiles > 0 ? null : table.baselines.of(range, lowestUnflushed(table))
+    return table.damage.isMarked ? null : table.baselines.of(range, lowestUnflushed(table))
   }
 
   holds(tableId: TableId, range: TokenRange): boolean {
     const table = this.#state.tables.get(tableId)
-    return table?.quarantinedFiles === 0 && table.baselines.of(range) !== null
+    return table?.damage.isMarked === false && table.baselines.of(range) !== null
   }
 
   confirm(tableId: TableId, id: number): void {
     const table = this.#state.tables.get(tableId)
-    // A quarantined file was not compared, and may return after a restart.
-    if (table === undefined || table.quarantinedFiles > 0 || this.#saving.isStopped) return
+    // A quarantined file was not compared, and may return.
+    if (table === undefined || table.damage.isMarked || this.#saving.isStopped) return
     if (!table.baselines.confirm(id, lowestUnflushed(table))) return
     this.#unsaved.add(table)
     this.#saving.runAfter(SAVE_AFTER_MS)

@@ -82,6 +82,8 @@ test("a baseline does not vouch for repaired rows that only the commit log holds
   confirm(rig, 2)
   await rig.settle(rig.store.close())
   rig.process.disk.removeTree("data/commitlog")
+  // Without these files, as after an older release, the loss is not detected.
+  rig.process.disk.removeTree("data/tables/segments")
   await rig.open()
   expect(rig.visible(0)).toHaveLength(20)
   expect(await below(rig)).toBe(50n)

@@ -158,7 +158,7 @@ export class CompactionRunner {
 
   #mayPurge(table: TableStore): boolean {
     return (
-      table.quarantinedFiles === 0 &&
+      !table.damage.isMarked &&
       table.activeStreams === 0 &&
       this.#state.clock.monotonicMs() >= (this.#noPurgeUntilMs.get(table) ?? Number.NEGATIVE_INFINITY)
     )
@@ -194,7 +194,9 @@ export class CompactionRunner {
     // check or recorded as a late write (late-writes.ts).
     if (table.schema.views.length > 0) table.late.raise(toBigInt(purged.maxHigh, purged.maxLow))
     let isPurgeSafe =
-      table.activeStreams === 0 && !(await hasPurgeConflicts(table, purged, sstablesAtStart, () => clock.sleep(0)))
+      table.activeStreams === 0 &&
+      !table.damage.isMarked &&
+      !(await hasPurgeConflicts(table, purged, sstablesAtStart, () => clock.sleep(0)))
     for (let left = MAX_PENDING_WAITS; isPurgeSafe && hasPendingViewUpdates(table, purged, events); left--) {
       if (left === 0 || this.#background.isClosed) isPurgeSafe = false
       else await clock.sleep(PENDING_WAIT_MS)

@@ -33,7 +33,6 @@ import { purgeTimes } from "./purge-fence.ts"
 import { chooseCompaction, chooseMajor } from "../compaction/strategy.ts"
 import { NORMAL_BACKLOG, type WriteThrottle } from "./write-throttle.ts"
 import { CompactionRunner, type CompactionTask } from "./compaction-runner.ts"
-import { CorruptInputs } from "./corrupt-inputs.ts"
 
 const CHECK_EVERY_MS = 60_000
 const MAX_STREAMED_FILES = 512
@@ -54,11 +53,12 @@ export class Compactor {
   readonly #running = new Set<CompactionTask>()
   /** The queue of tables to check for compaction work. */
   readonly #wanted = new Set<TableStore>()
-  /** Tables with a major compaction, a cleanup or `removeRows` in progress. No automatic compaction starts in them. */
-  readonly #reserved = new Set<TableStore>()
+  /** The end of each table's exclusive work. No automatic compaction starts in these tables. */
+  readonly #reserved = new Map<TableStore, Promise<void>>()
   /** For each table, the monotonic time of the last check for fully expired SSTables. */
   readonly #checkedExpiredMs = new WeakMap<TableStore, number>()
-  readonly #corrupt = new CorruptInputs()
+  /** Called with the error of each failed compaction. */
+  onFailure: (error: unknown) => void = () => {}
   #lastId = 0
   #timer: Timer | null = null
 
@@ -132,7 +132,7 @@ export class Compactor {
   /** Starts any compactions that the table needs, and updates its backlog. Call when the table has changed. */
   check(table: TableStore): void {
     // A reserved table gets no automatic compactions, so throttling writes would not help it to catch up.
-    const counted = this.#reserved.has(table) ? [] : this.#sstablesOf(table)
+    const counted = this.#reserved.has(table) ? [] : this.#mergeable(table)
     this.setBacklog(
       table,
       counted.length < 2
@@ -175,22 +175,33 @@ export class Compactor {
     }))
   }
 
-  /** Runs a major compaction, which merges all SSTables of the table as far as its strategy allows. */
-  async major(table: TableStore): Promise<void> {
-    this.#reserved.add(table)
+  /** Runs `work` after the table's running compactions, and starts no others meanwhile. */
+  async exclusively(table: TableStore, work: () => Promise<void>): Promise<void> {
+    const earlier = this.#reserved.get(table)
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#reserved.set(table, promise)
     try {
+      if (earlier !== undefined) await earlier
       while (this.#runningIn(table).length > 0)
         await Promise.allSettled(this.#runningIn(table).map(({ ended }) => ended))
+      await work()
+    } finally {
+      if (this.#reserved.get(table) === promise) this.#reserved.delete(table)
+      resolve()
+      this.check(table)
+    }
+  }
+
+  /** Runs a major compaction, which merges all SSTables of the table as far as its strategy allows. */
+  async major(table: TableStore): Promise<void> {
+    await this.exclusively(table, async () => {
       const { clock, events } = this.#state
       const { retractionsBefore } = purgeTimes(table, Math.floor(clock.nowMicros() / 1e6), events)
       const choices = this.#background.isClosed
         ? []
-        : chooseMajor(this.#sstablesOf(table), compactionOptionsOf(table), retractionsBefore)
+        : chooseMajor(this.#mergeable(table), compactionOptionsOf(table), retractionsBefore)
       await Promise.all(choices.map((choice) => this.#begin(table, choice).ended))
-    } finally {
-      this.#reserved.delete(table)
-      this.check(table)
-    }
+    })
   }
 
   /**
@@ -200,16 +211,19 @@ export class Compactor {
    * `ownedNow` is called at the moment when the SSTables are selected. Data that arrives later, perhaps for a newly
    * owned range, is in other SSTables and is not affected.
    */
-  async cleanUp(table: TableStore, ownedNow: () => readonly TokenRange[] | null): Promise<void> {
-    this.#reserved.add(table)
-    try {
-      while (this.#runningIn(table).length > 0)
-        await Promise.allSettled(this.#runningIn(table).map(({ ended }) => ended))
+  async cleanUp(
+    table: TableStore,
+    ownedNow: () => readonly TokenRange[] | null,
+    isChosen?: (number: number) => boolean,
+  ): Promise<void> {
+    await this.exclusively(table, async () => {
       const owned = ownedNow()
       const scope = owned === null ? { owned: [FULL_RANGE], isRewrite: true } : { owned }
+      const { generation } = table
       let failure: unknown = null
       for (const one of this.#sstablesOf(table)) {
-        if (this.#background.isClosed) break
+        if (this.#background.isClosed || table.generation !== generation) break
+        if (isChosen?.(one.number) === false) continue
         // On a full disk, a later SSTable may make room for the next attempt at this one.
         await this.#begin(table, merge("cleanup", [one], { level: one.level, ...scope })).ended.catch(
           (error: unknown) => {
@@ -219,10 +233,7 @@ export class Compactor {
         )
       }
       if (failure !== null) throw failure
-    } finally {
-      this.#reserved.delete(table)
-      this.check(table)
-    }
+    })
   }
 
   /**
@@ -235,10 +246,7 @@ export class Compactor {
     table: TableStore,
     begin: () => { readonly rows: readonly ForgottenRow[]; readonly ready: () => Promise<void> },
   ): Promise<void> {
-    this.#reserved.add(table)
-    try {
-      while (this.#runningIn(table).length > 0)
-        await Promise.allSettled(this.#runningIn(table).map(({ ended }) => ended))
+    await this.exclusively(table, async () => {
       if (this.#background.isClosed) return
       const { rows, ready } = begin()
       const having = new Set(
@@ -255,10 +263,7 @@ export class Compactor {
         table,
         merge("scrub", inputs, { level: only !== undefined && inputs.length === 1 ? only.level : 0, forgotten: rows }),
       ).ended
-    } finally {
-      this.#reserved.delete(table)
-      this.check(table)
-    }
+    })
   }
 
   #runningIn(table: TableStore): CompactionTask[] {
@@ -290,15 +295,21 @@ export class Compactor {
           ? options.unified.expiredCheckSeconds
           : 600)
     const checkExpired =
-      mayCheckExpired && nowMs - (this.#checkedExpiredMs.get(table) ?? Number.NEGATIVE_INFINITY) >= everyMs
+      mayCheckExpired &&
+      !table.damage.isMarked &&
+      nowMs - (this.#checkedExpiredMs.get(table) ?? Number.NEGATIVE_INFINITY) >= everyMs
     if (checkExpired) this.#checkedExpiredMs.set(table, nowMs)
-    return chooseCompaction(this.#sstablesOf(table), options, {
+    return chooseCompaction(this.#mergeable(table), options, {
       ...purgeTimes(table, Math.floor(clock.nowMicros() / 1e6), this.#state.events),
       memtableMinTimestamp: memtableMinTimestamp(table),
       flushBytes: this.#state.options.memtableSpaceBytes,
       checkExpired,
-      corrupt: table.sstables.filter((sstable) => this.#corrupt.has(sstable)).map(({ number }) => number),
     })
+  }
+
+  /** Suspect files are left out. The others can be chosen without regard to them, as a marked table purges nothing. */
+  #mergeable(table: TableStore): SSTableInfo[] {
+    return this.#sstablesOf(table).filter(({ number }) => !table.damage.isSuspect(number))
   }
 
   #sstablesOf(table: TableStore): SSTableInfo[] {
@@ -357,7 +368,7 @@ export class Compactor {
       },
       (error: unknown) => {
         end()
-        this.#corrupt.failed(inputs, error)
+        this.onFailure(error)
         // Do not retry immediately. The next flush or periodic check does.
         this.#wanted.delete(table)
         this.#startQueued()

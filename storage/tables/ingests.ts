@@ -95,11 +95,18 @@ export class Ingests {
     }
   }
 
+  /**
+   * If the table was truncated, waits until the manifest records that. The first manifest change after a truncation must
+   * set the table's new replay position, which only a flush knows.
+   */
+  async truncationSaved(table: TableStore): Promise<void> {
+    const isWaiting = (): boolean => !table.isTruncationDurable && this.#state.tables.has(table.id)
+    while (isWaiting() && !this.#background.isClosed) await this.#state.clock.sleep(TRUNCATION_WAIT_MS)
+    this.#background.signal.throwIfAborted()
+  }
+
   async #commit(table: TableStore, generation: number, sstables: readonly SSTable[]): Promise<boolean> {
-    // If the table was truncated, wait until the manifest records that. The first manifest change after a truncation
-    // must set the table's new replay position, which an ingest does not know.
-    while (!table.isTruncationDurable && !this.#background.isClosed) await this.#state.clock.sleep(TRUNCATION_WAIT_MS)
-    if (this.#background.isClosed) throw this.#background.signal.reason as Error
+    await this.truncationSaved(table)
     const arrivedBy = Math.ceil(this.#state.clock.nowMicros() / 1e6)
     const entries = sstables.map(({ number }): ManifestSSTable => ({
       number,
@@ -112,10 +119,8 @@ export class Ingests {
       return false
     for (const entry of entries) table.manifestEntries.set(entry.number, entry)
     table.sstables = [...sstables, ...table.sstables]
-    table.changes++
-    table.invalidateCaches()
+    table.dataChanged()
     table.tombstones.clear()
-    table.watches.touchAll()
     table.marks?.allWritten()
     for (const cache of table.vectors) cache.release()
     table.vectors = []

@@ -77,6 +77,7 @@ test("a log segment that cannot be released blocks no flush, loses no rows, and 
   fill()
   machine.disk.failNext("rename", "ENOSPC", ".spare")
   await machine.settle(store.flush(TABLE.id))
+  await machine.pass(100)
   expect(machine.failures.map(({ message }) => message)).toEqual([expect.stringContaining("ENOSPC")])
   const kept = machine.disk.list("data/commitlog")[0]
   // Memtables of new tables reuse the memory of flushed ones.

@@ -161,13 +161,15 @@ function changeTable(
     ...(old.withheld ?? []).filter((position) => replayFrom === undefined || !isBefore(position, replayFrom)),
   ]
   const baselines = table.baselines.stored()
+  const live = sstables(old.sstables)
   return {
     id: old.id,
     replayFrom: replayFrom === undefined || isBefore(replayFrom, old.replayFrom) ? old.replayFrom : replayFrom,
-    sstables: sstables(old.sstables),
+    sstables: live,
     purgedUpTo: highest === null ? null : highest.toString(),
     late: table.late.texts(),
     ...(stillDeferred.length === 0 ? {} : { withheld: stillDeferred }),
     ...(baselines.length === 0 ? {} : { baselines }),
+    ...table.damage.afterChange(old.sstables, live),
   }
 }

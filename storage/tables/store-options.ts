@@ -133,3 +133,8 @@ export function storeSizes(sizes: InternalSizes): StoreSizes {
 export function backgroundThreads({ concurrentCompactors }: Pick<StoreOptions, "concurrentCompactors">): number {
   return concurrentCompactors + 2
 }
+
+/** Whether the operator has chosen to go on without a file after repeated I/O errors, and to serve what is left. */
+export function skipsUnreadableFiles({ diskFailurePolicy }: Pick<StoreOptions, "diskFailurePolicy">): boolean {
+  return diskFailurePolicy === "best_effort" || diskFailurePolicy === "ignore"
+}

@@ -1,6 +1,7 @@
 // The entry point for everything that changes a store's SSTables: flushes (flushes.ts), compactions (compactor.ts),
 // streamed data (ingests.ts), truncations and dropped tables. sstable-files.ts describes the order of steps that they
 // all follow.
+import { complementOf, WHOLE_RING } from "../../data/range-set.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import type { BlockStreams, IncomingSegment, OutgoingSegment } from "../../data/block-stream.ts"
 import type { LogPosition, RunningCompaction } from "../../data/local-store.ts"
@@ -12,10 +13,11 @@ import { Compactor } from "./compactor.ts"
 import { Flushes, RETRY_MS, durableBefore } from "./flushes.ts"
 import type { ManifestState } from "../directory/manifest.ts"
 import { type CopiedRows, Ingests } from "./ingests.ts"
-import { StoreClosedError } from "../directory/errors.ts"
+import { isResourceExhausted, StoreClosedError } from "../directory/errors.ts"
 import { SegmentWriter } from "./incoming-segment.ts"
 import { openSegment } from "./outgoing-segment.ts"
 import { SSTableFiles } from "./sstable-files.ts"
+import { StoreDamage } from "./store-damage.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 import { WriteThrottle } from "./write-throttle.ts"
@@ -23,6 +25,7 @@ import { WriteThrottle } from "./write-throttle.ts"
 export class TableFiles {
   readonly throttle: WriteThrottle
   readonly baselines: BaselineSteps
+  readonly damage: StoreDamage
   readonly #state: StoreState
   readonly #background: Background
   readonly #files: SSTableFiles
@@ -39,6 +42,15 @@ export class TableFiles {
     this.#compactor = new Compactor(state, this.#files, this.#flushes, this.throttle, this.#background)
     this.baselines = new BaselineSteps(state, this.#files, this.#flushes)
     this.#ingests = new Ingests(state, this.#files, this.#background)
+    this.damage = new StoreDamage({
+      state,
+      files: this.#files,
+      background: this.#background,
+      flushes: this.#flushes,
+      compactor: this.#compactor,
+      ingests: this.#ingests,
+    })
+    this.#compactor.onFailure = (error) => this.damage.failed(error)
   }
 
   /** Aborted when the store is closed. */
@@ -67,7 +79,7 @@ export class TableFiles {
     this.#compactor.start()
   }
   recycle(): void {
-    this.#flushes.recycle()
+    if (!this.#background.isClosed) this.#flushes.recycle()
   }
 
   /** Runs a major compaction, which merges all SSTables of the table as far as its strategy allows. */
@@ -83,7 +95,13 @@ export class TableFiles {
     return this.#flushes.longestWaitMs
   }
   async cleanUp(table: TableStore, owned: () => readonly TokenRange[] | null): Promise<void> {
+    await this.damage.settle(table.id).catch((error: unknown) => {
+      // Cleaning the other files may make room.
+      if (!isResourceExhausted(error)) throw error
+    })
     await this.#compactor.cleanUp(table, owned)
+    // This is the cleanup of the quarantined files, of which only marked ranges can return.
+    if (table.damage.isMarked) await this.damage.clear(table.id, complementOf(owned() ?? WHOLE_RING))
   }
   suspendPurging(table: TableStore): () => void {
     const end = this.#ingests.begin(table)
@@ -94,6 +112,7 @@ export class TableFiles {
   }
   send(table: TableStore, range: TokenRange, limits: Parameters<BlockStreams["send"]>[2]): OutgoingSegment {
     if (this.#background.isClosed) throw new StoreClosedError("the store is closed")
+    this.damage.check(table, range)
     return openSegment(table.sstables, range, limits, this.#files.removals)
   }
   receive(table: TableStore, range: TokenRange, comparedRows: number, claim: (bytes: number) => void): IncomingSegment {
@@ -126,6 +145,7 @@ export class TableFiles {
   async truncate(table: TableStore): Promise<void> {
     const position = this.#state.log.end
     const sstables = table.clear()
+    this.damage.changed(table)
     this.#compactor.setBacklog(table, 0)
     this.#flushes.wake()
     await this.#retryOnDiskError(async () => {
@@ -142,6 +162,7 @@ export class TableFiles {
   /** Removes all data and files of a dropped table. */
   drop(table: TableStore): void {
     const sstables = table.clear()
+    this.damage.changed(table)
     this.#compactor.setBacklog(table, 0)
     this.#flushes.wake()
     this.#background.run(async () => {

@@ -1,5 +1,6 @@
 // One table's data on one node, like Cassandra's ColumnFamilyStore. From newest to oldest, it consists of the active
 // memtable, the memtables that are being flushed, and the SSTables.
+import { WHOLE_RING } from "../../data/range-set.ts"
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import { minOf } from "../../data/arrays.ts"
 import type { LogPosition } from "../../data/local-store.ts"
@@ -24,6 +25,7 @@ import { SSTableCursor, SSTableSource } from "../sstable/sstable-source.ts"
 import type { MissingBlock, SSTable } from "../sstable/sstable.ts"
 import type { VectorCache } from "../vectors/vector-cache.ts"
 import { RowWatches } from "./row-watches.ts"
+import { TableDamage } from "./table-damage.ts"
 import type { TableListeners } from "./table-listeners.ts"
 import type { TermFilters } from "./term-filters.ts"
 import { isWholeRow } from "./whole-row.ts"
@@ -50,11 +52,7 @@ export class TableStore {
   sstables: SSTable[] = []
   /** The compaction backlog, in SSTables. See compaction/backlog.ts. */
   sstablesBehind = 0
-  /**
-   * The number of live SSTables that are quarantined because they cannot be read. They may return after a restart, so
-   * no tombstones may be purged while there are any.
-   */
-  quarantinedFiles = 0
+  readonly damage = new TableDamage()
   /** The number of streams in progress into this table. Nothing is purged while there are any (ingests.ts). */
   activeStreams = 0
   /** Commit log records before this position have been flushed or truncated. */
@@ -127,6 +125,13 @@ export class TableStore {
     this.observed?.lost()
     this.#forgetHiddenRanges()
   }
+  /** Tells everything that follows the rows that any of them may have appeared or vanished. */
+  dataChanged(): void {
+    this.changes++
+    this.invalidateCaches()
+    this.watches.touchAll()
+  }
+
   #forgetHiddenRanges(): void {
     this.hiddenRanges?.clear()
     this.hiddenRanges = null
@@ -184,9 +189,8 @@ export class TableStore {
     this.late.clear()
     this.baselines.clear()
     this.deferred.clear()
-    this.watches.touchAll()
-    this.invalidateCaches()
-    this.changes++
+    this.damage.remove(WHOLE_RING)
+    this.dataChanged()
     this.generation++
     return sstables
   }

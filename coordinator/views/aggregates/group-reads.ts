@@ -197,13 +197,14 @@ export class GroupRead {
   }
 
   #commandFor(request: SpanRequest): ReadCommand {
-    const { table, nowSeconds, deadlineMs, bypassesCache } = this.#command
+    const { table, nowSeconds, deadlineMs, bypassesCache, acceptsIncomplete } = this.#command
     const { token, key, level } = request
     return {
       table,
       nowSeconds,
       deadlineMs,
       bypassesCache,
+      acceptsIncomplete,
       target: { kind: "partition", token, key },
       slices: [sliceOf(request)],
       reversed: false,

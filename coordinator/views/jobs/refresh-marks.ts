@@ -6,8 +6,10 @@
 //
 // A node that cannot tell what was written reports whole buckets. The messages are serialized as JSON; property names
 // are part of the format.
+import { WHOLE_RING } from "../../../data/range-set.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
+import { reportIfBug } from "../../../runtime/bugs.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
@@ -52,11 +54,8 @@ export class RefreshMarks {
   readonly #tokens: Broadcast<TokensRequest, TokensResponse>
   /** By view: the mark taken when it was created. Its build covers the earlier writes, as a refresh would. */
   readonly #creationMarks = new Map<TableId, WriteMark>()
-  /**
-   * By view: the number of its quarantined (unreadable) SSTables, and the write mark of the first refresh that began
-   * after the last of them was quarantined.
-   */
-  readonly #losses = new Map<TableId, { readonly files: number; readonly mark: number }>()
+  /** By incomplete view: the version of its damage, and the write mark of the first refresh that began after it. */
+  readonly #losses = new Map<TableId, { readonly version: number; readonly mark: number }>()
 
   /** Registers request handlers, so it must run before the router starts. */
   constructor(deps: ReportDeps) {
@@ -74,6 +73,7 @@ export class RefreshMarks {
   follow(snapshot: Snapshot, previous: Snapshot): void {
     const { incarnation, store } = this.#deps
     const { jobs, refreshed } = snapshot.viewJobs
+    this.#clearRefreshed(snapshot)
     // A node that installs a whole metadata state has not seen the changes in between.
     if (snapshot.ringEpoch !== previous.ringEpoch || snapshot.epoch !== previous.epoch + 1)
       return this.#creationMarks.clear()
@@ -131,17 +131,20 @@ export class RefreshMarks {
     return listed.length === 0 ? null : new DirtyTokens(bucketsAt(whole), listed)
   }
 
-  /**
-   * Whether this node has quarantined an SSTable of a view that is updated by refreshes, and no refresh that began
-   * after that has finished.
-   */
   hasLostFiles(view: TableId): boolean {
-    const { self, incarnation, metadata, store } = this.#deps
-    const files = store.scrub?.quarantinedFiles(view) ?? 0
-    if (files === 0) return false
-    const loss = this.#losses.get(view)
-    const refreshed = metadata.current().viewJobs.refreshed[view]?.marks[self]
-    return loss?.files !== files || refreshed?.[0] !== incarnation || refreshed[1] < loss.mark
+    return this.#deps.store.damage?.tables.has(view) === true
+  }
+
+  /** Clears the marks of each view for which a refresh that began after the damage has finished. */
+  #clearRefreshed({ viewJobs }: Snapshot): void {
+    const { self, incarnation, store, reportBug } = this.#deps
+    for (const [view, { version, mark }] of this.#losses) {
+      const refreshed = viewJobs.refreshed[view]?.marks[self]
+      if (refreshed?.[0] !== incarnation || refreshed[1] < mark) continue
+      this.#losses.delete(view)
+      if (store.damage?.versionOf(view) === version)
+        store.damage.clear(view, WHOLE_RING).catch((error: unknown) => reportIfBug(error, reportBug, "a refresh"))
+    }
   }
 
   #writtenBuckets({ base, view, marks }: BucketsRequest): BucketsResponse | null {
@@ -155,8 +158,8 @@ export class RefreshMarks {
     const views = view === undefined ? table.views.filter(isRefreshable).map(({ id }) => id) : [view]
     const damaged = views.filter((id) => this.hasLostFiles(id))
     for (const id of damaged) {
-      const files = store.scrub?.quarantinedFiles(id) ?? 0
-      if (files > (this.#losses.get(id)?.files ?? 0)) this.#losses.set(id, { files, mark: written.mark })
+      const version = store.damage?.versionOf(id) ?? 0
+      if (version !== this.#losses.get(id)?.version) this.#losses.set(id, { version, mark: written.mark })
     }
     const mark: WriteMark = [incarnation, written.mark]
     // Write marks are kept only in memory. After a restart every bucket counts as dirty, which also covers any data

@@ -4,9 +4,9 @@
 // them.
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { LocalStore } from "../../../data/local-store.ts"
-import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
+import { kindOfError, type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
-import { type Buffer, assert, isPromise } from "../../../runtime/pure.ts"
+import { assert, type Buffer, isPromise, type MaybePromise } from "../../../runtime/pure.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { EntryBuilder } from "./entry-builder.ts"
 import { baseOf, viewOf } from "../entries/obligation.ts"
@@ -98,7 +98,13 @@ export class OutboxSender {
       return
     }
     const partial = this.#options.partials.build(obligation, queues, view, epoch)
-    const entry = partial ?? this.#builder.build(obligation.bytes, base, view)
+    let entry: MaybePromise<Buffer | null>
+    try {
+      entry = partial ?? this.#builder.build(obligation.bytes, base, view)
+    } catch (error) {
+      if (kindOfError(error) !== "expected") throw error
+      entry = Promise.reject(error as Error)
+    }
     if (isPromise(entry)) this.#await(obligation, entry, queues)
     else this.#built(obligation, entry, queues)
   }
@@ -118,7 +124,7 @@ export class OutboxSender {
           this.#built(obligation, built, queues)
           this.#events.progressed()
         }),
-      // The row could not be read, for example after a disk error. Retry at the outbox's next periodic sweep.
+      // The row could not be read, after a disk error or in an incomplete range. Retry at the outbox's next periodic sweep.
       (error: unknown) => {
         read(() => queues.forEach((queue) => queue.retryLater(obligation)))
         reportIfBug(error, this.#options.reportBug, "reading a base row for its view")

@@ -2,12 +2,13 @@
 // covers the difference:
 //
 //   late writes   a write is older than a deletion that the table has purged but the view may still have
-//   lost files    an SSTable of the view was quarantined because it cannot be read
+//   lost files    the view has incomplete ranges (data/damage.ts), which a repair that begins afterwards clears
 //
 // Both count as dirty immediately. They are recorded as dirty ranges (token ranges that need repair; see
 // outbox/dirty-ranges.ts) when a repair of the view begins. Late writes are the subject of rule F6 in
 // docs/internals/views.md.
 import type { LocalStore } from "../../../data/local-store.ts"
+import { WHOLE_RING } from "../../../data/range-set.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 import { ALL_BUCKETS, type Buckets, bucketsTouching } from "../../cluster/ring-buckets.ts"
@@ -16,10 +17,6 @@ import type { Claim, DirtyRanges } from "../outbox/dirty-ranges.ts"
 export class KnownGaps {
   readonly #store: () => LocalStore
   readonly #dirty: DirtyRanges
-  /** For each view, how many of its quarantined files are already reflected in its dirty ranges. */
-  readonly #markedFiles = new Map<TableId, number>()
-  /** For each view, how many files had been quarantined when its last successful repair began. */
-  readonly #restoredFiles = new Map<TableId, number>()
 
   constructor(store: () => LocalStore, dirty: DirtyRanges) {
     this.#store = store
@@ -36,12 +33,7 @@ export class KnownGaps {
   }
 
   hasLostFiles(view: TableId): boolean {
-    return this.#quarantinedFiles(view) > (this.#markedFiles.get(view) ?? 0)
-  }
-
-  /** Whether a repair has restored the rows of all quarantined files. Each start of the node checks them again. */
-  areFilesRestored(view: TableId): boolean {
-    return this.#quarantinedFiles(view) <= (this.#restoredFiles.get(view) ?? 0)
+    return this.#store().damage?.tables.has(view) === true
   }
 
   /**
@@ -49,7 +41,8 @@ export class KnownGaps {
    * ranges. Rejects with a DiskError.
    */
   async claim(base: TableSchema, view: TableId): Promise<Claim> {
-    const { scrub } = this.#store()
+    const { scrub, damage } = this.#store()
+    if (this.hasLostFiles(view)) await damage?.settle(view)
     const markLate = (): Promise<unknown> => {
       const buckets = this.#lateIn(base.id)
       return Promise.all(buckets === 0n ? [] : base.immediateViews.map(({ id }) => this.#dirty.suspect(id, buckets)))
@@ -60,23 +53,18 @@ export class KnownGaps {
     // writes that arrived during the wait.
     const saves = [markLate()]
     for (const range of late) scrub?.forgetLate(base.id, range)
-    if (!this.areFilesRestored(view)) saves.push(this.#dirty.suspect(view, ALL_BUCKETS))
-    const files = this.#quarantinedFiles(view)
-    this.#markedFiles.set(view, files)
+    if (this.hasLostFiles(view)) saves.push(this.#dirty.suspect(view, ALL_BUCKETS))
+    const version = damage?.versionOf(view)
     const claim = this.#dirty.claim(view)
     await Promise.all(saves)
-    const scrubbed = (): Promise<void> => {
-      this.#restoredFiles.set(view, files)
-      return claim.scrubbed()
+    const scrubbed = async (): Promise<void> => {
+      if (this.hasLostFiles(view) && damage?.versionOf(view) === version) await damage?.clear(view, WHOLE_RING)
+      await claim.scrubbed()
     }
     return { ...claim, scrubbed }
   }
 
   #lateIn(base: TableId): Buckets {
     return (this.#store().scrub?.lateRanges(base) ?? []).reduce((all, range) => all | bucketsTouching(range), 0n)
-  }
-
-  #quarantinedFiles(view: TableId): number {
-    return this.#store().scrub?.quarantinedFiles(view) ?? 0
   }
 }

@@ -106,7 +106,7 @@ export class Stage implements StageParts {
   }
 
   get isComplete(): boolean {
-    return !this.#inputs.some((table) => this.deps.coordinator.isIncompleteHere(table))
+    return ![this.pages.result, ...this.#inputs].some((table) => this.deps.coordinator.isIncompleteHere(table))
   }
 
   /** The oldest failure among the groups and pages that have not succeeded since. */

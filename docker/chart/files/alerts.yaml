@@ -20,6 +20,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The node at {{ $labels.endpoint }} is marked as down."
+      - alert: BelvedereReplicaIncomplete
+        expr: belvedere_incomplete_tables{$PODS} > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.pod }} has incomplete ranges. Run nodetool refill there."
       - alert: BelvedereRequestsUnavailable
         expr: rate(cassandra_client_request_unavailable_exceptions_total{$PODS}[2m]) > 0
         for: 5m

@@ -1,0 +1,187 @@
+// Refills this node's incomplete ranges from the other replicas (docs/internals/damage.md).
+//
+// 1. Fence: replicas reject the writes and Paxos rounds that may have counted on what this node has lost.
+// 2. Stream the Paxos state and the rows, as a movement does.
+// 3. Take a snapshot, and discard the data from before the marks. If the sources prove too little, it stays instead.
+// 4. Schedule the indexes and views, and clear the marks.
+//
+// INVARIANT: nothing is discarded before its replacement is durable. After a crash the marks remain, and the next refill
+// starts again.
+import { differenceOf, type StoredRange, storedRanges, unionOf } from "../../data/range-set.ts"
+import type { TableId } from "../../data/schema-ids.ts"
+import type { TableSchema } from "../../data/schema.ts"
+import { rangeContains, rangesIntersect } from "../../data/token.ts"
+import type { TokenRange } from "../../data/topology.ts"
+import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
+import { Checkpoint, type CheckpointFile } from "../moves/checkpoint.ts"
+import { doubtLanes, reportLoss } from "../moves/lost-writes.ts"
+import { type DamageDeps, markedFor, suspectViews } from "./damage-deps.ts"
+import { planRefill, type RefillPiece } from "./refill-plan.ts"
+
+const NO_CHECKPOINT: CheckpointFile = { read: () => null, write: () => Promise.resolve() }
+
+/** A refill was refused or interrupted. */
+export class RefillError extends Error {
+  override readonly name = "RefillError"
+}
+
+/** Serialized as JSON for nodetool; property names are part of the format. */
+export interface RefilledTable {
+  readonly keyspace: string
+  readonly table: string
+  /** The ranges that were replaced by the data of complete replicas. */
+  readonly replaced: readonly StoredRange[]
+  /** The ranges in which whatever was readable was merged. */
+  readonly merged: readonly StoredRange[]
+  /** The snapshot with the old files. Null for a view, and for a gained range without data. */
+  readonly snapshot: string | null
+}
+
+/** One refill. It is void for a table whose marks grow meanwhile, and for all if the owners change. */
+export class Refill {
+  readonly #deps: DamageDeps
+  readonly #snapshot: Snapshot
+  readonly #pieces: readonly RefillPiece[]
+  readonly #versions: ReadonlyMap<TableId, number>
+  readonly #isStopped: () => boolean
+
+  /** REQUIRES: the tables are settled. */
+  constructor(deps: DamageDeps, tables: readonly TableSchema[], isStopped: () => boolean) {
+    this.#deps = deps
+    this.#isStopped = isStopped
+    this.#snapshot = deps.metadata.current()
+    this.#pieces = planRefill({ ...deps, snapshot: this.#snapshot }, tables)
+    this.#versions = new Map(tables.map(({ id }) => [id, deps.damage.versionOf(id)]))
+  }
+
+  /** Refills the gained ranges whose sources are up. The change of owners was their fence. */
+  async gained(): Promise<void> {
+    const isReady = ({ isAutomatic, sources }: RefillPiece): boolean => isAutomatic && sources.awaited.length === 0
+    const withoutPaxos = this.#pieces.filter((piece) => isOfPaxos(piece) && !isReady(piece))
+    const ready = this.#pieces.filter(
+      (piece) =>
+        isReady(piece) &&
+        !withoutPaxos.some(({ keyspace, range }) => keyspace === piece.keyspace && rangesIntersect(range, piece.range)),
+    )
+    if (!ready.every(isOfPaxos)) await this.#run(ready)
+  }
+
+  /** Refills everything, or rejects with RefillError before it changes anything. */
+  async all(acceptsLoss: boolean): Promise<RefilledTable[]> {
+    const { metadata } = this.#deps
+    // The scrub or the next refresh restores a view better than a merge, but neither runs during a movement.
+    const pieces = this.#pieces.filter(
+      ({ table, isProven, isAutomatic }) =>
+        table.kind !== "view" || this.#snapshot.move !== null || isProven || isAutomatic,
+    )
+    if (pieces.length === 0) return []
+    const outdated = metadata.outdatedMember(FEATURE_LEVEL.damage)
+    if (outdated !== null) throw new RefillError(outdatedMessage(outdated, "A refill"))
+    const [down] = pieces.flatMap(({ sources }) => sources.awaited)
+    if (down !== undefined)
+      throw new RefillError(
+        `Nothing was changed: the refill needs ${this.#snapshot.nodes.get(down)?.listenAddress}, which is down. Start it, or remove it`,
+      )
+    const unproven = new Set(pieces.filter(({ isProven, isAutomatic }) => !isProven && !isAutomatic).map(nameOf))
+    if (unproven.size > 0 && !acceptsLoss)
+      throw new RefillError(
+        `Nothing was changed: too few complete replicas are left of ${[...unproven].join(", ")}. With --accept-loss, ` +
+          "what is readable is merged, although writes may be missing and deleted rows may return",
+      )
+    await metadata.propose({ kind: "fence" })
+    return this.#run(pieces)
+  }
+
+  readonly #shouldContinue = (): boolean =>
+    !this.#isStopped() && this.#deps.metadata.current().unfencedRingEpoch === this.#snapshot.unfencedRingEpoch
+
+  async #run(pieces: readonly RefillPiece[]): Promise<RefilledTable[]> {
+    // The Paxos state of a range must be copied before its rows (moves/paxos-copy.ts).
+    for (const isPaxos of [true, false])
+      for (const isProven of [true, false])
+        await this.#stream(
+          pieces.filter((piece) => isOfPaxos(piece) === isPaxos && piece.isProven === isProven),
+          !isProven,
+        )
+    const refilled: RefilledTable[] = []
+    for (const [table, own] of Map.groupBy(pieces, (piece) => piece.table))
+      if (this.#versions.has(table.id) && this.#deps.damage.tables.has(table.id))
+        refilled.push(await this.#finish(table, own))
+    return refilled
+  }
+
+  async #stream(pieces: readonly RefillPiece[], acceptsIncomplete: boolean): Promise<void> {
+    if (pieces.length === 0) return
+    const byKeyspace = Map.groupBy(pieces, ({ keyspace }) => keyspace)
+    const piecesOf = (keyspace: string, { id }: TableSchema): RefillPiece[] =>
+      byKeyspace.get(keyspace)?.filter(({ table }) => table.id === id) ?? []
+    await this.#deps.mover.stream({
+      title: "Refill",
+      snapshot: this.#snapshot,
+      checkpoint: new Checkpoint(NO_CHECKPOINT, 0),
+      shouldContinue: this.#shouldContinue,
+      acceptsIncomplete,
+      rangesOf: (keyspace, table) => {
+        const own = piecesOf(keyspace, table).map(({ range }) => range)
+        // Without sources, the step for Paxos only writes this node's recorded commits again, whose rows may be lost.
+        return own.length > 0 || table.keyspace === keyspace
+          ? own
+          : unionOf(byKeyspace.get(keyspace)?.map(({ range }) => range) ?? [])
+      },
+      sourcesOf: (keyspace, table, { end }) =>
+        piecesOf(keyspace, table).find(({ range }) => rangeContains(range, end.high, end.low))?.sources ?? {
+          nodes: [],
+          awaited: [],
+        },
+    })
+  }
+
+  async #finish(table: TableSchema, pieces: readonly RefillPiece[]): Promise<RefilledTable> {
+    const { damage, metadata, preserve, warn } = this.#deps
+    const { id, keyspace, kind } = table
+    const rangesWhere = (isChosen: (piece: RefillPiece) => boolean): TokenRange[] =>
+      unionOf(pieces.filter(isChosen).map(({ range }) => range))
+    const [all, merged] = [rangesWhere(() => true), rangesWhere(({ isProven }) => !isProven)]
+    const replaced = differenceOf(all, merged)
+    const version = this.#checkedVersion(table)
+    const isPreserved =
+      kind === "table" && (pieces.some(({ isAutomatic }) => !isAutomatic) || damage.holds(id, replaced, true))
+    const snapshot = isPreserved ? `refill-${metadata.current().ringEpoch}` : null
+    if (snapshot !== null) await preserve(table, snapshot)
+    // Old Paxos state is harmless, because later ballots supersede it.
+    if (!pieces.some(isOfPaxos)) await damage.discard(id, replaced, version)
+    const current = metadata.current().schema.tableById(id) ?? table
+    // An index may have deleted the entry of a value that is now back.
+    for (const index of current.indexes) damage.mark(index.table.id, "base", all)
+    for (const index of current.indexes) await damage.settle(index.table.id)
+    await suspectViews(this.#deps, current, all)
+    this.#checkedVersion(table)
+    const lossy = differenceOf(
+      rangesWhere(({ mayLoseWrites }) => mayLoseWrites),
+      markedFor(this.#deps, table, "doubt"),
+    )
+    const cleared = damage.clear(id, all)
+    reportLoss(this.#deps, table, lossy)
+    await Promise.all([cleared, doubtLanes(this.#deps, table, lossy)])
+    if (snapshot !== null)
+      warn(`${keyspace}.${table.name} is refilled. Writes below QUORUM may remain only in the snapshot ${snapshot}`)
+    return { keyspace, table: table.name, replaced: storedRanges(replaced), merged: storedRanges(merged), snapshot }
+  }
+
+  #checkedVersion({ id, keyspace, name }: TableSchema): number {
+    const version = this.#deps.damage.versionOf(id)
+    if (!this.#shouldContinue()) throw new RefillError("The refill was interrupted by a range movement: run it again")
+    if (version !== this.#versions.get(id))
+      throw new RefillError(`More of ${keyspace}.${name} became suspect during the refill: run it again`)
+    return version
+  }
+}
+
+function isOfPaxos({ keyspace, table }: RefillPiece): boolean {
+  return table.keyspace !== keyspace
+}
+
+function nameOf(piece: RefillPiece): string {
+  return isOfPaxos(piece) ? `the Paxos state of ${piece.keyspace}` : `${piece.keyspace}.${piece.table.name}`
+}

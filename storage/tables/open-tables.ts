@@ -1,0 +1,87 @@
+// Restores each table's state from the manifest at startup, and marks what turns out to be lost.
+import type { StoreEvents } from "../../data/local-store.ts"
+import { WHOLE_RING } from "../../data/range-set.ts"
+import { DiskError } from "../../runtime/disk.ts"
+import { sstablePath } from "../directory/data-directory.ts"
+import { CorruptFileError, isResourceExhausted } from "../directory/errors.ts"
+import { type ManifestState, withTable } from "../directory/manifest.ts"
+import { SSTable } from "../sstable/sstable.ts"
+import { skipsUnreadableFiles, type StoreOptions } from "./store-options.ts"
+import type { StoreState } from "./store-state.ts"
+import type { TableStore } from "./table-store.ts"
+
+export type Opening = Pick<
+  StoreState,
+  "directory" | "manifest" | "tables" | "cache" | "readPolicy" | "options" | "events"
+>
+
+/** Opens the live SSTables. One that fails twice is quarantined, or fails the start, as the disk failure policy says. */
+export function openTables({ directory, manifest, tables, cache, readPolicy, options, events }: Opening): void {
+  for (const { id, replayFrom, withheld: deferred, sstables, purgedUpTo, late, baselines, damage } of manifest.state
+    .tables) {
+    const table = tables.get(id) as TableStore
+    table.replayFrom = replayFrom
+    table.deferred.restore(deferred ?? [])
+    table.baselines.restore(baselines ?? [])
+    table.late.restore(purgedUpTo, late)
+    if (damage !== undefined) table.damage.restore(damage)
+    for (const entry of sstables) {
+      const path = sstablePath(directory.tablePath(id), entry.number)
+      const sstable = openTwice(
+        () => SSTable.open(directory.disk, entry.number, path, cache, readPolicy),
+        options,
+        events,
+      )
+      // Only the file itself knows which tokens it has.
+      if (sstable === null) table.damage.add({ cause: "file", ranges: WHOLE_RING, file: entry.number })
+      else {
+        table.sstables.push(sstable)
+        table.manifestEntries.set(entry.number, entry)
+      }
+    }
+  }
+}
+
+function openTwice(open: () => SSTable, options: StoreOptions, events: StoreEvents): SSTable | null {
+  for (let isLast = false; ; isLast = true) {
+    try {
+      return open()
+    } catch (error) {
+      const isTolerated =
+        skipsUnreadableFiles(options) || (options.diskFailurePolicy === "stop" && error instanceof CorruptFileError)
+      if (
+        !isTolerated ||
+        isResourceExhausted(error) ||
+        !(error instanceof CorruptFileError || error instanceof DiskError)
+      )
+        throw error
+      if (!isLast) continue
+      events.diskFailed?.(error)
+      return null
+    }
+  }
+}
+
+/** Marks the tables that may have had unflushed records in the segments up to `lastLost`. */
+export function markLostLog({ tables, manifest }: Opening, lastLost: number): void {
+  const deferred = new Map(manifest.state.tables.map(({ id, withheld }) => [id, withheld ?? []]))
+  for (const { id, replayFrom, damage, schema } of tables.values()) {
+    const isLost = [replayFrom, ...(deferred.get(id) ?? [])].some(({ segment }) => segment <= lastLost)
+    // Pending view updates stay in the log after their rows are flushed.
+    if (isLost || schema.immediateViews.length > 0)
+      damage.add({ cause: isLost ? "log" : "restored", ranges: WHOLE_RING })
+  }
+}
+
+/** Saves the new marks in one change, which also takes the quarantined files off the lists of live ones. */
+export async function saveMarks({ tables, manifest }: Opening): Promise<void> {
+  const marked = [...tables.values()].filter(({ damage }) => !damage.isSealed)
+  if (marked.length === 0) return
+  for (const { baselines } of marked) baselines.clear()
+  const withMarks = (state: ManifestState, { id, damage, manifestEntries }: TableStore): ManifestState =>
+    withTable(state, id, ({ baselines: _, ...old }) => {
+      const sstables = old.sstables.filter(({ number }) => manifestEntries.has(number))
+      return { ...old, sstables, ...damage.afterChange(sstables, sstables) }
+    })
+  await manifest.commit((state) => marked.reduce(withMarks, state))
+}

@@ -1,0 +1,118 @@
+import { expect, test } from "vitest"
+import { IncompleteError } from "../../data/damage.ts"
+import { WHOLE_RING } from "../../data/range-set.ts"
+import { MAX_TOKEN, tokenOf } from "../../data/token.ts"
+import type { Store } from "../store.ts"
+import { LOG, logs, Machine, TABLE, values } from "../testing-machine.ts"
+import { simplePut } from "../testing.ts"
+
+const PATH = "data/tables/1000/00000001.sst"
+const KEYS = Array.from({ length: 120 }, (_, index) => `key ${index}`)
+/** Some partitions span several blocks. */
+const rowsIn = (key: string): number => (key.endsWith("7") ? 12 : 1)
+
+async function filled(): Promise<{ machine: Machine; store: Store }> {
+  const machine = new Machine()
+  const store = await machine.open({ maxBlockBytes: 128 })
+  for (const key of KEYS)
+    for (let row = 0; row < rowsIn(key); row++) void store.apply(simplePut(key, row, 1, key.repeat(8)), "client", null)
+  await machine.settle(store.flush())
+  return { machine, store }
+}
+
+/** Returns the keys whose reads are refused, and expects all rows of the others. */
+function refused(store: Store, keys = KEYS): string[] {
+  return keys.filter((key) => {
+    try {
+      expect(values(store, key), key).toHaveLength(rowsIn(key))
+      return false
+    } catch (error) {
+      if (error instanceof IncompleteError) return true
+      throw error
+    }
+  })
+}
+
+test("a flip anywhere in a file marks every key that it loses, durably, and in a data block only a few", async () => {
+  const counts = []
+  for (let step = 0; step <= 40; step++) {
+    const { machine, store } = await filled()
+    machine.disk.corrupt(PATH, 8 + Math.floor((1 - (step / 40) ** 2) * (machine.disk.contents(PATH).length - 9)))
+    await machine.settle(store.operations.verify([TABLE.id]))
+    const lost = refused(store)
+    machine.losePower()
+    expect(refused(await machine.open())).toEqual(lost)
+    counts.push(lost.length)
+  }
+  expect(counts.slice(25).filter((count) => count === 0 || count > 4)).toEqual([])
+  expect(counts).toContain(KEYS.length)
+})
+
+test("a checksum that fails only once marks nothing", async () => {
+  const { machine, store } = await filled()
+  machine.disk.corrupt(PATH, 30)
+  expect(() => refused(store)).toThrow("CRC")
+  machine.disk.corrupt(PATH, 30)
+  await machine.pass(1000)
+  expect(refused(store)).toEqual([])
+})
+
+test("a file that returns lacks the ranges of the cleanup that it missed", async () => {
+  const { machine } = await filled()
+  machine.kill()
+  machine.disk.rename(PATH, "elsewhere")
+  const store = await machine.open()
+  await machine.settle(store.operations.cleanUp(TABLE.id, () => [{ start: { high: 0, low: 0 }, end: MAX_TOKEN }]))
+  machine.disk.rename("elsewhere", PATH)
+  await machine.settle(store.damage.recheck(TABLE.id))
+  await machine.settle(store.damage.clear(TABLE.id, WHOLE_RING, "restored"))
+  expect(KEYS.filter((key) => values(store, key).length > 0)).toEqual(
+    KEYS.filter((key) => tokenOf(Buffer.from(key)).high >= 0),
+  )
+  expect(machine.disk.exists(PATH)).toBe(false)
+})
+
+test("the manifest has a version that older releases refuse, until TRUNCATE ends the marks", async () => {
+  const { machine, store } = await filled()
+  const version = (): number => machine.disk.contents("data/manifest").readUInt32BE(4)
+  machine.disk.corrupt(PATH, 30)
+  await machine.settle(store.operations.verify([TABLE.id]))
+  expect(version()).toBe(5)
+  await machine.settle(store.truncate(TABLE.id))
+  expect([version(), store.damage.tables.size, machine.disk.list("data/tables/1000")]).toEqual([3, 0, []])
+})
+
+test.for([0, -1])("the missing commit log segment at %i is marked once", async (index) => {
+  const machine = new Machine()
+  for (const key of ["a", "b"]) {
+    const store = await machine.open()
+    void store.apply(simplePut(key, 1, 1, "v"), "client", null)
+    await machine.settle(store.close())
+    machine.kill()
+  }
+  machine.disk.remove(`${LOG}/${logs(machine).at(index)}`)
+  const { damage } = await machine.open()
+  expect(damage.marksOf(TABLE.id)).toEqual([{ cause: "log", ranges: WHOLE_RING }])
+  await machine.settle(damage.clear(TABLE.id, WHOLE_RING))
+  machine.kill()
+  expect((await machine.open()).damage.tables.size).toBe(0)
+})
+
+test("a start without the manifest is refused, and removes no file", async () => {
+  const { machine } = await filled()
+  machine.kill()
+  machine.disk.remove("data/manifest")
+  await expect(machine.open()).rejects.toThrow("data/manifest is missing")
+  expect(machine.disk.exists(PATH)).toBe(true)
+})
+
+test("a damaged file is marked, but not copied, while the copy would fill the disk", async () => {
+  const { machine, store } = await filled()
+  machine.disk.corrupt(PATH, 30)
+  machine.disk.capacityBytes = machine.disk.usedBytes + 2000
+  await expect(machine.settle(store.operations.verify([TABLE.id]))).rejects.toThrow("copy the readable part")
+  expect(store.damage.tables.size).toBe(1)
+  machine.disk.capacityBytes = null
+  await machine.settle(store.damage.settle(TABLE.id))
+  expect(refused(store).length).toBeLessThan(5)
+})
