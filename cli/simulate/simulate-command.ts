@@ -24,6 +24,7 @@ interface SimulateOptions extends SeedOptions {
   readonly workload?: string
   readonly faults?: number
   readonly knobs?: string
+  readonly damage: boolean
   readonly print?: boolean
 }
 
@@ -42,6 +43,7 @@ export function runSimulateCommand(args: readonly string[]): Promise<void> {
         integer(0, 10_000),
       )
       .option("--knobs <list>", 'override settings that are drawn from the seed, as in "copies=3 sync=batch"')
+      .option("--no-damage", `for ${OPERATOR}: leave out damaged files, forced commands and interrupted restores`)
       .option("--print", "print the seed's scenario without running it")
       .action(run),
     args,
@@ -51,6 +53,7 @@ export function runSimulateCommand(args: readonly string[]): Promise<void> {
 async function run(options: SimulateOptions): Promise<void> {
   const { nodes, workload, faults, knobs = "" } = options
   if (workload?.split(",").includes(OPERATOR) === true) return runOperatorSeeds(options)
+  if (!options.damage) throw new Error(`--no-damage applies only to the workload ${OPERATOR}`)
   const drawing: DrawOptions = {
     knobs: knobsOf(knobs),
     ...(nodes === undefined ? {} : { nodes: rangeOf(nodes) }),
@@ -82,6 +85,7 @@ async function runOperatorSeeds(options: SimulateOptions): Promise<void> {
   }
   const drawn = (seed: number): Plan =>
     drawPlan(seed, {
+      allowsDamage: options.damage,
       ...(nodes === undefined ? {} : { nodes: rangeOf(nodes) }),
       ...(faults === undefined ? {} : { operations: faults }),
     })
@@ -90,7 +94,7 @@ async function runOperatorSeeds(options: SimulateOptions): Promise<void> {
   const text = (seed: number): string => planText(planOf(seed))
   if (options.print === true) return void process.stdout.write(text(options.seed))
   const title = (seed: number): string =>
-    `seed ${seed}, ${workload} on ${planOf(seed).nodes} nodes (${planOf(seed).kinds.join(", ")})`
+    `seed ${seed}, ${workload} on ${planOf(seed).nodes} nodes (${[...planOf(seed).kinds, ...planOf(seed).damageKinds].join(", ")})`
   await runSeeds(
     { title, text, run: (_, seed) => runOperator(planOf(seed), extend), args: replayArgs(options) },
     options,
@@ -101,6 +105,7 @@ function replayArgs(options: SimulateOptions): string[] {
   return [
     "simulate",
     ...GENERATION_OPTIONS.flatMap((name) => (options[name] === undefined ? [] : [`--${name}`, String(options[name])])),
+    ...(options.damage ? [] : ["--no-damage"]),
   ]
 }
 

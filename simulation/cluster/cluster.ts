@@ -135,6 +135,11 @@ export class SimulatedCluster {
     return this.#newest
   }
 
+  /** Call this before the nodes form a new cluster, whose epochs start again. */
+  forgetMetadata(): void {
+    this.#newest = null
+  }
+
   /** Proposes a metadata change through node 1. Other nodes may not have applied it yet when this resolves. */
   async change(change: Change): Promise<void> {
     await this.wait(this.node(LEADER).metadata.propose(change))

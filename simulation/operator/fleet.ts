@@ -5,12 +5,14 @@ import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { OPERATIONS } from "../../node/admin/operations.ts"
 import type { Rejection } from "../../node/members/admission.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
-import type { NodePorts } from "../../node/ports.ts"
+import { RECOVERY_CONTROLS } from "../../node/admin/recovery-controls.ts"
+import { RESTORE_CONTROLS } from "../../node/admin/restore-controls.ts"
+import type { NodePorts, NodeStore } from "../../node/ports.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import type { NodeParts } from "../../node/wiring/wire-node.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
-import { assert } from "../../runtime/pure.ts"
+import { assert, Buffer } from "../../runtime/pure.ts"
 import type { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import type { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"
 import type { SimulatedProcess } from "../../runtime/simulated/simulation.ts"
@@ -47,6 +49,10 @@ export class Machine {
   startError: Error | null = null
   /** The clock of the running process, or null if no process is running. */
   clock: SimulatedClock | null = null
+  /** The store of the running process, once it is open. A joining node has one long before it serves. */
+  store: NodeStore | null = null
+  /** Whether the next start uses disk_failure_policy best_effort, whatever the plan says. */
+  isBestEffort = false
   /** Callbacks that run when the process ends, to abandon the requests that it will never respond to. */
   readonly onEnd = new Set<() => void>()
 
@@ -63,6 +69,8 @@ export interface FleetEvents {
   logged(actor: string, line: string): void
   /** Called with an error that indicates a bug in a node. */
   failed(error: unknown): void
+  /** Called when a node that has started applies a change of the metadata. */
+  applied(snapshot: Snapshot): void
   /** Wraps the port through which a process of the machine opens its store. */
   watchStore(machine: Machine, open: NodePorts["openStore"]): NodePorts["openStore"]
 }
@@ -87,7 +95,12 @@ export class Fleet {
       sizes: drawSizes(plan.seed, plan.seed % 2 === 0 ? "mixed" : "production"),
       metadataLagMs: 20,
       obligationChecksPerEvent: 1,
-      storeOptions: { commitlogSegmentBytes: SEGMENT_BYTES, ...plan.storeOptions },
+      storeOptions: {
+        commitlogSegmentBytes: SEGMENT_BYTES,
+        // A node notices only the loss of synced records. Losing the others is a power failure.
+        ...(plan.damageKinds.includes("lost-log") ? { commitlogSync: "batch" } : {}),
+        ...plan.storeOptions,
+      },
       warned: (id, line) => events.logged(`node${id}`, line),
       configure: (id) => this.#configOf(this.#machine(id)),
       ports: (ports, process) => this.#portsOf(ports, process),
@@ -142,6 +155,18 @@ export class Fleet {
     return machine
   }
 
+  /** Starts all machines, and waits until they form a new cluster. REQUIRES: their disks are empty. */
+  async formCluster(): Promise<void> {
+    const { machines, cluster } = this
+    cluster.forgetMetadata()
+    for (const machine of machines) {
+      machine.options = { begin: machine === machines[0] }
+      this.start(machine)
+    }
+    const isUp = (): boolean => this.serving.length === machines.length && this.snapshot.nodes.size === machines.length
+    while (!isUp() || !cluster.isStable) await cluster.simulation.clock.sleep(20)
+  }
+
   /** Switches the machine off permanently. */
   retire(machine: Machine): void {
     this.kill(machine)
@@ -157,8 +182,10 @@ export class Fleet {
     const { clock } = machine
     started.then(
       () => {
-        if (machine.clock === clock) machine.options = {}
-        else if (machine.clock === null) this.cluster.kill(machine.id)
+        if (machine.clock === clock) {
+          machine.options = {}
+          this.partsOf(machine).metadata.subscribe((snapshot) => this.#events.applied(snapshot))
+        } else if (machine.clock === null) this.cluster.kill(machine.id)
       },
       (error: unknown) => {
         if (machine.clock !== clock) return
@@ -174,6 +201,7 @@ export class Fleet {
     if (machine.clock === null) return
     this.checkForBugs()
     machine.clock = null
+    machine.store = null
     this.cluster[how](machine.id)
     for (const ended of machine.onEnd) ended()
     machine.onEnd.clear()
@@ -208,6 +236,18 @@ export class Fleet {
     const operation = OPERATIONS[verb]
     assert(operation !== undefined, `there is an operation ${verb}`)
     return this.attempt(machine, (parts) => operation(operationParts(parts), new URLSearchParams(parameters)))
+  }
+
+  /** Like `operate`, for the admin operations that recover from a loss or restore a backup. */
+  control(
+    machine: Machine,
+    verb: string,
+    parameters: Record<string, string> = {},
+    body: Buffer = Buffer.alloc(0),
+  ): Promise<string | null> {
+    const control = RECOVERY_CONTROLS[verb] ?? RESTORE_CONTROLS[verb]
+    assert(control !== undefined, `there is a control ${verb}`)
+    return this.attempt(machine, (parts) => control(parts, new URLSearchParams(parameters), body))
   }
 
   /** Like `operate`, but runs an arbitrary function on the node. */
@@ -263,6 +303,7 @@ export class Fleet {
       commitlogSegmentSizeBytes: SEGMENT_BYTES,
       cdcTotalSpaceBytes: CDC_SPACE_BYTES,
       ...(keepsHints ? {} : { maxHintWindowMs: 1 }),
+      ...(this.#plan.isBestEffort || machine.isBestEffort ? { diskFailurePolicy: "best_effort" as const } : {}),
     }
     // Leave out the node's own address, because a node that is its own first seed may create a new cluster.
     const seeds = this.machines.filter((other) => other !== machine).map(({ address }) => `${address}:7000`)
@@ -275,10 +316,15 @@ export class Fleet {
     clock.skewMicros = machine.clockErrorMs * 1000
     // Kill the process in a separate event, so that the caller does not continue inside a dead process.
     const end = (): void => void clock.after(0, () => this.kill(machine))
+    const openStore: NodePorts["openStore"] = async (parts) => {
+      const store = await ports.openStore(parts)
+      if (machine.clock === clock) machine.store = store
+      return store
+    }
     return {
       ...ports,
       exit: end,
-      openStore: this.#events.watchStore(machine, ports.openStore),
+      openStore: this.#events.watchStore(machine, openStore),
       openNetwork: (identity, member, dialect) => {
         machine.hostId = identity.hostId
         return ports.openNetwork(identity, member, dialect)

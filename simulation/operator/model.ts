@@ -6,7 +6,9 @@
 // counters, at most one statement runs on a row at a time.
 //
 // A row becomes exempt once the operator has done something that may legitimately lose it. The only reasons are:
-//   - the disks of a quorum of its replicas were lost before the cluster had restored its redundancy;
+//   - the disks of a quorum of its replicas were lost before the cluster had restored its redundancy. Damaged
+//     replicas count towards that quorum, but only beside a lost disk;
+//   - the operator ran `refill --accept-loss` on its range;
 //   - all disks were restored from copies that are older than its last write;
 //   - a node with a wrong clock coordinated a statement on it.
 // An exempt row may be absent or hold any value that was ever written to it, but no other value.
@@ -145,6 +147,8 @@ export class Model {
    * row that is first written before such a host has left loses that copy too.
    */
   readonly doomedCopies = new Map<string, (row: RowModel) => boolean>()
+  /** The damage that is not healed yet, by host id. Each test tells whether that host may have lost a row's data. */
+  readonly damagedCopies = new Map<string, (row: RowModel) => boolean>()
   readonly #tables = new Map<string, Map<string, RowModel>>()
   #lastValue = 0
 
@@ -178,11 +182,29 @@ export class Model {
    * redundancy was last complete.
    */
   loseDisk(hostId: string, isReplica: (row: RowModel) => boolean, quorum: number): void {
+    this.loseBatchlog()
     for (const row of this.rows) {
-      if (row.table === "batches" && row.isInDoubt) this.batchesWithLostLog.add(row)
       if (!isReplica(row)) continue
-      if (row.lostCopies.add(hostId).size >= quorum) row.exemption ??= "a quorum of its disks was lost"
+      row.lostCopies.add(hostId)
+      this.#countCopies(row, quorum)
     }
+  }
+
+  /** Records damage to a host's files. `quorum` is as for `loseDisk`. */
+  damageDisk(hostId: string, isAffected: (row: RowModel) => boolean, quorum: number): void {
+    const earlier = this.damagedCopies.get(hostId)
+    this.damagedCopies.set(hostId, (row) => isAffected(row) || earlier?.(row) === true)
+    for (const row of this.rows) if (isAffected(row) && row.lostCopies.size > 0) this.#countCopies(row, quorum)
+  }
+
+  /** Records that a node may have lost entries of its batchlog. */
+  loseBatchlog(): void {
+    for (const row of this.rowsOf("batches")) if (row.isInDoubt) this.batchesWithLostLog.add(row)
+  }
+
+  #countCopies(row: RowModel, quorum: number): void {
+    const damaged = [...this.damagedCopies].filter(([, isAffected]) => isAffected(row)).map(([hostId]) => hostId)
+    if (new Set([...row.lostCopies, ...damaged]).size >= quorum) row.exemption ??= "a quorum of its disks was lost"
   }
 
   /**

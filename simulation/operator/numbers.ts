@@ -1,7 +1,7 @@
 // The keys and values of the operator workload (run-operator.ts) are all numbers. These functions decode and place them.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
-import { tokenOf } from "../../data/token.ts"
-import type { Placement } from "../../data/topology.ts"
+import { rangeContains, tokenOf } from "../../data/token.ts"
+import type { Placement, TokenRange } from "../../data/topology.ts"
 import { encodeInt32 } from "../../data/types/integers.ts"
 import type { Value } from "./model.ts"
 
@@ -14,4 +14,10 @@ export function numberOf(bytes: Uint8Array | null): Value {
 export function placementOf(snapshot: Snapshot, key: number): Placement {
   const { high, low } = tokenOf(encodeInt32(key))
   return snapshot.placement("ks", high, low)
+}
+
+/** Whether the partition with this int as its key lies in one of the ranges. */
+export function isKeyIn(ranges: readonly TokenRange[], key: number): boolean {
+  const { high, low } = tokenOf(encodeInt32(key))
+  return ranges.some((range) => rangeContains(range, high, low))
 }

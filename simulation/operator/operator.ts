@@ -53,6 +53,10 @@ export class Operator {
     )
   }
 
+  get faultCount(): number {
+    return this.#faults.length
+  }
+
   get hasBriefFault(): boolean {
     return this.#faults.some(({ isBrief }) => isBrief)
   }
@@ -153,7 +157,7 @@ export class Operator {
   }
 
   /** Skips `ms` of simulated time in jumps. After each jump the nodes run briefly, and sometimes flush and compact. */
-  async passTime(ms: number): Promise<void> {
+  async passTime(ms: number, compacting?: readonly Machine[]): Promise<void> {
     const { world, random } = this
     if (ms === 0) return
     await this.#endFaults(({ isBrief }) => isBrief)
@@ -164,14 +168,14 @@ export class Operator {
       world.fleet.cluster.simulation.scheduler.jump(Math.min(leftMs, MAX_JUMP_MS) * 1000)
       if (this.#faults.length > 0) world.model.expireBatches(world.nowMs)
       await this.wait(AWAKE_MS)
-      if (ms >= DAY_MS && oneIn(random, leftMs <= MAX_JUMP_MS ? 1 : 8)) await this.compact()
+      if (ms >= DAY_MS && oneIn(random, leftMs <= MAX_JUMP_MS ? 1 : 8)) await this.compact(compacting)
     }
   }
 
-  async compact(): Promise<void> {
+  async compact(machines: readonly Machine[] = this.world.fleet.serving): Promise<void> {
     const { fleet } = this.world
     let running = 0
-    for (const machine of fleet.serving) {
+    for (const machine of machines) {
       running++
       void fleet
         .operate(machine, "flush", { keyspace: "ks" })

@@ -2,6 +2,7 @@
 // enabled kinds of operation. As in swarm testing, repeating a few kinds reaches states that an even mix of all kinds
 // does not. The operations themselves are drawn during the run, because each depends on the state that the previous one
 // left.
+import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { StoreOptions } from "../../storage/tables/store-options.ts"
 import { oneIn, pick, shuffled } from "./draws.ts"
@@ -30,7 +31,20 @@ export const OPERATION_KINDS = [
 ] as const
 export type OperationKind = (typeof OPERATION_KINDS)[number]
 
+/** The operations that damage a replica, force a command or interrupt one. */
+export const DAMAGE_KINDS = [
+  "flipped-bit",
+  "lost-file",
+  "lost-log",
+  "assassinate",
+  "forced-scale-down",
+  "death-in-alter",
+] as const
+export type DamageKind = (typeof DAMAGE_KINDS)[number]
+
 export interface PlanOptions {
+  /** Whether the plan may include damage. Defaults to true. The rest of the plan does not depend on it. */
+  readonly allowsDamage?: boolean
   /** The minimum and maximum initial number of nodes. Defaults to 3 to 5. */
   readonly nodes?: readonly [number, number]
   readonly operations?: number
@@ -53,12 +67,20 @@ export interface Plan {
   readonly joint: boolean
   readonly operations: number
   readonly kinds: readonly OperationKind[]
+  /** If there are any, they replace about half of the operations. */
+  readonly damageKinds: readonly DamageKind[]
+  /** Whether damage may exceed what QUORUM tolerates, as with two damaged replicas or at factor 1. */
+  readonly risksLoss: boolean
+  /** Whether all nodes run with disk_failure_policy best_effort. */
+  readonly isBestEffort: boolean
+  /** Whether the run begins by restoring a backup, with interruptions. */
+  readonly restoresBackup: boolean
   /** Node settings for a run with an extension (extension.ts). They are never drawn. */
   readonly hasViewExtensions?: boolean
   readonly storeOptions?: Partial<StoreOptions>
 }
 
-export function drawPlan(seed: number, { nodes: range, operations }: PlanOptions = {}): Plan {
+export function drawPlan(seed: number, { nodes: range, operations, allowsDamage = true }: PlanOptions = {}): Plan {
   const random = new SimulatedRandom(`operator plan ${seed}`)
   const usual = pick(random, [3, 3, 3, 4, 4, 5])
   const kinds = shuffled(random, OPERATION_KINDS).slice(0, 2 + random.below(4))
@@ -82,6 +104,22 @@ export function drawPlan(seed: number, { nodes: range, operations }: PlanOptions
     overlaps: oneIn(random, 2),
     aborts: oneIn(random, 3),
     joint: oneIn(random, 2),
+    ...drawDamage(random.child("damage"), allowsDamage),
+  }
+}
+
+function drawDamage(
+  random: Random,
+  isAllowed: boolean,
+): Pick<Plan, "damageKinds" | "risksLoss" | "isBestEffort" | "restoresBackup"> {
+  if (!isAllowed || oneIn(random, 5))
+    return { damageKinds: [], risksLoss: false, isBestEffort: false, restoresBackup: false }
+  const kinds = shuffled<DamageKind>(random, ["flipped-bit", ...DAMAGE_KINDS]).slice(0, 1 + random.below(3))
+  return {
+    damageKinds: [...new Set(kinds)],
+    risksLoss: oneIn(random, 2),
+    isBestEffort: oneIn(random, 4),
+    restoresBackup: oneIn(random, 8),
   }
 }
 

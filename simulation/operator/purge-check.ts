@@ -3,22 +3,20 @@
 //
 // The node's table is read before and after the compaction. Merging the earlier contents into the later ones and another
 // replica's must change no live row. A replica that is down is checked when it next opens its store, before it can be
-// repaired.
+// repaired. An incomplete range may show anything, because a refill discards it, but its replica must not purge.
 import { type DecodedResponse, mergeResponses } from "../../coordinator/reads/read-merge.ts"
-import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
-import { type ResponsePartition, readResponse } from "../../coordinator/reads/response-reader.ts"
 import type { CompactionRecord } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import { decodeClustering } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import type { NodePorts, NodeStore } from "../../node/ports.ts"
-import { kindOfError } from "../../runtime/bugs.ts"
+import type { NodePorts } from "../../node/ports.ts"
 import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
 import { wholeTable } from "../cluster/cluster.ts"
 import type { Fleet, Machine } from "./fleet.ts"
 import type { Model } from "./model.ts"
-import { numberOf, placementOf } from "./numbers.ts"
+import { isKeyIn, numberOf, placementOf } from "./numbers.ts"
+import { type Contents, readContents } from "./replica-contents.ts"
 
 /** The parts of the run's World (world.ts) that the check uses. */
 interface World {
@@ -28,9 +26,6 @@ interface World {
   readonly lostHosts: ReadonlySet<string>
   fail(message: string): void
 }
-
-/** A table's partitions on one node, by their key. */
-type Contents = ReadonlyMap<number, ResponsePartition>
 
 interface Purge {
   readonly purger: Machine
@@ -48,7 +43,6 @@ interface Duty {
 
 export class PurgeCheck {
   readonly #world: World
-  readonly #stores = new Map<Machine, { readonly store: NodeStore; readonly clock: Machine["clock"] }>()
   readonly #postponed = new Map<Machine, Duty[]>()
 
   constructor(world: World) {
@@ -79,7 +73,6 @@ export class PurgeCheck {
           void this.#check(machine, purge.table, purge.before)
       }
       const store = await open({ ...parts, events: { ...parts.events, purging, compacted } })
-      this.#stores.set(machine, { store, clock: machine.clock })
       for (const duty of this.#postponed.get(machine)?.splice(0) ?? []) await this.#checkReplica(machine, duty)
       return store
     }
@@ -89,12 +82,14 @@ export class PurgeCheck {
     const { fleet, nowMs } = this.#world
     const [before, after] = await Promise.all([reading, this.#read(purger, table)])
     if (before === null || after === null || !fleet.machines.includes(purger)) return
+    if (before.marked.length > 0)
+      return this.#world.fail(`${purger.name} has purged ks.${table.name} although its replica is incomplete`)
     const command = wholeTable(table, Math.floor((SIMULATION_START_MICROS / 1000 + nowMs) / 1000))
     const purge = { purger, command, before, after }
     const { snapshot } = fleet
     const hostsOf = (key: number): (string | undefined)[] =>
       placementOf(snapshot, key).write.map((node) => snapshot.nodes.get(node)?.hostId)
-    const owned = [...before.keys()].filter((key) => hostsOf(key).includes(purger.hostId))
+    const owned = [...before.partitions.keys()].filter((key) => hostsOf(key).includes(purger.hostId))
     await Promise.all(
       fleet.machines
         .filter((machine) => machine !== purger)
@@ -116,6 +111,7 @@ export class PurgeCheck {
     const theirs = await this.#read(replica, command.table)
     if (theirs === null) return void this.#postponed.set(replica, [...(this.#postponed.get(replica) ?? []), duty])
     for (const key of keys) {
+      if (isKeyIn([...theirs.marked, ...after.marked], key)) continue
       const [shown, wanted] = [
         this.#liveRows(command, key, [theirs, after]),
         this.#liveRows(command, key, [theirs, after, before]),
@@ -135,7 +131,7 @@ export class PurgeCheck {
     const { name, view } = command.table
     const versions = all.map((contents, node): DecodedResponse => ({
       node,
-      partitions: [contents.get(key) ?? []].flat(),
+      partitions: [contents.partitions.get(key) ?? []].flat(),
     }))
     const rows = mergeResponses(command, versions).partitions[0]?.rows ?? []
     return rows.flatMap(({ live, row: { clustering, cells } }) => {
@@ -146,21 +142,8 @@ export class PurgeCheck {
     })
   }
 
-  /** Resolves with null if the machine has no open store, or its process ends first. */
-  async #read(machine: Machine, table: TableSchema): Promise<Contents | null> {
-    const opened = this.#stores.get(machine)
-    if (opened === undefined || machine.clock === null || opened.clock !== machine.clock) return null
-    const writer = new ResponseWriter()
-    try {
-      const reading = Promise.resolve(opened.store.read(wholeTable(table), writer)).then(() => true)
-      if ((await this.#world.fleet.whileRunning(machine, reading)) === null) return null
-    } catch (error) {
-      // A node that does not know the table has none of its rows.
-      if ((error as Error).name === "UnknownTableError") return new Map()
-      if (kindOfError(error) !== "expected") throw error
-      return null
-    }
-    return new Map(readResponse(writer.out.take()).map((partition) => [partition.key.readInt32BE(), partition]))
+  #read(machine: Machine, table: TableSchema): Promise<Contents | null> {
+    return readContents(this.#world.fleet, machine, wholeTable(table))
   }
 }
 

@@ -3,23 +3,22 @@
 //
 // A client's read would trigger read repair, and so hide a lost write from the next quorum. Instead, each replica is
 // read once, locally, and the responses are merged for each quorum with the coordinator's own merge function, without
-// any repair. A quorum is possible if the best-connected coordinator could choose it now: its replicas are serving, and
-// the coordinator sees them as up.
+// any repair. A quorum is possible if the best-connected coordinator could choose it now: its replicas are serving, the
+// coordinator sees them as up, and they claim to be complete.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { quorum } from "../../coordinator/cluster/consistency.ts"
 import { type DecodedResponse, mergeResponses } from "../../coordinator/reads/read-merge.ts"
-import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
-import { readResponse } from "../../coordinator/reads/response-reader.ts"
 import { sumOfShards } from "../../data/counters.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import { decodeClustering } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import type { NodeParts } from "../../node/wiring/wire-node.ts"
 import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
 import { wholeTable } from "../cluster/cluster.ts"
+import type { Machine } from "./fleet.ts"
 import type { Value } from "./model.ts"
 import { TABLES } from "./traffic.ts"
-import { numberOf, placementOf } from "./numbers.ts"
+import { isKeyIn, numberOf, placementOf } from "./numbers.ts"
+import { type Contents, readContents } from "./replica-contents.ts"
 import type { World } from "./world.ts"
 
 export interface FoundRow {
@@ -56,7 +55,7 @@ export async function checkQuorums(world: World): Promise<void> {
 
 /**
  * Returns every quorum's response for the given partitions, and for all others that some replica holds. Returns an
- * empty list if the metadata changes or a replica stops during the reads.
+ * empty list if the metadata changes during the reads.
  */
 export async function readQuorums(
   world: World,
@@ -64,24 +63,38 @@ export async function readQuorums(
   partitions: readonly number[],
 ): Promise<QuorumResponse[]> {
   const { snapshot } = world.fleet
-  const command = wholeTable(table, Math.floor((SIMULATION_START_MICROS / 1000 + world.nowMs) / 1000))
-  const nodes = readableNodes(world, snapshot)
-  const answers = await Promise.all(nodes.map((parts) => readReplica(world, parts, command)))
-  if (world.fleet.snapshot !== snapshot || answers.includes(null)) return []
+  const responses = await readQuorumsAmong(world, snapshot, readableMachines(world, snapshot), table, partitions)
+  return world.fleet.snapshot === snapshot ? responses : []
+}
+
+/** Like `readQuorums`, for the quorums that these machines can form under the snapshot. */
+export async function readQuorumsAmong(
+  { fleet, nowMs }: World,
+  snapshot: Snapshot,
+  machines: readonly Machine[],
+  table: TableSchema,
+  partitions: readonly number[],
+): Promise<QuorumResponse[]> {
+  const command = wholeTable(table, Math.floor((SIMULATION_START_MICROS / 1000 + nowMs) / 1000))
+  const byNode = new Map<number, Contents>()
+  await Promise.all(
+    machines.map(async (machine) => {
+      const member = [...snapshot.nodes.values()].find(({ hostId }) => hostId === machine.hostId)
+      const contents = await readContents(fleet, machine, command)
+      if (member !== undefined && contents !== null) byNode.set(member.node, contents)
+    }),
+  )
   const replication = snapshot.replication("ks")
   const size = quorum((replication.readers ?? replication).factor)
-  const byNode = new Map(
-    (answers as DecodedResponse[]).map(({ node, partitions: held }) => [
-      node,
-      new Map(held.map((partition) => [partition.key.readInt32BE(), partition])),
-    ]),
-  )
-  const keys = new Set([...partitions, ...[...byNode.values()].flatMap((held) => [...held.keys()])])
+  const keys = new Set([...partitions, ...[...byNode.values()].flatMap((held) => [...held.partitions.keys()])])
   return [...keys].flatMap((partition) => {
-    const replicas = placementOf(snapshot, partition).read.filter((node) => byNode.has(node))
-    return subsets(replicas, size).map((members) => {
-      const versions = members.map((node) => ({ node, partitions: [byNode.get(node)?.get(partition) ?? []].flat() }))
-      const reader = `the quorum of ${members.map((node) => snapshot.nodes.get(node)?.listenAddress).join(", ")}`
+    const replicas = placementOf(snapshot, partition).read.flatMap((node): DecodedResponse[] => {
+      const held = byNode.get(node)
+      if (held === undefined || isKeyIn(held.marked, partition)) return []
+      return [{ node, partitions: [held.partitions.get(partition) ?? []].flat() }]
+    })
+    return subsets(replicas, size).map((versions) => {
+      const reader = `the quorum of ${versions.map(({ node }) => snapshot.nodes.get(node)?.listenAddress).join(", ")}`
       return { reader, partition, rows: mergedRows(command, partition, versions) }
     })
   })
@@ -91,25 +104,12 @@ export async function readQuorums(
  * Returns the nodes that the best-connected coordinator can read from. Nodes that are cut off, or that have not applied
  * the snapshot's metadata epoch, are left out.
  */
-function readableNodes({ fleet }: World, { epoch }: Snapshot): NodeParts[] {
-  const current = fleet.serving
-    .filter(({ isCutOff }) => !isCutOff)
-    .map((machine) => fleet.partsOf(machine))
-    .filter(({ metadata }) => metadata.current().epoch === epoch)
+function readableMachines({ fleet }: World, { epoch }: Snapshot): Machine[] {
+  const current = fleet.serving.filter((one) => !one.isCutOff && fleet.partsOf(one).metadata.current().epoch === epoch)
   const reachableSets = current.map((one) =>
-    current.filter((other) => one === other || one.heartbeats.isAlive(other.self)),
+    current.filter((other) => one === other || fleet.partsOf(one).heartbeats.isAlive(fleet.partsOf(other).self)),
   )
   return reachableSets.toSorted((a, b) => b.length - a.length)[0] ?? []
-}
-
-async function readReplica({ fleet }: World, parts: NodeParts, command: ReadCommand): Promise<DecodedResponse | null> {
-  const localTable = parts.metadata.current().schema.tableById(command.table.id)
-  const machine = fleet.machines.find(({ hostId }) => hostId === parts.identity.hostId)
-  if (localTable === null || machine === undefined) return null
-  const writer = new ResponseWriter()
-  const reading = Promise.resolve(parts.store.read({ ...command, table: localTable }, writer)).then(() => true)
-  if ((await fleet.whileRunning(machine, reading)) === null) return null
-  return { node: parts.self, partitions: readResponse(writer.out.take()) }
 }
 
 function mergedRows(command: ReadCommand, partition: number, versions: readonly DecodedResponse[]): FoundRow[] {

@@ -179,7 +179,7 @@ export function chooseVictim({ healthy, supervisor, random }: Operator): Machine
  * Kills a machine, leaves it switched off and records the loss of its data. Some time may pass before the operator
  * reacts.
  */
-async function destroyMachine(operator: Operator): Promise<Machine | null> {
+export async function destroyMachine(operator: Operator): Promise<Machine | null> {
   const machine = chooseVictim(operator)
   if (machine === null) return null
   destroy(operator, machine)
@@ -202,7 +202,7 @@ export function startNew({ world }: Operator, dataCenter: string): Machine {
   return machine
 }
 
-function alter({ world, supervisor }: Operator, factors: Factors): void {
+export function alter({ world, supervisor }: Operator, factors: Factors): void {
   world.note(`ALTER KEYSPACE ks WITH replication = ${replicationText(factors)}`)
   supervisor.wantedFactors = factors
 }

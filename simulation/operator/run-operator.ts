@@ -5,14 +5,19 @@
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { SimulationResult } from "../scenario/simulate.ts"
+import { checkIndex, INDEX } from "./damage-checks.ts"
+import { flipBit, loseFile, loseLog } from "./damage-faults.ts"
 import { oneIn, pick } from "./draws.ts"
 import type { Extension } from "./extension.ts"
 import { checkConvergence, checkTables, readSerially } from "./final-check.ts"
+import { assassinate, dieInAlter, forceScaleDown } from "./forced-operations.ts"
+import { watchHandovers } from "./handover-check.ts"
+import { restoreWithInterruptions } from "./interrupted-restore.ts"
 import { JOINT_OPERATIONS } from "./joint-operations.ts"
 import { changeGrace, cutOffDataCenter, fillChangeLog, pauseJoin } from "./long-faults.ts"
 import { fillDisk, outage, setWrongClock, slowLink } from "./machine-faults.ts"
 import { Operator } from "./operator.ts"
-import type { OperationKind, Plan } from "./plan.ts"
+import type { DamageKind, OperationKind, Plan } from "./plan.ts"
 import { restoreAll, restoreOne } from "./restores.ts"
 import * as ring from "./ring-operations.ts"
 import { changeSchema } from "./schema-changes.ts"
@@ -42,6 +47,14 @@ const OPERATIONS: Readonly<Record<OperationKind, (operator: Operator) => Promise
   grace: changeGrace,
   "paused-join": pauseJoin,
   "cut-off-data-center": cutOffDataCenter,
+}
+const DAMAGE: Readonly<Record<DamageKind, (operator: Operator) => Promise<boolean>>> = {
+  "flipped-bit": flipBit,
+  "lost-file": loseFile,
+  "lost-log": loseLog,
+  assassinate,
+  "forced-scale-down": forceScaleDown,
+  "death-in-alter": dieInAlter,
 }
 const MOVEMENTS: ReadonlySet<OperationKind> = new Set(["add", "decommission", "move", "alter-keyspace"])
 const PAUSES_MS = [0, 0, 0, 0, HOUR_MS, DAY_MS, 3 * DAY_MS, 5 * DAY_MS]
@@ -81,6 +94,8 @@ async function run(operator: Operator, extension: Extension | null): Promise<voi
     traffic,
   } = operator
   await begin(operator)
+  if (plan.restoresBackup) await restoreWithInterruptions(operator)
+  if (plan.damageKinds.length > 0) watchHandovers(operator.world)
   if (extension !== null) await extension.begin()
   traffic.extension = extension
   for (let left = plan.operations; left > 0; left--) {
@@ -108,6 +123,8 @@ async function performOne(operator: Operator): Promise<void> {
     random,
   } = operator
   for (let draws = DRAWS_PER_OPERATION; draws > 0; draws--) {
+    if (plan.damageKinds.length > 0 && oneIn(random, 2) && (await DAMAGE[pick(random, plan.damageKinds)](operator)))
+      return
     const kind = pick(random, plan.kinds)
     if (plan.kinds.includes("slow-link") && MOVEMENTS.has(kind)) await slowLink(operator, 0)
     const joint = plan.joint ? JOINT_OPERATIONS[kind] : undefined
@@ -118,17 +135,13 @@ async function performOne(operator: Operator): Promise<void> {
 
 async function begin({ world, world: { fleet, plan } }: Operator): Promise<void> {
   const machines = Array.from({ length: plan.nodes }, () => fleet.add("dc1"))
-  for (const machine of machines) {
-    machine.options = { begin: machine.id === 1 }
-    fleet.start(machine)
-  }
-  const isUp = (): boolean => fleet.serving.length === plan.nodes && fleet.snapshot.nodes.size === plan.nodes
-  while (!isUp() || !fleet.cluster.isStable) await world.sleep(20)
+  await fleet.formCluster()
   const factors = { [plan.strategy === "SimpleStrategy" ? "replication_factor" : "dc1"]: plan.factor }
   const replication = replicationText(factors)
   world.note(`start ${plan.nodes} nodes with replication ${replication}${plan.keepsHints ? "" : ", without hints"}`)
   const captured = plan.kinds.includes("full-cdc") ? ["registers", "locks", "bulk"] : []
   const changes = captured.map((table) => `ALTER TABLE ks.${table} WITH cdc = true`)
+  if (plan.damageKinds.length > 0) changes.push(INDEX)
   for (const text of [`CREATE KEYSPACE ks WITH replication = ${replication}`, ...SCHEMA, ...changes]) {
     const { error } = await world.ask(pick(fleet.cluster.simulation.random, machines), text)
     if (error !== "") world.fail(`${error} for ${text}`)
@@ -145,6 +158,7 @@ async function end(operator: Operator, extension: Extension | null): Promise<voi
   await readSerially(world, traffic, random)
   await operator.check()
   await checkConvergence(world)
+  if (world.plan.damageKinds.length > 0) await checkIndex(world)
   if (!(await changeSchema(operator, false))) world.fail("the cluster is stuck: CREATE TABLE fails")
   await operator.checkSettled()
   checkTables(world)

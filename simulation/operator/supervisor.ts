@@ -7,7 +7,8 @@
 //   a node is rejected for stale data           start it with --on-stale-data: keep after a full restore, else replace.
 //                                               If its disk was not restored, the run fails
 //   a node is rejected and is not a member      wipe it and replace the member at its address, or retire it
-//   a member has no machine                     removenode
+//   a member has no machine                     removenode, or assassinate
+//   a node has damaged files                    see damage-routine.ts
 //   half of the Raft voters are lost            forcerecovery
 import { quorum } from "../../coordinator/cluster/consistency.ts"
 import { minOf } from "../../data/arrays.ts"
@@ -15,6 +16,7 @@ import type { NodeDescriptor } from "../../data/topology.ts"
 import { JoinRefusedError } from "../../node/members/membership.ts"
 import { forceRecovery } from "../../node/admin/force-recovery.ts"
 import type { Random } from "../../runtime/random.ts"
+import { DamageRoutine } from "./damage-routine.ts"
 import { pick } from "./draws.ts"
 import type { Machine } from "./fleet.ts"
 import { placementOf } from "./numbers.ts"
@@ -33,6 +35,9 @@ export class Supervisor {
   readonly restored = new Set<string>()
   /** The machines whose CDC log is not being consumed. */
   readonly stoppedConsumers = new Set<Machine>()
+  /** The host ids to remove with assassinate, until that is refused in favour of removenode. */
+  readonly assassinated = new Set<string>()
+  readonly damage: DamageRoutine
   /** The replication factors of an outstanding ALTER KEYSPACE, or null if there is none. */
   wantedFactors: Factors | null = null
   /**
@@ -51,6 +56,13 @@ export class Supervisor {
   constructor(world: World, random: Random) {
     this.#world = world
     this.#random = random
+    this.damage = new DamageRoutine(world, random.child("damage"))
+  }
+
+  /** The fewest replicas that can have acknowledged a write since redundancy was last complete. */
+  get minQuorum(): number {
+    this.#noteQuorum()
+    return this.#minQuorum
   }
 
   /** Members whose data is gone, and that are not yet removed or replaced. */
@@ -81,7 +93,7 @@ export class Supervisor {
       )
       if (down !== undefined) return `${machine.name} sees ${down.name} as down`
     }
-    return null
+    return this.damage.unfinished
   }
 
   /** Calls `reconcile` periodically until the condition holds. Resolves with false if `maxMs` passes first. */
@@ -104,6 +116,7 @@ export class Supervisor {
     const { fleet } = this.#world
     fleet.checkForBugs()
     this.#noteQuorum()
+    this.damage.reconcile()
     for (const machine of fleet.machines.filter(({ isOn }) => isOn)) this.#keepRunning(machine)
     if (this.#world.plan.kinds.includes("full-cdc")) this.#consumeChanges()
     const coordinators = fleet.serving.filter(({ isCutOff }) => !isCutOff)
@@ -118,8 +131,8 @@ export class Supervisor {
       if (machine !== undefined && hasLeft && this.#wereLeaving.has(machine)) this.leaving.set(machine, null)
     }
     for (const [machine, parameters] of this.leaving) this.#decommission(machine, parameters)
-    for (const { hostId } of this.#orphans()) {
-      if (this.#isDue(hostId)) void fleet.operate(pick(this.#random, coordinators), "removenode", { host: hostId })
+    for (const orphan of this.#orphans()) {
+      if (this.#isDue(orphan.hostId)) void this.#remove(pick(this.#random, coordinators), orphan)
     }
     if (this.wantedFactors !== null && this.#altering === null && this.#isDue("alter")) {
       this.#altering = this.#alter(pick(this.#random, coordinators), this.wantedFactors)
@@ -127,9 +140,8 @@ export class Supervisor {
   }
 
   /** Records that the operator has destroyed or given up the machine's data. */
-  loseData({ hostId }: Machine): void {
-    this.#noteQuorum()
-    this.#countLoss(hostId, this.#minQuorum)
+  loseData({ hostId }: Machine, quorumSize = this.minQuorum): void {
+    this.#countLoss(hostId, quorumSize)
   }
 
   /** Records that the machine's replicas disappear without a successor, although its disk is intact. */
@@ -199,6 +211,13 @@ export class Supervisor {
       ({ hostId, listenAddress }) =>
         !machines.some(({ address, options }) => address === listenAddress || options.replace === hostId),
     )
+  }
+
+  async #remove(coordinator: Machine, { hostId, listenAddress }: NodeDescriptor): Promise<void> {
+    const { fleet } = this.#world
+    if (!this.assassinated.has(hostId)) return void fleet.operate(coordinator, "removenode", { host: hostId })
+    const refusal = await fleet.operate(coordinator, "assassinate", { address: listenAddress })
+    if (refusal?.includes("Use removenode") === true) this.assassinated.delete(hostId)
   }
 
   #keepRunning(machine: Machine): void {

@@ -132,8 +132,13 @@ export class Traffic {
 
   /** Reads the row through the machine and checks the result. Resolves with whether the read succeeded. */
   async read(machine: Machine, row: RowModel, consistency: Consistency): Promise<boolean> {
-    const { outcome, rows } = await this.#world.ask(machine, `SELECT v FROM ks.${row.table} ${where(row)}`, consistency)
+    const { outcome, rows, isIncomplete } = await this.#world.ask(
+      machine,
+      `SELECT v FROM ks.${row.table} ${where(row)}`,
+      consistency,
+    )
     const reader = `a ${consistency === CONSISTENCY.serial ? "serial" : "quorum"} read through ${machine.name}`
+    if (isIncomplete === true && consistency !== CONSISTENCY.serial) return false
     if (outcome === "done") this.#world.expectValue(row, rows[0]?.[0] ?? null, reader)
     return outcome === "done"
   }
@@ -266,10 +271,10 @@ export class Traffic {
   }
 }
 
-function where({ k, c }: RowModel): string {
+export function where({ k, c }: RowModel): string {
   return `WHERE k = ${k} AND c = ${c}`
 }
 
-function insertion({ table, k, c }: RowModel, value: number): string {
+export function insertion({ table, k, c }: RowModel, value: number): string {
   return `INSERT INTO ks.${table} (k, c, v) VALUES (${k}, ${c}, ${value})`
 }

@@ -13,7 +13,14 @@ const LOSES_WRITES: readonly OperationKind[] = ["restore-one", "restore-all", "c
 
 export function planWithTransactions(plan: Plan): Plan {
   const kinds = new Set(plan.kinds.map((kind) => (LOSES_WRITES.includes(kind) ? "add" : kind)))
-  return { ...plan, kinds: [...kinds], factor: Math.min(3, plan.nodes), overlaps: false, hasViewExtensions: true }
+  return {
+    ...plan,
+    kinds: [...kinds],
+    factor: Math.min(3, plan.nodes),
+    overlaps: false,
+    risksLoss: false,
+    hasViewExtensions: true,
+  }
 }
 
 export function transactionsExtension(operator: Operator): Extension {

@@ -1,5 +1,6 @@
 // The state shared by all parts of a run of the operator workload (run-operator.ts): the machines, the model, the clock
 // and the history.
+import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import {
   CONSISTENCY,
   type Consistency,
@@ -26,6 +27,8 @@ const RESPONSE_TIMEOUT_MS = 120_000
 export interface StatementResult {
   /** The rows as CQL literals. Absent after an error. */
   readonly literals?: readonly (readonly string[])[]
+  /** Whether the response warned that it needed an incomplete replica. */
+  readonly isIncomplete?: boolean
   readonly outcome: Outcome | "invalid"
   /** The rows, with every column as a number. A boolean true is 1. */
   readonly rows: readonly (readonly Value[])[]
@@ -45,12 +48,15 @@ export class World {
   readonly operations: string[] = []
   /** The first failure, which ends the run. */
   failure: string | null = null
+  /** Called whenever a node applies a change of the metadata. */
+  onApplied: (snapshot: Snapshot) => void = () => undefined
 
   constructor(plan: Plan) {
     this.plan = plan
     this.fleet = new Fleet(plan, {
       logged: (actor, line) => this.history.note(actor, line),
       failed: (error) => this.fail(error instanceof Error ? String(error.stack) : String(error)),
+      applied: (snapshot) => this.onApplied(snapshot),
       watchStore: (machine, open) => this.purgeCheck.watch(machine, open),
     })
     this.history = new History(() => this.nowMs)
@@ -139,7 +145,8 @@ export class World {
       if (result === null) return { outcome: "unknown", rows: [], error: "the connection was lost" }
       const columns = result.metadata?.columns ?? []
       const literals = result.rows.map((row) => columns.map(({ type }, at) => cqlLiteral(type, row[at] ?? null)))
-      return { outcome: "done", literals, rows: result.rows.map((row) => row.map(numberOf)), error: "" }
+      const isIncomplete = result.warnings.some((warning) => warning.startsWith("The result may lack rows"))
+      return { outcome: "done", literals, isIncomplete, rows: result.rows.map((row) => row.map(numberOf)), error: "" }
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
       const isRefused = error instanceof UnavailableError || error instanceof OverloadedError

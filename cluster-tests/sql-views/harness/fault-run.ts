@@ -32,6 +32,7 @@ export async function runWithFaults(feature: Feature, environment: Environment):
   const { seed, knobs } = environment
   const plan: Plan = {
     ...drawPlan(seed, {
+      allowsDamage: false,
       nodes: seed % 5 < 3 ? [3, 3] : [4, 5],
       operations: Number(process.env["SQL_VIEWS_OPERATIONS"] ?? (seed % 3 === 0 ? 2 : 1)),
     }),
