@@ -25,6 +25,7 @@
 import type { Epoch } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
+import { assertTransition } from "./move-invariants.ts"
 import type { DroppedReplicas, Move, MoveChange, MoveStart, Ownership } from "./move.ts"
 
 /**
@@ -32,6 +33,12 @@ import type { DroppedReplicas, Move, MoveChange, MoveStart, Ownership } from "./
  * The caller sets the state's `epoch` and `ringEpoch`.
  */
 export function applyMove(state: Ownership, change: MoveChange, epoch: Epoch): Partial<Ownership> {
+  const updates = updatesOf(state, change, epoch)
+  assertTransition(state, { ...state, ...updates })
+  return updates
+}
+
+function updatesOf(state: Ownership, change: MoveChange, epoch: Epoch): Partial<Ownership> {
   if (change.kind === "beginMove") return beginMove(state, [change], epoch)
   if (change.kind === "beginJointMove") return beginMove(state, change.starts, epoch)
   if (change.kind === "giveUp") return markLost(state, change, epoch)

@@ -6,6 +6,7 @@ import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import { assert } from "../../runtime/pure.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import { type Shortfall, shortfalls } from "./last-copies.ts"
 import type { LossDeps } from "./lost-writes.ts"
@@ -37,6 +38,7 @@ export async function cleanUpAfterMove(options: CleanupOptions, shouldContinue: 
     const owned = (): TokenRange[] => ownedRanges(metadata.current(), name, self)
     for (const table of tables.values()) {
       if ((table.kind !== "table" && table.kind !== "view") || !shouldContinue()) continue
+      assert(metadata.current().move?.step === "clean", "no data is removed while its old owners may still be read")
       try {
         if (table.kind === "table") await protect(options, table)
         await cleanUp(table.id, owned)

@@ -6,6 +6,7 @@ import { unwrap } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import { assert } from "../../runtime/pure.ts"
 import { incompleteIn, splitAtMarks } from "../cluster/cluster-damage.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import { paxosTable } from "../paxos/paxos-table.ts"
@@ -143,6 +144,11 @@ export class OwnershipCopy {
       const incomplete = incompleteIn(metadata.current().damage.of(table, keyspace), range)
       const usable = { isAlive: (node: NodeId) => liveness.isAlive(node) && !incomplete.includes(node) }
       const { nodes, awaited } = sourcesOf(keyspace, table, range, usable)
+      const { read } = snapshot.placement(keyspace, range.end.high, range.end.low)
+      assert(
+        nodes.every((node) => read.includes(node)),
+        "a range is streamed only from replicas that serve its reads",
+      )
       if (awaited.length === 0) return nodes
       // Fail instead of waiting: that tells the operator, and the next attempt cuts the range at the new marks.
       if (awaited.every((node) => liveness.isAlive(node))) {

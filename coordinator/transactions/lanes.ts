@@ -5,7 +5,7 @@
 // 2. Any node aborts an attempt by closing (deleting) the lane under the same condition. Keys are never reused.
 // 3. A record is replaced or deleted only after its writes are applied.
 import { toNumber } from "../../data/timestamp.ts"
-import type { Buffer } from "../../runtime/pure.ts"
+import { assert, type Buffer } from "../../runtime/pure.ts"
 import { type CommitRecord, attemptOf, decodeRecord, encodeRecord } from "./commit-record.ts"
 import type { AttemptId } from "./intents.ts"
 import type { Quorums } from "./quorums.ts"
@@ -34,6 +34,7 @@ export async function isLaneOpen(quorums: Quorums, key: Buffer): Promise<boolean
 
 /** Commits the attempt with its encoded record. Returns false if it was aborted. */
 export async function commit(quorums: Quorums, id: AttemptId, record: Buffer): Promise<boolean> {
+  assert(attemptOf(record) === id.attempt, "a record has the number of its attempt")
   return (await replaceEarlier(quorums, id, record)) === "replaced"
 }
 

@@ -16,6 +16,7 @@ import {
   WriteTimeoutError,
   WriteFailureError,
 } from "../../cql/errors.ts"
+import { assert } from "../../runtime/pure.ts"
 import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
 import { FAILURE } from "../requests/failure.ts"
 import { Attempt } from "./attempt.ts"
@@ -134,6 +135,7 @@ export class TransactionRun<Result> {
     const attempt = new Attempt(this.#quorums, locks, this.#nowSeconds)
     let isOpen = true
     const release = async (): Promise<void> => {
+      assert(this.state !== "unknown", "an attempt that may still commit keeps its locks")
       await clear(new Quorums(deps, this.#quorums.keyspace), locks.seal(), owner).catch(this.#quorums.tolerate)
       if (isOpen) lanes.release(lane)
     }
@@ -143,6 +145,7 @@ export class TransactionRun<Result> {
       if (attempt.isOutdated) throw this.#schemaChanged()
       if (this.#transaction.nowSeconds() >= attempt.expirySeconds) throw new Restart("a row has expired")
       const { rows, entries } = attempt.writes
+      locks.assertCover(rows)
       const record = { attempt: owner.attempt, epoch: attempt.snapshot.epoch, locks: locks.seal(), rows, entries }
       isOpen = rows.length === 0 ? await isLaneOpen(this.#quorums, lane.key) : await this.#commit(owner, record)
       if (!isOpen) {
@@ -164,6 +167,8 @@ export class TransactionRun<Result> {
   async #commit(owner: Owner, record: CommitRecord): Promise<boolean> {
     const quorums = this.#quorums
     const lockedAtMicros = quorums.deps.clock.nowMicros()
+    assert(this.state === "uncommitted", "at most one attempt of a transaction commits")
+    assert(!this.#isExpired, "no attempt is proposed after the client has been told that nothing changed")
     this.state = "unknown"
     this.state = (await this.#decide(owner, record)) ? "committed" : "uncommitted"
     if (this.state !== "committed") return false
@@ -191,6 +196,7 @@ export class TransactionRun<Result> {
       }
       this.#quorums.tolerate(error)
       const found = await this.#retried(() => abort(this.#quorums, owner))
+      assert(typeof found === "string" || found.attempt === owner.attempt, "a lane runs one attempt at a time")
       if (found !== "closed") return found !== "aborted"
       // Another node has either aborted or finished the attempt, and no record says which.
       await clear(this.#quorums, record.locks, owner)
