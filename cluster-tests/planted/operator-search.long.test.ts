@@ -5,8 +5,11 @@ import { OPERATOR_BUGS } from "./operator-bugs.ts"
 
 test.for(OPERATOR_BUGS.filter(({ symptom }) => symptom !== null))(
   "the operator workload finds $name within 500 seeds",
-  async ({ name, symptom }) => {
-    const { output } = await belvedere("simulate --workload operator --seeds 500", name)
+  async ({ name, symptom, needsDamage }) => {
+    const { output } = await belvedere(
+      `simulate --workload operator --seeds 500${needsDamage ? "" : " --no-damage"}`,
+      name,
+    )
     expect(/^seed \d+, .*FAILED.*\n.*\n(.*)/m.exec(output)?.[1], output.slice(-3000)).toMatch(symptom!)
   },
 )

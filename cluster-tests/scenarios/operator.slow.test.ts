@@ -5,14 +5,17 @@ import { sampled } from "../tiers/sample.ts"
 
 const SEEDS = sampled(4, 30)
 
-test(`${SEEDS} seeds of the operator workload`, async () => {
-  const { code, output } = await belvedere(`simulate --workload operator --seeds ${SEEDS}`)
+test.for(["operator", "operator --no-damage"])(`${SEEDS} seeds of the workload %s`, async (workload) => {
+  const { code, output } = await belvedere(`simulate --workload ${workload} --seeds ${SEEDS}`)
   expect(code, output.slice(-6000)).toBe(0)
   expect(output.match(/: ok/g)).toHaveLength(SEEDS)
 })
 
 test("a failure lists the operations, and the command that is printed replays it event for event", async () => {
-  const { code, output } = await belvedere("simulate --workload operator --seeds 500", "purge-without-proof")
+  const { code, output } = await belvedere(
+    "simulate --workload operator --no-damage --seeds 500",
+    "purge-without-proof",
+  )
   expect(code, output).toBe(1)
   expect(output).toMatch(/operations:\n.* start \d+ nodes[^]* days pass/)
   const again = await belvedere(/replay: npm run belvedere -- (.*)/.exec(output)![1]!, "purge-without-proof")
@@ -21,6 +24,7 @@ test("a failure lists the operations, and the command that is printed replays it
 })
 
 test.each([
+  ["bank --no-damage", "applies only to"],
   ["operator,bank", "cannot be combined"],
   ["operator --knobs copies=3", "--knobs does not apply"],
   ["operator --minimise least.txt", "--minimise does not apply"],

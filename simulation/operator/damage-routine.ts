@@ -4,6 +4,7 @@
 //   a node stops or does not start without a file  start it with disk_failure_policy best_effort
 //   the fault of a damaged node has ended          verify, then refill. The node sometimes crashes meanwhile
 //   refill finds too few complete replicas         refill --accept-loss. If QUORUM tolerates the damage, the run fails
+//   a lost quorum leaves transactions in doubt     refill --accept-loss
 //
 // A node whose files were not damaged gets no command, because it must refill the ranges that it gains by itself.
 import { quorum } from "../../coordinator/cluster/consistency.ts"
@@ -23,10 +24,13 @@ interface Damage {
   /** Whether QUORUM has tolerated the damage at all times: no other disk was damaged or lost, and no quorum was one node. */
   isTolerable: boolean
   notBeforeMs: number
+  /** Null if the last refill succeeded. */
   lastRefusal: string | null
 }
 
 export class DamageRoutine {
+  /** Whether the operator has unlocked transactions that were in doubt. */
+  hasAcceptedDoubt = false
   readonly #world: World
   readonly #random: Random
   readonly #damaged = new Map<Machine, Damage>()
@@ -64,7 +68,7 @@ export class DamageRoutine {
       isVerified: false,
       isTolerable,
       notBeforeMs: 0,
-      lastRefusal: null,
+      lastRefusal: "no refill has ended",
     }
     this.#damaged.set(machine, damage)
     return () => void (damage.isIgnored = false)
@@ -83,6 +87,18 @@ export class DamageRoutine {
       } else if (!damage.isIgnored && nowMs >= damage.notBeforeMs && fleet.serving.includes(machine)) {
         void this.#heal(machine, damage)
       }
+    }
+  }
+
+  /** Unlocks the transactions that are in doubt, if the loss of a quorum explains them. */
+  acceptDoubt(): void {
+    const { fleet, model } = this.#world
+    for (const machine of fleet.serving) {
+      const marks = fleet.partsOf(machine).damage?.own() ?? []
+      if (!marks.some(({ cause }) => cause === "doubt") || !model.hasLostQuorum) continue
+      this.hasAcceptedDoubt = true
+      this.#world.note(`  refill ${machine.name} --accept-loss, for transactions in doubt`)
+      void fleet.control(machine, "refill", { "accept-loss": "true" })
     }
   }
 
@@ -119,8 +135,7 @@ export class DamageRoutine {
     damage.isVerified = refusal === null
     if (refusal === null && oneIn(this.#random, 4)) this.#crashSoon(machine, damage)
     refusal ??= await fleet.control(machine, "refill")
-    if (refusal === null || refusal !== damage.lastRefusal)
-      world.note(`  refill ${machine.name}${refusal === null ? "" : `: ${refusal}`}`)
+    if (refusal !== damage.lastRefusal) world.note(`  refill ${machine.name}${refusal === null ? "" : `: ${refusal}`}`)
     damage.lastRefusal = refusal
     if (refusal?.includes("--accept-loss") === true) await this.#acceptLoss(machine, damage, refusal)
     damage.notBeforeMs = world.nowMs + RETRY_MS

@@ -32,6 +32,7 @@ interface Version extends Write {
 
 /** The tolerance for TTL expiry, which is stored in whole seconds. */
 const TTL_ROUNDING_MS = 2000
+const QUORUM_LOST = "a quorum of its disks was lost"
 const GC_GRACE_MS = 864_000_000
 
 /** The write history of one row, and the values that it allows. */
@@ -156,6 +157,11 @@ export class Model {
     return [...this.#tables.values()].flatMap((rows) => [...rows.values()])
   }
 
+  /** Whether the disks of a quorum of some row's replicas have been lost. */
+  get hasLostQuorum(): boolean {
+    return this.rows.some(({ exemption }) => exemption === QUORUM_LOST)
+  }
+
   rowsOf(table: string): RowModel[] {
     return [...(this.#tables.get(table)?.values() ?? [])]
   }
@@ -204,7 +210,7 @@ export class Model {
 
   #countCopies(row: RowModel, quorum: number): void {
     const damaged = [...this.damagedCopies].filter(([, isAffected]) => isAffected(row)).map(([hostId]) => hostId)
-    if (new Set([...row.lostCopies, ...damaged]).size >= quorum) row.exemption ??= "a quorum of its disks was lost"
+    if (new Set([...row.lostCopies, ...damaged]).size >= quorum) row.exemption ??= QUORUM_LOST
   }
 
   /**

@@ -149,5 +149,5 @@ export class PurgeCheck {
 
 /** The model's tables and its view have such keys. An extension's tables may have any, and the model lacks their rows. */
 function hasIntKey({ partitionKey, clustering }: TableSchema): boolean {
-  return [...partitionKey, ...clustering].every(({ type }) => typeName(type) === "int")
+  return partitionKey.length === 1 && [...partitionKey, ...clustering].every(({ type }) => typeName(type) === "int")
 }

@@ -123,6 +123,7 @@ export class Supervisor {
     if (coordinators.length === 0) return
     // forcerecovery can lose data, so it runs only after waiting has not helped.
     if (this.isLastResort) this.#recoverMajority(coordinators)
+    if (this.isLastResort && this.#isDue("doubt")) this.damage.acceptDoubt()
     // An abort does not cancel a decommission that was still queued, so the node may leave after it was dropped from
     // `leaving`. Track it again, so that its machine is retired.
     for (const { node, parts } of fleet.cluster.running) {

@@ -51,6 +51,8 @@ export function transactionsExtension(operator: Operator): Extension {
           (error: unknown) => error,
         )
         if (failure === null) return
+        // Unlocking a transaction that is in doubt may leave it half applied.
+        if (operator.supervisor.damage.hasAcceptedDoubt && String(failure).includes("not strictly serializable")) return
         await world.sleep(2000)
       }
       world.fail(String(failure))
@@ -62,7 +64,8 @@ function sessionOf(world: World, machine: Machine): Session {
   return {
     async ask(text, consistency) {
       const { outcome, literals = [], error } = await world.ask(machine, text, consistency)
-      if (outcome === "invalid") world.fail(`${error} for ${text}`)
+      const isInDoubt = error.includes("a transaction that is in doubt") && world.model.hasLostQuorum
+      if (outcome === "invalid" && !isInDoubt) world.fail(`${error} for ${text}`)
       return {
         kind: outcome === "invalid" || error.endsWith("and changed nothing") ? "refused" : outcome,
         rows: literals,
