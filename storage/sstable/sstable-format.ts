@@ -158,6 +158,15 @@ export function checkFileHeader(bytes: Buffer): "damaged" | "newer" | "older" | 
   return version > SSTABLE_VERSION ? "newer" : "older"
 }
 
+/**
+ * Whether one flipped bit turns a readable version into this one. The header has no checksum, so such a version counts as
+ * corruption, and a later format must not use it.
+ */
+export function isFlippedVersion(version: number): boolean {
+  const originals = Array.from({ length: 8 }, (_, bit) => version ^ (1 << bit))
+  return originals.some((original) => original >= OLDEST_VERSION && original <= SSTABLE_VERSION)
+}
+
 export function encodeFooter(footer: Footer, fileSize: number): Buffer {
   const bytes = Buffer.alloc(FOOTER_BYTES)
   const section = (at: number, { offset, length }: Section): void => {

@@ -16,6 +16,7 @@ import {
   type Section,
   checkFileHeader,
   decodeFooter,
+  isFlippedVersion,
 } from "./sstable-format.ts"
 import { IndexBlock } from "./sstable-index-block.ts"
 import type { Summary } from "./sstable-index.ts"
@@ -42,6 +43,7 @@ export function* readSections(file: ReadFile, path: string): Steps<Sections> {
   if (verdict === "damaged") throw new CorruptionError("expected the header of an SSTable", 0)
   if (verdict !== null) {
     const message = `${path} is an SSTable of version ${header[4] as number}, which this version cannot read`
+    if (isFlippedVersion(header[4] as number)) throw new CorruptionError(message, 4)
     throw new DataDirectoryError(`${verdict}_format`, message)
   }
   const footer = decodeFooter(readAt(file, Math.max(file.size - FOOTER_BYTES, 0), FOOTER_BYTES), file.size)
