@@ -1,0 +1,63 @@
+// Scripted cases of damage that the operator workload (simulation/operator/) reaches only with some seeds.
+import { expect, test } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { type OperatedCluster, startOperated } from "../simulated/disk-copies.ts"
+import { firstRows, operate, run, untilMembers } from "../simulated/members.ts"
+
+const { all } = CONSISTENCY
+const ROWS = 20
+const VIEW =
+  "CREATE MATERIALIZED VIEW ks.by_v AS SELECT k, v FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)"
+
+async function startFilled(nodes = 3, ...schema: string[]): Promise<OperatedCluster> {
+  const operated = await startOperated({ nodes })
+  const { cluster } = operated
+  for (const text of schema) await run(cluster, 1, text)
+  for (let k = 0; k < ROWS; k++) await run(cluster, 1, `INSERT INTO ks.t (k, v) VALUES (${k}, ${k})`, all)
+  await cluster.sleep(2000)
+  for (const { node } of cluster.running) await operate(cluster, node, "flush", { keyspace: "ks" })
+  return operated
+}
+
+function newestFile(cluster: SimulatedCluster, node: number, table: string): string {
+  const folder = `node${node}/data/tables/${cluster.table("ks", table).id}`
+  return `${folder}/${cluster.simulation.disk(node).list(folder).at(-1)}`
+}
+
+/** Corrupts the first block of the table's newest file, and has the node find that. */
+async function damage(cluster: SimulatedCluster, node: number, table: string): Promise<void> {
+  cluster.simulation.disk(node).corrupt(newestFile(cluster, node, table), 30)
+  await operate(cluster, node, "verify", { keyspace: "ks" })
+}
+
+function refill(cluster: SimulatedCluster, node: number, acceptsLoss = false): Promise<unknown> {
+  return cluster.wait(cluster.node(node).parts.damage!.healer.refill(() => true, acceptsLoss))
+}
+
+test.for([2, 4, 128])("a node starts and heals after bit %i of an SSTable's version has flipped", async (mask) => {
+  const { cluster, start } = await startFilled()
+  cluster.simulation.disk(3).corrupt(newestFile(cluster, 3, "t"), 4, mask)
+  await cluster.wait(start(3))
+  await cluster.sleep(2000)
+  expect(await refill(cluster, 3)).toMatchObject([{ table: "t" }])
+  expect(await run(cluster, 3, "SELECT k, v FROM ks.t", all)).toEqual(firstRows(ROWS))
+})
+
+test("a view with too few complete replicas can be refilled during the movement that waits for it", async () => {
+  const { cluster, start } = await startFilled(3, VIEW)
+  // The scrub heals the view only while all nodes are up and no ranges move.
+  cluster.kill(3)
+  await cluster.sleep(5000)
+  for (const node of [1, 2]) await damage(cluster, node, "by_v")
+  void start(4)
+  await cluster.sleep(5000)
+  await cluster.wait(start(3))
+  await cluster.sleep(10_000)
+  expect(cluster.state.move?.step).toBe("copy")
+  await expect(refill(cluster, 1)).rejects.toThrow("--accept-loss")
+  await refill(cluster, 1, true)
+  await untilMembers(cluster, 4)
+  await cluster.sleep(30_000)
+  expect(await run(cluster, 4, "SELECT k, v FROM ks.by_v", all)).toEqual(firstRows(ROWS))
+})
