@@ -1,5 +1,6 @@
 // The operations of the operator workload (run-operator.ts) that damage a node's files. The operator ignores the damage
 // until the fault ends, and then follows damage-routine.ts. Each resolves with false if it is not currently possible.
+import { CONSISTENCY } from "../../cql/errors.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { checkAvailability, checkMarksAreHonoured } from "./damage-checks.ts"
 import { verify } from "./damage-routine.ts"
@@ -74,9 +75,11 @@ async function damage(operator: Operator, harm: Harm): Promise<boolean> {
   }
   const machine = chooseMachine(operator)
   if (machine === null) return false
-  await spreadOverFiles(operator, machine)
+  const isPurged = oneIn(random, 3)
+  await (isPurged ? isolateTombstones : spreadOverFiles)(operator, machine)
   const drawn = shuffled(random, filesByTable(operator, machine)).slice(0, pick(random, [1, 2, 4, 8]))
   const tables = new Set(drawn.flat().map(({ table }) => table.id))
+  if (isPurged) tables.add(fleet.snapshot.schema.table("ks", "registers")?.id ?? 0)
   if (!(await damageOne(operator, machine, harm, tables))) return false
   const second = plan.risksLoss && oneIn(random, 3) ? chooseMachine(operator) : null
   if (second !== null) {
@@ -94,24 +97,26 @@ async function damage(operator: Operator, harm: Harm): Promise<boolean> {
   return true
 }
 
-/**
- * Puts rows and their tombstones into separate files of the machine. Sometimes the other replicas then purge the
- * tombstones, so that nothing but the damaged file keeps those rows deleted.
- */
+/** Puts the machine's rows and their later versions into separate files, and sometimes leaves those in the commit log. */
 async function spreadOverFiles(operator: Operator, machine: Machine): Promise<void> {
-  const {
-    world: { fleet },
-    random,
-    traffic,
-  } = operator
   await flush(operator, machine)
-  await traffic.burst()
-  if (!oneIn(random, 4)) await flush(operator, machine)
-  if (oneIn(random, 3))
-    await operator.passTime(
-      13 * DAY_MS,
-      fleet.machines.filter((other) => other !== machine),
-    )
+  await operator.traffic.burst()
+  if (!oneIn(operator.random, 4)) await flush(operator, machine)
+}
+
+/** Deletes rows of ks.registers, and has the other replicas purge them. Only the machine's newest file has the tombstones. */
+async function isolateTombstones(operator: Operator, machine: Machine): Promise<void> {
+  const { world, traffic } = operator
+  await traffic.stop()
+  await traffic.writeRegisters(CONSISTENCY.quorum)
+  await operator.compact([machine])
+  await traffic.deleteRegisters()
+  await world.sleep(20)
+  await flush(operator, machine)
+  await operator.passTime(
+    13 * DAY_MS,
+    world.fleet.machines.filter((other) => other !== machine),
+  )
 }
 
 async function damageOne(

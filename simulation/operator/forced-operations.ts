@@ -1,5 +1,6 @@
 // The operations of the operator workload (run-operator.ts) that change owners by force, or while a node dies. Each
 // resolves with false if it is not currently possible.
+import { CONSISTENCY } from "../../cql/errors.ts"
 import { oneIn, pick } from "./draws.ts"
 import type { Machine } from "./fleet.ts"
 import type { Operator } from "./operator.ts"
@@ -7,6 +8,8 @@ import {
   addMissingNodes,
   addNode,
   alter,
+  chooseVictim,
+  destroy,
   destroyMachine,
   startReplacement,
   underReplicatedDataCenter,
@@ -15,7 +18,7 @@ import {
 export async function assassinate(operator: Operator): Promise<boolean> {
   const { world, supervisor } = operator
   if (!world.plan.risksLoss && !(await canLoseOne(operator))) return false
-  const machine = await destroyMachine(operator)
+  const machine = await (oneIn(operator.random, 3) ? destroyMachine : destroyCoordinator)(operator)
   if (machine === null) return false
   remove(operator, machine, "assassinate")
   await supervisor.until(() => !supervisor.lostMembers.some(({ hostId }) => hostId === machine.hostId), 8000)
@@ -93,6 +96,25 @@ export async function dieInAlter(operator: Operator): Promise<boolean> {
   await operator.checkSettled()
   await addMissingNodes(operator)
   return true
+}
+
+/** Destroys a machine together with its hints for writes that another node has missed. Those may have one copy left. */
+async function destroyCoordinator(operator: Operator): Promise<Machine | null> {
+  const { world, traffic, random } = operator
+  await traffic.stop()
+  const machine = chooseVictim(operator)
+  if (machine === null) return null
+  const absent = pick(
+    random,
+    operator.healthy.filter((other) => other !== machine),
+  )
+  world.note(`restart ${absent.name}, which misses writes through ${machine.name}`)
+  world.fleet.kill(absent)
+  await traffic.writeRegisters(CONSISTENCY.quorum, machine)
+  destroy(operator, machine)
+  world.fleet.start(absent)
+  await operator.supervisor.until(() => world.fleet.serving.includes(absent), 3000)
+  return machine
 }
 
 /** Settles the cluster, and resolves with whether QUORUM then tolerates the loss of any one disk. */

@@ -98,17 +98,28 @@ export class Traffic {
   }
 
   /**
-   * Inserts, overwrites and deletes rows of ks.registers through random nodes, one at a time and without reading.
-   * REQUIRES: the clients are stopped.
+   * Inserts, overwrites and deletes rows of ks.registers through random nodes or the given one, one at a time and
+   * without reading. REQUIRES: the clients are stopped.
    */
-  async writeRegisters(consistency: Consistency): Promise<void> {
+  async writeRegisters(consistency: Consistency, coordinator?: Machine): Promise<void> {
     const world = this.#world
     for (let left = 12; left > 0 && world.fleet.serving.length > 0; left--) {
-      const [machine, row] = [pick(this.#random, world.fleet.serving), this.#chooseRow("registers")]
+      const [machine, row] = [coordinator ?? pick(this.#random, world.fleet.serving), this.#chooseRow("registers")]
+      if (!world.fleet.serving.includes(machine)) return
       const value = row.acknowledged === null || oneIn(this.#random, 3) ? world.model.nextValue() : null
       const text = value === null ? this.#deletion(row) : insertion(row, value)
       await this.#withRows(machine, [row], () => this.#write(machine, [row], { value }, text, consistency))
     }
+  }
+
+  /** Deletes about half of the rows of ks.registers that exist, through any nodes. */
+  async deleteRegisters(): Promise<void> {
+    const rows = this.#world.model
+      .rowsOf("registers")
+      .filter((row) => row.acknowledged !== null && oneIn(this.#random, 2))
+    const remove = (machine: Machine, row: RowModel): Promise<void> =>
+      this.#withRows(machine, [row], () => this.#write(machine, [row], { value: null }, this.#deletion(row)))
+    await Promise.all(rows.map((row) => this.#launch((machine) => remove(machine, row))))
   }
 
   /** Adds to every counter once. REQUIRES: the machine is serving. */
