@@ -2,6 +2,7 @@
 // workload reports when it finds the bug. It is null if the workload is not expected to find it.
 import type { PlantedBug } from "./planted-bug.ts"
 
+const DAMAGE_TEST = "cluster-tests/recovery/damage-regressions.slow.test.ts"
 const LOST = /an acknowledged write is lost|a deleted row is back/
 
 export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp | null; readonly needsDamage?: true })[] =
@@ -90,5 +91,32 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp | 
       file: "coordinator/cluster/replica-set.ts",
       right: "own.flatMap(({ placement }) => movingNodes(placement))",
       wrong: "",
+    },
+    {
+      name: "marks-ignored",
+      test: [DAMAGE_TEST, "purged"],
+      symptom: /an incomplete replica counts|is lost|is back/,
+      needsDamage: true,
+      file: "storage/tables/store-damage.ts",
+      right: "this.tables.has(command.table.id) && this.#reachesMark(command)",
+      wrong: "false",
+    },
+    {
+      name: "refill-without-discard",
+      test: [DAMAGE_TEST, "purged"],
+      symptom: /a deleted row is back/,
+      needsDamage: true,
+      file: "coordinator/damage/refill.ts",
+      right: "await damage.discard(id, replaced, version)",
+      wrong: "void version",
+    },
+    {
+      name: "assassinate-without-gaps",
+      test: [DAMAGE_TEST, "assassinated"],
+      symptom: LOST,
+      needsDamage: true,
+      file: "node/admin/member-operations.ts",
+      right: '? "assassinate" : "remove"',
+      wrong: '? "remove" : "remove"',
     },
   ]

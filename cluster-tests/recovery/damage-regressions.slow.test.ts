@@ -5,7 +5,7 @@ import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { type OperatedCluster, startOperated } from "../simulated/disk-copies.ts"
 import { firstRows, operate, run, untilMembers } from "../simulated/members.ts"
 
-const { all } = CONSISTENCY
+const { all, one } = CONSISTENCY
 const ROWS = 20
 const VIEW =
   "CREATE MATERIALIZED VIEW ks.by_v AS SELECT k, v FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)"
@@ -60,4 +60,24 @@ test("a view with too few complete replicas can be refilled during the movement 
   await untilMembers(cluster, 4)
   await cluster.sleep(30_000)
   expect(await run(cluster, 4, "SELECT k, v FROM ks.by_v", all)).toEqual(firstRows(ROWS))
+})
+
+test("rows stay deleted when the only tombstones that were not purged are damaged", async () => {
+  const { cluster, passDays } = await startFilled()
+  for (let k = 0; k < ROWS; k++) await run(cluster, 1, `DELETE FROM ks.t WHERE k = ${k}`, all)
+  for (const node of [1, 2, 3]) await operate(cluster, node, "flush", { keyspace: "ks" })
+  await passDays(14)
+  for (const node of [1, 2]) await operate(cluster, node, "compact", { keyspace: "ks" })
+  await damage(cluster, 3, "t")
+  await expect(run(cluster, 3, "SELECT k FROM ks.t", all)).rejects.toThrow("incomplete")
+  await refill(cluster, 3)
+  expect(await run(cluster, 3, "SELECT k FROM ks.t", all)).toEqual([])
+})
+
+test("the successors of an assassinated node never respond without its rows", async () => {
+  const { cluster } = await startFilled(4)
+  cluster.kill(4)
+  await cluster.sleep(10_000)
+  await operate(cluster, 1, "assassinate", { address: "10.0.0.4" })
+  for (const node of [1, 2, 3]) expect(await run(cluster, node, "SELECT k, v FROM ks.t", one)).toEqual(firstRows(ROWS))
 })
