@@ -47,7 +47,10 @@ export async function checkAvailability(operator: Operator): Promise<void> {
   }
 }
 
-/** A marked range counts towards no consistency level, so reads and writes at ALL must fail, except with best_effort. */
+/**
+ * A marked range counts towards no consistency level, except with best_effort. Reads at ALL must therefore fail, and so
+ * must writes at ALL, unless the other replicas are a majority (coordinator/writes/write-outcome.ts).
+ */
 export async function checkMarksAreHonoured(operator: Operator, damaged: Machine): Promise<void> {
   const { world, random } = operator
   const { fleet, model } = world
@@ -60,7 +63,9 @@ export async function checkMarksAreHonoured(operator: Operator, damaged: Machine
     const coordinators = operator.healthy
     if (coordinators.length === 0) return
     const machine = pick(random, coordinators)
-    const isWrite = row.table === "registers" && config.storage.diskFailurePolicy !== "best_effort" && oneIn(random, 2)
+    const isNeeded = placementOf(fleet.snapshot, row.k).read.length < 3
+    const isWrite =
+      isNeeded && row.table === "registers" && config.storage.diskFailurePolicy !== "best_effort" && oneIn(random, 2)
     const { outcome, isIncomplete } = await (isWrite
       ? write(world, machine, row, CONSISTENCY.all)
       : world.ask(machine, `SELECT v FROM ks.${row.table} ${where(row)}`, CONSISTENCY.all))
