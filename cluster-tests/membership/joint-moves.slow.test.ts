@@ -32,12 +32,12 @@ function racksOf({ cluster }: Machines): string[] {
   return cluster.state.nodes.map(({ rack }) => rack)
 }
 
-function pretendOlderMember(): void {
+function pretendOlderMember(missingLevel: number = FEATURE_LEVEL.largeClusters): void {
   const spy = vi.spyOn(MetadataService.prototype, "outdatedMember").mockImplementation(function (
     this: MetadataService,
     level,
   ) {
-    return level >= FEATURE_LEVEL.largeClusters ? this.state().nodes[0]! : null
+    return level >= missingLevel ? this.state().nodes[0]! : null
   })
   onTestFinished(() => spy.mockRestore())
 }
@@ -228,4 +228,48 @@ test("a member records the machine that it restarts on, and keeps its rack", asy
     const member = machines.cluster.state.nodes[2]!
     expect([member.machine, member.rack]).toEqual([machine?.id, "rack1"])
   }
+})
+
+test.each([
+  { sizes: [4, 4], level: "quorum" },
+  { sizes: [1], level: "all" },
+] as const)(
+  "no write at $level is refused or lost while machines of $sizes nodes start to join",
+  async ({ sizes, level }) => {
+    const machines = await start([4])
+    const { cluster } = machines
+    let hasJoined = false
+    void machines.launch(sizes.flatMap((size) => machines.add(size))).then(() => (hasJoined = true))
+    let rows = ROWS
+    for (; rows < 2000; rows++) {
+      if (hasJoined) break
+      await run(cluster, 1, `INSERT INTO ks.t (k, v) VALUES (${rows}, ${rows})`, CONSISTENCY[level])
+      await cluster.sleep(10)
+    }
+    expect(hasJoined).toBe(true)
+    expect(await rowsOf(cluster, 1, "t")).toEqual(firstRows(rows))
+  },
+)
+
+test("a joiner that dies before it is up costs no availability, and its movement can be aborted", async () => {
+  const machines = await start([3])
+  const { cluster } = machines
+  void machines.launch(machines.add(1, SINGLE)).catch(() => undefined)
+  await cluster.simulation.run(() => cluster.state.move !== null, { maxMs: 10_000 })
+  cluster.kill(4)
+  await cluster.sleep(10_000)
+  for (let k = 0; k < ROWS; k++) await run(cluster, 1, `UPDATE ks.t SET pad = '' WHERE k = ${k}`, CONSISTENCY.all)
+  expect(cluster.node(1).parts.mover.blockers).toEqual([4])
+  await operate(cluster, 1, "abortmovement")
+  await untilMembers(cluster, 3)
+})
+
+test("a join beside a member of release 0.4.0 uses only log entries that it knows", async () => {
+  const machines = await start([3])
+  pretendOlderMember(FEATURE_LEVEL.damage)
+  const proposals = vi.spyOn(MetadataService.prototype, "propose")
+  onTestFinished(() => proposals.mockRestore())
+  await machines.start(machines.add(2))
+  expect(JSON.stringify(proposals.mock.calls)).not.toMatch(/awaitsJoiners|joinersUp/)
+  await expectAllRows(machines)
 })

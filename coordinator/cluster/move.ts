@@ -31,6 +31,8 @@ export interface Move {
   /** In a joint move, the other nodes that do the same as `node`. Use `subjectsOf` to get all of them. */
   readonly companions?: readonly number[]
   readonly step: "copy" | "switch" | "revert" | "clean"
+  /** Set at the start of the copy step until the new nodes are up. The ring has no future owners meanwhile. */
+  readonly awaitsJoiners?: true
   /** The epoch at which the current step started. */
   readonly since: Epoch
   /** The nodes that have finished the current step. */
@@ -50,7 +52,7 @@ export type DroppedReplicas = Readonly<Record<string, readonly number[]>>
 
 /** One node's reason for a move. */
 export interface MoveStart {
-  readonly move: Pick<Move, "kind" | "node" | "replaced">
+  readonly move: Pick<Move, "kind" | "node" | "replaced" | "awaitsJoiners">
   /** The new node, or the member with its new tokens. */
   readonly descriptor: NodeDescriptor | null
 }
@@ -59,6 +61,8 @@ export type MoveChange =
   | ({ readonly kind: "beginMove" } & MoveStart)
   /** Starts one move for several nodes, all of the same kind. Requires FEATURE_LEVEL.largeClusters. */
   | { readonly kind: "beginJointMove"; readonly starts: readonly MoveStart[] }
+  /** Clears `awaitsJoiners`. Both require FEATURE_LEVEL.damage. */
+  | { readonly kind: "joinersUp"; readonly move: Epoch }
   /** Switches reads back to the old owners, in order to abandon the move. Requires FEATURE_LEVEL.largeClusters. */
   | { readonly kind: "revertSwitch"; readonly move: Epoch }
   /** Records that a node has finished the step. */

@@ -14,6 +14,9 @@
 // owners of a range overlap: quorums are counted in each set, and each new owner streams from enough old ones to find
 // every quorum write. A joint move succeeds or is aborted as a whole.
 //
+// New nodes must be members before they can open their stores and links. Their move therefore changes no placement until
+// they are up (`awaitsJoiners`), or writes would lack a quorum of the new owners.
+//
 // A move can be aborted during the copy step. The old owners have every acknowledged write, so the move keeps them and
 // goes straight to the clean step.
 //
@@ -45,6 +48,9 @@ function updatesOf(state: Ownership, change: MoveChange, epoch: Epoch): Partial<
   const { move } = state
   if (move === null || move.epoch !== change.move) throw new StaleSchemaError("the move is not the one in progress")
   switch (change.kind) {
+    case "joinersUp":
+      if (move.awaitsJoiners !== true) throw new StaleSchemaError("the move is at another step")
+      return { move: atStep(move, "copy", epoch) }
     case "stepDone":
       if (move.step !== change.step || move.done.includes(change.node))
         throw new StaleSchemaError("the move is at another step")
@@ -88,6 +94,11 @@ export function isLost({ nodes, move }: Pick<Snapshot, "nodes" | "move">, node: 
 /** The nodes that join, leave or change their tokens in the move. */
 export function subjectsOf(move: Move | null): readonly number[] {
   return move === null || move.node === 0 ? [] : [move.node, ...(move.companions ?? [])]
+}
+
+/** The members as the token ring sees them. */
+export function ringMembers(state: Ownership): readonly NodeDescriptor[] {
+  return state.move?.awaitsJoiners === true ? formerOwners(state) : state.nodes
 }
 
 /** Whether a release without joint moves would apply the move's remaining log entries differently. */
@@ -229,7 +240,7 @@ export function mayBegin(
   return move.isAborted === true || Object.keys(move.failures ?? {}).length > 0
 }
 
-function atStep({ failures: _, ...move }: Move, step: Move["step"], since: Epoch): Move {
+function atStep({ failures: _, awaitsJoiners: _awaits, ...move }: Move, step: Move["step"], since: Epoch): Move {
   return { ...move, step, since, done: [] }
 }
 

@@ -14,8 +14,8 @@ import type { NodeDescriptor, Placement } from "../../data/topology.ts"
 import { type ViewBuild, buildsByView } from "./build-index.ts"
 import { ClusterDamage, type DamageChange, type DamageState, NO_DAMAGE, withMarks } from "./cluster-damage.ts"
 import { type Change, type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
-import type { Move, Ownership } from "./move.ts"
-import { applyMove, atCopyStart, checkNoLostNodes } from "./moves.ts"
+import type { Move, MoveChange, Ownership } from "./move.ts"
+import { applyMove, atCopyStart, checkNoLostNodes, ringMembers } from "./moves.ts"
 import { type PlacedRange, TokenRing } from "./placement.ts"
 import { gapsBetween } from "./removal-gaps.ts"
 import { type Replication, type ReplicationOptions, parseReplication } from "./replication.ts"
@@ -162,19 +162,13 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
     case "giveUp":
     case "beginMove":
     case "beginJointMove":
+    case "joinersUp":
     case "nextStep":
     case "revertSwitch":
     case "replaceInMove":
     case "abortMove":
-    case "abandonMove": {
-      const isUndone =
-        change.kind === "abortMove" ||
-        (change.kind === "nextStep" && change.from === "revert" && state.move?.kind === "replication")
-      const restored = isUndone ? revertReplications(state, epoch) : {}
-      const next = { ...state, ...applyMove(state, change, epoch), ...restored, epoch, ringEpoch: epoch }
-      const members = next.nodes.map(({ node }) => node)
-      return { ...next, lastNode: maxOf(members, state.lastNode), viewBuilds: buildsOfMembers(state, members) }
-    }
+    case "abandonMove":
+      return applyRingChange(state, change, epoch)
     case "stepDone":
     case "stepFailed":
       return { ...state, ...applyMove(state, change, epoch), epoch }
@@ -200,6 +194,16 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
         `the metadata change "${(change satisfies never as Change).kind}" comes from a newer release: upgrade this node`,
       )
   }
+}
+
+function applyRingChange(state: MetadataState, change: MoveChange, epoch: Epoch): MetadataState {
+  const isUndone =
+    change.kind === "abortMove" ||
+    (change.kind === "nextStep" && change.from === "revert" && state.move?.kind === "replication")
+  const restored = isUndone ? revertReplications(state, epoch) : {}
+  const next = { ...state, ...applyMove(state, change, epoch), ...restored, epoch, ringEpoch: epoch }
+  const members = next.nodes.map(({ node }) => node)
+  return { ...next, lastNode: maxOf(members, state.lastNode), viewBuilds: buildsOfMembers(state, members) }
 }
 
 function applyDamage(state: MetadataState, change: DamageChange, epoch: Epoch): MetadataState {
@@ -465,7 +469,13 @@ class StateSnapshot implements Snapshot {
       replications.set(name, parseReplication(other, since, read === undefined ? null : parseReplication(read, since)))
     }
     const earlier = previous === null ? null : previous.#ring
-    this.#ring = new TokenRing(state.nodes, replications, state.ringEpoch, state.move?.step === "switch", earlier)
+    this.#ring = new TokenRing(
+      ringMembers(state),
+      replications,
+      state.ringEpoch,
+      state.move?.step === "switch",
+      earlier,
+    )
   }
 
   get epoch(): Epoch {

@@ -11,7 +11,7 @@ import {
 } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { Move, MoveChange, MoveStart } from "../cluster/move.ts"
-import { isLost, needsJointChanges, startOfMove } from "../cluster/moves.ts"
+import { isLost, needsJointChanges, startOfMove, subjectsOf } from "../cluster/moves.ts"
 import { allowsJointChanges } from "../cluster/propose-all.ts"
 import { strandedKeyspace } from "../cluster/stranded-data.ts"
 import { awaitedKeepers, decideOnSwitch, snapshotTakers } from "./last-copies.ts"
@@ -53,7 +53,11 @@ export class MoveLeader {
   }
 
   #nextStep(snapshot: Snapshot, move: Move): Change | null {
-    const { metadata, needsLeaver, log } = this.#options
+    const { metadata, liveness, needsLeaver, log } = this.#options
+    if (move.awaitsJoiners === true) {
+      const areUp = subjectsOf(move).every((node) => liveness.isAlive(node) && this.#reports.hasFinished(move, node))
+      return areUp ? { kind: "joinersUp", move: move.epoch } : null
+    }
     const hasOlderMember = metadata.outdatedMember(FEATURE_LEVEL.operations) !== null
     const change = { kind: "nextStep", move: move.epoch, from: move.step } as const
     const waitingFor = awaitedNodes(snapshot, streamingLevel(metadata))

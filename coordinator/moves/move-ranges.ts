@@ -89,6 +89,7 @@ export function ownedRanges(snapshot: Snapshot, keyspace: string, node: NodeId):
 export function awaitedNodes(snapshot: Snapshot, level = OWN_FEATURE_LEVEL): readonly NodeId[] | null {
   const { move, nodes, schema } = snapshot
   if (move === null || move.step === "switch" || move.step === "revert") return null
+  if (move.awaitsJoiners === true) return subjectsOf(move)
   const members = [...nodes.keys()].filter((node) => !isLost(snapshot, node))
   if (move.step === "clean") return members.filter((node) => node === move.node || nodes.get(node)?.tokens.length !== 0)
   const receivers = [...schema.keyspaces.keys()].map((keyspace) => allReceivers(snapshot, keyspace, level))

@@ -30,6 +30,8 @@ const CHECK_INTERVAL_MS = 400
 const RETRY_MS = 1000
 const PAUSE_MS = 50
 const VIEW_UPDATES_TIMEOUT_MS = 30_000
+/** How long a joiner waits for links to members, which may be down. */
+const LINKS_TIMEOUT_MS = 2000
 /** How long cleanup waits for live nodes that have not applied the clean step. */
 const SENDERS_TIMEOUT_MS = 10_000
 const INCOMPLETE = "The node is incomplete in a range that it is to keep: run nodetool refill on it"
@@ -133,7 +135,7 @@ export class Mover {
     if (this.#options.isLeader()) this.#leader.lead(snapshot)
     if (move === null || this.#isStopped) return
     this.#failure.observe(move)
-    const step = `${move.epoch} ${move.step}`
+    const step = `${move.since} ${move.step}`
     if (
       this.#step === step ||
       move.done.includes(this.#options.self) ||
@@ -156,13 +158,27 @@ export class Mover {
     const { self } = this.#options
     const shouldContinue = (): boolean => {
       const now = this.#options.metadata.current().move
-      return !this.#isStopped && now?.epoch === move.epoch && now.step === move.step
+      return !this.#isStopped && now?.since === move.since && now.step === move.step
     }
+    if (move.awaitsJoiners === true) return this.#reportUp(move, shouldContinue)
     if (move.step === "copy") await this.#copy(move, shouldContinue)
     if (move.step === "clean") await this.#clean(move, shouldContinue)
     if (move.step === "copy" && move.kind === "leave" && subjectsOf(move).includes(self))
       await this.handOver(shouldContinue)
     while (shouldContinue() && !this.#options.metadata.current().move?.done.includes(self)) await this.#report(move)
+  }
+
+  /** Tells the leader that this joiner takes writes, once it is linked to the members, which coordinate them. */
+  async #reportUp(move: Move, shouldContinue: () => boolean): Promise<void> {
+    const { metadata, liveness, clock } = this.#options
+    const deadlineMs = clock.monotonicMs() + LINKS_TIMEOUT_MS
+    while (shouldContinue()) {
+      const snapshot = metadata.current()
+      const isLinked = [...snapshot.nodes.keys()].every((node) => liveness.isAlive(node) || isLost(snapshot, node))
+      const isOverdue = clock.monotonicMs() >= deadlineMs
+      if (isLinked || isOverdue) this.#reports.send(move)
+      await clock.sleep(isOverdue ? RETRY_MS : PAUSE_MS)
+    }
   }
 
   /** Makes one attempt to report that this node has finished the step. */

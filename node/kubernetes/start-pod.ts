@@ -70,8 +70,8 @@ async function joinOptions(hostId: string): Promise<string[]> {
 }
 
 /**
- * New pods join in order. During a join, a write also needs a quorum of the future replicas, so it would fail if two of
- * them were still starting. Seeds do not wait, because a new cluster needs all of them to respond.
+ * New pods join in order. Beside members before 0.5.0, a write would fail if two of its future replicas were still
+ * starting. Seeds do not wait, because a new cluster needs all of them to respond.
  */
 async function checkTurn(): Promise<void> {
   if (variable("CASSANDRA_SEEDS").split(",").includes(hostOf(POD))) return

@@ -19,7 +19,7 @@ import { type Admission, BOOTSTRAP_ABORTED } from "./admission.ts"
 import type { Heartbeats } from "./heartbeats.ts"
 import type { JoinRequest } from "./join.ts"
 import { type JoinMatches, type Siblings, matchMembers } from "./join-matches.ts"
-import { type Joiner, describeJoiner, joinedText, withRack } from "./joiners.ts"
+import { type Joiner, describeJoiner, joinedText, knowsJoinersUp, withRack } from "./joiners.ts"
 import type { MemberCheckParts } from "./member-request.ts"
 import { hasAddresses } from "./membership.ts"
 
@@ -110,6 +110,7 @@ function obstacleToNewNode(
 ): ControlMessage | null {
   const isOlder = (request.node.featureLevel ?? FEATURE_LEVEL.none) < FEATURE_LEVEL.largeClusters
   if (isOlder && needsJointChanges(host.metadata.state().move)) return MOVING
+  if (host.metadata.state().move?.awaitsJoiners === true && !knowsJoinersUp(request)) return MOVING
   if (unheard !== undefined) return ["later", `the leader has yet to hear from ${unheard} of this machine's nodes`]
   const misfit = deadMachine === undefined ? null : whyNotByPosition(host, request, deadMachine)
   return misfit === null ? null : ["refused", `Cannot replace ${request.replaced}: ${misfit}`]

@@ -93,7 +93,7 @@ class JoinServer {
   async #admit(joiners: readonly Joiner[]): Promise<void> {
     const { metadata, ports, log } = this.#host
     const state = metadata.state()
-    const changes = await changesToAdmit(state, joiners, ports)
+    const changes = await changesToAdmit(state, joiners, ports, metadata.outdatedMember(FEATURE_LEVEL.damage) === null)
     // If the cluster has changed in the meantime, the nodes gather again.
     const { ringEpoch, lastNode } = metadata.state()
     if (ringEpoch !== state.ringEpoch || lastNode !== state.lastNode) return
