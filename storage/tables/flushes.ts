@@ -72,8 +72,6 @@ export class Flushes {
   #replayedTo: LogPosition | null = { segment: 0, offset: 0 }
   /** Set if the last flush failed because the disk was full. */
   #diskFull: DiskFullError | null = null
-  /** The last attempt to release a commit log segment failed. Further failures in a row are not reported. */
-  #isRecycleRefused = false
 
   constructor(state: StoreState, files: SSTableFiles, background: Background, flushed: (table: TableStore) => void) {
     this.#state = state
@@ -195,8 +193,7 @@ export class Flushes {
       for (const table of tables.values()) if (table.needsSegment(segment)) return true
       return false
     })
-    if (refused !== null && !this.#isRecycleRefused) this.#state.events.failed?.(refused)
-    this.#isRecycleRefused = refused !== null
+    if (refused !== null) this.#state.events.failed?.(refused)
   }
 
   /** How long the oldest waiting write has waited for memtable space. */

@@ -24,8 +24,6 @@ export class Removals {
   readonly #dropped = new Set<TableId>()
   /** The number of jobs that are reading each file, by path. */
   readonly #pins = new Map<string, number>()
-  /** The paths whose failed removal has been reported, so that each is reported only once. */
-  readonly #reported = new Set<string>()
 
   constructor(state: Pick<StoreState, "disk" | "directory" | "manifest" | "events">) {
     this.#state = state
@@ -62,7 +60,7 @@ export class Removals {
     const { disk, directory, manifest } = this.#state
     for (const [path, { table, number }] of this.#unwanted) {
       if (this.#pins.has(path) || manifest.mayReference(table, number)) continue
-      const isGone = this.#try(path, () => {
+      const isGone = this.#try(() => {
         if (disk.exists(path)) disk.remove(path)
       })
       if (isGone) this.#unwanted.delete(path)
@@ -70,19 +68,17 @@ export class Removals {
     for (const table of this.#dropped) {
       if ([...this.#unwanted.values()].some((sstable) => sstable.table === table)) continue
       const path = directory.tablePath(table)
-      if (this.#try(path, () => disk.removeTree(path))) this.#dropped.delete(table)
+      if (this.#try(() => disk.removeTree(path))) this.#dropped.delete(table)
     }
   }
 
-  #try(path: string, remove: () => void): boolean {
+  #try(remove: () => void): boolean {
     try {
       remove()
-      this.#reported.delete(path)
       return true
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      if (!this.#reported.has(path)) this.#state.events.failed?.(error)
-      this.#reported.add(path)
+      this.#state.events.failed?.(error)
       return false
     }
   }
