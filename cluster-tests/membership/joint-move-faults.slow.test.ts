@@ -29,7 +29,7 @@ function holdStep(step: string): () => void {
   const spy = vi.spyOn(MoveLeader.prototype, "lead").mockImplementation(function (this: MoveLeader, snapshot) {
     const { move } = snapshot
     held ??= move?.epoch
-    if (move?.step !== step || move.epoch !== held) lead.call(this, snapshot)
+    if (move?.step !== step || move.epoch !== held || move.awaitsJoiners) lead.call(this, snapshot)
   })
   return () => spy.mockRestore()
 }
@@ -172,7 +172,7 @@ test("a coordinator of an older release is admitted only after a joint move", as
   const { cluster } = machines
   const release = holdStep("copy")
   const joining = machines.launch(machines.add(2))
-  await machines.until(() => cluster.state.move !== null)
+  await machines.until(() => cluster.state.move !== null && !cluster.state.move.awaitsJoiners)
   const { requestByAddress } = SimulatedNetwork.prototype
   const atLevel6 = (bytes: Uint8Array): Buffer =>
     Buffer.from(

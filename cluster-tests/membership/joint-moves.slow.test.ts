@@ -176,7 +176,7 @@ test.each([
   const machines = await start([3])
   const { cluster } = machines
   const joining = machines.launch(machines.add(3)).catch(String)
-  await cluster.simulation.run(() => cluster.state.move !== null)
+  await cluster.simulation.run(() => cluster.state.move !== null && !cluster.state.move.awaitsJoiners)
   cluster.kill(6)
   await cluster.sleep(5000)
   await operate(cluster, 1, verb, { [parameter]: "10.0.0.2:7002" })

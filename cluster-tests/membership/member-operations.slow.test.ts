@@ -29,7 +29,7 @@ test("rebuild brings back what a node has lost, in the table and its view", asyn
 test("a node that dies permanently while joining blocks cleanup until it is assassinated", async () => {
   const cluster = await start(2, 1)
   cluster.startNode(4).catch(() => undefined)
-  await cluster.simulation.run(() => cluster.state.move !== null)
+  await cluster.simulation.run(() => cluster.state.move !== null && !cluster.state.move.awaitsJoiners)
   await expect(operate(cluster, 1, "assassinate", { address: "10.0.0.2" })).rejects.toThrow(
     "Endpoint still alive: /10.0.0.2:7000",
   )

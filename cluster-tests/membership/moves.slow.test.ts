@@ -351,7 +351,7 @@ test("replication cannot be altered while a node joins, but can be afterwards", 
   const { cluster } = town
   const alter = `ALTER KEYSPACE ks WITH replication = ${simple(3)}`
   cluster.startNode(4).catch(() => undefined)
-  await cluster.simulation.run(() => cluster.state.move !== null)
+  await cluster.simulation.run(() => cluster.state.move !== null && !cluster.state.move.awaitsJoiners)
   cluster.simulation.kill(4)
   await expect(town.ask(1, alter)).rejects.toThrow(
     "Cannot alter RF while some endpoints are not in normal state (no range movements): [/10.0.0.4:7000]",
