@@ -21,7 +21,7 @@ interface Damage {
   /** Whether the fault still lasts, so that the operator does nothing about it. */
   isIgnored: boolean
   isVerified: boolean
-  /** Whether QUORUM has tolerated the damage at all times: no other disk was damaged or lost, and no quorum was one node. */
+  /** Whether at all times, the other replicas were intact and intersected every quorum. */
   isTolerable: boolean
   notBeforeMs: number
   /** Null if the last refill succeeded. */
@@ -102,6 +102,13 @@ export class DamageRoutine {
     }
   }
 
+  /** How many replicas may lack an acknowledged write. */
+  get #outsideQuorum(): number {
+    const replication = this.#world.fleet.snapshot.replication("ks")
+    const { factor } = replication.readers ?? replication
+    return factor - quorum(factor)
+  }
+
   #isTolerable(): boolean {
     const {
       fleet: { snapshot },
@@ -111,7 +118,7 @@ export class DamageRoutine {
       this.#damaged.size === 1 &&
       ![...snapshot.nodes.values()].some(({ hostId }) => lostHosts.has(hostId)) &&
       !snapshot.damage.all.some(({ cause }) => cause === "gained") &&
-      snapshot.ranges("ks").every(({ placement }) => placement.read.length > 1)
+      snapshot.ranges("ks").every(({ placement }) => placement.read.length - 1 > this.#outsideQuorum)
     )
   }
 
@@ -162,8 +169,6 @@ export class DamageRoutine {
     if (damage.isTolerable && snapshot.damage.nodes.size <= 1)
       return world.fail(`${machine.name} cannot be refilled although it is the only damaged node: ${refusal}`)
     if (damage.isTolerable) return
-    const replication = snapshot.replication("ks")
-    const { factor } = replication.readers ?? replication
     for (const row of model.rows) {
       const tables = [
         snapshot.schema.table("ks", row.table),
@@ -181,7 +186,7 @@ export class DamageRoutine {
             !incomplete.some((mark) => mark.node === node)
           )
         })
-        if (sources.length <= factor - quorum(factor)) row.exemption ??= "the operator accepted its loss"
+        if (sources.length <= this.#outsideQuorum) row.exemption ??= "the operator accepted its loss"
       }
     }
     const failure = await fleet.control(machine, "refill", { "accept-loss": "true" })
