@@ -81,3 +81,18 @@ test("the successors of an assassinated node never respond without its rows", as
   await operate(cluster, 1, "assassinate", { address: "10.0.0.4" })
   for (const node of [1, 2, 3]) expect(await run(cluster, node, "SELECT k, v FROM ks.t", one)).toEqual(firstRows(ROWS))
 })
+
+test.for([
+  [[1], "2"],
+  [[1, 2, 3], null],
+] as const)("a counter update is passed on once when nodes %j cannot read their shards", async ([damaged, count]) => {
+  const increment = "UPDATE ks.c SET n = n + 1 WHERE k = 0"
+  const { cluster, start } = await startFilled(3, "CREATE TABLE ks.c (k int PRIMARY KEY, n counter)", increment)
+  // Background repair would otherwise find the damage first.
+  for (const node of damaged) await cluster.wait(start(node, { autoRepair: false }))
+  await cluster.sleep(2000)
+  for (const node of damaged) cluster.simulation.disk(node).corrupt(newestFile(cluster, node, "c"), 30)
+  if (count === null) return expect(run(cluster, 1, increment)).rejects.toThrow("1 failures")
+  await run(cluster, 1, increment)
+  expect(await run(cluster, 2, "SELECT CAST(n AS int) FROM ks.c")).toEqual([count])
+})

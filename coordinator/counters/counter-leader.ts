@@ -25,6 +25,7 @@ import { decodeRow } from "../../data/row-format.ts"
 import type { Epoch, Schema, TableSchema } from "../../data/schema.ts"
 import { compareInt64, highOf, lowOf, toNumber } from "../../data/timestamp.ts"
 import { tokenOf } from "../../data/token.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
@@ -42,6 +43,11 @@ export interface Resolved {
   readonly mutation: Buffer
   /** Metadata epoch when the shards were read. */
   readonly readEpoch: Epoch
+}
+
+/** The leader met a damaged file before it changed anything, so another replica may lead the update. */
+export class UnreadableShardError extends Error {
+  override readonly name = "UnreadableShardError"
 }
 
 export class CounterLeader {
@@ -134,7 +140,12 @@ export class CounterLeader {
       return { ...row, deletion: row.deletion === null ? null : this.#raisedDeletion(row.deletion), complexDeletions }
     }
     const existing = new ShardSink(row.isStatic, path)
-    await this.#tracing.run(trace, () => this.#store.read(rowCommand(table, key, row), existing))
+    try {
+      await this.#tracing.run(trace, () => this.#store.read(rowCommand(table, key, row), existing))
+    } catch (cause) {
+      const isDamaged = kindOfError(cause) === "expected" && this.#store.damage?.isSound(table.id) === false
+      throw isDamaged ? new UnreadableShardError("the counter's shard is unreadable", { cause }) : cause
+    }
     const cells = row.cells.map((cell) => (isDelta(cell) ? this.#incrementedShard(cell, existing) : cell))
     return { ...row, cells: cells.toSorted(compareCellPositions) }
   }

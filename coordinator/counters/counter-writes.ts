@@ -4,7 +4,8 @@
 // 1. This node is the leader if it is a replica. Otherwise it forwards the update and its consistency level to a live
 //    replica, in this data centre if possible (VERB.counterWrite).
 // 2. The leader resolves the update (counter-leader.ts) and writes the result to all replicas at that level. If it no
-//    longer owns the partition when the update is dequeued, it has added nothing and starts again at step 1.
+//    longer owns the partition when the update is dequeued, it has added nothing and starts again at step 1. If it cannot
+//    read its shard, it passes the update on to another replica.
 // 3. If the table was truncated after the leader's read, every replica discards the result, and the leader resolves the
 //    update again.
 // 4. The leader responds with VERB.counterAck or VERB.counterFailed. An update is never resent: if the response is lost
@@ -12,6 +13,7 @@
 //
 //   counterWrite   u32 requiredEpoch, u8 consistency, mutation
 //                  Flag 1 in the envelope: its timeout is the statement's own, and also applies to the leader's write
+//                  Flag 2: a replica has passed the update on, which happens only once
 //   counterFailed  u8 kind (1 unavailable, 2 timeout, 3 failure), u16 required, u16 received or alive
 import {
   type Consistency,
@@ -41,11 +43,12 @@ import { RequestDeduplicator } from "../requests/request-deduplicator.ts"
 import { unavailableForWrite } from "../writes/write-availability.ts"
 import type { WaitingRequest } from "../requests/waiting-requests.ts"
 import type { WritePath } from "../writes/write-path.ts"
-import { CounterLeader } from "./counter-leader.ts"
+import { CounterLeader, UnreadableShardError } from "./counter-leader.ts"
 import { runUntil, timeLeftMs } from "../requests/deadline.ts"
 
 const never = (): boolean => false
 const OWN_TIMEOUT_FLAG = 1
+const PASSED_ON_FLAG = 2
 const FAILED = { unavailable: 1, timeout: 2, failure: 3 } as const
 
 /** An in-flight update that was forwarded to another node as its leader. */
@@ -72,6 +75,8 @@ export class CounterWrites {
   readonly #writes: WritePath
   readonly #leader: CounterLeader
   readonly #deduplicator: RequestDeduplicator
+  /** The updates that arrived with PASSED_ON_FLAG. */
+  readonly #passedOn = new WeakSet<Completion>()
 
   constructor(deps: CoordinatorDeps, view: ClusterView, requests: RequestTable, writes: WritePath) {
     this.#deps = deps
@@ -129,12 +134,24 @@ export class CounterWrites {
       this.#lead(keyspace, mutation, consistency, completion, isLate)
       return
     }
+    if (!this.#forward(keyspace, mutation, consistency, completion, 0))
+      completion.done(new UnavailableError(consistency, view.requiredForWrite(keyspace, consistency), 0))
+  }
+
+  /** Has another replica lead the update. Returns false, without completing it, if none is up. */
+  #forward(
+    keyspace: string,
+    mutation: Buffer,
+    consistency: Consistency,
+    completion: Completion,
+    flags: number,
+  ): boolean {
+    const view = this.#view
+    const snapshot = view.snapshot()
+    const placement = snapshot.placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
     const required = view.requiredForWrite(keyspace, consistency)
-    const alive = placement.read.filter((node) => view.isAlive(node))
-    if (alive.length === 0) {
-      completion.done(new UnavailableError(consistency, required, 0))
-      return
-    }
+    const alive = placement.read.filter((node) => node !== view.self && view.isAlive(node))
+    if (alive.length === 0) return false
     const request = new ForwardedUpdate(consistency, required, completion)
     const { router, timeouts } = this.#deps
     const { deadlineMs } = completion
@@ -143,7 +160,7 @@ export class CounterWrites {
     try {
       const out = router.begin(
         VERB.counterWrite,
-        deadlineMs === undefined ? 0 : OWN_TIMEOUT_FLAG,
+        deadlineMs === undefined ? flags : flags | OWN_TIMEOUT_FLAG,
         request.requestId,
         timeoutMs,
       )
@@ -153,9 +170,10 @@ export class CounterWrites {
       // A message that the network rejects was never sent, so it is safe to try another leader.
       const near = alive.filter((node) => view.isInOwnDataCenter(node))
       if (near.some((node) => router.send(node)) || alive.some((node) => !near.includes(node) && router.send(node)))
-        return
+        return true
       this.#requests.remove(request)
       request.expire()
+      return true
     } catch (error) {
       // The exception reports the failure to the caller. Remove the request, or its timeout would complete it again.
       if (request.requestId !== 0) this.#requests.remove(request)
@@ -211,9 +229,24 @@ export class CounterWrites {
         )
       },
       (error: unknown) => {
-        completion.done(requestErrorOf(error) ?? this.#failure(consistency, FAILURE.unknown))
+        if (error instanceof UnreadableShardError)
+          tracing.run(trace, () => this.#passOn(keyspace, mutation, consistency, completion, isLate))
+        else completion.done(requestErrorOf(error) ?? this.#failure(consistency, FAILURE.unknown))
       },
     )
+  }
+
+  #passOn(keyspace: string, mutation: Buffer, level: Consistency, completion: Completion, isLate: () => boolean): void {
+    try {
+      if (
+        isLate() ||
+        this.#passedOn.has(completion) ||
+        !this.#forward(keyspace, mutation, level, completion, PASSED_ON_FLAG)
+      )
+        completion.done(this.#failure(level, FAILURE.unknown))
+    } catch (error) {
+      completion.done(clientErrorOf(error))
+    }
   }
 
   #routeAgain(keyspace: string, mutation: Buffer, level: Consistency, completion: Completion, isLate = never): void {
@@ -270,6 +303,7 @@ export class CounterWrites {
         if (waiting.end()) this.#respond(from, requestId, error)
       },
     }
+    if ((message.flags & PASSED_ON_FLAG) !== 0) this.#passedOn.add(answered)
     this.#deps.router.tracing.run(trace, () =>
       this.#lead(keyspace ?? "", mutation, consistency, answered, () => waiting.isLate),
     )
