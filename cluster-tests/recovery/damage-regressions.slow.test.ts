@@ -96,3 +96,13 @@ test.for([
   await run(cluster, 1, increment)
   expect(await run(cluster, 2, "SELECT CAST(n AS int) FROM ks.c")).toEqual([count])
 })
+
+test("a view can be refilled while there are fewer nodes than its factor", async () => {
+  const { cluster } = await startFilled(3, VIEW)
+  await run(cluster, 1, "ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 5}")
+  await cluster.sleep(10_000)
+  await damage(cluster, 2, "by_v")
+  await refill(cluster, 2, true)
+  expect(cluster.node(2).parts.damage!.own()).toEqual([])
+  expect(await run(cluster, 2, "SELECT k, v FROM ks.by_v")).toEqual(firstRows(ROWS))
+})

@@ -70,10 +70,10 @@ export class Refill {
   /** Refills everything, or rejects with RefillError before it changes anything. */
   async all(acceptsLoss: boolean): Promise<RefilledTable[]> {
     const { metadata } = this.#deps
-    // The scrub or the next refresh restores a view better than a merge, but neither runs during a movement.
+    // The scrub or the next refresh restores a view better than a merge.
     const pieces = this.#pieces.filter(
       ({ table, isProven, isAutomatic }) =>
-        table.kind !== "view" || this.#snapshot.move !== null || isProven || isAutomatic,
+        table.kind !== "view" || !canRestoreViews(this.#snapshot, table.keyspace) || isProven || isAutomatic,
     )
     if (pieces.length === 0) return []
     const outdated = metadata.outdatedMember(FEATURE_LEVEL.damage)
@@ -176,6 +176,12 @@ export class Refill {
       throw new RefillError(`More of ${keyspace}.${name} became suspect during the refill: run it again`)
     return version
   }
+}
+
+/** Scrubs and refreshes wait for movements, and read at ALL, which needs as many replicas as the factor. */
+function canRestoreViews(snapshot: Snapshot, keyspace: string): boolean {
+  const { factor } = snapshot.replication(keyspace)
+  return snapshot.move === null && snapshot.ranges(keyspace).every(({ placement }) => placement.read.length >= factor)
 }
 
 function isOfPaxos({ keyspace, table }: RefillPiece): boolean {

@@ -10,7 +10,7 @@ import { chooseMachine } from "./machine-faults.ts"
 import type { RowModel } from "./model.ts"
 import { placementOf } from "./numbers.ts"
 import type { Operator } from "./operator.ts"
-import { alter } from "./ring-operations.ts"
+import { alter, underReplicatedDataCenter } from "./ring-operations.ts"
 import { DAY_MS, HOUR_MS } from "./world.ts"
 
 const DURATIONS_MS = [0, 0, 0, 4 * HOUR_MS, 2 * DAY_MS, 13 * DAY_MS]
@@ -68,7 +68,7 @@ async function damage(operator: Operator, harm: Harm): Promise<boolean> {
   const { plan, fleet } = world
   if (!plan.risksLoss) {
     await operator.checkSettled()
-    if (supervisor.minQuorum < 2 || fleet.machines.length < 2) return false
+    if (supervisor.minQuorum < 2 || underReplicatedDataCenter(operator) !== null) return false
   } else if (oneIn(random, 10) && Object.keys(operator.factors).length === 1) {
     alter(operator, { [Object.keys(operator.factors).join()]: 1 })
     await operator.finish()
