@@ -60,6 +60,8 @@ export class PurgeCheck {
       const started = new Map<string, { readonly table: TableSchema; readonly before: Promise<Contents | null> }>()
       const purging = (table: TableSchema, beforeSeconds: number): void => {
         parts.events.purging?.(table, beforeSeconds)
+        if (machine.store?.damage?.tables.has(table.id) === true)
+          this.#world.fail(`${machine.name} purges ${table.keyspace}.${table.name} although its replica is incomplete`)
         if (table.keyspace === "ks" && table.options.gcGraceSeconds > 0 && hasIntKey(table))
           started.set(table.name, { table, before: this.#read(machine, table) })
       }
@@ -82,8 +84,6 @@ export class PurgeCheck {
     const { fleet, nowMs } = this.#world
     const [before, after] = await Promise.all([reading, this.#read(purger, table)])
     if (before === null || after === null || !fleet.machines.includes(purger)) return
-    if (before.marked.length > 0)
-      return this.#world.fail(`${purger.name} has purged ks.${table.name} although its replica is incomplete`)
     const command = wholeTable(table, Math.floor((SIMULATION_START_MICROS / 1000 + nowMs) / 1000))
     const purge = { purger, command, before, after }
     const { snapshot } = fleet
@@ -111,7 +111,7 @@ export class PurgeCheck {
     const theirs = await this.#read(replica, command.table)
     if (theirs === null) return void this.#postponed.set(replica, [...(this.#postponed.get(replica) ?? []), duty])
     for (const key of keys) {
-      if (isKeyIn([...theirs.marked, ...after.marked], key)) continue
+      if (isKeyIn([...theirs.marked, ...before.marked, ...after.marked], key)) continue
       const [shown, wanted] = [
         this.#liveRows(command, key, [theirs, after]),
         this.#liveRows(command, key, [theirs, after, before]),

@@ -106,7 +106,9 @@ export class CompactionRunner {
           opened.push(await this.#files.openInTurns(table, number))
         }
         // Report the purge first, so that every delayed write is either refused or found by the check.
-        if (result.purged !== null && spec.purge !== null) events.purging?.(table.schema, spec.purge.gcBefore)
+        // A mark that has appeared meanwhile cancels it.
+        if (result.purged !== null && spec.purge !== null && !table.damage.isMarked)
+          events.purging?.(table.schema, spec.purge.gcBefore)
         const isPurgeSafe =
           result.purged === null || (await this.#revalidatePurge(table, result.purged, sstablesAtStart))
         isLive = isPurgeSafe && (await this.#install(task, generation, result, opened, mayRevealOldWrite))
