@@ -1,5 +1,6 @@
 // The operations of the operator workload (run-operator.ts) that change owners by force, or while a node dies. Each
 // resolves with false if it is not currently possible.
+import type { Move } from "../../coordinator/cluster/move.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { oneIn, pick } from "./draws.ts"
 import type { Machine } from "./fleet.ts"
@@ -14,6 +15,9 @@ import {
   startReplacement,
   underReplicatedDataCenter,
 } from "./ring-operations.ts"
+
+/** When a node dies. Once it has streamed, the movement may take it for a replica that has everything. */
+const MOMENTS = ["before", "copy", "streamed", "streamed", "switch", "clean"] as const
 
 export async function assassinate(operator: Operator): Promise<boolean> {
   const { world, supervisor } = operator
@@ -67,19 +71,16 @@ export async function dieInAlter(operator: Operator): Promise<boolean> {
   )
   if (factors.length === 0 || !isOneDataCenter(fleet.machines)) return false
   const [oldQuorum, { epoch }] = [supervisor.minQuorum, fleet.snapshot]
-  const [machine, step] = [
-    pick(random, fleet.machines),
-    pick(random, [null, "copy", "copy", "switch", "switch", "clean"]),
-  ]
+  const [machine, moment] = [pick(random, fleet.machines), pick(random, MOMENTS)]
+  const { self } = fleet.partsOf(machine)
   await operator.missWrites()
   traffic.start()
   alter(operator, { [name]: pick(random, factors) })
   supervisor.reconcile()
   // A step of these small tables takes milliseconds, which is less than the supervisor's interval.
-  for (let left = 2000; left > 0 && (fleet.snapshot.move?.step ?? null) !== step; left--) await world.sleep(2)
-  await world.sleep(random.below(pick(random, [1, 30])))
+  for (let left = 4000; left > 0 && !hasReached(fleet.snapshot.move, moment, self); left--) await world.sleep(1)
+  if (oneIn(random, 3)) await world.sleep(random.below(30))
   world.note(`  kill ${machine.name}${fleet.snapshot.move === null ? "" : ` in step ${fleet.snapshot.move.step}`}`)
-  const { self } = fleet.partsOf(machine)
   fleet.kill(machine)
   machine.isOn = false
   await supervisor.until(() => fleet.serving.every((other) => !fleet.partsOf(other).heartbeats.isAlive(self)), 8000)
@@ -96,6 +97,11 @@ export async function dieInAlter(operator: Operator): Promise<boolean> {
   await operator.checkSettled()
   await addMissingNodes(operator)
   return true
+}
+
+function hasReached(move: Move | null, moment: (typeof MOMENTS)[number], node: number): boolean {
+  if (move === null) return moment === "before"
+  return moment === "streamed" ? move.step !== "copy" || move.done.includes(node) : move.step === moment
 }
 
 /** Destroys a machine together with its hints for writes that another node has missed. Those may have one copy left. */
