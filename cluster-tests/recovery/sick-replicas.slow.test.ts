@@ -3,7 +3,7 @@ import { expect, test } from "vitest"
 import { CONSISTENCY, ReadFailureError } from "../../cql/errors.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { fillDisk, startOperated } from "../simulated/disk-copies.ts"
-import { operate, run } from "../simulated/members.ts"
+import { operate, run, untilMembers } from "../simulated/members.ts"
 import { transfer } from "../transactions/bank.ts"
 import { BEST_EFFORT } from "./damaged-cluster.ts"
 
@@ -72,3 +72,23 @@ test.for(["SizeTiered", "Leveled", "TimeWindow", "Unified"])(
     expect(await run(cluster, 1, "SELECT k, v FROM ks.t", one)).toEqual(["1 2", "2 2", "3 1"])
   },
 )
+
+test("a join streams from a replica that cannot take the repairs of what it has missed", async () => {
+  const storage = { ...DEFAULT_STORAGE_SETTINGS, cdcTotalSpaceBytes: 64 << 10 }
+  const { cluster, start } = await startOperated({ configure: (node) => (node === 3 ? { storage } : {}) })
+  await run(cluster, 1, "ALTER TABLE ks.t WITH cdc = true")
+  for (let k = 0; k < 120; k++) await run(cluster, 1, `INSERT INTO ks.t (k, pad) VALUES (${k}, '${"x".repeat(1000)}')`)
+  expect((await run(cluster, 3, "SELECT k FROM ks.t", one)).length).toBeLessThan(100)
+  void start(4)
+  await untilMembers(cluster, 4)
+  expect(await run(cluster, 4, "SELECT k FROM ks.t")).toHaveLength(120)
+})
+
+test("a read at EACH_QUORUM avoids a full replica", async () => {
+  const { cluster } = await startOperated()
+  await run(cluster, 1, "ALTER KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 3}")
+  await cluster.sleep(2000)
+  await fillDisk(cluster, 3)
+  await run(cluster, 1, `INSERT INTO ks.t (k, v, pad) VALUES (1, 1, '${"x".repeat(1000)}')`)
+  expect(await run(cluster, 3, "SELECT v FROM ks.t WHERE k = 1", CONSISTENCY.eachQuorum)).toEqual(["1"])
+})

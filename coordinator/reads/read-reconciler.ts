@@ -8,7 +8,7 @@
 //
 // It reads one page: when a response ends at its byte limit, the sink receives the rows merged so far, and then a `cut`
 // call with the position where the page ended.
-import type { Consistency } from "../../cql/errors.ts"
+import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
@@ -21,6 +21,7 @@ import {
   WriteTimeoutError,
 } from "../../cql/errors.ts"
 import { disjointRangeTombstones, strongerDeletion } from "../../data/range-tombstones.ts"
+import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
 import { caughtUpOr } from "../requests/catch-up.ts"
@@ -71,7 +72,8 @@ export class ReadReconciler {
      */
     let open: MergedPartition | null = null
     let { contacts } = replicas
-    const spares = [...replicas.spares]
+    let spares = [...replicas.spares]
+    const tried = new Set(contacts)
     let left = command.limit
     let next: ReadCommand | null = command
     const emit = (partition: MergedPartition): boolean => {
@@ -86,7 +88,10 @@ export class ReadReconciler {
       } catch (error) {
         const failed = error instanceof ReadFailureError ? failedReplicaOf(error) : null
         if (failed === null) throw error
+        if (consistency === CONSISTENCY.eachQuorum)
+          spares = this.#neighboursOf(failed, next).filter((node) => !tried.has(node))
         contacts = [...contacts.filter((node) => node !== failed), ...spares.splice(0, 1)]
+        for (const node of contacts) tried.add(node)
         if (contacts.length < replicas.required) throw error
         trace?.event(`/${this.#view.addressOf(failed)} failed: reading again without it`)
         continue
@@ -108,6 +113,14 @@ export class ReadReconciler {
       }
     }
     if (open !== null) emit(open)
+  }
+
+  /** The live replicas in the node's data centre, which alone can take its place at EACH_QUORUM. */
+  #neighboursOf(node: NodeId, { table, target }: ReadCommand): NodeId[] {
+    const view = this.#view
+    const { high, low } = target.kind === "partition" ? target.token : target.range.end
+    const { read } = view.snapshot().placement(table.keyspace, high, low)
+    return read.filter((other) => view.isAlive(other) && view.dataCenterOf(other) === view.dataCenterOf(node))
   }
 
   /** Reads one round. Only a read of one view partition keeps its omissions: a read repair must write whole rows. */
@@ -214,6 +227,10 @@ export class ReadReconciler {
     replicas: ReadReplicas,
     consistency: Consistency,
   ): Promise<void> {
+    // A stream only needs some source to hold each merged row, so one that cannot store writes does not stop it.
+    const refusing = new Set<NodeId>()
+    const isSpared = (node: NodeId): boolean =>
+      command.isBulk === true && refusing.add(node).size < replicas.contacts.length
     await Promise.all(
       repairs.map(
         ({ node, mutation }) =>
@@ -223,7 +240,7 @@ export class ReadReconciler {
               deadlineMs: command.deadlineMs,
               origin,
               done: (error) => {
-                if (error === null) resolve()
+                if (error === null || (error instanceof WriteFailureError && isSpared(node))) resolve()
                 else if (error instanceof WriteTimeoutError)
                   fail(new ReadTimeoutError(consistency, replicas.required - 1, replicas.required, true))
                 else if (error instanceof WriteFailureError)
