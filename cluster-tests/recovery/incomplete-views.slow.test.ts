@@ -1,0 +1,44 @@
+// Views of every kind, and live queries, stay right while one replica is incomplete in any of their tables.
+import { expect, test } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { operate, run } from "../simulated/members.ts"
+import { damageSeenBy, flip, newestFile, refill, startWithPurgedRows } from "./damaged-cluster.ts"
+
+const VIEWS = {
+  grouped: "SELECT v, count(*) AS n FROM ks.t WHERE v IS NOT NULL GROUP BY v",
+  staged: "SELECT v, count(*) AS n FROM ks.t GROUP BY v WITH semantics = 'sql'",
+  joined: "SELECT a.v, count(*) AS n FROM ks.t a JOIN ks.t b ON a.k = b.k GROUP BY a.v WITH semantics = 'sql'",
+}
+
+test.for(["the base table", "all other tables"])(
+  "views follow writes while a node has lost files of %s",
+  async (which) => {
+    const schema = Object.entries(VIEWS).map(([name, text]) => `CREATE MATERIALIZED VIEW ks.${name} AS ${text}`)
+    const { cluster } = await startWithPurgedRows({ configure: () => ({ hasViewExtensions: true }) }, ...schema)
+    await operate(cluster, 3, "flush")
+    for (const { id, name } of cluster.node(3).metadata.current().schema.keyspaces.get("ks")!.tables.values())
+      if ((name === "t") === (which === "the base table") && cluster.node(3).store.stats(id).sstables > 0)
+        await flip(cluster, 3, newestFile(cluster, 3, id), 1)
+    expect(damageSeenBy(cluster, 1)).not.toEqual([])
+    const deleteAndExpect = async (k: number, count: number): Promise<void> => {
+      await run(cluster, 3, `DELETE FROM ks.t WHERE k = ${k}`)
+      await cluster.sleep(15_000)
+      for (const node of [1, 3]) {
+        for (const name of Object.keys(VIEWS))
+          expect(await run(cluster, node, `SELECT v, cast(n AS int) FROM ks.${name}`, CONSISTENCY.one), name).toEqual([
+            `2 ${count}`,
+          ])
+        const { rows } = await cluster.wait(
+          cluster.client(node).query("SUBSCRIBE TO (SELECT * FROM ks.t)", { pageSize: 100 }),
+        )
+        // Two more rows mark the start and the end of the snapshot.
+        expect(rows).toHaveLength(count + 2)
+      }
+    }
+    await deleteAndExpect(100, 59)
+    expect(await refill(cluster, 3)).toMatchObject({ incomplete: [] })
+    await deleteAndExpect(101, 58)
+    for (const name of Object.keys(VIEWS)) await run(cluster, 1, `WAIT FOR VIEW ks.${name}`, CONSISTENCY.all)
+    expect(cluster.running.map(({ parts }) => parts.bugs.count)).toEqual([0, 0, 0])
+  },
+)
