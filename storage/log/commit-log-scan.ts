@@ -87,7 +87,7 @@ export class LogReader {
 /**
  * Scans and truncates the commit log. `durableSegment` comes from the manifest. If `ignore` is given, corruption is
  * reported to it and every valid chunk is kept. Otherwise corruption throws CorruptFileError, as an unknown version
- * always does.
+ * always does. If the first gap is a missing segment, the valid chunks are kept either way, and flagged as damaged.
  */
 export async function scanCommitLog(
   disk: Disk,
@@ -112,8 +112,8 @@ export async function scanCommitLog(
       tear.offset,
       "expected a commit log chunk that was synced to the disk",
     )
-    if (ignore === null) throw error
-    ignore(error)
+    if (ignore === null && ids.includes(tear.segment)) throw error
+    ignore?.(error)
   }
   const kept = found.filter(
     ({ id }) => isDamaged || tear === null || id < tear.segment || (id === tear.segment && tear.offset > 0),

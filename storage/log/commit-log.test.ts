@@ -1,4 +1,5 @@
 import { expect, test } from "vitest"
+import { WHOLE_RING } from "../../data/range-set.ts"
 import { crc32 } from "../../runtime/pure.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { CHUNK_HEADER_BYTES, SEGMENT_HEADER_BYTES, segmentName } from "./commit-log-format.ts"
@@ -93,7 +94,7 @@ test("the header of the next segment reveals that a segment lost its end", async
   await machine.settle(store.close())
 })
 
-test("a missing segment ends the log if it was never synced, and is corruption if it was", async () => {
+test("a missing segment ends the log if it was never synced, and marks the tables if it was", async () => {
   for (const isSynced of [false, true]) {
     const machine = new Machine()
     let store = await machine.open({ commitlogSegmentBytes: 600 })
@@ -106,14 +107,13 @@ test("a missing segment ends the log if it was never synced, and is corruption i
     machine.kill()
     expect(logs(machine).length).toBeGreaterThan(3)
     const inFirst = chunkStarts(machine.disk.contents(`${LOG}/${segmentName(1)}`), 1).length - 2
+    const inSecond = chunkStarts(machine.disk.contents(`${LOG}/${segmentName(2)}`), 2).length - 2
     machine.disk.remove(`${LOG}/${segmentName(2)}`)
-    if (isSynced) {
-      await expect(machine.open()).rejects.toThrow(`${LOG}/${segmentName(2)} at offset 0`)
-      continue
-    }
     store = await machine.open()
-    expect(values(store).length).toBe(inFirst)
-    expect(logs(machine)).toEqual([segmentName(1)])
+    expect(store.damage.tables.size > 0).toBe(isSynced)
+    await machine.settle(store.damage.clear(TABLE.id, WHOLE_RING))
+    expect(values(store).length).toBe(isSynced ? 20 - inSecond : inFirst)
+    if (!isSynced) expect(logs(machine)).toEqual([segmentName(1)])
     await machine.settle(store.close())
   }
 })
