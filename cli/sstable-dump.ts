@@ -66,6 +66,8 @@ export async function runSSTableDump(path: string, options: DumpOptions): Promis
 export function* dumpSSTable(path: string, options: DumpOptions): Generator<string> {
   const disk = new RealDisk()
   const table = resolveTable(findTable(disk, resolve(path)))
+  // A mistyped path must not be reported as damage.
+  disk.readFile(path).close()
   const sstable = SSTable.open(disk, 0, path, new BlockCache(CACHE_BYTES), null)
   try {
     const cursor = new SSTableCursor(sstable, table)
