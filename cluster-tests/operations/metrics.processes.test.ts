@@ -88,7 +88,7 @@ test("requests are counted under the Cassandra exporter's metric names", async (
     })
   }
   const identities = samples.map(({ name, labels }) => JSON.stringify([name, labels]))
-  expect(new Set(identities).size).toBe(identities.length)
+  expect(identities.filter((identity, index) => identities.indexOf(identity) !== index)).toEqual([])
   expect(
     value("cassandra_table_coordinator_latency_seconds_count", { keyspace: "ks", table: "t", operation: "write" }),
   ).toBe(270)

@@ -90,7 +90,7 @@ export const VERB = {
 export const REQUEST_NAMES: Readonly<Record<number, string>> = {
   [VERB.write]: "MUTATION_REQ",
   [VERB.read]: "READ_REQ",
-  [VERB.readIncomplete]: "READ_REQ",
+  [VERB.readIncomplete]: "READ_INCOMPLETE_REQ",
   [VERB.hint]: "HINT_REQ",
   [VERB.readRepair]: "READ_REPAIR_REQ",
   [VERB.batchLog]: "BATCH_STORE_REQ",
