@@ -1,7 +1,8 @@
 // The marks by which a replica knows that it may lack data that it should have (docs/internals/damage.md).
 //
 // INVARIANT: a marked range counts towards no consistency level, and is the source of nothing. What is left of it is
-// suspect too, because the lost data may have included its tombstones.
+// suspect too, because the lost data may have included its tombstones. The exceptions are best_effort, `refill
+// --accept-loss`, and writes at ALL while most replicas are complete (coordinator/writes/write-outcome.ts).
 import type { ReadCommand } from "./read-command.ts"
 import type { TableId, TableSchema } from "./schema.ts"
 import type { TokenRange } from "./topology.ts"

@@ -4,6 +4,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { type OperatedCluster, startOperated } from "../simulated/disk-copies.ts"
 import { firstRows, operate, run, untilMembers } from "../simulated/members.ts"
+import { newestFile, refill } from "./damaged-cluster.ts"
 
 const { all, one } = CONSISTENCY
 const ROWS = 20
@@ -20,27 +21,18 @@ async function startFilled(nodes = 3, ...schema: string[]): Promise<OperatedClus
   return operated
 }
 
-function newestFile(cluster: SimulatedCluster, node: number, table: string): string {
-  const folder = `node${node}/data/tables/${cluster.table("ks", table).id}`
-  return `${folder}/${cluster.simulation.disk(node).list(folder).at(-1)}`
-}
-
 /** Corrupts the first block of the table's newest file, and has the node find that. */
 async function damage(cluster: SimulatedCluster, node: number, table: string): Promise<void> {
-  cluster.simulation.disk(node).corrupt(newestFile(cluster, node, table), 30)
+  cluster.simulation.disk(node).corrupt(newestFile(cluster, node, cluster.table("ks", table).id), 30)
   await operate(cluster, node, "verify", { keyspace: "ks" })
-}
-
-function refill(cluster: SimulatedCluster, node: number, acceptsLoss = false): Promise<unknown> {
-  return cluster.wait(cluster.node(node).parts.damage!.healer.refill(() => true, acceptsLoss))
 }
 
 test.for([2, 4, 128])("a node starts and heals after bit %i of an SSTable's version has flipped", async (mask) => {
   const { cluster, start } = await startFilled()
-  cluster.simulation.disk(3).corrupt(newestFile(cluster, 3, "t"), 4, mask)
+  cluster.simulation.disk(3).corrupt(newestFile(cluster, 3), 4, mask)
   await cluster.wait(start(3))
   await cluster.sleep(2000)
-  expect(await refill(cluster, 3)).toMatchObject([{ table: "t" }])
+  expect(await refill(cluster, 3)).toMatchObject({ refilled: [{ table: "t" }] })
   expect(await run(cluster, 3, "SELECT k, v FROM ks.t", all)).toEqual(firstRows(ROWS))
 })
 
@@ -56,7 +48,7 @@ test("a view with too few complete replicas can be refilled during the movement 
   await cluster.sleep(10_000)
   expect(cluster.state.move?.step).toBe("copy")
   await expect(refill(cluster, 1)).rejects.toThrow("--accept-loss")
-  await refill(cluster, 1, true)
+  await refill(cluster, 1, "accept-loss")
   await untilMembers(cluster, 4)
   await cluster.sleep(30_000)
   expect(await run(cluster, 4, "SELECT k, v FROM ks.by_v", all)).toEqual(firstRows(ROWS))
@@ -91,7 +83,8 @@ test.for([
   // Background repair would otherwise find the damage first.
   for (const node of damaged) await cluster.wait(start(node, { autoRepair: false }))
   await cluster.sleep(2000)
-  for (const node of damaged) cluster.simulation.disk(node).corrupt(newestFile(cluster, node, "c"), 30)
+  for (const node of damaged)
+    cluster.simulation.disk(node).corrupt(newestFile(cluster, node, cluster.table("ks", "c").id), 30)
   if (count === null) return expect(run(cluster, 1, increment)).rejects.toThrow("1 failures")
   await run(cluster, 1, increment)
   expect(await run(cluster, 2, "SELECT CAST(n AS int) FROM ks.c")).toEqual([count])
@@ -102,7 +95,7 @@ test("a view can be refilled while there are fewer nodes than its factor", async
   await run(cluster, 1, "ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 5}")
   await cluster.sleep(10_000)
   await damage(cluster, 2, "by_v")
-  await refill(cluster, 2, true)
+  await refill(cluster, 2, "accept-loss")
   expect(cluster.node(2).parts.damage!.own()).toEqual([])
   expect(await run(cluster, 2, "SELECT k, v FROM ks.by_v")).toEqual(firstRows(ROWS))
 })

@@ -11,7 +11,7 @@
 //    produces an entry with a later timestamp (data/index-terms.ts).
 // 3. The deletions are written as mutations of the index's hidden table. Compaction purges them with the entries.
 //
-// INVARIANT: entries are deleted only where the node has all its rows: in ranges that it serves, and in tables without a
+// INVARIANT: entries are deleted only where the node has all its rows: in ranges that it serves, and in tables without an
 // incomplete range. Elsewhere a missing row may return with its old timestamps, and the tombstone would hide it.
 // Cleanup removes the entries of other ranges, without tombstones.
 //

@@ -18,7 +18,7 @@ import { rangeOfPlaced } from "../cluster/placement.ts"
 
 type Aliveness = Pick<Liveness, "isAlive">
 
-/** A range whose keepers fail the check. */
+/** A range whose keepers, the replicas that own it after the change, fail the check. */
 export interface Shortfall {
   readonly keyspace: string
   readonly range: TokenRange

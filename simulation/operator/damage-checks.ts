@@ -17,7 +17,6 @@ export async function checkAvailability(operator: Operator): Promise<void> {
   await operator.traffic.stop()
   if (!(await supervisor.until(() => isOnlyDamaged(operator), operator.faultCount === 1 ? 2000 : 0))) return
   world.note("  check that QUORUM is available")
-  const processes = fleet.machines.map(({ clock }) => clock)
   const anyRow = (table: string): RowModel => pick(random, [model.row(table, 0), ...model.rowsOf(table)])
   for (const machine of fleet.serving) {
     const statements = [
@@ -37,8 +36,7 @@ export async function checkAvailability(operator: Operator): Promise<void> {
     ]
     for (const statement of shuffled(random, statements)) {
       const { error, isIncomplete } = await statement()
-      // A node that misses a file stops, which is a second fault for the statements that are under way.
-      if (!isOnlyDamaged(operator) || fleet.machines.some(({ clock }, at) => clock !== processes[at])) return
+      if (!isOnlyDamaged(operator)) return
       if (error !== "" || isIncomplete === true)
         return world.fail(
           `QUORUM is unavailable through ${machine.name} with one damaged replica: ${error || "the result is incomplete"}`,
@@ -100,7 +98,6 @@ function isOnlyDamaged({ world: { fleet }, supervisor, faultCount }: Operator): 
     supervisor.damage.machines.length === 1 &&
     supervisor.unfinished === null &&
     supervisor.lostMembers.length === 0 &&
-    fleet.serving.every((machine) => fleet.partsOf(machine).failures.stoppedBy === null) &&
     fleet.snapshot.ranges("ks").every(({ placement }) => placement.read.length >= Math.max(3, factor))
   )
 }

@@ -149,7 +149,7 @@ async function damageOne(
   return true
 }
 
-/** The SSTables of each table, view and index that has any, oldest first. */
+/** The machine's SSTables, grouped by table, view or index, oldest first. */
 function filesByTable({ world: { fleet } }: Operator, machine: Machine): TableFile[][] {
   const [disk, root] = [fleet.diskOf(machine), `${machine.name}/data/tables`]
   return (disk.exists(root) ? disk.list(root) : [])

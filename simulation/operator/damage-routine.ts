@@ -1,7 +1,6 @@
 // The supervisor's routine (supervisor.ts) for damaged files.
 //
 //   situation                                      action
-//   a node stops or does not start without a file  start it with disk_failure_policy best_effort
 //   the fault of a damaged node has ended          verify, then refill. The node sometimes crashes meanwhile
 //   refill finds too few complete replicas         refill --accept-loss. If QUORUM tolerates the damage, the run fails
 //   a lost quorum leaves transactions in doubt     refill --accept-loss
@@ -76,14 +75,12 @@ export class DamageRoutine {
 
   reconcile(): void {
     const { fleet, model, nowMs } = this.#world
-    for (const machine of fleet.machines) this.#startWithoutFile(machine)
     for (const [machine, damage] of this.#damaged) {
       damage.isTolerable &&= this.#isTolerable()
       const isHealed = damage.isVerified && damage.notBeforeMs !== Infinity && machine.store?.damage?.tables.size === 0
       if (isHealed || machine.hostId !== damage.hostId || !fleet.machines.includes(machine)) {
         this.#damaged.delete(machine)
         model.damagedCopies.delete(damage.hostId)
-        machine.isBestEffort = false
       } else if (!damage.isIgnored && nowMs >= damage.notBeforeMs && fleet.serving.includes(machine)) {
         void this.#heal(machine, damage)
       }
@@ -120,18 +117,6 @@ export class DamageRoutine {
       !snapshot.damage.all.some(({ cause }) => cause === "gained") &&
       snapshot.ranges("ks").every(({ placement }) => placement.read.length - 1 > this.#outsideQuorum)
     )
-  }
-
-  #startWithoutFile(machine: Machine): void {
-    const { fleet } = this.#world
-    const reason = fleet.cluster.isRunning(machine.id)
-      ? fleet.partsOf(machine).failures.stoppedBy
-      : machine.startError?.message
-    if (!/\.sst\b.*ENOENT|ENOENT.*\.sst\b/.test(reason ?? "") || !this.#world.plan.damageKinds.includes("lost-file"))
-      return
-    this.#world.note(`  ${machine.name} misses a file: start it with best_effort`)
-    machine.isBestEffort = true
-    fleet.kill(machine)
   }
 
   async #heal(machine: Machine, damage: Damage): Promise<void> {

@@ -51,8 +51,6 @@ export class Machine {
   clock: SimulatedClock | null = null
   /** The store of the running process, once it is open. A joining node has one long before it serves. */
   store: NodeStore | null = null
-  /** Whether the next start uses disk_failure_policy best_effort, whatever the plan says. */
-  isBestEffort = false
   /** Callbacks that run when the process ends, to abandon the requests that it will never respond to. */
   readonly onEnd = new Set<() => void>()
 
@@ -303,7 +301,7 @@ export class Fleet {
       commitlogSegmentSizeBytes: SEGMENT_BYTES,
       cdcTotalSpaceBytes: CDC_SPACE_BYTES,
       ...(keepsHints ? {} : { maxHintWindowMs: 1 }),
-      ...(this.#plan.isBestEffort || machine.isBestEffort ? { diskFailurePolicy: "best_effort" as const } : {}),
+      ...(this.#plan.isBestEffort ? { diskFailurePolicy: "best_effort" as const } : {}),
     }
     // Leave out the node's own address, because a node that is its own first seed may create a new cluster.
     const seeds = this.machines.filter((other) => other !== machine).map(({ address }) => `${address}:7000`)

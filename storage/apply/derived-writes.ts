@@ -17,20 +17,20 @@ import { RowContexts } from "./row-contexts.ts"
 export class DerivedWrites {
   readonly #state: StoreState
   readonly #files: TableFiles
-  readonly #failures: StoreDamage
+  readonly #damage: StoreDamage
   readonly #derived: DerivedRecord
   readonly #chunkLimits: ChunkLimits
   readonly largeDeletions: LargeDeletions
   readonly contexts: RowContexts
 
-  constructor(state: StoreState, files: TableFiles, failures: StoreDamage) {
+  constructor(state: StoreState, files: TableFiles, damage: StoreDamage) {
     this.#state = state
     this.#files = files
-    this.#failures = failures
+    this.#damage = damage
     this.contexts = new RowContexts(state.options.largeRowBytes)
     this.#derived = new DerivedRecord(this.contexts)
     this.#chunkLimits = { rows: state.options.deletedRowsPerChunk, work: state.options.rowsPerChunk }
-    this.largeDeletions = new LargeDeletions(state, files, failures, this.#chunkLimits, this.#derived, (mutation) =>
+    this.largeDeletions = new LargeDeletions(state, files, damage, this.#chunkLimits, this.#derived, (mutation) =>
       this.#record(mutation, RECORD_KIND.mutation),
     )
   }
@@ -58,7 +58,7 @@ export class DerivedWrites {
     try {
       return deriveMutation(bytes, this.#state.tables, derive, this.#derived, covered)
     } catch (error) {
-      throw this.#failures.report(error)
+      throw this.#damage.report(error)
     }
   }
 

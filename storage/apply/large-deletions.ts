@@ -47,7 +47,7 @@ interface Work {
 export class LargeDeletions {
   readonly #state: StoreState
   readonly #files: TableFiles
-  readonly #failures: StoreDamage
+  readonly #damage: StoreDamage
   readonly #chunkLimits: ChunkLimits
   readonly #derived: DerivedRecord
   readonly #record: (mutation: Buffer) => LogPosition
@@ -61,14 +61,14 @@ export class LargeDeletions {
   constructor(
     state: StoreState,
     files: TableFiles,
-    failures: StoreDamage,
+    damage: StoreDamage,
     chunkLimits: ChunkLimits,
     derived: DerivedRecord,
     record: (mutation: Buffer) => LogPosition,
   ) {
     this.#state = state
     this.#files = files
-    this.#failures = failures
+    this.#damage = damage
     this.#chunkLimits = chunkLimits
     this.#derived = derived
     this.#record = record
@@ -130,7 +130,7 @@ export class LargeDeletions {
       } catch (error) {
         if (this.#isClosed) return
         if (!isTransient(error)) throw error
-        this.#state.events.failed?.(this.#failures.report(error) as Error)
+        this.#state.events.failed?.(this.#damage.report(error) as Error)
         this.#next(name, work, true)
         await clock.sleep(RETRY_MS)
       }

@@ -111,7 +111,14 @@ test("a missing segment ends the log if it was never synced, and marks the table
     machine.disk.remove(`${LOG}/${segmentName(2)}`)
     store = await machine.open()
     expect(store.damage.tables.size > 0).toBe(isSynced)
-    await machine.settle(store.damage.clear(TABLE.id, WHOLE_RING))
+    for (const id of new Set(store.damage.tables)) {
+      await machine.settle(store.damage.settle(id))
+      await machine.settle(store.damage.clear(id, WHOLE_RING))
+    }
+    // The next start must not mark the same loss again.
+    await machine.pass(100)
+    machine.kill()
+    store = await machine.open()
     expect(values(store).length).toBe(isSynced ? 20 - inSecond : inFirst)
     if (!isSynced) expect(logs(machine)).toEqual([segmentName(1)])
     await machine.settle(store.close())

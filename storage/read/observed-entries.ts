@@ -33,13 +33,13 @@ const OPEN_BOUND = Buffer.alloc(0)
 
 export class ObservedEntries implements EntryStore {
   readonly #readPolicy: StoreState["readPolicy"]
-  readonly #failures: StoreDamage
+  readonly #damage: StoreDamage
   readonly #table: (view: TableId) => TableStore
   readonly #merge = new PartitionMerge()
 
-  constructor({ readPolicy }: StoreState, failures: StoreDamage, table: (view: TableId) => TableStore) {
+  constructor({ readPolicy }: StoreState, damage: StoreDamage, table: (view: TableId) => TableStore) {
     this.#readPolicy = readPolicy
-    this.#failures = failures
+    this.#damage = damage
     this.#table = table
   }
 
@@ -60,7 +60,7 @@ export class ObservedEntries implements EntryStore {
       begin(merge, this.#table(view), token, key, [slice])
       while (merge.next()) if (!visit(merge.bytes, merge.at)) break
     } catch (error) {
-      throw this.#failures.report(error)
+      throw this.#damage.report(error)
     } finally {
       merge.close()
     }
@@ -94,7 +94,7 @@ export class ObservedEntries implements EntryStore {
         merge.close()
       }
     } catch (error) {
-      throw this.#failures.report(error)
+      throw this.#damage.report(error)
     } finally {
       merge.close()
       walk.close()
