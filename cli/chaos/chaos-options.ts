@@ -3,6 +3,7 @@ import { Command, InvalidArgumentError, Option } from "commander"
 import { parseDuration } from "../../node/faults/fault-parser.ts"
 import { commandText, shellWord } from "../local/command-text.ts"
 import { integer } from "../options/integer-option.ts"
+import { viewSemanticsOption } from "../options/node-options.ts"
 import { directoryPath } from "../options/path-option.ts"
 import type { Secrets } from "./findings/secrets.ts"
 import type { FailurePolicy } from "./report/report.ts"
@@ -18,6 +19,7 @@ export interface ChaosOptions extends FailurePolicy {
   readonly init?: string
   readonly nodes: number
   readonly nativePort?: number
+  readonly viewSemantics?: string
   readonly nodeOption?: readonly string[]
   readonly replay?: string
   readonly shrink?: true
@@ -60,6 +62,7 @@ export function parseChaosOptions(args: readonly string[]): ChaosOptions {
     .option("--init <path>", "run a CQL script, or a directory of them, before the command")
     .option("--nodes <count>", "number of nodes", integer(MIN_NODES, MAX_NODES), 3)
     .option("--native-port <port>", "client port (default: a free one)", integer(1, 65535 - MAX_NODES))
+    .addOption(viewSemanticsOption())
     .option("--node-option <option>", "an option of `belvedere node`, as one word; repeatable", addNodeOption)
     .addOption(new Option("--replay <file>", "use a saved schedule").conflicts(["profile", "seed", "nodes", "steer"]))
     .option("--shrink", "stop at the first failing run, and remove the faults that it does not need")
@@ -85,11 +88,21 @@ export function parseChaosOptions(args: readonly string[]): ChaosOptions {
 
 /** Returns the command line that runs the same command on the same kind of cluster, under the schedule in `file`. */
 export function replayCommand(options: ChaosOptions, file: string, secrets: Secrets): string {
-  const { init, nativePort, timeout, nodeOption = [], failOnFindings, failOnInferences, command } = options
+  const {
+    init,
+    nativePort,
+    viewSemantics,
+    timeout,
+    nodeOption = [],
+    failOnFindings,
+    failOnInferences,
+    command,
+  } = options
   const args = [
     ["--replay", file],
     init === undefined ? [] : ["--init", init],
     nativePort === undefined ? [] : ["--native-port", String(nativePort)],
+    viewSemantics === undefined ? [] : ["--view-semantics", viewSemantics],
     timeout === undefined ? [] : ["--timeout", `${timeout}ms`],
     secrets.words(nodeOption).map((option) => `--node-option=${option}`),
     failOnFindings === true ? ["--fail-on-findings"] : [],
