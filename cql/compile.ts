@@ -2,6 +2,7 @@
 import { dialectOf } from "../data/dialect.ts"
 import { assert, md5 } from "../runtime/pure.ts"
 import type { Schema } from "../data/schema.ts"
+import { auditSubjectOf } from "./audit-subject.ts"
 import { InvalidRequestError } from "./errors.ts"
 import type { FunctionContext } from "./functions/context.ts"
 import type { Statement } from "./language/ast.ts"
@@ -65,6 +66,7 @@ export function compileStatement(
     userFunctions: context.variables.userFunctions,
     warnings: [],
     needs: needsOf(statement, plan, schema, context.variables.userFunctions),
+    auditSubject: auditSubjectOf(statement, keyspace),
     bindVariables: context.variables.specifications(),
     partitionKeyIndexes: keyIndexes(plan, context.variables),
     resultMetadata:

@@ -1,5 +1,6 @@
 // The interfaces of plans. A plan is a statement compiled against one schema version, ready for the coordinator to
 // execute. Compiling is a cold path; binding values is a hot path.
+import type { AuditSubject } from "./audit-subject.ts"
 import type { Dialect } from "../data/dialect.ts"
 import type { ByteWriter } from "../data/bytes.ts"
 import type { DirectRead, DirectSink } from "../data/direct-read.ts"
@@ -36,6 +37,7 @@ export interface Prepared extends PreparedDescription {
   readonly userFunctions: readonly { readonly keyspace: string; readonly name: string }[]
   readonly warnings: readonly string[]
   readonly needs: Needs
+  readonly auditSubject: AuditSubject
   readonly clauses?: RequestClauses | undefined
 }
 

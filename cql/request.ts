@@ -1,6 +1,7 @@
 // The interface between the native protocol server (`cql/protocol`) and statement execution
 // (`coordinator/statements/execute.ts`): the requests that go in and the responses that come back.
 import type { ByteWriter } from "../data/bytes.ts"
+import type { AuditSubject } from "./audit-subject.ts"
 import type { Consistency, RequestError } from "./errors.ts"
 import type { KnownRole } from "./permissions/known-roles.ts"
 import type { PreparedDescription, ResultMetadata } from "./metadata.ts"
@@ -109,6 +110,8 @@ export interface Reply {
   warnings: string[] | null
   /** The text of the statement or batch being executed, once known. It is logged if execution fails unexpectedly. */
   statement: string | readonly string[] | null
+  /** Present while the audit log is enabled. */
+  readonly audit?: RequestAudit
   /** True when the client asked for tracing. */
   readonly traced: boolean
   /** The 16-byte tracing session id. Set it before responding to a traced request. */
@@ -194,4 +197,12 @@ export interface RequestHandler {
    */
   execute(id: string, resultMetadataId: string | null, options: QueryOptions, reply: Reply): void
   batch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions, reply: Reply): void
+}
+
+/** What the executor tells the audit log about a request (node/security/audited-handler.ts). */
+export interface RequestAudit {
+  /** `index` is the statement's position in a BATCH message. */
+  compiled(subject: AuditSubject, index?: number): void
+  /** Call it after the last check of permissions, and before the request changes anything. It may be repeated. */
+  authorized(): void
 }

@@ -3,6 +3,7 @@
 // name it has here, so these names are part of the admin API.
 import type { Command } from "commander"
 import { type Requester, type Parameters, UsageError } from "../../node/admin/admin-client.ts"
+import { AUDIT_LISTS, type AuditFilter } from "../../node/settings/audit-filter.ts"
 import { type ReportCommand, addReport } from "./report.ts"
 import { columns } from "./text.ts"
 
@@ -120,16 +121,18 @@ const SECURITY_AND_DIAGNOSIS: readonly ControlCommand[] = [
     options: [
       ["--included-categories <list>", "log only these categories"],
       ["--excluded-categories <list>", "do not log these categories"],
+      ...AUDIT_LISTS.map(({ flag, description }) => [`--${flag} <list>`, description] as const),
     ],
   },
   { name: "disableauditlog", description: "disable the audit log" },
   {
     name: "getauditlog",
     description: "print the audit log settings",
-    text: ({ categories }: { categories: string[] }) =>
+    text: ({ categories, ...lists }: AuditFilter) =>
       columns([
         ["enabled", String(categories.length > 0)],
         ["included_categories", categories.join(",")],
+        ...AUDIT_LISTS.map(({ key, setting }) => [setting, lists[key]?.join(",") ?? ""]),
       ]),
   },
   { name: "updatecidrgroup <group> <cidr...>", description: "create or replace a CIDR group, for ACCESS FROM CIDRS" },

@@ -188,7 +188,7 @@ test("a prepared EXPLAIN CREATE changes nothing, and lists the tables and warnin
   await expect(explain()).rejects.toThrow(/already existing/)
 })
 
-test("guardrails become rows, and the audit category is OTHER", async () => {
+test("guardrails become rows", async () => {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 1,
@@ -216,8 +216,6 @@ test("guardrails become rows, and the audit category is OTHER", async () => {
   expect(details(await ask("u", `EXPLAIN ${query}`), "rejected")).toEqual([error])
   expect(details(await ask("cassandra", `EXPLAIN ${query}`), "rejected")).toEqual([])
 
-  const categories: string[] = []
-  cluster.node(1).parts.executor.audit = (category) => void categories.push(category)
   const write = "INSERT INTO k.t (k, v) VALUES (1, 'too long')"
   const { warnings } = await ask("u", write)
   expect(warnings).toHaveLength(1)
@@ -226,7 +224,6 @@ test("guardrails become rows, and the audit category is OTHER", async () => {
   await ask("u", create.replace("k.v", "k.first"))
   const refusal = await ask("u", create).catch(({ message }: Error) => message)
   expect(details(await ask("u", `EXPLAIN ${create}`), "rejected")).toEqual([refusal])
-  expect(categories).toEqual(["DML", "OTHER", "DDL", "DDL", "OTHER"])
 })
 
 test.each(["APPLY BATCH;", 'SELECT * FROM "K".t;'])(

@@ -1,6 +1,7 @@
 // Describes the options of `belvedere node` in Markdown, each with the settings of cassandra.yaml that set it. Those are
 // found by their names, and by running every setting's converter on sample values.
 import { GUARDRAIL_SETTINGS } from "../../coordinator/guardrails/guardrail-settings.ts"
+import { AUDIT_LISTS } from "../../node/settings/audit-filter.ts"
 import type { Convert } from "../../node/settings/yaml-converters.ts"
 import { POLICY_SETTINGS, SECURITY_SETTINGS } from "../../node/settings/yaml-security.ts"
 import { SETTINGS } from "../../node/settings/yaml-settings.ts"
@@ -12,6 +13,7 @@ const SAMPLES: readonly unknown[] = [
   ..."true false 16 10s 64MiB PasswordAuthenticator CassandraAuthorizer CassandraNetworkAuthorizer".split(" "),
   { class_name: "CassandraCIDRAuthorizer", parameters: { cidr_checks_for_superusers: "true", seeds: "a" } },
   { enabled: "true" },
+  Object.fromEntries(AUDIT_LISTS.map(({ setting }) => [setting, "a"])),
 ]
 /** No sample reveals these, because they depend on the machine. */
 const INDIRECT: Readonly<Record<string, string>> = {

@@ -283,6 +283,6 @@ test("a session of control commands matches its golden file", async () => {
   await expect(session).toMatchFileSnapshot(golden)
   await (await cluster.client(1)).execute("DROP TABLE ks.pair")
   expect(readFileSync(`${dataDirectory}/audit.log`, "utf8")).toMatch(
-    /^user:anonymous\|.*category:DDL\|operation:DROP TABLE ks.pair\n$/,
+    /^user:anonymous\|.*type:DROP_TABLE\|category:DDL\|ks:ks\|scope:pair\|operation:DROP TABLE ks.pair\n$/,
   )
 })

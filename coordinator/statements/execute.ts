@@ -9,12 +9,11 @@
 // 4. Plain reads and writes avoid promises. Schema statements, TRUNCATE, conditional updates, writes that read first
 //    and traced requests may use them.
 import { InvalidRequestError } from "../../cql/errors.ts"
-import type { CasPlan, Prepared, RolePlan, SchemaPlan } from "../../cql/plan.ts"
+import type { CasPlan, Plan, Prepared, RolePlan, SchemaPlan } from "../../cql/plan.ts"
 import type { BatchEntry, BatchType, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
 import type { ConditionalEntry } from "../../cql/writes/cas-plan.ts"
 import type { TableId } from "../../data/schema.ts"
 import { Access } from "./access.ts"
-import { type Audit, categoryOf } from "./audit.ts"
 import { BatchWriter } from "./batch.ts"
 import { validateForWrite } from "../cluster/consistency.ts"
 import { RequestGuardrails } from "../guardrails/request-guardrails.ts"
@@ -64,6 +63,8 @@ const MAX_QUERIES_BYTES = 64 * 1024 * 1024
 const MAX_MARKERS = 0xffff
 /** Longer QUERY texts are not cached, since they consist mostly of literal data. */
 const MAX_CACHED_TEXT = 2_000
+/** The plans whose execution checks further permissions. */
+const AUTHORIZED_LATER: ReadonlySet<Plan["kind"]> = new Set(["read", "explain", "schema", "role"])
 
 export class StatementExecutor implements Executor {
   readonly #deps: ExecutorDeps
@@ -75,8 +76,6 @@ export class StatementExecutor implements Executor {
   readonly #viewReads: ViewReads
   /** Null if authentication is off. */
   readonly #access: Access | null
-  /** Null if audit logging is off. */
-  audit: Audit | null = null
   /** Null if no guardrails are configured. */
   readonly #guardrails: RequestGuardrails | null
   readonly #requestClock: RequestClock
@@ -230,6 +229,7 @@ export class StatementExecutor implements Executor {
     reply.statement = text
     this.#access?.roleOf(reply.client)
     const prepared = this.#compile(text, keyspace ?? reply.client.keyspace)
+    reply.audit?.compiled({ ...prepared.auditSubject, type: "PREPARE_STATEMENT", category: "PREPARE" })
     const markers = prepared.bindVariables.length
     if (markers > MAX_MARKERS)
       throw new InvalidRequestError(
@@ -245,6 +245,7 @@ export class StatementExecutor implements Executor {
     // detected.
     const statement = this.#prepared.find(id, reply.client, options.skipMetadata && resultMetadataId === null)
     reply.statement = statement.prepared.text
+    reply.audit?.compiled(statement.prepared.auditSubject)
     this.#preparedExecuted++
     const markers = statement.prepared.bindVariables.length
     if (options.values.names === null && options.values.count !== markers) {
@@ -290,6 +291,7 @@ export class StatementExecutor implements Executor {
     let timed = options
     for (const { clauses, values } of statements)
       if (clauses !== undefined) timed = withClauses(timed, clauses, values, this.#deps.clock)
+    reply.audit?.authorized()
     this.#batchExecution.runEntries(type, statements, timed, reply, session)
   }
 
@@ -306,6 +308,7 @@ export class StatementExecutor implements Executor {
       query === null ? this.#prepared.find(preparedId ?? "", reply.client, false) : this.#compiled(query, keyspace)
     if (query === null) texts.push(prepared.text)
     const { plan } = prepared
+    reply.audit?.compiled(prepared.auditSubject, texts.length - 1)
     this.#admit(prepared, options, reply)
     if (plan.kind !== "write" && plan.kind !== "cas")
       throw new InvalidRequestError(
@@ -337,7 +340,9 @@ export class StatementExecutor implements Executor {
     const { prepared } = statement
     const { plan, clauses } = prepared
     if (prepared.warnings.length > 0) reply.warnings = [...prepared.warnings]
+    reply.audit?.compiled(prepared.auditSubject)
     this.#admit(prepared, requested, reply)
+    if (reply.audit !== undefined && !AUTHORIZED_LATER.has(plan.kind)) reply.audit.authorized()
     const options =
       clauses === undefined ? requested : withClauses(requested, clauses, requested.values, this.#deps.clock)
     switch (plan.kind) {
@@ -395,21 +400,13 @@ export class StatementExecutor implements Executor {
     session?.finish()
   }
 
-  /**
-   * Writes the statement to the audit log, and checks permissions and guardrails. Throws if the client may not run it.
-   */
+  /** Checks permissions and guardrails. Throws if the client may not run the statement. */
   #admit(prepared: Prepared, options: QueryOptions, reply: Reply): void {
     const { client } = reply
     const { plan, needs } = prepared
     if (plan.kind !== "read" || plan.subscription === undefined) this.#deps.markActive()
     // Reset the budget of user-defined functions, so that this request is not charged for the previous one.
     if (prepared.userFunctions.length > 0) this.#deps.scripts?.begin()
-    if (this.audit !== null)
-      this.audit(
-        categoryOf(prepared.plan),
-        { role: client.role, remote: client.remote, keyspace: prepared.keyspace },
-        prepared.text,
-      )
     if (this.#access === null) return
     this.#access.check(client, needs)
     if (needs.masked !== null && plan.kind === "cas") this.#access.isMasked(client, plan.table, needs.masked)

@@ -62,6 +62,7 @@ export async function executeRoleStatement(
     if (context.warnings.length > 0) reply.warnings = context.warnings
     // A generated password that was not stored must not be reported.
     if (next === roles) return reply.void()
+    reply.audit?.authorized()
     try {
       const epoch = await metadata.propose({ kind: "roles", expected: rolesEpoch, patch: rolesPatch(roles, next) })
       if (!(await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS))) {

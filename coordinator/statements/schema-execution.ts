@@ -81,6 +81,7 @@ export async function executeSchema(
       reply.void()
       return
     }
+    reply.audit?.authorized()
     try {
       if (
         outcome.event.target === "KEYSPACE" &&

@@ -1,6 +1,6 @@
 // Admin operations (control.ts) for this node's audit log and for the cluster's CIDR groups.
 import { MetadataUnavailableError, StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
-import { type AuditCategory, chosenCategories } from "../../coordinator/statements/audit.ts"
+import { AUDIT_LISTS, type AuditFilter, chosenCategories, namesIn } from "../settings/audit-filter.ts"
 import { type CidrGroup, canonicalCidr, groupsOfAddress } from "../../data/cidr.ts"
 import { rolesPatch } from "../../data/roles.ts"
 import { parseInet } from "../../data/types/inet.ts"
@@ -11,18 +11,12 @@ import type { Controls } from "./control.ts"
 const APPLY_TIMEOUT_MS = 10_000
 
 export const SECURITY_CONTROLS: Controls = {
-  enableauditlog: (node, parameters) => {
-    try {
-      audit(
-        node,
-        chosenCategories(parameters.get("includedCategories") ?? "", parameters.get("excludedCategories") ?? ""),
-      )
-    } catch (error) {
-      throw new UsageError((error as Error).message)
-    }
-  },
-  disableauditlog: (node) => audit(node, []),
-  getauditlog: ({ ports }) => ({ categories: ports.audit?.categories ?? [] }),
+  enableauditlog: (node, parameters) => setAuditFilter(node, requestedFilter(node, parameters)),
+  disableauditlog: (node) => setAuditFilter(node, { ...node.ports.audit?.filter, categories: [] }),
+  getauditlog: ({ ports }) => ({
+    categories: ports.audit?.filter.categories ?? [],
+    ...Object.fromEntries(AUDIT_LISTS.map(({ key }) => [key, ports.audit?.filter[key] ?? []])),
+  }),
   listcidrgroups: (node, parameters) => ({
     groups: parameters.has("group") ? [existingGroup(node, parameters)] : groupsOf(node),
   }),
@@ -44,12 +38,23 @@ export const SECURITY_CONTROLS: Controls = {
   },
 }
 
-function audit({ ports: { audit: log }, executor }: NodeParts, categories: readonly AuditCategory[]): void {
-  if (log === undefined) return
+/** The lists of keyspaces and users that the request omits are those that the node started with. */
+function requestedFilter({ config }: NodeParts, parameters: URLSearchParams): AuditFilter {
+  const text = (name: string): string => parameters.get(name) ?? ""
+  const lists = AUDIT_LISTS.filter(({ key }) => parameters.has(key)).map(({ key }) => [key, namesIn(text(key))])
+  try {
+    const categories = chosenCategories(text("includedCategories"), text("excludedCategories"))
+    return { ...config.security?.audit, ...Object.fromEntries(lists), categories }
+  } catch (error) {
+    throw new UsageError((error as Error).message)
+  }
+}
+
+function setAuditFilter({ ports: { audit } }: NodeParts, filter: AuditFilter): void {
+  if (audit === undefined) return
   // Close the file so that it is reopened. An operator who has moved it away to rotate it then gets a new one.
-  log.close()
-  log.categories = categories
-  executor.audit = categories.length === 0 ? null : log.record
+  audit.close()
+  audit.filter = filter
 }
 
 function groupsOf({ metadata }: NodeParts): readonly CidrGroup[] {

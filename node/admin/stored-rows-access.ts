@@ -42,7 +42,19 @@ export async function logIn(
 
 /** Throws unless the client may read the table. Returns the columns whose values it may not see. */
 export function authorizeRead(node: NodeParts, client: ClientState, table: TableSchema): ColumnId[] {
-  node.ports.audit?.record("QUERY", client, `Read the stored rows of ${table.keyspace}.${table.name} for the console`)
+  const operation = `Read the stored rows of ${table.keyspace}.${table.name} for the console`
+  const entry = { client, type: "SELECT", category: "QUERY", targets: [table], operation } as const
+  try {
+    const masked = checkRead(node, client, table)
+    node.ports.audit?.record(entry)
+    return masked
+  } catch (error) {
+    node.ports.audit?.recordFailure([entry], error)
+    throw error
+  }
+}
+
+function checkRead(node: NodeParts, client: ClientState, table: TableSchema): ColumnId[] {
   if (node.logins === null) return []
   const { security = OPEN, dataCenter } = node.config
   const access =

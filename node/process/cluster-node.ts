@@ -169,7 +169,7 @@ function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): No
       workerCount: 1,
       background: { kinds: ["compact", "verify", "digest"], workerCount: backgroundThreads(config.storage) },
     }),
-    audit: new AuditLog(`${config.dataDirectory}/audit.log`, security.auditCategories, () => Date.now(), log),
+    audit: new AuditLog(`${config.dataDirectory}/audit.log`, security.audit, () => Date.now(), log),
     passwordJobs: new RealJobs({
       modules: { password: moduleUrl("../security/password-job.ts", import.meta.url) },
       workerCount: 1,

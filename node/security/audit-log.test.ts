@@ -2,14 +2,16 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { expect, test } from "vitest"
+import type { AuditCategory, AuditTarget } from "../../cql/audit-subject.ts"
 import { withoutPasswords } from "../../cql/language/redaction.ts"
-import { AuditLog } from "./audit-log.ts"
+import { type AuditEntry, AuditLog } from "./audit-log.ts"
 
 test("logs one unforgeable line for each request in the enabled categories, without passwords", () => {
   const directory = mkdtempSync(join(tmpdir(), "audit-"))
   const path = join(directory, "audit.log")
-  const log = new AuditLog(path, ["AUTH", "DCL"], () => 1000, { error: (line) => expect.fail(line) })
-  const audit = log.record
+  const log = new AuditLog(path, { categories: ["AUTH", "DCL"] }, () => 1000, { error: (line) => expect.fail(line) })
+  const audit = (category: AuditCategory, client: AuditEntry["client"] & AuditTarget, operation: string): void =>
+    log.record({ type: "T", category, client, targets: [client], operation })
   const client = { role: "app", remote: "[::1]:5000", keyspace: null }
   audit("AUTH", { ...client, role: "x\n|user:cassandra" }, "LOGIN FAILURE")
   audit("QUERY", client, "SELECT 1")
@@ -18,9 +20,9 @@ test("logs one unforgeable line for each request in the enabled categories, with
   audit("DCL", client, `/* password ' */ -- \n${" ".repeat(20_000)}DROP ROLE admin`)
   log.close()
   expect(readFileSync(path, "utf8")).toBe(
-    "user:x user:cassandra|source:/[::1]|port:5000|timestamp:1000|category:AUTH|operation:LOGIN FAILURE\n" +
-      "user:app|source:/[::1]|port:5000|timestamp:1000|category:DCL|ks:ks|operation:ALTER ROLE app WITH PASSWORD = ******* AND LOGIN = true\n" +
-      "user:app|source:/[::1]|port:5000|timestamp:1000|category:DCL|operation:DROP ROLE admin\n",
+    "user:x user:cassandra|source:/[::1]|port:5000|timestamp:1000|type:T|category:AUTH|operation:LOGIN FAILURE\n" +
+      "user:app|source:/[::1]|port:5000|timestamp:1000|type:T|category:DCL|ks:ks|operation:ALTER ROLE app WITH PASSWORD = ******* AND LOGIN = true\n" +
+      "user:app|source:/[::1]|port:5000|timestamp:1000|type:T|category:DCL|operation:DROP ROLE admin\n",
   )
   rmSync(directory, { recursive: true })
 })

@@ -17,7 +17,7 @@ import {
 import { addressOf } from "../../data/cidr.ts"
 import { findRole, rolesPatch, withRole } from "../../data/roles.ts"
 import { cidrRejection } from "../../coordinator/statements/access.ts"
-import type { Audit } from "../../coordinator/statements/audit.ts"
+import type { AuditLog } from "./audit-log.ts"
 import { mayCreatePagingKey, newPagingKey } from "../../coordinator/statements/paging-key.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Jobs } from "../../runtime/jobs.ts"
@@ -34,7 +34,7 @@ export interface LoginsDeps {
   readonly random: Random
   readonly log: Log
   readonly settings: SecuritySettings
-  readonly audit?: Audit
+  readonly audit?: AuditLog
 }
 
 const MAX_REMEMBERED = 1000
@@ -66,13 +66,13 @@ export class Logins implements Authenticator {
     remote: string,
     client?: Pick<ClientState, "loginEpoch">,
   ): Promise<string> {
-    const { metadata, log, audit } = this.#deps
+    const { metadata, log } = this.#deps
     const saltedHash = findRole(metadata.current().roles, name)?.saltedHash ?? null
     const isRight = await this.#isRight(name, password, saltedHash, addressOf(remote))
     // Look the role up again, because it may have been changed or dropped during the check.
     const role = findRole(metadata.current().roles, name)
     if (role === null || !isRight || role.saltedHash !== saltedHash) {
-      audit?.("AUTH", { role: name, remote, keyspace: null }, "LOGIN FAILURE")
+      this.#audit(name, remote, false)
       log.info(`Login of ${JSON.stringify(name.slice(0, MAX_LOGGED_NAME))} from ${remote} rejected`)
       throw badCredentialsError(`Provided username ${name} and/or password are incorrect`)
     }
@@ -80,16 +80,17 @@ export class Logins implements Authenticator {
     const cidrError =
       cidrMode === "OFF" ? null : cidrRejection(metadata.current().roles, name, remote, checksSuperuserCidrs)
     const isKeptOut = cidrError !== null && cidrMode === "ENFORCE"
-    audit?.(
-      "AUTH",
-      { role: name, remote, keyspace: null },
-      role.canLogin && !isKeptOut ? "LOGIN SUCCESSFUL" : "LOGIN FAILURE",
-    )
+    this.#audit(name, remote, role.canLogin && !isKeptOut)
     if (!role.canLogin) throw badCredentialsError(`${name} is not permitted to log in`)
     if (isKeptOut) throw cidrError
     if (cidrError !== null) log.warn(`Role ${JSON.stringify(name)} accessed from unauthorized IP ${addressOf(remote)}`)
     if (client !== undefined) client.loginEpoch = metadata.current().epoch
     return name
+  }
+
+  #audit(role: string, remote: string, isAccepted: boolean): void {
+    const [type, operation] = isAccepted ? ["LOGIN_SUCCESS", "LOGIN SUCCESSFUL"] : ["LOGIN_ERROR", "LOGIN FAILURE"]
+    this.#deps.audit?.record({ client: { role, remote }, type, category: "AUTH", targets: [], operation })
   }
 
   async #isRight(name: string, password: string, saltedHash: string | null, address: string): Promise<boolean> {

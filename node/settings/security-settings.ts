@@ -2,7 +2,8 @@
 // named after the settings of cassandra.yaml.
 import { type Command, InvalidArgumentError, Option } from "commander"
 import type { NetworkRules } from "../../coordinator/statements/access.ts"
-import { AUDIT_CATEGORIES, type AuditCategory } from "../../coordinator/statements/audit.ts"
+import { AUDIT_CATEGORIES, type AuditCategory } from "../../cql/audit-subject.ts"
+import { AUDIT_LISTS, type AuditFilter, namesIn } from "./audit-filter.ts"
 import { DEFAULT_LIVE_QUERY_LIMITS } from "../../coordinator/subscriptions/live-queries.ts"
 import { type EncryptionSettings, encryptionSettings, readSecret } from "./encryption-settings.ts"
 import { parsePasswordPolicy, parseRoleNamePolicy } from "./credential-policies.ts"
@@ -42,8 +43,7 @@ export interface SecuritySettings extends NetworkRules, CredentialPolicies {
   readonly maxFrameBytes: number
   /** A connection is closed after this long without a request. Infinity means never. */
   readonly idleTimeoutMs: number
-  /** The categories that the audit log records. If empty, the audit log is disabled. */
-  readonly auditCategories: readonly AuditCategory[]
+  readonly audit: AuditFilter
 }
 
 /** The name of a new cluster's initial superuser role. */
@@ -63,7 +63,7 @@ export const OPEN: SecuritySettings = {
   maxConnections: Infinity,
   maxConnectionsPerAddress: Infinity,
   maxSubscriptionsPerClient: DEFAULT_LIVE_QUERY_LIMITS.maxPerClient,
-  auditCategories: [],
+  audit: { categories: [] },
   maxRequestsPerSecond: Infinity,
   maxBytesInFlight: 128 * MEBIBYTE,
   maxFrameBytes: 16 * MEBIBYTE,
@@ -87,6 +87,10 @@ export interface SecurityOptions {
   readonly clusterSecretFile?: string
   readonly adminTokenFile?: string
   readonly auditLog?: readonly AuditCategory[]
+  readonly auditIncludedKeyspaces?: readonly string[]
+  readonly auditExcludedKeyspaces?: readonly string[]
+  readonly auditIncludedUsers?: readonly string[]
+  readonly auditExcludedUsers?: readonly string[]
   readonly nativeTransportMaxConcurrentConnections?: number
   readonly nativeTransportMaxConcurrentConnectionsPerIp?: number
   readonly maxSubscriptionsPerClient?: number
@@ -169,6 +173,7 @@ function addAccessOptions(command: Command): void {
       `enable the audit log for these categories: all, or some of ${AUDIT_CATEGORIES.join(",")}`,
       categories,
     )
+  for (const { flag, description } of AUDIT_LISTS) command.option(`--audit-${flag} <list>`, description, namesIn)
 }
 
 function addClientLimitOptions(command: Command): void {
@@ -241,7 +246,13 @@ export function securitySettings(
     clientEncryption: encryptionSettings("client", options.clientEncryptionOptions),
     serverEncryption: encryptionSettings("server", options.serverEncryptionOptions),
     clusterSecret: options.clusterSecretFile === undefined ? null : readSecret(options.clusterSecretFile),
-    auditCategories: options.auditLog ?? [],
+    audit: {
+      categories: options.auditLog ?? [],
+      includedKeyspaces: options.auditIncludedKeyspaces,
+      excludedKeyspaces: options.auditExcludedKeyspaces,
+      includedUsers: options.auditIncludedUsers,
+      excludedUsers: options.auditExcludedUsers,
+    },
     maxRequestsPerSecond: options.nativeTransportMaxRequestsPerSecond ?? Infinity,
     idleTimeoutMs: options.nativeTransportIdleTimeout ?? Infinity,
     maxBytesInFlight: bytesOf(options.nativeTransportMaxRequestDataInFlight) ?? OPEN.maxBytesInFlight,

@@ -1,7 +1,7 @@
 // The security settings of cassandra.yaml. None is ignored silently. If the node would be less protected than the file
 // says, a new node refuses to start (yaml-faults.ts). If it only works differently, or is stricter, the setting gets a
 // warning of its own.
-import { chosenCategories } from "../../coordinator/statements/audit.ts"
+import { AUDIT_LISTS, chosenCategories } from "./audit-filter.ts"
 import { encryptionSettings, encryptionWarnings, isEncrypted } from "./encryption-settings.ts"
 import { type Context, type Convert, count, duration, ifPositive, mebibytes } from "./yaml-converters.ts"
 import { booleanOf, classOf, isOn, listOf, sectionOf, textOf } from "./yaml-values.ts"
@@ -145,11 +145,17 @@ function auditLog(value: unknown, context: Context): string[] {
   const { enabled, included_categories: included = "", excluded_categories: excluded = "", ...others } = options
   if (enabled === undefined && Object.keys(options).length > 0)
     warn(`${setting} does not set enabled, so there is no audit log`)
-  if (!isOn(options, "enabled", setting)) return []
-  const unread = Object.keys(others).filter((key) => others[key] !== "")
-  if (unread.length > 0)
-    warn(`${setting}: ignoring ${unread.join(", ")}; all roles and keyspaces are logged to audit.log`)
-  return auditArgs(listOf(included, setting), listOf(excluded, setting), context)
+  // The lists also apply to a log that nodetool enables later.
+  const lists = AUDIT_LISTS.flatMap(({ setting: name, flag }) => {
+    const names = listOf(options[name], `${setting}.${name}`, ",").join()
+    return names === "" ? [] : [`--audit-${flag}`, names]
+  })
+  if (!isOn(options, "enabled", setting)) return lists
+  const unread = Object.keys(others).filter(
+    (key) => others[key] !== "" && !AUDIT_LISTS.some((list) => list.setting === key),
+  )
+  if (unread.length > 0) warn(`${setting}: ignoring ${unread.join(", ")}; the log is written to audit.log`)
+  return [...auditArgs(listOf(included, setting), listOf(excluded, setting), context), ...lists]
 }
 
 function scyllaAuditLog(value: unknown, context: Context): string[] {
@@ -165,10 +171,8 @@ function scyllaAuditLog(value: unknown, context: Context): string[] {
 }
 
 function auditArgs(included: readonly string[], excluded: readonly string[], context: Context): string[] {
-  const { setting, warn, block } = context
+  const { setting, block } = context
   const categories = chosenCategories(included.join(), excluded.join())
-  const unlogged = included.filter((name) => chosenCategories(name, "").length === 0)
-  if (unlogged.length > 0) warn(`${setting}: nothing is logged for ${unlogged.join(", ")}`)
   if (categories.length > 0) return ["--audit-log", categories.join(",")]
   block(`${setting}: the categories leave nothing to log`)
   return []

@@ -44,9 +44,9 @@ export function integerOf(value: unknown, setting: string): number {
 }
 
 /** Returns the words of a list, of a set such as `{ONE, ANY}`, or of a text with commas. */
-export function listOf(value: unknown, setting: string): string[] {
+export function listOf(value: unknown, setting: string, separator: string | RegExp = /[\s,]+/): string[] {
   const items: unknown[] = Array.isArray(value) ? value : isSection(value) ? Object.keys(value) : [value]
-  return items.flatMap((item) => textOf(item ?? "", setting).split(/[\s,]+/)).filter((word) => word !== "")
+  return items.flatMap((item) => textOf(item ?? "", setting).split(separator)).filter((word) => word !== "")
 }
 
 /**

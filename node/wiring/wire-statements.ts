@@ -14,6 +14,7 @@ import { SchemaBarrier } from "../../coordinator/statements/schema-barrier.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { loadJavaParser } from "../../runtime/real/java-parser.ts"
 import { loadQuickJs } from "../../runtime/real/quickjs-module.ts"
+import { AuditedHandler } from "../security/audited-handler.ts"
 import { Logins } from "../security/logins.ts"
 import { rateLimited } from "../security/rate-limit.ts"
 import type { NodeStore } from "../ports.ts"
@@ -53,7 +54,7 @@ export function wireLogins(base: Base, { metadata }: ClusterParts): Logins | nul
         random: random.child("logins"),
         log: base.log,
         settings: security,
-        ...(ports.audit === undefined ? {} : { audit: ports.audit.record }),
+        ...(ports.audit === undefined ? {} : { audit: ports.audit }),
       })
     : null
 }
@@ -94,7 +95,6 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
           },
         }),
   })
-  if (security.auditCategories.length > 0) executor.audit = ports.audit?.record ?? null
   executor.activity.resize(config.activityLogSize ?? 0)
   if (config.slowQueryMs !== undefined) executor.latencies.slow.thresholdMs = config.slowQueryMs
   return executor
@@ -107,10 +107,11 @@ export function wireProtocol(
 ): { readonly handler: RequestHandler; readonly protocol: ProtocolServer } {
   const { executor, store, functions, logins } = parts
   const { config, bugs } = base
-  const { clock } = base.ports
+  const { clock, audit } = base.ports
   const { security = OPEN } = config
+  const barrier = new SchemaBarrier(executor, metadata, heartbeats.quiescence.markActive)
   const realHandler = rateLimited(
-    new SchemaBarrier(executor, metadata, heartbeats.quiescence.markActive),
+    audit === undefined ? barrier : new AuditedHandler(barrier, audit),
     security.maxRequestsPerSecond,
     clock,
   )
