@@ -176,3 +176,27 @@ test("a replica that is slower than the speculative retry soon stops being queri
   for (let count = 0; count < 30; count++) await run(cluster, 1, `SELECT v FROM ks.t WHERE k = ${count}`)
   expect(slow.mock.calls.length).toBeLessThan(5)
 })
+
+test("reads bypass a silent replica that is not marked as down, even after a time of slow responses", async () => {
+  const cluster = await startSmall(3)
+  const read = (k: number) => run(cluster, 1, `SELECT v FROM ks.t WHERE k = ${k}`)
+  const delaysMs = new Map([
+    [2, 300],
+    [3, 200],
+  ])
+  for (const number of delaysMs.keys()) {
+    const { store, process } = cluster.node(number)
+    const readNow = store.read.bind(store)
+    vi.spyOn(store, "read").mockImplementation(async (command, visitor) => {
+      await process.clock.sleep(delaysMs.get(number)!)
+      await readNow(command, visitor)
+    })
+  }
+  for (let k = 0; k < 40; k++) await read(k)
+  delaysMs.set(2, 0).set(3, 60_000)
+  const { clock } = cluster.simulation
+  const startedMs = clock.monotonicMs()
+  for (let k = 0; k < 600; k++) await read(k)
+  // In simulated time. The reads of a transaction share one such timeout.
+  expect(clock.monotonicMs() - startedMs).toBeLessThan(5000)
+})

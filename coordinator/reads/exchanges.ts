@@ -127,6 +127,8 @@ export class Exchanges {
     if (exchange.spares.length === 0 || exchange.command.isBulk === true) return
     let averageMs = 0
     for (const node of contacts) averageMs = Math.max(averageMs, this.#latency.averageMs(node))
+    // Each wait for a silent replica raises its average, so that alone would make every wait longer than the last.
+    averageMs = Math.min(averageMs, this.#latency.averageMs(exchange.spares[0] as NodeId))
     const delayMs = speculativeDelayMs(exchange.command.table.options.speculativeRetry, averageMs)
     if (delayMs < this.#deps.timeouts.readMs)
       this.#speculations.add(new Speculation(exchange, this.#askSpare), roundedDelayMs(delayMs))
@@ -135,7 +137,7 @@ export class Exchanges {
   /** Contacts one more replica. This runs from timers and message handlers, so it restores the exchange's trace. */
   #contact(exchange: ReadExchange, node: NodeId | undefined, digest: boolean): void {
     if (node === undefined) return
-    exchange.waiting.push(node)
+    exchange.waitForSpare(node, this.#deps.clock.monotonicMs())
     const { tracing } = this.#deps.router
     if (exchange.trace === tracing.trace) this.#contactNow(exchange, node, digest)
     else tracing.run(exchange.trace, () => this.#contactNow(exchange, node, digest))
@@ -215,7 +217,7 @@ export class Exchanges {
     const exchange = this.#requests.get(message.requestId)
     if (!(exchange instanceof ReadExchange)) return
     if (exchange.command.isBulk !== true)
-      this.#latency.measured(message.from, this.#deps.clock.monotonicMs() - exchange.startedMs)
+      this.#latency.measured(message.from, this.#deps.clock.monotonicMs() - exchange.contactedMs(message.from))
     exchange.trace?.event(`READ_RSP message received from /${this.#view.addressOf(message.from)}`)
     if ((message.flags & OLD_INCOMPLETE_FLAG) !== 0) this.#recordFailure(exchange, message.from, FAILURE.incomplete)
     else if (exchange.hold(message.bytes.length - message.at))
@@ -266,8 +268,9 @@ export class Exchanges {
    * Records a pessimistic latency for the replicas that did not respond in time, since late responses are ignored.
    * Otherwise a replica that always loses to a spare would never be measured and would keep being contacted first.
    */
-  #measureLate({ waiting, startedMs }: ReadExchange): void {
-    const atLeastMs = this.#deps.clock.monotonicMs() - startedMs
-    for (const node of waiting) this.#latency.measured(node, Math.max(2 * atLeastMs, this.#latency.averageMs(node)))
+  #measureLate(exchange: ReadExchange): void {
+    const nowMs = this.#deps.clock.monotonicMs()
+    for (const node of exchange.waiting)
+      this.#latency.measured(node, Math.max(2 * (nowMs - exchange.contactedMs(node)), this.#latency.averageMs(node)))
   }
 }

@@ -44,6 +44,7 @@ export class ReadExchange implements InFlight {
   /** The newer metadata epoch reported by a replica, or 0. A failed read is retried once this node has that epoch. */
   staleEpoch = 0
   startedMs = 0
+  #sparesContactedMs: Map<NodeId, number> | null = null
   readonly #admission: ReadAdmission
   /**
    * The bytes charged to admission control (read-admission.ts). This starts as an estimate, and grows once the
@@ -75,6 +76,16 @@ export class ReadExchange implements InFlight {
     this.spares = spares
     this.listener = listener
     this.trace = trace
+  }
+
+  waitForSpare(node: NodeId, nowMs: number): void {
+    this.waiting.push(node)
+    this.#sparesContactedMs ??= new Map()
+    this.#sparesContactedMs.set(node, nowMs)
+  }
+
+  contactedMs(node: NodeId): number {
+    return this.#sparesContactedMs?.get(node) ?? this.startedMs
   }
 
   get isDone(): boolean {
