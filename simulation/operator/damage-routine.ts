@@ -28,8 +28,6 @@ interface Damage {
 }
 
 export class DamageRoutine {
-  /** Whether the operator has unlocked transactions that were in doubt. */
-  hasAcceptedDoubt = false
   readonly #world: World
   readonly #random: Random
   readonly #damaged = new Map<Machine, Damage>()
@@ -93,7 +91,6 @@ export class DamageRoutine {
     for (const machine of fleet.serving) {
       const marks = fleet.partsOf(machine).damage?.own() ?? []
       if (!marks.some(({ cause }) => cause === "doubt") || !model.hasLostQuorum) continue
-      this.hasAcceptedDoubt = true
       this.#world.note(`  refill ${machine.name} --accept-loss, for transactions in doubt`)
       void fleet.control(machine, "refill", { "accept-loss": "true" })
     }

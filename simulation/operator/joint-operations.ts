@@ -5,10 +5,13 @@ import type { Machine } from "./fleet.ts"
 import type { Operator } from "./operator.ts"
 import type { OperationKind } from "./plan.ts"
 import { destroy, startNew, startReplacement, underReplicatedDataCenter } from "./ring-operations.ts"
+import { beginRepair } from "../../node/admin/repair-operations.ts"
+import { operationParts } from "../../node/admin/operation-parts.ts"
 
 const MAX_MACHINES = 7
 /** The nodes that a data centre keeps when several leave it. */
 const STAYING = 3
+const REPAIR_MS = 120_000
 
 /** Each resolves with false if it is not currently possible. */
 export const JOINT_OPERATIONS: Partial<Record<OperationKind, (operator: Operator) => Promise<boolean>>> = {
@@ -41,11 +44,25 @@ async function decommissionNodes(operator: Operator): Promise<boolean> {
 async function loseNodes(operator: Operator, react: (operator: Operator, dead: Machine) => void): Promise<boolean> {
   const dead = await chooseSurplus(operator, 2)
   if (dead.length === 0) return false
+  if (operator.world.plan.repairsBeforeJointLoss === true) await repairAll(operator)
   for (const machine of dead) destroy(operator, machine)
   await operator.traffic.burst(100)
   for (const machine of dead) react(operator, machine)
   await operator.superviseMove()
   return true
+}
+
+async function repairAll(operator: Operator): Promise<void> {
+  const { world, supervisor } = operator
+  await operator.checkSettled()
+  world.note("repair all nodes")
+  for (const machine of world.fleet.serving) {
+    const parts = world.fleet.partsOf(machine)
+    const { command } = beginRepair(operationParts(parts), new URLSearchParams({ keyspace: "ks" }))
+    const state = (): string | undefined => parts.repairCommands.progress(Number(command))?.state
+    await supervisor.until(() => state() !== "running", REPAIR_MS)
+    if (state() !== "completed") world.fail(`the repair of ${machine.name} is ${state()} in a settled cluster`)
+  }
 }
 
 function remove({ world }: Operator, dead: Machine): void {

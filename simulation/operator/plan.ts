@@ -75,6 +75,8 @@ export interface Plan {
   readonly isBestEffort: boolean
   /** Whether the run begins by restoring a backup, with interruptions. */
   readonly restoresBackup: boolean
+  /** Whether two disks are lost together only once every replica has every write, so that none is lost. */
+  readonly repairsBeforeJointLoss?: boolean
   /** Node settings for a run with an extension (extension.ts). They are never drawn. */
   readonly hasViewExtensions?: boolean
   readonly storeOptions?: Partial<StoreOptions>

@@ -19,6 +19,7 @@ export function planWithTransactions(plan: Plan): Plan {
     factor: Math.min(3, plan.nodes),
     overlaps: false,
     risksLoss: false,
+    repairsBeforeJointLoss: true,
     hasViewExtensions: true,
   }
 }
@@ -51,8 +52,6 @@ export function transactionsExtension(operator: Operator): Extension {
           (error: unknown) => error,
         )
         if (failure === null) return
-        // Unlocking a transaction that is in doubt may leave it half applied.
-        if (operator.supervisor.damage.hasAcceptedDoubt && String(failure).includes("not strictly serializable")) return
         await world.sleep(2000)
       }
       world.fail(String(failure))
