@@ -56,9 +56,9 @@ export interface ChangeSink {
   readonly isOn: boolean
   /**
    * Records the mutation's updates of CDC tables. If it returns a promise, the acknowledgement waits for it. Throws or
-   * rejects with DiskError.
+   * rejects with DiskError. `isOfTransaction` marks the intents and committed rows that a transaction sends.
    */
-  record(mutation: Buffer): MaybePromise<void>
+  record(mutation: Buffer, isOfTransaction: boolean): MaybePromise<void>
 }
 
 /** Delays a base replica's acknowledgement until the synchronous views have the write. */

@@ -7,10 +7,12 @@
 import type { Consistency } from "../../cql/errors.ts"
 import { asBuffer } from "../../data/bytes.ts"
 import { decodeClustering, encodeClustering } from "../../data/row-format.ts"
-import type { TableId } from "../../data/schema.ts"
+import type { Schema, TableId } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Quorums } from "./quorums.ts"
 import { partitionCommand, stateMutation, type StateRow, StateRows } from "./state-rows.ts"
+import { firstTable } from "../../data/mutation-updates.ts"
+import { decodeMutations } from "../../data/decode-mutation.ts"
 
 /** `write` is for tables. `append` is for views, whose writers change different entries. The values are stored. */
 export const MODE = { read: 0, write: 1, append: 2 } as const
@@ -98,6 +100,15 @@ export function decodeIntent({ key, clustering, timestamp, value }: StateRow): I
     arrivedMicros: value.readDoubleBE(),
     aborts: value.readUInt8(8),
   }
+}
+
+/** Returns the table that an announced intent is going to write. Returns null for any other mutation. */
+export function tableToBeWritten(mutation: Buffer, schema: Schema): TableId | null {
+  if (schema.tableById(firstTable(mutation))?.name !== "$intents") return null
+  const row = decodeMutations(mutation)[0]?.rows[0]
+  if (row === undefined) return null
+  const [table, mode] = decodeClustering(row.clustering) as [Buffer, Buffer]
+  return mode[0] === MODE.read ? null : asBuffer(table).readUInt32BE()
 }
 
 function intentMutation(quorums: Quorums, { table, key, mode }: Lock, id: AttemptId, value: Buffer | null): Buffer {

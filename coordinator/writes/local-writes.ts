@@ -75,10 +75,16 @@ export class LocalWrites {
    * TRUNCATE or DROP, which this node's metadata then shows, invalidated some or all of it. Errors and `timeoutMs` are
    * as for LocalStore.apply; it may also reject with MetadataUnavailableError.
    */
-  apply(mutation: Buffer, createdEpoch: Epoch, source: ApplySource, timeoutMs = 0): MaybePromise<boolean> {
+  apply(
+    mutation: Buffer,
+    createdEpoch: Epoch,
+    source: ApplySource,
+    timeoutMs = 0,
+    isSynced = false,
+  ): MaybePromise<boolean> {
     const { truncationBarrier, metadata, store, derive, changes, purging } = this.#deps
     if (truncationBarrier.epoch !== 0 && tablesOf(mutation).some((table) => truncationBarrier.has(table)))
-      return this.#applyLater(Buffer.from(mutation), createdEpoch, source, timeoutMs)
+      return this.#applyLater(Buffer.from(mutation), createdEpoch, source, timeoutMs, isSynced)
     const snapshot = metadata.current()
     // A mutation that is as new as this node's metadata cannot have been invalidated.
     const stillValid =
@@ -90,7 +96,9 @@ export class LocalWrites {
     if (source !== "read_repair") purging?.arriving(stillValid)
     // Streamed and imported rows are not changes, so CDC does not record them.
     const captured =
-      changes?.isOn === true && source !== "stream" && source !== "import" ? changes.record(stillValid) : undefined
+      changes?.isOn === true && source !== "stream" && source !== "import"
+        ? changes.record(stillValid, isSynced)
+        : undefined
     const applied: MaybePromise<LogPosition> =
       this.#marked.size === 0
         ? store.apply(stillValid, source, derive, timeoutMs)
@@ -129,7 +137,7 @@ export class LocalWrites {
     timeoutMs: number,
   ): MaybePromise<boolean> {
     const { viewWaits, timeouts } = this.#deps
-    if (level === SYNCED) return this.#synced(this.apply(mutation, createdEpoch, source, timeoutMs))
+    if (level === SYNCED) return this.#synced(this.apply(mutation, createdEpoch, source, timeoutMs, true))
     if (source === "batch" && this.#batches !== null) {
       // A row from a coordinator has a timeout; an imported one has none.
       const arrivalMicros = timeoutMs > 0 ? this.#deps.clock.nowMicros() : null
@@ -159,9 +167,15 @@ export class LocalWrites {
     throw new Refusal(FAILURE.staleEpoch)
   }
 
-  async #applyLater(mutation: Buffer, createdEpoch: Epoch, source: ApplySource, timeoutMs: number): Promise<boolean> {
+  async #applyLater(
+    mutation: Buffer,
+    createdEpoch: Epoch,
+    source: ApplySource,
+    timeoutMs: number,
+    isSynced: boolean,
+  ): Promise<boolean> {
     await this.#untilEmptied()
-    return this.apply(mutation, createdEpoch, source, timeoutMs)
+    return this.apply(mutation, createdEpoch, source, timeoutMs, isSynced)
   }
 
   /** Waits until this node has finished the TRUNCATE in progress and applied its epoch. */

@@ -7,6 +7,8 @@
 //    one.
 // 3. Consumers delete the segments that they have read. When cdc_total_space is used up, the log either rejects writes
 //    or deletes its oldest segment, depending on cdc_block_writes.
+// 4. A full log also rejects a transaction's intent to write, so that the transaction does not commit. The rows of one
+//    that already holds its locks may use a reserve beyond cdc_total_space.
 //
 // Limitation: a record stays in the log even if the store then rejects the write.
 import type { ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
@@ -20,8 +22,10 @@ import { Buffer, type MaybePromise } from "../../runtime/pure.ts"
 import type { Log } from "../support/log.ts"
 import type { StorageSettings } from "../settings/storage-settings.ts"
 import { CHANGES_FOLDER, RECORD, encodeRecord, segmentPath, segmentsAmong } from "./change-segment.ts"
+import { tableToBeWritten } from "../../coordinator/transactions/intents.ts"
 
 const MAX_SEGMENT_BYTES = 16 * 1024 * 1024
+const RESERVED_SEGMENTS = 4
 const PERIODIC_SYNC_MS = 100
 /** How often a full log checks whether a consumer has freed space. */
 const SPACE_CHECK_MS = 250
@@ -39,6 +43,8 @@ interface OpenSegment {
   readonly file: AppendFile
   /** The table descriptors that have been written to this segment. */
   readonly described: Set<TableDescriptor>
+  /** Whether the segment was found to fit in cdc_total_space, and not only in the reserve. */
+  isWithinQuota: boolean
   /** Whether the directories have been synced since the file was created. */
   isNameDurable: boolean
   /** The most recently requested sync. Records appended before it begins are covered by it. */
@@ -54,7 +60,8 @@ export class ChangeLog implements ChangeSink {
   #tables = new Map<TableId, TableDescriptor>()
   #open: OpenSegment | null = null
   #lastNumber = 0
-  #fullUntilMs = -Infinity
+  /** The size at which the log was last found full, and for how long that is assumed to hold. */
+  #full = { bytes: 0, untilMs: -Infinity }
   #isFailing = false
 
   constructor(deps: ChangeLogDeps) {
@@ -65,12 +72,17 @@ export class ChangeLog implements ChangeSink {
     deps.metadata.subscribe((snapshot) => this.#updateCdcTables(snapshot))
   }
 
-  record(mutation: Buffer): MaybePromise<void> {
-    const captured = keepUpdates(mutation.subarray(0, mutation.readUInt32BE(0)), (table) => this.#tables.has(table))
-    if (captured === null) return
+  record(bytes: Buffer, isOfTransaction: boolean): MaybePromise<void> {
+    const mutation = bytes.subarray(0, bytes.readUInt32BE(0))
+    const captured = keepUpdates(mutation, (table) => this.#tables.has(table))
+    const intended = isOfTransaction ? tableToBeWritten(mutation, this.#deps.metadata.current().schema) : null
+    if (captured === null && (intended === null || !this.#tables.has(intended))) return
     try {
-      const synced = this.#synced(this.#append(captured))
-      this.#isFailing = false
+      const segment = this.#segmentWithRoom(isOfTransaction && captured !== null)
+      if (captured === null) return
+      this.#append(segment, captured)
+      const synced = this.#synced(segment)
+      if (segment.isWithinQuota) this.#isFailing = false
       if (this.#deps.settings.commitlogSync !== "periodic") return synced
     } catch (error) {
       this.#failed(error)
@@ -91,9 +103,7 @@ export class ChangeLog implements ChangeSink {
     this.isOn = this.#deps.settings.cdcEnabled && this.#tables.size > 0
   }
 
-  #append(mutation: Buffer): OpenSegment {
-    if (this.#open !== null && this.#open.file.size >= this.#segmentBytes) void this.close()
-    const segment = (this.#open ??= this.#nextSegment())
+  #append(segment: OpenSegment, mutation: Buffer): void {
     for (const id of tablesOf(mutation)) {
       const table = this.#tables.get(id) as TableDescriptor
       if (!segment.described.has(table))
@@ -101,37 +111,58 @@ export class ChangeLog implements ChangeSink {
       segment.described.add(table)
     }
     segment.file.write(encodeRecord(RECORD.mutation, mutation))
-    return segment
+  }
+
+  #segmentWithRoom(mayUseReserve: boolean): OpenSegment {
+    const { cdcBlockWrites, cdcTotalSpaceBytes } = this.#deps.settings
+    if (this.#open !== null && this.#open.file.size >= this.#segmentBytes) void this.close()
+    if (this.#open !== null && (this.#open.isWithinQuota || mayUseReserve)) return this.#open
+    const reserveBytes = mayUseReserve && cdcBlockWrites ? RESERVED_SEGMENTS * this.#segmentBytes : 0
+    // The open segment needs room only for its remainder.
+    this.#shrinkTo(cdcTotalSpaceBytes + reserveBytes - this.#segmentBytes + (this.#open?.file.size ?? 0))
+    this.#open ??= this.#nextSegment()
+    this.#open.isWithinQuota = reserveBytes === 0
+    return this.#open
+  }
+
+  /** Throws LogFullError if the segments have more than `maxBytes` and must not be deleted. */
+  #shrinkTo(maxBytes: number): void {
+    const { disk, clock, settings } = this.#deps
+    if (clock.monotonicMs() < this.#full.untilMs && this.#full.bytes > maxBytes) throw new LogFullError(this.#folder)
+    disk.makeDirectory(this.#folder)
+    const paths = segmentsAmong(disk.list(this.#folder)).map((number) => segmentPath(this.#folder, number))
+    const sizes = paths.map((path) => sizeOf(disk, path))
+    let bytes = sizes.reduce((sum, size) => sum + size, 0)
+    // The newest segment is never deleted and never blocks writes, because consumers are not allowed to remove it.
+    for (const [index, path] of paths.slice(0, -1).entries()) {
+      if (bytes <= maxBytes) break
+      if (settings.cdcBlockWrites) {
+        this.#full = { bytes, untilMs: clock.monotonicMs() + SPACE_CHECK_MS }
+        throw new LogFullError(this.#folder)
+      }
+      disk.remove(path)
+      bytes -= sizes[index] as number
+    }
   }
 
   #nextSegment(): OpenSegment {
-    const { disk, clock, settings } = this.#deps
-    const full = (): Error =>
-      new DiskError("EDQUOT", this.#folder, "cdc_total_space is used up; free up space by consuming")
-    if (clock.monotonicMs() < this.#fullUntilMs) throw full()
-    disk.makeDirectory(this.#folder)
-    const numbers = segmentsAmong(disk.list(this.#folder))
-    const sizes = numbers.map((number) => sizeOf(disk, segmentPath(this.#folder, number)))
-    let bytes = sizes.reduce((sum, size) => sum + size, 0)
-    // The newest segment is never deleted and never blocks writes, because consumers are not allowed to remove it.
-    for (const [index, number] of numbers.slice(0, -1).entries()) {
-      if (bytes + this.#segmentBytes <= settings.cdcTotalSpaceBytes) break
-      if (settings.cdcBlockWrites) {
-        this.#fullUntilMs = clock.monotonicMs() + SPACE_CHECK_MS
-        throw full()
-      }
-      disk.remove(segmentPath(this.#folder, number))
-      bytes -= sizes[index] as number
-    }
+    const { disk, clock } = this.#deps
     // Reuse the newest segment if it is still empty; otherwise a disk that rejects every write would get one empty file
     // per attempt. New numbers come from the clock, so that they keep rising after the folder has been emptied.
-    const newest = numbers.at(-1) ?? 0
+    const newest = segmentsAmong(disk.list(this.#folder)).at(-1) ?? 0
     this.#lastNumber =
-      sizes.at(-1) === 0 && newest === this.#lastNumber
+      newest > 0 && newest === this.#lastNumber && sizeOf(disk, segmentPath(this.#folder, newest)) === 0
         ? newest
         : Math.max(newest + 1, Math.floor(clock.nowMicros() / 1000))
     const file = disk.appendFile(segmentPath(this.#folder, this.#lastNumber))
-    return { file, described: new Set(), isNameDurable: false, sync: Promise.resolve(), isSyncDue: false }
+    return {
+      file,
+      described: new Set(),
+      isWithinQuota: false,
+      isNameDurable: false,
+      sync: Promise.resolve(),
+      isSyncDue: false,
+    }
   }
 
   #synced(segment: OpenSegment): Promise<void> {
@@ -152,9 +183,15 @@ export class ChangeLog implements ChangeSink {
   #failed(error: unknown): void {
     if (!(error instanceof DiskError)) throw error
     // The file may end in a partial record, so nothing more can be appended to it.
-    void this.close()
+    if (!(error instanceof LogFullError)) void this.close()
     if (!this.#isFailing) this.#deps.log.warn(`Rejecting mutations to tables with cdc: ${error.message}`)
     this.#isFailing = true
+  }
+}
+
+class LogFullError extends DiskError {
+  constructor(folder: string) {
+    super("EDQUOT", folder, "cdc_total_space is used up; free up space by consuming")
   }
 }
 
