@@ -24,6 +24,7 @@ import { LatencyHistogram } from "./latencies.ts"
 import type { Load, LoadResult } from "./load.ts"
 import { type CpuTime, cpuTime } from "./process-cpu.ts"
 import { RequestTemplate } from "./request-template.ts"
+import { ERROR_CODE } from "../cql/errors.ts"
 
 const READ_BYTES = 256 * 1024
 const MAX_ERRORS_PRINTED = 3
@@ -51,6 +52,7 @@ const limit = load.count ?? Number.POSITIVE_INFINITY
 let issued = 0
 let answered = 0
 let errors = 0
+let refused = 0
 let nowMs = performance.now()
 let timestampMicros = Date.now() * 1000
 /** Sends the overdue requests that were waiting for a free stream id. Set only in an open loop. */
@@ -67,7 +69,9 @@ class FastConnection {
   readonly #header = Buffer.alloc(FRAME_HEADER_SIZE)
   #headerLength = 0
   #bodyLeft = 0
-  #isErrorBody = false
+  /** The bytes of an error's code that are still to come, and the code so far. */
+  #codeLeft = 0
+  #code = 0
 
   constructor(address: string, onReady: () => void) {
     this.#out = Buffer.allocUnsafeSlow(Math.max(...templates.map(({ size }) => size)) * load.outstanding)
@@ -127,8 +131,7 @@ class FastConnection {
     while (at < bytes.length) {
       if (this.#bodyLeft > 0) {
         const here = Math.min(this.#bodyLeft, bytes.length - at)
-        if (this.#isErrorBody && errors <= MAX_ERRORS_PRINTED) printError(bytes.subarray(at, at + here))
-        this.#isErrorBody = false
+        if (this.#codeLeft > 0) this.#readError(bytes, at, at + here)
         this.#bodyLeft -= here
         at += here
         continue
@@ -156,12 +159,18 @@ class FastConnection {
     }
   }
 
+  #readError(bytes: Buffer, from: number, to: number): void {
+    for (let at = from; at < to && this.#codeLeft > 0; at++, this.#codeLeft--)
+      this.#code = (this.#code << 8) | bytes[at]!
+    if (this.#codeLeft > 0) return
+    errors++
+    if (this.#code === ERROR_CODE.overloaded) refused++
+    else if (errors - refused <= MAX_ERRORS_PRINTED) printError(bytes.subarray(from, to))
+  }
+
   #answered(stream: number, opcode: number): void {
     answered++
-    if (opcode !== OPCODE.result) {
-      errors++
-      this.#isErrorBody = true
-    }
+    if (opcode !== OPCODE.result) this.#codeLeft = 4
     latencies.add(nowMs - this.#sentMs[stream]!)
     this.#free.push(stream)
     if (load.rate === undefined && issued < limit) this.issue(nowMs)
@@ -248,6 +257,7 @@ function beginMeasuring(): void {
   startedMs = performance.now()
   answeredBefore = answered
   errors = 0
+  refused = 0
   latencies.clear()
   ownBefore = process.cpuUsage()
   serverBefore = serverCpu()
@@ -261,6 +271,7 @@ function finish(): void {
     requests,
     requestsPerSecond: requests / seconds,
     errors,
+    refused,
     p50Ms: latencies.quantile(0.5),
     p99Ms: latencies.quantile(0.99),
     p999Ms: latencies.quantile(0.999),

@@ -50,6 +50,8 @@ export interface LoadResult {
   readonly requests: number
   readonly requestsPerSecond: number
   readonly errors: number
+  /** The errors that are Overloaded. */
+  readonly refused: number
   readonly p50Ms: number
   readonly p99Ms: number
   readonly p999Ms: number

@@ -13,6 +13,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   nexmark: async (args) => (await import("./nexmark.ts")).benchNexmark(args),
   node: async (args) => (await import("./node.ts")).benchNode(args),
   operators: async (args) => (await import("./operators.ts")).benchOperators(args),
+  overload: async (args) => (await import("./overload.ts")).benchOverload(args),
   peers: async (args) => (await import("./peers.ts")).benchPeers(args),
   protocol: async () => (await import("./protocol.ts")).benchProtocol(),
   reads: async (args) => (await import("./reads.ts")).benchReads(args),
