@@ -181,6 +181,8 @@ export interface TransactionPlan {
 export interface TransactionValues extends BoundValues {
   /** The first row of each read, or null if it found none. The caller sets them before any reference is evaluated. */
   rows: readonly (readonly (Buffer | null)[] | null)[]
+  /** What the writes report to the client. The caller clears it before each attempt. */
+  readonly warnings: Set<string>
 }
 
 export interface ReadPlan {

@@ -65,6 +65,8 @@ const PREDICATES = {
   // Functions, roles and transactions
   /** Syntax errors outside a transaction are those of a grammar that has transactions. Every dialect runs them. */
   parsesTransactions: CASSANDRA_6,
+  /** Errors name Accord. Transactions refuse the local levels, and two statements that write one map, set or user type. */
+  followsAccord: CASSANDRA_6,
   /** `length`, `octet_length`, `format_bytes` and `format_time`. */
   hasLengthAndFormatFunctions: CASSANDRA_6,
   /** Words such as LET and COMMENT are unreserved keywords, and therefore valid as the value of a property. */
@@ -122,6 +124,11 @@ export function dialectNamed(name: string = DEFAULT_DIALECT.name): Dialect {
 /** Returns the dialect of a context in which it is optional. */
 export function dialectOf(context: { readonly dialect?: Dialect }): Dialect {
   return context.dialect ?? DEFAULT_DIALECT
+}
+
+/** The name of transactions in error messages. */
+export function transactionsName({ followsAccord }: Dialect): string {
+  return followsAccord ? "Accord" : "transactions"
 }
 
 /** Returns the dialect without the relations that it adds to CQL's grammar, or null if it adds none. */

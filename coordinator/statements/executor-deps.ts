@@ -15,12 +15,14 @@ import type { RoleExecutionDeps } from "./role-execution.ts"
 import type { ViewJobs } from "../views/jobs/view-jobs.ts"
 import type { ViewPressure } from "../views/outbox/pressure.ts"
 import type { Transactions } from "../transactions/transactions.ts"
+import type { Dialect } from "../../data/dialect.ts"
 
 export interface ExecutorDeps {
   readonly self: NodeId
   readonly coordinator: NodeCoordinator
   readonly transactions: Transactions
   readonly metadata: ClusterMetadata
+  readonly dialect: Dialect
   readonly clock: Clock
   readonly random: Random
   readonly viewJobs: ViewJobs

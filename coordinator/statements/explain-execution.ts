@@ -93,7 +93,7 @@ function explainRead(request: Request, explained: ReadPlan): void {
   let rejection = filtering?.rejection ?? null
   if (rejection === null && readsInTransaction(explained, options.consistency, deps.metadata)) {
     out.add("step", table, "Runs as a transaction, which locks each partition and cannot scan a range")
-    const consistency = transactionLevel(options.consistency, "read")
+    const consistency = transactionLevel(options.consistency, "read", table.keyspace, deps)
     return explainAccess({ ...request, options: { ...options, consistency } }, explained)
   }
   if (rejection === null && rewriting !== undefined) {
@@ -146,7 +146,8 @@ function explainWrite(request: Request, explained: WritePlan | BatchPlan | CasPl
     else if (ofTable.some(({ readsFirst }) => readsFirst)) out.add("step", table, "Reads the list before writing")
     out.addAll(writeEffects(table, updates, deps.metadata.current().schema))
     const replicas = new ReplicaRows(deps.coordinator.clusterView, table, out)
-    if (isTransaction) replicas.write(distinctKeys(updates), transactionLevel(options.consistency, "write/commit"))
+    if (isTransaction)
+      replicas.write(distinctKeys(updates), transactionLevel(options.consistency, "write/commit", table.keyspace, deps))
     else if (paxosKey === null) replicas.write(distinctKeys(updates), options.consistency)
     else replicas.conditional(paxosKey, options)
   }

@@ -13,6 +13,7 @@ import type { Body, Encode, Scope } from "../transactions/transaction.ts"
 import { distinctReads } from "../../cql/writes/existing-rows.ts"
 import { checkWrittenBytes } from "../transactions/write-set.ts"
 import { checkPartitionCount } from "../transactions/locks.ts"
+import { refuseLostElements } from "../../cql/transactions/repeated-writes.ts"
 
 export type Page = ReturnType<Select["result"]>
 
@@ -74,6 +75,7 @@ export function writesBody(
           count += plan.encodeOrdered(values, isBatch && plan.definition.deletes ? plain : ordered, prior[index])
           checkWrittenBytes(plain.writer.out.length, maxBytes)
         }
+        if (!isBatch) refuseLostElements(members, plain.writer.out.view())
         return count
       }
       scope.write(guardWrite(encode))
@@ -113,6 +115,7 @@ export function statementBody(
     const pages = await Promise.all(reads.map((read) => read.run(scope)))
     if (pages.some(({ pagingState }) => pagingState !== null))
       throw new InvalidRequestError("The result of a SELECT within a transaction must fit in one response")
+    values.warnings.clear()
     values.rows = pages.map(firstRow)
     if (plan.writes.length > 0 && plan.holds(values)) await writes.run(scope)
     const { resultMetadata: metadata, returnedRow } = plan

@@ -34,6 +34,8 @@ interface Work {
   readonly batch?: readonly WritePlan[] | undefined
   /** Absent if PREPARE does not describe the result. Otherwise, whether the client's description is outdated. */
   readonly metadataChanged?: boolean
+  /** Filled by the last attempt. */
+  readonly warnings?: ReadonlySet<string>
   begin(context: BodyContext): Body<Page | null>
 }
 
@@ -56,7 +58,13 @@ export class TransactionExecution {
     const { reads, writes } = plan
     const values = plan.bind(options.values)
     return this.#run(
-      { reads, writes, metadataChanged, begin: (context) => statementBody(plan, values, context) },
+      {
+        reads,
+        writes,
+        metadataChanged,
+        warnings: values.warnings,
+        begin: (context) => statementBody(plan, values, context),
+      },
       options,
       reply,
     )
@@ -103,7 +111,7 @@ export class TransactionExecution {
 
   page(plan: ReadPlan, options: QueryOptions, reply: Reply, metadataChanged: boolean): Promise<void> {
     validateForRead(options.consistency)
-    transactionLevel(options.consistency, "read")
+    transactionLevel(options.consistency, "read", plan.table.keyspace, this.#parts.deps)
     return this.#run(
       { reads: [plan], writes: [], metadataChanged, begin: (context) => pageBody(plan, context) },
       options,
@@ -111,17 +119,20 @@ export class TransactionExecution {
     )
   }
 
-  async #run({ reads, writes, batch, metadataChanged, begin }: Work, given: QueryOptions, reply: Reply): Promise<void> {
+  async #run(work: Work, given: QueryOptions, reply: Reply): Promise<void> {
+    const { reads, writes, batch, metadataChanged, begin } = work
     const { deps, latencies } = this.#parts
     const { consistency, deadlineMs, skipMetadata } = given
-    const writeLevel = writes.length > 0 ? transactionLevel(consistency, "write/commit") : CONSISTENCY.quorum
+    const keyspace = (writes[0] ?? reads[0])?.table.keyspace as string
+    const writeLevel =
+      writes.length > 0 ? transactionLevel(consistency, "write/commit", keyspace, deps) : CONSISTENCY.quorum
     const context = this.#context(given, reply, batch)
     const { trace } = deps.coordinator.tracing
     const begunMs = latencies.begin()
     const delayMs = deps.viewPressure.admit(writes)
     if (delayMs > 0) await deps.clock.sleep(Math.min(delayMs, timeLeftMs(deps.clock, deadlineMs, Infinity)))
     const page = await deps.transactions.run({
-      keyspace: (writes[0] ?? reads[0])?.table.keyspace as string,
+      keyspace,
       nowSeconds: () => this.#parts.requestClock.nowSeconds(context.options),
       writeLevel,
       deadlineMs,
@@ -131,7 +142,7 @@ export class TransactionExecution {
     for (const id of new Set((writes.length > 0 ? writes : reads).map(({ table }) => table.id)))
       latencies.done(id, writes.length > 0 ? OPERATION.write : OPERATION.read, begunMs, reply.statement)
     // Each attempt has added the guardrails' warnings.
-    const warnings = new Set([...(reply.warnings ?? []), ...(page?.warnings ?? [])])
+    const warnings = new Set([...(reply.warnings ?? []), ...(page?.warnings ?? []), ...(work.warnings ?? [])])
     if (warnings.size > 0) reply.warnings = [...warnings]
     if (page === null) return reply.void()
     reply.rows(

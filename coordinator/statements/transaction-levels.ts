@@ -3,12 +3,20 @@ import { CONSISTENCY, type Consistency, InvalidRequestError, consistencyName } f
 import type { ReadPlan } from "../../cql/plan.ts"
 import { SelectPlan } from "../../cql/select/select-plan.ts"
 import { isAtomicView } from "../../data/transactional.ts"
-import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"
+import { transactionsName } from "../../data/dialect.ts"
+import type { ExecutorDeps } from "./executor-deps.ts"
 
-/** Every transaction needs a quorum of all data centres, so it cannot honour a level such as LOCAL_QUORUM. */
 const READ_LEVELS: readonly Consistency[] = [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all, CONSISTENCY.serial]
 const WRITE_LEVELS: readonly Consistency[] = [CONSISTENCY.any, ...READ_LEVELS]
+/** Every transaction needs a quorum of all data centres, so it can honour these only if there is one. */
+const DATA_CENTER_LEVELS: readonly Consistency[] = [
+  CONSISTENCY.localOne,
+  CONSISTENCY.localQuorum,
+  CONSISTENCY.localSerial,
+  CONSISTENCY.eachQuorum,
+]
 
 /** Whether each page of the SELECT is a transaction. A serial scan is one, and is refused as such. */
 export function readsInTransaction(plan: ReadPlan, level: Consistency, metadata: ClusterMetadata): boolean {
@@ -21,10 +29,25 @@ export function readsInTransaction(plan: ReadPlan, level: Consistency, metadata:
 }
 
 /** Returns the level at which a transaction runs for a client that asks for `level`. Throws InvalidRequestError. */
-export function transactionLevel(level: Consistency, purpose: "read" | "write/commit"): Consistency {
+export function transactionLevel(
+  level: Consistency,
+  purpose: "read" | "write/commit",
+  keyspace: string,
+  { metadata, dialect }: Pick<ExecutorDeps, "metadata" | "dialect">,
+): Consistency {
   const supported = purpose === "read" ? READ_LEVELS : WRITE_LEVELS
   if (supported.includes(level)) return level === CONSISTENCY.all && purpose !== "read" ? level : CONSISTENCY.quorum
+  const needsOne = !dialect.followsAccord && DATA_CENTER_LEVELS.includes(level)
+  if (needsOne && dataCenterCount(metadata.current(), keyspace) <= 1) return CONSISTENCY.quorum
+  const reason = needsOne ? ` because keyspace ${keyspace} has several data centers` : ""
   throw new InvalidRequestError(
-    `ConsistencyLevel ${consistencyName(level)} is unsupported with Accord for ${purpose}, supported are [${supported.map(consistencyName).join(", ")}]`,
+    `ConsistencyLevel ${consistencyName(level)} is unsupported with ${transactionsName(dialect)} for ${purpose}${reason}, supported are [${supported.map(consistencyName).join(", ")}]`,
   )
+}
+
+function dataCenterCount(snapshot: Snapshot, keyspace: string): number {
+  const { dataCenters } = snapshot.replication(keyspace)
+  if (dataCenters.size > 0) return [...dataCenters.values()].filter((factor) => factor > 0).length
+  const members = [...snapshot.nodes.values()].filter(({ state }) => state !== "left")
+  return new Set(members.map(({ dataCenter }) => dataCenter)).size
 }

@@ -48,12 +48,12 @@ function conversion(from: CqlType, to: CqlType): Convert | null {
   if (from.kind !== "native" || to.kind !== "native") return null
   const fromNumber = numericName(from)
   const toNumber = numericName(to)
-  if (fromNumber !== null && toNumber !== null && toNumber !== "counter") return numeric(fromNumber, toNumber)
+  if (fromNumber !== null && toNumber !== null && toNumber !== "counter") return numericCast(fromNumber, toNumber)
   if (to.name === "text" || to.name === "ascii") return toText(from.name, to.name)
   return betweenTimes(from.name, to.name)
 }
 
-function numeric(from: NumericName, to: NumericName): Convert {
+export function numericCast(from: NumericName, to: NumericName): Convert {
   if (to === "float" || to === "double") return (value) => encodeFloating(to, decodeAsNumber(from, value))
   if (to === "decimal" && !isInteger(from))
     return (value) => encodeDecimal(parseDecimal(nativeText(from, value) as string))

@@ -93,7 +93,7 @@ function hasFrom(stream: TokenStream): boolean {
   return false
 }
 
-/** A condition tests a reference for null, or compares it with a term on either side. */
+/** A condition tests a reference for null, or compares it with another, or with a term on either side. */
 function parseCondition(stream: TokenStream): TransactionCondition {
   const start = stream.at
   const left = isReference(stream) ? parseReference(stream) : parseTerm(stream)
@@ -105,7 +105,11 @@ function parseCondition(stream: TokenStream): TransactionCondition {
   const operators = COMPARISONS.find(([symbol]) => stream.takeSymbol(symbol))
   if (operators === undefined) throw stream.noAlternative(start)
   return left.kind === "reference"
-    ? { reference: left, operator: operators[0], term: parseTerm(stream) }
+    ? {
+        reference: left,
+        operator: operators[0],
+        term: isReference(stream) && stream.isSymbol(".", 1) ? parseReference(stream) : parseTerm(stream),
+      }
     : { reference: parseReference(stream), operator: operators[1], term: left }
 }
 

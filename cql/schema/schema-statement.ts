@@ -39,7 +39,7 @@ export function compileSchemaStatement(
 ): SchemaPlan {
   const compile = (native: SchemaStatement): SchemaPlan["transform"] => transformOf(native, keyspace, functions)
   const dialect = dialectOf(functions)
-  const compiled = withTransactionalTables(statement, (rest) =>
+  const compiled = withTransactionalTables(statement, dialect, (rest) =>
     dialect.hasScyllaOptions
       ? withScyllaOptions(rest, keyspace, compile)
       : dialect.hasCassandra6Options

@@ -12,6 +12,7 @@ import type { SchemaPlan } from "../plan.ts"
 import { modeOption } from "./cassandra-6-table-options.ts"
 import { tablePropertiesOf } from "./table-properties.ts"
 import { assert } from "../../runtime/pure.ts"
+import { type Dialect, transactionsName } from "../../data/dialect.ts"
 
 type Transform = SchemaPlan["transform"]
 type Mode = NonNullable<TableDescriptor["transactionalMode"]> | "off"
@@ -21,6 +22,7 @@ const OPTION = "transactional_mode"
 /** Compiles any schema statement without the option, applies that, and then enforces the rules on the result. */
 export function withTransactionalTables(
   statement: SchemaStatement,
+  dialect: Dialect,
   compile: (statement: SchemaStatement) => Transform,
 ): Transform {
   const table = tablePropertiesOf(statement)
@@ -33,10 +35,10 @@ export function withTransactionalTables(
     if (found === null) return outcome
     const named = table && findVisibleTable(found, table.name.name)
     const isNew = outcome.event?.change === "CREATED"
-    const keyspace = named && mode ? withTables(found, withMode(named, mode, isNew)) : found
+    const keyspace = named && mode ? withTables(found, withMode(named, mode, isNew, dialect)) : found
     const usesTransactions = keyspace.tables.some((each) => each.transactionalMode ?? each.isTransactionState)
     if (keyspace === found && !usesTransactions) return outcome
-    checkRules(keyspace, findKeyspace(before, keyspace.name))
+    checkRules(keyspace, findKeyspace(before, keyspace.name), dialect)
     return { ...outcome, next: withStateTables(outcome.next, keyspace, newUuid) }
   }
 }
@@ -49,7 +51,7 @@ function parseMode(given: Properties): Mode {
   )
 }
 
-function withMode(table: TableDescriptor, mode: Mode, isNew: boolean): TableDescriptor {
+function withMode(table: TableDescriptor, mode: Mode, isNew: boolean, dialect: Dialect): TableDescriptor {
   const { transactionalMode: former = "off", ...rest } = table
   if (mode === former) return table
   const name = `${table.keyspace}.${table.name}`
@@ -57,7 +59,7 @@ function withMode(table: TableDescriptor, mode: Mode, isNew: boolean): TableDesc
     throw new InvalidRequestError(
       `Cannot set ${OPTION} on materialized view ${name}: a view with REFRESH ON COMMIT follows its base table`,
     )
-  refuseCounters(table)
+  refuseCounters(table, dialect)
   if (!isNew && (mode === "off" || former === "off"))
     throw new InvalidRequestError(
       `Cannot change transactional mode to ${mode} for ${name}: create a table with that mode, and copy the rows`,
@@ -65,12 +67,14 @@ function withMode(table: TableDescriptor, mode: Mode, isNew: boolean): TableDesc
   return mode === "off" ? rest : { ...rest, transactionalMode: mode }
 }
 
-function refuseCounters({ keyspace, name, columns }: TableDescriptor): void {
+function refuseCounters({ keyspace, name, columns }: TableDescriptor, dialect: Dialect): void {
   if (columns.some(({ type }) => isCounterType(type)))
-    throw new InvalidRequestError(`Counters are not supported with Accord for table ${keyspace}.${name}`)
+    throw new InvalidRequestError(
+      `Counters are not supported with ${transactionsName(dialect)} for table ${keyspace}.${name}`,
+    )
 }
 
-function checkRules({ tables }: KeyspaceDescriptor, before: KeyspaceDescriptor | null): void {
+function checkRules({ tables }: KeyspaceDescriptor, before: KeyspaceDescriptor | null, dialect: Dialect): void {
   const stateOf = (all: readonly TableDescriptor[] = []): string =>
     all.flatMap(({ id, isTransactionState }) => (isTransactionState ? id : [])).join()
   assert(stateOf(tables) === stateOf(before?.tables), "no statement replaces the state of transactions")
@@ -78,7 +82,7 @@ function checkRules({ tables }: KeyspaceDescriptor, before: KeyspaceDescriptor |
   for (const table of tables) {
     if (!bases.has(table.view?.baseTable ?? table.id)) continue
     const name = `${table.keyspace}.${shownName(table)}`
-    if (table.view === null) refuseCounters(table)
+    if (table.view === null) refuseCounters(table, dialect)
     if (table.view === null || isSynchronous(table)) {
       if (table.options.gcGraceSeconds < MIN_GRACE_SECONDS)
         throw new InvalidRequestError(

@@ -1,20 +1,19 @@
 // Compiles BEGIN TRANSACTION. Its statements are compiled individually, and share one set of bind variables.
 import { ByteWriter } from "../../data/bytes.ts"
-import { isMultiCell } from "../../data/cql-type.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import { copyBoundValues } from "../copy-bound-values.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { TransactionStatement } from "../language/ast-transactions.ts"
 import type { TransactionPlan, TransactionValues } from "../plan.ts"
-import type { BoundValues } from "../request.ts"
 import { orderValues } from "../terms/bind-variables.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
 import type { CompileContext } from "../terms/term.ts"
-import { checkStatements, checkRowCount } from "../writes/transactional-writes.ts"
-import type { ModificationPlan } from "../writes/write-plan.ts"
+import { checkStatements } from "../writes/transactional-writes.ts"
 import { type CompiledReference, References } from "./references.ts"
 import { TransactionParts } from "./transaction-parts.ts"
+import { dialectOf } from "../../data/dialect.ts"
+import { refuseRepeatedColumns } from "./repeated-writes.ts"
 
 const MAX_RETURNED_BYTES = 64 << 20
 
@@ -47,9 +46,13 @@ export function compileTransaction(statement: TransactionStatement, context: Com
     writes,
     resultMetadata: columns.length > 0 ? resultMetadata(columns) : (select?.resultMetadata ?? null),
     bind: (given) => {
-      const values = { ...copyBoundValues(orderValues(given, context.variables.specifications())), rows: [] }
+      const values = {
+        ...copyBoundValues(orderValues(given, context.variables.specifications())),
+        rows: [],
+        warnings: new Set<string>(),
+      }
       for (const check of parts.checks) check(values)
-      refuseRepeatedCells(writes, values)
+      refuseRepeatedColumns(writes, values, dialectOf(context.functions))
       return values
     },
     holds: (values) => conditions.every((holds) => holds(values)),
@@ -69,31 +72,4 @@ function encodeRow(references: readonly CompiledReference[], values: Transaction
       )
   }
   return out.view()
-}
-
-/** All writes have one timestamp and start from the same rows, so one of two writes to a cell would be lost. */
-function refuseRepeatedCells(writes: readonly ModificationPlan[], values: BoundValues): void {
-  const written = new Map<string, Set<number>>()
-  for (const plan of writes) {
-    const { table, operations } = plan.definition
-    const columns = operations.flatMap(({ column, replacesAll }) =>
-      !isMultiCell(column.type) || replacesAll ? column : [],
-    )
-    const claim = (row: string, kind: "static" | "regular"): void => {
-      for (const { id } of columns.filter((column) => column.kind === kind)) {
-        const ids = written.get(row) ?? new Set()
-        checkRowCount(written.set(row, ids).size)
-        if (ids.has(id))
-          throw new InvalidRequestError("Transaction contains multiple updates to the same key and fields")
-        ids.add(id)
-      }
-    }
-    if (columns.length === 0) continue
-    const clusterings = plan.clusterings(values).map((each) => table.keyForms.clustering?.(each) ?? Buffer.from(each))
-    for (const key of plan.keys(values)) {
-      const partition = `${table.id} ${key.length} ${key.toString("latin1")}`
-      claim(partition, "static")
-      for (const clustering of clusterings) claim(partition + clustering.toString("latin1"), "regular")
-    }
-  }
 }

@@ -17,9 +17,9 @@ import type { SelectPlan } from "../select/select-plan.ts"
 import { compileTerm } from "../terms/compile-term.ts"
 import { termText } from "../terms/term-text.ts"
 import { type CompileContext, type CompiledTerm, type TermContext, UNSET, pseudoReceiver } from "../terms/term.ts"
-import { testType } from "../terms/value-compatibility.ts"
 import { fieldIndex } from "../values/field-index.ts"
 import { refuseDurations } from "../writes/cas-conditions.ts"
+import { comparisonType, conversionOf } from "./conversions.ts"
 
 export interface CompiledReference {
   /** The name in a result. As in Cassandra, it shows keys and fields in hexadecimal. */
@@ -69,14 +69,8 @@ export class References {
   }
 
   /** Compiles a reference as the value of a write. */
-  readonly term = (reference: Reference, receiver: ColumnSpecification): CompiledTerm => {
-    const { column, value } = this.compile(reference)
-    if (testType(column.type, receiver.type) === "none")
-      throw new InvalidRequestError(
-        `Invalid reference type ${typeName(column.type)} (${column.name}) for "${receiver.name}" of type ${typeName(receiver.type)}`,
-      )
-    return { receiver, marker: -1, constant: undefined, value: (values) => value(values as TransactionValues) }
-  }
+  readonly term = (reference: Reference, receiver: ColumnSpecification): CompiledTerm =>
+    termOf(this.compile(reference), receiver)
 
   /** A comparison with null never holds. */
   condition(condition: TransactionCondition): (values: TransactionValues) => boolean {
@@ -85,13 +79,17 @@ export class References {
       const { index } = this.variable(reference.variable)
       return ({ rows }) => (rows[index] === null) === condition.isNull
     }
-    const { column, value } = this.compile(reference)
+    const tested = this.compile(reference)
+    const { column, value } = tested
     if ("isNull" in condition) return (values) => (value(values) === null) === condition.isNull
     refuseDurations(column.type, condition.operator)
-    const operand = compileTerm(condition.term, column, this.#contextOf(reference.variable))
-    const [compare, satisfies] = [compareValues(column.type), SATISFIES[condition.operator]]
+    const [first, second] =
+      condition.term.kind === "reference"
+        ? comparableTerms(tested, this.compile(condition.term))
+        : [termOf(tested, column), compileTerm(condition.term, column, this.#contextOf(reference.variable))]
+    const [compare, satisfies] = [compareValues(first.receiver.type), SATISFIES[condition.operator]]
     return (values) => {
-      const [left, right] = [value(values), setValue(operand, values)]
+      const [left, right] = [setValue(first, values), setValue(second, values)]
       return left !== null && right !== null && satisfies(compare(left, 0, left.length, right, 0, right.length))
     }
   }
@@ -99,6 +97,34 @@ export class References {
   #contextOf(variable: string): TermContext {
     return { ...this.#context, table: this.variable(variable).plan.table }
   }
+}
+
+function termOf({ label, column, value }: CompiledReference, receiver: ColumnSpecification): CompiledTerm {
+  const convert = conversionOf(column.type, receiver.type)
+  if (convert === null)
+    throw new InvalidRequestError(
+      `Invalid reference type ${typeName(column.type)} (${column.name}) for "${receiver.name}" of type ${typeName(receiver.type)}`,
+    )
+  const converted = (values: BoundValues): Buffer | null => {
+    const found = value(values as TransactionValues)
+    if (found === null || found.length === 0) return found
+    const result = convert(found)
+    if (result !== null) return result
+    throw new InvalidRequestError(
+      `The value of ${label} is out of range for "${receiver.name}" of type ${typeName(receiver.type)}`,
+    )
+  }
+  return { receiver, marker: -1, constant: undefined, value: converted }
+}
+
+function comparableTerms(a: CompiledReference, b: CompiledReference): readonly [CompiledTerm, CompiledTerm] {
+  const type = comparisonType(a.column.type, b.column.type)
+  if (type === null)
+    throw new InvalidRequestError(
+      `Cannot compare ${a.label} of type ${typeName(a.column.type)} with ${b.label} of type ${typeName(b.column.type)}`,
+    )
+  const receiver = pseudoReceiver(a.column, a.column.name, type)
+  return [termOf(a, receiver), termOf(b, receiver)]
 }
 
 function fieldOf(whole: CompiledReference, name: string): CompiledReference {

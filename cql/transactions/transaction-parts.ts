@@ -5,7 +5,7 @@ import { shownTable } from "../../data/shown-table.ts"
 import { rootsOf } from "../../data/stages.ts"
 import { isAtomicView, isTransactional } from "../../data/transactional.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { ModificationStatement, SelectStatement } from "../language/ast-dml.ts"
+import type { ModificationStatement, SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { LetAssignment, TransactionPart } from "../language/ast-transactions.ts"
 import { statementLocation } from "../language/syntax-error.ts"
 import type { BoundValues } from "../request.ts"
@@ -19,8 +19,8 @@ import { compileModification } from "../writes/batch.ts"
 import { compileUpdate } from "../writes/update.ts"
 import type { ModificationPlan } from "../writes/write-plan.ts"
 import { findColumn, isKeyColumn } from "../writes/write-table.ts"
+import { dialectOf } from "../../data/dialect.ts"
 
-const DISABLED = "Accord transactions are disabled on table (See transactional_mode in table options)"
 const NOT_ATOMIC =
   "A transaction can read a view only if it has REFRESH ON COMMIT, and re-keys, filters or aggregates one table without stages"
 const EQUALITY = "key elements must be always specified with equality operators"
@@ -38,7 +38,7 @@ export class TransactionParts {
   }
 
   assignment(part: LetAssignment): SelectPlan {
-    const plan = this.#read(part)
+    const plan = this.#read({ ...part, statement: withWholeColumns(part.statement) })
     const { where, limit, grouping } = plan.definition
     const refusal = (reason: string): InvalidRequestError => this.#refusal(reason, part, `LET assignment ${part.name}`)
     if (where.keys === null) throw refusal("Range queries are not allowed for reads within a transaction")
@@ -69,7 +69,7 @@ export class TransactionParts {
   write(part: TransactionPart<ModificationStatement>): ModificationPlan {
     const { statement } = part
     const table = findTable(statement.table, this.#context)
-    if (table.view !== null && !this.#readsTransactional(table)) throw this.#refusal(DISABLED, part)
+    if (table.view !== null && !this.#readsTransactional(table)) throw this.#refusal(this.#disabled, part)
     const forbidden = (what: string): InvalidRequestError =>
       this.#refusal(`Updates within transactions may not specify ${what}`, part)
     if (isTransactional(table) && statement.using.timestamp !== null) throw forbidden("custom timestamps")
@@ -78,7 +78,7 @@ export class TransactionParts {
       statement.kind === "update"
         ? compileUpdate(statement, this.#context, true)
         : compileModification(statement, this.#context)
-    if (!isTransactional(table)) throw this.#refusal(DISABLED, part)
+    if (!isTransactional(table)) throw this.#refusal(this.#disabled, part)
     if ((plan.definition.conditions ?? null) !== null) throw forbidden("their own conditions")
     if (statement.using.timeToLive !== null) throw forbidden("custom ttls")
     if (statement.using.timeout !== undefined) throw forbidden("custom timeouts")
@@ -92,7 +92,7 @@ export class TransactionParts {
     const plan = compileSelect(statement, this.#context)
     const table = findTable(statement.table, this.#context)
     if (!isTransactional(table) && !isAtomicView(table, this.#context.schema))
-      throw this.#refusal(this.#readsTransactional(table) ? NOT_ATOMIC : DISABLED, part)
+      throw this.#refusal(this.#readsTransactional(table) ? NOT_ATOMIC : this.#disabled, part)
     const { where, selection, across, limit, ann } = plan.definition
     if (table.view?.groups === undefined ? selection.aggregates.length > 0 : across !== null)
       throw this.#refusal("No aggregation functions allowed within a transaction", part)
@@ -105,6 +105,11 @@ export class TransactionParts {
     return plan
   }
 
+  get #disabled(): string {
+    const subject = dialectOf(this.#context.functions).followsAccord ? "Accord transactions" : "Transactions"
+    return `${subject} are disabled on table (See transactional_mode in table options)`
+  }
+
   #readsTransactional(view: TableSchema): boolean {
     return rootsOf(view, this.#context.schema).some(isTransactional)
   }
@@ -113,6 +118,23 @@ export class TransactionParts {
     const name = what ?? `${kind === "insertJson" ? "INSERT" : kind.toUpperCase()} statement`
     return new InvalidRequestError(`${reason}; ${name} ${statementLocation(this.#source, offset)}`)
   }
+}
+
+/** A reference finds a part through its column, so a LET that selects `m['a']` or `u.f` also reads `m` or `u`. */
+function withWholeColumns(statement: SelectStatement): SelectStatement {
+  if (statement.selectors === null) return statement
+  const names = new Set<string>()
+  for (const { selectable } of statement.selectors) {
+    let whole = selectable
+    while (whole.kind === "element" || whole.kind === "slice" || whole.kind === "field") whole = whole.operand
+    if (whole !== selectable && whole.kind === "column") names.add(whole.name)
+  }
+  const columns = [...names].map((name): Selector => ({
+    selectable: { kind: "column", name },
+    alias: null,
+    text: name,
+  }))
+  return { ...statement, selectors: [...statement.selectors, ...columns] }
 }
 
 function refuseKeyReferences(statement: ModificationStatement, table: TableSchema): void {

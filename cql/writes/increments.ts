@@ -1,5 +1,5 @@
 // `c = c + x` and `c = c - x` on numbers, and `c = c + x` on text, in a conditional update or a transaction. The
-// column stays as it is if either operand is null.
+// column stays as it is if either operand is null, of which a transaction warns.
 import { asBuffer } from "../../data/bytes.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -10,6 +10,7 @@ import { compileTerm } from "../terms/compile-term.ts"
 import { termText } from "../terms/term-text.ts"
 import { type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
 import type { Operation } from "./write-operation.ts"
+import type { TransactionValues } from "../plan.ts"
 
 /** Each increment copies the column's value, so a short statement could otherwise fill the memory. */
 const MAX_INCREMENTS_PER_COLUMN = 16
@@ -40,7 +41,15 @@ export class Increments {
     const apply: Operation["apply"] = (row, values, existing) => {
       const operand = term.value(values)
       const current = existing?.cells(column)[0]?.value ?? null
-      if (operand === null || operand === UNSET || current === null) return
+      if (operand === UNSET) return
+      if (operand === null || current === null) {
+        const reason = operand === null ? "the operand is null" : "the column is null or its row does not exist"
+        const { warnings } = values as Partial<TransactionValues>
+        warnings?.add(
+          `${operator}= did not change column ${name} of ${table.keyspace}.${table.name}, because ${reason}`,
+        )
+        return
+      }
       if (arithmetic.takesEmpty === true || (operand.length > 0 && current.length > 0))
         row.put(id, null, arithmetic.calculate(asBuffer(current), operand))
     }

@@ -76,6 +76,7 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
     self,
     coordinator,
     transactions: parts.transactions,
+    dialect: dialectNamed(config.dialect),
     metadata,
     clock,
     random,

@@ -1,0 +1,157 @@
+// Transactions as an application meets them with default settings: drivers' levels, mixed types, nulls and CDC.
+import { expect, test } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
+import { BALANCES, Bank, MODE, transaction, transfer } from "./bank.ts"
+
+const FULL = "(k int PRIMARY KEY, v int) WITH transactional_mode = 'full'"
+
+test("the local levels work in one data centre, and still need a quorum", async () => {
+  const bank = await Bank.start()
+  await bank.prepare(`CREATE TABLE ks.f ${FULL}`)
+  for (const level of [CONSISTENCY.localOne, CONSISTENCY.localQuorum, CONSISTENCY.eachQuorum]) {
+    expect(await bank.ask(1, transfer(1), level)).toBe("")
+    expect(await bank.ask(1, `UPDATE ks.f SET v = ${level} WHERE k = 1`, level)).toBe("")
+    expect(await bank.ask(2, "SELECT v FROM ks.f WHERE k = 1", level)).toBe(String(level))
+  }
+  expect(await bank.ask(2, "SELECT v FROM ks.t WHERE k = 1", CONSISTENCY.localSerial)).toBe("103")
+  expect(await bank.ask(1, transfer(1), CONSISTENCY.two)).toContain("TWO is unsupported with transactions")
+  for (const node of [2, 3]) bank.cluster.kill(node)
+  await bank.cluster.sleep(20_000)
+  expect(await bank.ask(1, transfer(1), CONSISTENCY.localOne)).toContain("Cannot achieve consistency level")
+})
+
+test("the local levels are refused for a keyspace in two data centres", async () => {
+  const bank = await Bank.start([], { configure: (node) => ({ dataCenter: node === 3 ? "west" : "east" }) })
+  for (const [name, west] of Object.entries({ one: 0, two: 1 }))
+    await bank.prepare(
+      `CREATE KEYSPACE ${name} WITH replication = {'class': 'NetworkTopologyStrategy', 'east': 2, 'west': ${west}}`,
+      `CREATE TABLE ${name}.t ${FULL}`,
+    )
+  const write = (keyspace: string) => bank.ask(1, `UPDATE ${keyspace}.t SET v = 1 WHERE k = 1`, CONSISTENCY.localQuorum)
+  expect(await write("one")).toBe("")
+  for (const keyspace of ["two", "ks"]) expect(await write(keyspace)).toContain(`${keyspace} has several data centers`)
+})
+
+test("an increment that a null leaves without effect gives a warning", async () => {
+  const { cluster } = await Bank.start()
+  const warningsOf = async (text: string) =>
+    (await cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.quorum }))).warnings
+  const missing = "LET a = (SELECT v FROM ks.t WHERE k = 9);"
+  expect(await warningsOf(transfer(1))).toEqual([])
+  expect(await warningsOf(transfer(1, 0, 9))).toEqual([
+    "+= did not change column v of ks.t, because the column is null or its row does not exist",
+  ])
+  expect(await warningsOf(transaction(`${missing} SELECT a.v; UPDATE ks.t SET v -= a.v WHERE k = 0;`))).toEqual([
+    "-= did not change column v of ks.t, because the operand is null",
+  ])
+  expect(
+    await warningsOf(transaction(`${missing} IF a.v > 0 THEN UPDATE ks.t SET v += 1 WHERE k = 9; END IF`)),
+  ).toEqual([])
+})
+
+test("references are converted without loss, and can be compared with each other", async () => {
+  const bank = await Bank.start()
+  await bank.prepare(
+    `CREATE TABLE ks.n (k int PRIMARY KEY, i int, b bigint, v varint, d decimal, f float, g double, t time, x text, m map<int, varint>) ${MODE}`,
+    "INSERT INTO ks.n (k, i, b, v, d, f, x) VALUES (1, 10, -5000000000, 10, 10.5, 0.5, 'x')",
+  )
+  const run = (body: string) => bank.ask(1, transaction(`LET r = (SELECT * FROM ks.n WHERE k = 1); ${body}`))
+  const set = (assignments: string) => run(`UPDATE ks.n SET ${assignments} WHERE k = 2;`)
+  expect(await set("v = r.i, m[1] = r.i, b = r.i, i = r.v, d = r.b, g = r.f")).toBe("")
+  expect(await set("b += r.i")).toBe("")
+  expect(await set("i = r.b")).toBe('error: The value of r.b is out of range for "i" of type int')
+  expect(await set("t = r.b")).toBe('error: The value of r.b is out of range for "t" of type time')
+  expect(await set("i = r.d")).toBe('error: Invalid reference type decimal (d) for "i" of type int')
+  expect(await bank.serial("SELECT varintAsBlob(v), varintAsBlob(m[1]), b, i, d, g FROM ks.n WHERE k = 2")).toBe(
+    "0x0a 0x0a 20 10 -5000000000 0.5",
+  )
+  const conditions = {
+    "r.i = r.v": 1,
+    "r.i > r.b": 1,
+    "r.b > r.i": 0,
+    "r.i < r.d": 1,
+    "r.f < r.i": 1,
+    "r.i != r.g": 0,
+    "r.x <= r.x": 1,
+  }
+  for (const [condition, holds] of Object.entries(conditions)) {
+    await set("i = 0")
+    expect(await run(`IF ${condition} THEN UPDATE ks.n SET i = 1 WHERE k = 2; END IF`)).toBe("")
+    expect(await bank.serial("SELECT i FROM ks.n WHERE k = 2"), condition).toBe(String(holds))
+  }
+  expect(await run("IF r.i = r.x THEN UPDATE ks.n SET i = 1 WHERE k = 2; END IF")).toBe(
+    "error: Cannot compare r.i of type int with r.x of type text",
+  )
+})
+
+test("two writes to parts of a column are refused, or leave what they would one after the other", async () => {
+  const bank = await Bank.start()
+  const columns = "(k int PRIMARY KEY, m map<int, int>, s set<int>, l list<int>, u pair)"
+  await bank.prepare(
+    "CREATE TYPE ks.pair (f int, g int)",
+    `CREATE TABLE ks.x ${columns} ${MODE}`,
+    `CREATE TABLE ks.y ${columns}`,
+  )
+  const groups = [
+    ["m[1] = 9", "m += {1: 0}", "m[2] = 0", "m = {3: 3}", "m -= {1}", "m"],
+    ["s += {1}", "s -= {1}", "s = {2}"],
+    ["l[0] = 9", "l[0] = 0", "l += [7]", "l = [8]"],
+    ["u.f = 9", "u.f = 0", "u.g = 0", "u = {g: 1}", "u.f"],
+  ]
+  const accepted: string[] = []
+  for (const pair of groups.flatMap((group) => group.flatMap((first) => group.map((second) => [first, second])))) {
+    const writes = (table: string) =>
+      pair.map(
+        (each) =>
+          (each.includes("=") ? `UPDATE ${table} SET ${each}` : `DELETE ${each} FROM ${table}`) + " WHERE k = 1;",
+      )
+    for (const table of "xy")
+      await bank.prepare(`INSERT INTO ks.${table} (k, m, s, l, u) VALUES (1, {1: 5}, {1}, [5], {f: 5})`)
+    const outcome = await bank.ask(1, transaction(writes("ks.x").join(" ")))
+    expect(["", "error: Transaction contains multiple updates to the same key and fields"]).toContain(outcome)
+    if (outcome === "") {
+      accepted.push(pair.join("; "))
+      for (const write of writes("ks.y")) await bank.prepare(write)
+    }
+    expect(await bank.serial("SELECT * FROM ks.x WHERE k = 1"), pair.join("; ")).toBe(
+      await bank.ask(2, "SELECT * FROM ks.y"),
+    )
+  }
+  expect(accepted).toEqual(
+    expect.arrayContaining([
+      "m[1] = 9; m[2] = 0",
+      "m = {3: 3}; m[2] = 0",
+      "s += {1}; s += {1}",
+      "l += [7]; l += [7]",
+      "u.f = 9; u.g = 0",
+    ]),
+  )
+})
+
+test("full CDC logs refuse new transactions, and take those that hold their locks", async () => {
+  const storage = { ...DEFAULT_STORAGE_SETTINGS, cdcTotalSpaceBytes: 64 << 10 }
+  const bank = await Bank.start([], { configure: () => ({ storage }) })
+  await bank.prepare(
+    "ALTER TABLE ks.t WITH cdc = true",
+    "CREATE TABLE ks.filler (k int PRIMARY KEY, v text) WITH cdc = true",
+  )
+  const fill = () => bank.ask(2, `INSERT INTO ks.filler (k, v) VALUES (1, '${"x".repeat(4000)}')`, CONSISTENCY.all)
+  const paused = await bank.pause(1, transfer(10), "decide")
+  for (let count = 0; count < 20; count++) await fill()
+  expect(await paused.resume()).toBe("")
+  await bank.cluster.sleep(1000)
+  expect(await fill()).toContain("Operation failed")
+  expect(await bank.ask(1, transfer(1))).toContain("Operation failed")
+  expect(await bank.ask(2, BALANCES)).toBe("90; 110")
+  for (const {
+    process: { disk },
+    parts,
+  } of bank.cluster.running) {
+    const folder = `${parts.config.dataDirectory}/cdc_raw`
+    for (const name of disk.list(folder).toSorted().slice(0, -1)) disk.remove(`${folder}/${name}`)
+  }
+  await bank.cluster.sleep(1000)
+  expect(await bank.ask(1, transfer(1))).toBe("")
+  expect(await bank.ask(2, BALANCES)).toBe("89; 111")
+})
