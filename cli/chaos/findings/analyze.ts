@@ -40,6 +40,8 @@ export interface Analysis {
   /** The number of all errors, by type. */
   readonly errorCounts: Readonly<Record<string, number>>
   readonly findings: readonly Finding[]
+  /** The writes that were applied twice if the requests that followed their failures were retries, which is not known. */
+  readonly undecided: readonly Pick<Finding, "statement" | "count">[]
 }
 
 /** Analyzes the requests that arrived from `sinceMs` on. REQUIRES: all nodes ran on this machine. */
@@ -52,8 +54,9 @@ export async function analyze(
   const clocks = new ClientClocks(history.requests)
   const followUps = new FollowUps(history.requests)
   secrets.learn(history.requests)
+  const appliedTwice = findAppliedTwice(history, clocks)
   const occurrences = [
-    findAppliedTwice(history, clocks),
+    appliedTwice.occurrences,
     findNewIds(history, clocks),
     findRepeatedChanges(history, clocks),
     findConditionalRetries(history, clocks, followUps),
@@ -68,6 +71,7 @@ export async function analyze(
     isComplete: history.isComplete,
     ...errorsOf(history.requests, secrets),
     findings: occurrences.flatMap((each) => findingsOf(each, secrets)),
+    undecided: findingsOf(appliedTwice.undecided.flat(), secrets).map(({ statement, count }) => ({ statement, count })),
   }
 }
 

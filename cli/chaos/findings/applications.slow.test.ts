@@ -28,6 +28,23 @@ const count =
     return retry(() => db.increment(key), style)
   }
 
+/** Each operation has a step of its own, and then adds 1 to the counter that all threads share. */
+const tally = (step: (db: ModelCluster, n: number) => Thread, style: Parameters<typeof retry>[1]): Operation =>
+  function* (db, n) {
+    yield* step(db, n)
+    yield* retry(() => db.increment(0), style)
+  }
+const order = (db: ModelCluster, n: number): Thread => retry(() => db.write("t", `x${n}`, { v: "new" }))
+const visit = (db: ModelCluster): Thread => db.read("t", db.random.below(5))
+
+/** The clients' clocks have whole milliseconds, so different operations share timestamps. */
+const stamped = (attempts: number): Operation =>
+  function* (db) {
+    yield db.random.below(100_000)
+    const timestamp = db.nowMs * 1000
+    yield* retry(() => db.increment(0, timestamp), { attempts })
+  }
+
 const rewrite = (compute: (old: Value | undefined, ...rest: Parameters<Operation>) => Value, keys = 1): Operation =>
   function* (db, n, thread) {
     const key = db.random.below(keys)
@@ -77,6 +94,9 @@ const pair = (onFailure: Operation | null): Operation =>
 const WRONG: [FindingKind, string, number[], Operation][] = [
   ["applied-twice", "two hot counters", [1, 2], count(2, {})],
   ["applied-twice", "hot counters, one retry", [1, 4], count(5, { attempts: 2 })],
+  ["applied-twice", "a shared counter of orders", [1, 8, 32], tally(order, {})],
+  ["applied-twice", "a shared counter of visits, four attempts", [1, 8, 32], tally(visit, { attempts: 4 })],
+  ["applied-twice", "a shared counter, retried by drivers with coarse clocks", [8, 32], stamped(100)],
   ["applied-twice", "counters with backoff", [1, 4], count(50, { pauseMicros: 5000 })],
   [
     "applied-twice",
@@ -269,6 +289,27 @@ async function expectKinds(operation: Operation, threadCounts: number[], kinds: 
 }
 
 test.each(WRONG)("%s: %s", (kind, _, threads, operation) => expectKinds(operation, threads, [kind]))
+
+test.each<[string, Operation]>([
+  ["orders", tally(order, { attempts: 1 })],
+  ["orders that are not retried either", tally((db, n) => db.write("t", `x${n}`, { v: "new" }), { attempts: 1 })],
+  ["visits, retried only after Unavailable", tally(visit, { only: "Unavailable" })],
+  ["coarse clocks", stamped(1)],
+  [
+    "an order after each successful increment",
+    function* (db, n) {
+      if (!(yield* db.increment(0)).hasFailed) yield* order(db, n)
+    },
+  ],
+])("no finding for a shared counter without retries: %s", (_, operation) => expectKinds(operation, [1, 8, 32], []))
+
+test("a shared counter is listed as undecided if nothing tells retries from new increments", async () => {
+  const undecided = async (operation: Operation): Promise<unknown> =>
+    (await new ModelCluster(0).run(operation, 16, 200)).undecided
+  expect(await undecided(count(1, {}))).toMatchObject([{ statement: "ADD counts n (?,?)" }])
+  expect(await undecided(tally(order, {}))).toEqual([])
+  expect(await undecided((db, n) => db.increment(n))).toEqual([])
+})
 
 test("lost-update: widely varying amounts in a short run", async () => {
   const deposit = rewrite((v = 0, db) => Number(v) + 1 + db.random.below(5000), 4)

@@ -12,17 +12,34 @@ import {
   isResetBetween,
   partitionId,
 } from "./history.ts"
-import { type Retry, findRetries, writesByShape } from "./retries.ts"
+import { OperationCounts } from "./operation-counts.ts"
+import { type Retry, findRetries, possibleRetries, writesByShape } from "./retries.ts"
 
 interface WrittenCell {
   readonly partition: RecordedPartition
   readonly cell: RecordedCell
 }
 
-export function findAppliedTwice(history: History, clocks: ClientClocks): Occurrence[] {
-  const isHarmful = (first: Request, next: Request): boolean => duplicateOf(first, next) !== null
-  const retries = writesByShape(history.requests).flatMap((group) => findRetries(group, clocks, { isHarmful }))
-  return retries.flatMap((retry) => describeAppliedTwice(history, retry))
+export interface AppliedTwice {
+  readonly occurrences: Occurrence[]
+  /** For each statement without an occurrence, the repeats that may be either retries or new operations. */
+  readonly undecided: Occurrence[][]
+}
+
+export function findAppliedTwice(history: History, clocks: ClientClocks): AppliedTwice {
+  const rule = { isHarmful: (first: Request, next: Request): boolean => duplicateOf(first, next) !== null }
+  const describe = (retry: Retry): Occurrence[] => describeAppliedTwice(history, retry)
+  const counts = new OperationCounts(history.requests)
+  const undecided: Occurrence[][] = []
+  const occurrences = writesByShape(history.requests).flatMap((group) => {
+    const retries = findRetries(group, clocks, rule).flatMap(describe)
+    if (retries.length > 0) return retries
+    const repeats = possibleRetries(group, clocks, rule).flatMap(describe)
+    if (repeats.length === 0 || counts.succeedsOnceEach(group)) return repeats
+    undecided.push(repeats)
+    return []
+  })
+  return { occurrences, undecided }
 }
 
 /** Returns an occurrence if both attempts took effect. */

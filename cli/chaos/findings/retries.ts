@@ -2,7 +2,8 @@
 //
 // The protocol does not mark retries, so the next request for the same operation is only a candidate: an application
 // that adds 1 to a counter sends the same request again without retrying anything. A candidate counts if
-// 1. it has the same client timestamp, which drivers keep when they retry; or
+// 1. it has the same client timestamp, which drivers keep when they retry (an inference if other requests share
+//    timestamps too, but far less often); or
 // 2. the application never repeats an operation after a success, but does so at once, or usually, after this error
 //    (an inference if there are too few successes to compare with); or
 // 3. repeats follow failures so much more often than successes that chance does not explain it. This is an inference.
@@ -61,6 +62,10 @@ export function findRetries(group: readonly Request[], clocks: ClientClocks, rul
   const succeeded = attempts.filter((each) => isApplied(each) && !each.hasFailed)
   // Clients with coarse clocks give different requests the same timestamp.
   const areTimestampsUnique = !succeeded.some(keepsTimestamp)
+  const areTimestampsKept =
+    chanceOfScores(
+      attempts.filter(isApplied).map((each) => ({ hasFailed: each.hasFailed, score: Number(resendsTimestamp(each)) })),
+    ) < MAX_CHANCE
   const isOnlyAfterFailure = !succeeded.some(isRepeated) && (!rule.isAmbiguous || succeeded.length >= MIN_SUCCESSES)
   const isContended = group.some(({ response }) => response === "not applied")
   const isSystematic = followsFailures(attempts, rule, !isContended && hasOneSenderEach(attempts))
@@ -75,15 +80,27 @@ export function findRetries(group: readonly Request[], clocks: ClientClocks, rul
       const hasEnoughSuccesses = succeeded.length >= (isResentAtOnce ? 1 : MIN_SUCCESSES)
       const isEvident =
         (areTimestampsUnique && keepsTimestamp(attempt)) || (isLikely && isOnlyAfterFailure && hasEnoughSuccesses)
-      return isEvident || isLikely ? [{ first, retry, isInferred: !isEvident }] : []
+      const isRetry = isEvident || isLikely || (areTimestampsKept && resendsTimestamp(attempt))
+      return isRetry ? [{ first, retry, isInferred: !isEvident }] : []
     })
   })
+}
+
+/** Pairs each failed request with the next one for the same operation, whether or not that is a retry. */
+export function possibleRetries(group: readonly Request[], clocks: ClientClocks, rule: RetryRule): Retry[] {
+  return attemptsOf(group, clocks, rule).flatMap(({ request, hasFailed, next }) =>
+    hasFailed && next !== null && next.startMicros - request.endMicros <= MAX_RETRY_DELAY_MICROS
+      ? [{ first: request, retry: next, isInferred: true }]
+      : [],
+  )
 }
 
 const isApplied = ({ request }: Attempt): boolean => request.effect !== "none"
 const isRepeated = ({ next }: Attempt): boolean => next !== null
 const keepsTimestamp = ({ request, next }: Attempt): boolean =>
   request.timestamp !== undefined && request.timestamp === next?.timestamp && request.fingerprint === next.fingerprint
+const resendsTimestamp = (attempt: Attempt): boolean =>
+  keepsTimestamp(attempt) && (attempt.next as Request).startMicros > attempt.request.endMicros
 
 function attemptsOf(group: readonly Request[], clocks: ClientClocks, rule: RetryRule): Attempt[] {
   const { isHarmful, operationOf = ({ fingerprint }): string => fingerprint } = rule

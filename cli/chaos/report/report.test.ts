@@ -14,6 +14,7 @@ function reportWith(text: string, change: Partial<RunReport> = {}): Report {
     events: [{ atMs: 50, text }],
     requests: 5,
     isComplete: true,
+    undecided: [],
     errors: [{ atMs: 200, node: "node1", type: "WriteTimeout", statement: text }],
     errorCounts: { WriteTimeout: 1 },
     findings: [
@@ -67,4 +68,5 @@ test.each([textReport, htmlReport])("%o merges the runs' findings, and says when
   expect(format(reportWith("x", { requests: 0 }))).toContain("read and wrote no table")
   expect(format(reportWith("x", { faults: [] }))).toContain("ended before the first fault")
   expect(format(reportWith("x", { isComplete: false }))).toContain("findings may be missing")
+  expect(format(reportWith("x", { undecided: [{ statement: "UPDATE hits", count: 3 }] }))).toContain("UPDATE hits")
 })

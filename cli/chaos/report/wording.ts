@@ -29,11 +29,19 @@ export function runSummary(run: RunReport): string {
 }
 
 /** What limits the meaning of a run's result. */
-export function warningsOf({ requests, faults, isComplete, problems }: RunReport, { profile }: Report): string[] {
+export function warningsOf(
+  { requests, faults, isComplete, problems, undecided }: RunReport,
+  { profile }: Report,
+): string[] {
   const warnings = problems.map((problem) => `Cluster failure: ${problem}`)
   if (requests === 0) warnings.push("The command read and wrote no table. Does it connect to BELVEDERE_CONTACT_POINTS?")
   else if (faults.length === 0 && profile !== "none") warnings.push("The command ended before the first fault.")
   if (!isComplete) warnings.push("Some requests exceeded the limits of recording, so findings may be missing.")
+  for (const { statement, count } of undecided)
+    warnings.push(
+      `A write that is not idempotent was applied with an unknown outcome, and an identical one followed (${counted(count, "time")}). ` +
+        `Check that the application does not retry it: ${statement}`,
+    )
   return warnings
 }
 

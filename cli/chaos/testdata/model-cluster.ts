@@ -26,6 +26,8 @@ interface Statement {
   readonly set?: Row
   /** An empty condition means IF NOT EXISTS. */
   readonly condition?: Row | undefined
+  /** The client's timestamp, which drivers keep when they retry. */
+  readonly timestamp?: number | undefined
 }
 
 const START_MS = 1_700_000_000_000
@@ -59,8 +61,8 @@ export class ModelCluster {
   append(table: string, key: Value, set: Row): Thread<Result> {
     return this.#send({ verb: "APPEND", table, key, set })
   }
-  increment(key: Value): Thread<Result> {
-    return this.#send({ verb: "ADD", table: "counts", key, set: { n: 1 } })
+  increment(key: Value, timestamp?: number): Thread<Result> {
+    return this.#send({ verb: "ADD", table: "counts", key, set: { n: 1 }, timestamp })
   }
   delete(table: string, key: Value): Thread<Result> {
     return this.#send({ verb: "DELETE", table, key })
@@ -104,6 +106,7 @@ export class ModelCluster {
       ...execution,
       ...(verb === "SELECT" ? { selected: ["v", "version", "op"] } : { targets: [table] }),
       ...(condition ? { tested: Object.keys(condition) } : {}),
+      ...(statement.timestamp === undefined ? {} : { timestamp: statement.timestamp }),
       id: String(this.#records.length),
       connection: "client",
       statement: text,
