@@ -35,17 +35,11 @@ export async function main(argv: readonly string[]): Promise<void> {
     .version(ownVersion())
   addStart(program)
   addNode(program)
-  addPassThroughCommand(program, "cqlsh", "run cqlsh with the given arguments", async (args: string[]) => {
-    process.exitCode = await (await import("./shell/cqlsh.ts")).runCqlsh(args)
-  })
-  addPassThroughCommand(
-    program,
-    "shell",
-    "run CQL statements without the real cqlsh: shell --help",
-    async (args: string[]) => {
-      process.exitCode = await (await import("./shell/shell.ts")).runShell(args)
-    },
-  )
+  const shell = async (args: string[]): Promise<void> => {
+    process.exitCode = await (await import("./shell/shell.ts")).runShell(args)
+  }
+  addPassThroughCommand(program, "cqlsh", "another name for shell", shell)
+  addPassThroughCommand(program, "shell", "run CQL statements, with cqlsh's options: shell --help", shell)
   addTestingCommands(program)
   addPassThroughCommand(
     program,

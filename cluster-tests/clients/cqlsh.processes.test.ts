@@ -6,6 +6,7 @@ import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { promisify } from "node:util"
 import { afterAll, beforeAll, expect, test } from "vitest"
+import { CQLSH_ENVIRONMENT } from "../../cli/shell/cqlsh.ts"
 import { FIRST_ADDRESS, type TestCluster, startCluster } from "../processes/cluster.ts"
 import { type Output, cqlsh, installPython } from "./python.ts"
 import { PEER, playSession } from "./session.ts"
@@ -225,7 +226,7 @@ ours("COPY FROM and COPY TO of 100,000 rows", async () => {
   expect(readFileSync(exported, "utf8").trimEnd().split("\r\n").toSorted()).toEqual(lines.toSorted())
 })
 
-ours("npm run cqlsh runs it", async () => {
+ours("npm run cqlsh has its output and exit codes", async () => {
   const output = await run(
     "npm",
     ["run", "--silent", "cqlsh", "--", "-e", "SELECT key FROM system.local", address],
@@ -235,21 +236,39 @@ ours("npm run cqlsh runs it", async () => {
   expect((await run(process.execPath, [LAUNCHER, "cqlsh", "-e", "SELECT * FROM ks.nope", address], ROOT)).code).toBe(2)
 })
 
-ours("npm run cqlsh without cqlsh says in one line how to install it, and answers all the same", async () => {
-  const args = [LAUNCHER, "cqlsh", "-e", "SELECT key FROM system.local", address]
-  const { code, stdout, stderr } = await run(process.execPath, args, directory, { PATH: directory })
-  expect([code, stdout]).toEqual([0, LOCAL.stdout])
-  expect(stderr).toMatch(/^cqlsh is not installed: .*pip install cqlsh.*\n$/)
+ours.each(["-e", "-f", "stdin", "--tty"])(
+  "belvedere cqlsh runs what Apache's cqlsh on the PATH cannot: %s",
+  async (mode) => {
+    const [table, file] = [`ks.by_${mode.replaceAll("-", "")}`, join(directory, "script.cql")]
+    const script = `CREATE TABLE ${table} (k int PRIMARY KEY, v text) WITH transactional_mode = 'full';
+    BEGIN TRANSACTION INSERT INTO ${table} (k, v) VALUES (1, 'a'); COMMIT TRANSACTION;
+    CREATE MATERIALIZED VIEW ${table}_v AS SELECT k, v || '!' AS x, v ~ 'a' AS y, k ^ 2 AS z FROM ${table};
+    SELECT v FROM ${table} WHERE k = 1;
+    HELP BEGIN TRANSACTION\n`
+    writeFileSync(file, script)
+    const source = { "-e": [mode, script], "-f": [mode, file], "--tty": [mode] }[mode] ?? []
+    const env = { ...process.env, PATH: join(ROOT, CQLSH_ENVIRONMENT, "bin") }
+    const args = [LAUNCHER, "cqlsh", address, "--request-timeout", "60", ...source]
+    const running = promisify(execFile)(process.execPath, args, { cwd: directory, env })
+    running.child.stdin!.end(source.length === 2 ? "" : script)
+    const { stdout, stderr } = await running
+    expect(stderr).toBe("")
+    expect(stdout).toMatch(/\n a\n\n\(1 rows\)[^]*COMMIT TRANSACTION/)
+  },
+)
+
+ours("belvedere cqlsh has every flag of Apache's cqlsh", async () => {
+  const flagsIn = ({ stdout }: Output): string[] => stdout.match(/(?<=^ {2}|, )--?[a-z][a-z-]*/gim)!
+  const flags = flagsIn(await cqlsh(address, port, "", ["--help"]))
+  expect(flags).toContain("--request-timeout")
+  expect(flagsIn(await run(process.execPath, [LAUNCHER, "cqlsh", "--help"], ROOT))).toEqual(
+    expect.arrayContaining(flags),
+  )
 })
 
-function run(
-  command: string,
-  args: readonly string[],
-  cwd: string,
-  variables: Record<string, string> = {},
-): Promise<Output> {
+function run(command: string, args: readonly string[], cwd: string): Promise<Output> {
   return new Promise((resolve) => {
-    execFile(command, args, { cwd, env: { ...process.env, ...variables } }, (error, stdout, stderr) => {
+    execFile(command, args, { cwd }, (error, stdout, stderr) => {
       resolve({ code: error === null ? 0 : Number(error.code), stdout, stderr })
     })
   })

@@ -5,7 +5,7 @@ import { vi } from "vitest"
 import { FAULT_USAGE } from "../../node/faults/fault-parser.ts"
 import { main } from "../../cli/main.ts"
 
-/** `cqlsh` passes its arguments to another program, and `fault` does not use commander. */
+/** `cqlsh` has the parser of `shell`, and `fault` does not use commander. */
 const WITHOUT_PARSER = new Set(["cqlsh", "fault"])
 
 /** Returns the main parser, and by name the parsers of the commands that have their own. */

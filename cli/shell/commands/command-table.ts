@@ -57,6 +57,20 @@ const EXPLAIN: Command = {
   run: runQuery,
 }
 
+const TRANSACTION: Pick<Command, "usage" | "help"> = {
+  usage: `BEGIN TRANSACTION
+  [LET <name> = (SELECT <columns> FROM <table> WHERE <primary key>); ...]
+  [SELECT <name>.<column>, ...; | SELECT <columns> FROM <table> WHERE <key>;]
+  [IF <condition> [AND <condition> ...] THEN]
+    [<INSERT, UPDATE or DELETE>; ...]
+  [END IF]
+COMMIT TRANSACTION;`,
+  help: `Reads and writes atomically. Create its tables WITH transactional_mode = 'full'.
+  Nothing is sent before COMMIT TRANSACTION. The SELECT shows the values from before the writes,
+  so select those that IF tests to learn whether the writes were applied.`,
+}
+const TRANSACTION_TOPIC = /^(transactions?|begin|commit|let)$/i
+
 const HELP: Command = {
   syntax: /^(.*)$/s,
   usage: "HELP [<command>]",
@@ -64,10 +78,15 @@ const HELP: Command = {
   run({ session, fail }, [topics = ""]) {
     if (topics === "") {
       const names = columnize([...COMMANDS.keys()].map((name) => name.toUpperCase()).sort())
-      return session.say(`\nDocumented shell commands:\n${"=".repeat(26)}\n${names}\n\n${CQL_HELP}\n`)
+      return session.say(
+        `\nDocumented shell commands:\n${"=".repeat(26)}\n${names}\n\nFor transactions, type HELP TRANSACTION.\n${CQL_HELP}\n`,
+      )
     }
-    for (const topic of topics.replace(/^(serial)\s+consistency/i, "$1").split(/\s+/)) {
-      const command = commandNamed(topic)
+    for (const topic of topics
+      .replace(/^(serial)\s+consistency/i, "$1")
+      .replace(/^(begin|commit)[\s_]+(?=\w)/i, "")
+      .split(/\s+/)) {
+      const command = TRANSACTION_TOPIC.test(topic) ? TRANSACTION : commandNamed(topic)
       if (command !== undefined) session.say(`\n${command.usage}\n\n  ${command.help}\n`)
       else if (CQL_TOPIC.test(topic)) session.say(CQL_HELP)
       else fail(`*** No help on ${topic}`)
@@ -77,7 +96,7 @@ const HELP: Command = {
 
 const CQL_HELP = "For CQL, see https://cassandra.apache.org/doc/latest/cassandra/developing/cql/"
 const CQL_TOPIC =
-  /^(aggregates|alter|apply|ascii|batch|begin|blob|boolean|counter|create|date|delete|drop|functions|grant|insert|int|json|keywords|list|materialized|permissions|revoke|select|text|time|timestamp|truncate|types|update|use|uuid)(_|$)/i
+  /^(aggregates|alter|apply|ascii|batch|blob|boolean|counter|create|date|delete|drop|functions|grant|insert|int|json|keywords|list|materialized|permissions|revoke|select|text|time|timestamp|truncate|types|update|use|uuid)(_|$)/i
 
 const COMMANDS: ReadonlyMap<string, Command> = new Map([
   ["capture", CAPTURE],

@@ -21,7 +21,8 @@ const TYPES = `ascii bigint blob boolean counter date decimal double duration fl
 
 /** The only words that can follow text that matches each pattern. */
 const FOLLOWERS: readonly (readonly [RegExp, string])[] = [
-  [/^(help )?$/, COMMANDS],
+  [/^$/, COMMANDS],
+  [/^help $/, `${COMMANDS} TRANSACTION`],
   [/^create $/, `${OBJECTS} CUSTOM OR`],
   [/^drop $/, OBJECTS],
   [/^alter $/, "KEYSPACE MATERIALIZED ROLE TABLE TYPE USER"],
