@@ -76,6 +76,10 @@ describe.skipIf(RELEASE === "")("the artifacts in RELEASE_DIRECTORY", { timeout:
       expect(await run({ command: [join(bin, "pytest")], cwd, env: { HOME: cwd, PATH: "" } })).toContain("3 passed")
     })
 
+    test("tells type checkers to use its annotations", () => {
+      expect(readFileSync(onlyFile(cwd, "venv/lib/*/site-packages/pytest_belvedere/py.typed"), "utf8")).toBe("")
+    })
+
     test("has the platform tag that auditwheel finds", async () => {
       const report = await runOnMachine(cwd, join(bin, "auditwheel"), "show", artifact(WHEEL))
       const tag = /platform\s+tag:\s+"(\w+)"/.exec(report)?.[1]

@@ -1,5 +1,5 @@
 // Builds the single executable, and the Python wheel that contains it.
-import { copyFileSync, existsSync, globSync, mkdirSync, writeFileSync } from "node:fs"
+import { copyFileSync, cpSync, existsSync, globSync, mkdirSync, writeFileSync } from "node:fs"
 import { delimiter, join } from "node:path"
 import { type Build, ROOT, VERSION, isForThisPlatform, run, runtimePackages } from "./build.ts"
 import { bundledLicenses } from "./licenses.ts"
@@ -17,8 +17,8 @@ export function buildExecutable(build: Build): void {
 export function buildWheel(build: Build): void {
   const project = join(build.scratch, "wheel")
   mkdirSync(project)
-  for (const file of ["pyproject.toml", "pytest_belvedere.py"])
-    copyFileSync(join(ROOT, "control-api/pytest", file), join(project, file))
+  for (const file of ["pyproject.toml", "pytest_belvedere"])
+    cpSync(join(ROOT, "control-api/pytest", file), join(project, file), { recursive: true })
   for (const file of ["hatch.toml", "hatch_build.py"])
     copyFileSync(join(import.meta.dirname, file), join(project, file))
   copyFileSync(executableOf(build), join(project, "belvedere"))
