@@ -101,6 +101,8 @@ const PREDICATES = {
   hasNotInConditions: SCYLLA,
   /** CREATE KEYSPACE needs neither a replication strategy nor a factor. */
   hasDefaultReplication: SCYLLA,
+  /** A view's CLUSTERING ORDER BY may name only some clustering columns, in any order. The others are ascending. */
+  hasPartialViewOrder: SCYLLA,
 }
 
 export type DialectPredicate = keyof typeof PREDICATES

@@ -1,6 +1,7 @@
 // CREATE MATERIALIZED VIEW: checks the statement's names and options, and has cql/views compile its query.
 //
 // Cassandra's warning that views are experimental is omitted on purpose, because Belvedere's views are not.
+import { dialectOf } from "../../data/dialect.ts"
 import type { Schema, SchemaDescriptor } from "../../data/schema.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantics.ts"
@@ -33,10 +34,11 @@ const NEW_RULES =
   "with several encodings of a value,"
 
 export function createView(
-  statement: CreateViewStatement,
+  written: CreateViewStatement,
   sessionKeyspace: string | null,
   functions: FunctionContext,
 ): SchemaPlan["transform"] {
+  const statement = dialectOf(functions).hasPartialViewOrder ? withCompleteOrder(written) : written
   if (statement.compactStorage)
     throw new SyntaxError("COMPACT STORAGE tables are not allowed starting with version 4.0")
   const keyspaceName = keyspaceOf(statement.view, sessionKeyspace)
@@ -88,6 +90,16 @@ export function createView(
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)
     return hasNewRules ? { ...outcome, needsUpgradeFor: NEW_RULES } : outcome
   }
+}
+
+/** Lists every clustering column in CLUSTERING ORDER BY. A clause with other or repeated names is left to the compiler. */
+function withCompleteOrder(statement: CreateViewStatement): CreateViewStatement {
+  const { primaryKey, clusteringOrder: written } = statement
+  const byName = new Map(written.map((order) => [order.column, order]))
+  const named = primaryKey.clustering.filter((column) => byName.has(column))
+  if (written.length === 0 || named.length !== written.length) return statement
+  const clusteringOrder = primaryKey.clustering.map((column) => byName.get(column) ?? { column, descending: false })
+  return { ...statement, clusteringOrder }
 }
 
 /** Without the extensions, exactly Cassandra's definitions are accepted. */
