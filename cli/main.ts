@@ -300,6 +300,9 @@ interface NodeOptions extends ConfigFileOptions, StorageOptions, SecurityOptions
   readonly readTimeout: number
   readonly rangeTimeout: number
   readonly writeTimeout: number
+  readonly counterWriteTimeout?: number
+  readonly casContentionTimeout: number
+  readonly truncateTimeout: number
   readonly slowQueryTimeout: number
   readonly activityLog: number
   readonly testing: boolean
@@ -360,7 +363,14 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     settingWarnings: settingWarnings(options),
     settingErrors: settingErrors(options),
     ...(options.guardrail === undefined ? {} : { guardrails: options.guardrail }),
-    timeouts: { readMs: options.readTimeout, rangeMs: options.rangeTimeout, writeMs: options.writeTimeout },
+    timeouts: {
+      readMs: options.readTimeout,
+      rangeMs: options.rangeTimeout,
+      writeMs: options.writeTimeout,
+      ...(options.counterWriteTimeout === undefined ? {} : { counterWriteMs: options.counterWriteTimeout }),
+      casContentionMs: options.casContentionTimeout,
+      truncateMs: options.truncateTimeout,
+    },
     slowQueryMs: options.slowQueryTimeout,
     activityLogSize: options.activityLog,
     testing: options.testing,

@@ -4,6 +4,7 @@ import { type Command, Option } from "commander"
 import { type DialectName, dialectNamed } from "../../data/dialect.ts"
 import { encryptionWarnings } from "../../node/settings/encryption-settings.ts"
 import type { SecurityOptions } from "../../node/settings/security-settings.ts"
+import { type StorageOptions, storageWarnings } from "../../node/settings/storage-settings.ts"
 import { variableWarnings } from "./security-variables.ts"
 
 export interface ConfigFileOptions {
@@ -60,7 +61,7 @@ export async function withConfig(argv: readonly string[]): Promise<string[]> {
 }
 
 /** Returns the lines to log at startup. */
-export function settingWarnings(options: ConfigFileOptions & SecurityOptions): string[] {
+export function settingWarnings(options: ConfigFileOptions & SecurityOptions & StorageOptions): string[] {
   const names = options.ignoredSettings?.split(", ") ?? []
   const summary =
     names.length > MAX_NAMED
@@ -84,7 +85,7 @@ export function settingErrors({ configError, data }: ConfigFileOptions & { reado
 }
 
 /** Implements --list-ignored-settings: one name per line on standard output, and the warnings on standard error. */
-export function listIgnoredSettings(options: ConfigFileOptions & SecurityOptions): void {
+export function listIgnoredSettings(options: ConfigFileOptions & SecurityOptions & StorageOptions): void {
   if (options.config === undefined) throw new Error("--list-ignored-settings requires --config")
   for (const name of options.ignoredSettings?.split(", ") ?? []) process.stdout.write(`${name}\n`)
   for (const warning of individualWarnings(options)) process.stderr.write(`warning: ${warning}\n`)
@@ -92,7 +93,7 @@ export function listIgnoredSettings(options: ConfigFileOptions & SecurityOptions
   if (options.configError !== undefined) process.exitCode = 1
 }
 
-function individualWarnings(options: ConfigFileOptions & SecurityOptions): string[] {
+function individualWarnings(options: ConfigFileOptions & SecurityOptions & StorageOptions): string[] {
   const isSnitchUnused = options.endpointSnitch !== undefined && options.config === undefined
   const { name, hasGeneratedCredentials } = dialectNamed(options.dialect)
   const isPolicyUnused = !hasGeneratedCredentials && (options.passwordPolicy ?? options.roleNamePolicy) !== undefined
@@ -101,6 +102,7 @@ function individualWarnings(options: ConfigFileOptions & SecurityOptions): strin
     ...(isSnitchUnused ? ["--endpoint-snitch has no effect without --config"] : []),
     // With --nodes, each node gets the expanded arguments and expands the file again.
     ...new Set(options.configWarning),
+    ...storageWarnings(options),
     ...encryptionWarnings("client", options.clientEncryptionOptions),
     ...encryptionWarnings("server", options.serverEncryptionOptions),
   ]

@@ -1,7 +1,8 @@
 // The options of `belvedere node`, except those for storage and security, which node/settings/ defines.
 import { DEFAULT_DIALECT, DIALECT_NAMES } from "../../data/dialect.ts"
 import { type Command, InvalidArgumentError, Option } from "commander"
-import { DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
+import { MAX_ATTEMPT_MS } from "../../coordinator/paxos/lifetimes.ts"
+import { DEFAULT_TIMEOUTS, allTimeouts } from "../../coordinator/requests/coordinator-deps.ts"
 import { DEFAULT_SLOW_QUERY_MS } from "../../coordinator/requests/slow-queries.ts"
 import { type GuardrailSettings, parseGuardrail } from "../../coordinator/guardrails/guardrail-settings.ts"
 import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
@@ -121,6 +122,7 @@ export function viewSemanticsOption(): Option {
 }
 
 function addRequestOptions(command: Command): void {
+  const { casContentionMs, truncateMs } = allTimeouts(DEFAULT_TIMEOUTS)
   command
     .option(
       "--guardrail <name=value>",
@@ -130,6 +132,18 @@ function addRequestOptions(command: Command): void {
     .option("--read-timeout <ms>", "read_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.readMs)
     .option("--range-timeout <ms>", "range_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.rangeMs)
     .option("--write-timeout <ms>", "write_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.writeMs)
+    .option(
+      "--counter-write-timeout <ms>",
+      "time limit of a counter update (default: the write timeout)",
+      integer(1, 3_600_000),
+    )
+    .option(
+      "--cas-contention-timeout <ms>",
+      "how long a conditional update or a transaction waits for a competing one",
+      integer(1, MAX_ATTEMPT_MS),
+      casContentionMs,
+    )
+    .option("--truncate-timeout <ms>", "time limit of TRUNCATE", integer(1, 3_600_000), truncateMs)
     .option(
       "--slow-query-timeout <ms>",
       "list slower requests in system_views.slow_queries; 0 disables it",

@@ -8,6 +8,7 @@ import { promisify } from "node:util"
 import { Client, auth } from "cassandra-driver"
 import { afterAll, expect, test } from "vitest"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
+import { belvedere } from "../processes/launcher.ts"
 
 const LAUNCHER = resolve(import.meta.dirname, "../../node/launch.mjs")
 const folder = mkdtempSync(join(tmpdir(), "belvedere-configuration-"))
@@ -110,11 +111,38 @@ test("a node starts with the cluster name that an earlier release read as a numb
   })
 })
 
+test("the timeouts that nodetool can set, and max_mutation_size, take effect", async () => {
+  const timeouts = "counter_write_request_timeout: 7s\ncas_contention_timeout_in_ms: 200\ntruncate_request_timeout: 2m"
+  await runNode(confWith(`${timeouts}\nmax_mutation_size_in_kb: 2`), async () => {
+    for (const [type, ms] of Object.entries({ counterwrite: 7000, cascontention: 200, truncate: 120_000 }))
+      expect((await belvedere("nodetool", "-h", FIRST_ADDRESS, "gettimeout", type)).out).toContain(` ${ms} ms`)
+    const insert = (bytes: number): string => `INSERT INTO k.t (k, v) VALUES (1, '${"x".repeat(bytes)}')`
+    const rows = await execute(
+      "dc1",
+      "cassandra",
+      "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+      "CREATE TABLE k.t (k int PRIMARY KEY, v text)",
+      insert(1900),
+      "SELECT value FROM system_views.settings WHERE name IN ('cas_contention_timeout', 'max_mutation_size')",
+    )
+    expect(rows).toMatchObject([{ value: "200ms" }, { value: "2KiB" }])
+    await expect(execute("dc1", "cassandra", insert(2100))).rejects.toThrow(/oversized mutation \(\d+\/2048\)/)
+  })
+})
+
+test("max_mutation_size is cut to half a segment, and a malformed timeout does not stop the node", async () => {
+  const conf = confWith("max_mutation_size: 4MiB\ncommitlog_segment_size: 2MiB\ncas_contention_timeout: soon")
+  const log = await runNode(conf, async () => undefined)
+  expect(log).toContain("max_mutation_size: using 1024KiB")
+  expect(log).toMatch(/cas_contention_timeout.*is not a number with a unit/)
+})
+
 const SIZES = `commitlog_segment_size commitlog_total_space memtable_heap_space file_cache_size vector_cache_size
   max_hints_size_per_host max_view_backlog_size cdc_total_space native_transport_max_frame_size
-  native_transport_max_request_data_in_flight compaction_throughput stream_throughput_outbound`
+  native_transport_max_request_data_in_flight compaction_throughput stream_throughput_outbound max_mutation_size`
 const DURATIONS = `commitlog_sync_period commitlog_sync_group_window max_hint_window user_defined_functions_fail_timeout
-  read_request_timeout range_request_timeout write_request_timeout slow_query_log_timeout native_transport_idle_timeout`
+  read_request_timeout range_request_timeout write_request_timeout slow_query_log_timeout native_transport_idle_timeout
+  counter_write_request_timeout cas_contention_timeout truncate_request_timeout`
 const COUNTS = `num_tokens concurrent_compactors catch_up_rate max_pending_view_updates
   native_transport_max_concurrent_connections native_transport_max_concurrent_connections_per_ip`
 

@@ -1,4 +1,4 @@
-// Enforces max_mutation_size, the largest mutation that a client may write: half a commit log segment.
+// Enforces max_mutation_size, the largest mutation that a client may write: at most half a commit log segment.
 //
 // Only the coordinator checks it, before any replica has the mutation. Replicas must not: derived mutations are larger
 // (view rows, a batch log row, and a Paxos commit, which contains the update twice), and a replica must accept

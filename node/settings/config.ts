@@ -3,7 +3,7 @@
 import { type DialectName, dialectNamed } from "../../data/dialect.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { AggregateSizes } from "../../data/view-groups.ts"
-import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
+import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS, allTimeouts } from "../../coordinator/requests/coordinator-deps.ts"
 import { DEFAULT_SLOW_QUERY_MS } from "../../coordinator/requests/slow-queries.ts"
 import type { GuardrailSettings } from "../../coordinator/guardrails/guardrail-settings.ts"
 import { DEFAULT_SCRIPT_LIMITS, type ScriptLimits } from "../../cql/scripts/script-host.ts"
@@ -180,7 +180,8 @@ export const DEFAULTS = {
 
 /** Returns the rows of system_views.settings, with the setting names of cassandra.yaml. */
 export function settingRows(config: NodeConfig): [string, string][] {
-  const { userDefinedFunctions: functions = DEFAULT_SCRIPT_LIMITS, timeouts = DEFAULT_TIMEOUTS } = config
+  const { userDefinedFunctions: functions = DEFAULT_SCRIPT_LIMITS } = config
+  const timeouts = allTimeouts(config.timeouts ?? DEFAULT_TIMEOUTS)
   return [
     ["belvedere_version", ownVersion()],
     ["cluster_name", config.clusterName],
@@ -193,6 +194,9 @@ export function settingRows(config: NodeConfig): [string, string][] {
     ["read_request_timeout", `${timeouts.readMs}ms`],
     ["range_request_timeout", `${timeouts.rangeMs}ms`],
     ["write_request_timeout", `${timeouts.writeMs}ms`],
+    ["counter_write_request_timeout", `${timeouts.counterWriteMs}ms`],
+    ["cas_contention_timeout", `${timeouts.casContentionMs}ms`],
+    ["truncate_request_timeout", `${timeouts.truncateMs}ms`],
     ["join_ring", String(config.joinRing !== false)],
     ["slow_query_log_timeout", `${config.slowQueryMs ?? DEFAULT_SLOW_QUERY_MS}ms`],
     ...Object.entries(config.guardrails ?? {}).map(([name, value]): [string, string] => [name, String(value)]),

@@ -17,6 +17,8 @@ export interface StorageSettings {
   readonly commitlogSyncPeriodMs: number
   readonly commitlogSyncGroupWindowMs: number
   readonly commitlogSegmentSizeBytes: number
+  /** The requested max_mutation_size. `maxMutationBytes` returns the one in force. */
+  readonly maxMutationSizeBytes?: number
   readonly commitlogTotalSpaceBytes: number
   readonly commitFailurePolicy: CommitFailurePolicy
   readonly diskFailurePolicy: DiskFailurePolicy
@@ -57,6 +59,7 @@ export interface StorageSettings {
   readonly cdcBlockWrites: boolean
 }
 
+const KIBIBYTE = 1024
 const MEBIBYTE = 1024 * 1024
 
 /** Returns the default size of the block cache: the store's default, but at most 1/16 of the memory. */
@@ -97,6 +100,7 @@ export interface StorageOptions {
   readonly commitlogSyncPeriod: number
   readonly commitlogSyncGroupWindow: number
   readonly commitlogSegmentSize: number
+  readonly maxMutationSize?: number
   readonly commitlogTotalSpace: number
   readonly commitFailurePolicy: CommitFailurePolicy
   readonly diskFailurePolicy: DiskFailurePolicy
@@ -154,6 +158,7 @@ function addCommitLogOptions(command: Command, integer: IntegerParserFactory): v
       integer(1, 2047),
       defaults.commitlogSegmentSizeBytes / MEBIBYTE,
     )
+    .option("--max-mutation-size <kibibytes>", "a lower limit on the size of a mutation", integer(1, 2 ** 31))
     .option(
       "--commitlog-total-space <mebibytes>",
       "commit log size above which tables are flushed to free old segments",
@@ -262,6 +267,7 @@ export function storageSettings(options: StorageOptions): StorageSettings {
     commitlogSyncPeriodMs: options.commitlogSyncPeriod,
     commitlogSyncGroupWindowMs: options.commitlogSyncGroupWindow,
     commitlogSegmentSizeBytes: options.commitlogSegmentSize * MEBIBYTE,
+    ...(options.maxMutationSize === undefined ? {} : { maxMutationSizeBytes: options.maxMutationSize * KIBIBYTE }),
     commitlogTotalSpaceBytes: options.commitlogTotalSpace * MEBIBYTE,
     commitFailurePolicy: options.commitFailurePolicy,
     diskFailurePolicy: options.diskFailurePolicy,
@@ -283,8 +289,19 @@ export function storageSettings(options: StorageOptions): StorageSettings {
   }
 }
 
-/** Returns max_mutation_size: half a commit log segment, but small enough to fit twice in an internode message. */
-export function maxMutationBytes({ commitlogSegmentSizeBytes }: StorageSettings): number {
+export function storageWarnings(options: StorageOptions): string[] {
+  const limit = mutationCapacityBytes(storageSettings(options)) / KIBIBYTE
+  if ((options.maxMutationSize ?? 0) <= limit) return []
+  return [`max_mutation_size: using ${limit}KiB, the most that fits twice in a commit log segment and in a message`]
+}
+
+/** Returns max_mutation_size, which limits what clients write. */
+export function maxMutationBytes(settings: StorageSettings): number {
+  return Math.min(settings.maxMutationSizeBytes ?? Infinity, mutationCapacityBytes(settings))
+}
+
+/** Returns half a commit log segment, but no more than fits twice in an internode message. */
+export function mutationCapacityBytes({ commitlogSegmentSizeBytes }: StorageSettings): number {
   return Math.min(commitlogSegmentSizeBytes / 2, (MAX_MESSAGE_SIZE - MEBIBYTE) / 2)
 }
 
@@ -312,6 +329,7 @@ export function storageSettingRows(settings: StorageSettings): [string, string][
     ["commitlog_sync_period", `${settings.commitlogSyncPeriodMs}ms`],
     ["commitlog_sync_group_window", `${settings.commitlogSyncGroupWindowMs}ms`],
     ["commitlog_segment_size", `${settings.commitlogSegmentSizeBytes / MEBIBYTE}MiB`],
+    ["max_mutation_size", `${maxMutationBytes(settings) / KIBIBYTE}KiB`],
     ["commitlog_total_space", `${settings.commitlogTotalSpaceBytes / MEBIBYTE}MiB`],
     ["commit_failure_policy", settings.commitFailurePolicy],
     ["disk_failure_policy", settings.diskFailurePolicy],

@@ -81,6 +81,13 @@ export function mebibytes(option: string, [min, max]: Range, per = ""): Convert 
   }
 }
 
+export function kibibytes(option: string, range: Range): Convert {
+  return (value, context) => {
+    const bytes = inUnit(textOf(value, context.setting), context.setting, SIZE_UNITS, "512KiB")
+    return [option, within(bytes / 1024, range, "KiB", context)]
+  }
+}
+
 /** Wraps the converter of a setting for which zero or a negative value means the default, or no limit. */
 export function ifPositive(convert: Convert): Convert {
   return (value, context) => (/^(-\d+|0+)\s*[a-z]*$/i.test(String(value)) ? [] : convert(value, context))

@@ -22,6 +22,7 @@ const PROTECTIONS = `listen_interface rpc_interface start_native_transport inter
 /** The beginnings of the other names that earlier releases ignored. */
 const OTHERS = `role_manager traverse_auth_from_root partitioner replace_ vector_cache_size stream_
   user_defined_function_fail_timeout keyspace_count_warn_threshold table_count_warn_threshold
+  counter_write_request_timeout cas_contention_timeout truncate_request_timeout max_mutation_size
   compaction_large_partition_warning_threshold compaction_tombstone_warning_threshold`.split(/\s+/)
 
 export function severityOf(nameInFile: string, value: unknown): Severity {

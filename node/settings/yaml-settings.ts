@@ -1,9 +1,21 @@
 // The settings of cassandra.yaml that Belvedere reads, except those for security (yaml-security.ts).
 import { networkInterfaces } from "node:os"
 import { GUARDRAIL_SETTINGS, parseGuardrail } from "../../coordinator/guardrails/guardrail-settings.ts"
+import { MAX_ATTEMPT_MS } from "../../coordinator/paxos/lifetimes.ts"
 import { DIALECT_NAMES } from "../../data/dialect.ts"
 import { ownValue } from "../../data/own-value.ts"
-import { type Convert, choice, count, duration, flag, ifPositive, mebibytes, port, text } from "./yaml-converters.ts"
+import {
+  type Convert,
+  choice,
+  count,
+  duration,
+  flag,
+  ifPositive,
+  kibibytes,
+  mebibytes,
+  port,
+  text,
+} from "./yaml-converters.ts"
 import { booleanOf, classOf, integerOf, isOn, listOf, parametersOf, textOf } from "./yaml-values.ts"
 import { VIEW_SEMANTICS } from "../../data/view-semantics.ts"
 
@@ -59,6 +71,7 @@ const STORAGE: Readonly<Record<string, Convert>> = {
   commitlog_sync_period: ifPositive(duration("--commitlog-sync-period", [1, HOUR_MS])),
   commitlog_sync_group_window: ifPositive(duration("--commitlog-sync-group-window", [1, 60_000])),
   commitlog_segment_size: mebibytes("--commitlog-segment-size", [1, 2047]),
+  max_mutation_size: ifPositive(kibibytes("--max-mutation-size", [1, 2 ** 31])),
   commitlog_total_space: mebibytes("--commitlog-total-space", [1, TEBIBYTE]),
   memtable_heap_space: mebibytes("--memtable-space", [1, 65536]),
   commit_failure_policy: choice("--commit-failure-policy", ["stop", "stop_commit", "ignore", "die"]),
@@ -88,6 +101,9 @@ const REQUESTS: Readonly<Record<string, Convert>> = {
   read_request_timeout: duration("--read-timeout", TIMEOUT_RANGE),
   range_request_timeout: duration("--range-timeout", TIMEOUT_RANGE),
   write_request_timeout: duration("--write-timeout", TIMEOUT_RANGE),
+  counter_write_request_timeout: duration("--counter-write-timeout", TIMEOUT_RANGE),
+  cas_contention_timeout: duration("--cas-contention-timeout", [TIMEOUT_RANGE[0], MAX_ATTEMPT_MS]),
+  truncate_request_timeout: duration("--truncate-timeout", TIMEOUT_RANGE),
   slow_query_log_timeout: duration("--slow-query-timeout", [0, HOUR_MS]),
   ...Object.fromEntries(GUARDRAIL_SETTINGS.map((name) => [name, guardrail(name)])),
 }

@@ -14,7 +14,7 @@ import { releaseVersionOf } from "../settings/reported-versions.ts"
 import { settingRows } from "../settings/config.ts"
 import type { Logins } from "../security/logins.ts"
 import { stateFile } from "../support/state-file.ts"
-import { maxMutationBytes } from "../settings/storage-settings.ts"
+import { maxMutationBytes, mutationCapacityBytes } from "../settings/storage-settings.ts"
 import { createVirtualTables } from "../system-tables/create-virtual-tables.ts"
 import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
 import { preserveTable } from "./auto-snapshot.ts"
@@ -232,7 +232,7 @@ function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coo
     metadata,
     liveness: heartbeats,
     clock,
-    maxMutationBytes: maxMutationBytes(config.storage),
+    maxMutationBytes: mutationCapacityBytes(config.storage),
     log: (line) => base.log.info(line),
     warn: (line) => base.log.warn(line),
     damage: store.damage,
