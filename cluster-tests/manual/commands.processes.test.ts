@@ -7,8 +7,7 @@ import { exec } from "node:child_process"
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs"
 import { resolve } from "node:path"
 import { promisify } from "node:util"
-import { beforeAll, expect, onTestFinished, test } from "vitest"
-import { installPython } from "../clients/python.ts"
+import { expect, onTestFinished, test } from "vitest"
 import { type Foreground, inForeground } from "../processes/foreground.ts"
 import { temporaryDirectory } from "../processes/launcher.ts"
 
@@ -20,8 +19,6 @@ const PAGES = [
   "reference/change-data-capture",
   "operations/security",
 ]
-
-beforeAll(installPython)
 
 test.each(PAGES)("docs/%s.md", async (page) => {
   const { path: cwd, remove } = temporaryDirectory()
