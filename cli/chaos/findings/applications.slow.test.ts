@@ -95,6 +95,15 @@ const WRONG: [FindingKind, string, number[], Operation][] = [
   ["applied-twice", "two hot counters", [1, 2], count(2, {})],
   ["applied-twice", "hot counters, one retry", [1, 4], count(5, { attempts: 2 })],
   ["applied-twice", "a shared counter of orders", [1, 8, 32], tally(order, {})],
+  [
+    "applied-twice",
+    "a shared counter, with a response that is lost on its way",
+    [1, 16],
+    function* (db, n, thread) {
+      yield* tally(order, {})(db, n, thread)
+      if (n === 50) yield* retry(() => db.increment(0))
+    },
+  ],
   ["applied-twice", "a shared counter of visits, four attempts", [1, 8, 32], tally(visit, { attempts: 4 })],
   ["applied-twice", "a shared counter, retried by drivers with coarse clocks", [8, 32], stamped(100)],
   ["applied-twice", "counters with backoff", [1, 4], count(50, { pauseMicros: 5000 })],

@@ -7,10 +7,10 @@
 import { shapeOf } from "../../../node/faults/statement-shape.ts"
 import { type Request, isAnswered } from "./history.ts"
 
-/** With fewer failures, the counts of unrelated statements agree too easily. */
-const MIN_FAILURES = 6
-/** An application may give up after some attempts. This is the accepted number of such operations per failure. */
-const MAX_ABANDONED = 0.1
+/** With fewer failures or successes, the counts of unrelated statements agree too easily. */
+const MIN_SAMPLES = 6
+/** How far the counts may differ for each failure: applications give up, and repeat successes whose response was lost. */
+const TOLERANCE = 0.1
 
 export class OperationCounts {
   /** Lists that may have one request for each operation, in the order of arrival. */
@@ -29,11 +29,10 @@ export class OperationCounts {
   succeedsOnceEach(group: readonly Request[]): boolean {
     const successes = group.filter(isAnswered)
     const failures = group.filter((request) => !isAnswered(request) && request.effect === "applied").length
-    if (failures < MIN_FAILURES) return false
-    return this.#candidates.some((steps) => {
-      const abandoned = steps.length - successes.length
-      return abandoned >= 0 && abandoned <= MAX_ABANDONED * failures && leads(steps, successes)
-    })
+    if (Math.min(failures, successes.length) < MIN_SAMPLES) return false
+    return this.#candidates.some(
+      (steps) => Math.abs(steps.length - successes.length) <= TOLERANCE * failures && leads(steps, successes),
+    )
   }
 }
 
@@ -41,8 +40,10 @@ export class OperationCounts {
 function leads(steps: readonly Request[], successes: readonly Request[]): boolean {
   const ends = steps.map(({ endMicros }) => endMicros).toSorted((a, b) => a - b)
   const maxLead = Math.ceil(ends.length / 2)
+  const repeated = Math.max(0, successes.length - steps.length)
   return successes.every(
     ({ startMicros }, index) =>
-      (ends[index] as number) < startMicros && startMicros < (ends[index + maxLead] ?? Infinity),
+      (ends[Math.max(0, index - repeated)] as number) < startMicros &&
+      startMicros < (ends[index + maxLead] ?? Infinity),
   )
 }
