@@ -1,5 +1,5 @@
 // Valid statements that exceed a limit are rejected or truncated, and the node serves the next statement.
-import { expect, test } from "vitest"
+import { expect, onTestFinished, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { responseText } from "../../simulation/client/response-text.ts"
@@ -16,9 +16,8 @@ test("results, column names, bind marker counts and numbers that are too large",
     "ok",
   )
 
-  // The length field of a frame has 31 bits.
   expect(await ask(`SELECT ${"t,".repeat(3_000)}t FROM ks.t`)).toMatch(
-    /^error invalid: A response is limited to 536870912 bytes/,
+    /^error invalid: A response is limited to 67108864 bytes in each row/,
   )
   expect(await ask(`SELECT (text) '${"y".repeat(70_000)}' FROM ks.t`)).toMatch(/^\(text\)'y{20000,} text\n'y{70000}'$/)
   expect(await ask("SELECT mask_default(v) FROM ks.t")).toBe(
@@ -92,4 +91,30 @@ test("huge numbers can be stored, but not parsed, used in arithmetic or converte
     )
   }
   expect(await ask("SELECT k FROM ks.t WHERE n > 5 ALLOW FILTERING")).toBe("k int\n2")
+})
+
+test("a result that multiplies its data is refused early, and one as large as its data is returned", async () => {
+  const backEnd = await SimulatedBackEnd.start({ seed: 1, nodes: 1, replicationFactor: 1, flushAfterWrites: false })
+  const client = await backEnd.client(1)
+  const run = async (statement: string) =>
+    responseText(await backEnd.wait(client.query(statement, { consistency: CONSISTENCY.one }))).lines
+  await run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  await run("CREATE TABLE ks.t (k int, c int, s text STATIC, PRIMARY KEY (k, c))")
+  await run(`INSERT INTO ks.t (k, s) VALUES (1, '${"x".repeat(1 << 20)}')`)
+  for (let c = 0; c < 80; c++) await run(`INSERT INTO ks.t (k, c) VALUES (1, ${c})`)
+  const copies = (count: number): string => Array(count).fill("s").join()
+  const allocate = vi.spyOn(Buffer, "allocUnsafe")
+  onTestFinished(() => allocate.mockRestore())
+  for (const selectors of [
+    copies(400),
+    copies(50),
+    `[${copies(400)}]`,
+    `(${copies(400)})`,
+    `JSON ${copies(400).replaceAll("s", (_, at) => `s AS a${at}`)}`,
+  ]) {
+    expect((await run(`SELECT ${selectors} FROM ks.t WHERE k = 1 LIMIT 8`))[0]).toContain("A response is limited")
+    expect(allocate.mock.calls.filter(([size]) => size > 128 << 20)).toEqual([])
+    allocate.mockClear()
+  }
+  expect((await run("SELECT c + 1, s FROM ks.t WHERE k = 1")).length).toBe(1 + 80)
 })

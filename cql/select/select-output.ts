@@ -6,6 +6,7 @@ import { RowProjector } from "./row-projector.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { RowReader } from "./select-row-reader.ts"
 import type { Selection } from "./selection.ts"
+import { checkRowBytes } from "./result-size.ts"
 
 export interface RowOutput {
   start(terms: Scope["terms"], nowSeconds: number): void
@@ -78,10 +79,12 @@ class ComputedOutput implements RowOutput {
 
 /** Appends the values of the expressions as [bytes]. */
 export function writeRow(expressions: readonly Expression[], scope: Scope, out: ByteWriter): void {
+  const from = out.length
   for (const expression of expressions) {
     const value = expression.evaluate(scope)
     if (value === null) out.int32(-1)
     else {
+      checkRowBytes(out.length - from + value.length)
       out.int32(value.length)
       out.bytes(value)
     }

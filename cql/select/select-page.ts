@@ -2,7 +2,7 @@
 // read in result order.
 import { ByteWriter, MAX_RESPONSE_BYTES } from "../../data/bytes.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
-import { clusteringStart, encodeRow } from "../../data/row-format.ts"
+import { clusteringStart, encodeRow, itemSize } from "../../data/row-format.ts"
 import type { Nearest } from "../../data/vector-similarity.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { BoundValues } from "../request.ts"
@@ -18,6 +18,8 @@ import { bindTerms } from "./selection.ts"
 import { type Grouper, SingleRows } from "./single-rows.ts"
 import type { SortedPage } from "./sorted-page.ts"
 import type { Supplied, WholeGroup } from "./row-source.ts"
+import { MAX_EXPANSION, MAX_ROW_BYTES } from "./result-size.ts"
+import { MAX_LIST_BYTES } from "../functions/list-aggregates.ts"
 
 /** An output buffer that has grown beyond this size is not reused for the next request. */
 const KEPT_BYTES = 1 << 20
@@ -67,6 +69,9 @@ export class Page {
   #perPartitionLimit = NO_LIMIT
   #count = 0
   #taken = 0
+  #maxBytes = MAX_RESPONSE_BYTES
+  /** The size of the partition's key and static row, which each of its result rows may repeat. */
+  #partitionBytes = 0
 
   constructor(definition: SelectDefinition) {
     const { table, selection, grouping, sort, offset } = definition
@@ -176,6 +181,7 @@ export class Page {
 
   /** Starts a partition. `taken` is the number of its rows (or groups) that earlier commands or pages have taken. */
   partition(key: Buffer, taken: number): void {
+    this.#partitionBytes = key.length
     this.#filterReader?.partition(key)
     this.#vectorReader?.partition(key)
     if (this.#groups !== null) return this.#groups.partition(key, taken)
@@ -184,6 +190,7 @@ export class Page {
   }
 
   staticRow(bytes: Buffer, from: number, to: number): void {
+    this.#partitionBytes += to - from
     this.#filterReader?.staticRow(bytes, from, to, this.#nowSeconds)
     this.#vectorReader?.staticRow(bytes, from, to, this.#nowSeconds)
     if (this.#groups === null) this.#output.staticRow(bytes, from, to)
@@ -199,6 +206,7 @@ export class Page {
       this.#filterReader.row(bytes, from, this.#nowSeconds)
       if (!this.#passes(this.#filterReader)) return true
     }
+    this.#allowRow(supplied === undefined ? itemSize(bytes, from) : MAX_LIST_BYTES)
     if (this.#nearest !== null) return this.#nearRow(this.#nearest, bytes, from)
     if (this.#groups !== null) return this.#groups.row(bytes, from, supplied)
     if (this.#taken >= this.#perPartitionLimit) return true
@@ -263,6 +271,7 @@ export class Page {
       this.#filterReader.noRow()
       if (!this.#passes(this.#filterReader)) return true
     }
+    this.#allowRow(0)
     // An ANN query returns only regular rows.
     if (this.#nearest !== null) return true
     if (this.#groups !== null) return this.#groups.staticOnly()
@@ -292,7 +301,15 @@ export class Page {
   /** Limits the memory for the rows of the page that has just been started. */
   limitBytes(maxBytes = MAX_RESPONSE_BYTES): void {
     const out = this.#nearest?.out ?? this.#out
-    out.maxBytes = this.#sorts ? Math.min(SORT_BYTES_FACTOR * maxBytes, MAX_RESPONSE_BYTES) : maxBytes
+    this.#maxBytes = this.#sorts ? Math.min(SORT_BYTES_FACTOR * maxBytes, MAX_RESPONSE_BYTES) : maxBytes
+    out.maxBytes = Math.min(this.#maxBytes, MAX_ROW_BYTES)
+  }
+
+  /** Raises the limit for a row that has been read. Even a null takes four bytes in the result. */
+  #allowRow(rowBytes: number): void {
+    const out = this.#nearest?.out ?? this.#out
+    const bytes = rowBytes + this.#partitionBytes + 4 * this.#definition.selection.fetched.length
+    out.maxBytes = Math.min(this.#maxBytes, out.maxBytes + MAX_EXPANSION * bytes)
   }
 
   /** The number of bytes that stay allocated between requests. */

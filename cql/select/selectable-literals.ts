@@ -15,6 +15,7 @@ import { testType } from "../terms/value-compatibility.ts"
 import { asBuffer } from "../../data/bytes.ts"
 import type { OperandCompiler } from "./sql-operands.ts"
 import { isTerm } from "../language/term-nodes.ts"
+import { evaluateParts } from "./result-size.ts"
 
 type LiteralCompiler = Pick<OperandCompiler, "context" | "compile" | "literal">
 
@@ -74,8 +75,7 @@ export function elementsExpression(
     type: { kind: node.kind, element: type, frozen: false },
     name: node.kind === "list" ? `[${names}]` : `{${names}}`,
     evaluate: (scope) => {
-      const values = parts
-        .map((part) => part.evaluate(scope))
+      const values = evaluateParts(parts, scope)
         .filter((value) => value !== null)
         .map(asBuffer)
       const stored = node.kind === "set" ? sortedElements(values, compareValues(type)) : values
@@ -91,7 +91,7 @@ export function tupleExpression(node: Extract<Selectable, { kind: "tuple" }>, co
   return {
     type: { kind: "tuple", elements: parts.map((part) => part.type) },
     name: `(${parts.map((part) => part.name).join(", ")})`,
-    evaluate: (scope) => packTuple(parts.map((part) => part.evaluate(scope))),
+    evaluate: (scope) => packTuple(evaluateParts(parts, scope)),
   }
 }
 

@@ -12,6 +12,7 @@ import { typeNodeText } from "../values/types.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { fieldIndex } from "../values/field-index.ts"
 import { asBuffer } from "../../data/bytes.ts"
+import { evaluateParts } from "./result-size.ts"
 
 /**
  * Compiles one part of a literal. Returns null if the part has a different type, or is itself a literal that contains
@@ -67,8 +68,7 @@ type Of<K extends CqlType["kind"]> = Extract<CqlType, { kind: K }>
 
 /** Evaluates the parts and drops those that are null. */
 const present = (parts: readonly Expression[], scope: Scope): Buffer[] =>
-  parts
-    .map((part) => part.evaluate(scope))
+  evaluateParts(parts, scope)
     .filter((value) => value !== null)
     .map(asBuffer)
 
@@ -129,7 +129,7 @@ function tupleLiteral(type: Of<"tuple">, parts: readonly Expression[] | null): E
   return {
     type,
     name: `(${parts.map((part) => part.name).join(", ")})`,
-    evaluate: (scope) => packTuple(parts.map((part) => part.evaluate(scope))),
+    evaluate: (scope) => packTuple(evaluateParts(parts, scope)),
   }
 }
 
