@@ -68,6 +68,8 @@ const { values } = parseArgs({
 })
 const clock = new RealClock()
 const server = createProtocolServer({
+  monotonicMs: () => performance.now(),
+  maxWaitMs: () => Infinity,
   handler: new CannedHandler(),
   atTurnEnd: (fn) => clock.atTurnEnd(fn),
   beforeWrite: () => {},

@@ -1,5 +1,5 @@
-// Transactions as an application meets them with default settings: drivers' levels, mixed types, nulls and CDC.
-import { expect, test } from "vitest"
+// Transactions as an application meets them with default settings: drivers' levels, mixed types, nulls, CDC and overload.
+import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { BALANCES, Bank, MODE, transaction, transfer } from "./bank.ts"
@@ -154,4 +154,33 @@ test("full CDC logs refuse new transactions, and take those that hold their lock
   await bank.cluster.sleep(1000)
   expect(await bank.ask(1, transfer(1))).toBe("")
   expect(await bank.ask(2, BALANCES)).toBe("89; 111")
+})
+
+test("transactions beyond what a node can finish are refused and change nothing, and none times out", async () => {
+  const bank = await Bank.start()
+  const { cluster } = bank
+  const { write } = cluster.node(1).parts.coordinator
+  // Each write takes 20 ms of one shared resource, which allows about 17 transactions a second.
+  let freeMs = 0
+  vi.spyOn(cluster.node(1).parts.coordinator, "write").mockImplementation(function (this: unknown, ...request) {
+    const { clock } = cluster.node(1).process
+    freeMs = Math.max(freeMs, clock.monotonicMs()) + 20
+    clock.after(freeMs - clock.monotonicMs(), () => write.apply(this, request))
+  })
+  const sent: Promise<string>[] = []
+  for (let k = 10; k < 1010; k++) {
+    sent.push(bank.send(1, `UPDATE ks.t SET v = 1 WHERE k = ${k}`))
+    await cluster.sleep(6)
+  }
+  const outcomes = await cluster.wait(Promise.all(sent))
+  expect(new Set(outcomes)).toEqual(
+    new Set([
+      "",
+      "error: The transaction would wait too long for earlier transactions on its coordinator, and changed nothing",
+    ]),
+  )
+  const committed = outcomes.filter((outcome) => outcome === "").length
+  expect(committed).toBeGreaterThan(70)
+  expect(await bank.ask(2, "SELECT count(*) FROM ks.t WHERE v = 1 ALLOW FILTERING")).toBe(String(committed))
+  expect(await bank.ask(1, transfer(1))).toBe("")
 })

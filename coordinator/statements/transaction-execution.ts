@@ -55,6 +55,7 @@ export class TransactionExecution {
   }
 
   statement(plan: TransactionPlan, options: QueryOptions, reply: Reply, metadataChanged: boolean): Promise<void> {
+    this.#parts.deps.transactions.admit()
     const { reads, writes } = plan
     const values = plan.bind(options.values)
     return this.#run(
@@ -76,6 +77,7 @@ export class TransactionExecution {
     options: QueryOptions,
     reply: Reply,
   ): Promise<void> {
+    this.#parts.deps.transactions.admit()
     validateForWrite(options.consistency)
     const copies = new Map<BoundValues, BoundValues>()
     const members = entries.map((entry) => {
@@ -98,6 +100,7 @@ export class TransactionExecution {
   }
 
   conditional(request: CasRequest, hidesMasked: boolean, options: QueryOptions, reply: Reply): Promise<void> {
+    this.#parts.deps.transactions.admit()
     return this.#run(
       {
         reads: [],
@@ -110,6 +113,7 @@ export class TransactionExecution {
   }
 
   page(plan: ReadPlan, options: QueryOptions, reply: Reply, metadataChanged: boolean): Promise<void> {
+    this.#parts.deps.transactions.admit()
     validateForRead(options.consistency)
     transactionLevel(options.consistency, "read", plan.table.keyspace, this.#parts.deps)
     return this.#run(

@@ -9,6 +9,7 @@ import {
   CasWriteUnknownError,
   type Consistency,
   InvalidRequestError,
+  OverloadedError,
   ReadFailureError,
   ReadTimeoutError,
   type RequestError,
@@ -33,6 +34,13 @@ import { apply, finish } from "./recovery.ts"
 import { type Body, Restart, type Transaction } from "./transaction.ts"
 
 const RETRY_MS = 100
+/** The parts of its timeout for which a transaction may be queued, and after which a running one counts as slow. */
+export const QUEUED_FRACTION = 0.5
+const SLOW_FRACTION = 0.2
+/** One instance serves all refusals, to save capturing their stacks. */
+export const OVERLOADED = new OverloadedError(
+  "The transaction would wait too long for earlier transactions on its coordinator, and changed nothing",
+)
 
 /** What the transactions of one node share. */
 export interface RunParts {
@@ -57,7 +65,6 @@ export class TransactionRun<Result> {
   #aborts = 0
   /** Once set, no attempt is proposed, so that the error which the client has received stays true. */
   #isExpired = false
-  #waitsFor = "earlier transactions on its coordinator"
   /** The clearing of the last attempt's intents, for which the client does not wait. It never rejects. */
   #released: Promise<void> = Promise.resolve()
 
@@ -88,25 +95,30 @@ export class TransactionRun<Result> {
         throw this.#timeout(`materialized view ${table.keyspace}.${table.name} to be built and checked on all nodes`)
     if (clock.monotonicMs() >= deadlineMs) throw this.#timeout("replicas")
     const ticket = queue.join(this.#body)
+    const leftMs = deadlineMs - clock.monotonicMs()
+    const queueTimer = clock.after(QUEUED_FRACTION * leftMs, () => ticket.endWait(false))
+    if (!(await ticket.turn)) {
+      queue.leave(ticket, false)
+      throw OVERLOADED
+    }
+    clock.cancel(queueTimer)
+    const slowFromMs = clock.monotonicMs() + SLOW_FRACTION * leftMs
     return new Promise((resolve, reject) => {
       const timer = clock.after(deadlineMs - clock.monotonicMs(), () => {
         this.#isExpired = true
-        ticket.start()
-        reject(this.#timeout(this.#waitsFor))
+        reject(this.#timeout("locks or replicas"))
       })
-      void this.#attempts(ticket.turn)
+      void this.#attempts()
         .then(resolve, (error: unknown) => reject(this.#clientError(error)))
         .then(async () => {
           clock.cancel(timer)
           await this.#released
-          queue.leave(ticket)
+          queue.leave(ticket, clock.monotonicMs() > slowFromMs)
         })
     })
   }
 
-  async #attempts(turn: Promise<void>): Promise<Result> {
-    await turn
-    this.#waitsFor = "locks or replicas"
+  async #attempts(): Promise<Result> {
     for (; ; this.restarts++) {
       this.#checkDeadline()
       const nowSeconds = this.#transaction.nowSeconds()
@@ -221,7 +233,7 @@ export class TransactionRun<Result> {
   }
 
   #checkDeadline(): void {
-    if (this.#isExpired) throw this.#timeout(this.#waitsFor)
+    if (this.#isExpired) throw this.#timeout("locks or replicas")
   }
 
   /** The timeout of a step says nothing about the transaction, so it is replaced. */

@@ -379,7 +379,10 @@ test("a client with few requests is served while another client's flood is rejec
   const { start, handler, endTurn } = setup({ maxTotalBytes: 1_000_000 })
   handler.answer = () => {}
   const [greedy, modest] = [start(), start()]
-  for (let count = 0; count < 2000; count++) greedy.send(queryFrame("q"))
+  for (let count = 0; count < 2000; count++) {
+    greedy.send(queryFrame("q"))
+    endTurn()
+  }
   const taken = handler.calls.length
   modest.send(queryFrame("q"))
   endTurn()

@@ -17,7 +17,8 @@
 // client does not read its responses. It resumes at half the limits. Frames that were already read wait in FrameInput,
 // and in-flight requests still complete. If too many unsent bytes are queued for this client or for all clients, large
 // responses are replaced with an Overloaded error. If the requests of all connections use too much memory, new requests
-// are rejected as Overloaded, so that drivers try another node.
+// are rejected as Overloaded, so that drivers try another node. Requests that wait for admission (admission.ts) count
+// as in flight.
 //
 // Errors: if the byte stream can no longer be trusted (an unknown version or opcode, a corrupt segment), the server
 // sends an error and closes the connection. A request that is malformed or triggers a bug gets an error response, and
@@ -25,9 +26,10 @@
 import { type ReportBug, SharedStateError, kindOfError, escalateIfBug } from "../../runtime/bugs.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { ByteConnection, ByteHandlers } from "../../runtime/byte-listener.ts"
-import type { ByteWriter } from "../../data/bytes.ts"
+import { type ByteWriter, copyOf } from "../../data/bytes.ts"
 import { type ErrorCode, InvalidRequestError, OverloadedError, ProtocolError, type RequestError } from "../errors.ts"
 import { clientErrorOf } from "../unexpected.ts"
+import type { Admission, RequestSource } from "./admission.ts"
 import type { ClientSession } from "./client-session.ts"
 import { type FrameCompression, compressFrame, decompressBody } from "./compression.ts"
 import { encodeError } from "./error.ts"
@@ -53,8 +55,18 @@ const REQUEST_BYTES = 1024
  */
 const MAX_UNAUTHENTICATED_BYTES = 128 * 1024
 
+/** One instance serves all refusals, because capturing a stack costs more than most requests. */
+const OVERLOADED = new OverloadedError("Server is in overloaded state. Cannot accept more requests at this point")
+
+export interface QueuedRequest {
+  readonly frame: Buffer
+  readonly opcode: Opcode
+  readonly reply: ServerReply
+}
+
 /** The resources and callbacks that all connections of one server share. */
 export interface ConnectionContext extends ConnectionResources {
+  readonly admission: Admission<QueuedRequest>
   /** Hands buffered commit log records to the operating system, so that no write is acknowledged before that. */
   beforeWrite(): void
   /** Whether there are commit log records that `beforeWrite` has not yet handed to the operating system. */
@@ -75,7 +87,9 @@ const SMALL_RESPONSE_BYTES = 4 * 1024
 /** The limit on unsent bytes across all connections, as a multiple of the limit for one connection. */
 const TOTAL_UNSENT_FACTOR = 8
 
-export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner, ReplyOwner {
+export class ServerConnection
+  implements ByteHandlers, FrameSink, HandshakeOwner, ReplyOwner, RequestSource<QueuedRequest>
+{
   readonly session: ClientSession
   readonly columns: ColumnsCache
   readonly errors: Map<ErrorCode, number>
@@ -250,14 +264,33 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.#inFlight++
     this.#inFlightBytes += end - at
     this.#context.totalBytes += end - at + REQUEST_BYTES
+    const { admission, totalBytes, maxTotalBytes } = this.#context
+    // OPTIONS is the drivers' heartbeat.
+    if (opcode === OPCODE.options) this.#dispatch(bytes, at, end, opcode, reply)
+    else if (totalBytes > maxTotalBytes && !this.#mayUseReserve()) reply.error(OVERLOADED)
+    else if (admission.isOpen) {
+      this.#dispatch(bytes, at, end, opcode, reply)
+      if (!reply.answered) admission.count()
+    } else if (admission.isFull(this)) reply.error(OVERLOADED)
+    else admission.wait(this, { frame: copyOf(bytes, at, end), opcode, reply })
+    if (this.#isOverBound(1)) this.#stop()
+  }
+
+  start({ frame, opcode, reply }: QueuedRequest): void {
+    if (this.#closed) return this.#requestEnded(reply)
     try {
-      if (
-        this.#context.totalBytes > this.#context.maxTotalBytes &&
-        opcode !== OPCODE.options &&
-        !this.#mayUseReserve()
-      ) {
-        throw new OverloadedError("Server is in overloaded state. Cannot accept more requests at this point")
-      }
+      this.#dispatch(frame, 0, frame.length, opcode, reply)
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+  refuse({ reply }: QueuedRequest): void {
+    reply.error(OVERLOADED)
+  }
+
+  #dispatch(bytes: Buffer, at: number, end: number, opcode: Opcode, reply: ServerReply): void {
+    const flags = bytes[at + 1] as number
+    try {
       const { body } = this.#context.decoder
       body.reset(bytes, at + FRAME_HEADER_SIZE, end)
       if (flags !== 0) this.openBody(flags)
@@ -268,7 +301,6 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
       if (!reply.answered) reply.error(answer)
       else this.reportBug(error, reply.logDescription)
     }
-    if (this.#isOverBound(1)) this.#stop()
   }
 
   // Decompresses the request body and skips its custom payload, as the frame's flags require.

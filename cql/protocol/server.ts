@@ -11,6 +11,7 @@ import { DEFAULT_MAX_FRAME_SIZE } from "./frame.ts"
 import { RequestDecoder } from "./request-decoder.ts"
 import { ColumnsCache } from "./result-rows.ts"
 import { type ConnectionContext, ServerConnection } from "./server-connection.ts"
+import { Admission } from "./admission.ts"
 
 export interface ProtocolServerOptions {
   readonly handler: RequestHandler
@@ -28,6 +29,9 @@ export interface ProtocolServerOptions {
    */
   readonly hasUnwritten?: () => boolean
   readonly reportBug: ReportBug
+  readonly monotonicMs: () => number
+  /** How long a request may wait for admission before it is refused. */
+  readonly maxWaitMs: () => number
   /** By default, authentication is disabled. */
   readonly authenticator?: Authenticator | null
   /**
@@ -135,6 +139,7 @@ class Server implements ProtocolServer {
     this.#limits = options
     this.#context = {
       handler: options.handler,
+      admission: new Admission(options),
       decoder: new RequestDecoder(),
       columns: new ColumnsCache(),
       cqlVersion: options.cqlVersion ?? DEFAULT_CQL_VERSION,

@@ -79,6 +79,8 @@ export function setup(options: Partial<ProtocolServerOptions> = {}) {
     atTurnEnd: (fn) => turn.push(fn),
     beforeWrite: () => trace.push("beforeWrite"),
     reportBug: rethrow,
+    monotonicMs: () => 0,
+    maxWaitMs: () => 1000,
     ...options,
   })
   const endTurn = () => turn.splice(0).forEach((fn) => fn())

@@ -95,7 +95,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     reportBug: bugs.report,
   })
   const executor = wireExecutor(base, cluster, { coordinator, transactions, viewParts, functions, logins })
-  const { handler, protocol } = wireProtocol(base, cluster, { executor, store, functions, logins })
+  const { handler, protocol } = wireProtocol(base, cluster, { executor, coordinator, store, functions, logins })
   return {
     coordinator,
     transactions,

@@ -37,6 +37,7 @@ interface ExecutorParts {
 
 /** The parts that the protocol server is built on. */
 interface ProtocolParts extends Pick<ExecutorParts, "functions" | "logins"> {
+  readonly coordinator: Pick<NodeCoordinator, "timeouts">
   readonly executor: StatementExecutor
   readonly store: NodeStore
 }
@@ -140,6 +141,9 @@ export function wireProtocol(
   const protocol = createProtocolServer({
     handler,
     atTurnEnd: (fn) => clock.atTurnEnd(fn),
+    monotonicMs: () => clock.monotonicMs(),
+    // A client that is refused after half the timeout can still try another node.
+    maxWaitMs: () => parts.coordinator.timeouts.writeMs / 2,
     beforeWrite: () => store.writeOut(),
     hasUnwritten: () => store.hasUnwritten?.() === true,
     reportBug: bugs.report,
