@@ -8,7 +8,6 @@
 // no others. A request that is answered at once is not counted.
 //
 // INVARIANT: the requests of one connection start in the order of their arrival.
-import type { Clock } from "../../runtime/clock.ts"
 import type { RequestHandler } from "../request.ts"
 import { DrainRate } from "../../data/drain-rate.ts"
 
@@ -17,7 +16,9 @@ const MAX_STARTS = 256
 /** A transaction takes about 20 iterations. */
 const TARGET_ITERATION_MS = 40
 
-export interface AdmissionDeps extends Pick<Clock, "atTurnEnd" | "monotonicMs"> {
+export interface AdmissionDeps {
+  atTurnEnd(fn: () => void): void
+  monotonicMs(): number
   readonly handler: Pick<RequestHandler, "readBegins" | "readEnds">
   maxWaitMs(): number
 }
