@@ -1,6 +1,6 @@
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
-import { ERROR_CODE } from "../errors.ts"
+import { ERROR_CODE, OverloadedError } from "../errors.ts"
 import { type TestConnection, errorOf, optionsFrame, queryFrame } from "./client-side.ts"
 import { OPCODE } from "./opcode.ts"
 import { only, setup } from "./testing-server.ts"
@@ -82,4 +82,17 @@ test("draining runs the waiting requests, and closing drops them", async () => {
     expect(started()).toHaveLength(isClosed ? before : 3000)
     expect(server.hasRequests).toBe(false)
   }
+})
+
+test("requests that the handler refuses do not fill an iteration", () => {
+  const { handler, client, iterate, started } = flooded(0)
+  handler.answer = () => {
+    throw new OverloadedError("busy")
+  }
+  client.send(queries(3000))
+  iterate(3, 1)
+  expect(started().length).toBeLessThan(300)
+  iterate(1, 2000)
+  iterate(1, 1)
+  expect(refusedOf(client)).toEqual(numbers(3000))
 })

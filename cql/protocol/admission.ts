@@ -65,6 +65,12 @@ export class Admission<Request> {
     if (--this.#startsLeft === 0) this.#deps.atTurnEnd(this.#pass)
   }
 
+  /** Reports that the handler has refused a request as overloaded. Parsing more of them must not slow the running ones. */
+  slowDown(): void {
+    this.#starts = MIN_STARTS
+    if (this.isOpen) this.count()
+  }
+
   /** Whether a further request would wait too long, and should be refused instead. */
   isFull(source: RequestSource<Request>): boolean {
     const queue = this.#queues.get(source)

@@ -297,6 +297,7 @@ export class ServerConnection
       dispatch(this.#context, this, this.version, this.#events, opcode, reply)
     } catch (error) {
       const answer = clientErrorOf(error)
+      if (answer instanceof OverloadedError) this.#context.admission.slowDown()
       // If the response has already been written, the error can only be logged.
       if (!reply.answered) reply.error(answer)
       else this.reportBug(error, reply.logDescription)
