@@ -1,7 +1,7 @@
 // The schema of a table as clients see it. It differs from the stored schema for some kinds of view. A view with GROUP
 // BY stores individual rows but shows groups, and a view with JOIN stores the left side but shows joined rows.
 import { resolveTable } from "./resolve-schema.ts"
-import type { ColumnDescriptor, TableDescriptor, TableSchema, ViewDescriptor, ViewEqualForms } from "./schema.ts"
+import type { ColumnDescriptor, TableSchema, ViewDescriptor, ViewEqualForms } from "./schema.ts"
 
 type Cache = WeakMap<TableSchema, TableSchema>
 
@@ -21,19 +21,6 @@ export function rowsTable(table: TableSchema): TableSchema {
   if (table.view?.join === undefined) return table
   const { join, equalForms } = table.view
   return withColumns(rowTables, table, join.columns, { joined: equalForms?.joined ?? [], apart: join.apart })
-}
-
-/**
- * Returns true for views that clients can neither see nor name: the parts of other views, inner views, and the copies
- * made during a rebuild.
- */
-export function isHiddenView({ view }: Pick<TableSchema, "view">): boolean {
-  return (view?.partOf ?? view?.innerOf) !== undefined
-}
-
-/** Returns true for hidden views, result tables and the state of transactions. */
-export function isHidden(table: TableDescriptor): boolean {
-  return table.stage !== undefined || table.isTransactionState === true || isHiddenView(table)
 }
 
 function withColumns(

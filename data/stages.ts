@@ -39,17 +39,6 @@ export function rootsOf(table: TableSchema, schema: Schema): TableSchema[] {
   return rootTables(table.descriptor, lookupIn(schema)).map(({ id }) => schema.tableById(id) as TableSchema)
 }
 
-/** Returns the visible view that a hidden view or result table belongs to, and any other table itself. */
-export function ownerOf(table: TableDescriptor, byId: TableLookup): TableDescriptor {
-  const id = table.stage?.source ?? table.view?.partOf ?? table.view?.innerOf
-  return id === undefined ? table : ownerOf(byId(id), byId)
-}
-
-/** Returns the name of `ownerOf(table)`. Hidden names extend it after a dollar sign, which users' names lack. */
-export function shownName({ name }: { readonly name: string }): string {
-  return name.split("$")[0] as string
-}
-
 /** Returns the result tables whose rows derive from the table `id`. `tables` are those of one keyspace. */
 export function resultsFedBy(tables: readonly TableDescriptor[], id: TableId): TableDescriptor[] {
   const results = tables.filter(({ stage }) => stage !== undefined)

@@ -5,12 +5,12 @@
 // 3. Merge the files of all replicas, and send each row to one of its owners, which writes it at consistency ALL with
 //    the original timestamps, deletions and expiry times. This is idempotent, so an interrupted restore can be run again.
 // 4. Create the views and roles. Views are built from their base tables and then verified.
+import { isHidden } from "../../data/logical-schema.ts"
 import { dialectConflict } from "../../data/dialect-conflict.ts"
 import { DEFAULT_DIALECT } from "../../data/dialect.ts"
 import { setTimeout } from "node:timers/promises"
 import { type RequiredRelease, requiredRelease, causeOf } from "../../coordinator/cluster/required-release.ts"
 import type { JobStatus } from "../../coordinator/views/jobs/job-status.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import { type Parameters, type Target, UnreachableError, askNode } from "../../node/admin/admin-client.ts"
 import { type BackupManifest, readManifest } from "../../node/admin/backup-manifest.ts"
@@ -134,7 +134,7 @@ async function abilitiesOf(target: Target): Promise<Readonly<Record<string, unkn
 export async function* verifyViews(target: Target, { schema }: BackupManifest): AsyncGenerator<string> {
   const views = schema.keyspaces
     .flatMap(({ tables }) => tables)
-    .filter((table) => table.view !== null && !isHiddenView(table) && isImmediate(table))
+    .filter((table) => table.view !== null && !isHidden(table) && isImmediate(table))
   for (const { keyspace, name } of views) {
     while (
       (

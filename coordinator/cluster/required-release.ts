@@ -1,8 +1,8 @@
 // Finds out whether the schema requires a minimum release. An older release would accept the descriptor of a view that
 // uses newer rules or syntax, but would return different rows. Once the schema has such a view, older releases must
 // therefore not join the cluster, and the formats of data directories and backups exclude them too.
+import { shownName } from "../../data/logical-schema.ts"
 import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
-import { shownName } from "../../data/stages.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "./features.ts"
 import { isLevel4Table, isMisreadAtLevel4 } from "./level-4-views.ts"
 

@@ -1,6 +1,6 @@
 // Guardrails on schema changes. They examine the resulting schema, before the change is proposed.
 import type { SchemaOutcome } from "../../cql/plan.ts"
-import { shownName } from "../../data/stages.ts"
+import { shownName } from "../../data/logical-schema.ts"
 import { changedAnnotations } from "../../data/annotations.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { CqlType } from "../../data/cql-type.ts"

@@ -1,9 +1,9 @@
 // Reports the ranges that a node has taken over although their quorum writes may be lost.
+import { isHidden } from "../../data/logical-schema.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import type { DamageStore } from "../../data/damage.ts"
 import { rangesText } from "../../data/range-set.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { isHidden } from "../../data/shown-table.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"

@@ -1,4 +1,5 @@
 // Adds trace events, in Cassandra's wording, for the local reads and writes of a traced request.
+import { shownFullName } from "../../data/logical-schema.ts"
 import type { Derive } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
@@ -52,7 +53,7 @@ export function tracedDerive(trace: Trace, derive: Derive, tableById: (id: Table
 }
 
 function traceViewUpdate(trace: Trace, table: TableSchema | null): void {
-  if (table?.kind === "view") trace.event(`Updating view ${table.keyspace}.${table.name}`)
+  if (table?.kind === "view") trace.event(`Updating view ${shownFullName(table)}`)
 }
 
 /** Traces a local read. `sstables` is the table's total number of SSTables. */

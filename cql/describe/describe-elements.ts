@@ -1,4 +1,5 @@
 // The schema elements that DESCRIBE lists and prints, and the order in which it does so.
+import { isHidden, userTables, userViews } from "../../data/logical-schema.ts"
 import type { Dialect } from "../../data/dialect.ts"
 import type {
   AggregateDescriptor,
@@ -17,7 +18,6 @@ import { createKeyspaceText, createTypeText } from "./create-text-keyspaces.ts"
 import { createTableText } from "./create-text-tables.ts"
 import { createViewText } from "./create-text-views.ts"
 import { referencesUserType } from "../values/types.ts"
-import { isHiddenView, isHidden } from "../../data/shown-table.ts"
 import { hasParts } from "../../data/view-parts.ts"
 import type { ViewSemantics } from "../../data/view-descriptor.ts"
 
@@ -118,7 +118,7 @@ export function tableElements(keyspace: KeyspaceSchema, table: TableSchema, view
  * Hidden views (the stored right side of a join, or the copies made by a rebuild) are omitted.
  */
 function viewsOn({ id }: TableSchema, views: readonly TableSchema[]): TableSchema[] {
-  const direct = views.filter(({ view }) => !isHiddenView({ view }) && (view?.written?.from ?? view?.baseTable) === id)
+  const direct = views.filter((each) => !isHidden(each) && (each.view?.written?.from ?? each.view?.baseTable) === id)
   return byName(direct).flatMap((view) => [view, ...viewsOn(view, views)])
 }
 
@@ -131,14 +131,14 @@ export function tableAndAllViews(keyspace: KeyspaceSchema, table: TableSchema): 
 }
 
 /** Returns the visible views that read stored results, in the order of their creation. */
-function stagedViews({ tables }: KeyspaceSchema): TableSchema[] {
-  return [...tables.values()]
-    .filter((each) => each.view?.isStaged === true && !isHiddenView(each))
+function stagedViews(keyspace: KeyspaceSchema): TableSchema[] {
+  return userViews(keyspace)
+    .filter(({ view }) => view?.isStaged === true)
     .sort((a, b) => a.id - b.id)
 }
 
 export function tablesOf(keyspace: KeyspaceSchema): TableSchema[] {
-  return byName([...keyspace.tables.values()].filter((table) => table.view === null && !isHidden(table.descriptor)))
+  return byName(userTables(keyspace))
 }
 
 /**
@@ -146,8 +146,8 @@ export function tablesOf(keyspace: KeyspaceSchema): TableSchema[] {
  * aggregates, each table with its indexes and views, and finally the views that may need several tables.
  */
 export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
-  const all = [...keyspace.tables.values()]
-  const combined = all.filter((each) => hasParts(each.view) && !isHiddenView(each) && each.view?.isStaged !== true)
+  const all = userViews(keyspace)
+  const combined = all.filter((each) => hasParts(each.view) && each.view?.isStaged !== true)
   const roots = combined.filter(({ view }) => !combined.some(({ id }) => id === view?.written?.from))
   const staged = stagedViews(keyspace)
   const last = roots

@@ -1,5 +1,6 @@
 // Server-side DESCRIBE, which returns lists of names or CREATE statements as rows. The result is paged by row number.
 // The paging state contains the schema version, so a schema change between two pages is detected.
+import { isHidden } from "../../data/logical-schema.ts"
 import { DEFAULT_DIALECT, type Dialect } from "../../data/dialect.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteWriter } from "../../data/bytes.ts"
@@ -28,7 +29,6 @@ import {
   typeElement,
 } from "./describe-elements.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
-import { isHidden } from "../../data/shown-table.ts"
 import { defaultSemantics } from "../../data/view-semantics.ts"
 
 const TEXT = nativeType("text")
@@ -159,7 +159,7 @@ type NamedTarget = Extract<DescribeTarget, { name: string }>
 /** Returns the element that the statement names. A table is followed by its indexes and views. */
 function describeNamed({ kind, name }: NamedTarget, keyspace: KeyspaceSchema): SchemaElement[] {
   const stored = keyspace.tables.get(name)
-  const table = stored !== undefined && isHidden(stored.descriptor) ? undefined : stored
+  const table = stored !== undefined && isHidden(stored) ? undefined : stored
   switch (kind) {
     case "table":
       if (table === undefined || table.view !== null)

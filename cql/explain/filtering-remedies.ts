@@ -1,8 +1,8 @@
 // Finds a way to run a query without ALLOW FILTERING: an existing view, else a new view, else storage-attached indexes.
+import { isHidden } from "../../data/logical-schema.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import { RequestError, problemOf } from "../errors.ts"
@@ -45,7 +45,7 @@ function existingView(filtered: FilteredQuery): ExplainRow[] | null {
   const found = table.views.find((each) => {
     const { view } = each
     if (view === null || (view.written ?? view.groups ?? view.join) !== undefined) return false
-    if (isHiddenView(each) || !isImmediate(each) || view.filters.length > 0) return false
+    if (isHidden(each) || !isImmediate(each) || view.filters.length > 0) return false
     if (conditionColumn(each.descriptor) !== null) return false
     if (!view.newKeyColumns.every((id) => restricted.includes(id))) return false
     if (filtered.query.selectors === null && each.columns.length < table.columns.length) return false

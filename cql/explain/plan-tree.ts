@@ -1,7 +1,7 @@
 // Describes an existing view as a tree that leads back to the tables and views that its definition names. Hidden views
 // and stages are expanded, each only once, so that the tree is no larger than the stored definitions.
+import { findUserTable, isHidden } from "../../data/logical-schema.ts"
 import type { Schema, TableDescriptor, TableId } from "../../data/schema.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
 import { lookupIn } from "../../data/stages.ts"
 import { decodeView } from "../views/plan/decode.ts"
 import type { Operator } from "../views/plan/operator.ts"
@@ -11,8 +11,8 @@ import { printerFor } from "./view-plan.ts"
 
 /** Throws an Error whose message is meant for the user. */
 export function planTree(schema: Schema, keyspace: string, name: string): PlanStep {
-  const root = schema.table(keyspace, name)
-  if (root === null || root.view === null || isHiddenView(root)) throw new Error(`there is no view ${keyspace}.${name}`)
+  const root = findUserTable(schema, keyspace, name)
+  if (root === null || root.view === null) throw new Error(`there is no view ${keyspace}.${name}`)
   const byId = lookupIn(schema)
   const expanded = new Set<TableId>()
 
@@ -33,9 +33,9 @@ export function planTree(schema: Schema, keyspace: string, name: string): PlanSt
     const text = table.name
     if (table.stage !== undefined) {
       const source = byId(table.stage.source)
-      return { kind: "Stage", text, inputs: isHiddenView(source) ? operatorsOf(source) : [sourceOf(source)] }
+      return { kind: "Stage", text, inputs: isHidden(source) ? operatorsOf(source) : [sourceOf(source)] }
     }
-    if (isHiddenView(table)) return { kind: "Subquery", text, inputs: operatorsOf(table) }
+    if (isHidden(table)) return { kind: "Subquery", text, inputs: operatorsOf(table) }
     return { kind: table.view === null ? "Table" : "View", text, inputs: [] }
   }
 

@@ -1,8 +1,8 @@
 // Describes what a write does to a table, its views and its indexes, from the mutations that its plan encodes.
+import { ownerOf, viewsFedBy } from "../../data/logical-schema.ts"
 import { isCounterTable } from "../../data/counters.ts"
 import { pushAll } from "../../data/arrays.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
-import { lookupIn, ownerOf, rootsOf } from "../../data/stages.ts"
+import { lookupIn } from "../../data/stages.ts"
 import type { PartitionUpdate } from "../../data/decode-mutation.ts"
 import { visitTerms } from "../../data/index-terms.ts"
 import { CELL_KIND, type Row } from "../../data/row.ts"
@@ -71,9 +71,7 @@ export function retryHazard(statement: ModificationStatement, table: TableSchema
 /** A hidden view, such as the right side of a join, is listed as the view that it belongs to. */
 function viewEffects(table: TableSchema, schema: Schema): ExplainRow[] {
   const byId = lookupIn(schema)
-  const staged = [...(schema.keyspaces.get(table.keyspace)?.tables.values() ?? [])].filter(
-    (each) => each.view?.isStaged === true && !isHiddenView(each) && rootsOf(each, schema).includes(table),
-  )
+  const staged = viewsFedBy(schema, table).filter(({ view }) => view?.isStaged === true)
   return [
     ...table.views.map((view) => explainRow("view", ownerOf(view.descriptor, byId), viewEffect(view))),
     ...staged.map((view) => explainRow("view", view, "Updated in stages, if a result that it reads changes")),

@@ -1,7 +1,8 @@
 // Determines the permissions that a data statement requires. They are computed once, when the statement is compiled,
 // and checked each time it is executed.
+import { ownerOf } from "../../data/logical-schema.ts"
 import type { Schema, TableSchema } from "../../data/schema.ts"
-import { lookupIn, ownerOf, rootsOf } from "../../data/stages.ts"
+import { lookupIn, rootsOf } from "../../data/stages.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { Statement } from "../language/ast.ts"
 import type { Plan, WritePlan, ReadPlan } from "../plan.ts"

@@ -1,8 +1,8 @@
 // ALTER and DROP MATERIALIZED VIEW.
+import { isHidden } from "../../data/logical-schema.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { checkStageOptions } from "../views/stored/stage-checks.ts"
 import { withInnerOptions, withoutUnusedStages } from "../views/stored/stage-changes.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { AlterViewStatement, DropViewStatement } from "../language/ast-schema.ts"
@@ -93,7 +93,7 @@ function existingView(
 ): { readonly keyspace: KeyspaceDescriptor; readonly view: TableDescriptor } | null {
   const keyspace = findKeyspace(descriptor, keyspaceName)
   const view = findTable(keyspace, name)
-  if (keyspace === null || view === null || view.view === null || isHiddenView(view)) {
+  if (keyspace === null || view === null || view.view === null || isHidden(view)) {
     if (ifExists) return null
     throw new InvalidRequestError(`Materialized view '${keyspaceName}.${name}' doesn't exist`)
   }

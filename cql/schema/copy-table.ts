@@ -1,5 +1,6 @@
 // CREATE TABLE ... LIKE. The copy has the source's columns, masks, constraints and options, but none of its history:
 // its columns are numbered afresh, and it has no dropped columns, rows or views.
+import { isHidden } from "../../data/logical-schema.ts"
 import type { Annotation } from "../../data/annotations.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { isStorageAttachedClass } from "../../data/index-table.ts"
@@ -12,7 +13,6 @@ import type {
   TableDescriptor,
   TypeDescriptor,
 } from "../../data/schema.ts"
-import { isHidden } from "../../data/shown-table.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { AlreadyExistsError, InvalidRequestError } from "../errors.ts"
 import type { CopyTableStatement } from "../language/ast-schema.ts"

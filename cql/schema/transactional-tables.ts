@@ -1,7 +1,7 @@
 // The table option `transactional_mode`, which every dialect has, and the rules for keyspaces that use it.
+import { shownName } from "../../data/logical-schema.ts"
 import { isCounterType } from "../../data/counters.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
-import { shownName } from "../../data/stages.ts"
 import { MIN_GRACE_SECONDS, STATE_TABLES, canBeAtomic, stateTable } from "../../data/transactional.ts"
 import { isSynchronous } from "../../data/view-maintenance.ts"
 import { findKeyspace, findVisibleTable, withKeyspace, withTables } from "../catalog/edit.ts"

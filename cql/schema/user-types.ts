@@ -1,7 +1,7 @@
 // CREATE, ALTER and DROP TYPE. Descriptors embed the full definition of a user type wherever it is used, so altering a
 // type rewrites every table, type and function that uses it.
+import { shownFullName, shownName } from "../../data/logical-schema.ts"
 import type { CqlType } from "../../data/cql-type.ts"
-import { shownName } from "../../data/stages.ts"
 import type {
   ColumnDescriptor,
   KeyspaceDescriptor,
@@ -166,7 +166,7 @@ function inTuple(node: TypeNode): TypeNode {
 function tablesWithKey(keyspace: KeyspaceDescriptor, type: string): string[] {
   const uses = (table: TableDescriptor): boolean =>
     table.columns.some((column) => column.position >= 0 && referencesUserType(column.type, keyspace.name, type))
-  return [...new Set(keyspace.tables.filter(uses).map((table) => `${keyspace.name}.${shownName(table)}`))]
+  return [...new Set(keyspace.tables.filter(uses).map(shownFullName))]
 }
 
 function renamedFields(

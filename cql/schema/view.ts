@@ -1,9 +1,9 @@
 // CREATE MATERIALIZED VIEW: checks the statement's names and options, and has cql/views compile its query.
 //
 // Cassandra's warning that views are experimental is omitted on purpose, because Belvedere's views are not.
+import { isHidden } from "../../data/logical-schema.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import type { Schema, SchemaDescriptor } from "../../data/schema.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
 import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantics.ts"
 import {
   changed,
@@ -53,7 +53,7 @@ export function createView(
     const from = findTable(keyspace, statement.baseTable.name)
     if (
       from === null ||
-      isHiddenView(from) ||
+      isHidden(from) ||
       from.isTransactionState === true ||
       ((from.stage ?? from.view) !== null && functions.hasViewExtensions !== true)
     )

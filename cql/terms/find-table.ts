@@ -1,5 +1,5 @@
+import { isHidden } from "../../data/logical-schema.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { isHidden } from "../../data/shown-table.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { TableName } from "../language/ast-dml.ts"
@@ -31,7 +31,7 @@ export function findTable(
   if (!context.schema.keyspaces.has(keyspace)) throw new InvalidRequestError(`keyspace ${keyspace} does not exist`)
   const table = context.schema.table(keyspace, name.name)
   if (table !== null && context.seesHidden === true) return table
-  if (table === null || isHidden(table.descriptor)) throw new InvalidRequestError(`table ${name.name} does not exist`)
+  if (table === null || isHidden(table)) throw new InvalidRequestError(`table ${name.name} does not exist`)
   return table
 }
 

@@ -2,10 +2,10 @@
 //
 // The code that emits a view knows nothing of stages. It is given a keyspace in which each result table is an
 // ordinary table under the name of its source, so its rules, texts and errors are those of a view on a table.
+import { isHidden } from "../../data/logical-schema.ts"
 import { pushAll } from "../../data/arrays.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { KeyspaceDescriptor, Schema, TableDescriptor, TableId, ViewDescriptor } from "../../data/schema.ts"
-import { isHidden } from "../../data/shown-table.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
 import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"

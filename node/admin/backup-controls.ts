@@ -7,6 +7,7 @@
 // The parameter `tag` names the backup. `partial` is present if some nodes are down. With `bypass`, a node leaves out and
 // reports the tables in which it is incomplete. An older command does not send it, and gets an error.
 import { createHash } from "node:crypto"
+import { isHidden } from "../../data/logical-schema.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
 import type { Timer } from "../../runtime/clock.ts"
@@ -19,7 +20,6 @@ import { OperationError } from "./member-operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Controls, storageOf, wholeNumber, requiringAdminToken } from "./control.ts"
 import { withDefaultSemantics } from "../../data/view-semantics.ts"
-import { isHidden } from "../../data/shown-table.ts"
 
 /**
  * The node resumes serving clients after this time even without a release, because the backup command may have died.

@@ -30,10 +30,8 @@ export const COMPACTION_CONTROLS: Controls = {
     thresholds(node, parameters)
     const min = wholeNumber(parameters, "minthreshold", 2)
     const max = wholeNumber(parameters, "maxthreshold", min)
-    storageOf(node).overrideCompaction(tableOf(node, parameters).id, {
-      min_threshold: String(min),
-      max_threshold: String(max),
-    })
+    for (const { id } of tablesOf(node, parameters))
+      storageOf(node).overrideCompaction(id, { min_threshold: String(min), max_threshold: String(max) })
   },
   stop: (node, parameters) => {
     const id = parameters.get("compactionId")

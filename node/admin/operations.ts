@@ -1,6 +1,7 @@
 // The admin operations of a node. Each is called as POST /operations/<verb>?name=value and responds with JSON. The
 // verbs are named after nodetool's commands, and `belvedere nodetool` is the client. Verbs that are not listed here are
 // looked up in controls.ts.
+import { withHiddenTables } from "../../data/logical-schema.ts"
 import type { KeyspaceSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { type MemberParts, OperationError, rangesToKeep, untilCleanupIsSafe } from "./member-operations.ts"
@@ -98,7 +99,8 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
 
 /**
  * Returns the tables selected by the `keyspace` and `table` parameters. Without `table`, it selects all stored tables
- * and views of the keyspace. Without `keyspace`, it selects all tables of all user keyspaces.
+ * and views of the keyspace. Without `keyspace`, it selects all tables of all user keyspaces. A named view is followed by
+ * its hidden tables.
  */
 export function chosenTables({ schema }: Pick<OperationParts, "schema">, parameters: URLSearchParams): TableSchema[] {
   const keyspace = parameters.get("keyspace")
@@ -108,12 +110,13 @@ export function chosenTables({ schema }: Pick<OperationParts, "schema">, paramet
   if (found === undefined || found.virtual) throw new OperationError(`Keyspace [${keyspace}] does not exist.`)
   const names = parameters.getAll("table")
   if (names.length === 0) return storedTablesOf(found)
-  return names.map((name) => {
+  const chosen = names.flatMap((name) => {
     const table = found.tables.get(name)
     if (table === undefined || table.kind === "virtual")
       throw new OperationError(`Unknown keyspace/cf pair (${keyspace}.${name})`)
-    return table
+    return withHiddenTables(found, table)
   })
+  return [...new Set(chosen)]
 }
 
 /**
@@ -125,8 +128,9 @@ export function idsWithIndexes(tables: readonly TableSchema[]): TableId[] {
 }
 
 function onlyTable(parts: OperationParts, parameters: URLSearchParams): TableSchema {
-  const [table, other] = parameters.has("keyspace") && parameters.has("table") ? chosenTables(parts, parameters) : []
-  if (table === undefined || other !== undefined) throw new OperationError("import needs one keyspace and one table")
+  const isOne = parameters.has("keyspace") && parameters.getAll("table").length === 1
+  const [table] = isOne ? chosenTables(parts, parameters) : []
+  if (table === undefined) throw new OperationError("import needs one keyspace and one table")
   return table
 }
 

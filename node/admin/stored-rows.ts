@@ -3,6 +3,7 @@
 import { encodeJson, parseJson } from "../../cql/values/json-values.ts"
 import { viewPartitionKey } from "../../coordinator/views/entries/entry-mutation.ts"
 import { readOneRow, readRowView } from "../../coordinator/views/entries/read-row.ts"
+import { isHidden } from "../../data/logical-schema.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { MAX_KEY_SIZE, serializePartitionKey } from "../../data/partition-key.ts"
 import { copyTombstone } from "../../data/range-tombstones.ts"
@@ -10,7 +11,6 @@ import { decodeRow, encodeClustering } from "../../data/row-format.ts"
 import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
 import type { ColumnId, TableDescriptor, TableId, TableSchema } from "../../data/schema.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
 import { tokenOf } from "../../data/token.ts"
 import { keysToNotify, projectEntry } from "../../data/view-entry.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
@@ -83,7 +83,7 @@ export async function readStoredRows(node: NodeParts, request: StoredRowsRequest
   const key = serializePartitionKey(values.slice(0, table.partitionKey.length))
   const base = await readPartition(node, table, key, values)
   // A view's keys, filters and computed columns would reveal masked values.
-  const views = masked.length > 0 ? [] : table.views.filter((view) => !isHiddenView(view))
+  const views = masked.length > 0 ? [] : table.views.filter((view) => !isHidden(view))
   const viewKeys = base.rows.flatMap((row) => {
     const keyed = { row, key, token: tokenOf(key) }
     return views.flatMap((view) =>

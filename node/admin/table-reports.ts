@@ -2,6 +2,7 @@
 import { type LatencyHistogram, type Spread, spreadOf } from "../../coordinator/requests/latency-histogram.ts"
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
 import type { TableActivityStats } from "../../coordinator/requests/timed-store.ts"
+import { shownFullName } from "../../data/logical-schema.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import { UsageError } from "./member-operations.ts"
@@ -60,8 +61,8 @@ function selectTables(system: SystemSource, names: readonly string[], isInverted
     if (table !== undefined && found.tables.get(table) === undefined)
       throw new UsageError(`Unknown tables: [${table}] in keyspace: ${keyspace}`)
   }
-  const isNamed = ({ keyspace, name }: TableSchema): boolean =>
-    names.includes(keyspace) || names.includes(`${keyspace}.${name}`)
+  const isNamed = (table: TableSchema): boolean =>
+    [table.keyspace, `${table.keyspace}.${table.name}`, shownFullName(table)].some((name) => names.includes(name))
   return keyspaces
     .map((keyspace) => ({
       keyspace,

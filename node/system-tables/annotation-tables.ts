@@ -1,7 +1,7 @@
 // system_views.schema_comments and schema_security_labels.
+import { isHidden } from "../../data/logical-schema.ts"
 import { type Annotation, type AnnotationKind, objectKind } from "../../data/annotations.ts"
 import type { KeyspaceSchema } from "../../data/schema.ts"
-import { isHidden } from "../../data/shown-table.ts"
 import type { SchemaRows } from "./schema-rows.ts"
 import { systemTable } from "./system-table.ts"
 import { TEXT } from "./system-types.ts"

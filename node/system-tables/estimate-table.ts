@@ -5,11 +5,11 @@
 // that it selects, one at a time, and yields to the event loop in between.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { VirtualTable } from "../../cql/virtual-table.ts"
+import { isHidden } from "../../data/logical-schema.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { type ReadCommand, copyReadCommand } from "../../data/read-command.ts"
 import { decodeClustering } from "../../data/row-format.ts"
 import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
-import { isHidden } from "../../data/shown-table.ts"
 import { compareTokens, tokenOf } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -105,7 +105,7 @@ function selectedTables({ keyspace, key }: KeyspacePartition, { slices, after, r
   const isSelected = ({ name }: TableSchema): boolean =>
     (resumeAt === undefined || (reversed ? name <= resumeAt : name >= resumeAt)) &&
     (bounds?.some(([first = name, last = name]) => first <= name && name <= last) ?? true)
-  const tables = [...keyspace.tables.values()].filter((table) => isSelected(table) && !isHidden(table.descriptor))
+  const tables = [...keyspace.tables.values()].filter((table) => isSelected(table) && !isHidden(table))
   // Table names are ASCII, so their order as strings is their clustering order.
   tables.sort((a, b) => (a.name < b.name ? -1 : 1))
   return reversed ? tables.toReversed() : tables

@@ -1,5 +1,6 @@
 // Rows of system.local, system.peers, system.peers_v2, system_views.gossip_info, and the tables that show view builds.
 // Those leave out hidden views, which Belvedere creates internally as a join's right side or a rebuild's copy.
+import { isHidden } from "../../data/logical-schema.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
@@ -7,7 +8,6 @@ import { cqlVersionOf } from "../settings/reported-versions.ts"
 import { NATIVE_PROTOCOL_VERSION, PARTITIONER, type SystemSource } from "./system-source.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 import { buildStatus } from "../../coordinator/cluster/build-status.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 const MINIMUM_TOKEN = "-9223372036854775808"
@@ -133,11 +133,7 @@ function viewsOfNode(source: SystemSource, status: "STARTED" | "SUCCESS"): Table
   const views: TableSchema[] = []
   for (const id of viewBuilds.keys()) {
     const view = schema.tableById(id)
-    if (
-      view?.kind === "view" &&
-      !isHiddenView(view) &&
-      buildStatus({ schema, viewBuilds }, view, source.self) === status
-    )
+    if (view?.kind === "view" && !isHidden(view) && buildStatus({ schema, viewBuilds }, view, source.self) === status)
       views.push(view)
   }
   return views
@@ -148,7 +144,7 @@ export function viewBuildStatusRows(source: SystemSource): SystemRow[] {
   const rows: SystemRow[] = []
   for (const [id, statuses] of viewBuilds) {
     const view = schema.tableById(id)
-    if (view?.kind !== "view" || isHiddenView(view)) continue
+    if (view?.kind !== "view" || isHidden(view)) continue
     for (const nodeId of statuses.keys()) {
       const status = buildStatus({ schema, viewBuilds }, view, nodeId)
       const node = nodes.get(nodeId)

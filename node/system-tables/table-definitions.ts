@@ -1,12 +1,12 @@
 // A system table that describes tables or views, and whose key begins with their keyspace and name. Drivers read these
 // after every schema change, so the rows of each table are encoded once, and a read by name visits only that table.
 import type { VirtualTable } from "../../cql/virtual-table.ts"
+import { isHidden } from "../../data/logical-schema.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import { decodeClustering } from "../../data/row-format.ts"
 import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import { memoized } from "../../data/schema-changes.ts"
-import { isHidden } from "../../data/shown-table.ts"
 import { tokenOf } from "../../data/token.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { type SystemRow, comparePartitions, encodePartitions, isTarget, readPartitions } from "./virtual-rows.ts"
@@ -26,9 +26,7 @@ export class TableDefinitions implements VirtualTable {
   ) {
     this.schema = schema
     this.#keyspaces = keyspaces
-    this.#ofTable = memoized((table) =>
-      isHidden(table.descriptor) ? [] : (encodePartitions(schema, rows(table))[0]?.rows ?? []),
-    )
+    this.#ofTable = memoized((table) => (isHidden(table) ? [] : (encodePartitions(schema, rows(table))[0]?.rows ?? [])))
   }
 
   read(command: ReadCommand, sink: RowSink): void {

@@ -5,13 +5,13 @@
 // A table opts out with allow_auto_snapshot = false, and a node with --no-auto-snapshot.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
+import { isHidden } from "../../data/logical-schema.ts"
 import type { Schema, TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { changedDescriptors } from "../../data/schema-changes.ts"
 import { isResourceExhausted } from "../../storage/directory/errors.ts"
 import type { SnapshotTable, StoreOperations } from "../../storage/store-operations.ts"
 import type { Log } from "../support/log.ts"
 import { tableElement } from "../../cql/describe/describe-elements.ts"
-import { isHidden } from "../../data/shown-table.ts"
 import { defaultSemantics } from "../../data/view-semantics.ts"
 
 /**
@@ -76,7 +76,7 @@ export function snapshotTable(schema: Schema, table: TableSchema): SnapshotTable
   return {
     id: table.id,
     createStatement:
-      keyspace === undefined || isHidden(table.descriptor)
+      keyspace === undefined || isHidden(table)
         ? null
         : tableElement(keyspace, table).text(true, undefined, defaultSemantics(schema)),
   }

@@ -3,6 +3,7 @@
 import { randomInt } from "node:crypto"
 import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
+import { userTables } from "../../data/logical-schema.ts"
 import { type DialectName, dialectNamed } from "../../data/dialect.ts"
 import { splitArgs } from "../../node/faults/fault-parser.ts"
 import { canBind } from "../../node/local/local-cluster.ts"
@@ -138,11 +139,10 @@ export class EmbeddedNodes {
     await bed.heal()
     await bed.begin()
     const system = new Set(systemKeyspaces(dialectNamed(this.#dialect)).map(({ name }) => name))
-    for (const { name, tables } of bed.partsOf("node1").metadata.current().schema.keyspaces.values()) {
+    for (const keyspace of bed.partsOf("node1").metadata.current().schema.keyspaces.values()) {
+      const { name } = keyspace
       if (system.has(name)) continue
-      const truncations = [...tables.values()]
-        .filter(({ kind }) => kind === "table")
-        .map((table) => `TRUNCATE "${name}"."${table.name}"`)
+      const truncations = userTables(keyspace).map((table) => `TRUNCATE "${name}"."${table.name}"`)
       await this.execute(dropsSchema ? `DROP KEYSPACE "${name}"` : truncations.join(";"))
     }
     for (const {

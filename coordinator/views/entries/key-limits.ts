@@ -6,6 +6,7 @@
 // The checks run on the coordinator because only the client can act on the error. A replica must accept any write that
 // another replica has accepted.
 import { InvalidRequestError } from "../../../cql/errors.ts"
+import { shownName } from "../../../data/logical-schema.ts"
 import { ByteReader } from "../../../data/bytes.ts"
 import { MAX_SHORT_CLUSTERING, itemClusteringSize } from "../../../data/clustering-size.ts"
 import { mutationKey, visitMutation } from "../../../data/mutation.ts"
@@ -107,7 +108,7 @@ function checkViewKey(view: TableSchema, viewKey: readonly Uint8Array[]): void {
   const excess = viewKeyExcess(viewKey, viewShape(view))
   if (excess !== null)
     throw new InvalidRequestError(
-      `Key length of ${excess} is longer than maximum of ${MAX_KEY_SIZE} in materialized view ${view.name}`,
+      `Key length of ${excess} is longer than maximum of ${MAX_KEY_SIZE} in materialized view ${shownName(view)}`,
     )
 }
 
@@ -123,7 +124,7 @@ function elementRows(table: TableSchema, view: TableSchema, key: Buffer, row: Ro
   const { excess } = elements
   if (excess === null) return [row, ...elements.paths().map((path) => elements.at(path).row)]
   throw new InvalidRequestError(
-    `Materialized view ${view.name} cannot unnest a frozen collection of more than ${MAX_FROZEN_ELEMENTS} elements or ` +
+    `Materialized view ${shownName(view)} cannot unnest a frozen collection of more than ${MAX_FROZEN_ELEMENTS} elements or ` +
       `${MAX_FROZEN_BYTES} bytes (got ${excess.elements} and ${excess.bytes}): use a non-frozen collection, which has no limit`,
   )
 }

@@ -2,8 +2,8 @@
 // through the metadata log (cluster/view-jobs.ts), and runs this node's task, or part of the work, in each of them
 // (job-task.ts). Any node can report on any job.
 import { CONSISTENCY, InvalidRequestError, OverloadedError, UnavailableError } from "../../../cql/errors.ts"
+import { isHidden } from "../../../data/logical-schema.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import { isHiddenView } from "../../../data/shown-table.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import { type Snapshot, StaleSchemaError, type Unsubscribe } from "../../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
@@ -229,7 +229,7 @@ export class ViewJobs {
     const snapshot = this.#deps.metadata.current()
     const reports = await this.#reports.ask(null)
     return allViews(snapshot)
-      .filter((view) => !isHiddenView(view))
+      .filter((view) => !isHidden(view))
       .map((view) => viewStatus(snapshot, view, reports, this.#nowMs()))
   }
 

@@ -13,6 +13,7 @@
 // A stage that is behind has a level too (stages/stage-pressure.ts), which applies only to the tables that feed it. It
 // delays writes but never rejects them, because its backlog may be the work that an absent node has left.
 import { OverloadedError } from "../../../cql/errors.ts"
+import { shownFullName } from "../../../data/logical-schema.ts"
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { CLOCK_TICK_MS, type Clock, type Timer } from "../../../runtime/clock.ts"
@@ -106,7 +107,7 @@ export class ViewPressure {
     if (this.#level >= 1) {
       this.refused++
       throw new OverloadedError(
-        `Too many pending materialized view updates: writes to ${table.keyspace}.${table.name} are rejected until views catch up`,
+        `Too many pending materialized view updates: writes to ${shownFullName(table)} are rejected until views catch up`,
       )
     }
     const level = maxOf(

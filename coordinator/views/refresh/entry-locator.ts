@@ -7,6 +7,7 @@
 //
 //   0   u8   state                                 see STATE
 //   1   { u32 size, key, u32 size, clustering }    for each entry, to the end
+import { shownFullName } from "../../../data/logical-schema.ts"
 import { ByteWriter } from "../../../data/bytes.ts"
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { Epoch, TableId, TableSchema } from "../../../data/schema.ts"
@@ -117,7 +118,7 @@ export class EntryLocator {
       const answers = await Promise.all(owners.map(ask))
       for (const [index, answer] of answers.entries()) {
         if (answer === null || answer.payload[0] === STATE.unknown) {
-          throw new NotAgreedError(`a replica of ${view.keyspace}.${view.name} did not list its entries`)
+          throw new NotAgreedError(`a replica of ${shownFullName(view)} did not list its entries`)
         }
         // Replicas of the same ranges usually send the same list.
         const isRepeated = answers.slice(0, index).some((other) => other?.payload.equals(answer.payload))

@@ -4,6 +4,7 @@
 // repair the view.
 import type { Consistency } from "../../../cql/errors.ts"
 import { clientErrorOf } from "../../../cql/unexpected.ts"
+import { shownFullName } from "../../../data/logical-schema.ts"
 import type { RowSink } from "../../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand, copyReadCommand, withReadClauses } from "../../../data/read-command.ts"
 import { rowBytes } from "../../../data/row-format.ts"
@@ -35,7 +36,7 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
   get warnings(): string[] {
     if (this.#ghosts + this.#stale === 0) return []
     return [
-      `Rows of the view differed from ${this.#base.keyspace}.${this.#base.name}: ${this.#ghosts} left out, ${this.#stale} corrected`,
+      `Rows of the view differed from ${shownFullName(this.#base)}: ${this.#ghosts} left out, ${this.#stale} corrected`,
     ]
   }
 

@@ -11,6 +11,7 @@
 //    age of a view message (rule F3 in that document). If the watch has seen nothing by then, no older message can
 //    still be in flight, and the entry is replaced from a fresh read of the base row. A fence (dirty-scrubs.ts) ends
 //    the wait early.
+import { shownFullName } from "../../../data/logical-schema.ts"
 import type { LocalStore, RowReplacement, RowSink, RowWatch, ScrubStore } from "../../../data/local-store.ts"
 import { ByteReader } from "../../../data/bytes.ts"
 import { normalizeViewKey, writtenPartitionKey } from "../../../data/key-forms.ts"
@@ -300,7 +301,7 @@ export class EntryScrub {
 
   baseOf(view: TableSchema): TableSchema {
     const base = view.view === null ? null : this.#options.metadata.current().schema.tableById(view.view.baseTable)
-    if (base === null) throw new NotAgreedError(`${view.keyspace}.${view.name} was dropped`)
+    if (base === null) throw new NotAgreedError(`${shownFullName(view)} was dropped`)
     return base
   }
 

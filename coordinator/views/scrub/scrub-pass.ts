@@ -3,6 +3,7 @@
 //
 // The pass visits token ranges in an order that the metadata determines, so that its position can be saved and resumed.
 // No pass runs while ranges are moving between nodes or a view is being built, because differences are expected then.
+import { shownFullName } from "../../../data/logical-schema.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { compareTokens } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
@@ -43,7 +44,7 @@ export function scrubObstacle(snapshot: Snapshot, views: readonly TableSchema[])
     if (snapshot.replication(keyspace).readers !== null) return `the replication of ${keyspace} is being changed`
     const builds = snapshot.viewBuilds.get(id)
     if ([...snapshot.nodes.values()].some(({ node, tokens }) => tokens.length > 0 && builds?.get(node) !== "SUCCESS"))
-      return `${keyspace}.${name} is being built`
+      return `${shownFullName({ keyspace, name })} is being built`
   }
   return null
 }

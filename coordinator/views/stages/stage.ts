@@ -3,9 +3,9 @@
 //
 // INVARIANT: once the stage is running, a group that is not marked has the same rows in this replica's result table as
 // the source's SELECT returns from this replica's inputs.
+import { isHidden, shownFullName } from "../../../data/logical-schema.ts"
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
-import { isHiddenView } from "../../../data/shown-table.ts"
 import { commonRange } from "../../../data/token.ts"
 import type { TokenRange } from "../../../data/topology.ts"
 import { buildStatus } from "../../cluster/build-status.ts"
@@ -74,7 +74,7 @@ export class Stage implements StageParts {
     this.deps = deps
     this.source = source
     this.#ranges = ranges
-    this.#failureLog = new FailureLog(deps, `${source.keyspace}.${source.name}`)
+    this.#failureLog = new FailureLog(deps, shownFullName(source))
     this.#depths = inputDepths(schema, source)
     this.#inputs = [...this.#depths.keys()].flatMap((id) => schema.tableById(id) ?? [])
     this.depth = maxOf(this.#depths.values())
@@ -228,7 +228,7 @@ export class Stage implements StageParts {
     const view = pages.result.id
     // Operators control the build through that of a view which waits for it.
     const reader = allViews(snapshot).find(
-      (each) => !isHiddenView(each) && chainOf(snapshot.schema, each).some(({ id }) => id === view),
+      (each) => !isHidden(each) && chainOf(snapshot.schema, each).some(({ id }) => id === view),
     )
     const id = jobId("build", reader?.id ?? view)
     this.#build = { id, throttle: new JobThrottle(id, this.deps) }

@@ -1,5 +1,6 @@
 // Lays out an Aggregate over one table. The view stores one row for each matching base row, under a key that starts with
 // the terms of GROUP BY. Aggregated values are only derived from the rows, so they are correct whenever the rows are.
+import { unwrappedName } from "../../../data/logical-columns.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { WHOLE_TABLE_KEY } from "../../../data/view-groups.ts"
 import { InvalidRequestError } from "../../errors.ts"
@@ -160,6 +161,6 @@ function keyOfGroups(names: readonly string[], given: Key, view: string): Key {
   const key = [...primaryKey.partitionKey, ...primaryKey.clustering]
   if (key.length === names.length && key.every((name) => names.includes(name))) return { primaryKey, clusteringOrder }
   throw new InvalidRequestError(
-    `The PRIMARY KEY of materialized view '${view}' must be the columns of its GROUP BY (${names.join(", ")})`,
+    `The PRIMARY KEY of materialized view '${view}' must be the columns of its GROUP BY (${names.map(unwrappedName).join(", ")})`,
   )
 }

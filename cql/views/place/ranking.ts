@@ -2,6 +2,7 @@
 // PARTITION BY, then ORDER BY, then the rest of the source's key. Readers go through a partition in that order, up to any
 // limit. A join can have that key only within its join key (join-prefix.ts).
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
+import { unwrappedName } from "../../../data/logical-columns.ts"
 import { WHOLE_TABLE_KEY } from "../../../data/view-groups.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable, Window as Over } from "../../language/ast-terms.ts"
@@ -103,7 +104,7 @@ function checkWrittenKey(written: Key, derived: Key): void {
   const check = (clause: string, text: typeof keyText): void => {
     if (text(written) === text(derived)) return
     throw new InvalidRequestError(
-      `The ranking of this materialized view implies ${clause} (${text(derived)}): remove the clause`,
+      `The ranking of this materialized view implies ${clause} (${text(withKeyNames(derived, unwrappedName))}): remove the clause`,
     )
   }
   if (isGiven(written)) check("PRIMARY KEY", keyText)

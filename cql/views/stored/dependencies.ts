@@ -1,5 +1,6 @@
 // Finds the views that depend on a table, column, view or user type, and rejects ALTER and DROP statements that would
 // break them.
+import { shownName } from "../../../data/logical-schema.ts"
 import type {
   ColumnDescriptor,
   Computation,
@@ -9,7 +10,6 @@ import type {
   TypeDescriptor,
   ViewDescriptor,
 } from "../../../data/schema.ts"
-import { shownName } from "../../../data/stages.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"

@@ -1,8 +1,8 @@
 // Compiles WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a view job, a
 // cluster-wide operation on one view (docs/views/monitoring.md). Its scope is the token ranges and clustering
 // slices that WHERE limits it to.
+import { shownName } from "../../../data/logical-schema.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import { shownName } from "../../../data/stages.ts"
 import { rowsTable } from "../../../data/shown-table.ts"
 import { FULL_RANGE, tokenBefore, tokenOf, unwrap } from "../../../data/token.ts"
 import { nativeType } from "../../../data/types/type-name.ts"

@@ -1,5 +1,6 @@
 // Describes the hidden table that stores the result of a view (data/stages.ts). It has the key and columns that readers
 // of that view see. It holds real values, so its columns carry the masks that the views on it inherit.
+import { shownName } from "../../../data/logical-schema.ts"
 import { isMultiCell } from "../../../data/cql-type.ts"
 import { sideIndex } from "../../../data/join-sides.ts"
 import { resolveTable } from "../../../data/resolve-schema.ts"
@@ -11,7 +12,6 @@ import type {
   TableId,
 } from "../../../data/schema.ts"
 import { rowsTable, shownTable } from "../../../data/shown-table.ts"
-import { shownName } from "../../../data/stages.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../../../data/table-options.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 import { UnstorableResultError } from "../../errors.ts"

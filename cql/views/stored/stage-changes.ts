@@ -1,8 +1,8 @@
 // Carries schema changes along chains of views (data/stages.ts).
+import { isHidden, ownerOf } from "../../../data/logical-schema.ts"
 import { canonicalJson } from "../../../data/canonical-json.ts"
 import type { ColumnDescriptor, KeyspaceDescriptor, TableDescriptor, TableId } from "../../../data/schema.ts"
-import { isHidden } from "../../../data/shown-table.ts"
-import { type TableLookup, ownerOf, resultsFedBy, upstreamOf } from "../../../data/stages.ts"
+import { type TableLookup, resultsFedBy, upstreamOf } from "../../../data/stages.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import { viewsOf, withTables } from "../../catalog/edit.ts"
 import { resultColumns } from "./result-table.ts"

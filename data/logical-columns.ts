@@ -1,0 +1,51 @@
+// The columns of the logical schema (logical-schema.ts). A view also stores columns that its query does not select. In
+// particular, its key holds a column `x` that can be null as a wrapper, `x$key` (cql/views/plan/nullable-keys.ts).
+import type { CqlType } from "./cql-type.ts"
+import type { ColumnDescriptor, ColumnSchema, Schema, TableDescriptor, TableSchema } from "./schema.ts"
+import { shownTable } from "./shown-table.ts"
+import { lookupIn, upstreamOf } from "./stages.ts"
+
+/** Returns the columns of `SELECT *`. One that the key holds in a wrapper has the wrapper's kind. */
+export function userColumns(table: TableSchema): readonly ColumnSchema[] {
+  const { columns, columnByName, view } = shownTable(table)
+  if (view?.listed === undefined) return columns
+  return view.listed.map((name) => {
+    const key = view.wrappedColumns?.find(({ column }) => column === name)?.key ?? name
+    const { kind, position } = columnByName.get(key) as ColumnSchema
+    return { ...(columnByName.get(name) as ColumnSchema), kind, position }
+  })
+}
+
+/** Returns the type inside a wrapper of one value, or null for any other type. */
+export function unwrappedType(type: CqlType): CqlType | null {
+  return type.kind === "tuple" && type.isWrapper === true && type.elements.length === 2
+    ? (type.elements[1] as CqlType)
+    : null
+}
+
+/** Returns the name of the column that a wrapper holds, and any other name unchanged. */
+export function unwrappedName(name: string): string {
+  return name.replace(/\$key$/, "")
+}
+
+/**
+ * Returns a stored table with labels in place of its internal column names, for showing its rows. Labels can repeat,
+ * and statements cannot use them.
+ */
+export function labelledTable({ descriptor }: TableSchema, schema: Schema): TableDescriptor {
+  const given = new Set(
+    upstreamOf(descriptor, lookupIn(schema)).flatMap(({ view, stage, columns }) =>
+      view === null && stage === undefined ? columns.map(({ name }) => name) : (view?.listed ?? []),
+    ),
+  )
+  const labelOf = ({ name: stored, kind }: ColumnDescriptor): string => {
+    if (given.has(stored)) return stored
+    // A hidden column is named after its role and a base column (cql/catalog/columns.ts).
+    const source = /^\0\w+ (.*)/s.exec(stored)?.[1]
+    const name = unwrappedName(source ?? stored)
+    if (!given.has(name) && /[$\0]/.test(name)) return `(${name.replaceAll(/[$\0]/g, " ").trim()})`
+    if (kind !== "regular" || name === stored) return name
+    return `${name} (${source === undefined ? "key" : "input"})`
+  }
+  return { ...descriptor, columns: descriptor.columns.map((column) => ({ ...column, name: labelOf(column) })) }
+}
