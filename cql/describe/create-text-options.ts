@@ -50,7 +50,8 @@ export function withScyllaTexts(texts: readonly string[], scylla: ScyllaOptions 
   ]
 }
 
-function viewOptions(table: TableSchema): string[] {
+/** Returns the options that only views have. */
+export function viewOptions(table: TableSchema): string[] {
   const texts = maintenanceTexts(maintenanceOf(table))
   // A view applies IS NOT NULL on a non-key column only if it uses a feature that Cassandra lacks
   // (cql/views/stored/not-null-conditions.ts). Its only such feature may be an option set to its default, which is normally

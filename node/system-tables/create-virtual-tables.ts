@@ -1,5 +1,6 @@
 // Connects each virtual system table to the function that computes its rows. A table that is listed neither here nor in
 // auth-rows.ts is empty, either because Belvedere has nothing equivalent to report or because no client needs it yet.
+import { defaultSemantics } from "../../data/view-semantics.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
@@ -181,11 +182,15 @@ function virtualTable(schema: TableSchema, source: SystemSource): VirtualTable {
   const tableRows = TABLE_ROWS[name]
   if (tableRows !== undefined) {
     const isVirtual = schema.keyspace === "system_virtual_schema"
-    return new TableDefinitions(
-      schema,
-      () => allKeyspaces(source).filter(({ virtual }) => virtual === isVirtual),
-      (table) => tableRows(shownTable(table), source.snapshot().schema),
-    )
+    const create = (): TableDefinitions =>
+      new TableDefinitions(
+        schema,
+        () => allKeyspaces(source).filter(({ virtual }) => virtual === isVirtual),
+        (table) => tableRows(shownTable(table), source.snapshot().schema),
+      )
+    // The cached rows of views depend on the default semantics.
+    const tables = { cql: create(), sql: create() }
+    return { schema, read: (command, sink) => tables[defaultSemantics(source.snapshot().schema)].read(command, sink) }
   }
   const [gather, { views }] = [CLUSTER_ROWS[name], source]
   if (gather === undefined || views === undefined) return new VirtualRows(schema, rowsOf(name, source))

@@ -22,6 +22,7 @@ import type {
 } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
+import { exportedCondition } from "./view-condition.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 
 export type SchemaRows = (keyspaces: readonly KeyspaceSchema[], dialect: Dialect) => SystemRow[]
@@ -59,7 +60,7 @@ export const viewsRows: TableRows = ({ id }, schema) => {
       base_table_name: root.name,
       id: table.descriptor.uuid,
       include_all_columns: view.includeAllColumns && root.id === view.baseTable,
-      where_clause: view.whereClause,
+      where_clause: exportedCondition(table, schema),
       ...optionColumns(table.options),
     },
   ]
