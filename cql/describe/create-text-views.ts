@@ -1,11 +1,14 @@
 // Formats CREATE MATERIALIZED VIEW from the view's plan and its stored texts. Every spelling of a top-N view becomes one
 // SELECT with QUALIFY. Without GROUP BY or PARTITION BY, the constant partition key is left out, as it was by the user.
+import { unwrappedName } from "../../data/logical-columns.ts"
 import { joinCql } from "../../data/join-sides.ts"
-import type { TableSchema, ViewDescriptor, ViewSemantics } from "../../data/schema.ts"
+import type { TableSchema, ViewDescriptor, ViewSemantics, ColumnSchema } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import type { TableLookup } from "../../data/stages.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { hiddenPartIds } from "../../data/view-parts.ts"
+import type { CreateViewStatement } from "../language/ast-schema.ts"
+import { parseStatement } from "../language/parse.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { allOf } from "../language/conditions.ts"
 import { isRankingCall } from "../language/parse-windows.ts"
@@ -21,6 +24,7 @@ import { fromText, selectText, selectorText } from "../views/stored/from-text.ts
 import { optionsText } from "./create-text-options.ts"
 import { INDENT, primaryKeyText, tableName } from "./create-text-tables.ts"
 import { semanticsOf } from "../../data/view-semantics.ts"
+import { isWrapperType } from "../functions/key-functions.ts"
 
 /** A select list, and the clauses that follow WHERE. */
 type Clauses = readonly [selectors: readonly string[], rest: readonly string[]]
@@ -32,12 +36,38 @@ export function createViewText(
   byDefault: ViewSemantics = "cql",
 ): string {
   const shown = shownTable(view)
-  const lines = view.view?.queryText ?? definitionLines(view, byId, primaryKeyText(shown)).join(`\n${INDENT}`)
+  const lines = viewQueryText(view, byId, INDENT)
   const semantics = semanticsOf(view.view)
   // The import command relies on this option being the last.
   const last = semantics === "cql" && byDefault === "cql" ? "" : `\n${INDENT}AND semantics = '${semantics}'`
-  const options = optionsText(shown, false, withInternals).replace(/;$/, `${last};`)
+  const options = optionsText({ ...shown, clustering: writtenClustering(shown) }, false, withInternals).replace(
+    /;$/,
+    `${last};`,
+  )
   return `CREATE MATERIALIZED VIEW ${tableName(view)} AS\n${INDENT}${lines}\n${options}`
+}
+
+/** Returns what follows AS, without the options. */
+export function viewQueryText(view: TableSchema, byId: TableLookup, indent = ""): string {
+  return view.view?.queryText ?? definitionLines(view, byId, primaryKeyText(shownTable(view))).join(`\n${indent}`)
+}
+
+/** Returns the columns of CLUSTERING ORDER BY. A wrapper that the query's own key causes gets its column's name. */
+function writtenClustering({ clustering, columnByName, view }: TableSchema): readonly ColumnSchema[] {
+  const { queryText, ranking, groups, wrappedColumns = [] } = view as ViewDescriptor
+  if (queryText === undefined || !clustering.some(({ type }) => isWrapperType(type))) return clustering
+  // A window implies its order.
+  if (ranking !== undefined) return []
+  const { primaryKey } = parseStatement(`CREATE MATERIALIZED VIEW v AS ${queryText}`, () => true) as CreateViewStatement
+  return clustering.map((each) => {
+    const name = unwrappedName(each.name)
+    const isGrouped =
+      groups !== undefined && wrappedColumns.some(({ key, column }) => key === each.name && column === name)
+    const isWritten = isWrapperType(each.type) && (isGrouped || primaryKey.clustering.includes(name))
+    // A wrapper that completes the key can be named after a column that is in the key itself.
+    const isOther = (columnByName.get(name)?.position ?? -1) >= 0 || queryText.includes(each.name)
+    return isWritten && !isOther ? { ...each, name } : each
+  })
 }
 
 function definitionLines(table: TableSchema, byId: TableLookup, key: string): string[] {

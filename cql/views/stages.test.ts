@@ -137,3 +137,20 @@ test("unnesting a stage warns that large collections are left out, because no wr
     expect.stringContaining("1000 elements and 64 KiB: it is frozen in a stage, and larger values are left out"),
   ])
 })
+
+test.each([
+  ["SELECT product, n, count(*) FROM o GROUP BY product, n", "(n ASC)"],
+  [
+    `SELECT o.customer, c.name, o.id, p.id AS item FROM o JOIN c ON o.customer = c.id
+      JOIN (SELECT name, count(*) FROM c GROUP BY name) s ON s.name = c.name JOIN p ON p.maker = o.customer
+      PRIMARY KEY (customer, name, id, item)`,
+    "(name ASC",
+  ],
+])("DESCRIBE orders by the user's columns: %s", (query, order) => {
+  create(`${query} WITH semantics = 'sql'`)
+  const text = described()
+  expect(text).toContain(`CLUSTERING ORDER BY ${order}`)
+  sandbox.run("DROP MATERIALIZED VIEW v")
+  sandbox.run(text)
+  expect(described()).toBe(text)
+})

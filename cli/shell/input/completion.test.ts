@@ -1,7 +1,8 @@
 import { expect, test } from "vitest"
 import { complete } from "./completion.ts"
 
-const NO_SCHEMA = { keyspace: null, query: () => Promise.reject(new Error("keywords need no schema")) }
+const refuse = (): Promise<never> => Promise.reject(new Error("keywords need no schema"))
+const NO_SCHEMA = { keyspace: null, query: refuse, connection: refuse }
 
 test.each([
   ["expl", ["EXPLAIN "]],

@@ -5,7 +5,7 @@ import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { NAME, unquoteName } from "../commands/command.ts"
 import type { Session } from "../session.ts"
 
-type Schema = Pick<Session, "keyspace" | "query">
+type Schema = Pick<Session, "keyspace" | "query" | "connection">
 
 const OBJECTS = "AGGREGATE FUNCTION INDEX KEYSPACE MATERIALIZED ROLE TABLE TYPE USER"
 const COMMANDS = `ALTER BEGIN CAPTURE CLEAR CONSISTENCY COPY CREATE DELETE DESCRIBE DROP ELAPSED EXIT EXPAND EXPLAIN
@@ -84,9 +84,7 @@ async function candidatesAfter(schema: Schema, head: string, word: string, after
   const [first] = `${head} ${after}`.matchAll(TABLE)
   const keyspace = first?.[1] === undefined ? schema.keyspace : unquoteName(first[1])
   const columns =
-    first?.[2] === undefined || keyspace === null
-      ? []
-      : await names(schema, "column_name", "columns", [keyspace, unquoteName(first[2])])
+    first?.[2] === undefined || keyspace === null ? [] : await columnNames(schema, keyspace, unquoteName(first[2]))
   const expectsColumn = /([(,] ?|\b(where|and|set|by|select) )$/.test(context)
   const isMatched = columns.some((name) => name.replace(/^"/, "").toLowerCase().startsWith(word.toLowerCase()))
   if (expectsColumn && isMatched) return columns
@@ -101,9 +99,19 @@ async function tables(schema: Schema, keyspace: string): Promise<string[]> {
   return [...(await names(schema, "table_name", "tables", [keyspace])), ...views]
 }
 
+/** Returns the columns of `SELECT *`, or none if there is no such table. system_schema also has a view's internal ones. */
+async function columnNames(schema: Schema, keyspace: string, table: string): Promise<string[]> {
+  const query = `SELECT * FROM ${quoteIdentifier(keyspace)}.${quoteIdentifier(table)}`
+  const prepared = await schema
+    .connection()
+    .then((connection) => connection.prepare(query))
+    .catch(() => null)
+  return prepared?.columns.map(({ name }) => quoteIdentifier(name)) ?? []
+}
+
 /** Reads names from a schema table and from its counterpart for virtual keyspaces. `key` is a primary key prefix. */
 async function names(schema: Schema, column: string, table: string, key: readonly string[]): Promise<string[]> {
-  const where = ["", " WHERE keyspace_name = ?", " WHERE keyspace_name = ? AND table_name = ?"][key.length]
+  const where = ["", " WHERE keyspace_name = ?"][key.length]
   const values = key.map((part) => Buffer.from(part))
   const results = await Promise.allSettled(
     ["system_schema", "system_virtual_schema"].map((keyspace) =>

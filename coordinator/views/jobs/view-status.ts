@@ -1,12 +1,12 @@
 // Computes a view's cluster-wide health (backlog, staleness and mismatches with the base table) from the metadata and
 // the reports of all nodes (node-reports.ts). docs/reference/glossary.md defines the terms in the column names.
 import { secondsText } from "../../../cql/views/stored/maintenance.ts"
+import { shownName } from "../../../data/logical-schema.ts"
 import { maxOf, minOf } from "../../../data/arrays.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { sumCounts } from "../../cluster/view-jobs.ts"
-import { sourceOf } from "../stages/stage-inputs.ts"
 import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedChain } from "../state/view-state.ts"
 import type { Responses, NodeReport } from "./node-reports.ts"
 import { isResult } from "../../cluster/view-chain.ts"
@@ -80,11 +80,7 @@ export function viewStatus(
 }
 
 /** Describes the oldest current failure of any stage of the chain. */
-function stageError(
-  { schema, nodes }: Snapshot,
-  chain: readonly TableSchema[],
-  answers: Responses<NodeReport>,
-): string | null {
+function stageError({ nodes }: Snapshot, chain: readonly TableSchema[], answers: Responses<NodeReport>): string | null {
   const failures = [...answers].flatMap(([node, answer]) =>
     chain.flatMap((result) => {
       const failure = answer?.stages?.[result.id]?.failure
@@ -94,6 +90,6 @@ function stageError(
   const [oldest] = failures.sort((a, b) => b.ageMs - a.ageMs)
   if (oldest === undefined) return null
   const { node, result, ageMs, text } = oldest
-  const stage = `${sourceOf(schema, result)?.name} on ${nodes.get(node)?.listenAddress}`
+  const stage = `${shownName(result)} on ${nodes.get(node)?.listenAddress}`
   return `The stage of ${stage} has been failing for ${Math.round(ageMs / 1000)} s: ${text}`
 }

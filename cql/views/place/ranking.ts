@@ -102,9 +102,10 @@ function checkWrittenKey(written: Key, derived: Key): void {
       .map(({ column, descending }) => `${quoteIdentifier(column)} ${descending ? "DESC" : "ASC"}`)
       .join(", ")
   const check = (clause: string, text: typeof keyText): void => {
-    if (text(written) === text(derived)) return
+    const implied = text(withKeyNames(derived, unwrappedName))
+    if (text(written) === text(derived) || text(written) === implied) return
     throw new InvalidRequestError(
-      `The ranking of this materialized view implies ${clause} (${text(withKeyNames(derived, unwrappedName))}): remove the clause`,
+      `The ranking of this materialized view implies ${clause} (${implied}): remove the clause`,
     )
   }
   if (isGiven(written)) check("PRIMARY KEY", keyText)

@@ -45,7 +45,7 @@ export class Selection {
 
   /** Resolves a name in PRIMARY KEY, which over a join may be that of any column. Throws InvalidRequestError. */
   keyName(written: string): string {
-    // DESCRIBE prints the order of wrapped key columns, which later passes add.
+    // DESCRIBE may print the order of wrapped key columns, which later passes add.
     if (this.columns.has(written) || isKeyName(written) || !(this.#input instanceof Join)) return written
     return this.select(columnNode(this.#input.find(written).fullName))
   }
