@@ -4,6 +4,7 @@ import type { CqlType } from "./cql-type.ts"
 import type { ColumnDescriptor, ColumnSchema, Schema, TableDescriptor, TableSchema } from "./schema.ts"
 import { shownTable } from "./shown-table.ts"
 import { lookupIn, upstreamOf } from "./stages.ts"
+import { labelledKeyColumns } from "./view-elements.ts"
 
 /** Returns the columns of `SELECT *`. One that the key holds in a wrapper has the wrapper's kind. */
 export function userColumns(table: TableSchema): readonly ColumnSchema[] {
@@ -32,7 +33,9 @@ export function unwrappedName(name: string): string {
  * Returns a stored table with labels in place of its internal column names, for showing its rows. Labels can repeat,
  * and statements cannot use them.
  */
-export function labelledTable({ descriptor }: TableSchema, schema: Schema): TableDescriptor {
+export function labelledTable(table: TableSchema, schema: Schema): TableDescriptor {
+  const { descriptor } = table
+  const key = table.view === null ? [] : labelledKeyColumns(table)
   const given = new Set(
     upstreamOf(descriptor, lookupIn(schema)).flatMap(({ view, stage, columns }) =>
       view === null && stage === undefined ? columns.map(({ name }) => name) : (view?.listed ?? []),
@@ -47,5 +50,11 @@ export function labelledTable({ descriptor }: TableSchema, schema: Schema): Tabl
     if (kind !== "regular" || name === stored) return name
     return `${name} (${source === undefined ? "key" : "input"})`
   }
-  return { ...descriptor, columns: descriptor.columns.map((column) => ({ ...column, name: labelOf(column) })) }
+  return {
+    ...descriptor,
+    columns: descriptor.columns.map((column) => ({
+      ...column,
+      name: labelOf(key.find(({ id }) => id === column.id) ?? column),
+    })),
+  }
 }

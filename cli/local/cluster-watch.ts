@@ -6,7 +6,7 @@
 import type { JournalLine } from "./journal.ts"
 import type { LocalCluster } from "../../node/local/local-cluster.ts"
 import type { LocalNode } from "../../node/local/local-node.ts"
-import type { KeyPlace, NodeWatch } from "../../node/admin/node-watch.ts"
+import type { NodeWatch } from "../../node/admin/node-watch.ts"
 
 /** The consistency levels that are displayed, in the order in which they become unavailable as nodes go down. */
 export const WATCHED_LEVELS = ["ALL", "QUORUM", "ONE"] as const
@@ -61,7 +61,6 @@ export interface ClusterWatch {
 /** The timeout of a request to a node. It is long enough that a node on a busy machine is not shown as unresponsive. */
 const NODE_TIMEOUT_MS = 2000
 const ASSUMED_REPLICATION_FACTOR = 3
-const MAX_VIEW_KEYS = 3
 
 export async function watchCluster(cluster: LocalCluster): Promise<Omit<ClusterWatch, "faults" | "events">> {
   // Nodes may be added or removed during the requests.
@@ -124,7 +123,7 @@ function linksOf({ nodes, faults }: LocalCluster): readonly WatchedLink[] {
 }
 
 /** Returns a function that maps a node's "address:port" to its name. */
-function nameLookup(nodes: readonly LocalNode[]): (place: string) => string {
+export function nameLookup(nodes: readonly LocalNode[]): (place: string) => string {
   const byPlace = new Map(nodes.map(({ address, listenPort, name }) => [`${address}:${listenPort}`, name]))
   return (place) => byPlace.get(place) ?? place
 }
@@ -139,86 +138,15 @@ export async function failureOf(node: LocalNode): Promise<string | null> {
 /** Fetches the node's own report. Returns null if the node is not running or does not respond. */
 async function fetchNodeWatch(node: LocalNode): Promise<NodeWatch | null> {
   if (node.state !== "running" || node.isPaused) return null
-  return (await get(node, "/watch").catch(() => null)) as NodeWatch | null
+  return (await getFromNode(node, "/watch").catch(() => null)) as NodeWatch | null
 }
 
 /** Fetches JSON from the node's admin port. Throws the node's error message if the request is rejected. */
-async function get({ address, adminPort }: LocalNode, path: string): Promise<unknown> {
+export async function getFromNode({ address, adminPort }: LocalNode, path: string): Promise<unknown> {
   const response = await fetch(`http://${address}:${adminPort}${path}`, {
     signal: AbortSignal.timeout(NODE_TIMEOUT_MS),
   })
   const answer = (await response.json()) as { error?: string }
   if (!response.ok) throw new Error(answer.error)
   return answer
-}
-
-export interface FoundKey {
-  readonly table: string
-  readonly key: string
-  /** The key's position on the ring, from 0 to 1. */
-  readonly place: number
-  readonly replicas: readonly string[]
-}
-
-/**
- * Finds the replicas of a partition, and the replicas of its rows in each view, for at most MAX_VIEW_KEYS keys per
- * view. `key` is the partition key as a user types it (see findKey). Error messages are meant for the user. The rows
- * are read with the login in `body`, the body of a request from the console.
- */
-export async function findReplicas(
-  cluster: LocalCluster,
-  table: string,
-  key: string,
-  body?: unknown,
-): Promise<readonly FoundKey[]> {
-  const node = cluster.nodes.find(({ state, isPaused }) => state === "running" && !isPaused)
-  if (node === undefined) throw new Error("no node is running")
-  const nameOf = nameLookup(cluster.nodes)
-  const find = async (
-    of: string,
-    given: readonly string[] | string,
-  ): Promise<KeyPlace & { readonly found: FoundKey }> => {
-    const asked =
-      typeof given === "string"
-        ? [["text", given] as [string, string]]
-        : given.map((column): [string, string] => ["key", column])
-    const place = (await get(node, `/replicas?${new URLSearchParams([["table", of], ...asked])}`)) as KeyPlace
-    return {
-      ...place,
-      found: {
-        table: of,
-        key: place.key.map((column) => column.replace(/^"(.*)"$/, "$1")).join(":"),
-        place: place.place,
-        replicas: place.replicas.map(nameOf),
-      },
-    }
-  }
-  const base = await find(table, key)
-  if (base.views.length === 0) return [base.found]
-  const { openUserConnection } = await import("./console/user-connection.ts")
-  const connection = await openUserConnection({ cluster, body }, node.name)
-  try {
-    const found = [base.found]
-    const where = base.keyColumns
-      .map((column, index) => `${quoted(column)} = fromJson('${(base.key[index] as string).replaceAll("'", "''")}')`)
-      .join(" AND ")
-    for (const { name, keySelectors } of base.views) {
-      const { rows } = await connection.query(
-        `SELECT ${keySelectors.map((each) => `toJson(${each})`).join(", ")} FROM ${table.split(".").map(quoted).join(".")} WHERE ${where} LIMIT 100`,
-      )
-      const keys = new Set(rows.map((row) => JSON.stringify(row.map(String))))
-      for (const viewKey of [...keys].slice(0, MAX_VIEW_KEYS)) {
-        const values = JSON.parse(viewKey) as string[]
-        // A row with a null in a view key column is not in the view.
-        if (!values.includes("null")) found.push((await find(name, values)).found)
-      }
-    }
-    return found
-  } finally {
-    connection.close()
-  }
-}
-
-function quoted(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`
 }

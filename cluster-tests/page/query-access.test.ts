@@ -133,14 +133,36 @@ describe("with logins, permissions and masks", () => {
     }
   })
 
+  test("a stage reveals nothing of a table that the role may not read", async () => {
+    for (const statement of [
+      "CREATE TABLE bank.owners (id int PRIMARY KEY)",
+      "INSERT INTO bank.owners (id) VALUES (1)",
+      "CREATE MATERIALIZED VIEW bank.owned AS SELECT c.brand, count(*) FROM owners o JOIN cards c ON o.id = c.id GROUP BY c.brand",
+      "WAIT FOR VIEW bank.owned",
+      "GRANT SELECT ON KEYSPACE bank TO clerk",
+      "CREATE ROLE porter WITH LOGIN = true AND PASSWORD = 'porter'",
+      "GRANT SELECT ON bank.owners TO porter",
+    ])
+      await ui.execute(statement)
+    // The clerk may select from cards, but not unmask it.
+    for (const role of ["cassandra", "clerk", "porter"]) {
+      const credentials = { username: role, password: role }
+      const compared = await (await post("replicas", { credentials, table: "owners" })).text()
+      const found = await (await post("copies", { credentials, table: "bank.owners", key: "1" })).text()
+      for (const text of [compared, found]) expect(text.includes("gold"), text).toBe(role === "cassandra")
+      expect(JSON.parse(compared).skippedViews).toEqual(role === "cassandra" ? [] : ["owned"])
+    }
+  })
+
   test("the key finder names no table without a login", async () => {
     for (const table of ["bank.names", "bank.missing"])
       expect((await post("copies", { table, key: "1" })).status).toBe(401)
   })
 
-  test("a node gives its stored rows only to the cluster's process", async () => {
+  test("a node gives its stored rows and schema only to the cluster's process", async () => {
     for (const headers of [{}, { "x-cluster-token": crypto.randomUUID() }])
-      expect((await fetch(`${ORIGIN}/stored-rows`, { method: "POST", headers })).status).toBe(403)
+      for (const path of ["stored-rows", "schema-tree"])
+        expect((await fetch(`${ORIGIN}/${path}`, { method: "POST", headers })).status).toBe(403)
   })
 })
 

@@ -169,6 +169,26 @@ describe("the Replicas panel", () => {
       expect(line.match(/present|item: pen/g)).toHaveLength(2)
   })
 
+  test("follows a row through the stages of a view, on a replica that is cut off", async () => {
+    const { page } = ui
+    const script = `USE shop; CREATE TABLE visits (id int PRIMARY KEY, city text); INSERT INTO visits (id) VALUES (1);
+      CREATE MATERIALIZED VIEW per_city AS SELECT city, count(*) AS n FROM visits GROUP BY city WITH semantics = 'sql';
+      WAIT FOR VIEW per_city`
+    expect(await run(page, script, { Consistency: "ALL" })).not.toMatch(/Exception|Invalid/)
+    await ui.control("POST", "/faults", ["partition", "node3"])
+    await run(page, "UPDATE shop.visits SET city = 'Oslo' WHERE id = 1", { Consistency: "QUORUM" })
+    await compare(page, "shop.visits", "1")
+    await eventually(async () => (await lines()).slice(-4)).toEqual([
+      "View shop.per_city city = Oslo, id = 1",
+      "(row) | present | present | !no row",
+      "View shop.per_city city = null, id = 1",
+      "(row) | removed | removed | !present",
+    ])
+    expect(await lines()).toContain("Stage of shop.per_city id = 1")
+    await ui.control("POST", "/faults", ["heal"])
+    await eventually(() => verdict(page)).toBe("All replicas agree")
+  })
+
   test("keeps working when the node that served the page is killed", async () => {
     const { page } = ui
     await ui.execute("UPDATE shop.orders SET customer = 'Acme' WHERE id = 7")

@@ -50,9 +50,9 @@ export function makeReplicaTable(): Row<Pick<ReplicasResponse, "nodes" | "groups
   }
 }
 
-function makeHeading({ nodes, group: { table, isView, key } }: Item): Row<Item> {
+function makeHeading({ nodes, group: { table, isView, isStage, key } }: Item): Row<Item> {
   const parts = [
-    make("span", { class: "note" }, isView ? "View " : "Table "),
+    make("span", { class: "note" }, isStage ? "Stage of " : isView ? "View " : "Table "),
     make("b", {}, table),
     " ",
     make("code", {}, key),

@@ -8,7 +8,7 @@ import { isDifferent, makeReplicaTable } from "./replica-table.ts"
 
 type Outcome = ReplicasResponse | Error | null
 
-const NOTHING: ReplicasResponse = { nodes: [], groups: [], notes: [] }
+const NOTHING: ReplicasResponse = { nodes: [], groups: [], notes: [], skippedViews: [] }
 const INTRODUCTION =
   "Choose a key, cut a link on the ring, and write to the key in the Query panel. Looking here repairs nothing."
 
@@ -31,12 +31,14 @@ export function mount(element: HTMLElement, context: PanelContext): void {
     setText(notes, texts.join(" "))
     const different = groups.map((group) => ({ ...group, lines: group.lines.filter(isDifferent) }))
     table.update({ nodes, groups: filter.checked ? different.filter(({ lines }) => lines.length > 0) : groups })
-    const marks = groups.map(({ table: name, key, place, replicas, isView }) => ({
-      label: `${name}  ${key}`,
-      place,
-      replicas,
-      isSelected: !isView,
-    }))
+    const marks = groups
+      .filter(({ isStage }) => !isStage)
+      .map(({ table: name, key, place, replicas, isView }) => ({
+        label: `${name}  ${key}`,
+        place,
+        replicas,
+        isSelected: !isView,
+      }))
     if (JSON.stringify(marks) !== shownMarks) context.markKeys(marks)
     shownMarks = JSON.stringify(marks)
   }
@@ -83,7 +85,7 @@ export function mount(element: HTMLElement, context: PanelContext): void {
 function verdictOf(outcome: Outcome, hasKey: boolean): [tone: "plain" | "good" | "warn" | "bad", text: string] {
   if (outcome === null) return ["plain", hasKey ? "Reading…" : INTRODUCTION]
   if (outcome instanceof Error) return ["bad", outcome.message]
-  const { nodes, groups } = outcome
+  const { nodes, groups, skippedViews } = outcome
   const lines = groups.flatMap((group) => group.lines)
   const stale = nodes.filter(({ name }) => lines.some(({ values }) => values[name]?.isStale)).map(({ name }) => name)
   const isLagging = groups.every((group) => group.isView || !group.lines.some(isDifferent))
@@ -98,5 +100,7 @@ function verdictOf(outcome: Outcome, hasKey: boolean): [tone: "plain" | "good" |
   if (unread.length === nodes.length) return ["bad", "No replica responds"]
   if (unread.length > 0)
     return ["warn", `${unread.map(({ name }) => name).join(", ")} cannot be read; the other replicas agree`]
-  return lines.length === 0 ? ["plain", "No replica holds anything for this key"] : ["good", "All replicas agree"]
+  if (lines.length === 0) return ["plain", "No replica holds anything for this key"]
+  if (skippedViews.length > 0) return ["plain", "The replicas agree, but some views were not compared"]
+  return ["good", "All replicas agree"]
 }

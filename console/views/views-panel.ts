@@ -22,6 +22,7 @@ class ViewsPanel {
   readonly #title = make("h2")
   readonly #message = make("p")
   readonly #facts = make("dl")
+  readonly #query = make("pre", { id: "view-query" })
   readonly #picture = make("div", { id: "plan", role: "figure", "aria-label": "Plan", tabindex: 0 })
   readonly #showList = keyedList(this.#list, nameOf, (view) => this.#rowOf(view))
   readonly #showFacts = keyedList(this.#facts, ([label]) => label, factRow)
@@ -38,7 +39,7 @@ class ViewsPanel {
     this.#context = context
     element.append(
       make("section", { id: "view-list", tabindex: -1 }, make("h2", {}, "Materialized views"), this.#list),
-      make("section", { id: "view-details" }, this.#title, this.#message, this.#facts, this.#picture),
+      make("section", { id: "view-details" }, this.#title, this.#message, this.#facts, this.#query, this.#picture),
     )
     context.onLogin(() => {
       this.#latest = this.#error = this.#polling = null
@@ -63,6 +64,7 @@ class ViewsPanel {
     if (this.#plan?.view !== this.#selected) {
       this.#plan = null
       this.#picture.replaceChildren()
+      setText(this.#query, "")
     }
     if (view === undefined) return
     if (this.#plan?.schemaVersion !== this.#latest?.schemaVersion) void this.#loadPlan(view)
@@ -104,6 +106,7 @@ class ViewsPanel {
       this.#picture.focus()
       this.#select(`${keyspace}.${source}`)
     }
+    setText(this.#query, plan.query ?? "")
     this.#picture.replaceChildren(makePlanPicture(plan, open))
     this.draw()
   }

@@ -4,5 +4,7 @@ export interface PlanStep {
   readonly kind: string
   /** The name of a table or view, or an operator's expressions. */
   readonly text: string
+  /** On the root, the view's query as DESCRIBE prints it. */
+  readonly query?: string
   readonly inputs: readonly PlanStep[]
 }

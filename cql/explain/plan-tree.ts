@@ -8,6 +8,7 @@ import type { Operator } from "../views/plan/operator.ts"
 import { Scan } from "../views/plan/scan.ts"
 import type { PlanStep } from "./plan-step.ts"
 import { printerFor } from "./view-plan.ts"
+import { viewQueryText } from "../describe/create-text-views.ts"
 
 /** Throws an Error whose message is meant for the user. */
 export function planTree(schema: Schema, keyspace: string, name: string): PlanStep {
@@ -39,5 +40,5 @@ export function planTree(schema: Schema, keyspace: string, name: string): PlanSt
     return { kind: table.view === null ? "Table" : "View", text, inputs: [] }
   }
 
-  return { kind: "View", text: name, inputs: operatorsOf(root.descriptor) }
+  return { kind: "View", text: name, query: viewQueryText(root, byId), inputs: operatorsOf(root.descriptor) }
 }

@@ -12,7 +12,8 @@
 //   POST /fault             fault injection by query parameters (node/faults/query-faults.ts)
 //   GET  /watch, /replicas  data for the cluster page (node-watch.ts)
 //   GET  /view-plan         the operators of one view, for the cluster page (cql/explain/plan-tree.ts)
-//   POST /stored-rows       this replica's rows, for the process that runs a local cluster (stored-rows-http.ts)
+//   POST /stored-rows       this replica's rows, for the process that runs a local cluster (console-http.ts)
+//   POST /schema-tree       the logical schema, for the same process
 //   GET  /                  the cluster page (page-http.ts)
 import { timingSafeEqual } from "node:crypto"
 import { isIP } from "node:net"
@@ -47,7 +48,7 @@ export interface TestingState {
   watch(): NodeWatch
   /** Locates a partition on the ring. Throws an Error whose message is meant for the user. */
   findKey(table: string, key: readonly string[] | string): KeyPlace
-  serveStoredRows(request: IncomingMessage, response: ServerResponse): Promise<void>
+  serveConsoleRead(request: IncomingMessage, response: ServerResponse): Promise<void>
   readonly dataDirectory: string
 }
 
@@ -209,8 +210,8 @@ function handleTestingRoute(
         url.searchParams.get("text") ?? url.searchParams.getAll("key"),
       ),
     )
-  else if (url.pathname === "/stored-rows")
-    testing.serveStoredRows(request, response).catch((error: Error) => send(response, 500, { error: error.message }))
+  else if (url.pathname === "/stored-rows" || url.pathname === "/schema-tree")
+    testing.serveConsoleRead(request, response).catch((error: Error) => send(response, 500, { error: error.message }))
   else return servePage(request, response, url.pathname, testing.dataDirectory)
   return true
 }

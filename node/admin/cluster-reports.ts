@@ -1,5 +1,6 @@
 // Reports on membership and range ownership, for nodetool ring, describering, describecluster, getendpoints,
 // getsstables, gossipinfo and failuredetector.
+import { unwrappedName } from "../../data/logical-columns.ts"
 import { DEFAULT_DIALECT, dialectOf } from "../../data/dialect.ts"
 import { valueOfText } from "../../cql/values/text-values.ts"
 import { InvalidRequestError } from "../../cql/errors.ts"
@@ -8,6 +9,7 @@ import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import { int64Text } from "../../data/timestamp.ts"
 import { tokenOf } from "../../data/token.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
+import { typedKeyValue } from "./typed-key.ts"
 import { UsageError } from "./member-operations.ts"
 import { PARTITIONER, type SystemSource } from "../system-tables/system-source.ts"
 import { type ReportHandler, type ReportParts } from "./report-parts.ts"
@@ -156,17 +158,14 @@ function tableAndTokenOf(
   const values = columns.length === 1 ? [text] : text.split(":")
   if (values.length !== columns.length)
     throw new UsageError(
-      `The key of ${keyspace}.${name} has ${columns.length} columns: expected ${columns.map((column) => column.name).join(":")}`,
+      `The key of ${keyspace}.${name} has ${columns.length} columns: expected ${columns.map((column) => unwrappedName(column.name)).join(":")}`,
     )
   try {
-    return {
-      table,
-      token: tokenOf(
-        serializePartitionKey(
-          columns.map(({ type }, index) => valueOfText(type, values[index] as string, () => clock.nowMicros())),
-        ),
-      ),
-    }
+    const key = columns.map((column, index) => {
+      const typed = values[index] as string
+      return typedKeyValue(table, column, typed, (type) => valueOfText(type, typed, () => clock.nowMicros()))
+    })
+    return { table, token: tokenOf(serializePartitionKey(key)) }
   } catch (error) {
     if (error instanceof InvalidRequestError) throw new UsageError(error.message)
     throw error

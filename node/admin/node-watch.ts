@@ -2,6 +2,8 @@
 // Nodes are identified by their internode "address:port". The types are serialized as JSON; property names are part of
 // the format.
 import { encodeJson, parseJson } from "../../cql/values/json-values.ts"
+import { unwrappedName } from "../../data/logical-columns.ts"
+import { viewsFedBy } from "../../data/logical-schema.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "../../data/murmur3.ts"
 import { serializePartitionKey } from "../../data/partition-key.ts"
 import type { LinkStats } from "../../runtime/real/ws-network.ts"
@@ -10,6 +12,7 @@ import type { NodeParts } from "../wiring/wire-node.ts"
 import { columnNode, expressionCql } from "../../cql/terms/expression-tree.ts"
 import { overBase } from "../../cql/views/stored/source.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
+import { typedKeyValue } from "./typed-key.ts"
 
 export interface NodeWatch {
   /** Why the node has stopped serving: a disk failure, or its rejection by the cluster. Null if neither happened. */
@@ -80,6 +83,11 @@ function ringPositionOf(token: bigint): number {
   return Number(token + 2n ** 63n) / 2 ** 64
 }
 
+/** Returns a token's position on the ring, from 0 to 1. */
+export function keyPosition(high: number, low: number): number {
+  return (high + 2 ** 31 + (low >>> 0) / 2 ** 32) / 2 ** 32
+}
+
 /** The location of one partition: the response to GET /replicas. */
 export interface KeyPlace {
   /** The partition's position on the ring, from 0 to 1. */
@@ -88,6 +96,8 @@ export interface KeyPlace {
   /** The value of each partition key column, as JSON text. */
   readonly key: readonly string[]
   readonly keyColumns: readonly string[]
+  /** Whether any view derives from the table. */
+  readonly feedsViews: boolean
   /**
    * The table's views, without the temporary copies of a view that is being rebuilt. `keySelectors` are the selectors
    * that compute a view's partition key in a SELECT from this table. Views with UNNEST or hop have none, and are left out.
@@ -110,11 +120,15 @@ export function findKey({ metadata, ports }: NodeParts, table: string, keyInput:
     typeof keyInput !== "string"
       ? keyInput
       : (keyColumns.length === 1 ? [keyInput] : keyInput.split(":")).map((text) => JSON.stringify(text))
-  if (key.length !== keyColumns.length) throw new Error(`the partition key of ${table} is ${keyColumns.join(":")}`)
-  const values = schema.partitionKey.map(({ type, name: column }, index) => {
-    const bytes = encodeJson(type, parseJson(key[index] as string), () => ports.clock.nowMicros())
-    if (bytes === null) throw new Error(`${column} has no value`)
-    return bytes
+  if (key.length !== keyColumns.length)
+    throw new Error(`the partition key of ${table} is ${keyColumns.map(unwrappedName).join(":")}`)
+  const values = schema.partitionKey.map((column, index) => {
+    const json = parseJson(key[index] as string)
+    return typedKeyValue(schema, column, typeof json === "string" ? json : (key[index] as string), (type) => {
+      const bytes = encodeJson(type, json, () => ports.clock.nowMicros())
+      if (bytes === null) throw new Error(`${column.name} has no value`)
+      return bytes
+    })
   })
   const bytes = serializePartitionKey(values)
   murmur3Token(bytes, 0, bytes.length)
@@ -125,10 +139,11 @@ export function findKey({ metadata, ports }: NodeParts, table: string, keyInput:
     .read.map((node) => snapshot.nodes.get(node))
     .filter((node) => node !== undefined)
   return {
-    place: (high + 2 ** 31 + (low >>> 0) / 2 ** 32) / 2 ** 32,
+    place: keyPosition(high, low),
     replicas: replicas.map(({ listenAddress, listenPort }) => formatEndpoint(listenAddress, listenPort)),
     key,
     keyColumns,
+    feedsViews: viewsFedBy(snapshot.schema, schema).length > 0,
     views: schema.views
       .filter(({ view }) => view?.copy === undefined && view?.unnest === undefined)
       .map((view) => ({

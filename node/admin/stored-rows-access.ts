@@ -1,6 +1,7 @@
 // Applies the client port's logins, permissions, masks and auditing to the reads of stored-rows.ts.
 import { badCredentialsError } from "../../cql/protocol/authenticator.ts"
 import { NEWEST_VERSION } from "../../cql/protocol/version.ts"
+import { RequestError } from "../../cql/errors.ts"
 import type { ClientState } from "../../cql/request.ts"
 import { unauthorized } from "../../cql/roles/role-changes.ts"
 import { Access } from "../../coordinator/statements/access.ts"
@@ -50,6 +51,16 @@ export function authorizeRead(node: NodeParts, client: ClientState, table: Table
     return masked
   } catch (error) {
     node.ports.audit?.recordFailure([entry], error)
+    throw error
+  }
+}
+
+/** Whether the client may read all of the table, unmasked. */
+export function seesAll(node: NodeParts, client: ClientState, table: TableSchema): boolean {
+  try {
+    return checkRead(node, client, table).length === 0
+  } catch (error) {
+    if (error instanceof RequestError) return false
     throw error
   }
 }

@@ -1,28 +1,28 @@
-// Reads what this node stores for one key, for the console's Replicas panel. It reads only the local store, so it works
+// Reads what this node stores for one key, for the console. It reads only the local store, so it works
 // during a partition and repairs nothing.
 import { encodeJson, parseJson } from "../../cql/values/json-values.ts"
-import { viewPartitionKey } from "../../coordinator/views/entries/entry-mutation.ts"
 import { readOneRow, readRowView } from "../../coordinator/views/entries/read-row.ts"
-import { isHidden } from "../../data/logical-schema.ts"
+import { labelledTable } from "../../data/logical-columns.ts"
+import { memoized } from "../../data/schema-changes.ts"
+import { rootsOf } from "../../data/stages.ts"
+import { pushAll } from "../../data/arrays.ts"
+import type { RowSink } from "../../data/local-store.ts"
+import { isHidden, findUserTable, viewsFedBy } from "../../data/logical-schema.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { MAX_KEY_SIZE, serializePartitionKey } from "../../data/partition-key.ts"
 import { copyTombstone } from "../../data/range-tombstones.ts"
 import { decodeRow, encodeClustering } from "../../data/row-format.ts"
 import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
-import type { ColumnId, TableDescriptor, TableId, TableSchema } from "../../data/schema.ts"
+import type { ColumnId, TableDescriptor, TableId, TableSchema, KeyspaceSchema } from "../../data/schema.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { tokenOf } from "../../data/token.ts"
-import { keysToNotify, projectEntry } from "../../data/view-entry.ts"
+import { projectEntry } from "../../data/view-entry.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
-import { type Credentials, authorizeRead, logIn, withoutMaskedValues } from "./stored-rows-access.ts"
-
-export interface ViewKey {
-  readonly view: TableId
-  readonly values: readonly Buffer[]
-  /** The clustering of the base row. */
-  readonly source: Uint8Array
-}
+import { keyPosition } from "./node-watch.ts"
+import { type RowPlace, nextPlaces } from "./row-places.ts"
+import { type Credentials, authorizeRead, logIn, withoutMaskedValues, seesAll } from "./stored-rows-access.ts"
+import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 
 export interface StoredRowsRequest {
   readonly credentials: Credentials | undefined
@@ -30,12 +30,16 @@ export interface StoredRowsRequest {
   readonly table: string
   /** The partition key and any prefix of the clustering, as typed: plain text for a native type, and otherwise JSON. */
   readonly key: readonly string[]
-  /** The rows to read from the table's views. */
-  readonly viewKeys: readonly ViewKey[]
+  /** What to read of the table's views and their stages, or null to read the table itself. */
+  readonly places: readonly RowPlace[] | null
 }
 
 export interface StoredPartition {
+  /** Its columns have labels for names. */
   readonly table: TableDescriptor
+  /** "view" includes the parts of a user's view, and "stage" is any intermediate result. */
+  readonly role: "table" | "view" | "stage"
+  readonly values: readonly Buffer[]
   /** The position on the ring, from 0 to 1. */
   readonly place: number
   /** The internode endpoints of the partition's replicas. */
@@ -46,75 +50,72 @@ export interface StoredPartition {
   readonly rows: readonly Row[]
   /** Whether the read reached a size limit, so that more rows may follow. */
   readonly isCut: boolean
-}
-
-export interface StoredViewRow extends StoredPartition {
-  /** The entry that this node's base row produces at the view key, or null if there is no base row. */
+  /** For a view's entry, what this node's base row produces there. It is null if there is no such row. */
   readonly derived: Row | null
 }
 
 export interface StoredRows {
   readonly epoch: number
-  readonly base: StoredPartition
-  /** The columns whose values the user may not see. If there are any, nothing of the views is returned. */
+  readonly table: TableId
+  /** The columns whose values the user may not see. */
   readonly masked: readonly ColumnId[]
-  /** The view rows that this node's base rows produce. */
-  readonly viewKeys: readonly ViewKey[]
-  /** One element for each requested view key, which is null if this node does not know the view. */
-  readonly views: readonly (StoredViewRow | null)[]
+  /** The users' views that derive from the table. */
+  readonly views: readonly { readonly name: string; readonly isPermitted: boolean }[]
+  /** The table's partition, or one for each requested place. It is null if the place is unknown or not permitted. */
+  readonly partitions: readonly (StoredPartition | null)[]
+  /** Where this node's rows of those partitions go. */
+  readonly next: readonly RowPlace[]
 }
 
 const MAX_ROWS = 20
-/** The most keys of one row in a view with UNNEST. It is more than the panel shows, so that the panel reports the cut. */
-const MAX_KEYS_PER_ROW = 50
 const MAX_BYTES = 256 * 1024
 
 /** Rejects with an error whose message is meant for the user. */
 export async function readStoredRows(node: NodeParts, request: StoredRowsRequest, remote: string): Promise<StoredRows> {
   const client = await logIn(node, request.credentials, remote)
-  const { schema, epoch } = node.metadata.current()
-  const table = schema.table(request.keyspace, request.table)
-  if (table === null || (table.descriptor.stage ?? table.descriptor.isTransactionState) !== undefined)
-    throw new Error(`table ${request.keyspace}.${request.table} does not exist`)
+  const snapshot = node.metadata.current()
+  const { schema, epoch } = snapshot
+  const table = findUserTable(schema, request.keyspace, request.table)
+  if (table === null) throw new Error(`table ${request.keyspace}.${request.table} does not exist`)
   if (table.kind !== "table" || isBuiltInKeyspace(table.keyspace))
     throw new Error(`${table.keyspace}.${table.name} is a view or a system table: choose one of your own tables`)
+  const keyspace = schema.keyspaces.get(table.keyspace) as KeyspaceSchema
   const masked = authorizeRead(node, client, table)
-  const values = parseKey(node, table, request.key)
-  const key = serializePartitionKey(values.slice(0, table.partitionKey.length))
-  const base = await readPartition(node, table, key, values)
-  // A view's keys, filters and computed columns would reveal masked values.
-  const views = masked.length > 0 ? [] : table.views.filter((view) => !isHidden(view))
-  const viewKeys = base.rows.flatMap((row) => {
-    const keyed = { row, key, token: tokenOf(key) }
-    return views.flatMap((view) =>
-      keysToNotify(table, view, null, keyed, keyed)
-        .slice(0, MAX_KEYS_PER_ROW)
-        .map((each) => ({
-          view: view.id,
-          values: each,
-          source: row.clustering,
-        })),
-    )
-  })
-  const entries: (StoredViewRow | null)[] = []
-  for (const wanted of request.viewKeys) {
-    const view = views.find(({ id }) => id === wanted.view)
-    entries.push(view === undefined ? null : await readViewRow(node, table, key, view, wanted))
+  // A stage holds values of other tables, and a view's keys, filters and computed columns would reveal masked ones.
+  const isPermitted = memoized((each: TableSchema) =>
+    rootsOf(each, schema).every((root) => seesAll(node, client, root)),
+  )
+  const partitions: (StoredPartition | null)[] = []
+  const next: RowPlace[] = []
+  for (const place of request.places ?? [{ table: table.id, values: parseKey(node, table, request.key) }]) {
+    const stored = schema.tableById(place.table)
+    if (stored === null || (stored !== table && !isPermitted(stored))) {
+      partitions.push(null)
+      continue
+    }
+    const key = serializePartitionKey(place.values.slice(0, stored.partitionKey.length))
+    const partition = await readPartition(node, snapshot, stored, key, place)
+    const rows = partition.rows.map((row) => withoutMaskedValues(row, stored === table ? masked : []))
+    partitions.push({ ...partition, rows, derived: await derivedEntry(node, snapshot, stored, place) })
+    const keyed = rows.map((row) => ({ row, key, token: tokenOf(key) }))
+    if (isPermitted(stored)) pushAll(next, nextPlaces(keyspace, stored, place.values, keyed))
   }
-  const rows = base.rows.map((row) => withoutMaskedValues(row, masked))
-  return { epoch, base: { ...base, rows }, masked, viewKeys, views: entries }
+  const views = viewsFedBy(schema, table).map((view) => ({ name: view.name, isPermitted: isPermitted(view) }))
+  return { epoch, table: table.id, masked, views, partitions, next }
 }
 
-async function readViewRow(
-  node: NodeParts,
-  table: TableSchema,
-  key: Buffer,
+async function derivedEntry(
+  { store, system }: NodeParts,
+  snapshot: Snapshot,
   view: TableSchema,
-  { values, source }: ViewKey,
-): Promise<StoredViewRow> {
-  const baseRow = await readRowView(node.store, table, key, source)
-  const stored = await readPartition(node, view, viewPartitionKey(view, values), values)
-  return { ...stored, derived: baseRow === null ? null : projectEntry(table, view, baseRow, values) }
+  { values, source }: RowPlace,
+): Promise<Row | null> {
+  if (source === undefined || view.view === null) return null
+  const { high, low } = tokenOf(source.key)
+  if (!snapshot.placement(view.keyspace, high, low).read.includes(system.self)) return null
+  const base = snapshot.schema.tableById(view.view.baseTable) as TableSchema
+  const row = await readRowView(store, base, source.key, source.clustering)
+  return row === null ? null : projectEntry(base, view, row, values)
 }
 
 function parseKey({ ports }: NodeParts, { partitionKey, clustering }: TableSchema, texts: readonly string[]): Buffer[] {
@@ -142,17 +143,18 @@ function parseKey({ ports }: NodeParts, { partitionKey, clustering }: TableSchem
 
 /** Reads the rows whose primary key starts with `values`. */
 async function readPartition(
-  { store, metadata, ports }: NodeParts,
+  { store, ports }: NodeParts,
+  snapshot: Snapshot,
   table: TableSchema,
   key: Buffer,
-  values: readonly Buffer[],
-): Promise<StoredPartition> {
+  { values, source }: RowPlace,
+): Promise<Omit<StoredPartition, "derived">> {
   const nowSeconds = Math.floor(ports.clock.nowMicros() / 1_000_000)
   const rangeTombstones: RangeTombstone[] = []
   const rows: Row[] = []
   let deletion: Deletion | null = null
   let isCut = false
-  await store.read(readOneRow(table, key, encodeClustering(values.slice(table.partitionKey.length)), nowSeconds), {
+  const sink: RowSink = {
     maxBytes: MAX_BYTES,
     partition: (_token, _key, found) => void (deletion = found),
     rangeTombstone: (tombstone) => void rangeTombstones.push(copyTombstone(tombstone)),
@@ -166,13 +168,20 @@ async function readPartition(
     },
     partitionEnd: () => undefined,
     cut: (bound) => void (isCut ||= bound !== null && table.clustering.length > 0),
-  })
+  }
+  if (table.view === null || source !== undefined)
+    await store.read(
+      readOneRow(table, key, encodeClustering(values.slice(table.partitionKey.length)), nowSeconds),
+      sink,
+    )
   const { high, low } = tokenOf(key)
-  const snapshot = metadata.current()
   const replicas = snapshot
     .placement(table.keyspace, high, low)
     .read.flatMap((id) => snapshot.nodes.get(id) ?? [])
     .map(({ listenAddress, listenPort }) => formatEndpoint(listenAddress, listenPort))
-  const place = high / 2 ** 32 + 0.5
-  return { table: table.descriptor, place, replicas, nowSeconds, deletion, rangeTombstones, rows, isCut }
+  const place = keyPosition(high, low)
+  const isStage = isHidden(snapshot.schema.tableById(table.view?.partOf ?? table.id) as TableSchema)
+  const role = isStage ? "stage" : table.view === null ? "table" : "view"
+  const labelled = labelledTable(table, snapshot.schema)
+  return { table: labelled, role, values, place, replicas, nowSeconds, deletion, rangeTombstones, rows, isCut }
 }

@@ -223,8 +223,8 @@ function startAdmin(
               applyFaultQuery: (query) => faults.applyQuery(query),
               watch: () => watchNode(parts),
               findKey: (table, key) => findKey(parts, table, key),
-              serveStoredRows: async (request, response) =>
-                (await import("../admin/stored-rows-http.ts")).serveStoredRows(parts, request, response),
+              serveConsoleRead: async (request, response) =>
+                (await import("../admin/console-http.ts")).serveConsoleRead(parts, request, response),
               dataDirectory: config.dataDirectory,
             },
       operations: operationParts(parts),

@@ -1,6 +1,5 @@
 // The routes of the console's frame, and of its Cluster and Traffic panels. The handlers are imported on first use, to
 // keep the start of a cluster fast.
-import { findReplicas } from "../cluster-watch.ts"
 import { ControlError, type Route } from "../control/route.ts"
 
 export const CLUSTER_ROUTES: readonly Route[] = [
@@ -40,12 +39,11 @@ export const CLUSTER_ROUTES: readonly Route[] = [
     method: "POST",
     path: "/console/copies",
     async handle(context) {
-      const { cluster, body } = context
-      const { table, key } = (body ?? {}) as Record<string, unknown>
+      const { table, key } = (context.body ?? {}) as Record<string, unknown>
       if (typeof table !== "string" || typeof key !== "string")
         throw new ControlError(400, "expected a table and a key")
       await (await import("./login.ts")).checkLogin(context)
-      return { copies: await findReplicas(cluster, table, key, body) }
+      return { copies: await (await import("./find-replicas.ts")).findReplicas(context, table, key) }
     },
   },
 ]

@@ -5,9 +5,8 @@ import { coveringDeletion, mergeRows, shadows } from "../../../data/reconcile.ts
 import { resolveTable } from "../../../data/resolve-schema.ts"
 import { decodeClustering } from "../../../data/row-format.ts"
 import type { Row } from "../../../data/row.ts"
-import type { TableDescriptor, TableSchema } from "../../../data/schema.ts"
+import type { TableSchema } from "../../../data/schema.ts"
 import { compareInt64 } from "../../../data/timestamp.ts"
-import { labelledKeyColumns } from "../../../data/view-elements.ts"
 import { mergeEntries } from "../../../data/view-entry.ts"
 import type { StoredPartition } from "../../../node/admin/stored-rows.ts"
 import type { ComparedLine } from "./query-responses.ts"
@@ -24,8 +23,7 @@ interface Comparison {
 }
 
 export function comparePartition(
-  descriptor: TableDescriptor,
-  key: readonly string[],
+  { table: descriptor, values: key }: StoredPartition,
   versions: Versions,
 ): Comparison & { readonly isCut: boolean } {
   const table = resolveTable(descriptor)
@@ -60,7 +58,7 @@ export function comparePartition(
     }))
   })
   return {
-    keyText: key.map((text, index) => `${table.columns[index]?.name} = ${text}`).join(", "),
+    keyText: keyText([...table.partitionKey, ...table.clustering], key),
     lines: [...compare(versions, (parts) => mergedDeletions(table, parts)), ...rowLines],
     isCut: ends.length > 0,
   }
@@ -72,10 +70,10 @@ export function comparePartition(
  */
 export function compareViewRow(
   derived: StoredPartition,
-  key: readonly Buffer[],
   versions: Versions,
 ): Comparison & { readonly isVisible: boolean } {
   const view = resolveTable(derived.table)
+  const key = derived.values
   const fieldsOf: FieldsOf = (parts, nowSeconds) => {
     const entries = parts.flatMap(({ rows }) => rows)
     return viewRowFields(view, entries.length === 0 ? null : mergeEntries(view, entries), key, nowSeconds)
@@ -85,7 +83,7 @@ export function compareViewRow(
   const isDisputed = ({ values }: ComparedLine): boolean =>
     new Set(holders.map(([node]) => values[node]?.isStale)).size > 1
   return {
-    keyText: keyText(labelledKeyColumns(view), key),
+    keyText: keyText([...view.partitionKey, ...view.clustering], key),
     lines: lines.filter((line) => line.id === VIEW_ROW || isDisputed(line)),
     isVisible: holders.length > 0,
   }

@@ -52,7 +52,7 @@ export interface SchemaTable {
   readonly keyspace: string
   readonly name: string
   readonly isView: boolean
-  /** The primary key comes first, in its order. */
+  /** As in `SELECT *`. In a table, the primary key comes first. */
   readonly columns: readonly SchemaColumn[]
 }
 
@@ -88,6 +88,8 @@ export interface ComparedGroup {
   readonly id: string
   readonly table: string
   readonly isView: boolean
+  /** Whether these are rows of an intermediate result of the view. */
+  readonly isStage: boolean
   readonly key: string
   readonly place: number
   readonly replicas: readonly string[]
@@ -98,6 +100,8 @@ export interface ReplicasResponse {
   /** The replicas of all groups. `problem` says why a node could not be read. */
   readonly nodes: readonly { readonly name: string; readonly problem: string | null }[]
   readonly groups: readonly ComparedGroup[]
+  /** The views that a missing permission or a limit kept from being compared. */
+  readonly skippedViews: readonly string[]
   /** What was left out. */
   readonly notes: readonly string[]
 }

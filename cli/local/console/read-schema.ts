@@ -1,38 +1,21 @@
 // Reads what the panels suggest to the user: keyspaces, tables, columns, and a key that exists.
 import { jsonText } from "../../../cql/values/value-text.ts"
-import { isBuiltInKeyspace } from "../../../data/built-in-keyspaces.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
-import type { Row } from "../../client/response.ts"
 import { ControlError, type RouteContext } from "../control/route.ts"
+import { askNode } from "./ask-node.ts"
 import { optionalTextField, textField, textListField } from "./body-fields.ts"
-import type { SchemaColumn, SchemaResponse, SchemaTable } from "./query-responses.ts"
-import { withUserConnection } from "./user-connection.ts"
+import type { SchemaResponse } from "./query-responses.ts"
+import { withUserConnection, runningNode } from "./user-connection.ts"
 
-const KINDS = ["partition_key", "clustering", "static", "regular"]
 const SAMPLED_KEYS = 50
 
 export function readSchema(context: RouteContext): Promise<SchemaResponse> {
-  return withUserConnection(context, optionalTextField(context.body, "node"), async (connection) => {
-    const read = async (columns: string, table: string): Promise<Row[]> => [
-      ...(await connection.query(`SELECT ${columns} FROM system_schema.${table}`)).rows,
-      ...(await connection.query(`SELECT ${columns} FROM system_virtual_schema.${table}`)).rows,
-    ]
-    const names = (await read("keyspace_name", "keyspaces")).map(([name]) => String(name))
-    const columns = await read("keyspace_name, table_name, column_name, type, kind, position", "columns")
-    const views = await connection.query("SELECT keyspace_name, view_name FROM system_schema.views")
-    const viewNames = new Set(views.rows.map((row) => row.join(".")))
-    const byKeyspace = Map.groupBy(columns, ([keyspace]) => String(keyspace))
-    const tablesOf = (keyspace: string): SchemaTable[] =>
-      [...Map.groupBy(byKeyspace.get(keyspace) ?? [], ([, table]) => String(table))].map(([name, rows]) => ({
-        keyspace,
-        name,
-        isView: viewNames.has(`${keyspace}.${name}`),
-        columns: columnsOf(rows),
-      }))
-    const keyspaces = names
-      .toSorted()
-      .map((name) => ({ name, isSystem: isBuiltInKeyspace(name), tables: tablesOf(name) }))
-    return { keyspaces: keyspaces.toSorted((a, b) => Number(a.isSystem) - Number(b.isSystem)) }
+  const node = runningNode(context.cluster, optionalTextField(context.body, "node"))
+  // The connection only checks the login.
+  return withUserConnection(context, node.name, async () => {
+    const tree = await askNode<SchemaResponse>(node, context.directory, "/schema-tree")
+    if (tree instanceof ControlError) throw new ControlError(409, `${node.name}: ${tree.message}`)
+    return tree
   })
 }
 
@@ -47,11 +30,4 @@ export function readSampleKey(context: RouteContext): Promise<{ key: string[] }>
     const texts = columns.map(({ type }, index) => jsonText(type, row[index] ?? null))
     return { key: texts.map((json) => (json.startsWith('"') ? (JSON.parse(json) as string) : json)) }
   })
-}
-
-function columnsOf(rows: readonly Row[]): SchemaColumn[] {
-  return rows
-    .toSorted((a, b) => (a[5]?.readInt32BE(0) ?? 0) - (b[5]?.readInt32BE(0) ?? 0))
-    .map(([, , name, type, kind]) => ({ name: String(name), type: String(type), kind: String(kind) }))
-    .toSorted((a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind))
 }

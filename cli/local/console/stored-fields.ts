@@ -1,5 +1,6 @@
 // Describes stored rows as fields, the units in which the Replicas panel compares them: cells, row markers and deletions.
 import { hash } from "node:crypto"
+import { unwrappedType } from "../../../data/logical-columns.ts"
 import { isCounterColumn, sumOfShards, withClientTimestamp } from "../../../data/counters.ts"
 import type { CqlType } from "../../../data/cql-type.ts"
 import { MISSING_VALUE, decodeClustering } from "../../../data/row-format.ts"
@@ -12,6 +13,7 @@ import { viewShape } from "../../../data/view-shape.ts"
 import { DEFAULT_DISPLAY, type DisplayOptions } from "../../shell/display/display-options.ts"
 import type { HeldValue } from "./query-responses.ts"
 import { shownValue } from "./shown-value.ts"
+import { unwrappedValue } from "../../../cql/functions/key-functions.ts"
 
 export interface Field {
   /** Unique within a row. Fields are shown in the order of their ids. */
@@ -106,10 +108,10 @@ export function viewRowFields(
   return [{ ...whole, value, identity: all.map(({ id, identity }) => id + identity).join() }, ...cells]
 }
 
-function cellField({ name, type }: ColumnSchema, cell: Cell, nowSeconds: number): Field {
+function cellField({ id, name, type }: ColumnSchema, cell: Cell, nowSeconds: number): Field {
   const path = cell.path === null ? null : Buffer.from(cell.path)
   const [suffix, valueType] = path === null ? ["", type] : elementOf(type, path)
-  const place = { id: `3${name}\0${path === null ? "" : pathOrder(type, path)}`, label: name + suffix }
+  const place = { id: `3${name}\0${id}\0${path === null ? "" : pathOrder(type, path)}`, label: name + suffix }
   if (cell.value === null) return { ...place, ...deleted("deleted", cell) }
   const value: HeldValue =
     valueType === null ? { kind: "marker", text: "present" } : { kind: "value", text: textOf(valueType, cell.value) }
@@ -160,5 +162,12 @@ function timestampOf({ timestampHigh, timestampLow }: Timestamped): string {
 }
 
 function textOf(type: CqlType, bytes: Uint8Array): string {
-  return shownValue(type, Buffer.from(bytes), DISPLAY)
+  const [valueType, value] = unwrapped(type, Buffer.from(bytes))
+  return value === null ? "null" : shownValue(valueType, value, DISPLAY)
+}
+
+/** Returns the value inside a wrapper (data/logical-columns.ts), and any other value unchanged. */
+export function unwrapped(type: CqlType, value: Buffer): [CqlType, Buffer | null] {
+  const inner = unwrappedType(type)
+  return inner === null ? [type, value] : [inner, unwrappedValue(value)]
 }

@@ -13,7 +13,7 @@
 //   POST /faults              the body is a list of arguments (faults/fault-parser.ts), ["heal"] or ["heal", "3"]
 //
 // A POST responds with {"done": "…"} when the operation has finished.
-import { findReplicas, watchCluster } from "../cluster-watch.ts"
+import { watchCluster } from "../cluster-watch.ts"
 import { resetCluster, snapshotCluster } from "./cluster-actions.ts"
 import { changeFaults, faultsOf } from "./fault-actions.ts"
 import { addNode, commandNode, reportNode } from "./node-actions.ts"
@@ -76,8 +76,10 @@ export const UNVERSIONED_ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/copies",
-    handle: async ({ cluster, url }) => ({
-      copies: await findReplicas(cluster, url.searchParams.get("table") ?? "", url.searchParams.get("key") ?? ""),
-    }),
+    async handle(context) {
+      const { findReplicas } = await import("../console/find-replicas.ts")
+      const query = context.url.searchParams
+      return { copies: await findReplicas(context, query.get("table") ?? "", query.get("key") ?? "") }
+    },
   },
 ]
