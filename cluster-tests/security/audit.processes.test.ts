@@ -95,6 +95,12 @@ test("an error neither reveals a password nor adds a line", async () => {
   expect(await logged(clerk, 'SELECT "a\nuser:b" FROM t')).toEqual(["REQUEST_FAILURE ERROR"])
 })
 
+test("an error reveals no bound value or comment", async () => {
+  await logged(clerk, "SELECT * /* hunter2 */ t")
+  await expect(clerk.execute("INSERT INTO t JSON ?", ['{"hunter2'], { prepare: true })).rejects.toThrow("hunter2")
+  expect(readFileSync(path, "utf8").match(/hunter2|REQUEST_FAILURE/g)).toEqual(["REQUEST_FAILURE", "REQUEST_FAILURE"])
+})
+
 test("a batch names each keyspace, and no part of a denied one looks permitted", async () => {
   const parts = ["own", "pay"].map((name) => `DELETE FROM ${name}.t WHERE k = 1`)
   const text = `BEGIN BATCH ${parts.join("; ")} APPLY BATCH`

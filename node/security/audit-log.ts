@@ -23,6 +23,12 @@ export interface AuditEntry extends AuditSubject {
 const MAX_CHARACTERS = 1000
 const DENIED = { type: "UNAUTHORIZED_ATTEMPT", category: "AUTH" } as const
 const FAILED = { type: "REQUEST_FAILURE", category: "ERROR" } as const
+const QUOTING_ERRORS: readonly number[] = [
+  ERROR_CODE.syntax,
+  ERROR_CODE.invalid,
+  ERROR_CODE.functionFailure,
+  ERROR_CODE.server,
+]
 const NO_TARGET: readonly AuditTarget[] = [{ keyspace: null }]
 
 export class AuditLog {
@@ -58,8 +64,7 @@ export class AuditLog {
       ({ category }) => categories.includes(failure.category) || (!isRecorded && categories.includes(category)),
     )
     if (selected.length === 0) return
-    // A syntax error may quote the password.
-    const isSecret = !isDenied && entries.some(({ operation }) => withoutPasswords(operation) !== operation)
+    const isSecret = !isDenied && entries.some(({ operation }) => mayQuoteSecret(operation, error))
     const message = error instanceof Error ? error.message : String(error)
     for (const entry of selected) this.#write({ ...entry, ...failure }, isSecret ? REDACTED : message)
   }
@@ -105,6 +110,13 @@ export class AuditLog {
     if (this.#file !== null) closeSync(this.#file)
     this.#file = null
   }
+}
+
+/** Whether the error may quote what the statement's line omits: a password, a comment or a bound value. */
+function mayQuoteSecret(operation: string, error: unknown): boolean {
+  if (withoutPasswords(operation) !== operation) return true
+  const quotesInput = !(error instanceof RequestError) || QUOTING_ERRORS.includes(error.code)
+  return quotesInput && /[?:]|--|\/[*/]/.test(operation)
 }
 
 function field(name: string): string {
