@@ -256,6 +256,13 @@ test("a write whose response is lost is repeated, unless it updates a counter", 
   expect(await take("hits")).toEqual([[1, 3]])
 })
 
+test("a counter update that an overloaded node has refused is repeated", async () => {
+  const refusal = new ServerError(ERROR_CODE.overloaded, "Server is in overloaded state", Buffer.alloc(0))
+  vi.spyOn(connection, "execute").mockRejectedValueOnce(refusal)
+  expect(await load("hits", "2,5\n")).toMatchObject({ ok: true })
+  expect(await take("hits")).toEqual([[2, 5]])
+})
+
 test("Ctrl-C stops an import and names the first line that was left", async () => {
   const controller = new AbortController()
   const printError = vi.fn(() => controller.abort())

@@ -54,7 +54,8 @@ export class RetryingConnection {
 }
 
 function wasRefused(error: unknown): boolean {
-  return (
-    error instanceof ServerError && (error.code === ERROR_CODE.unavailable || error.code === ERROR_CODE.isBootstrapping)
-  )
+  if (!(error instanceof ServerError)) return false
+  // Cassandra also reports too many hints as Overloaded, by which time it may have changed a counter.
+  if (error.code === ERROR_CODE.overloaded) return error.message.includes("overloaded state")
+  return error.code === ERROR_CODE.unavailable || error.code === ERROR_CODE.isBootstrapping
 }
