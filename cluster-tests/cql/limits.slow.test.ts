@@ -108,6 +108,8 @@ test("a result that multiplies its data is refused early, and one as large as it
   for (const selectors of [
     copies(400),
     copies(50),
+    copies(400).replaceAll("s", "max(s)"),
+    `(map<int, text>){${copies(400).replaceAll("s", (_, at) => `${at}: s`)}}`,
     `[${copies(400)}]`,
     `(${copies(400)})`,
     `JSON ${copies(400).replaceAll("s", (_, at) => `s AS a${at}`)}`,

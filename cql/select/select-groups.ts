@@ -20,6 +20,7 @@ import { RowReader } from "./select-row-reader.ts"
 import type { Selection } from "./selection.ts"
 import type { Supplied } from "./row-source.ts"
 import type { AggregateResult } from "./view-aggregates.ts"
+import { checkRowBytes } from "./result-size.ts"
 
 const NO_PREFIX = Buffer.alloc(0)
 const NO_CELLS: readonly Cell[] = []
@@ -225,10 +226,16 @@ export class Groups {
     this.#scope.row = this.#reader
     if (!this.#hasFirst || this.#keepsLast) this.#first.keep(this.#reader)
     this.#hasFirst = true
+    let bytes = 0
     this.#selection.aggregates.forEach((call, index) => {
       const result = supplied?.results[index]
       if (result !== undefined) this.#results[index] = result
-      else this.#states[index]?.add(call.arguments.map((argument) => argument.evaluate(this.#scope)))
+      else if (this.#states[index]) {
+        const values = call.arguments.map((argument) => argument.evaluate(this.#scope))
+        // Each of many aggregates may keep a copy of one large value.
+        checkRowBytes((bytes += values[0]?.length ?? 0))
+        this.#states[index].add(values)
+      }
     })
   }
 

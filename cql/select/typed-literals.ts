@@ -111,10 +111,11 @@ function mapLiteral(type: Of<"map">, parts: readonly Expression[] | null): Expre
     type,
     name: `{${pairs.map(([key, value]) => `${key.name}: ${value.name}`).join(", ")}}`,
     evaluate: (scope) => {
-      const entries = pairs.map((pair) => present(pair, scope)).filter((entry) => entry.length === 2) as [
-        Buffer,
-        Buffer,
-      ][]
+      const values = evaluateParts(parts, scope)
+      const entries = pairs.flatMap((_, index) => {
+        const [key, value] = [values[2 * index], values[2 * index + 1]]
+        return key && value ? [[asBuffer(key), asBuffer(value)] as const] : []
+      })
       return packMap(
         entries.map(([key]) => key),
         entries.map(([, value]) => value),
@@ -153,8 +154,10 @@ function fieldsLiteral(
   return {
     type,
     name,
-    evaluate: (scope) =>
-      packTuple(places.map((place) => (place < 0 ? null : (parts[place] as Expression).evaluate(scope)))),
+    evaluate: (scope) => {
+      const values = evaluateParts(parts, scope)
+      return packTuple(places.map((place) => values[place] ?? null))
+    },
   }
 }
 
