@@ -10,6 +10,7 @@ import { type NumericName, decodeInteger, isInteger, numericName } from "../valu
 export type Conversion = (value: Buffer) => Buffer | null
 
 const EXACT_AS_DOUBLE: readonly NumericName[] = ["tinyint", "smallint", "int", "float"]
+const COMMON_TYPES: readonly CqlType[] = (["decimal", "double", "text", "uuid"] as const).map(nativeType)
 const NANOS_PER_DAY = 86_400_000_000_000n
 
 /** Returns null if the types do not allow it. */
@@ -29,7 +30,6 @@ export function conversionOf(from: CqlType, to: CqlType): Conversion | null {
 
 /** Returns the type in which values of two types are compared, or null if there is none. */
 export function comparisonType(a: CqlType, b: CqlType): CqlType | null {
-  const areNumbers = numericName(a) !== null && numericName(b) !== null && typeName(a) !== typeName(b)
-  const candidates = areNumbers ? [nativeType("decimal"), nativeType("double")] : [a, b]
+  const candidates = testType(a, b) === "exact" ? [a] : COMMON_TYPES
   return candidates.find((type) => conversionOf(a, type) !== null && conversionOf(b, type) !== null) ?? null
 }

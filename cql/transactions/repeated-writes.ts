@@ -12,15 +12,17 @@ import type { BoundValues } from "../request.ts"
 import { checkRowCount } from "../writes/transactional-writes.ts"
 import type { ModificationPlan } from "../writes/write-plan.ts"
 
-/** Checks whole columns, before the transaction runs. */
+/** Checks whole columns and rows, before the transaction runs. */
 export function refuseRepeatedColumns(
   writes: readonly ModificationPlan[],
   values: BoundValues,
   dialect: Dialect,
 ): void {
   const written = new Map<string, Set<number>>()
+  const rows = new Set<string>()
+  const deletedRows = new Set<string>()
   for (const plan of writes) {
-    const { table, operations } = plan.definition
+    const { table, operations, deletes, isDelete = false } = plan.definition
     const columns = operations.flatMap(({ column, replacesAll }) =>
       !isMultiCell(column.type) || replacesAll || (dialect.followsAccord && column.type.kind !== "list") ? column : [],
     )
@@ -30,17 +32,24 @@ export function refuseRepeatedColumns(
       if (reading.some(({ column }) => written.get(row)?.has(column.id))) throw repeated()
       for (const { id } of new Set(columns.filter((column) => column.kind === kind))) {
         const ids = written.get(row) ?? new Set()
-        checkRowCount(written.set(row, ids).size)
+        written.set(row, ids)
         if (ids.has(id)) throw repeated()
         ids.add(id)
       }
     }
-    if (columns.length + reading.length === 0) continue
+    // Deletions of ranges and partitions have an earlier timestamp, and cover no other statement's writes.
+    if (deletes && (dialect.followsAccord || !plan.namesRows || table.clustering.length === 0)) continue
     const clusterings = plan.clusterings(values).map((each) => table.keyForms.clustering?.(each) ?? Buffer.from(each))
     for (const key of plan.keys(values)) {
       const partition = `${table.id} ${key.length} ${key.toString("latin1")}`
       claim(partition, "static")
-      for (const clustering of clusterings) claim(partition + clustering.toString("latin1"), "regular")
+      for (const clustering of clusterings) {
+        const row = partition + clustering.toString("latin1")
+        checkRowCount(rows.add(row).size)
+        if (deletes) deletedRows.add(row)
+        else if (!isDelete && deletedRows.has(row)) throw repeated()
+        claim(row, "regular")
+      }
     }
   }
 }
