@@ -51,6 +51,9 @@ export class ForwardingReply implements Reply {
   dropRows(): void {
     this.#reply.dropRows()
   }
+  markCommitted(): void {
+    this.#reply.markCommitted?.()
+  }
   void(): void {
     this.succeeding?.()
     this.#reply.void()

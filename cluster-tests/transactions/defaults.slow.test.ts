@@ -1,5 +1,5 @@
 // Transactions as an application meets them with default settings: drivers' levels, mixed types, nulls, CDC and overload.
-import { expect, test, vi } from "vitest"
+import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { BALANCES, Bank, MODE, transaction, transfer } from "./bank.ts"
@@ -80,6 +80,7 @@ test("references are converted without loss, and can be compared with each other
     expect(await run(`IF ${condition} THEN UPDATE ks.n SET i = 1 WHERE k = 2; END IF`)).toBe("")
     expect(await bank.serial("SELECT i FROM ks.n WHERE k = 2"), condition).toBe(String(holds))
   }
+  expect(await run("IF r.b = r.t THEN DELETE FROM ks.n WHERE k = 2; END IF")).toContain("Cannot compare")
   expect(await run("IF r.i = r.x THEN UPDATE ks.n SET i = 1 WHERE k = 2; END IF")).toBe(
     "error: Cannot compare r.i of type int with r.x of type text",
   )
@@ -129,6 +130,18 @@ test("two writes to parts of a column are refused, or leave what they would one 
   )
 })
 
+test("a row cannot be written after its deletion, which would win", async () => {
+  const bank = await Bank.start()
+  await bank.prepare(`CREATE TABLE ks.w (k int, c int, PRIMARY KEY (k, c)) ${MODE}`)
+  const replace = (where: string) =>
+    bank.ask(1, transaction(`DELETE FROM ks.w WHERE ${where}; INSERT INTO ks.w (k, c) VALUES (1, 1);`))
+  expect(await replace("k = 1 AND c = 1")).toContain("multiple updates to the same key")
+  for (const where of ["k = 1 AND c = 2", "k = 1 AND c > 0", "k = 1"]) {
+    expect(await replace(where)).toBe("")
+    expect(await bank.serial("SELECT c FROM ks.w WHERE k = 1")).toBe("1")
+  }
+})
+
 test("full CDC logs refuse new transactions, and take those that hold their locks", async () => {
   const storage = { ...DEFAULT_STORAGE_SETTINGS, cdcTotalSpaceBytes: 64 << 10 }
   const bank = await Bank.start([], { configure: () => ({ storage }) })
@@ -159,20 +172,13 @@ test("full CDC logs refuse new transactions, and take those that hold their lock
 test("transactions beyond what a node can finish are refused and change nothing, and none times out", async () => {
   const bank = await Bank.start()
   const { cluster } = bank
-  const { write } = cluster.node(1).parts.coordinator
-  // Each write takes 20 ms of one shared resource, which allows about 17 transactions a second.
-  let freeMs = 0
-  vi.spyOn(cluster.node(1).parts.coordinator, "write").mockImplementation(function (this: unknown, ...request) {
-    const { clock } = cluster.node(1).process
-    freeMs = Math.max(freeMs, clock.monotonicMs()) + 20
-    clock.after(freeMs - clock.monotonicMs(), () => write.apply(this, request))
-  })
-  const sent: Promise<string>[] = []
-  for (let k = 10; k < 1010; k++) {
-    sent.push(bank.send(1, `UPDATE ks.t SET v = 1 WHERE k = ${k}`))
-    await cluster.sleep(6)
-  }
-  const outcomes = await cluster.wait(Promise.all(sent))
+  cluster.simulation.hub.conditions = { delayMinMs: 75, delayMaxMs: 76, dropRate: 0, duplicateRate: 0 }
+  const burst = (length: number, v: number) =>
+    cluster.wait(
+      Promise.all(Array.from({ length }, (_, k) => bank.send(1, `UPDATE ks.t SET v = ${v} WHERE k = ${k + 10}`))),
+    )
+  expect(new Set(await burst(400, 0)), "distant replicas are no overload").toEqual(new Set([""]))
+  const outcomes = await burst(2500, 1)
   expect(new Set(outcomes)).toEqual(
     new Set([
       "",
@@ -180,7 +186,7 @@ test("transactions beyond what a node can finish are refused and change nothing,
     ]),
   )
   const committed = outcomes.filter((outcome) => outcome === "").length
-  expect(committed).toBeGreaterThan(70)
+  expect(committed).toBeGreaterThan(400)
   expect(await bank.ask(2, "SELECT count(*) FROM ks.t WHERE v = 1 ALLOW FILTERING")).toBe(String(committed))
   expect(await bank.ask(1, transfer(1))).toBe("")
 })

@@ -148,6 +148,7 @@ export class TransactionExecution {
     // Each attempt has added the guardrails' warnings.
     const warnings = new Set([...(reply.warnings ?? []), ...(page?.warnings ?? []), ...(work.warnings ?? [])])
     if (warnings.size > 0) reply.warnings = [...warnings]
+    if (writes.length > 0) reply.markCommitted?.()
     if (page === null) return reply.void()
     reply.rows(
       page.metadata,

@@ -1,17 +1,21 @@
 // Orders the transactions of one coordinator, so that rivals wait here instead of contending through their intents.
 // Only speed depends on it. A transaction joins all its queues in one step, so the waits have no cycle.
 //
-// It also limits how many run at once. The limit falls while they are slow, so that those that start finish in time.
+// It also limits how many run at once. While that holds any back, a timer adjusts the limit: it rises if the event loop
+// has time to spare, as with distant replicas, and otherwise falls, so that those that start finish in time.
 import { partitionName } from "./intents.ts"
 import { checkPartitionCount } from "./locks.ts"
 import type { Body } from "./transaction.ts"
 import { DrainRate } from "../../data/drain-rate.ts"
+import type { Clock } from "../../runtime/clock.ts"
 
 /** Bounds the lanes of a coordinator. */
 const MAX_RUNNING = 256
 const MIN_RUNNING = 32
-/** How much each transaction moves the limit. */
-const LIMIT_STEP = 0.5
+const ADJUST_MS = 10
+const LIMIT_STEP = 8
+/** A timer that is this late leaves the limit as it is. */
+const TARGET_DELAY_MS = 20
 
 export interface Ticket {
   /** Resolves with true when the transaction may run, or with false if the caller gives up through `endWait`. */
@@ -38,17 +42,24 @@ export class LocalQueue {
   #limit = MIN_RUNNING
   /** That of the transactions that wait only for the limit. */
   #rate: DrainRate | null = null
+  readonly #clock: Clock
+  #isAdjusting = false
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
 
   get running(): number {
     return this.#running.size
   }
 
   /** Whether a further transaction would wait too long, even without a rival. */
-  isFull(nowMs: number, maxWaitMs: number): boolean {
+  isFull(maxWaitMs: number): boolean {
     if (this.#ready.size === 0) return false
+    const nowMs = this.#clock.monotonicMs()
     this.#rate ??= new DrainRate(nowMs)
     this.#rate.advance(nowMs, maxWaitMs)
-    return this.#ready.size >= this.#rate.maxLength
+    return this.#rate.refuses(this.#ready.size)
   }
 
   /** Throws InvalidRequestError for too many partitions. */
@@ -72,10 +83,7 @@ export class LocalQueue {
   }
 
   /** Must be called once for each ticket, whether or not it has had its turn. */
-  leave(ticket: Ticket, wasSlow: boolean): void {
-    if (wasSlow) this.#limit = Math.max(MIN_RUNNING, this.#limit - LIMIT_STEP)
-    else if (this.#running.has(ticket) && this.#ready.size > 0)
-      this.#limit = Math.min(MAX_RUNNING, this.#limit + LIMIT_STEP)
+  leave(ticket: Ticket): void {
     this.size--
     this.#ready.delete(ticket)
     this.#running.delete(ticket)
@@ -99,9 +107,21 @@ export class LocalQueue {
     if (holders.size === 0) this.#queues.delete(name)
   }
 
+  #adjustLater(): void {
+    if (this.#isAdjusting) return
+    this.#isAdjusting = true
+    const dueMs = this.#clock.monotonicMs() + ADJUST_MS
+    this.#clock.after(ADJUST_MS, () => {
+      const step = LIMIT_STEP * (1 - (this.#clock.monotonicMs() - dueMs) / TARGET_DELAY_MS)
+      this.#limit = Math.max(MIN_RUNNING, Math.min(MAX_RUNNING, this.#limit + step))
+      this.#isAdjusting = false
+      this.#startReady()
+    })
+  }
+
   #startReady(): void {
     for (const ticket of this.#ready) {
-      if (this.#running.size >= this.#limit) return
+      if (this.#running.size >= this.#limit) return this.#adjustLater()
       this.#ready.delete(ticket)
       this.#running.add(ticket)
       this.#rate?.countServed()

@@ -34,9 +34,8 @@ import { apply, finish } from "./recovery.ts"
 import { type Body, Restart, type Transaction } from "./transaction.ts"
 
 const RETRY_MS = 100
-/** The parts of its timeout for which a transaction may be queued, and after which a running one counts as slow. */
+/** The part of its timeout for which a transaction may be queued. */
 export const QUEUED_FRACTION = 0.5
-const SLOW_FRACTION = 0.2
 /** One instance serves all refusals, to save capturing their stacks. */
 export const OVERLOADED = new OverloadedError(
   "The transaction would wait too long for earlier transactions on its coordinator, and changed nothing",
@@ -98,11 +97,10 @@ export class TransactionRun<Result> {
     const leftMs = deadlineMs - clock.monotonicMs()
     const queueTimer = clock.after(QUEUED_FRACTION * leftMs, () => ticket.endWait(false))
     if (!(await ticket.turn)) {
-      queue.leave(ticket, false)
+      queue.leave(ticket)
       throw OVERLOADED
     }
     clock.cancel(queueTimer)
-    const slowFromMs = clock.monotonicMs() + SLOW_FRACTION * leftMs
     return new Promise((resolve, reject) => {
       const timer = clock.after(deadlineMs - clock.monotonicMs(), () => {
         this.#isExpired = true
@@ -113,7 +111,7 @@ export class TransactionRun<Result> {
         .then(async () => {
           clock.cancel(timer)
           await this.#released
-          queue.leave(ticket, clock.monotonicMs() > slowFromMs)
+          queue.leave(ticket)
         })
     })
   }

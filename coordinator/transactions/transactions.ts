@@ -17,7 +17,7 @@ const laneTables = collectFromTables((table) => (table.name === "$lanes" ? [tabl
 
 export class Transactions implements RunParts {
   readonly deps: TransactionDeps
-  readonly queue = new LocalQueue()
+  readonly queue: LocalQueue
   readonly lanes = new LanePool()
   readonly blockers: Blockers
   readonly views: ReadyViews
@@ -30,6 +30,7 @@ export class Transactions implements RunParts {
 
   constructor(deps: TransactionDeps) {
     this.deps = deps
+    this.queue = new LocalQueue(deps.clock)
     this.blockers = new Blockers(deps)
     this.views = new ReadyViews(deps)
   }
@@ -62,7 +63,7 @@ export class Transactions implements RunParts {
   /** Throws OverloadedError for a transaction that could not start in time, so that its statement need not be bound. */
   admit(): void {
     const { readMs, writeMs } = this.deps.coordinator.timeouts
-    if (!this.queue.isFull(this.deps.clock.monotonicMs(), QUEUED_FRACTION * Math.max(readMs, writeMs))) return
+    if (!this.queue.isFull(QUEUED_FRACTION * Math.max(readMs, writeMs))) return
     this.outcomes.failed++
     throw OVERLOADED
   }

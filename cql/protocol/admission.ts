@@ -74,7 +74,7 @@ export class Admission<Request> {
   /** Whether a further request would wait too long, and should be refused instead. */
   isFull(source: RequestSource<Request>): boolean {
     const queue = this.#queues.get(source)
-    return queue !== undefined && queue.length >= queue.rate.maxLength
+    return queue !== undefined && queue.rate.refuses(queue.length)
   }
 
   wait(source: RequestSource<Request>, request: Request): void {
@@ -104,7 +104,11 @@ export class Admission<Request> {
   #refuseLate(nowMs: number, maxWaitMs: number): void {
     for (const [source, queue] of this.#queues) {
       queue.rate.advance(nowMs, maxWaitMs)
-      while (queue.first !== null && nowMs - queue.first.arrivedMs > maxWaitMs) source.refuse(shift(queue))
+      while (
+        queue.first !== null &&
+        (nowMs - queue.first.arrivedMs > maxWaitMs || queue.rate.refuses(queue.length - 1))
+      )
+        source.refuse(shift(queue))
       if (queue.first === null) this.#queues.delete(source)
     }
   }

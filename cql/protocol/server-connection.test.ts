@@ -250,6 +250,21 @@ describe("back pressure", () => {
     expect(client.takeResponses()).toHaveLength(40)
   })
 
+  test("the result of a commit is never replaced with a refusal", () => {
+    const { handler, server, start, endTurn } = setup({ maxUnsentBytes: 100_000 })
+    handler.answer = () => {}
+    const client = start()
+    for (let stream = 0; stream < 8; stream++) client.send(queryFrame("q", {}, { stream }))
+    client.writable = false
+    for (const { reply } of handler.calls) {
+      reply.markCommitted?.()
+      reply.rows(METADATA, false, false, null, 1, Buffer.alloc(30_000))
+      endTurn()
+    }
+    expect(client.takeResponses().map(({ opcode }) => opcode)).toEqual(Array(4).fill(OPCODE.result))
+    expect([server.connectionCount, server.hasRequests]).toEqual([0, false])
+  })
+
   test("large responses are rejected when too many bytes are unsent, on one connection or in total", () => {
     const { handler, start, endTurn } = setup({ maxUnsentBytes: 100_000 })
     handler.answer = () => {}

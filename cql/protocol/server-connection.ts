@@ -18,7 +18,7 @@
 // and in-flight requests still complete. If too many unsent bytes are queued for this client or for all clients, large
 // responses are replaced with an Overloaded error. If the requests of all connections use too much memory, new requests
 // are rejected as Overloaded, so that drivers try another node. Requests that wait for admission (admission.ts) count
-// as in flight.
+// as in flight. A transaction's result is never replaced: the connection closes, which leaves the outcome unknown.
 //
 // Errors: if the byte stream can no longer be trusted (an unknown version or opcode, a corrupt segment), the server
 // sends an error and closes the connection. A request that is malformed or triggers a bug gets an error response, and
@@ -28,7 +28,7 @@ import type { Buffer } from "../../runtime/pure.ts"
 import type { ByteConnection, ByteHandlers } from "../../runtime/byte-listener.ts"
 import { type ByteWriter, copyOf } from "../../data/bytes.ts"
 import { type ErrorCode, InvalidRequestError, OverloadedError, ProtocolError, type RequestError } from "../errors.ts"
-import { clientErrorOf } from "../unexpected.ts"
+import { UnexpectedError, clientErrorOf } from "../unexpected.ts"
 import type { Admission, RequestSource } from "./admission.ts"
 import type { ClientSession } from "./client-session.ts"
 import { type FrameCompression, compressFrame, decompressBody } from "./compression.ts"
@@ -360,11 +360,11 @@ export class ServerConnection
   failReply(reply: ServerReply, error: unknown): void {
     const answer = clientErrorOf(error)
     this.dropReply(reply)
-    if (reply.failed) {
+    if (!reply.mayBeReplaced) {
       this.#requestEnded(reply)
-      return this.#closeAfterBug(error, reply.logDescription)
+      return answer instanceof UnexpectedError ? this.#closeAfterBug(error, reply.logDescription) : this.#abort()
     }
-    reply.failed = true
+    reply.mayBeReplaced = false
     reply.error(answer)
   }
 

@@ -29,7 +29,7 @@ export interface ReplyOwner {
   endReply(reply: ServerReply): void
   /** Discards the response frame that was begun last. */
   dropReply(reply: ServerReply): void
-  /** Sends an error in place of a response that could not be encoded. If that fails too, the connection is closed. */
+  /** Sends an error in place of a response that could not be encoded. If it cannot, the connection is closed. */
   failReply(reply: ServerReply, error: unknown): void
   readonly reportBug: ReportBug
 }
@@ -45,8 +45,8 @@ export class ServerReply implements Reply {
   requestSize = 0
   skipMetadata = false
   answered = true
-  /** True if encoding a response for this request has already failed once. */
-  failed = false
+  /** False once encoding a response has failed, or if an error would deny a commit. */
+  mayBeReplaced = true
   readonly #owner: ReplyOwner
   // These three fields are valid between `beginRows` and `endRows`.
   #out: ByteWriter | null = null
@@ -68,7 +68,7 @@ export class ServerReply implements Reply {
     this.warnings = null
     this.skipMetadata = false
     this.answered = false
-    this.failed = false
+    this.mayBeReplaced = true
   }
 
   /** Describes the request for the log. */
@@ -78,6 +78,9 @@ export class ServerReply implements Reply {
     return typeof statement === "string" ? statement : `a batch of ${statement.join("; ")}`
   }
 
+  markCommitted(): void {
+    this.mayBeReplaced = false
+  }
   void(): void {
     encodeVoid(this.#owner.beginReply(this, OPCODE.result))
     this.#owner.endReply(this)

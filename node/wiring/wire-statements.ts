@@ -143,7 +143,7 @@ export function wireProtocol(
     atTurnEnd: (fn) => clock.atTurnEnd(fn),
     monotonicMs: () => clock.monotonicMs(),
     // A client that is refused after half the timeout can still try another node.
-    maxWaitMs: () => parts.coordinator.timeouts.writeMs / 2,
+    maxWaitMs: () => Math.max(parts.coordinator.timeouts.readMs, parts.coordinator.timeouts.writeMs) / 2,
     beforeWrite: () => store.writeOut(),
     hasUnwritten: () => store.hasUnwritten?.() === true,
     reportBug: bugs.report,
