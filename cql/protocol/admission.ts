@@ -106,7 +106,7 @@ export class Admission<Request> {
       queue.rate.advance(nowMs, maxWaitMs)
       while (
         queue.first !== null &&
-        (nowMs - queue.first.arrivedMs > maxWaitMs || queue.rate.refuses(queue.length - 1))
+        (nowMs - queue.first.arrivedMs >= maxWaitMs || queue.rate.refuses(queue.length - 1))
       )
         source.refuse(shift(queue))
       if (queue.first === null) this.#queues.delete(source)
