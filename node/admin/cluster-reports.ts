@@ -163,7 +163,7 @@ function tableAndTokenOf(
   try {
     const key = columns.map((column, index) => {
       const typed = values[index] as string
-      return typedKeyValue(table, column, typed, (type) => valueOfText(type, typed, () => clock.nowMicros()))
+      return typedKeyValue(table, column, typed, "text", (type) => valueOfText(type, typed, () => clock.nowMicros()))
     })
     return { table, token: tokenOf(serializePartitionKey(key)) }
   } catch (error) {

@@ -124,7 +124,7 @@ export function findKey({ metadata, ports }: NodeParts, table: string, keyInput:
     throw new Error(`the partition key of ${table} is ${keyColumns.map(unwrappedName).join(":")}`)
   const values = schema.partitionKey.map((column, index) => {
     const json = parseJson(key[index] as string)
-    return typedKeyValue(schema, column, typeof json === "string" ? json : (key[index] as string), (type) => {
+    return typedKeyValue(schema, column, typeof json === "string" ? json : (key[index] as string), "json", (type) => {
       const bytes = encodeJson(type, json, () => ports.clock.nowMicros())
       if (bytes === null) throw new Error(`${column.name} has no value`)
       return bytes

@@ -2,18 +2,27 @@ import { wrappedValue } from "../../cql/functions/key-functions.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { unwrappedType } from "../../data/logical-columns.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
+import { typeName } from "../../data/types/type-name.ts"
 
-/** The text or JSON form of a whole wrapper, such as `false:7` or `[true, null]`. */
-const WRAPPER = /^((true|false):|\[(true|false),)/
+/** A whole wrapper in each syntax, such as `false:7` or `[true, null]`. */
+const WRAPPER = { text: /^(false:|true:@$)/, json: /^\[\s*(true|false)\s*,/ }
 
-/** Encodes a key column that a user typed. For a wrapper (data/logical-columns.ts), `text` may be just the value. */
+/**
+ * Encodes a partition key column that a user typed, in key form (data/key-forms.ts). For a wrapper
+ * (data/logical-columns.ts), `text` may be just the value, or `null` unless the value is a text.
+ */
 export function typedKeyValue(
-  { view }: TableSchema,
-  { name, type }: ColumnSchema,
+  { keyForms, view }: TableSchema,
+  { name, type, position }: ColumnSchema,
   text: string,
+  syntax: keyof typeof WRAPPER,
   encode: (type: CqlType) => Buffer,
 ): Buffer {
   const inner = unwrappedType(type)
-  if (inner === null || WRAPPER.test(text)) return encode(type)
-  return wrappedValue([encode(inner)], view?.wrappedColumns?.find(({ key }) => key === name)?.nullsFirst === true)
+  const nullsFirst = view?.wrappedColumns?.find(({ key }) => key === name)?.nullsFirst === true
+  const value =
+    inner === null || WRAPPER[syntax].test(text)
+      ? encode(type)
+      : wrappedValue([text === "null" && typeName(inner) !== "text" ? null : encode(inner)], nullsFirst)
+  return keyForms.partition?.[position]?.(value) ?? value
 }

@@ -1,0 +1,40 @@
+// The console and nodetool with the values and names that the rows of kinds.ts lack.
+import { afterAll, beforeAll, expect, test } from "vitest"
+import type { FoundKey } from "../../cli/local/console/find-replicas.ts"
+import { CrossedCluster } from "./crossed-cluster.ts"
+
+let cluster: CrossedCluster
+
+beforeAll(async () => {
+  cluster = await CrossedCluster.start("source")
+  await cluster.shell(`
+    CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2};
+    USE ks;
+    CREATE TABLE t (id int PRIMARY KEY, s text, d decimal);
+    CREATE MATERIALIZED VIEW by_s AS SELECT s, count(*) FROM t GROUP BY s;
+    CREATE MATERIALIZED VIEW by_d AS SELECT d, count(*) FROM t GROUP BY d;
+    INSERT INTO t (id, s, d) VALUES (1, 'true:story', 1.50);
+    INSERT INTO t (id, s) VALUES (2, 'null');
+    WAIT FOR VIEW by_s;
+    WAIT FOR VIEW by_d`)
+})
+afterAll(() => cluster?.[Symbol.asyncDispose]())
+
+async function find(table: string, key: string): Promise<FoundKey[]> {
+  return (await cluster.post<{ copies: FoundKey[] }>("/cluster/console/copies", { table: `ks.${table}`, key })).copies
+}
+
+test.for([
+  ["by_s", "true:story", "true:story", "1"],
+  ["by_s", "null", "null", "2"],
+  ["by_d", "1.50", "1.50", "1"],
+  ["by_d", "null", "null", "2"],
+  ["by_d", "[ false , 1.5]", "false:1.5", "1"],
+  ["by_d", "[true,null]", "true:@", "2"],
+] as const)("a row of %s is found as %s, and in nodetool as %s", async ([table, typed, key, id]) => {
+  const { place } = (await find("t", id)).find((copy) => copy.table === `ks.${table}`)!
+  expect(await find(table, typed)).toMatchObject([{ place }])
+  const query = new URLSearchParams({ keyspace: "ks", table, key })
+  const { token } = await cluster.post<{ token: string }>(`/operations/getendpoints?${query}`)
+  expect(Number(token) / 2 ** 64 + 0.5).toBeCloseTo(place, 8)
+})
