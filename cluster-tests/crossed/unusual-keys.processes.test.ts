@@ -38,3 +38,13 @@ test.for([
   const { token } = await cluster.post<{ token: string }>(`/operations/getendpoints?${query}`)
   expect(Number(token) / 2 ** 64 + 0.5).toBeCloseTo(place, 8)
 })
+
+test("a deleted row reaches no view", async () => {
+  await cluster.shell(`
+    USE ks;
+    CREATE TABLE wide (id int, c int, PRIMARY KEY (id, c));
+    CREATE MATERIALIZED VIEW by_c AS SELECT * FROM wide WHERE id IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, id);
+    DELETE FROM wide WHERE id = 1 AND c IN (1, 2, 3);
+    INSERT INTO wide (id, c) VALUES (1, 4)`)
+  expect((await find("wide", "1")).map(({ table, key }) => `${table} ${key}`)).toEqual(["ks.wide 1", "ks.by_c 4"])
+})

@@ -2,6 +2,7 @@
 import { jsonText } from "../../../cql/values/value-text.ts"
 import { isHidden, shownFullName } from "../../../data/logical-schema.ts"
 import { resolveTable } from "../../../data/resolve-schema.ts"
+import { entryVisible } from "../../../data/view-entry.ts"
 import type { KeyPlace } from "../../../node/admin/node-watch.ts"
 import { getFromNode, nameLookup } from "../cluster-watch.ts"
 import type { RouteContext } from "../control/route.ts"
@@ -34,13 +35,19 @@ export async function findReplicas(context: RouteContext, table: string, key: st
   const [keyspace = "", name = ""] = table.split(".")
   const { visited } = await new KeyFollower(context, { keyspace, table: name, key: base.key.map(unquoted) }).follow()
   const inViews = visited
-    .filter(({ partition }) => !isHidden(partition.table))
+    .filter((each) => !isHidden(each.partition.table) && isLive(each))
     .map((each) => foundKey(each, nameLookup(nodes)))
     .sort((a, b) => a.table.localeCompare(b.table))
   const distinct = [...Map.groupBy(inViews, (each) => each.table).values()].flatMap((keys) =>
     [...new Map(keys.map((each) => [each.place, each])).values()].slice(0, MAX_VIEW_KEYS),
   )
   return [found, ...distinct]
+}
+
+/** Deleted and expired rows also have places, in which the Replicas panel compares their tombstones. */
+function isLive({ partition: { table, values, nowSeconds }, place, derived }: Visited): boolean {
+  const view = resolveTable(table)
+  return place.source === undefined || derived.some((entry) => entryVisible(view, entry, values, nowSeconds))
 }
 
 function foundKey({ partition }: Visited, nameOf: (endpoint: string) => string): FoundKey {
