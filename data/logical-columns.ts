@@ -1,6 +1,7 @@
 // The columns of the logical schema (logical-schema.ts). A view also stores columns that its query does not select. In
 // particular, its key holds a column `x` that can be null as a wrapper, `x$key` (cql/views/plan/nullable-keys.ts).
 import type { CqlType } from "./cql-type.ts"
+import { isHidden } from "./logical-schema.ts"
 import type { ColumnDescriptor, ColumnSchema, Schema, TableDescriptor, TableSchema } from "./schema.ts"
 import { shownTable } from "./shown-table.ts"
 import { lookupIn, upstreamOf } from "./stages.ts"
@@ -37,9 +38,9 @@ export function labelledTable(table: TableSchema, schema: Schema): TableDescript
   const { descriptor } = table
   const key = table.view === null ? [] : labelledKeyColumns(table)
   const given = new Set(
-    upstreamOf(descriptor, lookupIn(schema)).flatMap(({ view, stage, columns }) =>
-      view === null && stage === undefined ? columns.map(({ name }) => name) : (view?.listed ?? []),
-    ),
+    upstreamOf(descriptor, lookupIn(schema))
+      .flatMap((each) => (isHidden(each) ? [] : userColumns(schema.tableById(each.id) as TableSchema)))
+      .flatMap(({ name, type }) => (unwrappedType(type) === null ? name : [])),
   )
   const labelOf = ({ name: stored, kind }: ColumnDescriptor): string => {
     if (given.has(stored)) return stored

@@ -1,6 +1,7 @@
 // The console and nodetool with the values and names that the rows of kinds.ts lack.
 import { afterAll, beforeAll, expect, test } from "vitest"
 import type { FoundKey } from "../../cli/local/console/find-replicas.ts"
+import type { ReplicasResponse } from "../../cli/local/console/query-responses.ts"
 import { CrossedCluster } from "./crossed-cluster.ts"
 
 let cluster: CrossedCluster
@@ -47,4 +48,13 @@ test("a deleted row reaches no view", async () => {
     DELETE FROM wide WHERE id = 1 AND c IN (1, 2, 3);
     INSERT INTO wide (id, c) VALUES (1, 4)`)
   expect((await find("wide", "1")).map(({ table, key }) => `${table} ${key}`)).toEqual(["ks.wide 1", "ks.by_c 4"])
+})
+
+test("an alias keeps its dollar sign", async () => {
+  await cluster.shell(`
+    CREATE MATERIALIZED VIEW ks.priced AS SELECT id, d AS "us$" FROM ks.t WHERE d IS NOT NULL
+      PRIMARY KEY ("us$", id) WITH semantics = 'cql'`)
+  const lookup = { keyspace: "ks", table: "t", key: ["1"] }
+  const { groups } = await cluster.post<ReplicasResponse>("/cluster/console/replicas", lookup)
+  expect(groups.find(({ table }) => table === "ks.priced")?.key).toBe("us$ = 1.50, id = 1")
 })
