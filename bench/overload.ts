@@ -3,7 +3,8 @@
 //   npm run bench -- overload [--only NAMES] [--seconds 15] [--factor 10] [--profile DIRECTORY] [--address A]
 //
 // Each workload gets a new cluster. Its peak is the best of several closed loops. The overload is an open loop, which
-// falls behind its rate once all of its 98,304 stream ids are in use or the nodes stop reading their sockets.
+// falls behind its rate once all of its 98,304 stream ids are in use or the nodes stop reading their sockets. The best
+// closed loop is repeated afterwards, which shows whether the nodes recover, and what the grown tables cost.
 import { parseArgs } from "node:util"
 import { CONSISTENCY } from "../cql/errors.ts"
 import { addressAfter } from "../node/local/local-cluster.ts"
@@ -90,11 +91,12 @@ async function measure(
     warmSeconds: 2,
   }
   if (needsRows) await runLoad({ ...load, ...WRITE, outstanding: 128, count: KEYS })
-  let peak = await runLoad({ ...load, outstanding: 64 })
-  for (const outstanding of [256, 1024]) {
-    const result = await runLoad({ ...load, outstanding })
-    if (completedPerSecond(result) > completedPerSecond(peak)) peak = result
-  }
+  const loops: { readonly outstanding: number; readonly result: LoadResult }[] = []
+  for (const outstanding of [64, 256, 1024])
+    loops.push({ outstanding, result: await runLoad({ ...load, outstanding }) })
+  const { outstanding, result: peak } = loops.toSorted(
+    (a, b) => completedPerSecond(b.result) - completedPerSecond(a.result),
+  )[0]!
   let maxMiB = 0
   const sampling = setInterval(() => {
     for (const { pid } of nodes) maxMiB = Math.max(maxMiB, residentMiB(pid))
@@ -108,6 +110,7 @@ async function measure(
     seconds,
     warmSeconds: 0,
   }).finally(() => clearInterval(sampling))
+  const after = await runLoad({ ...load, outstanding, warmSeconds: 4 })
   const { requests, errors, refused } = overload
   return {
     workload: name,
@@ -115,6 +118,7 @@ async function measure(
     "responses, times the peak": overload.requestsPerSecond / completedPerSecond(peak),
     "completed, % of the peak": (100 * completedPerSecond(overload)) / completedPerSecond(peak),
     "the same per CPU second": (100 * completedPerCpuUs(overload)) / completedPerCpuUs(peak),
+    "afterwards, % of the peak": (100 * completedPerSecond(after)) / completedPerSecond(peak),
     "failed, % of admitted": (100 * (errors - refused)) / (requests - refused),
     "largest node, MiB": maxMiB,
   }

@@ -14,7 +14,7 @@ import { DrainRate } from "../../data/drain-rate.ts"
 const MIN_STARTS = 8
 const MAX_STARTS = 256
 /** A transaction takes about 20 iterations. */
-const TARGET_ITERATION_MS = 40
+const TARGET_ITERATION_MS = 20
 
 export interface AdmissionDeps {
   atTurnEnd(fn: () => void): void
