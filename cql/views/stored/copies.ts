@@ -75,7 +75,7 @@ export function withSwitchedView(keyspace: KeyspaceDescriptor, current: Parts, n
   const added = [...next, ...asCopy(current, newId, "predecessor")]
   const tables = withReplaced(keyspace, [...current, ...next], added).tables.map((table) => {
     const { view, stage } = table
-    if (stage?.source === oldId) return { ...table, stage: { source: newId } }
+    if (stage?.source === oldId) return { ...table, stage: { ...stage, source: newId } }
     if (view?.innerOf === oldId) return { ...table, view: { ...view, innerOf: newId } }
     const to = next[current.findIndex(({ id }) => id === view?.written?.from)]?.id
     if (view?.written === undefined || to === undefined) return table
