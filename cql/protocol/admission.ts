@@ -12,7 +12,10 @@ import type { RequestHandler } from "../request.ts"
 import { DrainRate } from "../../data/drain-rate.ts"
 
 const MIN_STARTS = 8
-const MAX_STARTS = 256
+const USUAL_STARTS = 256
+const MAX_STARTS = 4096
+/** Without a backlog, an iteration may start as many requests as have lately arrived in this time. */
+const BURST_MS = 80
 /** A transaction takes about 20 iterations. */
 const TARGET_ITERATION_MS = 20
 
@@ -46,10 +49,12 @@ export class Admission<Request> {
   readonly #deps: AdmissionDeps
   /** In the order of their turns. No queue is empty. */
   readonly #queues = new Map<RequestSource<Request>, Queue<Request>>()
-  #starts = MAX_STARTS
-  #startsLeft = MAX_STARTS
-  /** When the last pass began, if it left requests waiting. */
-  #backloggedMs: number | null = null
+  /** The limit for this iteration, and the starts since the last pass. */
+  #starts = USUAL_STARTS
+  #started = 0
+  #passMs = -Infinity
+  #isPassDue = false
+  #wasBacklogged = false
 
   constructor(deps: AdmissionDeps) {
     this.#deps = deps
@@ -57,18 +62,19 @@ export class Admission<Request> {
 
   /** Whether a new request may start. Otherwise the caller must call `wait`. */
   get isOpen(): boolean {
-    return this.#startsLeft > 0
+    return this.#started < this.#starts
   }
 
   /** Counts a request that has started without waiting, and is not answered yet. */
   count(): void {
-    if (--this.#startsLeft === 0) this.#deps.atTurnEnd(this.#pass)
+    this.#started++
+    this.#schedulePass()
   }
 
   /** Reports that the handler has refused a request as overloaded. Parsing more of them must not slow the running ones. */
   slowDown(): void {
     this.#starts = MIN_STARTS
-    if (this.isOpen) this.count()
+    this.count()
   }
 
   /** Whether a further request would wait too long, and should be refused instead. */
@@ -89,16 +95,31 @@ export class Admission<Request> {
   }
 
   readonly #pass = (): void => {
-    const { handler, monotonicMs, maxWaitMs, atTurnEnd } = this.#deps
+    const { handler, monotonicMs, maxWaitMs } = this.#deps
     const nowMs = monotonicMs()
-    const factor = Math.max(0.5, Math.min(1.25, TARGET_ITERATION_MS / (nowMs - (this.#backloggedMs ?? nowMs))))
-    this.#starts = Math.max(MIN_STARTS, Math.min(MAX_STARTS, Math.ceil(factor * this.#starts)))
+    this.#starts = Math.max(MIN_STARTS, Math.min(MAX_STARTS, Math.ceil(this.#nextLimit(nowMs - this.#passMs))))
+    this.#passMs = nowMs
     this.#refuseLate(nowMs, maxWaitMs())
     handler.readBegins?.()
-    this.#startsLeft = this.#startWaiting(this.#starts)
+    this.#started = this.#startWaiting(this.#starts)
     handler.readEnds?.()
-    this.#backloggedMs = this.isOpen ? null : nowMs
-    if (!this.isOpen) atTurnEnd(this.#pass)
+    this.#wasBacklogged = this.#queues.size > 0
+    this.#isPassDue = false
+    this.#schedulePass()
+  }
+
+  /** A pass resets the count. That can wait until a part of the limit is used. */
+  #schedulePass(): void {
+    if (this.#isPassDue || this.#started < this.#starts / 4) return
+    this.#isPassDue = true
+    this.#deps.atTurnEnd(this.#pass)
+  }
+
+  #nextLimit(elapsedMs: number): number {
+    const wanted = this.#wasBacklogged
+      ? this.#starts * Math.max(0.5, TARGET_ITERATION_MS / elapsedMs)
+      : Math.max(USUAL_STARTS, (this.#started * BURST_MS) / elapsedMs)
+    return Math.min(wanted, 1.25 * this.#starts)
   }
 
   #refuseLate(nowMs: number, maxWaitMs: number): void {
@@ -113,7 +134,7 @@ export class Admission<Request> {
     }
   }
 
-  /** Starts up to `count` requests, and returns how many more it could have started. */
+  /** Starts up to `count` requests, and returns their number. */
   #startWaiting(count: number): number {
     let left = count
     // The loop also visits the queues that it moves to the end.
@@ -127,7 +148,7 @@ export class Admission<Request> {
       this.#queues.delete(source)
       if (queue.first !== null) this.#queues.set(source, queue)
     }
-    return left
+    return count - left
   }
 }
 
