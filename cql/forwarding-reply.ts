@@ -51,6 +51,9 @@ export class ForwardingReply implements Reply {
   dropRows(): void {
     this.#reply.dropRows()
   }
+  markConsensus(): void {
+    this.#reply.markConsensus?.()
+  }
   markCommitted(): void {
     this.#reply.markCommitted?.()
   }

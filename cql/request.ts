@@ -116,6 +116,8 @@ export interface Reply {
   readonly traced: boolean
   /** The 16-byte tracing session id. Set it before responding to a traced request. */
   tracingId: Buffer | null
+  /** Says that the request is a conditional update or a transaction, of which a node admits only so many at once. */
+  markConsensus?(): void
   /** Says that the request may have changed data, so that its result must not be replaced with a refusal. */
   markCommitted?(): void
   void(): void

@@ -182,7 +182,7 @@ test("transactions beyond what a node can finish are refused and change nothing,
   expect(new Set(outcomes)).toEqual(
     new Set([
       "",
-      "error: The transaction would wait too long for earlier transactions on its coordinator, and changed nothing",
+      "error: The transaction waited too long for earlier transactions on its coordinator, and changed nothing",
     ]),
   )
   const committed = outcomes.filter((outcome) => outcome === "").length

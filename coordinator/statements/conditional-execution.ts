@@ -44,6 +44,7 @@ export class ConditionalExecution {
     validateForCasCommit(consistency)
     const hidesMasked = this.#access?.isMasked(reply.client, request.table, []) === true
     if (isTransactional(request.table)) return this.#transactions.conditional(request, hidesMasked, options, reply)
+    reply.markConsensus?.()
     const { clock, coordinator } = this.#deps
     const delayMs = this.#deps.viewPressure.admit([request])
     if (delayMs > 0) await clock.sleep(Math.min(delayMs, timeLeftMs(clock, deadlineMs, Infinity)))

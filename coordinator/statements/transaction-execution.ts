@@ -55,7 +55,6 @@ export class TransactionExecution {
   }
 
   statement(plan: TransactionPlan, options: QueryOptions, reply: Reply, metadataChanged: boolean): Promise<void> {
-    this.#parts.deps.transactions.admit()
     const { reads, writes } = plan
     const values = plan.bind(options.values)
     return this.#run(
@@ -77,7 +76,6 @@ export class TransactionExecution {
     options: QueryOptions,
     reply: Reply,
   ): Promise<void> {
-    this.#parts.deps.transactions.admit()
     validateForWrite(options.consistency)
     const copies = new Map<BoundValues, BoundValues>()
     const members = entries.map((entry) => {
@@ -100,7 +98,6 @@ export class TransactionExecution {
   }
 
   conditional(request: CasRequest, hidesMasked: boolean, options: QueryOptions, reply: Reply): Promise<void> {
-    this.#parts.deps.transactions.admit()
     return this.#run(
       {
         reads: [],
@@ -113,7 +110,6 @@ export class TransactionExecution {
   }
 
   page(plan: ReadPlan, options: QueryOptions, reply: Reply, metadataChanged: boolean): Promise<void> {
-    this.#parts.deps.transactions.admit()
     validateForRead(options.consistency)
     transactionLevel(options.consistency, "read", plan.table.keyspace, this.#parts.deps)
     return this.#run(
@@ -130,6 +126,7 @@ export class TransactionExecution {
     const keyspace = (writes[0] ?? reads[0])?.table.keyspace as string
     const writeLevel =
       writes.length > 0 ? transactionLevel(consistency, "write/commit", keyspace, deps) : CONSISTENCY.quorum
+    reply.markConsensus?.()
     const context = this.#context(given, reply, batch)
     const { trace } = deps.coordinator.tracing
     const begunMs = latencies.begin()

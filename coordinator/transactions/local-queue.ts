@@ -6,7 +6,6 @@
 import { partitionName } from "./intents.ts"
 import { checkPartitionCount } from "./locks.ts"
 import type { Body } from "./transaction.ts"
-import { DrainRate } from "../../data/drain-rate.ts"
 import type { Clock } from "../../runtime/clock.ts"
 
 /** Bounds the lanes of a coordinator. */
@@ -40,8 +39,6 @@ export class LocalQueue {
   readonly #ready = new Set<Ticket>()
   readonly #running = new Set<Ticket>()
   #limit = MIN_RUNNING
-  /** That of the transactions that wait only for the limit. */
-  #rate: DrainRate | null = null
   readonly #clock: Clock
   #isAdjusting = false
 
@@ -51,15 +48,6 @@ export class LocalQueue {
 
   get running(): number {
     return this.#running.size
-  }
-
-  /** Whether a further transaction would wait too long, even without a rival. */
-  isFull(maxWaitMs: number): boolean {
-    if (this.#ready.size === 0) return false
-    const nowMs = this.#clock.monotonicMs()
-    this.#rate ??= new DrainRate(nowMs)
-    this.#rate.advance(nowMs, maxWaitMs)
-    return this.#rate.refuses(this.#ready.size)
   }
 
   /** Throws InvalidRequestError for too many partitions. */
@@ -124,9 +112,7 @@ export class LocalQueue {
       if (this.#running.size >= this.#limit) return this.#adjustLater()
       this.#ready.delete(ticket)
       this.#running.add(ticket)
-      this.#rate?.countServed()
       ticket.endWait(true)
     }
-    this.#rate = null
   }
 }

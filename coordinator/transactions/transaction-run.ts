@@ -35,11 +35,7 @@ import { type Body, Restart, type Transaction } from "./transaction.ts"
 
 const RETRY_MS = 100
 /** The part of its timeout for which a transaction may be queued. */
-export const QUEUED_FRACTION = 0.5
-/** One instance serves all refusals, to save capturing their stacks. */
-export const OVERLOADED = new OverloadedError(
-  "The transaction would wait too long for earlier transactions on its coordinator, and changed nothing",
-)
+const QUEUED_FRACTION = 0.5
 
 /** What the transactions of one node share. */
 export interface RunParts {
@@ -98,7 +94,9 @@ export class TransactionRun<Result> {
     const queueTimer = clock.after(QUEUED_FRACTION * leftMs, () => ticket.endWait(false))
     if (!(await ticket.turn)) {
       queue.leave(ticket)
-      throw OVERLOADED
+      throw new OverloadedError(
+        "The transaction waited too long for earlier transactions on its coordinator, and changed nothing",
+      )
     }
     clock.cancel(queueTimer)
     return new Promise((resolve, reject) => {

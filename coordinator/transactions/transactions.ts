@@ -11,7 +11,7 @@ import { ReadyViews } from "./ready-views.ts"
 import { drainKeyspace } from "./recovery.ts"
 import { Sweep } from "./sweep.ts"
 import type { Transaction } from "./transaction.ts"
-import { OVERLOADED, QUEUED_FRACTION, type RunParts, TransactionRun } from "./transaction-run.ts"
+import { type RunParts, TransactionRun } from "./transaction-run.ts"
 
 const laneTables = collectFromTables((table) => (table.name === "$lanes" ? [table] : []))
 
@@ -58,14 +58,6 @@ export class Transactions implements RunParts {
     if (this.#unsubscribe === null) return
     this.views.follow()
     for (const table of laneTables(this.deps.metadata.current().schema)) this.#sweepOf(table).start()
-  }
-
-  /** Throws OverloadedError for a transaction that could not start in time, so that its statement need not be bound. */
-  admit(): void {
-    const { readMs, writeMs } = this.deps.coordinator.timeouts
-    if (!this.queue.isFull(QUEUED_FRACTION * Math.max(readMs, writeMs))) return
-    this.outcomes.failed++
-    throw OVERLOADED
   }
 
   /** Rejects with a RequestError, whose meaning transaction-run.ts gives. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
-import { ERROR_CODE, OverloadedError } from "../errors.ts"
+import { ERROR_CODE } from "../errors.ts"
 import { type TestConnection, errorOf, optionsFrame, queryFrame } from "./client-side.ts"
 import { OPCODE } from "./opcode.ts"
 import { only, setup } from "./testing-server.ts"
@@ -84,15 +84,17 @@ test("draining runs the waiting requests, and closing drops them", async () => {
   }
 })
 
-test("requests that the handler refuses do not fill an iteration", () => {
-  const { handler, client, iterate, started } = flooded(0)
-  handler.answer = () => {
-    throw new OverloadedError("busy")
-  }
-  client.send(queries(3000))
-  iterate(3, 1)
-  expect(started().length).toBeLessThan(300)
-  iterate(1, 2000)
-  iterate(1, 1)
-  expect(refusedOf(client)).toEqual(numbers(3000))
+test("too many transactions hold back only their own connection, until some end", () => {
+  const { handler, client, start, iterate, started, turn } = flooded(0)
+  handler.answer = ({ reply }) => reply.markConsensus?.()
+  client.send(queries(2000))
+  iterate(20, 1)
+  expect(started()).toEqual(numbers(512))
+  expect(turn, "the node does not spin").toEqual([])
+  start().send(queryFrame("other"))
+  expect(started().at(-1)).toBe("other")
+  for (const { reply } of handler.calls.splice(0)) reply.void()
+  client.send(queries(1, 2000))
+  iterate(20, 1)
+  expect(started()).toEqual(numbers(512, 512))
 })

@@ -7,10 +7,14 @@
 // It limits starts and not the requests in flight, so those that wait for a distant replica, a sync or a change hold up
 // no others. A request that is answered at once is not counted.
 //
+// Conditional updates and transactions are the exception: their first step is so cheap that a node would start far more
+// than its replicas can finish. While too many run, the connections that sent them wait.
+//
 // INVARIANT: the requests of one connection start in the order of their arrival.
 import type { RequestHandler } from "../request.ts"
-import { DrainRate } from "../../data/drain-rate.ts"
+import { DrainRate } from "./drain-rate.ts"
 
+const MAX_CONSENSUS_REQUESTS = 512
 const MIN_STARTS = 8
 const USUAL_STARTS = 256
 const MAX_STARTS = 4096
@@ -28,6 +32,8 @@ export interface AdmissionDeps {
 
 /** A connection. Neither method may throw. */
 export interface RequestSource<Request> {
+  /** Its conditional updates and transactions that are running. Only Admission changes this. */
+  consensusRequests: number
   start(request: Request): void
   refuse(request: Request): void
 }
@@ -55,26 +61,30 @@ export class Admission<Request> {
   #passMs = -Infinity
   #isPassDue = false
   #wasBacklogged = false
+  #consensusRequests = 0
 
   constructor(deps: AdmissionDeps) {
     this.#deps = deps
   }
 
   /** Whether a new request may start. Otherwise the caller must call `wait`. */
-  get isOpen(): boolean {
-    return this.#started < this.#starts
+  mayStart(source: RequestSource<Request>): boolean {
+    return (
+      this.#started < this.#starts && !this.#isHeld(source) && (this.#queues.size === 0 || !this.#queues.has(source))
+    )
   }
 
   /** Counts a request that has started without waiting, and is not answered yet. */
   count(): void {
-    this.#started++
-    this.#schedulePass()
+    // A pass resets the count. That can wait until a part of the limit is used.
+    if (++this.#started >= this.#starts / 4) this.#schedulePass()
   }
 
-  /** Reports that the handler has refused a request as overloaded. Parsing more of them must not slow the running ones. */
-  slowDown(): void {
-    this.#starts = MIN_STARTS
-    this.count()
+  /** Counts the start or the end of a conditional update or a transaction. */
+  countConsensus(source: RequestSource<Request>, change: 1 | -1): void {
+    source.consensusRequests += change
+    this.#consensusRequests += change
+    if (change < 0 && this.#queues.size > 0) this.#schedulePass()
   }
 
   /** Whether a further request would wait too long, and should be refused instead. */
@@ -85,6 +95,7 @@ export class Admission<Request> {
 
   wait(source: RequestSource<Request>, request: Request): void {
     const waiting = { request, arrivedMs: this.#deps.monotonicMs(), next: null }
+    this.#schedulePass()
     const queue = this.#queues.get(source)
     if (queue === undefined)
       this.#queues.set(source, { first: waiting, last: waiting, length: 1, rate: new DrainRate(waiting.arrivedMs) })
@@ -99,18 +110,21 @@ export class Admission<Request> {
     const nowMs = monotonicMs()
     this.#starts = Math.max(MIN_STARTS, Math.min(MAX_STARTS, Math.ceil(this.#nextLimit(nowMs - this.#passMs))))
     this.#passMs = nowMs
+    this.#isPassDue = false
     this.#refuseLate(nowMs, maxWaitMs())
     handler.readBegins?.()
     this.#started = this.#startWaiting(this.#starts)
     handler.readEnds?.()
-    this.#wasBacklogged = this.#queues.size > 0
-    this.#isPassDue = false
-    this.#schedulePass()
+    this.#wasBacklogged = this.#started === this.#starts
+    if (this.#wasBacklogged) this.#schedulePass()
   }
 
-  /** A pass resets the count. That can wait until a part of the limit is used. */
+  #isHeld(source: RequestSource<Request>): boolean {
+    return this.#consensusRequests >= MAX_CONSENSUS_REQUESTS && source.consensusRequests > 0
+  }
+
   #schedulePass(): void {
-    if (this.#isPassDue || this.#started < this.#starts / 4) return
+    if (this.#isPassDue) return
     this.#isPassDue = true
     this.#deps.atTurnEnd(this.#pass)
   }
@@ -140,8 +154,9 @@ export class Admission<Request> {
     // The loop also visits the queues that it moves to the end.
     for (const [source, queue] of this.#queues) {
       if (left === 0) break
+      if (this.#isHeld(source)) continue
       const end = left - Math.ceil(left / this.#queues.size)
-      for (; queue.first !== null && left > end; left--) {
+      for (; queue.first !== null && left > end && !this.#isHeld(source); left--) {
         queue.rate.countServed()
         source.start(shift(queue))
       }

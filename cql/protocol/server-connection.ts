@@ -94,6 +94,7 @@ export class ServerConnection
   readonly columns: ColumnsCache
   readonly errors: Map<ErrorCode, number>
   stopped = false
+  consensusRequests = 0
   /**
    * State for ProtocolServer.closeIdle: the number of its consecutive calls that saw no activity, and the session's
    * request count at the last call.
@@ -268,7 +269,7 @@ export class ServerConnection
     // OPTIONS is the drivers' heartbeat.
     if (opcode === OPCODE.options) this.#dispatch(bytes, at, end, opcode, reply)
     else if (totalBytes > maxTotalBytes && !this.#mayUseReserve()) reply.error(OVERLOADED)
-    else if (admission.isOpen) {
+    else if (admission.mayStart(this)) {
       this.#dispatch(bytes, at, end, opcode, reply)
       if (!reply.answered) admission.count()
     } else if (admission.isFull(this)) reply.error(OVERLOADED)
@@ -297,7 +298,6 @@ export class ServerConnection
       dispatch(this.#context, this, this.version, this.#events, opcode, reply)
     } catch (error) {
       const answer = clientErrorOf(error)
-      if (answer instanceof OverloadedError) this.#context.admission.slowDown()
       // If the response has already been written, the error can only be logged.
       if (!reply.answered) reply.error(answer)
       else this.reportBug(error, reply.logDescription)
@@ -381,7 +381,12 @@ export class ServerConnection
     this.#frameEnded()
   }
 
-  #requestEnded({ requestSize }: ServerReply): void {
+  consensusBegins(): void {
+    this.#context.admission.countConsensus(this, 1)
+  }
+
+  #requestEnded({ requestSize, needsConsensus }: ServerReply): void {
+    if (needsConsensus) this.#context.admission.countConsensus(this, -1)
     this.#inFlight--
     this.#inFlightBytes -= requestSize
     this.#context.totalBytes -= requestSize + REQUEST_BYTES

@@ -31,6 +31,7 @@ export interface ReplyOwner {
   dropReply(reply: ServerReply): void
   /** Sends an error in place of a response that could not be encoded. If it cannot, the connection is closed. */
   failReply(reply: ServerReply, error: unknown): void
+  consensusBegins(): void
   readonly reportBug: ReportBug
 }
 
@@ -45,6 +46,7 @@ export class ServerReply implements Reply {
   requestSize = 0
   skipMetadata = false
   answered = true
+  needsConsensus = false
   /** False once encoding a response has failed, or if an error would deny a commit. */
   mayBeReplaced = true
   readonly #owner: ReplyOwner
@@ -68,6 +70,7 @@ export class ServerReply implements Reply {
     this.warnings = null
     this.skipMetadata = false
     this.answered = false
+    this.needsConsensus = false
     this.mayBeReplaced = true
   }
 
@@ -78,6 +81,11 @@ export class ServerReply implements Reply {
     return typeof statement === "string" ? statement : `a batch of ${statement.join("; ")}`
   }
 
+  markConsensus(): void {
+    if (this.needsConsensus || this.answered) return
+    this.needsConsensus = true
+    this.#owner.consensusBegins()
+  }
   markCommitted(): void {
     this.mayBeReplaced = false
   }
