@@ -3,7 +3,7 @@
 import { execFile } from "node:child_process"
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { dirname, join, resolve } from "node:path"
-import { CQLSH_ENVIRONMENT, cqlshOf } from "../../cli/shell/cqlsh.ts"
+import { CQLSH_ENVIRONMENT, cqlshOf } from "./cqlsh.ts"
 
 const ROOT = resolve(import.meta.dirname, "../..")
 const ENVIRONMENT = join(ROOT, CQLSH_ENVIRONMENT)
