@@ -291,7 +291,7 @@ export function storageSettings(options: StorageOptions): StorageSettings {
 
 export function storageWarnings(options: StorageOptions): string[] {
   const limit = mutationCapacityBytes(storageSettings(options)) / KIBIBYTE
-  if ((options.maxMutationSize ?? 0) <= limit) return []
+  if (options.maxMutationSize === undefined || options.maxMutationSize <= limit) return []
   return [`max_mutation_size: using ${limit}KiB, the most that fits twice in a commit log segment and in a message`]
 }
 
