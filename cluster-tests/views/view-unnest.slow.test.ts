@@ -125,9 +125,9 @@ test("WITH CHECK, the inspector and REPAIR compare each element", async () => {
   await session.writeBypassingViews("UPDATE k.u SET c = [3, 3] WHERE p = 1")
   expect(await session.rows("SELECT e FROM k.v WITH CHECK")).toEqual([])
   const { parts } = cluster.node(1)
-  const request = { credentials: undefined, keyspace: "k", table: "u", key: ["1"], viewKeys: [] }
-  const { viewKeys } = await cluster.wait(readStoredRows(parts, request, "127.0.0.1"))
-  expect(viewKeys.map(({ values }) => values[0]?.readInt32BE())).toEqual([3, 3])
+  const request = { credentials: undefined, keyspace: "k", table: "u", key: ["1"], places: null }
+  const { next } = await cluster.wait(readStoredRows(parts, request, "127.0.0.1"))
+  expect(next.map(({ values }) => values[0]?.readInt32BE())).toEqual([3, 3])
   expect(findKey(parts, "k.u", "1").views).toEqual([])
   expect(await scrub(cluster, "v", true)).toMatchObject({ ghost: 9, missing: 6 })
   for (const node of [1, 2, 3])
