@@ -1,7 +1,7 @@
 // Compares what the compiler makes of the generated definitions with a recording, so that no change to a stored
 // descriptor, to DESCRIBE, or to a warning or error goes unnoticed. dump.ts prints the texts behind the hashes.
 import { expect, test } from "vitest"
-import { generatedDefinitions } from "./definitions.ts"
+import { FIRST_SQL, generatedDefinitions } from "./definitions.ts"
 import { type Outcome, generatedOutcome, outcomeOf, sandboxFor } from "./outcome.ts"
 import { IS_UPDATING, readRecording, shortHash, writeRecording } from "./recording.ts"
 import { sampled } from "../tiers/sample.ts"
@@ -9,7 +9,8 @@ import { sampled } from "../tiers/sample.ts"
 const RECORDING = "definitions.txt"
 const DEFINITIONS = generatedDefinitions()
 const PER_TEST = 250
-const STARTS = Array.from({ length: Math.ceil(sampled(1000, DEFINITIONS.length) / PER_TEST) }, (_, at) => at * PER_TEST)
+const ALL_STARTS = [...DEFINITIONS.keys()].filter((index) => index % PER_TEST === 0)
+const STARTS = sampled([...ALL_STARTS.slice(0, 4), FIRST_SQL], ALL_STARTS)
 
 function lineOf(index: number, outcome: Outcome): string {
   if ("error" in outcome) return `${index} error=${shortHash(outcome.error)}`

@@ -3,6 +3,7 @@ import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { RandomQuery } from "./random-query.ts"
 import { RandomTerms, isScalar } from "./random-terms.ts"
 import { NAMED_VIEWS, TABLES } from "./sample-schema.ts"
+import { RandomSql } from "./random-sql.ts"
 
 export interface Definition {
   readonly text: string
@@ -10,7 +11,10 @@ export interface Definition {
   readonly hasExtensions: boolean
 }
 
-const COUNT = 5000
+/** The definitions from this index on use `semantics = 'sql'`, or need lowering, or both. */
+export const FIRST_SQL = 5000
+/** Four in five of those use `'sql'`. */
+const COUNT = 7500
 
 const OPTIONS = [
   "comment = 'a view'",
@@ -74,7 +78,7 @@ export function generatedDefinitions(): Definition[] {
   const add = (definition: Definition): void =>
     void found.set(definition.text, found.get(definition.text) ?? definition)
   for (const { name, create } of NAMED_VIEWS) add({ text: create.replace(name, "mv"), hasExtensions: true })
-  for (let seed = 0; found.size < COUNT; seed++) {
+  for (let seed = 0; found.size < FIRST_SQL; seed++) {
     const terms = new RandomTerms(new SimulatedRandom(`view definition ${seed}`))
     const isCassandra = terms.chance(0.08)
     const text = isCassandra ? cassandraView(terms) : sqlView(terms)
@@ -82,6 +86,13 @@ export function generatedDefinitions(): Definition[] {
       text: terms.chance(0.07) ? withMistake(text, terms) : text,
       hasExtensions: !terms.chance(isCassandra ? 0.4 : 0.005),
     })
+  }
+  for (let seed = 0; found.size < COUNT; seed++) {
+    const terms = new RandomTerms(new SimulatedRandom(`SQL view definition ${seed}`))
+    const options = found.size % 5 === 0 ? [] : ["semantics = 'sql'"]
+    const lowered = (): string =>
+      ["CREATE MATERIALIZED VIEW mv AS", new RandomSql(terms).query(), ...ending([], terms, 0, options)].join(" ")
+    add({ text: options.length > 0 && terms.chance(0.5) ? sqlView(terms, options) : lowered(), hasExtensions: true })
   }
   return [...found.values()]
 }
@@ -109,7 +120,7 @@ function cassandraView(terms: RandomTerms): string {
   ].join(" ")
 }
 
-function sqlView(terms: RandomTerms): string {
+function sqlView(terms: RandomTerms, options: readonly string[] = []): string {
   const queries = new RandomQuery(terms)
   const { text, columns, key } = queries.query(terms.pick([0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 2, 2, 3]), true)
   const hasKey = key !== undefined && terms.chance(0.5)
@@ -121,12 +132,17 @@ function sqlView(terms: RandomTerms): string {
     "AS",
     ...(queries.commonTables.length > 0 ? [`WITH ${queries.commonTables.join(", ")}`] : []),
     text,
-    ...ending(hasKey ? (terms.chance(0.7) ? key : terms.some(key, 9, 9)) : [], terms, 0.06),
+    ...ending(hasKey ? (terms.chance(0.7) ? key : terms.some(key, 9, 9)) : [], terms, 0.06, options),
   ].join(" ")
 }
 
 /** The PRIMARY KEY clause, unless `key` is empty, and the WITH clause. */
-function ending(key: readonly string[], terms: RandomTerms, optionChance: number): string[] {
+function ending(
+  key: readonly string[],
+  terms: RandomTerms,
+  optionChance: number,
+  given: readonly string[] = [],
+): string[] {
   const split = key.length > 1 && terms.chance(0.2) ? 2 : 1
   const partition = split > 1 || terms.chance(0.1) ? `(${key.slice(0, split).join(", ")})` : key[0]
   const clustering = key.slice(split)
@@ -134,6 +150,7 @@ function ending(key: readonly string[], terms: RandomTerms, optionChance: number
   const options = [
     ...(order !== "" && terms.chance(0.3) ? [`CLUSTERING ORDER BY (${order})`] : []),
     ...(terms.chance(optionChance) ? [terms.pick(OPTIONS)] : []),
+    ...given,
   ]
   return [
     ...(key.length > 0 ? [`PRIMARY KEY (${[partition, ...clustering].join(", ")})`] : []),
