@@ -98,3 +98,16 @@ test("too many transactions hold back only their own connection, until some end"
   iterate(20, 1)
   expect(started()).toEqual(numbers(512, 512))
 })
+
+test("the limit survives iterations that start nothing and take no time", () => {
+  const { handler, client, start, iterate, started } = flooded(0)
+  handler.answer = ({ reply }) => reply.markConsensus?.()
+  client.send(queries(600))
+  iterate(20, 0)
+  for (const stream of [600, 601]) {
+    client.send(queries(1, stream))
+    iterate(1, 0)
+  }
+  start().send(queryFrame("other"))
+  expect(started().at(-1)).toBe("other")
+})

@@ -4,8 +4,8 @@
 // number shrinks while iterations are long, so every step of a running request stays short. Other requests wait, with
 // the connections taking turns, and are refused if they wait too long or if their queue has proved too slow.
 //
-// It limits starts and not the requests in flight, so those that wait for a distant replica, a sync or a change hold up
-// no others. A request that is answered at once is not counted.
+// It limits starts and not the requests in flight, so those that wait for a distant replica, a sync or a subscription
+// hold up no others. A request that is answered at once is not counted.
 //
 // Conditional updates and transactions are the exception: their first step is so cheap that a node would start far more
 // than its replicas can finish. While too many run, the connections that sent them wait.
@@ -105,10 +105,12 @@ export class Admission<Request> {
     }
   }
 
+  /** Runs at the end of an iteration: it adjusts the limit, and refuses or starts waiting requests. */
   readonly #pass = (): void => {
     const { handler, monotonicMs, maxWaitMs } = this.#deps
     const nowMs = monotonicMs()
-    this.#starts = Math.max(MIN_STARTS, Math.min(MAX_STARTS, Math.ceil(this.#nextLimit(nowMs - this.#passMs))))
+    const elapsedMs = Math.max(1, nowMs - this.#passMs)
+    this.#starts = Math.max(MIN_STARTS, Math.min(MAX_STARTS, Math.ceil(this.#nextLimit(elapsedMs))))
     this.#passMs = nowMs
     this.#isPassDue = false
     this.#refuseLate(nowMs, maxWaitMs())
