@@ -4,7 +4,7 @@ import { asBuffer } from "../../data/bytes.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
 import { decodeMutations } from "../../data/decode-mutation.ts"
 import type { Dialect } from "../../data/dialect.ts"
-import { complexDeletionOf, shadows } from "../../data/reconcile.ts"
+import { shadows } from "../../data/reconcile.ts"
 import type { Cell, Deletion, Row } from "../../data/row.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -79,20 +79,23 @@ export function refuseLostElements(writes: readonly { readonly plan: Modificatio
 
 /** What the statements so far have written to the collections and user types of one row. */
 class WrittenElements {
-  readonly #cells = new Map<string, Cell>()
+  /** By column, and then by path. */
+  readonly #cells = new Map<number, Map<string, Cell>>()
   readonly #deletions = new Map<number, Deletion>()
 
   add({ cells, complexDeletions }: Row): void {
-    if (complexDeletions.length > 0)
-      for (const cell of this.#cells.values()) {
-        const deletion = complexDeletionOf(complexDeletions, cell.column)
-        if (deletion !== null && cell.value !== null && !covers(deletion, cell)) throw repeated()
+    for (const { column, deletion } of complexDeletions)
+      for (const cell of this.#cells.get(column)?.values() ?? []) {
+        // All cells have one timestamp, so a deletion covers all or none.
+        if (covers(deletion, cell)) break
+        if (cell.value !== null) throw repeated()
       }
     for (const cell of cells) {
       if (cell.path === null) continue
-      const name = `${cell.column} ${textOf(cell.path)}`
-      if (this.#mayLose(cell, this.#cells.get(name))) throw repeated()
-      this.#cells.set(name, cell)
+      const path = textOf(cell.path)
+      const byPath = this.#cells.get(cell.column) ?? new Map<string, Cell>()
+      if (this.#mayLose(cell, byPath.get(path))) throw repeated()
+      this.#cells.set(cell.column, byPath.set(path, cell))
     }
     for (const { column, deletion } of complexDeletions) this.#deletions.set(column, deletion)
   }
