@@ -158,7 +158,11 @@ function addCommitLogOptions(command: Command, integer: IntegerParserFactory): v
       integer(1, 2047),
       defaults.commitlogSegmentSizeBytes / MEBIBYTE,
     )
-    .option("--max-mutation-size <kibibytes>", "a lower limit on the size of a mutation", integer(1, 2 ** 31))
+    .option(
+      "--max-mutation-size <kibibytes>",
+      "maximum size of a mutation, up to half a commit log segment",
+      integer(1, 2 ** 31),
+    )
     .option(
       "--commitlog-total-space <mebibytes>",
       "commit log size above which tables are flushed to free old segments",
