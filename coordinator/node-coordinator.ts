@@ -9,7 +9,7 @@ import {
   UnavailableError,
   type WriteType,
 } from "../cql/errors.ts"
-import type { AggregatesSink } from "../cql/select/view-aggregates.ts"
+import type { AggregatesSink } from "../cql/select/run/view-aggregates.ts"
 import { clientErrorOf } from "../cql/unexpected.ts"
 import type { RowSink } from "../data/local-store.ts"
 import type { DirectRead, DirectSink } from "../data/direct-read.ts"

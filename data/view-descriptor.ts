@@ -273,7 +273,7 @@ export interface ViewGroups {
   /** Set if the view has a sum or average of durations. Its presence excludes the releases that lack them. */
   readonly sumsDurations?: true
   /**
-   * For each sorted call (cql/select/sorted-calls.ts) in `selectors` and then `having`: the index in `parts` of the
+   * For each sorted call (cql/expressions/sorted-calls.ts) in `selectors` and then `having`: the index in `parts` of the
    * hidden view that computes it, and its index among the aggregates of that view.
    */
   readonly distinct?: readonly { readonly part: number; readonly aggregate: number }[]

@@ -172,7 +172,7 @@ function unnestShape({ unnest, keyColumns, newKeyColumns, computed }: ViewDescri
   return { ...unnest, pathIndex, cellColumn: sources.find((id) => newKeyColumns.includes(id)) ?? -1 }
 }
 
-/** Returns the hidden column that computes a view's read condition (cql/select/read-condition.ts), or null. */
+/** Returns the hidden column that computes a view's read condition (cql/select/run/read-condition.ts), or null. */
 export function conditionColumn({ view, columns }: TableDescriptor): ColumnDescriptor | null {
   if (view === null) return null
   return (view.join?.columns ?? columns).find(({ hidden }) => hidden === "condition") ?? null

@@ -1,4 +1,4 @@
-// Compares SELECTs by key on the direct read path (cql/select/select-direct.ts) with the same statements on the general
+// Compares SELECTs by key on the direct read path (cql/select/run/select-direct.ts) with the same statements on the general
 // path, which traced requests always take. Both paths must also resume from the same paging state.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"

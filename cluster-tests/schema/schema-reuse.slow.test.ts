@@ -1,6 +1,6 @@
 // A schema change reuses what it leaves unchanged. The result must equal a schema that is resolved from scratch.
 import { expect, test, vi } from "vitest"
-import { evaluatorOf } from "../../cql/select/computation.ts"
+import { evaluatorOf } from "../../cql/expressions/computation.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { Schema } from "../../data/schema.ts"
 import { membershipJson } from "../../node/members/membership-json.ts"

@@ -1,6 +1,6 @@
 // Compares reads that filter, sort and skip with the same reads in SQLite, which holds a copy of the view's rows.
 import { expect, test } from "vitest"
-import { decodeSortedPagingState, encodeSortedPagingState } from "../../cql/select/paging-state.ts"
+import { decodeSortedPagingState, encodeSortedPagingState } from "../../cql/select/run/paging-state.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { type SizesMode, drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { CREATE_KEYSPACE } from "../view-compiler/sample-schema.ts"

@@ -1,8 +1,8 @@
 // Tests scans over the groups of aggregate views with several kinds of keys, with clock skew, and under admission control.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { CachedGroups } from "../../cql/select/cached-groups.ts"
-import { STORED_ROWS } from "../../cql/select/row-source.ts"
+import { CachedGroups } from "../../cql/select/sources/cached-groups.ts"
+import { STORED_ROWS } from "../../cql/select/run/row-source.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts"

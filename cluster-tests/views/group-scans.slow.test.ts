@@ -3,7 +3,7 @@
 import { expect } from "vitest"
 import { liveRows } from "../../coordinator/views/aggregates/aggregate-messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { RowReader } from "../../cql/select/select-row-reader.ts"
+import { RowReader } from "../../cql/select/run/select-row-reader.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"

@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { decodePagingState, encodePagingState } from "../../cql/select/paging-state.ts"
+import { decodePagingState, encodePagingState } from "../../cql/select/run/paging-state.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"

@@ -1,7 +1,7 @@
 // Checks what reads of views with window functions cost, and how they resume. sql-views/window-functions.slow.test.ts compares
 // their results with SQLite.
 import { expect, test, vi } from "vitest"
-import { decodePagingState, encodePagingState } from "../../cql/select/paging-state.ts"
+import { decodePagingState, encodePagingState } from "../../cql/select/run/paging-state.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SubscriberCopy } from "../simulated/subscriber-copy.ts"

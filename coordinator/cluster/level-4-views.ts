@@ -2,7 +2,7 @@
 // lists name what that release knows, so a field, function or syntax that is added later needs no entry anywhere.
 //
 // INVARIANT: the lists never grow.
-import { hasAggregate } from "../../cql/select/select-having.ts"
+import { hasAggregate } from "../../cql/select/run/select-having.ts"
 import { parseExpression } from "../../cql/terms/expression-tree.ts"
 import type { TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
 import { isLevel4Expression, isLevel4Query, wordSet } from "./level-4-syntax.ts"

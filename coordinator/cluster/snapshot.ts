@@ -2,7 +2,7 @@
 // `buildSnapshot` to turn it into the Snapshot that the rest of the code queries. The functions are pure, so nodes that
 // apply the same entries of the metadata log in the same order hold equal states. An epoch is a position in that log,
 // and a move is a range movement (moves.ts). For other terms, see docs/reference/glossary.md.
-import { evaluatorOf } from "../../cql/select/computation.ts"
+import { evaluatorOf } from "../../cql/expressions/computation.ts"
 import { resultsFedBy } from "../../data/stages.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { Epoch, KeyspaceSchema, Schema, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"

@@ -1,7 +1,7 @@
 // Enforces tombstone_warn_threshold and tombstone_failure_threshold. It wraps a SELECT on the coordinator and counts
 // the tombstones among the merged rows of one page.
 import type { Select } from "../../cql/plan.ts"
-import type { AggregatesSink, Group, GroupAggregates } from "../../cql/select/view-aggregates.ts"
+import type { AggregatesSink, Group, GroupAggregates } from "../../cql/select/run/view-aggregates.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"

@@ -1,7 +1,7 @@
 // Wraps one run of a live query or a stage, to learn what can change its result: writes to the data that it reads, and
 // expiry in that data. Replicas do not notify of expiry, since nothing is written.
 import type { Select } from "../../cql/plan.ts"
-import type { AggregatesSink, Group, GroupAggregates } from "../../cql/select/view-aggregates.ts"
+import type { AggregatesSink, Group, GroupAggregates } from "../../cql/select/run/view-aggregates.ts"
 import { ByteReader, asBuffer } from "../../data/bytes.ts"
 import type { ReadCommand, ReadOmissions } from "../../data/read-command.ts"
 import { CELL_KIND, type Deletion, type RangeTombstone } from "../../data/row.ts"

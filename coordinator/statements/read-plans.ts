@@ -6,8 +6,8 @@
 //    whose row order may differ from that of the visible view.
 import type { Plan, Prepared, ReadPlan } from "../../cql/plan.ts"
 import type { ClientState } from "../../cql/request.ts"
-import { tableOfPagingState } from "../../cql/select/paging-state.ts"
-import { evaluatorOf } from "../../cql/select/computation.ts"
+import { tableOfPagingState } from "../../cql/select/run/paging-state.ts"
+import { evaluatorOf } from "../../cql/expressions/computation.ts"
 import { withCopyShown } from "../../cql/views/stored/copies.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { Schema, TableSchema } from "../../data/schema.ts"

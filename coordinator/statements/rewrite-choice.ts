@@ -3,7 +3,7 @@
 import { CONSISTENCY, type Consistency, InvalidRequestError } from "../../cql/errors.ts"
 import type { ReadPlan, Rewriting, ViewRewrite } from "../../cql/plan.ts"
 import type { QueryOptions } from "../../cql/request.ts"
-import { tableOfPagingState } from "../../cql/select/paging-state.ts"
+import { tableOfPagingState } from "../../cql/select/run/paging-state.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { isImmediate, isSynchronous } from "../../data/view-maintenance.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"

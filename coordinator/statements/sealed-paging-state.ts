@@ -1,5 +1,5 @@
 // An encrypted (sealed) paging state, which a client can neither read nor forge. It wraps a plain one
-// (cql/select/paging-state.ts).
+// (cql/select/run/paging-state.ts).
 //
 //   offset  field
 //   0       u8        version   128; plain states have versions below that

@@ -4,7 +4,7 @@
 import { InvalidRequestError, consistencyName } from "../../cql/errors.ts"
 import type { Prepared, ReadPlan, Select, Subscription } from "../../cql/plan.ts"
 import type { BoundValues, QueryOptions, Reply } from "../../cql/request.ts"
-import { SelectPlan } from "../../cql/select/select-plan.ts"
+import { SelectPlan } from "../../cql/select/run/select-plan.ts"
 import { receivedState } from "../../cql/subscribe/change-pages.ts"
 import { orderValues } from "../../cql/terms/bind-variables.ts"
 import { ResponseTooLargeError } from "../../cql/unexpected.ts"

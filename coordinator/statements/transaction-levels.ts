@@ -1,7 +1,7 @@
 // Which reads run as transactions, and the consistency levels that transactions accept.
 import { CONSISTENCY, type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
 import type { ReadPlan } from "../../cql/plan.ts"
-import { SelectPlan } from "../../cql/select/select-plan.ts"
+import { SelectPlan } from "../../cql/select/run/select-plan.ts"
 import { isAtomicView } from "../../data/transactional.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"

@@ -1,6 +1,6 @@
 // percentile_cont and percentile_disc. No small state determines a percentile, so it takes two steps. The accumulator
 // only counts the sorted values, which gives the positions that are needed. The reader then looks up the values at
-// those positions (cql/select/percentile-search.ts), unless there are so few that the accumulator has kept them all.
+// those positions (cql/select/sources/percentile-search.ts), unless there are so few that the accumulator has kept them all.
 //
 // Nodes exchange the state, which is also the accumulator's result, in this form:
 //

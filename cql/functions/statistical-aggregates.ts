@@ -25,7 +25,7 @@ export const STATISTICAL_AGGREGATES: ReadonlyMap<string, ViewFunction> = new Map
   [SORTED_VALUES, withoutOrder],
 ])
 
-/** A call with WITHIN GROUP is not resolved by its arguments (cql/select/aggregate-calls.ts). */
+/** A call with WITHIN GROUP is not resolved by its arguments (cql/expressions/aggregate-calls.ts). */
 function withoutOrder({ name }: Call): never {
   const example = `${name}(${name === "mode" ? "" : "0.5"}) WITHIN GROUP (ORDER BY amount)`
   throw new InvalidRequestError(`${name} needs WITHIN GROUP, as in ${example}`)

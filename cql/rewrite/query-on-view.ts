@@ -9,7 +9,7 @@ import { viewShape } from "../../data/view-shape.ts"
 import type { SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import type { Selectable } from "../language/ast-terms.ts"
-import { bareColumns, isCassandraAggregate, isViewFunctionCall } from "../select/select-having.ts"
+import { bareColumns, isCassandraAggregate, isViewFunctionCall } from "../select/run/select-having.ts"
 import {
   columnNode,
   columnsIn,

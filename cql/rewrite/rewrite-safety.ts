@@ -9,7 +9,7 @@ import type { ColumnId, ColumnSchema, ViewDescriptor } from "../../data/schema.t
 import { keyFormOf } from "../../data/types/key-form.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { Selectable } from "../language/ast-terms.ts"
-import type { SelectDefinition } from "../select/select-definition.ts"
+import type { SelectDefinition } from "../select/run/select-definition.ts"
 import { nodesIn } from "../terms/expression-tree.ts"
 import { type Query, isEquality } from "./query-on-view.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"

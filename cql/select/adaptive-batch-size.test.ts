@@ -1,7 +1,7 @@
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
 import type { FunctionContext } from "../functions/context.ts"
-import { AdaptiveBatchSize } from "./adaptive-batch-size.ts"
+import { AdaptiveBatchSize } from "./run/adaptive-batch-size.ts"
 import { SelectSandbox } from "./testing-select.ts"
 
 /** Returns the number of rows that each of `count` read commands requests, given the time that each row takes. */

@@ -5,10 +5,10 @@ import { InvalidRequestError } from "../errors.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import { conditionOf } from "../language/conditions.ts"
 import type { TermContext } from "../terms/term.ts"
-import { columnNamed } from "./select-restriction.ts"
-import { NEEDS_FILTERING, type WhereClause, type WhereOptions, compileWhere } from "./select-where.ts"
+import { columnNamed } from "../expressions/select-restriction.ts"
+import { NEEDS_FILTERING, type WhereClause, type WhereOptions, compileWhere } from "../where/select-where.ts"
 import { withUsableIndexes } from "./usable-indexes.ts"
-import { compilePredicate } from "./where-predicates.ts"
+import { compilePredicate } from "../where/where-predicates.ts"
 
 interface NullTest {
   readonly relation: Relation

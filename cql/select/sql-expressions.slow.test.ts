@@ -3,7 +3,7 @@ import { DatabaseSync } from "node:sqlite"
 import { beforeAll, expect, test } from "vitest"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { columnNode, expressionCql, parseExpression, replaceColumns } from "../terms/expression-tree.ts"
-import { likeMatcher } from "./sql-like.ts"
+import { likeMatcher } from "../expressions/sql-like.ts"
 import { SelectSandbox } from "./testing-select.ts"
 
 /** In each production, C is a condition, N a number and T a text. The first production of each has only leaves. */

@@ -11,9 +11,9 @@ import { parseStored } from "../language/parse.ts"
 import type { Select } from "../plan.ts"
 import type { QueryOptions } from "../request.ts"
 import { BindVariables, NO_VALUES } from "../terms/bind-variables.ts"
-import { encodePagingState } from "./paging-state.ts"
-import type { SelectPlan } from "./select-plan.ts"
-import type { Target } from "./select-run.ts"
+import { encodePagingState } from "./run/paging-state.ts"
+import type { SelectPlan } from "./run/select-plan.ts"
+import type { Target } from "./run/select-run.ts"
 import { compileSelect } from "./select.ts"
 
 /** Slices of one partition, or the whole partitions of a token range that follow `after`. */

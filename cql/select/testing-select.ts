@@ -21,7 +21,7 @@ import type { Select } from "../plan.ts"
 import type { BoundValues, QueryOptions } from "../request.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
 import { SchemaSandbox } from "../schema/testing-schema.ts"
-import type { SelectPlan } from "./select-plan.ts"
+import type { SelectPlan } from "./run/select-plan.ts"
 import { compileSelect } from "./select.ts"
 import { acceptsSql } from "../terms/find-table.ts"
 

@@ -6,7 +6,7 @@ import type { SelectStatement } from "../language/ast-dml.ts"
 import type { Selectable, Term } from "../language/ast-terms.ts"
 import type { Subscription } from "../plan.ts"
 import { columnNode, columnsIn, expressionCql, selectorOf } from "../terms/expression-tree.ts"
-import type { SelectDefinition } from "../select/select-definition.ts"
+import type { SelectDefinition } from "../select/run/select-definition.ts"
 
 interface Candidate {
   readonly parts: readonly Selectable[]

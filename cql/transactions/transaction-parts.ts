@@ -9,7 +9,7 @@ import type { ModificationStatement, SelectStatement, Selector } from "../langua
 import type { LetAssignment, TransactionPart } from "../language/ast-transactions.ts"
 import { statementLocation } from "../language/syntax-error.ts"
 import type { BoundValues } from "../request.ts"
-import type { SelectPlan } from "../select/select-plan.ts"
+import type { SelectPlan } from "../select/run/select-plan.ts"
 import { compileSelect } from "../select/select.ts"
 import { NO_VALUES } from "../terms/bind-variables.ts"
 import { findTable } from "../terms/find-table.ts"

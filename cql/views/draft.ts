@@ -9,7 +9,7 @@ import type { KeyspaceDescriptor, Schema, TableDescriptor, TableId, ViewDescript
 import { baseTablesOf } from "../../data/view-shape.ts"
 import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { evaluatorOf } from "../select/computation.ts"
+import { evaluatorOf } from "../expressions/computation.ts"
 import { findTable, withTables } from "../catalog/edit.ts"
 import { needsResult, resultTable } from "./stored/result-table.ts"
 import { checkStagedDefinition, checkStageOptions } from "./stored/stage-checks.ts"

@@ -7,7 +7,7 @@ import { SATISFIES } from "../../data/comparison.ts"
 import type { DeleteStatement, UpdateStatement } from "../language/ast-dml.ts"
 import { quoteString, termText } from "../terms/term-text.ts"
 import { dialectOf } from "../../data/dialect.ts"
-import { type Buffer } from "../../runtime/pure.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { isCounterColumn, isCounterTable } from "../../data/counters.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
@@ -25,7 +25,7 @@ import { type CompiledTerm, type TermContext, UNSET, columnReceiver, pseudoRecei
 import { findColumn, isKeyColumn } from "./write-table.ts"
 import { fieldIndex } from "../values/field-index.ts"
 import { likeTest } from "./like-condition.ts"
-import { checkLikeOperand } from "../select/sql-like.ts"
+import { checkLikeOperand } from "../expressions/sql-like.ts"
 
 type RowTest = (row: ExistingRow | null) => boolean
 

@@ -15,7 +15,7 @@ import type { Token } from "../../data/topology.ts"
 import { tokenOf } from "../../data/token.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import type { PriorRead } from "../plan.ts"
-import { assembleCollection, sortByPath } from "../select/select-collections.ts"
+import { assembleCollection, sortByPath } from "../expressions/select-collections.ts"
 import { ByClustering } from "./by-clustering.ts"
 import { ValueParts } from "../../data/types/value-parts.ts"
 

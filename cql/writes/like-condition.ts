@@ -1,6 +1,6 @@
 // `IF column LIKE pattern`, with the wildcards `%` and `_` and the escape character `\`.
 import type { Buffer } from "../../runtime/pure.ts"
-import { likeMatcher } from "../select/sql-like.ts"
+import { likeMatcher } from "../expressions/sql-like.ts"
 
 /** The test fails if the value or the pattern is null. */
 export function likeTest(pattern: Buffer | null): (value: Buffer | null) => boolean {

@@ -1,4 +1,4 @@
-import type { KeyRestriction, TokenRestriction } from "../select/select-restriction.ts"
+import type { KeyRestriction, TokenRestriction } from "../expressions/select-restriction.ts"
 
 /** The rows that a statement writes. */
 export interface WriteTarget {

@@ -7,7 +7,7 @@
 // applied incrementally, the spans that it may have affected are dropped, and the next read recomputes them.
 //
 // Scans over groups have a second, more compact cache, with the results of whole groups (group-blocks.ts).
-import { prefixOf } from "../../../cql/select/select-groups.ts"
+import { prefixOf } from "../../../cql/select/run/select-groups.ts"
 import type { RowSink } from "../../../data/local-store.ts"
 import type { ReadCommand } from "../../../data/read-command.ts"
 import { itemSize } from "../../../data/row-format.ts"

@@ -21,7 +21,7 @@
 // coordinator then reads the group's rows.
 //
 // Drawback: every replica sends its partial aggregates, although the coordinator uses those of only one.
-import { prefixOf } from "../../../cql/select/select-groups.ts"
+import { prefixOf } from "../../../cql/select/run/select-groups.ts"
 import { ByteReader, ByteWriter, unpooledCopy } from "../../../data/bytes.ts"
 import { readClusteringSize, writeClusteringSize } from "../../../data/clustering-size.ts"
 import { componentCount } from "../../../data/comparator.ts"

@@ -6,7 +6,7 @@
 //
 // A write only lists its group, and reads nothing. The next scan recounts that group (group-page-walk.ts). No block
 // depends on another, so any block may be dropped.
-import { prefixOf } from "../../../cql/select/select-groups.ts"
+import { prefixOf } from "../../../cql/select/run/select-groups.ts"
 import { unpooledCopy } from "../../../data/bytes.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"

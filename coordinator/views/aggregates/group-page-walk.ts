@@ -5,7 +5,7 @@
 // The walk is synchronous, so that no write can arrive between building a block and caching it. It ends the page once
 // it has read `entriesPerRead` entries, and leaves a group unresolved if that group alone needs more. A page always covers at
 // least one group, or the whole interval.
-import { prefixOf } from "../../../cql/select/select-groups.ts"
+import { prefixOf } from "../../../cql/select/run/select-groups.ts"
 import { ByteWriter } from "../../../data/bytes.ts"
 import type { ReadCommand } from "../../../data/read-command.ts"
 import { clusteringEnd, clusteringStart, itemSize } from "../../../data/row-format.ts"

@@ -16,7 +16,7 @@
 //
 // A command with a lower level starts there, covers only its slice, and gets the parts instead of their total.
 import { type Consistency, ReadFailureError, type RequestError, UnavailableError } from "../../../cql/errors.ts"
-import type { AggregatesSink, GroupAggregates } from "../../../cql/select/view-aggregates.ts"
+import type { AggregatesSink, GroupAggregates } from "../../../cql/select/run/view-aggregates.ts"
 import { clientErrorOf } from "../../../cql/unexpected.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
 import { clusteringEnd, clusteringStart } from "../../../data/row-format.ts"

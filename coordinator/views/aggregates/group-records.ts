@@ -18,7 +18,7 @@
 //
 // Drawback: every replica sends its results, although the coordinator uses those of only one.
 import { readCount, writeCount } from "../../../cql/functions/accumulators.ts"
-import type { AggregateResult, GroupAggregates } from "../../../cql/select/view-aggregates.ts"
+import type { AggregateResult, GroupAggregates } from "../../../cql/select/run/view-aggregates.ts"
 import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
 import { readClusteringSize, writeClusteringSize } from "../../../data/clustering-size.ts"
 import type { RowSink } from "../../../data/local-store.ts"

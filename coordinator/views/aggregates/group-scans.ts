@@ -8,7 +8,7 @@
 //
 // The scan may give up between any two groups. The SELECT then continues after the last group by reading rows.
 import { type Consistency, ReadFailureError } from "../../../cql/errors.ts"
-import { type AggregatesSink, type GroupAggregates, aggregateCommand } from "../../../cql/select/view-aggregates.ts"
+import { type AggregatesSink, type GroupAggregates, aggregateCommand } from "../../../cql/select/run/view-aggregates.ts"
 import { clientErrorOf } from "../../../cql/unexpected.ts"
 import { NO_LIMIT, type ReadCommand, copyReadCommand, withReadClauses } from "../../../data/read-command.ts"
 import type { TableSchema } from "../../../data/schema.ts"

@@ -9,10 +9,10 @@
 // of any of them equals that of their merged entries.
 import { type Accumulator, type Sign, readCount, writeCount } from "../../../cql/functions/accumulators.ts"
 import { isListCall } from "../../../cql/language/parse-aggregate-calls.ts"
-import type { AggregateCall, Scope } from "../../../cql/select/select-expression.ts"
-import { RowReader } from "../../../cql/select/select-row-reader.ts"
-import { bindTerms } from "../../../cql/select/selection.ts"
-import { type GroupAggregates, viewAggregates } from "../../../cql/select/view-aggregates.ts"
+import type { AggregateCall, Scope } from "../../../cql/expressions/select-expression.ts"
+import { RowReader } from "../../../cql/select/run/select-row-reader.ts"
+import { bindTerms } from "../../../cql/expressions/selection.ts"
+import { type GroupAggregates, viewAggregates } from "../../../cql/select/run/view-aggregates.ts"
 import { NO_VALUES } from "../../../cql/terms/bind-variables.ts"
 import { expressionCql } from "../../../cql/terms/expression-tree.ts"
 import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
@@ -22,7 +22,7 @@ import type { Schema, TableSchema } from "../../../data/schema.ts"
 import { livePartOfEntry } from "../../../data/view-entry.ts"
 import { ViewVisibility } from "../../../data/view-visibility.ts"
 import { type Buffer, md5Text } from "../../../runtime/pure.ts"
-import { ReadCondition } from "../../../cql/select/read-condition.ts"
+import { ReadCondition } from "../../../cql/select/run/read-condition.ts"
 
 const LANES = 4
 export const FINGERPRINT_BYTES = 4 * LANES

@@ -1,6 +1,6 @@
 // Counts the base rows that are left out of a view because an expression in its key or WHERE clause failed for them,
 // or because the frozen collection that it unnests is too large.
-import { failedComputations } from "../../../cql/select/computation.ts"
+import { failedComputations } from "../../../cql/expressions/computation.ts"
 import type { KeyedRow } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { storedElements } from "../../../data/view-elements.ts"

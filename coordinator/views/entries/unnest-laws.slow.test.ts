@@ -3,7 +3,7 @@
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { SchemaSandbox } from "../../../cql/schema/testing-schema.ts"
-import { evaluatorOf } from "../../../cql/select/computation.ts"
+import { evaluatorOf } from "../../../cql/expressions/computation.ts"
 import type { KeyedRow } from "../../../data/local-store.ts"
 import { purgeRow } from "../../../data/purge-row.ts"
 import { compareCellPositions, isLiveCell, mergeRows } from "../../../data/reconcile.ts"

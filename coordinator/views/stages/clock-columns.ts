@@ -1,8 +1,8 @@
 // The part of a stage that reads the clock (`ViewClock`): it drops and extends the rows of the source as of one time, and
 // finds the time at which each row will next change.
-import { compileOverClock } from "../../../cql/select/clock-expression.ts"
-import { placeholderOf } from "../../../cql/select/failing-expressions.ts"
-import { isTrue } from "../../../cql/select/sql-logic.ts"
+import { compileOverClock } from "../../../cql/expressions/clock-expression.ts"
+import { placeholderOf } from "../../../cql/expressions/failing-expressions.ts"
+import { isTrue } from "../../../cql/expressions/sql-logic.ts"
 import type { CqlType } from "../../../data/cql-type.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { shownTable } from "../../../data/shown-table.ts"

@@ -5,7 +5,7 @@ import type { ViewSemantics } from "../../../data/schema.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import { FunctionFailureError } from "../../errors.ts"
 import { SchemaSandbox } from "../../schema/testing-schema.ts"
-import { checkedType, computationOf, evaluatorOf } from "../../select/computation.ts"
+import { checkedType, computationOf, evaluatorOf } from "../../expressions/computation.ts"
 import { parseExpression } from "../../terms/expression-tree.ts"
 
 const sandbox = new SchemaSandbox()

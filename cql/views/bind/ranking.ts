@@ -5,7 +5,7 @@ import type { ViewQuery } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
 import { isRankingCall, isWindowCall } from "../../language/parse-windows.ts"
-import { bareColumns, hasAggregate, isNativeAggregate } from "../../select/select-having.ts"
+import { bareColumns, hasAggregate, isNativeAggregate } from "../../select/run/select-having.ts"
 import {
   columnNode,
   columnsIn,

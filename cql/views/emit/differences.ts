@@ -3,7 +3,7 @@
 import { underSemantics } from "../../../data/resolve-schema.ts"
 import type { Schema, TableDescriptor } from "../../../data/schema.ts"
 import { conditionOf } from "../../language/conditions.ts"
-import { constructsIn } from "../../select/computation.ts"
+import { constructsIn } from "../../expressions/computation.ts"
 import type { Layout } from "../place/layout.ts"
 import { storedExpressions } from "./stored-expressions.ts"
 

@@ -1,4 +1,4 @@
-// Emits the parts of an aggregate view with sorted calls (cql/select/sorted-calls.ts), such as count(DISTINCT).
+// Emits the parts of an aggregate view with sorted calls (cql/expressions/sorted-calls.ts), such as count(DISTINCT).
 //
 // Each different argument gets a hidden part: an aggregate view with the same WHERE and groups, whose rows are sorted by
 // the argument within each group. Aggregating them needs constant memory. All calls with the same argument share a
@@ -11,9 +11,9 @@ import { SORTED_VALUES } from "../../functions/percentiles.ts"
 import { DURATION_LENGTH, isDuration } from "../../functions/sort-order.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf, withoutParentheses } from "../../language/conditions.ts"
-import { checkedType } from "../../select/computation.ts"
-import { type SortedCall, splitCall, withSortedArgument } from "../../select/sorted-calls.ts"
-import { sortedCalls } from "../../select/view-aggregates.ts"
+import { checkedType } from "../../expressions/computation.ts"
+import { type SortedCall, splitCall, withSortedArgument } from "../../expressions/sorted-calls.ts"
+import { sortedCalls } from "../../select/run/view-aggregates.ts"
 import {
   asOperand,
   callNode,

@@ -15,7 +15,7 @@ import { propagatesNull } from "../plan/null-inputs.ts"
 import { type Output, nodesOf } from "../plan/operator.ts"
 import { type JoinWhere, joinWhere } from "./join-where.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { canFail } from "../../select/fallible-expressions.ts"
+import { canFail } from "../../expressions/fallible-expressions.ts"
 import { FAILURE_COLUMN, evaluationCheck, failureCheck } from "../stored/failures.ts"
 
 export interface JoinDefinition {

@@ -17,7 +17,7 @@ import { asConjunct } from "./predicates.ts"
 import { checkedRelation } from "./where.ts"
 import type { JoinKey, JoinKeys } from "../bind/join-keys.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import { canFail } from "../../select/fallible-expressions.ts"
+import { canFail } from "../../expressions/fallible-expressions.ts"
 import { storesFailures } from "../stored/failures.ts"
 
 /** The lists are indexed by side. Expressions refer to columns by their full names. */

@@ -3,7 +3,7 @@
 //
 // The view's own table stores the first side. Each other side is its table itself if that already has the required key
 // and no filter applies, and otherwise a hidden view, which clients cannot see. Joined rows are not stored:
-// cql/select/join-read.ts produces them at read time.
+// cql/select/sources/join-read.ts produces them at read time.
 import type {
   ColumnDescriptor,
   ColumnId,

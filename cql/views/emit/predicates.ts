@@ -3,7 +3,7 @@
 //
 // If the view has no rows in which an input of the predicate is null, the predicate becomes a filter on a computed
 // column, and rows that fail it are not stored. The other predicates form the read condition
-// (cql/select/read-condition.ts).
+// (cql/select/run/read-condition.ts).
 import { type CqlType, isMultiCell } from "../../../data/cql-type.ts"
 import type { ColumnId, ColumnSchema, ViewFilter } from "../../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../../data/types/type-name.ts"
@@ -12,7 +12,7 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf, withoutParentheses } from "../../language/conditions.ts"
 import { type RowConditions, presenceIn } from "../stored/key-inputs.ts"
 import type { ViewSource } from "../stored/source.ts"
-import { canFail } from "../../select/fallible-expressions.ts"
+import { canFail } from "../../expressions/fallible-expressions.ts"
 import { FAILURE_COLUMN, evaluationCheck, failureCheck, storesFailures } from "../stored/failures.ts"
 
 const TRUE_BASE64 = "AQ=="

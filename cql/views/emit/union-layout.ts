@@ -1,7 +1,7 @@
 // Combines the stored views of a union's branches.
 //
 // INVARIANT: all branches encode and order their keys in the same way, and no two can have the same key. Reads rely on
-// this to merge them, and to resume a page from one position (cql/select/union-rows.ts).
+// this to merge them, and to resume a page from one position (cql/select/sources/union-rows.ts).
 import { isMultiCell } from "../../../data/cql-type.ts"
 import { resolveTable } from "../../../data/resolve-schema.ts"
 import type {
@@ -14,7 +14,7 @@ import type {
 } from "../../../data/schema.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
-import { evaluatorOf } from "../../select/computation.ts"
+import { evaluatorOf } from "../../expressions/computation.ts"
 import { freeze } from "../../values/types.ts"
 import { holdsPartitionKey } from "../stored/keys-by-value.ts"
 import { UNTYPED_NULL } from "../place/union-branches.ts"

@@ -20,7 +20,7 @@ import { withJoinRanking, withRanking } from "./ranking.ts"
 import { type Target, partTarget, rowsView } from "./rows.ts"
 import { withFeatureLevel } from "./sql-features.ts"
 import { joinWarnings, tableWarnings, unnestWarnings } from "./warnings.ts"
-import { canFail } from "../../select/fallible-expressions.ts"
+import { canFail } from "../../expressions/fallible-expressions.ts"
 import { withFailureColumn } from "../stored/failures.ts"
 import { type StoredExpression, storedExpressions } from "./stored-expressions.ts"
 

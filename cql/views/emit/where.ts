@@ -31,7 +31,7 @@ import {
 import type { Rows } from "../place/layout.ts"
 import type { ViewSelection } from "./selection.ts"
 import { type ViewSource, notNull, refuseStaticCondition } from "../stored/source.ts"
-import { hasSqlTypedValue, nullTestFor } from "../../select/where-predicates.ts"
+import { hasSqlTypedValue, nullTestFor } from "../../where/where-predicates.ts"
 import { conditionOf } from "../../language/conditions.ts"
 import { isPredicate } from "./sql-features.ts"
 import {
@@ -44,7 +44,7 @@ import {
 } from "./predicates.ts"
 import { isElement } from "../../../data/view-shape.ts"
 import { dialectOf } from "../../../data/dialect.ts"
-import { canFail } from "../../select/fallible-expressions.ts"
+import { canFail } from "../../expressions/fallible-expressions.ts"
 
 const NO_TOKEN = "Cannot use token relation when defining a materialized view"
 

@@ -7,7 +7,7 @@ import type { TableName } from "../../language/ast-dml.ts"
 import type { Selectable, SubqueryNode } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
 import { isWindowCall } from "../../language/parse-windows.ts"
-import { isNativeAggregate } from "../../select/select-having.ts"
+import { isNativeAggregate } from "../../select/run/select-having.ts"
 import { asOperand, columnNode, replaceNodes } from "../../terms/expression-tree.ts"
 import type { Output } from "../plan/operator.ts"
 

@@ -9,9 +9,9 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
 import { parseHaving } from "../../language/parse-select.ts"
 import { parseCqlOrSql } from "../../language/sql-fallback.ts"
-import { checkedType, rejectionOf } from "../../select/computation.ts"
-import { isSortedCall } from "../../select/sorted-calls.ts"
-import { bareColumns, havingOf, isNativeAggregate } from "../../select/select-having.ts"
+import { checkedType, rejectionOf } from "../../expressions/computation.ts"
+import { isSortedCall } from "../../expressions/sorted-calls.ts"
+import { bareColumns, havingOf, isNativeAggregate } from "../../select/run/select-having.ts"
 import {
   columnNode,
   columnsIn,

@@ -6,7 +6,7 @@
 import { keyFormOf } from "../../../data/types/key-form.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { checkedType } from "../../select/computation.ts"
+import { checkedType } from "../../expressions/computation.ts"
 import { columnNode, columnsIn, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
 import { joinKeys } from "../bind/join-keys.ts"
 import { type Join, type JoinColumn, qualifiedCql } from "../plan/join.ts"

@@ -1,13 +1,13 @@
-// The argument of a sorted call (cql/select/sorted-calls.ts) is part of a hidden view's key. If that view cannot compute
+// The argument of a sorted call (cql/expressions/sorted-calls.ts) is part of a hidden view's key. If that view cannot compute
 // it when a row is written (stored-keys.ts), a stage stores it first.
 import { isMultiCell } from "../../../data/cql-type.ts"
 import type { Schema } from "../../../data/schema.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { TRUE_NODE, allOf, sqlNode } from "../../language/conditions.ts"
-import { checkedType } from "../../select/computation.ts"
-import { canFail } from "../../select/fallible-expressions.ts"
-import { isSortedCall, splitCall, withSortedArgument } from "../../select/sorted-calls.ts"
+import { checkedType } from "../../expressions/computation.ts"
+import { canFail } from "../../expressions/fallible-expressions.ts"
+import { isSortedCall, splitCall, withSortedArgument } from "../../expressions/sorted-calls.ts"
 import {
   asOperand,
   columnNode,

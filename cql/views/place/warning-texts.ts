@@ -2,9 +2,9 @@
 import type { Schema, TableSchema } from "../../../data/schema.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { DETERMINISTIC_CONTEXT } from "../../select/computation.ts"
-import { isNativeAggregate } from "../../select/select-having.ts"
-import { SelectableCompiler, isTerm } from "../../select/selectable.ts"
+import { DETERMINISTIC_CONTEXT } from "../../expressions/computation.ts"
+import { isNativeAggregate } from "../../select/run/select-having.ts"
+import { SelectableCompiler, isTerm } from "../../expressions/selectable.ts"
 import { BindVariables } from "../../terms/bind-variables.ts"
 import { columnsIn, expressionCql, nodesIn, parseExpression } from "../../terms/expression-tree.ts"
 

@@ -10,8 +10,8 @@ import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf, conjunctsOf, sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { isListCall } from "../../language/parse-aggregate-calls.ts"
-import { checkedType } from "../../select/computation.ts"
-import { isNativeAggregate } from "../../select/select-having.ts"
+import { checkedType } from "../../expressions/computation.ts"
+import { isNativeAggregate } from "../../select/run/select-having.ts"
 import {
   asOperand,
   callNode,

@@ -2,7 +2,7 @@
 // to one, or belongs to a table whose whole key is among those. That value is also its min().
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { isNativeAggregate } from "../../select/select-having.ts"
+import { isNativeAggregate } from "../../select/run/select-having.ts"
 import { callNode, columnNode, columnsIn, replaceNodes } from "../../terms/expression-tree.ts"
 import { coversKey, equalities, isAmong } from "../bind/join-keys.ts"
 import { rowKeyOf } from "../stored/source.ts"

@@ -3,7 +3,7 @@
 import type { ColumnSchema, TableSchema } from "../../../data/schema.ts"
 import { shownTable } from "../../../data/shown-table.ts"
 import { CURRENT_DATE, clockCall } from "../../language/clock-calls.ts"
-import { canFail } from "../../select/fallible-expressions.ts"
+import { canFail } from "../../expressions/fallible-expressions.ts"
 import { CHECK_FAILURE } from "../../functions/failure-functions.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { TRUE_NODE, sqlNode } from "../../language/conditions.ts"

@@ -21,7 +21,7 @@ import { ELEMENT_VALUE, FIRST_COMPUTED_ID, baseColumnOf, conditionColumn, isElem
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { freeze } from "../../values/types.ts"
-import { checkedType, computationOf, constructsIn, expressionOf } from "../../select/computation.ts"
+import { checkedType, computationOf, constructsIn, expressionOf } from "../../expressions/computation.ts"
 import {
   asOperand,
   columnNode,

@@ -4,7 +4,7 @@ import { upstreamOf } from "../../../data/stages.ts"
 import { isImmediate, maintenanceOf } from "../../../data/view-maintenance.ts"
 import { ConfigurationError, InvalidRequestError } from "../../errors.ts"
 import { nodesIn, parseExpression } from "../../terms/expression-tree.ts"
-import { stagedCellAttribute } from "../../select/selectable-cells.ts"
+import { stagedCellAttribute } from "../../expressions/selectable-cells.ts"
 import { listedNames, readersOfResult, tableWithId } from "./dependencies.ts"
 
 /** Bounds the delay of a chain, and the depth to which code follows it. */

@@ -1,0 +1,23 @@
+// Decides what replicas may leave out of their responses to a SELECT.
+import { isMultiCell } from "../../../data/cql-type.ts"
+import type { ReadOmissions } from "../../../data/read-command.ts"
+import { viewShape } from "../../../data/view-shape.ts"
+import type { SelectDefinition } from "./select-definition.ts"
+
+export function omissionsOf({ table, source, selection, filterColumns }: SelectDefinition): ReadOmissions | undefined {
+  if (table.view?.join !== undefined) return undefined
+  if (table.kind === "view") {
+    // With a normalized partition key, clusterings have an extra component and cannot serve as bounds. With conditions
+    // on two collections, two hidden versions of an entry can merge into a visible one.
+    const maySkip =
+      table.clustering.length > 0 &&
+      table.keyForms.partition === null &&
+      source.tables.every((each) => viewShape(each).nonEmpty.length <= 1)
+    return maySkip ? { kind: "hiddenEntries" } : undefined
+  }
+  // Where equal clusterings can have different bytes, a fragment with only a collection may decide which are shown.
+  if (table.kind !== "table" || table.keyForms.clustering !== null) return undefined
+  const needed = new Set([...selection.fetched, ...filterColumns].map(({ id }) => id))
+  const columns = table.regulars.filter(({ id, type }) => isMultiCell(type) && !needed.has(id)).map(({ id }) => id)
+  return columns.length === 0 ? undefined : { kind: "collections", columns }
+}

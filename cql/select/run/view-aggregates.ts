@@ -1,0 +1,204 @@
+// The aggregates in a view's definition, in an order that all nodes agree on. Such a view stores one row for each base
+// row. Replicas cache partial aggregates, the aggregates' states over parts of a group (coordinator/views/aggregates).
+import type { ColumnDescriptor, Schema, TableSchema, ViewDescriptor, ViewGroups } from "../../../data/schema.ts"
+import { type ClusteringSlice, NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
+import type { Token } from "../../../data/topology.ts"
+import { GROUP_LEVEL, groupDepth, showsWrittenKey } from "../../../data/view-groups.ts"
+import { conditionColumn, viewShape } from "../../../data/view-shape.ts"
+import type { Buffer } from "../../../runtime/pure.ts"
+import type { AggregateState } from "../../functions/function.ts"
+import { isAddition } from "../../functions/registry.ts"
+import type { GroupCondition, SelectStatement, Selector } from "../../language/ast-dml.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { isListCall } from "../../language/parse-aggregate-calls.ts"
+import { parseStored } from "../../language/parse.ts"
+import { BindVariables } from "../../terms/bind-variables.ts"
+import type { CompileContext } from "../../terms/term.ts"
+import { DETERMINISTIC_CONTEXT } from "../../expressions/computation.ts"
+import { columnsIn, expressionCql, nodesIn } from "../../terms/expression-tree.ts"
+import { type SortedCall, isSortedCall } from "../../expressions/sorted-calls.ts"
+import { bareColumns, hasAggregate, havingOf, isViewFunctionCall } from "./select-having.ts"
+import { type Selection, compileSelection } from "../../expressions/selection.ts"
+
+export interface Group {
+  readonly token: Token
+  readonly key: Buffer
+  /** The clustering prefix that the group's rows share. */
+  readonly prefix: Buffer
+}
+
+export type AggregateResult = Pick<AggregateState, "compute">
+
+/** The row count and aggregate states of a whole group, obtained without reading its rows. */
+export interface GroupAggregates {
+  readonly rows: number
+  /** One state for each aggregate of `viewAggregates`. */
+  readonly states: readonly AggregateResult[]
+  /** The next time at which a cell of the group expires. It is reliable only with `ReadCommand.wantsExpiry`. */
+  readonly untilSeconds?: number
+  /** The estimated memory use. */
+  readonly bytes?: number
+  /** Only for a command with a level below GROUP_LEVEL, which gets these in clustering order instead of `states`. */
+  readonly spans?: readonly SpanAggregates[]
+}
+
+export interface SpanAggregates {
+  readonly slice: ClusteringSlice
+  readonly states: readonly AggregateResult[]
+}
+
+/** Receives the responses to commands that request aggregates. It may keep the arguments. */
+export interface AggregatesSink {
+  /** Receives the aggregates of one group. Null means that they are unavailable, and the group's rows must be read. */
+  aggregates(aggregates: GroupAggregates | null): void
+  /** Receives the next group of a scan. Returns false to end the scan. */
+  group(group: Group, aggregates: GroupAggregates): boolean
+  /** Ends a scan. If it is incomplete, the groups after the last one must be found by reading rows. */
+  scanEnded(isComplete: boolean): void
+}
+
+interface GroupsDefinition {
+  readonly statement: SelectStatement
+  /** The expression that computes each column that clients see, by column name. */
+  readonly selectors: ReadonlyMap<string, Selectable>
+  /** The HAVING conditions, with aliases resolved. */
+  readonly having: readonly GroupCondition[]
+  /** Every node of `selectors` and of the operands of `having`, except columns. */
+  readonly nodes: ReadonlySet<Selectable>
+}
+
+/** Returns the command that requests the aggregates of one group. */
+export function aggregateCommand(table: TableSchema, { token, key, prefix }: Group, nowSeconds: number): ReadCommand {
+  return {
+    table,
+    nowSeconds,
+    target: { kind: "partition", token, key },
+    reversed: false,
+    limit: NO_LIMIT,
+    perPartitionLimit: NO_LIMIT,
+    slices: [{ start: prefix, startInclusive: true, end: prefix, endInclusive: true }],
+    after: null,
+    aggregateLevel: GROUP_LEVEL,
+  }
+}
+
+const definitions = new WeakMap<ViewDescriptor, GroupsDefinition>()
+
+/** Returns the parsed definition of a view, which is cached. REQUIRES: the view has groups. */
+export function groupsDefinition(table: TableSchema): GroupsDefinition {
+  const view = table.view as ViewDescriptor
+  const groups = view.groups as ViewGroups
+  let definition = definitions.get(view)
+  if (definition === undefined) {
+    const having = groups.having === undefined ? "" : ` HAVING ${groups.having}`
+    const statement = parseStored(`SELECT ${groups.selectors.join(", ")} FROM t${having}`) as SelectStatement
+    const selectors = (statement.selectors as readonly Selector[]).map((selector, index) => ({
+      ...selector,
+      alias: (groups.columns[index] as ColumnDescriptor).name,
+    }))
+    const byName = new Map(
+      selectors.map(({ alias, selectable }, index) => [
+        alias,
+        typed(selectable, groups.columns[index] as ColumnDescriptor),
+      ]),
+    )
+    const conditions = havingOf({ ...statement, selectors })
+    const nodes = [...byName.values(), ...conditions.map(({ operand }) => operand)].flatMap(nodesIn)
+    for (const node of [...nodes, ...conditions.flatMap(({ values }) => values).flatMap(nodesIn)]) markCall(node, view)
+    const computing = new Set(nodes.filter(({ kind }) => kind !== "column"))
+    definition = { statement, selectors: byName, having: conditions, nodes: computing }
+    definitions.set(view, definition)
+  }
+  return definition
+}
+
+/** Returns the sorted calls in the order of `ViewGroups.distinct`. REQUIRES: the view has groups. */
+export function sortedCalls(view: TableSchema): SortedCall[] {
+  return [...groupsDefinition(view).nodes].filter(isSortedCall)
+}
+
+/** A constant would take its type from the expression that a query puts around it, so it is cast to that of its column. */
+function typed(operand: Selectable, { type }: ColumnDescriptor): Selectable {
+  if (type.kind !== "native" || hasAggregate(operand) || columnsIn(operand).length > 0) return operand
+  return { kind: "cast", operand, type: { kind: "native", name: type.name === "float" ? "real" : type.name } }
+}
+
+/** Makes a call resolve to the same function in every query, whichever functions users create later. */
+function markCall(node: Selectable, { needsSqlViews, groups }: ViewDescriptor): void {
+  if (node.kind !== "function") return
+  // In a view of an earlier release, floor(x) and round(x, digits) are user-defined overloads, and lower(s) may be one.
+  const mayBeOfUser =
+    needsSqlViews !== true && (isViewFunctionCall(node) || (isAddition(node.name) && groups?.callsNative !== true))
+  Object.assign(node.name, { view: mayBeOfUser ? "query" : "definition" })
+}
+
+/**
+ * Compiles the view's selection for its stored rows. All its aggregates are native, so their states are
+ * Accumulators. Sorted calls are left to their parts, and `collectsRows` calls to the coordinator. REQUIRES: the view has groups.
+ */
+export function viewAggregates(view: TableSchema, schema: Schema): Selection {
+  const context = {
+    schema,
+    keyspace: null,
+    table: view,
+    variables: new BindVariables(),
+    functions: DETERMINISTIC_CONTEXT,
+    allowsSql: true,
+    semantics: view.semantics,
+  }
+  const { statement, having, nodes } = groupsDefinition(view)
+  const operands = having.map(({ operand }) => operand)
+  // This counts the rows that meet the read condition (`CachePlan.hasCondition`).
+  if (conditionColumn(view.descriptor) !== null) operands.push({ kind: "countRows" })
+  if (view.view?.groups?.isSorted === true) return compileSelection(view, statement, { ...context, viewNodes: nodes })
+  const selection = compileSelection(view, statement, context, operands)
+  return {
+    ...selection,
+    aggregates: selection.aggregates.filter(({ node }) => !isSortedCall(node) && !collectsRows(node)),
+  }
+}
+
+/** Whether the node is an aggregate whose result is as large as its group, so that caching it would save nothing. */
+export function collectsRows(node: Selectable): boolean {
+  return isListCall(node) && !("isDistinct" in node)
+}
+
+/** Returns false if partial aggregates would be wrong, or no faster than reading rows. REQUIRES: the view has groups. */
+export function hasPartialAggregates(view: TableSchema): boolean {
+  // The replicas cache no placeholders.
+  if (view.view?.toleratesFailures === true) return false
+  // Each group has one row, so reading it is just as fast.
+  if (groupDepth(view) === view.clustering.length) return false
+  // With conditions on two collections, two hidden versions of an entry can merge into a visible one, which
+  // fingerprints would not reveal.
+  if (viewShape(view).nonEmpty.length > 1) return false
+  // ttl() changes every second, so it cannot be cached.
+  return ![...groupsDefinition(view).nodes].some((node) => node.kind === "cellAttribute" && node.attribute === "ttl")
+}
+
+/**
+ * Returns, for each aggregate of a SELECT on the view, its index in `viewAggregates`, or -1 for a sorted call.
+ * Returns null if partial aggregates cannot serve the query. REQUIRES: the view has groups.
+ */
+export function aggregateIndexes(
+  view: TableSchema,
+  querySelection: Selection,
+  { schema, hidesMasked, tokenTable }: CompileContext,
+): readonly number[] | null {
+  const depth = groupDepth(view)
+  if (!hasPartialAggregates(view)) return null
+  // The group shows the key of its first row that meets the read condition, which only reading its rows can find.
+  if (conditionColumn(view.descriptor) !== null && showsWrittenKey(view)) return null
+  // This client must get aggregates of the masked values, but the replicas aggregate the real ones.
+  if (hidesMasked === true && querySelection.fetched.some(({ mask }) => mask !== undefined)) return null
+  // In a query that was rewritten from the base table, token() is that table's, but the replicas compute the view's.
+  const nodes = querySelection.aggregates.flatMap(({ node }) => nodesIn(node))
+  if (tokenTable !== undefined && nodes.some((node) => node.kind === "function" && node.name.name === "token"))
+    return null
+  const cached = viewAggregates(view, schema).aggregates.map(({ node }) => node)
+  // A view created by an earlier release may have `sum(a) + b`, which needs the b of the group's first row.
+  const key = new Set([...view.partitionKey, ...view.clustering.slice(0, depth)].map(({ name }) => name))
+  if ([...groupsDefinition(view).selectors.values()].flatMap(bareColumns).some((name) => !key.has(name))) return null
+  const indexes = querySelection.aggregates.map(({ node }) => cached.map(expressionCql).indexOf(expressionCql(node)))
+  return querySelection.aggregates.some(({ node }, at) => indexes[at] === -1 && !isSortedCall(node)) ? null : indexes
+}

@@ -1,0 +1,15 @@
+// The rows that a read returns from one side of a view with JOIN.
+import type { Row } from "../../../data/row.ts"
+import type { Partition } from "./source-pages.ts"
+
+export interface SideRow {
+  readonly partition: Partition
+  readonly row: Row
+}
+
+/** The live rows returned by one read of one side of the join. */
+export interface SidePage {
+  readonly rows: readonly SideRow[]
+  /** True if more rows may follow the last one. */
+  readonly hasMore: boolean
+}

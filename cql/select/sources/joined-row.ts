@@ -1,0 +1,101 @@
+// Builds a row of a view with JOIN, from one stored row of each side. Their cells are preserved, so TTLs,
+// write times and collections behave as in a table.
+import { writtenPartitionKey } from "../../../data/key-forms.ts"
+import { partitionKeyValues } from "../../../data/partition-key.ts"
+import { CELL_KIND, type Cell, type Row } from "../../../data/row.ts"
+import { MISSING_VALUE, decodeClustering, encodeClustering } from "../../../data/row-format.ts"
+import type { ColumnSchema, Schema, TableSchema, ViewJoin } from "../../../data/schema.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import { splitClustering } from "./join-slices.ts"
+import { joinSides, sideIndex } from "../../../data/join-sides.ts"
+import { resolveTable } from "../../../data/resolve-schema.ts"
+import { ReadCondition } from "../run/read-condition.ts"
+
+/** A join definition and the tables that store its sides. */
+export interface JoinTables {
+  readonly join: ViewJoin
+  readonly left: TableSchema
+  /** In the order of FROM, starting with `left`. */
+  readonly sides: readonly SideTable[]
+  /** If true, slices are positions, in which the nulls of a LEFT JOIN come first. Otherwise no slice includes a null. */
+  readonly sortsNulls?: boolean
+}
+
+export interface SideTable {
+  readonly table: TableSchema
+  readonly isOuter: boolean
+  /** Tests a row that is joined up to this side. Null if all rows of the partition match. */
+  readonly match: ReadCondition | null
+}
+
+/** Returns the tables of a joined view, whose own table stores the left side. */
+export function joinTables(left: TableSchema, schema: Schema): JoinTables {
+  const join = left.view?.join as ViewJoin
+  const matchOf = (index: number): ReadCondition | null => {
+    const column = join.matches?.find(({ side }) => side === index)?.column
+    if (column === undefined) return null
+    const rows = resolveTable({
+      ...left.descriptor,
+      columns: join.columns,
+      nextColumnId: join.columns.length,
+      view: null,
+    })
+    return new ReadCondition(rows, rows.columnById[column] as ColumnSchema)
+  }
+  const sides = joinSides(left).map(({ table, isOuter }, index) => ({
+    table: index === 0 ? left : (schema.tableById(table) as TableSchema),
+    isOuter,
+    match: matchOf(index),
+  }))
+  return { join, left, sides }
+}
+
+const NO_TIMESTAMP = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expiresAt: 0 }
+
+/**
+ * Builds the joined row. A side's row is null if a LEFT JOIN found no match. REQUIRES: the rows are merged, live and from
+ * the partition `key`.
+ */
+export function joinedRow(tables: JoinTables, key: Buffer, rows: readonly (Row | null)[]): Row {
+  const { columns, origins } = tables.join
+  const cells: Cell[] = []
+  // `shown` is a column's id in the joined row, and `stored` its id in the table of its side.
+  for (const { shown, side, stored } of origins) {
+    const row = rows[sideIndex(side)] ?? null
+    if (row === null || columns[shown]?.kind !== "regular") continue
+    const { table } = tables.sides[sideIndex(side)] as SideTable
+    const { kind, position } = table.columnById[stored] as ColumnSchema
+    if (kind === "regular") {
+      for (const cell of row.cells) if (cell.column === stored) cells.push({ ...cell, column: shown })
+    } else {
+      const values =
+        kind === "clustering"
+          ? decodeClustering(row.clustering)
+          : partitionKeyValues(table, writtenPartitionKey(table, key, row.clustering))
+      cells.push({
+        column: shown,
+        path: null,
+        kind: CELL_KIND.plain,
+        ...NO_TIMESTAMP,
+        value: values[position] as Buffer,
+      })
+    }
+  }
+  const clustering = joinedClustering(tables, rows)
+  return { isStatic: false, clustering, marker: NO_TIMESTAMP, deletion: null, complexDeletions: [], cells }
+}
+
+/**
+ * Concatenates the clusterings. If the partition key is stored normalized (data/key-forms.ts), the left clustering
+ * may end with an extra component that holds the key's original bytes. That component moves to the very end. The
+ * components of an unmatched side are missing, and so read as null.
+ */
+function joinedClustering({ left, sides }: JoinTables, rows: readonly (Row | null)[]): Uint8Array {
+  const isNormalized = left.keyForms.partition !== null
+  const parts = sides.map(({ table }, side) => {
+    const clustering = rows[side]?.clustering ?? encodeClustering(table.clustering.map(() => MISSING_VALUE))
+    return isNormalized ? splitClustering(table, clustering)[0] : clustering
+  })
+  if (isNormalized) parts.push(splitClustering(left, (rows[0] as Row).clustering)[1])
+  return Buffer.concat(parts)
+}

@@ -1,0 +1,106 @@
+// Builds the row sources (../run/row-source.ts) of a SELECT from the operators of its view. See docs/internals/view-reads.md.
+import type { Schema, TableSchema } from "../../../data/schema.ts"
+import { lookupIn } from "../../../data/stages.ts"
+import { showsWrittenKey } from "../../../data/view-groups.ts"
+import { conditionColumn } from "../../../data/view-shape.ts"
+import type { CompileContext } from "../../terms/term.ts"
+import { Aggregate } from "../../views/plan/aggregate.ts"
+import { decodeView } from "../../views/plan/decode.ts"
+import { Join } from "../../views/plan/join.ts"
+import type { Operator } from "../../views/plan/operator.ts"
+import { Scan } from "../../views/plan/scan.ts"
+import { Union } from "../../views/plan/union.ts"
+import { Window } from "../../views/plan/window.ts"
+import { CachedGroups } from "./cached-groups.ts"
+import { SortedResults } from "./sorted-results.ts"
+import { sortedParts } from "./sorted-plan.ts"
+import { JoinedRows } from "./join-read.ts"
+import { joinTables } from "./joined-row.ts"
+import { RankedRows } from "./ranked-rows.ts"
+import { rankingPlan } from "./ranking-plan.ts"
+import { type RowSource, STORED_ROWS, type SourcePlan } from "../run/row-source.ts"
+import type { SourceQuery } from "../run/select-definition.ts"
+import { UnionBranch, branchTables } from "./union-branch.ts"
+import { UnionRows } from "./union-rows.ts"
+import { aggregateIndexes } from "../run/view-aggregates.ts"
+
+/** Plans the source of a SELECT on `stored`, which may be a table. */
+export function planSource(stored: TableSchema, query: SourceQuery, context: CompileContext): SourcePlan {
+  if (stored.view === null) return storedRows(stored)
+  return sourceOf(decodeView(stored.descriptor, lookupIn(context.schema)), stored, query, context)
+}
+
+/** `stored` is the view that stores the rows of the operator's first Scan. */
+function sourceOf(operator: Operator, stored: TableSchema, query: SourceQuery, context: CompileContext): SourcePlan {
+  const input = (at: number, table = stored): SourcePlan =>
+    operator instanceof Scan ? storedRows(table) : sourceOf(operator.inputs[at] as Operator, table, query, context)
+  if (operator instanceof Aggregate)
+    return withSortedResults(aggregated(input(0), query, context), query, context.schema)
+  if (operator instanceof Window) return ranked(input(0), query, context)
+  if (operator instanceof Join) return joined(stored, input, query, context)
+  // A view on a union stores each branch separately, as the union does.
+  if (operator instanceof Union || (operator instanceof Scan && operator.branches.length > 0))
+    return merged(branchTables(stored, context.schema), input, query)
+  // The other operators are applied when rows are stored, except for the read condition of a Filter.
+  return input(0)
+}
+
+type Inputs = (at: number, stored: TableSchema) => SourcePlan
+
+function storedRows(table: TableSchema): SourcePlan {
+  return { open: null, steps: [], tables: [table] }
+}
+
+function opened({ open }: SourcePlan): RowSource {
+  return open?.() ?? STORED_ROWS
+}
+
+function over(inputs: readonly SourcePlan[], steps: readonly string[], open: () => RowSource): SourcePlan {
+  return {
+    open,
+    steps: [...inputs.flatMap((input) => input.steps), ...steps],
+    tables: inputs.flatMap((input) => input.tables),
+  }
+}
+
+function joined(left: TableSchema, inputOf: Inputs, { sizes }: SourceQuery, context: CompileContext): SourcePlan {
+  const tables = { ...joinTables(left, context.schema), sortsNulls: context.isStage === true }
+  const inputs = tables.sides.map(({ table }, at) => inputOf(at, table))
+  const step = "Reads each side of the join separately, and joins them on the coordinator"
+  return over(inputs, [step], () => new JoinedRows(tables, inputs.map(opened), sizes))
+}
+
+function merged(tables: readonly TableSchema[], inputOf: Inputs, query: SourceQuery): SourcePlan {
+  const inputs = tables.map((table, at) => inputOf(at, table))
+  const branches = tables.map((table) => new UnionBranch(table, query))
+  const step = `Reads the ${tables.length} branches of the union separately, and merges them on the coordinator`
+  return over(inputs, [step], () => new UnionRows(branches, inputs.map(opened), query.sizes))
+}
+
+function ranked(input: SourcePlan, query: SourceQuery, context: CompileContext): SourcePlan {
+  const plan = rankingPlan(query, context.hidesMasked === true)
+  return { ...over([input], [], () => new RankedRows(plan, opened(input))), appliesCondition: true }
+}
+
+function aggregated(input: SourcePlan, query: SourceQuery, context: CompileContext): SourcePlan {
+  const { table, selection, distinct, sizes } = query
+  // SELECT DISTINCT returns only partition keys.
+  if (distinct) return input
+  // Replicas can aggregate only the rows that they store.
+  const indexes = input.open === null ? aggregateIndexes(table, selection, context) : null
+  if (indexes === null) return { ...input, steps: [...input.steps, "Aggregates the rows on the coordinator"] }
+  const hasCondition = conditionColumn(table.descriptor) !== null
+  const plan = { indexes, hasCondition, firstRows: sizes.groupFirstRows, needsFirstRow: showsWrittenKey(table) }
+  const step = "Aggregates each group, from cached partial aggregates where possible"
+  return over([input], [step], () => new CachedGroups(plan))
+}
+
+function withSortedResults(input: SourcePlan, { table, selection, sizes }: SourceQuery, schema: Schema): SourcePlan {
+  const parts = sortedParts(table, selection, schema)
+  if (parts.length === 0) return input
+  const steps = parts.map(({ table: { name }, calls, indexes }) => {
+    const areCounts = calls.every((call, at) => indexes[at] === -1 || call.function.name === "count")
+    return `Reads ${areCounts ? "distinct counts" : "aggregates of sorted values"} from the hidden view ${name}`
+  })
+  return over([input], steps, () => new SortedResults(parts, opened(input), sizes))
+}

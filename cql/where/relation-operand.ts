@@ -1,0 +1,111 @@
+// Compiles the values that a relation compares its operand with. The operand determines the names of bind variables
+// and the errors for null and unset values.
+import type { Buffer } from "../../runtime/pure.ts"
+import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
+import { unpackCollection } from "../../data/types/collections.ts"
+import { unpackTuple } from "../../data/types/tuples.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { InValues } from "../language/ast-relations.ts"
+import type { Term } from "../language/ast-terms.ts"
+import { compileTerm } from "../terms/compile-term.ts"
+import { termText } from "../terms/term-text.ts"
+import {
+  type CompiledTerm,
+  type TermContext,
+  type TermValue,
+  UNSET,
+  columnReceiver,
+  pseudoReceiver,
+} from "../terms/term.ts"
+import type { RelationOperand, RelationRules, TupleUse } from "./relation-rules.ts"
+import type {
+  KeyRestriction,
+  RequiredTerm,
+  Tuple,
+  TupleSource,
+  TuplesSource,
+} from "../expressions/select-restriction.ts"
+
+export function columnOperand(table: TableSchema, column: ColumnSchema, rules: RelationRules): RelationOperand {
+  return { kind: "value", columns: [column], receiver: columnReceiver(table, column), rules }
+}
+
+function requiredTerm(operand: RelationOperand, term: CompiledTerm): RequiredTerm {
+  return {
+    receiver: term.receiver,
+    marker: term.marker,
+    constant: term.constant,
+    value: (values, isFilter) => requiredValue(operand, term.value(values), isFilter),
+  }
+}
+
+export function compileValue(operand: RelationOperand, term: Term, context: TermContext): RequiredTerm {
+  return requiredTerm(operand, compileTerm(term, operand.receiver, context))
+}
+
+/** Returns the restriction `operand = given`. REQUIRES: the operand is not a tuple. */
+export function equalTo(operand: RelationOperand, given: CompiledTerm): Extract<KeyRestriction, { kind: "eq" }> {
+  const term = requiredTerm(operand, given)
+  return { kind: "eq", columns: operand.columns, tuple: (values, isFilter) => [term.value(values, isFilter)], term }
+}
+
+/** Compiles a tuple literal, or a bind marker that holds a whole tuple. REQUIRES: the operand is a tuple. */
+export function compileTuple(operand: RelationOperand, term: Term, use: TupleUse, context: TermContext): TupleSource {
+  const { columns, receiver, rules } = operand
+  if (term.kind !== "tuple" || !rules.splitsTuples) {
+    const whole = compileValue(operand, term, context)
+    return (values) => requiredElements(operand, unpackTuple(whole.value(values)), use)
+  }
+  if (term.elements.length !== columns.length)
+    throw new InvalidRequestError(
+      `Expected ${columns.length} elements in value tuple, but got ${term.elements.length}: ${termText(term)}`,
+    )
+  const elements = columns.map(({ name, type }, index) =>
+    compileTerm(term.elements[index] as Term, pseudoReceiver(receiver, name, type), context),
+  )
+  return (values) =>
+    requiredElements(
+      operand,
+      elements.map((element) => element.value(values)),
+      use,
+    )
+}
+
+/** Compiles the list after IN or NOT IN. */
+export function compileList(operand: RelationOperand, list: InValues, context: TermContext): TuplesSource {
+  const { kind, receiver, rules } = operand
+  if (list.kind === "marker") {
+    const type = { kind: "list", element: receiver.type, frozen: false } as const
+    const marker = compileTerm(list.marker, pseudoReceiver(receiver, rules.listName(operand), type), context)
+    const tupleOf = (each: Buffer): Tuple =>
+      kind === "tuple" ? requiredElements(operand, unpackTuple(each), "list") : [each]
+    return (values) => {
+      const value = marker.value(values)
+      if (value !== null && value !== UNSET) return unpackCollection(value).map(tupleOf)
+      throw new InvalidRequestError(rules.missingList(operand, value === null ? "null" : "unset"))
+    }
+  }
+  if (kind === "tuple") {
+    const tuples = list.values.map((term) => compileTuple(operand, term, "list", context))
+    return (values) => tuples.map((tuple) => tuple(values))
+  }
+  const terms = list.values.map((term) => compileTerm(term, receiver, context))
+  return (values, isFilter) =>
+    terms
+      .filter((term) => isFilter !== true || !rules.toleratesNull || term.value(values) !== null)
+      .map((term) => [requiredValue(operand, term.value(values), isFilter)])
+}
+
+function requiredValue(operand: RelationOperand, value: TermValue, isFilter = false): Buffer {
+  if (value !== null && value !== UNSET) return value
+  throw new InvalidRequestError(operand.rules.missingValue(operand, value === null ? "null" : "unset", isFilter))
+}
+
+function requiredElements(operand: RelationOperand, elements: readonly TermValue[], use: TupleUse): Tuple {
+  return operand.columns.map((column, index) => {
+    const element = elements[index] ?? null
+    if (element === null) throw new InvalidRequestError(operand.rules.nullElement(operand, column, use))
+    if (element === UNSET) throw new InvalidRequestError(`Invalid unset value for tuple field number ${index}`)
+    return element
+  })
+}
