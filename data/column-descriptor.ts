@@ -85,6 +85,8 @@ export interface ComputedColumn extends Computation {
    * function has its earlier results, under which rows are stored.
    */
   readonly isCorrected?: true
+  /** Likewise for a construct whose result under 'sql' has changed since release 0.4.0, such as `ARRAY[a, b]`. */
+  readonly isRevised?: true
 }
 
 /** A column mask (dynamic data masking): the function that is applied to the column's value. */

@@ -125,8 +125,13 @@ export function compilesAsCql(node: Selectable, table: TableSchema): boolean {
 export function constructsIn(
   node: Selectable,
   table: TableSchema,
-): Record<"additions" | "differences" | "corrections", Set<string>> {
-  const constructs = { additions: new Set<string>(), differences: new Set<string>(), corrections: new Set<string>() }
+): Record<"additions" | "differences" | "corrections" | "revisions", Set<string>> {
+  const constructs = {
+    additions: new Set<string>(),
+    differences: new Set<string>(),
+    corrections: new Set<string>(),
+    revisions: new Set<string>(),
+  }
   try {
     compileExpression(node, table, constructs)
   } catch (error) {
@@ -189,8 +194,9 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
   const isWritten = "id" in computation
   // The keys and filters of stored rows must keep the results with which those rows were written.
   const keepsFaults = isWritten && !("isCorrected" in computation)
+  const rules = { keepsFaults, isUnrevised: isWritten && !("isRevised" in computation) }
   const columns = [...sources.columnByName.values()]
-  const { compiler, expression, terms } = compileExpression(parseExpression(computation.text), sources, { keepsFaults })
+  const { compiler, expression, terms } = compileExpression(parseExpression(computation.text), sources, rules)
   const indexOfSlot = compiler.fetched.map((column) => columns.indexOf(column))
   return (values) => {
     const row = { value: (slot: number) => values[indexOfSlot[slot] as number] ?? null, cells: () => [] }

@@ -5,17 +5,20 @@ import { packCollection, sortedElements } from "../../data/types/collections.ts"
 import { packTuple } from "../../data/types/tuples.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { Selectable, Term, TypeHintNode } from "../language/ast-terms.ts"
+import type { Selectable, Term, TypeHintNode, ListNode } from "../language/ast-terms.ts"
 import type { Expression } from "./select-expression.ts"
 import { hintName, typedLiteral } from "./typed-literals.ts"
 import { freeze } from "../values/types.ts"
 import { resolveTypeNode, testAssignment } from "../terms/test-assignment.ts"
 import { selectedText } from "../terms/term-text.ts"
-import { testType } from "../terms/value-compatibility.ts"
+import { testType } from "../values/value-compatibility.ts"
 import { asBuffer } from "../../data/bytes.ts"
 import type { OperandCompiler } from "./sql-operands.ts"
 import { isTerm } from "../language/term-nodes.ts"
 import { evaluateParts } from "./result-size.ts"
+import { alternatives } from "./sql-expressions.ts"
+import { packArray } from "../functions/sql/arrays.ts"
+import { revised } from "../functions/semantics.ts"
 
 type LiteralCompiler = Pick<OperandCompiler, "context" | "compile" | "literal">
 
@@ -59,8 +62,10 @@ function typedPart(node: Selectable, type: CqlType, compiler: LiteralCompiler): 
 /** Compiles `[a, b]` or `{a, b}`. The element type is that of the first element that is not a term. */
 export function elementsExpression(
   node: Extract<Selectable, { kind: "list" | "set" }>,
-  compiler: LiteralCompiler,
+  compiler: OperandCompiler,
 ): Expression {
+  const array = node.kind === "list" ? revised(compiler.context, "ARRAY", () => arrayExpression(node, compiler)) : null
+  if (array !== null) return array
   const compiled = node.elements.map((element) => (isTerm(element) ? null : compiler.compile(element)))
   const type = compiled.find((expression) => expression !== null)?.type
   if (type === undefined) throw untypedError(node)
@@ -81,6 +86,17 @@ export function elementsExpression(
       const stored = node.kind === "set" ? sortedElements(values, compareValues(type)) : values
       return packCollection(stored.length, stored)
     },
+  }
+}
+
+/** Compiles SQL's `ARRAY[a, b]`, which keeps nulls and converts its elements to their common type. */
+function arrayExpression(node: ListNode<Selectable>, compiler: OperandCompiler): Expression {
+  if (node.elements.length === 0) throw untypedError(node)
+  const { type, values } = alternatives("ARRAY", node.elements, compiler)
+  return {
+    type: { kind: "list", element: type, frozen: false },
+    name: `[${values.map(({ name }) => name).join(", ")}]`,
+    evaluate: (scope) => packArray(type, evaluateParts(values, scope)),
   }
 }
 

@@ -25,7 +25,7 @@ import { functionSite, inferType, resolveTypeNode, testAssignment } from "../ter
 import { selectedText, termText } from "../terms/term-text.ts"
 import { NO_VALUES } from "../terms/bind-variables.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, columnReceiver } from "../terms/term.ts"
-import { testType } from "../terms/value-compatibility.ts"
+import { testType } from "../values/value-compatibility.ts"
 import { asBuffer } from "../../data/bytes.ts"
 import { compileCall, needsCallCompiler } from "./aggregate-calls.ts"
 import { isSortedCall } from "./sorted-calls.ts"

@@ -21,9 +21,10 @@ import {
   likeTest,
 } from "./sql-predicates.ts"
 import { caseParts } from "../terms/sql-text.ts"
-import { TEXT, commonType, isText, widening } from "./sql-types.ts"
+import { TEXT, isText } from "./sql-types.ts"
 import type { TermContext } from "../terms/term.ts"
 import { isAggregateName } from "../functions/view-function-names.ts"
+import { commonType, widening } from "../functions/common-type.ts"
 
 type Unnamed = Omit<Expression, "name">
 
@@ -126,7 +127,7 @@ function caseExpression({ operator, operands }: SqlNode, compiler: OperandCompil
     type,
     evaluate: (scope) => {
       const chosen = choose(scope)
-      return values[chosen < 0 ? tests.length : chosen]?.(scope) ?? null
+      return values[chosen < 0 ? tests.length : chosen]?.evaluate(scope) ?? null
     },
   }
 }
@@ -147,7 +148,10 @@ function firstEqual(nodes: readonly Selectable[], compiler: OperandCompiler): (s
 function coalesce(nodes: readonly Selectable[], compiler: OperandCompiler): Unnamed {
   if (nodes.length === 0) throw new InvalidRequestError("COALESCE needs at least one argument")
   const { type, values } = alternatives("COALESCE", nodes, compiler)
-  return { type, evaluate: (scope) => values.reduce<Uint8Array | null>((found, next) => found ?? next(scope), null) }
+  return {
+    type,
+    evaluate: (scope) => values.reduce<Uint8Array | null>((found, next) => found ?? next.evaluate(scope), null),
+  }
 }
 
 function nullIf(nodes: readonly Selectable[], compiler: OperandCompiler): Unnamed {
@@ -162,12 +166,12 @@ function nullIf(nodes: readonly Selectable[], compiler: OperandCompiler): Unname
   }
 }
 
-/** Compiles the possible results of CASE or COALESCE, converted to their common type. */
-function alternatives(
+/** Compiles the possible results of CASE or COALESCE, or the elements of ARRAY, converted to their common type. */
+export function alternatives(
   keyword: string,
   nodes: readonly Selectable[],
   compiler: OperandCompiler,
-): { readonly type: CqlType; readonly values: readonly Expression["evaluate"][] } {
+): { readonly type: CqlType; readonly values: readonly Expression[] } {
   const operands = peerOperands(nodes, compiler)
   let { type } = operands[0] as Expression
   for (const operand of operands) {
@@ -176,12 +180,13 @@ function alternatives(
       throw new InvalidRequestError(`${keyword} cannot return both ${typeName(type)} and ${described(operand)}`)
     type = common
   }
-  const values = operands.map((operand): Expression["evaluate"] => {
+  const values = operands.map((operand): Expression => {
     const widen = widening(operand.type, type, compiler.context.functions)
-    return (scope) => {
+    const evaluate: Expression["evaluate"] = (scope) => {
       const value = operand.evaluate(scope)
       return value === null ? null : widen(value)
     }
+    return { type, name: operand.name, evaluate }
   })
   return { type, values }
 }

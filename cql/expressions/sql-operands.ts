@@ -7,12 +7,13 @@ import { isCqlTerm, withoutParentheses } from "../language/conditions.ts"
 import type { CompiledTerm, TermContext } from "../terms/term.ts"
 import { termText } from "../terms/term-text.ts"
 import { inferType } from "../terms/test-assignment.ts"
-import { testType } from "../terms/value-compatibility.ts"
+import { testType } from "../values/value-compatibility.ts"
 import type { Expression, Scope } from "./select-expression.ts"
-import { TEXT, commonType, comparedType, isText, needsSqlTyping, typeBeside } from "./sql-types.ts"
+import { TEXT, comparedType, isText, needsSqlTyping, typeBeside } from "./sql-types.ts"
 import { usesSql } from "../terms/expression-tree.ts"
 import { numericName } from "../values/numbers.ts"
 import { isTerm } from "../language/term-nodes.ts"
+import { commonType } from "../functions/common-type.ts"
 
 /** What SQL operators need from the SelectableCompiler. */
 export interface OperandCompiler {

@@ -1,12 +1,11 @@
 // The type rules of SQL operators: the type that a literal takes, the common type of alternatives, and the order of
 // values of different types. Values of one type compare as they do in a key, so that a filter agrees with a slice.
-import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
+import type { CqlType } from "../../data/cql-type.ts"
 import { nativeType, typeName } from "../../data/types/type-name.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
-import { castFunction } from "../functions/cast.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { Term } from "../language/ast-terms.ts"
-import { testType } from "../terms/value-compatibility.ts"
+import { testType } from "../values/value-compatibility.ts"
 import {
   type NumericName,
   decodeAsNumber,
@@ -23,18 +22,13 @@ import { InvalidRequestError } from "../errors.ts"
 import { asBuffer } from "../../data/bytes.ts"
 import { compareIntervals } from "../functions/intervals.ts"
 import { type SemanticRules, underSql } from "../functions/semantics.ts"
-import { commonNumber, isFloating } from "../functions/sql/numeric.ts"
+import { isFloating } from "../functions/sql/numeric.ts"
 import { constantType } from "../terms/operators.ts"
+import { commonType, widening } from "../functions/common-type.ts"
 
 export type Order = (a: Uint8Array, b: Uint8Array) => number
 
 export const TEXT = nativeType("text")
-/** Types whose values are all values of another type. */
-const WIDER: Readonly<Partial<Record<NativeTypeName, NativeTypeName>>> = {
-  ascii: "text",
-  timeuuid: "uuid",
-  date: "timestamp",
-}
 
 export function isText(type: CqlType): boolean {
   return testType(type, TEXT) !== "none"
@@ -76,22 +70,6 @@ export function needsSqlTyping(term: Term, type: CqlType, context: TermContext):
 /** Whether this compares durations by their length, which CQL's relations cannot. */
 export function comparesLengths(operator: string, type: CqlType, { semantics }: SemanticRules): boolean {
   return typeName(type) === "duration" && (semantics === "sql" || (operator !== "=" && operator !== "!="))
-}
-
-/** Returns the type that holds the values of both, or null if there is none. */
-export function commonType(a: CqlType, b: CqlType, rules: SemanticRules = {}): CqlType | null {
-  if (testType(a, b) === "exact") return a
-  const [first, second] = [numericName(a), numericName(b)]
-  if (first !== null && second !== null) return nativeType(commonNumber(first, second, rules))
-  if (a.kind !== "native" || b.kind !== "native") return null
-  return WIDER[a.name] === b.name ? b : WIDER[b.name] === a.name ? a : null
-}
-
-/** Returns the conversion to a common type. An empty value stays empty. */
-export function widening(from: CqlType, to: CqlType, functions: FunctionContext): (value: Uint8Array) => Uint8Array {
-  if (testType(from, to) === "exact" || typeName(to) === "uuid") return (value) => value
-  const cast = castFunction(from, to, typeName(from))
-  return (value) => cast.execute([value], functions) ?? value
 }
 
 /** Returns null if values of the two types cannot be compared. */

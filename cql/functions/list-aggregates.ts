@@ -6,7 +6,6 @@
 //   u8 1 if a limit was exceeded, u32 number of rows, and for each: u64 count, u32 size, tuple
 import type { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
-import { packCollection } from "../../data/types/collections.ts"
 import { packTuple, unpackTuple } from "../../data/types/tuples.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -15,7 +14,8 @@ import { freeze } from "../values/types.ts"
 import { type Accumulator, type Sign, readCount, readSized, writeCount, writeSized } from "./accumulators.ts"
 import type { AggregateFunction } from "./function.ts"
 import { sortOrderOf } from "./sort-order.ts"
-import { TEXT, type ViewFunction, minLengthOf, wrongArgument } from "./view-function-call.ts"
+import { TEXT, type ViewFunction, wrongArgument } from "./view-function-call.ts"
+import { packArray } from "./sql/arrays.ts"
 
 type Row = readonly (Uint8Array | null)[]
 
@@ -66,7 +66,14 @@ export function listAggregate(
     isDistinct,
     hasFilter,
     order: (a, b) => orders.reduce((found, order) => found || order(a, b), 0),
-    join: name === "array_agg" ? (rows) => arrayOf(rows, type) : stringOf,
+    join:
+      name === "array_agg"
+        ? (rows) =>
+            packArray(
+              type,
+              rows.map(([value = null]) => value),
+            )
+        : stringOf,
   }
   return {
     kind: "aggregate",
@@ -172,18 +179,6 @@ function keyOrder({ type, descending, nullsFirst }: ListKey, at: number): ListFo
     if (a === null || b === null) return (nullsFirst ? -1 : 1) * (Number(a === null) - Number(b === null))
     return (descending ? -1 : 1) * compare(a, 0, a.length, b, 0, b.length)
   }
-}
-
-/**
- * Drivers decode an empty element as null, unless it is a text or a blob. Only those get the protocol's null, which
- * some drivers misread within a list.
- */
-function arrayOf(rows: readonly Row[], type: CqlType): Uint8Array {
-  const missing = minLengthOf(type) === 0 ? null : EMPTY
-  return packCollection(
-    rows.length,
-    rows.map(([value]) => value ?? missing),
-  )
 }
 
 /** Each value but the first follows the delimiter of its own row. */

@@ -17,6 +17,10 @@ export interface SemanticRules {
   readonly keepsFaults?: boolean | undefined
   /** If present, collects the names of the functions that would have such a fault. */
   readonly corrections?: Set<string> | undefined
+  /** True for the keys and filters that release 0.4.0 stored, which keep that release's results under 'sql'. */
+  readonly isUnrevised?: boolean | undefined
+  /** If present, collects the names of the constructs that release 0.4.0 lacks, or computes differently. */
+  readonly revisions?: Set<string> | undefined
 }
 
 /** Returns the result of `find` under 'sql', and null under 'cql'. `construct` names it for users. */
@@ -37,5 +41,12 @@ export function inViews<T>(rules: SemanticRules, construct: string, find: () => 
 export function withoutFault<T>(rules: SemanticRules, construct: string, find: () => T | null): T | null {
   const found = rules.allowsSql === true && rules.keepsFaults !== true ? find() : null
   if (found !== null) rules.corrections?.add(construct)
+  return found
+}
+
+/** Like `underSql`, for a construct that still had CQL's meaning, or none, in release 0.4.0. */
+export function revised<T>(rules: SemanticRules, construct: string, find: () => T | null): T | null {
+  const found = rules.semantics === "sql" && rules.isUnrevised !== true ? find() : null
+  if (found !== null) rules.revisions?.add(construct)
   return found
 }

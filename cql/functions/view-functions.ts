@@ -17,6 +17,7 @@ import { REGEXP_FUNCTIONS } from "./sql/regular-expressions.ts"
 import { ADDED_TEXT_FUNCTIONS } from "./sql/text-functions.ts"
 import { ADDED_TIME_FUNCTIONS } from "./sql/time-functions.ts"
 import { CHECK_FAILURE, checkFailure } from "./failure-functions.ts"
+import { SET_ELEMENT_FUNCTIONS } from "./sql/set-functions.ts"
 
 export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
   [DURATION_LENGTH, durationLength],
@@ -29,6 +30,7 @@ export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
   ...ADDED_TEXT_FUNCTIONS,
   ...ADDED_TIME_FUNCTIONS,
   ...REGEXP_FUNCTIONS,
+  ...SET_ELEMENT_FUNCTIONS,
   ...KEY_FUNCTIONS,
   ...STATISTICAL_AGGREGATES,
 ])

@@ -15,7 +15,7 @@ import { findKeyspace, keyspaceOf, typeScope, unchanged, withKeyspace } from "..
 import { findDropped, functionChange, refuseFrozen, refuseSystem, sorted } from "./functions.ts"
 import { resolveType, typeNodeText } from "../values/types.ts"
 import { UNSET } from "../terms/term.ts"
-import { testType } from "../terms/value-compatibility.ts"
+import { testType } from "../values/value-compatibility.ts"
 
 type Transform = SchemaPlan["transform"]
 

@@ -19,7 +19,7 @@ import { checkNameSize } from "../catalog/columns.ts"
 import { findKeyspace, isSystemKeyspace, keyspaceOf, typeScope, unchanged, withKeyspace } from "../catalog/edit.ts"
 import { tablesMaskedBy } from "../terms/masks.ts"
 import { resolveType, typeNodeText } from "../values/types.ts"
-import { testType } from "../terms/value-compatibility.ts"
+import { testType } from "../values/value-compatibility.ts"
 
 type Transform = SchemaPlan["transform"]
 type UserFunction = FunctionDescriptor | AggregateDescriptor

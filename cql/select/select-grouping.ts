@@ -17,7 +17,7 @@ import { isTerm } from "../expressions/selectable.ts"
 import { functionSite, inferType, testAssignment } from "../terms/test-assignment.ts"
 import { termText } from "../terms/term-text.ts"
 import { type TermContext, columnReceiver } from "../terms/term.ts"
-import { testType } from "../terms/value-compatibility.ts"
+import { testType } from "../values/value-compatibility.ts"
 
 const ORDER = "Group by currently only support groups of columns following their declared order in the PRIMARY KEY"
 /** The functions that preserve the order of their argument. */

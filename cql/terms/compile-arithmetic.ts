@@ -14,7 +14,7 @@ import type { CompilePart } from "./compile-collection.ts"
 import { inferType, resolveTypeNode, testAssignment } from "./test-assignment.ts"
 import { termText } from "./term-text.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoReceiver } from "./term.ts"
-import { testType } from "./value-compatibility.ts"
+import { testType } from "../values/value-compatibility.ts"
 import { castFor, castTarget, constantType, negationFor, operationFor } from "./operators.ts"
 
 export function compileArithmetic(

@@ -26,7 +26,7 @@ import { cqlLiteral } from "./cql-literal.ts"
 import { type TermContext, UNSET } from "./term.ts"
 import { termText } from "./term-text.ts"
 import { functionArguments, functionSite } from "./test-assignment.ts"
-import { testType } from "./value-compatibility.ts"
+import { testType } from "../values/value-compatibility.ts"
 
 const DEFAULT_MASK: ColumnMask = { function: { keyspace: "system", name: "mask_default" }, arguments: [] }
 

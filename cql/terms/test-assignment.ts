@@ -11,7 +11,7 @@ import { resolveType } from "../values/types.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { termText } from "./term-text.ts"
 import type { TermContext } from "./term.ts"
-import { testType } from "./value-compatibility.ts"
+import { testType } from "../values/value-compatibility.ts"
 import { fieldIndex } from "../values/field-index.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import { castTarget, constantType, literalParser, operationFor } from "./operators.ts"
@@ -159,6 +159,8 @@ export function functionSite(context: TermContext, receiver: CqlType | null): Fu
     differences: context.differences,
     additions: context.additions,
     corrections: context.corrections,
+    isUnrevised: context.isUnrevised,
+    revisions: context.revisions,
     dialect: dialectOf(context.functions),
   }
 }

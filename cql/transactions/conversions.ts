@@ -3,7 +3,7 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { nativeType, typeName } from "../../data/types/type-name.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { numericCast } from "../functions/cast.ts"
-import { testType } from "../terms/value-compatibility.ts"
+import { testType } from "../values/value-compatibility.ts"
 import { type NumericName, decodeInteger, isInteger, numericName } from "../values/numbers.ts"
 
 /** Returns null for a value that is out of range. REQUIRES: the value is not empty. */

@@ -8,11 +8,11 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { CURRENT_DATE, clockCall } from "../../language/clock-calls.ts"
 import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { checkedType } from "../../expressions/computation.ts"
-import { commonType } from "../../expressions/sql-types.ts"
 import { columnNode, columnsIn, expressionCql, parseExpression, replaceNodes } from "../../terms/expression-tree.ts"
 import { numericName } from "../../values/numbers.ts"
 import { type Join, type JoinColumn, qualifiedCql } from "../plan/join.ts"
 import { propagatesNull } from "../plan/null-inputs.ts"
+import { commonType } from "../../functions/common-type.ts"
 
 export interface JoinKey {
   /** The key's expression in each side, over full names. */

@@ -8,7 +8,7 @@ import { InvalidRequestError } from "../../errors.ts"
 import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { checkedType } from "../../expressions/computation.ts"
-import { TEXT, commonType, typeBeside } from "../../expressions/sql-types.ts"
+import { TEXT, typeBeside } from "../../expressions/sql-types.ts"
 import { asOperand, columnsIn, expressionCql, parseExpression } from "../../terms/expression-tree.ts"
 import { directParts, freeze } from "../../values/types.ts"
 import { isConstant, passedOn } from "../bind/select.ts"
@@ -26,6 +26,7 @@ import { type Layout, relationsIn } from "./layout.ts"
 import { keyOfTable } from "./rows.ts"
 import type { Store } from "./split.ts"
 import type { SemanticRules } from "../../functions/semantics.ts"
+import { commonType } from "../../functions/common-type.ts"
 
 /** Every read of the view reads each branch. */
 const MAX_BRANCHES = 16

@@ -176,11 +176,13 @@ export class ViewSource {
       // Type-check the expression as parsed back from its text. Nodes evaluate that text, so it must fit the parser's
       // limits.
       const type = checkedType(parseExpression(expressionCql(node)), this.base, [])
+      const { corrections, revisions } = constructsIn(node, this.base)
       computed = {
         id: FIRST_COMPUTED_ID + this.#computed.length,
         type: isMultiCell(type) ? freeze(type) : type,
         ...computation,
-        ...(constructsIn(node, this.base).corrections.size > 0 ? { isCorrected: true } : {}),
+        ...(corrections.size > 0 ? { isCorrected: true } : {}),
+        ...(revisions.size > 0 ? { isRevised: true } : {}),
       }
       this.#computed.push(computed)
       this.#computedByText.set(name, computed)

@@ -1,7 +1,7 @@
 // Value compatibility between types, which for example allows an ascii value where text is expected.
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import type { Assignable } from "../values/literals.ts"
+import type { Assignable } from "./literals.ts"
 
 /** For each expected type, the other types whose serialized values it accepts unchanged. */
 const READABLE_AS: Readonly<Partial<Record<NativeTypeName, readonly NativeTypeName[]>>> = {

@@ -1,0 +1,32 @@
+// The type that alternatives such as the results of CASE have in common, and the conversion to it.
+import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
+import { nativeType, typeName } from "../../data/types/type-name.ts"
+import { testType } from "../values/value-compatibility.ts"
+import { numericName } from "../values/numbers.ts"
+import { castFunction } from "./cast.ts"
+import type { FunctionContext } from "./context.ts"
+import type { SemanticRules } from "./semantics.ts"
+import { commonNumber } from "./sql/numeric.ts"
+
+/** Types whose values are all values of another type. */
+const WIDER: Readonly<Partial<Record<NativeTypeName, NativeTypeName>>> = {
+  ascii: "text",
+  timeuuid: "uuid",
+  date: "timestamp",
+}
+
+/** Returns the type that holds the values of both, or null if there is none. */
+export function commonType(a: CqlType, b: CqlType, rules: SemanticRules = {}): CqlType | null {
+  if (testType(a, b) === "exact") return a
+  const [first, second] = [numericName(a), numericName(b)]
+  if (first !== null && second !== null) return nativeType(commonNumber(first, second, rules))
+  if (a.kind !== "native" || b.kind !== "native") return null
+  return WIDER[a.name] === b.name ? b : WIDER[b.name] === a.name ? a : null
+}
+
+/** Returns the conversion to a common type. An empty value stays empty. */
+export function widening(from: CqlType, to: CqlType, functions: FunctionContext): (value: Uint8Array) => Uint8Array {
+  if (testType(from, to) === "exact" || typeName(to) === "uuid") return (value) => value
+  const cast = castFunction(from, to, typeName(from))
+  return (value) => cast.execute([value], functions) ?? value
+}
