@@ -157,6 +157,13 @@ export interface ViewUnnest {
   readonly columns: readonly ColumnDescriptor[]
   /** Sliding windows, which start at multiples of `slideMs` since 1970. */
   readonly hop?: { readonly slideMs: number; readonly sizeMs: number }
+  /**
+   * Set under 'sql' for a list that an expression or a stage computes. Its elements can be null, so ELEMENT_VALUE holds
+   * them wrapped (wrapped-values.ts). It can also be longer than other frozen collections.
+   */
+  readonly isWrapped?: true
+  /** The new key columns whose context cells have no values. They belong to a result table, and only `source` reads them. */
+  readonly valueless?: readonly ColumnId[]
 }
 
 /** Rows are ranked within each partition, in clustering order. In CQL texts, ranking functions have no OVER. */

@@ -5,23 +5,19 @@
 // ELEMENT_PATH, which identifies the element and is part of every view key, and ELEMENT_VALUE. A non-frozen collection
 // is reduced to the element's cell, without its path. If the collection's deletion covers that cell, a tombstone with
 // the deletion's timestamp takes its place. A frozen collection stays whole, because only whole values break timestamp
-// ties as the base table does.
+// ties as the base table does. A stage never writes two values with one timestamp, so its cells can go without values.
 //
 // INVARIANT: the context cells and the view key determine the pseudo-columns, so those are never part of the context.
 import { Buffer, assert } from "../runtime/pure.ts"
 import { partitionPoint } from "./arrays.ts"
-import { type CqlType, isMultiCell } from "./cql-type.ts"
+import { isMultiCell } from "./cql-type.ts"
+import { splitCollection } from "./frozen-elements.ts"
 import type { KeyedRow } from "./local-store.ts"
 import { compareCellPositions, complexDeletionOf, mergeRows } from "./reconcile.ts"
 import { CELL_KIND, type Cell, type Row } from "./row.ts"
 import type { ColumnId, ColumnSchema, TableSchema, ViewUnnest } from "./schema.ts"
-import { unpackNullable } from "./types/collections.ts"
 import { ELEMENT_PATH, ELEMENT_VALUE, type UnnestShape, type ViewShape, viewShape } from "./view-shape.ts"
 import { baseKeyValues, findCell, inputValue, keyValue } from "./view-values.ts"
-
-/** Every entry holds the whole frozen collection, so the space grows with the product of these two. */
-export const MAX_FROZEN_ELEMENTS = 1000
-export const MAX_FROZEN_BYTES = 64 << 10
 
 /** An element's path as a Latin-1 string. Paths are compared by bytes, as in the base row. */
 export type PathName = string
@@ -42,8 +38,8 @@ const KEY_CELL: Cell = {
 
 /** The elements of one base row. Deletions are not applied, so that the cells of a losing write count too. */
 export class RowElements {
-  /** The size of a frozen collection that exceeds the limits. The row then has no elements. */
-  readonly excess: { readonly elements: number; readonly bytes: number } | null = null
+  /** The limit that a frozen collection exceeds. The row then has no elements. */
+  readonly excess: string | null = null
   /** The part of the row that all element rows have in common. */
   readonly #shared: Row
   readonly #keyed: KeyedRow
@@ -54,7 +50,7 @@ export class RowElements {
   constructor(base: TableSchema, shape: ViewShape, keyed: KeyedRow) {
     const { unnest, contextOf, selectedOf, virtualOf } = shape
     assert(unnest !== null, "the view unnests")
-    const { source, hop } = unnest
+    const { source, hop, valueless } = unnest
     const { row } = keyed
     const { type } = shape.computed.get(source) ?? (base.columnById[source] as ColumnSchema)
     const hasCells = isMultiCell(type)
@@ -63,18 +59,23 @@ export class RowElements {
     this.#shared = {
       ...row,
       complexDeletions: row.complexDeletions.filter(isShared),
-      cells: row.cells.filter(isShared),
+      cells: row.cells
+        .filter(isShared)
+        .map((cell) => (cell.value !== null && valueless?.includes(cell.column) ? { ...cell, value: NO_VALUE } : cell)),
     }
     this.#keyed = keyed
     this.#unnest = unnest
     if (hasCells) return
-    const value = inputValue(base, shape, baseKeyValues(base, keyed), source, (id) => keyValue(row, null, id))
-    if (value === null || value.length === 0) this.#frozen = new Map()
-    else if (hop !== undefined) this.#frozen = windowsOf(value, hop)
-    else if (value.readInt32BE(0) > MAX_FROZEN_ELEMENTS || value.length > MAX_FROZEN_BYTES) {
-      this.excess = { elements: value.readInt32BE(0), bytes: value.length }
-      this.#frozen = new Map()
-    } else this.#frozen = frozenElements(type, value)
+    const read = (id: ColumnId): Buffer | null =>
+      inputValue(base, shape, baseKeyValues(base, keyed), id, (column) => keyValue(row, null, column))
+    if (hop !== undefined) {
+      const time = read(source)
+      this.#frozen = time === null || time.length === 0 ? new Map() : windowsOf(time, hop)
+      return
+    }
+    const { elements, excess } = splitCollection(shape, type, read)
+    this.#frozen = elements
+    this.excess = excess
   }
 
   /** Whether this row, as a write, can change the entries of elements that it does not name. */
@@ -174,19 +175,6 @@ export function labelledKeyColumns(view: TableSchema): ColumnSchema[] {
   return [...view.partitionKey, ...view.clustering].map((column, index) =>
     index === pathIndex && column.name.startsWith("\0") ? { ...column, name: "(element)" } : column,
   )
-}
-
-function frozenElements({ kind }: CqlType, value: Buffer): Map<PathName, Buffer> {
-  const parts = unpackNullable(value)
-  const elements = new Map<PathName, Buffer>()
-  const position = Buffer.alloc(4)
-  for (let index = 0; index < parts.length; index += kind === "map" ? 2 : 1) {
-    position.writeInt32BE(index + 1)
-    const path = kind === "list" ? position : parts[index]
-    const element = parts[kind === "map" ? index + 1 : index]
-    if (path && element) elements.set(path.toString("latin1"), element)
-  }
-  return elements
 }
 
 /** Returns the windows that contain the time. A window's path is its start. */

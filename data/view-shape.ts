@@ -248,6 +248,8 @@ function condition(operator: ViewFilter["operator"], type: CqlType, operand: Buf
 
 /** The id of window_end while a view is compiled. It is the lowest id that the base table must leave unused. */
 export const WINDOW_END = ELEMENT_PATH - 1
+/** Likewise the id of the column that unwraps ELEMENT_VALUE. No view has both. */
+export const NULLABLE_ELEMENT = WINDOW_END
 
 export function isElement(id: ColumnId): boolean {
   return id >= WINDOW_END && id <= ELEMENT_VALUE

@@ -1,9 +1,8 @@
 // The functions that let a key hold a null (cql/views/plan/nullable-keys.ts). A wrapped value is a tuple of a flag and the
 // value. It is never null or empty, and the flag decides where nulls sort. Several values can share one wrapper.
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
-import { packTuple, unpackTuple } from "../../data/types/tuples.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import type { Buffer } from "../../runtime/pure.ts"
+import { unwrappedValue, wrappedValue } from "../../data/wrapped-values.ts"
 import { freeze } from "../values/types.ts"
 import { type ScalarFunction, native } from "./function.ts"
 import { type Call, TEXT, type ViewFunction, checkArgumentCount, strict, wrongArgument } from "./view-function-call.ts"
@@ -11,9 +10,6 @@ import { type Call, TEXT, type ViewFunction, checkArgumentCount, strict, wrongAr
 export const NULLS_LAST_KEY = "key$nulls_last"
 export const NULLS_FIRST_KEY = "key$nulls_first"
 export const KEY_VALUE = "key$value"
-
-const FALSE = Uint8Array.of(0)
-const TRUE = Uint8Array.of(1)
 
 export const KEY_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map<string, ViewFunction>([
   [NULLS_LAST_KEY, (call) => wrapping(call, false)],
@@ -28,14 +24,6 @@ export function wrappedType(types: readonly CqlType[]): CqlType {
 
 export function isWrapperType(type: CqlType): boolean {
   return type.kind === "tuple" && type.isWrapper === true
-}
-
-export function wrappedValue(values: readonly (Uint8Array | null)[], nullsFirst: boolean): Buffer {
-  return packTuple([(values[0] === null) === nullsFirst ? FALSE : TRUE, ...values])
-}
-
-export function unwrappedValue(key: Buffer): Buffer | null {
-  return unpackTuple(key)[1] ?? null
 }
 
 function wrapping(call: Call, nullsFirst: boolean): ScalarFunction {

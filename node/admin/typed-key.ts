@@ -1,8 +1,8 @@
-import { wrappedValue } from "../../cql/functions/key-functions.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { unwrappedType } from "../../data/logical-columns.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
+import { wrappedValue } from "../../data/wrapped-values.ts"
 
 /** A whole wrapper in each syntax, such as `false:7` or `[true, null]`. */
 const WRAPPER = { text: /^(false:|true:@$)/, json: /^\[\s*(true|false)\s*,/ }

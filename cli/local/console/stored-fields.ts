@@ -1,8 +1,8 @@
 // Describes stored rows as fields, the units in which the Replicas panel compares them: cells, row markers and deletions.
 import { hash } from "node:crypto"
-import { unwrappedType } from "../../../data/logical-columns.ts"
 import { isCounterColumn, sumOfShards, withClientTimestamp } from "../../../data/counters.ts"
 import type { CqlType } from "../../../data/cql-type.ts"
+import { unwrappedType } from "../../../data/logical-columns.ts"
 import { MISSING_VALUE, decodeClustering } from "../../../data/row-format.ts"
 import type { Cell, Deletion, Marker, RangeTombstone, Row } from "../../../data/row.ts"
 import type { ColumnSchema, TableSchema } from "../../../data/schema.ts"
@@ -10,10 +10,10 @@ import { compareInt64, int64Text } from "../../../data/timestamp.ts"
 import { nativeType } from "../../../data/types/type-name.ts"
 import { entryVisible, isWitnessed, livePartOfEntry } from "../../../data/view-entry.ts"
 import { viewShape } from "../../../data/view-shape.ts"
+import { unwrappedValue } from "../../../data/wrapped-values.ts"
 import { DEFAULT_DISPLAY, type DisplayOptions } from "../../shell/display/display-options.ts"
 import type { HeldValue } from "./query-responses.ts"
 import { shownValue } from "./shown-value.ts"
-import { unwrappedValue } from "../../../cql/functions/key-functions.ts"
 
 export interface Field {
   /** Unique within a row. Fields are shown in the order of their ids. */

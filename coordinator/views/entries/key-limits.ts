@@ -6,17 +6,18 @@
 // The checks run on the coordinator because only the client can act on the error. A replica must accept any write that
 // another replica has accepted.
 import { InvalidRequestError } from "../../../cql/errors.ts"
-import { shownName } from "../../../data/logical-schema.ts"
 import { ByteReader } from "../../../data/bytes.ts"
 import { MAX_SHORT_CLUSTERING, itemClusteringSize } from "../../../data/clustering-size.ts"
-import { mutationKey, visitMutation } from "../../../data/mutation.ts"
+import { FROZEN_LIMITS } from "../../../data/frozen-elements.ts"
 import { visitTerms } from "../../../data/index-terms.ts"
+import { shownName } from "../../../data/logical-schema.ts"
+import { mutationKey, visitMutation } from "../../../data/mutation.ts"
 import { MAX_KEY_SIZE, partitionKeyValues } from "../../../data/partition-key.ts"
 import { FLAG, decodeClustering, decodeRangeTombstone, decodeRow, itemFlags } from "../../../data/row-format.ts"
 import type { Row } from "../../../data/row.ts"
 import type { Schema, TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
-import { MAX_FROZEN_BYTES, MAX_FROZEN_ELEMENTS, RowElements } from "../../../data/view-elements.ts"
+import { RowElements } from "../../../data/view-elements.ts"
 import { viewKeyExcess } from "../../../data/view-entry.ts"
 import { viewShape } from "../../../data/view-shape.ts"
 import { findCell } from "../../../data/view-values.ts"
@@ -28,7 +29,7 @@ const NO_VALUE = Buffer.alloc(0)
 /** Mutations shorter than this cannot produce an oversized key. */
 const MIN_LONG_KEY_BYTES = MAX_KEY_SIZE - 256
 /** Shorter mutations need no check at all, since each element of a collection takes four bytes or more. */
-export const MIN_CHECKED_BYTES = 4 * MAX_FROZEN_ELEMENTS
+export const MIN_CHECKED_BYTES = 4 * FROZEN_LIMITS.elements
 
 /**
  * Throws InvalidRequestError for an oversized view key or index value. `mutations` holds `count` consecutive mutations.
@@ -124,7 +125,6 @@ function elementRows(table: TableSchema, view: TableSchema, key: Buffer, row: Ro
   const { excess } = elements
   if (excess === null) return [row, ...elements.paths().map((path) => elements.at(path).row)]
   throw new InvalidRequestError(
-    `Materialized view ${shownName(view)} cannot unnest a frozen collection of more than ${MAX_FROZEN_ELEMENTS} elements or ` +
-      `${MAX_FROZEN_BYTES} bytes (got ${excess.elements} and ${excess.bytes}): use a non-frozen collection, which has no limit`,
+    `Materialized view ${shownName(view)} cannot unnest a frozen collection ${excess}: use a non-frozen collection, which has no limit`,
   )
 }

@@ -3,13 +3,17 @@
 import { type CqlType, isMultiCell } from "../../../data/cql-type.ts"
 import type { ColumnDescriptor, ColumnId, ViewUnnest } from "../../../data/schema.ts"
 import { nativeType, typeName } from "../../../data/types/type-name.ts"
-import { ELEMENT_PATH, ELEMENT_VALUE, WINDOW_END } from "../../../data/view-shape.ts"
+import { ELEMENT_PATH, ELEMENT_VALUE, NULLABLE_ELEMENT, WINDOW_END } from "../../../data/view-shape.ts"
 import { InvalidRequestError } from "../../errors.ts"
+import { wrappedType } from "../../functions/key-functions.ts"
 import type { UnnestClause } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { expressionCql } from "../../terms/expression-tree.ts"
+import { columnNode, expressionCql } from "../../terms/expression-tree.ts"
 import { durationMs } from "../../values/duration-text.ts"
 import { freeze } from "../../values/types.ts"
+import { keyValue } from "../plan/nullable-keys.ts"
+
+type Elements = Pick<ViewUnnest, "columns" | "hop" | "isWrapped">
 
 /** Each window of a row is one stored view row. */
 const MAX_WINDOWS_PER_ROW = 1000
@@ -19,7 +23,7 @@ const MAX_WINDOW_DAYS = 36_500
  * Returns the columns in the order of their names. A path without a name is last, and hidden. `type` is the type of the
  * clause's argument. Throws InvalidRequestError.
  */
-export function elementsOf(clause: UnnestClause, type: CqlType): Pick<ViewUnnest, "columns" | "hop"> {
+export function elementsOf(clause: UnnestClause, type: CqlType): Elements {
   if (clause.hop === undefined) return { columns: ofCollection(clause, type) }
   if (typeName(type) !== "timestamp")
     throw new InvalidRequestError(
@@ -76,4 +80,16 @@ function lengthMs(node: Selectable): number {
     `The slide and size of a window must be durations of whole milliseconds from 1ms to ${MAX_WINDOW_DAYS}d, such as 10s ` +
       `(got ${expressionCql(node)}). For months or years, group by date_trunc()`,
   )
+}
+
+/** Lets the element of a list be null: it is stored wrapped, and its column is computed from that. */
+export function withNullElements(elements: Elements): Elements {
+  const [value, path] = elements.columns as readonly [ColumnDescriptor, ColumnDescriptor]
+  const computed = {
+    text: expressionCql(keyValue(columnNode("s0"))),
+    sources: [ELEMENT_VALUE],
+    semantics: "sql",
+  } as const
+  const wrapped = { ...column(ELEMENT_VALUE, undefined, wrappedType([value.type])), name: "element_value" }
+  return { columns: [{ ...value, id: NULLABLE_ELEMENT, computed }, path, wrapped], isWrapped: true }
 }

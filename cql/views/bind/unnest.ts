@@ -11,7 +11,7 @@ import { InvalidRequestError } from "../../errors.ts"
 import type { UnnestClause } from "../../language/ast-schema.ts"
 import { expressionCql } from "../../terms/expression-tree.ts"
 import { type Unnesting, ViewSource } from "../stored/source.ts"
-import { elementsOf } from "./element-columns.ts"
+import { elementsOf, withNullElements } from "./element-columns.ts"
 
 /** Returns `from` with the columns that the clause adds. Throws InvalidRequestError. */
 export function unnested(
@@ -20,8 +20,12 @@ export function unnested(
   schema: Schema,
 ): { table: TableSchema; unnesting: Unnesting } {
   assert(from.view?.unnest === undefined, "a view that has UNNEST is stored before it is unnested again")
-  const { type } = checkedArgument(clause, new ViewSource(from, schema, null))
-  const { columns, ...hop } = elementsOf(clause, type)
+  const source = new ViewSource(from, schema, null)
+  const { id, type } = checkedArgument(clause, source)
+  // A client cannot write a null into a list.
+  const isComputed = source.computation(id) !== null || source.base.descriptor.stage !== undefined
+  const keepsNulls = from.semantics === "sql" && type.kind === "list" && isComputed
+  const { columns, ...hop } = keepsNulls ? withNullElements(elementsOf(clause, type)) : elementsOf(clause, type)
   return {
     table: underSemantics(resolveTable(widened(from, columns)), from.semantics),
     unnesting: {

@@ -13,13 +13,13 @@
 // columns unless the view already has them. The read condition is a hidden computed column.
 import { isMultiCell } from "../../../data/cql-type.ts"
 import { viewEqualForms } from "../../../data/key-forms.ts"
-import type { ColumnDescriptor, ColumnId, ColumnSchema, ViewDescriptor } from "../../../data/schema.ts"
+import type { ColumnDescriptor, ColumnId, ColumnSchema, ViewDescriptor, ViewUnnest } from "../../../data/schema.ts"
 import { nativeType } from "../../../data/types/type-name.ts"
-import type { ViewSelection } from "./selection.ts"
-import type { ViewSource } from "../stored/source.ts"
-import { HIDDEN_NAME_PREFIX, hiddenName } from "../../catalog/columns.ts"
-import type { ViewWhere } from "./where.ts"
 import { ELEMENT_VALUE } from "../../../data/view-shape.ts"
+import { HIDDEN_NAME_PREFIX, hiddenName } from "../../catalog/columns.ts"
+import type { ViewSource } from "../stored/source.ts"
+import type { ViewSelection } from "./selection.ts"
+import type { ViewWhere } from "./where.ts"
 
 type Pair = ViewDescriptor["selected"][number]
 
@@ -113,8 +113,24 @@ export class ViewColumns {
       ...viewEqualForms(this.columns.slice(0, keyColumns.length), this.#key),
       ...(computed.length === 0 ? {} : { computed }),
       ...(written === null ? {} : { written }),
-      ...(source.unnest === null ? {} : { unnest: source.unnest }),
+      ...(source.unnest === null ? {} : { unnest: this.#withValueless(source.unnest, context, where) }),
     }
+  }
+
+  /** Lists the columns of a result table that only the argument of UNNEST reads. A parent view may have listed others. */
+  #withValueless(
+    { valueless: _, ...unnest }: ViewUnnest,
+    context: readonly Pair[],
+    { filters }: ViewWhere,
+  ): ViewUnnest {
+    const source = this.#source
+    if (unnest.isWrapped !== true || source.base.descriptor.stage === undefined) return unnest
+    const { columns, inputs } = this.#selection
+    const ids = [...[...columns.values(), ...inputs].map(({ id }) => id), ...filters.map(({ column }) => column)]
+    const used = new Set(ids.flatMap((id) => source.sourcesOf(id)).map(({ id }) => id))
+    const read = new Set(this.columns.flatMap(({ computed }) => computed?.sources ?? []))
+    const unused = context.filter(({ base, view }) => !used.has(base) && !read.has(view))
+    return { ...unnest, valueless: unused.map(({ base }) => base) }
   }
 
   /**

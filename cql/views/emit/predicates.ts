@@ -62,7 +62,12 @@ export function readsPlaceholders(id: ColumnId, source: ViewSource): boolean {
 
 /** Returns the conditions that raise the failure of an earlier stage, and those that raise the failures of the key. */
 function failureChecks({ source, key }: PredicateInput): Record<"first" | "last", ColumnId[]> {
-  const failing = key.map(({ id }) => source.definitionOf(id)).filter((node) => canFail(node, source.base))
+  // A list that fails has no elements, and each element of the others would compute its whole list again.
+  const list = source.unnest?.isWrapped === true ? source.unnest.source : null
+  const failing = key
+    .filter(({ id }) => id !== list)
+    .map(({ id }) => source.definitionOf(id))
+    .filter((node) => canFail(node, source.base))
   return {
     first: storesFailures(source.base) ? [source.compute(failureCheck(FAILURE_COLUMN)).id] : [],
     last: failing.map((node) => source.compute(evaluationCheck(node)).id),

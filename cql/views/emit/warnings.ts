@@ -1,10 +1,10 @@
 // Finds the warnings of CREATE MATERIALIZED VIEW for one stored view (place/warning-texts.ts).
 import { isMultiCell } from "../../../data/cql-type.ts"
+import { frozenLimitsOf } from "../../../data/frozen-elements.ts"
 import { resolveTable } from "../../../data/resolve-schema.ts"
 import type { ColumnSchema, Schema, TableDescriptor, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
 import { rowsTable } from "../../../data/shown-table.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
-import { MAX_FROZEN_BYTES, MAX_FROZEN_ELEMENTS } from "../../../data/view-elements.ts"
 import { baseColumnOf, isElement } from "../../../data/view-shape.ts"
 import { isWrapperType } from "../../functions/key-functions.ts"
 import type { Relation } from "../../language/ast-relations.ts"
@@ -69,8 +69,9 @@ export function unnestWarnings({ name, view }: TableDescriptor, schema: Schema):
   const base = schema.tableById(view.baseTable)
   const type = base?.columnById[view.unnest.source]?.type
   if (type !== undefined && isMultiCell(type)) return []
+  const { elements, bytes } = frozenLimitsOf(view.unnest)
   return [
-    `Materialized view '${name}' limits ${view.written.unnest.argument} to ${MAX_FROZEN_ELEMENTS} elements and ${MAX_FROZEN_BYTES / 1024} KiB: ` +
+    `Materialized view '${name}' limits ${view.written.unnest.argument} to ${elements} elements and ${bytes / 1024} KiB: ` +
       (base?.descriptor.stage === undefined
         ? "larger writes are rejected, and larger existing values are left out. Non-frozen collections have no such limit"
         : "it is frozen in a stage, and larger values are left out. To avoid the limit, unnest a non-frozen column in the SELECT that reads its table"),

@@ -1,14 +1,15 @@
 // Lays out a Project. Without PRIMARY KEY, it gets the key of its source. Key columns that it does not select are added,
 // because drivers need a view's whole key.
 import type { TableSchema } from "../../../data/schema.ts"
+import { isElement } from "../../../data/view-shape.ts"
 import { isWrapperType } from "../../functions/key-functions.ts"
 import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { columnNode } from "../../terms/expression-tree.ts"
-import { isElement } from "../../../data/view-shape.ts"
 import { CONSTANT_KEY, isSameExpression, joinKeys, unjoinedKeyColumns } from "../bind/join-keys.ts"
 import { type Key, isGiven, withKeyNames } from "../bind/key.ts"
 import { Join } from "../plan/join.ts"
+import { isNullableElement, keyNameOf, nullableKey } from "../plan/nullable-keys.ts"
 import type { Project } from "../plan/project.ts"
 import { Selection } from "../plan/selection.ts"
 import { type Source, filterOf, whereOf } from "../rewrite/merge.ts"
@@ -18,10 +19,13 @@ import { type Layout, relationsIn } from "./layout.ts"
 export function rowsLayout(project: Project, source: Source, given: Key): Layout {
   const rows = new Selection(source, project.outputs)
   const select = (name: string): string => rows.select(columnNode(name))
+  const nullable = isGiven(given) ? undefined : source.table.columns.find(isNullableElement)
   const derived = (): PrimaryKeyDefinition => {
     if (source instanceof Join) return keyOfJoin(project, source, rows)
     const { partitionKey, clustering } = keyOfTable(source.table)
-    return { partitionKey: partitionKey.map(select), clustering: clustering.map(select) }
+    const keyOf = (name: string): string =>
+      name === nullable?.name ? rows.add(nullableKey(columnNode(name)), keyNameOf(name)) : select(name)
+    return { partitionKey: partitionKey.map(keyOf), clustering: clustering.map(select) }
   }
   const written = isGiven(given) ? given : { ...given, primaryKey: derived() }
   const key = withWrappedKeys(
@@ -29,7 +33,7 @@ export function rowsLayout(project: Project, source: Source, given: Key): Layout
     source,
     rows,
   )
-  const selectors = project.isStar ? null : rows.selectors
+  const selectors = project.isStar && nullable === undefined ? null : rows.selectors
   return { source, selectors, where: relationsIn(filterOf(project), project.names), ...key }
 }
 

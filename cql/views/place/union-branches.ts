@@ -5,28 +5,29 @@ import type { Schema, TableSchema } from "../../../data/schema.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import { assert } from "../../../runtime/pure.ts"
 import { InvalidRequestError } from "../../errors.ts"
-import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
-import type { Selectable } from "../../language/ast-terms.ts"
 import { checkedType } from "../../expressions/computation.ts"
 import { TEXT, typeBeside } from "../../expressions/sql-types.ts"
+import { commonType } from "../../functions/common-type.ts"
+import type { SemanticRules } from "../../functions/semantics.ts"
+import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
 import { asOperand, columnsIn, expressionCql, parseExpression } from "../../terms/expression-tree.ts"
 import { directParts, freeze } from "../../values/types.ts"
 import { isConstant, passedOn } from "../bind/select.ts"
-import { userFunctionNames } from "../stored/source.ts"
 import type { Expansions } from "../limits.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join } from "../plan/join.ts"
+import { isNullableElement } from "../plan/nullable-keys.ts"
 import type { Output } from "../plan/operator.ts"
 import { Project } from "../plan/project.ts"
 import { scanOf } from "../plan/selection.ts"
 import type { Union } from "../plan/union.ts"
 import { type Block, type Source, filterOf, isBlock, merged, sourceOf, whereOf, withSource } from "../rewrite/merge.ts"
+import { userFunctionNames } from "../stored/source.ts"
 import { type Layout, relationsIn } from "./layout.ts"
 import { keyOfTable } from "./rows.ts"
 import type { Store } from "./split.ts"
-import type { SemanticRules } from "../../functions/semantics.ts"
-import { commonType } from "../../functions/common-type.ts"
 
 /** Every read of the view reads each branch. */
 const MAX_BRANCHES = 16
@@ -73,7 +74,8 @@ function asRows(plan: Block, store: Store, expansions: Expansions): Block {
     const isKept = ({ name, node }: Output): boolean => used.has(name) || !isConstant(node)
     return withSource(block, store(source.selecting(source.outputs.filter(isKept))))
   }
-  if (block instanceof Project && !(source instanceof Join) && scanOf(source).branches.length === 0) return block
+  const isOneTable = block instanceof Project && !(source instanceof Join) && scanOf(source).branches.length === 0
+  if (isOneTable && !(source as Source).table.columns.some(isNullableElement)) return block
   const constants = new Set(block.outputs.flatMap(({ name, node }) => (isConstant(node) ? name : [])))
   const stored = store(plan.selecting(plan.outputs.filter(({ name }) => !constants.has(name))))
   return new Project(new Filter(stored, []), passedOn(block.outputs))

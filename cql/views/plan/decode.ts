@@ -7,6 +7,7 @@
 //
 // A plain UNION ALL is only the Union. The Project below an Aggregate names the columns of the stored rows. A `spelling`
 // is the stored text. A column that the view selects twice under its own name is listed twice.
+import type { CqlType } from "../../../data/cql-type.ts"
 import { joinSides } from "../../../data/join-sides.ts"
 import { resolveTable, underSemantics } from "../../../data/resolve-schema.ts"
 import type {
@@ -22,7 +23,7 @@ import type {
 import { rowsTable, shownTable } from "../../../data/shown-table.ts"
 import type { TableLookup } from "../../../data/stages.ts"
 import { hiddenPartIds } from "../../../data/view-parts.ts"
-import { ELEMENT_PATH, baseColumnOf } from "../../../data/view-shape.ts"
+import { WINDOW_END, baseColumnOf } from "../../../data/view-shape.ts"
 import { assert } from "../../../runtime/pure.ts"
 import { isAggregateName } from "../../functions/view-function-names.ts"
 import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
@@ -107,9 +108,11 @@ function withUnnest(scan: Scan, { written, unnest }: ViewDescriptor): Operator {
     hasOrdinality: hop === undefined && path.name === names[1],
     ...(hop === undefined ? {} : { hop: { slide: length(hop.slideMs), size: length(hop.sizeMs) } }),
   }
-  // The end of a window is not stored.
+  // The end of a window is not stored, and an element that can be null is stored wrapped.
+  const wrapper = stored[1]?.type
+  const type = wrapper?.kind === "tuple" ? (wrapper.elements[1] as CqlType) : path.type
   const added = names.map(
-    (name) => stored.find((each) => each.name === name) ?? { ...path, id: ELEMENT_PATH - 1, name },
+    (name) => stored.find((each) => each.name === name) ?? { ...path, id: WINDOW_END, name, type },
   )
   const columns = [...scan.table.columns, ...added]
   const columnByName = new Map(columns.map((column) => [column.name, column]))

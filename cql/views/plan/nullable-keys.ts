@@ -1,7 +1,8 @@
 // A key cannot be null, but SQL groups, joins and ranks rows by values that can. Such a value is WRAPPED: the key holds
 // `nullableKey(x)`, under the name `x$key`, and `x` is an ordinary column beside it. A view cannot compute that key when a
 // row is written (null-inputs.ts), so placement stores it in a stage first.
-import { isElement } from "../../../data/view-shape.ts"
+import type { ColumnDescriptor } from "../../../data/schema.ts"
+import { ELEMENT_VALUE, NULLABLE_ELEMENT, isElement } from "../../../data/view-shape.ts"
 import { KEY_VALUE, NULLS_FIRST_KEY, NULLS_LAST_KEY, isWrapperType } from "../../functions/key-functions.ts"
 import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
 import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
@@ -56,6 +57,10 @@ export function isKeyName(name: string): boolean {
   return name.endsWith(keyNameOf(""))
 }
 
+export function isNullableElement({ id, computed }: ColumnDescriptor): boolean {
+  return id === NULLABLE_ELEMENT && computed?.sources[0] === ELEMENT_VALUE
+}
+
 /** Whether an expression over the rows of `input` can be null. It may wrongly answer true, which costs a stage. */
 export function canBeNull(written: Selectable, input: Operator): boolean {
   const node = withoutParentheses(written)
@@ -88,7 +93,8 @@ function columnCanBeNull(name: string, input: Operator): boolean {
   }
   if (input instanceof Scan || input instanceof Unnest) {
     const column = input.table.columnByName.get(name)
-    return column === undefined || (column.position < 0 && !isElement(column.id) && !isWrapperType(column.type))
+    if (column === undefined || isNullableElement(column)) return true
+    return column.position < 0 && !isElement(column.id) && !isWrapperType(column.type)
   }
   const output = (input as { outputs?: readonly Output[] }).outputs?.find((each) => each.name === name)
   return output === undefined || canBeNull(output.node, input.inputs[0] as Operator)

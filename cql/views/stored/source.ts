@@ -4,6 +4,7 @@
 // view on a view inherits the expressions and conditions of its parent, so the base table updates both directly and
 // neither waits for the other.
 import { isMultiCell } from "../../../data/cql-type.ts"
+import { underSemantics } from "../../../data/resolve-schema.ts"
 import type {
   ColumnDescriptor,
   ColumnId,
@@ -17,11 +18,12 @@ import type {
   WrittenView,
 } from "../../../data/schema.ts"
 import { typeName } from "../../../data/types/type-name.ts"
+import { withElementColumns } from "../../../data/view-elements.ts"
 import { ELEMENT_VALUE, FIRST_COMPUTED_ID, baseColumnOf, conditionColumn, isElement } from "../../../data/view-shape.ts"
 import { InvalidRequestError } from "../../errors.ts"
-import type { Selectable } from "../../language/ast-terms.ts"
-import { freeze } from "../../values/types.ts"
 import { checkedType, computationOf, constructsIn, expressionOf } from "../../expressions/computation.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { conjunctsOf } from "../../language/conditions.ts"
 import {
   asOperand,
   columnNode,
@@ -30,11 +32,10 @@ import {
   parseExpression,
   replaceColumns,
 } from "../../terms/expression-tree.ts"
-import { conjunctsOf } from "../../language/conditions.ts"
-import { withElementColumns } from "../../../data/view-elements.ts"
-import { takeName } from "../plan/selection.ts"
-import { underSemantics } from "../../../data/resolve-schema.ts"
 import { inherit } from "../../terms/inherited-expressions.ts"
+import { freeze, referencesDuration } from "../../values/types.ts"
+import { isNullableElement, sortsNullsFirst, wrappedIn } from "../plan/nullable-keys.ts"
+import { takeName } from "../plan/selection.ts"
 import { withFailureColumn } from "./failures.ts"
 
 /** The UNNEST or windows of a FROM (bind/unnest.ts). */
@@ -81,7 +82,7 @@ export class ViewSource {
     const named = this.from.columnByName
     if (node.kind !== "column" || !named.has(node.name)) checkedType(node, this.from, this.#userFunctions)
     const inner = node.kind === "column" ? named.get(node.name) : undefined
-    const column = this.#ofBase(overBase(node, this.from, this.base))
+    const column = this.#wrappedElement(node) ?? this.#ofBase(overBase(node, this.from, this.base))
     return { ...column, name, reversed: inner?.reversed ?? false }
   }
 
@@ -150,6 +151,14 @@ export class ViewSource {
   definitionOf(id: ColumnId): Selectable {
     const computed = this.computation(id)
     return computed === null ? baseNode(this.base, id) : overSources(computed, this.base)
+  }
+
+  /** An element that can be null is stored in wrapped form, which a key can therefore hold as it is. */
+  #wrappedElement(key: Selectable): ColumnSchema | null {
+    const value = sortsNullsFirst(key) ? null : wrappedIn(key)
+    const column = value?.kind === "column" ? this.from.columnByName.get(value.name) : undefined
+    if (column === undefined || !isNullableElement(column) || referencesDuration(column.type)) return null
+    return this.base.columnById[ELEMENT_VALUE] ?? null
   }
 
   #refuseCollection(node: Selectable): void {

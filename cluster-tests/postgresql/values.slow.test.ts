@@ -1,0 +1,19 @@
+// Views whose keys, filters and stages hold values for which CQL has other rules than PostgreSQL.
+import { readFileSync } from "node:fs"
+import { afterAll, beforeAll, expect, test } from "vitest"
+import { runViews } from "./run-views.ts"
+import { PostgresServer } from "./server.ts"
+
+const SECTIONS = readFileSync(new URL("testdata/values.sql", import.meta.url), "utf8")
+  .split(/^-- /m)
+  .slice(1)
+  .map((section) => section.trim().split("\n"))
+
+let server: PostgresServer
+beforeAll(() => void (server = new PostgresServer()))
+afterAll(() => server.stop())
+
+test.for(SECTIONS)("views equal PostgreSQL's results: %s", async ([, ...queries]) => {
+  const outcomes = await runViews(server, 1, () => queries)
+  expect(outcomes.filter(({ problem, hadRows }) => problem !== null || !hadRows)).toEqual([])
+})
