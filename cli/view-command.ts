@@ -140,14 +140,16 @@ async function follow(ask: Requester, id: string): Promise<number> {
 }
 
 function conclude(job: JobStatus, printed: number): number {
-  const { missing = 0, ghost = 0, stale = 0, hiding = 0, unsettled = 0 } = job
+  const { missing = 0, ghost = 0, stale = 0, hiding = 0, unsettled = 0, omitted = 0 } = job
   const differing = missing + ghost + stale + hiding
   console.error(
     `${job.job_id} ${job.state}: ${job.checked} comparisons; ${missing} missing, ${ghost} ghost, ${stale} stale, ${hiding} hiding`,
   )
   if (unsettled > 0)
     console.error(`${unsettled} entries are unsettled: their rows kept changing, or a replica did not respond`)
-  if (!job.dry_run || differing === 0) return job.state === "done" ? EXIT.equal : EXIT.trouble
+  if (omitted > 0)
+    console.error(`${omitted} base rows are omitted: they exceed a size limit, or a join key or UNNEST fails for them`)
+  if (!job.dry_run || differing + omitted === 0) return job.state === "done" ? EXIT.equal : EXIT.trouble
   if (printed < differing)
     console.error(`${differing - printed} more rows differ than the nodes have kept for printing`)
   return EXIT.different

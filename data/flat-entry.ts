@@ -39,6 +39,8 @@ export interface FlatView {
   readonly partitionParts: number
   /** The base table's id for the new key column, or -1 if the view has none. */
   readonly newKey: ColumnId
+  /** The base table's column for failures, or -1. */
+  readonly failure: ColumnId
   /**
    * Normalizes values of the new key column, if it is in the view's partition key and needs a key form (key-forms.ts).
    */
@@ -100,6 +102,7 @@ function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
     parts,
     partitionParts: shape.partitionColumns,
     newKey: shape.newKeys[0]?.baseColumn ?? -1,
+    failure: base.hidden.find(({ hidden }) => hidden === "failure")?.id ?? -1,
     keyForm: view.keyForms.partition?.[keyIndex] ?? null,
     projections: shape.projections,
     contextProjections: shape.contextProjections,
@@ -167,6 +170,8 @@ export class KeyParts {
  */
 export class KeysToNotify {
   count = 0
+  /** Whether the view may omit a state of the row: its key is too long, or it stands for the error of a stage. */
+  isSuspect = false
   readonly rows: FlatRow[] = []
   readonly cells: number[] = []
   /** Scratch rows, one per key. Each has a single cell that holds the key form of the key's value. */
@@ -175,8 +180,10 @@ export class KeysToNotify {
   /** Finds the keys for a write, like keysToNotify in view-entry.ts. */
   find(view: FlatView, parts: KeyParts, existing: FlatRow | null, incoming: FlatRow, merged: FlatRow): void {
     this.count = 0
+    this.isSuspect = view.failure >= 0 && (hasValue(existing, view.failure) || hasValue(merged, view.failure))
     if (view.newKey < 0) {
       if (fits(view, parts, merged, -1)) this.#add(merged, -1)
+      else this.isSuspect = true
       return
     }
     if (existing !== null) this.#addValue(view, parts, existing, true)
@@ -189,7 +196,10 @@ export class KeysToNotify {
   #addValue(view: FlatView, parts: KeyParts, row: FlatRow, underDeletion: boolean): void {
     const cell = row.find(view.newKey, 0)
     if (cell < 0 || row.kinds[cell] === CELL_KIND.tombstone || (underDeletion && row.shadows(cell))) return
-    if (!fits(view, parts, row, cell)) return
+    if (!fits(view, parts, row, cell)) {
+      this.isSuspect = true
+      return
+    }
     if (view.keyForm === null) return this.#addNew(row, cell)
     const formed = this.#keyFormRows[this.count] as FlatRow
     const form = view.keyForm(valueOf(row, cell))
@@ -208,6 +218,11 @@ export class KeysToNotify {
     this.rows[this.count] = row
     this.cells[this.count++] = cell
   }
+}
+
+function hasValue(row: FlatRow | null, column: ColumnId): boolean {
+  const cell = row?.find(column, 0) ?? -1
+  return cell >= 0 && row?.kinds[cell] !== CELL_KIND.tombstone
 }
 
 /** Returns false if the view key exceeds the maximum key size (see viewKeyExcess). */

@@ -11,6 +11,7 @@
 import { Buffer, assert } from "../runtime/pure.ts"
 import { partitionPoint } from "./arrays.ts"
 import { isMultiCell } from "./cql-type.ts"
+import { noteExcess } from "./excess-count.ts"
 import { splitCollection } from "./frozen-elements.ts"
 import type { KeyedRow } from "./local-store.ts"
 import { compareCellPositions, complexDeletionOf, mergeRows } from "./reconcile.ts"
@@ -76,6 +77,7 @@ export class RowElements {
     const { elements, excess } = splitCollection(shape, type, read)
     this.#frozen = elements
     this.excess = excess
+    if (excess !== null) noteExcess()
   }
 
   /** Whether this row, as a write, can change the entries of elements that it does not name. */

@@ -32,6 +32,7 @@
 // it, and the deletion never shadows it.
 import { Buffer } from "../runtime/pure.ts"
 import { pushAll } from "./arrays.ts"
+import { noteExcess } from "./excess-count.ts"
 import { normalizeViewKey, writtenClustering } from "./key-forms.ts"
 import type { KeyedRow } from "./local-store.ts"
 import { MAX_KEY_SIZE } from "./partition-key.ts"
@@ -45,11 +46,11 @@ import {
   mergeCells,
   mergeComplexDeletions,
   mergeRows,
-  shadows,
   mergedClustering,
+  shadows,
 } from "./reconcile.ts"
-import { CELL_KIND, type Cell, type ComplexDeletion, type Deletion, type Marker, type Row } from "./row.ts"
 import { encodeClustering } from "./row-format.ts"
+import { CELL_KIND, type Cell, type ComplexDeletion, type Deletion, type Marker, type Row } from "./row.ts"
 import type { ColumnId, TableSchema } from "./schema.ts"
 import { compareInt64 } from "./timestamp.ts"
 import { RowElements, cellColumnOf, elementTable, storedElements } from "./view-elements.ts"
@@ -163,12 +164,14 @@ function keyOf(
     if (value === null) return null
     key.push(value)
   }
-  return viewKeyExcess(key, shape) === null ? key : null
+  if (viewKeyExcess(key, shape) === null) return key
+  noteExcess()
+  return null
 }
 
 /**
  * Returns the size of the view key's partition key or clustering if it exceeds the limit, and null otherwise. A client
- * write whose own values produce such a key is rejected. Any other row with such a key is left out of the view.
+ * write whose own values produce such a key is rejected. Any other row with such a key is left out of the view, and reported.
  */
 export function viewKeyExcess(key: readonly Uint8Array[], shape: ViewShape): number | null {
   const { partitionColumns, clusteringOverheadBytes } = shape

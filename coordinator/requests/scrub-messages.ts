@@ -26,6 +26,7 @@
 //   stageClaim  JSON                                        JSON (stages/stage-claims.ts)
 //   delivered   JSON                                        JSON (jobs/quorum-steps.ts)
 //   dirtyRound  JSON (dirty-scrubs.ts; feature level 7)     "open", "done" or "failed"
+//   omittedRows JSON (omission-reports.ts; feature level 9) empty
 //   digest...   see scrub/digest-protocol.ts
 //
 // The envelope of a response carries the responder's metadata epoch. A request that fails on the receiver gets no
@@ -61,6 +62,7 @@ export const SCRUB_REQUEST = {
   digestsWanted: 18,
   digestStep: 19,
   digestSums: 20,
+  omittedRows: 25,
 } as const
 export type ScrubRequestKind = (typeof SCRUB_REQUEST)[keyof typeof SCRUB_REQUEST]
 

@@ -1,21 +1,22 @@
 // The dependencies that the node supplies to StatementExecutor and its parts.
-import type { ScriptHost } from "../../cql/scripts/script-host.ts"
 import type { Prepared } from "../../cql/plan.ts"
+import type { ScriptHost } from "../../cql/scripts/script-host.ts"
+import type { Dialect } from "../../data/dialect.ts"
 import type { Schema } from "../../data/schema.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Random } from "../../runtime/random.ts"
-import type { AccessDeps } from "./access.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
-import type { NodeCoordinator } from "../node-coordinator.ts"
 import type { GuardrailSettings } from "../guardrails/guardrail-settings.ts"
 import type { GuardrailDeps } from "../guardrails/request-guardrails.ts"
-import type { RoleExecutionDeps } from "./role-execution.ts"
-import type { ViewJobs } from "../views/jobs/view-jobs.ts"
-import type { ViewPressure } from "../views/outbox/pressure.ts"
+import type { NodeCoordinator } from "../node-coordinator.ts"
 import type { Transactions } from "../transactions/transactions.ts"
-import type { Dialect } from "../../data/dialect.ts"
+import type { ViewJobs } from "../views/jobs/view-jobs.ts"
+import type { OmittedRows } from "../views/omissions/omitted-rows.ts"
+import type { ViewPressure } from "../views/outbox/pressure.ts"
+import type { AccessDeps } from "./access.ts"
+import type { RoleExecutionDeps } from "./role-execution.ts"
 
 export interface ExecutorDeps {
   readonly self: NodeId
@@ -27,6 +28,7 @@ export interface ExecutorDeps {
   readonly random: Random
   readonly viewJobs: ViewJobs
   readonly viewPressure: ViewPressure
+  readonly omittedRows: OmittedRows
   /** Compiles a statement (cql/compile.ts). Throws a RequestError if it is invalid. */
   readonly compile: (text: string, schema: Schema, keyspace: string | null, hidesMasked?: boolean) => Prepared
   /** Called with a statement that did not compile, or a schema statement that failed. */

@@ -3,11 +3,13 @@
 import { type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
 import type { Reply } from "../../cql/request.ts"
 import { secondsText } from "../../cql/views/stored/maintenance.ts"
+import { MAX_KEY_SIZE } from "../../data/partition-key.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"
+import type { OmittedRows } from "../views/omissions/omitted-rows.ts"
 import { allViews, buildState, isCatchingUp, refreshedAt } from "../views/state/view-state.ts"
 
 /**
@@ -25,6 +27,7 @@ interface Caveat {
 export class ViewReads {
   readonly #metadata: ClusterMetadata
   readonly #clock: Clock
+  readonly #omittedRows: OmittedRows
   #snapshot: Snapshot | null = null
   /**
    * The state of each view that is not fully built, or that is refreshed on demand or on a schedule rather than by each
@@ -34,9 +37,10 @@ export class ViewReads {
   /** For each view that is being built, the time until which its reads wait. */
   readonly #waitUntilMs = new Map<TableId, number>()
 
-  constructor(metadata: ClusterMetadata, clock: Clock) {
+  constructor(metadata: ClusterMetadata, clock: Clock, omittedRows: OmittedRows) {
     this.#metadata = metadata
     this.#clock = clock
+    this.#omittedRows = omittedRows
   }
 
   /**
@@ -61,11 +65,12 @@ export class ViewReads {
    * its last refresh, or `nowSeconds` for a view that every write updates.
    */
   begin(view: TableSchema, nowSeconds: number, reply: Pick<Reply, "warnings">): number {
+    const omitted = this.#omittedRows.of(view)
+    if (omitted > 0) warn(reply, view, omissionWarning(omitted))
     const caveat = this.#caveatOf(view)
     if (caveat === undefined) return nowSeconds
     const warning = warningOf(view, caveat, nowSeconds)
-    if (warning !== null)
-      reply.warnings = [...(reply.warnings ?? []), `Materialized view ${view.keyspace}.${view.name} ${warning}`]
+    if (warning !== null) warn(reply, view, warning)
     return caveat.refreshedAtSeconds ?? nowSeconds
   }
 
@@ -86,6 +91,17 @@ export class ViewReads {
     for (const id of this.#waitUntilMs.keys())
       if (this.#caveats.get(id)?.state !== "building") this.#waitUntilMs.delete(id)
   }
+}
+
+function warn(reply: Pick<Reply, "warnings">, { keyspace, name }: TableSchema, warning: string): void {
+  reply.warnings = [...(reply.warnings ?? []), `Materialized view ${keyspace}.${name} ${warning}`]
+}
+
+function omissionWarning(rows: number): string {
+  return (
+    `omits ${rows} ${rows === 1 ? "row" : "rows"} of its input: a key is longer than ${MAX_KEY_SIZE} bytes, a collection is too ` +
+    "large for UNNEST, or a value fails that it joins by or unnests. Change or exclude such rows"
+  )
 }
 
 function warningOf(view: TableSchema, { state, refreshedAtSeconds }: Caveat, nowSeconds: number): string | null {

@@ -70,6 +70,7 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
   const executor = new StatementExecutor({
     onRejected: (text, keyspace) => advice.rejected(text, keyspace),
     viewJobs: viewParts.viewJobs,
+    omittedRows: viewParts.omittedRows,
     viewPressure: viewParts.viewPressure,
     markActive: heartbeats.quiescence.markActive,
     tightDisks: heartbeats.tightDisks,

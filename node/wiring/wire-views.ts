@@ -5,17 +5,19 @@
 // - view jobs, which are cluster-wide operations such as a verification or refresh;
 // - stages, which store the results of views that other views read;
 // - back-pressure, which throttles writes while views are behind.
+import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { ScrubMessages } from "../../coordinator/requests/scrub-messages.ts"
 import type { FailedRows } from "../../coordinator/views/entries/failed-rows.ts"
 import { DirtyRangeRepair } from "../../coordinator/views/jobs/dirty-range-repair.ts"
-import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
+import { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
+import { OmittedRows } from "../../coordinator/views/omissions/omitted-rows.ts"
+import { ViewPressure } from "../../coordinator/views/outbox/pressure.ts"
 import { EntryLocator, type LocatorOptions } from "../../coordinator/views/refresh/entry-locator.ts"
 import { RowRefresh } from "../../coordinator/views/refresh/row-refresh.ts"
 import { Scrubber } from "../../coordinator/views/scrub/scrubber.ts"
-import { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
-import { ViewPressure } from "../../coordinator/views/outbox/pressure.ts"
 import { Stages } from "../../coordinator/views/stages/stages.ts"
 import type { FunctionContext } from "../../cql/functions/context.ts"
+import type { CheckpointFile } from "../../coordinator/views/state/checkpoints.ts"
 import { stateFile } from "../support/state-file.ts"
 import type { Base } from "./base.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
@@ -27,6 +29,7 @@ export interface ViewWorkParts {
   readonly scrubber: Scrubber
   readonly dirtyWork: DirtyRangeRepair
   readonly stages: Stages
+  readonly omittedRows: OmittedRows
   readonly viewJobs: ViewJobs
   readonly viewPressure: ViewPressure
 }
@@ -46,6 +49,7 @@ export function wireViewWork(
     bugs,
   } = base
   const messages = new ScrubMessages({ router, clock, random, reportBug: bugs.report }, () => metadata.current().epoch)
+  const fileOf = (name: string): CheckpointFile => stateFile(disk, config.dataDirectory, name)
   const shared = {
     messages,
     self,
@@ -54,6 +58,7 @@ export function wireViewWork(
     liveness: heartbeats,
     clock,
     views,
+    omissions: views.failedRows.omissions,
     log: (line: string) => base.log.info(line),
     reportBug: bugs.report,
   }
@@ -62,13 +67,12 @@ export function wireViewWork(
     truncationBarrier,
     store: () => local,
     read: coordinator.read.bind(coordinator),
-    file: stateFile(disk, config.dataDirectory, "scrub"),
+    file: fileOf("scrub"),
     rateLimiter,
     hasPendingUpdates: () => views.pending > 0,
     sizes: base.sizes,
   })
   const refresh = wireRefresh({ ...shared, store: () => local }, scrubber, base, views.failedRows)
-  const file = stateFile(disk, config.dataDirectory, "view-jobs")
   const maxPending = config.storage.maxPendingViewUpdates
   const stages = new Stages({
     ...shared,
@@ -76,24 +80,20 @@ export function wireViewWork(
     sizes: base.sizes,
     functions,
     coordinator,
-    claimsFile: stateFile(disk, config.dataDirectory, "stage-claims"),
+    claimsFile: fileOf("stage-claims"),
     backlog: () => views.liveBacklog,
     warn: (line) => base.log.warn(line),
   })
+  const files = { bucketsFile: fileOf("omitted-buckets"), reportsFile: fileOf("omitted-rows") }
+  const omittedRows = new OmittedRows({ ...shared, ...files, store: local })
+  const jobDeps = { ...shared, store: local, scrubber, refresh, stages, omittedRows, file: fileOf("view-jobs") }
   return {
     scrubMessages: messages,
+    omittedRows,
     scrubber,
     stages,
     dirtyWork: new DirtyRangeRepair({ ...shared, scrubs: scrubber.dirty }),
-    viewJobs: new ViewJobs({
-      ...shared,
-      store: local,
-      scrubber,
-      refresh,
-      stages,
-      file,
-      isLeader: () => metadata.isLeader,
-    }),
+    viewJobs: new ViewJobs({ ...jobDeps, isLeader: () => metadata.isLeader }),
     viewPressure: new ViewPressure({ ...shared, pending: () => views.liveBacklog, maxPending, stages }),
   }
 }

@@ -96,6 +96,7 @@ export class BuildSink implements RowSink {
     const key = this.#key
     this.#parts.set(this.#base, key, 0, key.length, row)
     this.#keys.find(view, this.#parts, null, row, row)
+    if (this.#keys.isSuspect) this.#failedRows.omissions.markRow(this.#view, this.token as Token)
     // A single state of a row maps to at most one view key.
     if (this.#keys.count === 0) return
     const keyRow = this.#keys.rows[0] as FlatRow

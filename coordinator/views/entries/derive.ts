@@ -7,7 +7,7 @@
 import { ByteWriter } from "../../../data/bytes.ts"
 import { FlatEntryWriter, type FlatView, KeyParts, KeysToNotify, flatViewsOf } from "../../../data/flat-entry.ts"
 import type { FlatRow } from "../../../data/flat-row.ts"
-import type { Derive, DerivedWriter, FlatDerive, ObligationWriter, KeyedRow } from "../../../data/local-store.ts"
+import type { Derive, DerivedWriter, FlatDerive, KeyedRow, ObligationWriter } from "../../../data/local-store.ts"
 import { MutationWriter } from "../../../data/mutation.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
@@ -17,6 +17,7 @@ import { allReplicasSendUpdates, sendsViewUpdates } from "./base-replicas.ts"
 import { viewPartitionKey, writeEntry } from "./entry-mutation.ts"
 import { FailedRows } from "./failed-rows.ts"
 import { FlatObligations, encodeObligation } from "./obligation.ts"
+import type { OmissionMarks } from "./omission-marks.ts"
 
 /** Numbers the obligations that this process creates. The numbers wrap around at 2^32. */
 export class ObligationCounter {
@@ -65,7 +66,7 @@ export function createDerive(
     merged: KeyedRow,
     out: ObligationWriter,
   ): void => plain.derive(base, existing, incoming, merged, out)
-  return Object.assign(derive, { flat: new FlatViewUpdates(self, current, counter) })
+  return Object.assign(derive, { flat: new FlatViewUpdates(self, current, counter, failedRows.omissions) })
 }
 
 /** The general derivation, which handles any row and any view by working on decoded row objects. */
@@ -160,8 +161,10 @@ class FlatViewUpdates implements FlatDerive {
   readonly #keys = new KeysToNotify()
   readonly #entries = new FlatEntryWriter()
   readonly #obligations: FlatObligations
+  readonly #omissions: OmissionMarks
 
-  constructor(self: number, current: () => Snapshot, counter: ObligationCounter) {
+  constructor(self: number, current: () => Snapshot, counter: ObligationCounter, omissions: OmissionMarks) {
+    this.#omissions = omissions
     this.#self = self
     this.#current = current
     this.#counter = counter
@@ -196,6 +199,7 @@ class FlatViewUpdates implements FlatDerive {
     for (let index = 0; index < views.length; index++) {
       const view = views[index] as FlatView
       keys.find(view, parts, existing, incoming, merged)
+      if (keys.isSuspect) this.#omissions.markRow(view.view, tokenOf(key.subarray(keyStart, keyEnd)))
       for (let at = 0; at < keys.count; at++) {
         const row = keys.rows[at] as FlatRow
         const cell = keys.cells[at] as number

@@ -6,9 +6,11 @@ import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { storedElements } from "../../../data/view-elements.ts"
 import { keysToNotify } from "../../../data/view-entry.ts"
 import { viewShape } from "../../../data/view-shape.ts"
+import { OmissionMarks } from "./omission-marks.ts"
 
 /** This node's counts by view, since it started. A row is counted each time it is written, backfilled or refreshed. */
 export class FailedRows {
+  readonly omissions = new OmissionMarks()
   readonly #byView = new Map<TableId, number>()
 
   of(view: TableId): number {
@@ -27,7 +29,7 @@ export class FailedRows {
     merged: KeyedRow,
   ): ReturnType<typeof keysToNotify> {
     const failuresBefore = failedComputations()
-    const keys = keysToNotify(base, view, existing, incoming, merged)
+    const keys = this.omissions.keysToNotify(base, view, existing, incoming, merged)
     // The failure may come from the row's previous state. Failures are rare, so the merged state is evaluated on its
     // own only after one.
     if ((failedComputations() > failuresBefore && failsFor(base, view, merged)) || isTooLarge(base, view, merged)) {

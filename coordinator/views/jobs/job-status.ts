@@ -5,13 +5,14 @@
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
+import { buildStatus } from "../../cluster/build-status.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { type JobCounts, type ViewJob, jobId, sumCounts } from "../../cluster/view-jobs.ts"
+import type { OmittedRows } from "../omissions/omitted-rows.ts"
 import { SCRUB_ROWS_PER_SECOND } from "../scrub/scrubber.ts"
 import { allViews, buildState } from "../state/view-state.ts"
 import type { TaskReport } from "./job-task.ts"
-import type { Responses, NodeReport } from "./node-reports.ts"
-import { buildStatus } from "../../cluster/build-status.ts"
+import type { NodeReport, Responses } from "./node-reports.ts"
 
 /**
  * A row of system_views.view_jobs. Times are milliseconds since the Unix epoch. Serialized as JSON; property names are
@@ -29,6 +30,8 @@ export interface JobStatus extends Partial<JobCounts> {
   /** The rate limit, or null if there is none. */
   readonly rows_per_second: number | null
   readonly waits_for: string | null
+  /** The base rows that the view omits at present. No job can repair them. */
+  readonly omitted?: number
   readonly started_at?: number
   readonly ended_at?: number | undefined
 }
@@ -40,7 +43,7 @@ const FINISHED: TaskReport = { fraction: 1, remainingSeconds: 0 }
  * Lists the jobs of every view: its build, its background scrub if every write updates the view, and the jobs that were
  * started on it.
  */
-export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>): JobStatus[] {
+export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>, omittedRows: OmittedRows): JobStatus[] {
   /**
    * Returns every node's task in the job. `inferTask` supplies a task whose state is known without a progress report.
    * `shares` is the serialized name for tasks.
@@ -84,6 +87,7 @@ export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>):
     return {
       ...statusOf(snapshot, view, job, tasks),
       ...counts,
+      omitted: omittedRows.of(view),
       dry_run: job.isDryRun,
       started_at: job.startedAtMs,
       ended_at: job.endedAtMs,

@@ -26,23 +26,24 @@ import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { ALL_BUCKETS, type Buckets, bucketsTouching } from "../../cluster/ring-buckets.ts"
+import { isResult } from "../../cluster/view-chain.ts"
 import { type JobCounts, NO_JOB_COUNTS, type ViewJob, type WriteMarks, sumCounts } from "../../cluster/view-jobs.ts"
 import type { ScrubMessages } from "../../requests/scrub-messages.ts"
-import type { Checkpoints } from "../state/checkpoints.ts"
+import type { OmittedRows } from "../omissions/omitted-rows.ts"
+import { DirtyTokens } from "../refresh/dirty-tokens.ts"
+import type { RefreshRound, RowRefresh } from "../refresh/row-refresh.ts"
 import type { Differences } from "../scrub/differences.ts"
 import { type EntryKey, baseKeyOf } from "../scrub/entry-scrub.ts"
-import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
-import type { RefreshRound, RowRefresh } from "../refresh/row-refresh.ts"
 import { mismatchIn } from "../scrub/scrub-finding.ts"
 import { scrubObstacle } from "../scrub/scrub-pass.ts"
 import { MAX_FINDINGS, MAX_FINDINGS_BYTES, type ScrubCounts, type WalkParams, noCounts } from "../scrub/scrub-walk.ts"
 import type { Scrubber } from "../scrub/scrubber.ts"
-import { RangeJob, type RangePosition, primaryRanges, replicatedRanges } from "../state/range-job.ts"
-import { baseTableOf, isUnchanged, storedChain, storedViews } from "../state/view-state.ts"
-import { isResult } from "../../cluster/view-chain.ts"
 import { checkStage } from "../stages/stage-check.ts"
 import type { Stages } from "../stages/stages.ts"
-import { DirtyTokens } from "../refresh/dirty-tokens.ts"
+import type { Checkpoints } from "../state/checkpoints.ts"
+import { type JobProgress, JobThrottle } from "../state/job-throttle.ts"
+import { RangeJob, type RangePosition, primaryRanges, replicatedRanges } from "../state/range-job.ts"
+import { baseTableOf, isUnchanged, storedChain, storedViews } from "../state/view-state.ts"
 
 const POLL_MS = 250
 const UNSETTLED_PAUSE_MS = 1000
@@ -62,6 +63,7 @@ export interface TaskDeps {
   readonly scrubber: Scrubber
   readonly refresh: RowRefresh
   readonly stages: Stages
+  readonly omittedRows: OmittedRows
   readonly reportBug: ReportBug
 }
 
@@ -369,6 +371,7 @@ export class JobTask {
     assert(this.#job.isCatchUp !== true || this.#position.again.length === 0, "a catch-up leaves no entry unsettled")
     if (this.#job.isDryRun && this.findings.size > 0) await this.#save()
     else await allDurable(this.#deps.store)
+    await this.#deps.omittedRows.settled()
     // Clients fetch findings only for dry runs, so the others can be freed.
     if (!this.#job.isDryRun) this.#clearFindings()
     const atMs = Math.floor(clock.nowMicros() / 1000)

@@ -5,12 +5,13 @@
 import type { TableId } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { Mismatch } from "../../cluster/view-jobs.ts"
-import type { ViewBacklog } from "../outbox/backlog.ts"
 import type { ScrubRequestKind } from "../../requests/scrub-messages.ts"
-import type { ViewManager } from "../view-manager.ts"
-import { allViews } from "../state/view-state.ts"
-import type { TaskDeps, TaskReport } from "./job-task.ts"
+import type { CountProgress } from "../omissions/omitted-rows.ts"
+import type { ViewBacklog } from "../outbox/backlog.ts"
 import type { StageReport } from "../stages/stages.ts"
+import { allViews } from "../state/view-state.ts"
+import type { ViewManager } from "../view-manager.ts"
+import type { TaskDeps, TaskReport } from "./job-task.ts"
 
 const REQUEST_TIMEOUT_MS = 2000
 
@@ -39,6 +40,8 @@ export interface NodeReport {
   readonly views: Readonly<Record<TableId, ViewReport>>
   /** By the id of the result table. Older releases omit it. */
   readonly stages?: Readonly<Record<TableId, StageReport>>
+  /** How far the node has counted the rows that views omit. Older releases omit it. */
+  readonly omissions?: CountProgress
   /** The progress of the node's task in each job, by job id. */
   readonly shares: Readonly<Record<string, TaskReport>>
 }
@@ -52,7 +55,7 @@ export interface ReportDeps extends TaskDeps {
 }
 
 export function ownReport(
-  { incarnation, metadata, views, scrubber, stages }: ReportDeps,
+  { incarnation, metadata, views, scrubber, stages, omittedRows }: ReportDeps,
   tasks: NodeReport["shares"],
   hasLostFiles: (view: TableId) => boolean = () => false,
 ): NodeReport {
@@ -68,6 +71,7 @@ export function ownReport(
     lastVersion: views.lastVersion,
     views: Object.fromEntries(reports),
     stages: stages.reports(),
+    omissions: omittedRows.progress,
     shares: { ...stages.progress(), ...views.buildProgress(), ...scrubber.progress(), ...tasks },
   }
 }

@@ -180,7 +180,7 @@ export class ViewJobs {
     // Wait until all nodes know that the job has ended. The client's next read may go to any node, and that node must
     // evaluate TTLs as of this refresh.
     if (!isRunning()) await metadata.waitForAll(snapshot.epoch, clock.monotonicMs() + PROPAGATION_TIMEOUT_MS)
-    return findJob(jobStatuses(snapshot, await this.#reports.ask(null)), id)
+    return findJob(jobStatuses(snapshot, await this.#reports.ask(null), this.#deps.omittedRows), id)
   }
 
   /**
@@ -222,7 +222,7 @@ export class ViewJobs {
 
   async jobStatuses(): Promise<JobStatus[]> {
     const reports = await this.#reports.ask(null)
-    return jobStatuses(this.#deps.metadata.current(), reports)
+    return jobStatuses(this.#deps.metadata.current(), reports, this.#deps.omittedRows)
   }
 
   async viewStatuses(): Promise<ReturnType<typeof viewStatus>[]> {
@@ -230,7 +230,10 @@ export class ViewJobs {
     const reports = await this.#reports.ask(null)
     return allViews(snapshot)
       .filter((view) => !isHidden(view))
-      .map((view) => viewStatus(snapshot, view, reports, this.#nowMs()))
+      .map((view) => ({
+        ...viewStatus(snapshot, view, reports, this.#nowMs()),
+        omitted_rows: this.#deps.omittedRows.of(view),
+      }))
   }
 
   ownReport(): NodeReport {
@@ -260,7 +263,7 @@ export class ViewJobs {
   async #fetchJobStatus(id: string): Promise<JobStatus> {
     const { metadata } = this.#deps
     await metadata.catchUpToLatest()
-    return findJob(jobStatuses(metadata.current(), new Map()), id)
+    return findJob(jobStatuses(metadata.current(), new Map(), this.#deps.omittedRows), id)
   }
 
   #nowMs(): number {

@@ -41,10 +41,15 @@ export async function waitForView(
     const waits = views.map(
       (each) => new ViewWait(each, view, metadata.current(), (node) => scrubber.dirty.hurry(node, each.id)),
     )
+    const baselines = new Map<number, NodeReport>()
     return {
-      missing: async () => {
+      missing: async (before) => {
         const answers = await reports()
-        return waits.flatMap((wait) => wait.missing(answers, metadata.current()) ?? [])[0] ?? null
+        const [missing] = waits.flatMap((wait) => wait.missing(answers, metadata.current()) ?? [])
+        if (missing !== undefined) return missing
+        // Only a report from after the build has all of its marks.
+        const wasBuilt = views.every((each) => buildState(before, each) !== "building")
+        return wasBuilt && haveCounted(answers, baselines) ? null : "its omitted rows are being counted"
       },
     }
   }
@@ -65,6 +70,15 @@ export async function waitForView(
     await clock.sleep(Math.min(pauseMs, leftMs))
     pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
   }
+}
+
+/** Whether the nodes have counted the omitted rows that they had marked in `baselines`, to which it adds first reports. */
+function haveCounted(reports: Responses<NodeReport>, baselines: Map<number, NodeReport>): boolean {
+  for (const [node, report] of reports)
+    if (report !== null && baselines.get(node)?.incarnation !== report.incarnation) baselines.set(node, report)
+  return [...baselines].every(
+    ([node, { omissions }]) => (reports.get(node)?.omissions?.counted ?? Infinity) >= (omissions?.marked ?? 0),
+  )
 }
 
 export function waitTimeoutError({ keyspace, name }: TableSchema, level: Consistency, cause: string): ReadTimeoutError {

@@ -19,6 +19,7 @@ import { Buffer } from "../../../runtime/pure.ts"
 import { backoffMs } from "../../../runtime/scheduled-task.ts"
 import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
 import type { ScrubMessages, ScrubRequestKind } from "../../requests/scrub-messages.ts"
+import type { OmissionMarks } from "../entries/omission-marks.ts"
 import type { Throttle } from "../state/range-job.ts"
 import { NotAgreedError } from "./agreed-row.ts"
 import type { EntryScrub } from "./entry-scrub.ts"
@@ -82,6 +83,7 @@ export interface DigestDeps {
   readonly entries: Pick<EntryScrub, "baseOf" | "purgeableBefore">
   readonly sizes: InternalSizes
   readonly reportBug: ReportBug
+  readonly omissions: OmissionMarks
   throttleOf(purpose: string, base: TableSchema): Throttle
   /** Returns a counter of the local events after which the table's views need another scrub. */
   changes(base: TableSchema): number

@@ -2,19 +2,20 @@
 // the entries that its base rows produce.
 import { copyOf } from "../../../data/bytes.ts"
 import { FlatEntryWriter, type FlatView, KeyParts, KeysToNotify, flatViewOf } from "../../../data/flat-entry.ts"
-import { FlatRow } from "../../../data/flat-row.ts"
 import { readFlatRow } from "../../../data/flat-row-format.ts"
+import { FlatRow } from "../../../data/flat-row.ts"
 import type { KeyedRow, RowSink } from "../../../data/local-store.ts"
-import { MutationWriter } from "../../../data/mutation.ts"
 import { KEY_AT, updatesAt } from "../../../data/mutation-updates.ts"
-import { CELL_KIND, type Deletion, type RangeTombstone } from "../../../data/row.ts"
+import { MutationWriter } from "../../../data/mutation.ts"
 import { FLAG, itemFlags, rowBytes } from "../../../data/row-format.ts"
+import { CELL_KIND, type Deletion, type RangeTombstone } from "../../../data/row.ts"
 import { MIN_TOKEN, tokenOf } from "../../../data/token.ts"
 import type { Token } from "../../../data/topology.ts"
-import { keysToNotify, projectEntry } from "../../../data/view-entry.ts"
+import { projectEntry } from "../../../data/view-entry.ts"
 import { viewShape } from "../../../data/view-shape.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { viewPartitionKey } from "../entries/entry-mutation.ts"
+import type { OmissionMarks } from "../entries/omission-marks.ts"
 import { KeyedRowSink } from "../entries/row-walk.ts"
 import type { DigestScope } from "./digest-scope.ts"
 import { EntryHasher } from "./entry-hash.ts"
@@ -81,6 +82,7 @@ export class ExpectedEntrySink implements DigestSink {
   readonly #scope: DigestScope
   readonly #hashes: HashSink
   readonly #maxWork: number
+  readonly #omissions: OmissionMarks
   readonly #hasher: EntryHasher
   readonly #decoder: KeyedRowSink
   /** Null if rows must be decoded into objects. The rows of a compact table may lack clustering values. */
@@ -95,11 +97,12 @@ export class ExpectedEntrySink implements DigestSink {
   #isDecoding = false
 
   /** With UNNEST, few rows can have many entries, so a step also ends when `work` reaches `maxWork`. */
-  constructor(scope: DigestScope, hashes: HashSink, maxWork: number) {
+  constructor(scope: DigestScope, hashes: HashSink, maxWork: number, omissions: OmissionMarks) {
     const { base, view, cutSeconds } = scope
     this.#scope = scope
     this.#hashes = hashes
     this.#maxWork = maxWork
+    this.#omissions = omissions
     this.#hasher = new EntryHasher(view, cutSeconds)
     this.#decoder = new KeyedRowSink(base, (row) => this.#addDecodedRow(row))
     this.#flat = base.descriptor.compact === true ? null : flatViewOf(base, view)
@@ -136,6 +139,7 @@ export class ExpectedEntrySink implements DigestSink {
     const row = this.#row
     this.#parts.set(this.#scope.base, this.#key, 0, this.#key.length, row)
     this.#keys.find(view, this.#parts, null, row, row)
+    if (this.#keys.isSuspect) this.#omissions.markRow(view.view, this.token)
     if (this.#keys.count === 0) return
     const keyRow = this.#keys.rows[0] as FlatRow
     const cell = this.#keys.cells[0] as number
@@ -153,7 +157,7 @@ export class ExpectedEntrySink implements DigestSink {
   #addDecodedRow(row: KeyedRow): void {
     const { base, view } = this.#scope
     let hasEntry = false
-    for (const viewKey of keysToNotify(base, view, null, row, row)) {
+    for (const viewKey of this.#omissions.keysToNotify(base, view, null, row, row)) {
       this.work++
       const key = viewPartitionKey(view, viewKey)
       const { high, low } = tokenOf(key)

@@ -100,7 +100,7 @@ export class DigestTask {
       throttle: { wait: throttle.wait.bind(throttle), reached: (fraction) => void (this.fraction = fraction) },
       shouldContinue,
     })
-    const expected = new ExpectedEntrySink(scope, this.#sums, sizes.scrubDigestRows)
+    const expected = new ExpectedEntrySink(scope, this.#sums, sizes.scrubDigestRows, this.#deps.omissions)
     const isDone = await job.run(async ({ table }, range) => {
       if (table === scope.base) return this.#scanRange(table, range, expected, job)
       const stored = new StoredEntrySink(scope, this.#sums)

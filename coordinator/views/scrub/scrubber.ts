@@ -21,26 +21,28 @@ import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
 import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
 import { type Clock, turnEnd } from "../../../runtime/clock.ts"
+import { Buffer } from "../../../runtime/pure.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
-import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { bucketOf } from "../../cluster/ring-buckets.ts"
-import { type Mismatch, jobId } from "../../cluster/view-jobs.ts"
 import type { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
+import { type Mismatch, jobId } from "../../cluster/view-jobs.ts"
+import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
+import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
+import type { OmissionMarks } from "../entries/omission-marks.ts"
+import type { DirtyRanges } from "../outbox/dirty-ranges.ts"
 import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
+import { type JobProgress, JobThrottle } from "../state/job-throttle.ts"
+import type { Throttle } from "../state/range-job.ts"
+import { isUnchanged } from "../state/view-state.ts"
 import { AgreedRows, type CoordinatedRead } from "./agreed-row.ts"
 import type { Differences } from "./differences.ts"
 import { PURPOSE } from "./digest-protocol.ts"
-import { ViewDigests } from "./view-digests.ts"
 import { DirtyScrubs } from "./dirty-scrubs.ts"
 import { type EntryKey, EntryScrub, baseKeyOf } from "./entry-scrub.ts"
-import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
-import { type PassPosition, scrubObstacle, runScrubPass } from "./scrub-pass.ts"
+import { type PassPosition, runScrubPass, scrubObstacle } from "./scrub-pass.ts"
 import { type ScrubCounts, ScrubWalk, noCounts } from "./scrub-walk.ts"
-import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
-import type { Throttle } from "../state/range-job.ts"
-import { isUnchanged } from "../state/view-state.ts"
-import type { DirtyRanges } from "../outbox/dirty-ranges.ts"
+import { ViewDigests } from "./view-digests.ts"
 
 const ACTIVITY = "a scrub of views"
 const POLL_MS = 10_000
@@ -81,6 +83,7 @@ export interface ScrubberOptions {
   readonly read: CoordinatedRead
   /** Keeps the scrub records across restarts, by base table id. */
   readonly file: CheckpointFile
+  readonly omissions: OmissionMarks
   readonly views: {
     readonly dirty: DirtyRanges
     refuseBuiltUntil(node: number, micros: number): void

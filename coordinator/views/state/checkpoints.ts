@@ -28,6 +28,10 @@ export class Checkpoints<T> {
     return this.#byJob[job]
   }
 
+  entries(): [job: string, checkpoint: T][] {
+    return Object.entries(this.#byJob)
+  }
+
   /** Saves a job's checkpoint. REQUIRES: `checkpoint` can be serialized as JSON and is not modified afterwards. */
   set(job: string, checkpoint: T): Promise<void> {
     this.note(job, checkpoint)

@@ -38,6 +38,7 @@ const RESULT_TYPES = {
   stale: "bigint",
   hiding: "bigint",
   unsettled: "bigint",
+  omitted: "bigint",
 } as const
 
 /**

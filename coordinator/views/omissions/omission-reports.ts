@@ -1,0 +1,119 @@
+// Gives every node each node's counts of omitted rows, so that a read needs no message to warn of them. A node sends its
+// counts until all members have them on disk. A cluster that omits no rows sends nothing.
+import { canonicalJson } from "../../../data/canonical-json.ts"
+import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
+import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
+import { storedChain } from "../state/view-state.ts"
+import type { ReplicaCounts } from "./count-bucket.ts"
+
+const TIMEOUT_MS = 2000
+
+/** Serialized as JSON in messages and on disk; property names are part of the format. */
+interface OmissionReport {
+  readonly node: number
+  readonly incarnation: number
+  /** Orders the reports of one incarnation. */
+  readonly version: number
+  readonly views: Readonly<Record<TableId, ReplicaCounts>>
+}
+
+export interface OmissionReportDeps {
+  readonly self: number
+  readonly incarnation: number
+  readonly metadata: ClusterMetadata
+  readonly liveness: Liveness
+  readonly messages: ScrubMessages
+  readonly reportsFile: CheckpointFile
+  readonly log: (line: string) => void
+}
+
+export class OmissionReports {
+  readonly #deps: OmissionReportDeps
+  /** By node id. */
+  readonly #reports: Checkpoints<OmissionReport>
+  /** The nodes that have this node's latest report. */
+  readonly #informed = new Set<number>()
+  /** The views that any report names. */
+  #views: ReadonlySet<TableId> = new Set()
+
+  /** Registers a request handler, so it must run before the router starts. */
+  constructor(deps: OmissionReportDeps) {
+    this.#deps = deps
+    this.#reports = new Checkpoints(deps.reportsFile, deps.log)
+    this.#listViews()
+    deps.messages.answer(SCRUB_REQUEST.omittedRows, async (payload) => {
+      await this.#keep(JSON.parse(payload.toString()) as OmissionReport)
+      return Buffer.alloc(0)
+    })
+  }
+
+  /** Whether this node has ever reported a row. */
+  get hasReported(): boolean {
+    return this.#reports.get(String(this.#deps.self)) !== undefined
+  }
+
+  /** Returns the number of rows that the view, its parts and the stages below it omit in the whole cluster. */
+  totalOf(view: TableSchema): number {
+    if (this.#views.size === 0) return 0
+    const chain = storedChain(this.#deps.metadata.current(), view).filter(({ id }) => this.#views.has(id))
+    // The parts of a view often omit the same rows of one table.
+    const byBase = new Map<TableId | undefined, number>()
+    for (const { id, view: each } of chain)
+      byBase.set(each?.baseTable, Math.max(this.#countOf(id), byBase.get(each?.baseTable) ?? 0))
+    return sumOf([...byBase.values()])
+  }
+
+  /** Sends this node's counts to the live nodes that lack them. Resolves with true if all members have them. */
+  async publish(views: OmissionReport["views"]): Promise<boolean> {
+    const { self, incarnation, metadata, liveness, messages } = this.#deps
+    let report = this.#reports.get(String(self))
+    if (canonicalJson(views) !== canonicalJson(report?.views ?? {})) {
+      report = { node: self, incarnation, version: (report?.version ?? 0) + 1, views }
+      this.#informed.clear()
+      await this.#keep(report)
+    }
+    if (report === undefined) return true
+    if (metadata.outdatedMember(FEATURE_LEVEL.damage) !== null) return false
+    const payload = Buffer.from(JSON.stringify(report))
+    const others = [...metadata.current().nodes.keys()].filter((node) => node !== self && !this.#informed.has(node))
+    const inform = async (node: number): Promise<void> => {
+      if ((await messages.ask(node, SCRUB_REQUEST.omittedRows, payload, TIMEOUT_MS)) !== null) this.#informed.add(node)
+    }
+    await Promise.all(others.filter((node) => liveness.isAlive(node)).map(inform))
+    return others.every((node) => this.#informed.has(node))
+  }
+
+  /** A replica that is down may have missed a deletion, so its count applies only if the others are down too. */
+  #countOf(view: TableId): number {
+    const { self, metadata, liveness } = this.#deps
+    const isUp = (node: number): boolean => node === self || liveness.isAlive(node)
+    const highest = new Map<string, number>()
+    for (const node of metadata.current().nodes.keys()) {
+      for (const [replicas, rows] of Object.entries(this.#reports.get(String(node))?.views[view] ?? {})) {
+        if (isUp(node) || !replicas.split(",").map(Number).some(isUp))
+          highest.set(replicas, Math.max(rows, highest.get(replicas) ?? 0))
+      }
+    }
+    return sumOf([...highest.values()])
+  }
+
+  async #keep(report: OmissionReport): Promise<void> {
+    const known = this.#reports.get(String(report.node))
+    if (known?.incarnation === report.incarnation && known.version > report.version) return
+    const saving = this.#reports.set(String(report.node), report)
+    this.#listViews()
+    await saving
+  }
+
+  #listViews(): void {
+    this.#views = new Set(this.#reports.entries().flatMap(([, { views }]) => Object.keys(views).map(Number)))
+  }
+}
+
+function sumOf(numbers: readonly number[]): number {
+  return numbers.reduce((sum, each) => sum + each, 0)
+}

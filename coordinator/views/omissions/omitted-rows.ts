@@ -1,0 +1,150 @@
+// Keeps count of the base rows that views omit (docs/internals/views.md, 3.6). A count always comes from a scan of one ring
+// bucket, so repeated or reordered writes cannot make it drift.
+//
+// INVARIANT: a bucket is on disk from before its first scan until a scan finds no omitted row. A restart scans them all.
+import { allDurable } from "../../../data/local-store.ts"
+import type { TableId, TableSchema } from "../../../data/schema.ts"
+import type { ReportBug } from "../../../runtime/bugs.ts"
+import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
+import type { Snapshot, Unsubscribe } from "../../cluster/cluster-metadata.ts"
+import { tableEpoch } from "../../requests/mutation-tables.ts"
+import type { OmissionMarks } from "../entries/omission-marks.ts"
+import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
+import { refreshedAt } from "../state/view-state.ts"
+import { type BucketCount, type CountDeps, type ReplicaCounts, countBucket } from "./count-bucket.ts"
+import { type OmissionReportDeps, OmissionReports } from "./omission-reports.ts"
+
+const RETRY_MS = 1000
+const POLL_MS = 10
+/** Under constant marks, the scans take at most a fifth of the time. */
+const PAUSE_FACTOR = 4
+const MIN_PAUSE_MS = 20
+/** Timers cannot be as long as a TTL, and do not follow a step of the clock. */
+const MAX_EXPIRY_WAIT_MS = 60_000
+
+export interface OmittedRowsDeps extends CountDeps, OmissionReportDeps {
+  readonly omissions: OmissionMarks
+  readonly bucketsFile: CheckpointFile
+  readonly reportBug: ReportBug
+}
+
+/** Versions of the marks. Serialized as JSON; property names are part of the format. */
+export interface CountProgress {
+  readonly marked: number
+  readonly counted: number
+}
+
+export class OmittedRows {
+  readonly #deps: OmittedRowsDeps
+  readonly #reports: OmissionReports
+  /** The indexes of the buckets, by view id. */
+  readonly #saved: Checkpoints<readonly number[]>
+  /** A bucket has null until it is scanned. */
+  readonly #counts = new Map<TableId, Map<number, BucketCount | null>>()
+  readonly #task: ScheduledTask
+  #counted = 0
+  #pauseUntilMs = 0
+  #unsubscribe: Unsubscribe | null = null
+
+  constructor(deps: OmittedRowsDeps) {
+    this.#deps = deps
+    this.#reports = new OmissionReports(deps)
+    this.#saved = new Checkpoints(deps.bucketsFile, deps.log)
+    const policy = { reportBug: deps.reportBug, doing: "Counting the rows that views omit" }
+    this.#task = new ScheduledTask(deps.clock, () => this.#run(), policy)
+  }
+
+  get progress(): CountProgress {
+    return { marked: this.#deps.omissions.version, counted: this.#counted }
+  }
+
+  start(): void {
+    const { omissions, metadata } = this.#deps
+    omissions.onMark = () => this.#task.runAfter(0)
+    for (const [view, buckets] of this.#saved.entries())
+      for (const bucket of buckets) omissions.mark(Number(view), bucket)
+    if (omissions.version > 0 || this.#reports.hasReported) this.#task.runAfter(0)
+    this.#unsubscribe = metadata.subscribe((next, previous) => {
+      for (const [view, counts] of this.#counts) {
+        if (circumstancesOf(next, view) === circumstancesOf(previous, view)) continue
+        for (const bucket of counts.keys()) omissions.mark(view, bucket)
+      }
+    })
+  }
+
+  stop(): void {
+    this.#unsubscribe?.()
+    this.#task.stop()
+  }
+
+  /** Returns the cluster's count for the view, with its parts and stages. */
+  of(view: TableSchema): number {
+    return this.#reports.totalOf(view)
+  }
+
+  /** Resolves once the live nodes have been sent counts that cover this node's present marks. */
+  async settled(): Promise<void> {
+    const { marked } = this.progress
+    while (this.#counted < marked && !this.#task.isStopped) await this.#deps.clock.sleep(POLL_MS)
+  }
+
+  async #run(): Promise<void> {
+    const { omissions, clock } = this.#deps
+    const { version } = omissions
+    for (const [view, buckets] of omissions.take()) {
+      const counts = this.#counts.get(view) ?? new Map<number, BucketCount | null>()
+      for (const bucket of buckets) counts.set(bucket, null)
+      this.#counts.set(view, counts)
+    }
+    await this.#save()
+    const startMs = clock.monotonicMs()
+    if (startMs < this.#pauseUntilMs) return this.#task.runAt(this.#pauseUntilMs)
+    const views: Record<TableId, ReplicaCounts> = {}
+    for (const [view, counts] of this.#counts) {
+      const rows = await this.#countView(view, counts)
+      if (this.#task.isStopped) return
+      if (counts.size === 0) this.#counts.delete(view)
+      else views[view] = rows
+    }
+    const endMs = clock.monotonicMs()
+    this.#pauseUntilMs = endMs + Math.max(MIN_PAUSE_MS, PAUSE_FACTOR * (endMs - startMs))
+    if (!(await this.#reports.publish(views))) this.#task.runAfter(RETRY_MS)
+    // A power loss could otherwise undo the deletion of a row whose bucket has been forgotten.
+    await allDurable(this.#deps.store)
+    await this.#save()
+    this.#counted = version
+  }
+
+  /** Scans the buckets that are marked or have an expired cell, and returns the sum of all. */
+  async #countView(view: TableId, counts: Map<number, BucketCount | null>): Promise<ReplicaCounts> {
+    const total: ReplicaCounts = {}
+    const leftMs = ({ expiresAt = Infinity }: BucketCount): number =>
+      expiresAt * 1000 - this.#deps.clock.nowMicros() / 1000
+    for (const [bucket, known] of counts) {
+      if (this.#task.isStopped) break
+      const isCurrent = known !== null && leftMs(known) > 0
+      const count = isCurrent ? known : await countBucket(this.#deps, view, bucket, () => this.#task.isStopped)
+      if (Object.keys(count.rows).length === 0) counts.delete(bucket)
+      else counts.set(bucket, count)
+      if (count.expiresAt !== undefined) this.#task.runAfter(Math.min(leftMs(count), MAX_EXPIRY_WAIT_MS))
+      for (const [replicas, rows] of Object.entries(count.rows)) total[replicas] = (total[replicas] ?? 0) + rows
+    }
+    return total
+  }
+
+  async #save(): Promise<void> {
+    this.#saved.keepOnly((view) => this.#counts.has(Number(view)))
+    for (const [view, counts] of this.#counts) {
+      const buckets = [...counts.keys()]
+      if (buckets.join() !== this.#saved.get(String(view))?.join()) await this.#saved.set(String(view), buckets)
+    }
+  }
+}
+
+/** Describes what can change a view's counts, or the nodes that need them, without a write. */
+function circumstancesOf(snapshot: Snapshot, id: TableId): string {
+  const view = snapshot.schema.tableById(id)
+  if (view === null || view.view === null) return "dropped"
+  const { ringEpoch, nodes } = snapshot
+  return [ringEpoch, nodes.size, tableEpoch(snapshot, view.view.baseTable), refreshedAt(snapshot, view)].join()
+}
