@@ -25,8 +25,16 @@ export type NativeTypeName =
   | "uuid"
   | "varint"
 
+export type JsonForm = "json" | "jsonb"
+
 export type CqlType =
-  | { readonly kind: "native"; readonly name: NativeTypeName; readonly custom?: CustomType }
+  | {
+      readonly kind: "native"
+      readonly name: NativeTypeName
+      readonly custom?: CustomType
+      /** Set on a text that a view computes as JSON, so that other expressions nest it as JSON and not as a string. */
+      readonly json?: JsonForm
+    }
   | { readonly kind: "list"; readonly element: CqlType; readonly frozen: boolean }
   | { readonly kind: "set"; readonly element: CqlType; readonly frozen: boolean }
   | { readonly kind: "map"; readonly key: CqlType; readonly value: CqlType; readonly frozen: boolean }

@@ -125,8 +125,7 @@ export const REWRITTEN: readonly (readonly [string, string])[] = [
   ["STRFTIME", "SELECT id, strftime('%Y-%m', at / 1000, 'unixepoch') AS month FROM orders"],
   ["GLOB", "SELECT id FROM orders WHERE status GLOB 'op*'"],
   ["COLLATE", "SELECT id FROM orders WHERE status = 'OPEN' COLLATE NOCASE"],
-  ["NOTNULL", "SELECT id FROM orders WHERE status == 'open' AND note NOTNULL"],
-  ["&", "SELECT id, quantity * quantity AS square, quantity & 1 AS low_bit FROM orders"],
+  ["==", "SELECT id FROM orders WHERE status == 'open' AND note NOTNULL"],
   ["backticks", "SELECT `id`, `status` FROM orders"],
 ]
 
@@ -182,7 +181,11 @@ export const REFUSED: readonly (readonly [string, string])[] = [
   ["INTERVAL", "SELECT id, at + INTERVAL 'an hour' FROM orders"],
   ["changes continuously", "SELECT id, now() AS seen FROM orders"],
   ["STRFTIME", "SELECT id, strftime('%Y', at) FROM orders"],
-  ["SIMILAR TO", "SELECT id FROM orders WHERE status SIMILAR TO 'op%'"],
-  ["<@", "SELECT id FROM orders WHERE tags <@ ARRAY['gift', 'new']"],
-  ["JSON", "SELECT id, note->>'colour' FROM orders"],
+  ["jsonpath", "SELECT id FROM orders WHERE note @? '$.colour'"],
+  ["JSONB_TO_RECORD", "SELECT id, jsonb_to_record(note) FROM orders"],
+  ["XML", "SELECT id, XMLELEMENT(NAME a, status) FROM orders"],
+  ["full-text search", "SELECT id, to_tsvector(note) FROM orders"],
+  ["ranges", "SELECT id FROM orders WHERE int4range(1, 5) @> quantity"],
+  ["geometry", "SELECT id, note <-> status FROM orders"],
+  ["BETWEEN SYMMETRIC", "SELECT id FROM orders WHERE quantity BETWEEN SYMMETRIC id AND 3"],
 ]

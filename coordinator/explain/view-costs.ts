@@ -3,7 +3,6 @@ import { columnList, explainRow, qualifiedName } from "../../cql/explain/explain
 import { operatorsOf } from "../../cql/explain/view-plan.ts"
 import { viewEffect } from "../../cql/explain/write-effects.ts"
 import type { ExplainRow } from "../../cql/plan.ts"
-import { DETERMINISTIC_CONTEXT } from "../../cql/expressions/computation.ts"
 import { aggregateIndexes, collectsRows, viewAggregates } from "../../cql/select/run/view-aggregates.ts"
 import { BindVariables } from "../../cql/terms/bind-variables.ts"
 import { nodesIn } from "../../cql/terms/expression-tree.ts"
@@ -19,6 +18,7 @@ import { isImmediate } from "../../data/view-maintenance.ts"
 import { viewParts } from "../../data/view-parts.ts"
 import { inputDepths } from "../views/stages/stage-inputs.ts"
 import { reachOf } from "../views/stages/window-reach.ts"
+import { DETERMINISTIC_CONTEXT } from "../../cql/functions/context.ts"
 
 /** Returns the rows in the order in which a change passes the tables. They include stages that other views share. */
 export function viewCosts(view: TableSchema, schema: Schema): ExplainRow[] {

@@ -16,6 +16,7 @@ import type { AggregateCall, Expression } from "./select-expression.ts"
 import { type SortedCall, isSortedCall, sortedArgument } from "./sorted-calls.ts"
 import { withoutFilter } from "./sql-expressions.ts"
 import { isTrue } from "./sql-logic.ts"
+import { listedElements } from "../language/parse-arrays.ts"
 
 type Call = FunctionNode<Selectable>
 
@@ -80,8 +81,7 @@ function fractionsOf(name: string, written: Selectable, compiler: CallCompiler):
       `The fraction of ${name} must be a constant number, or a list of them (got ${expressionCql(written)})`,
     )
   }
-  const node = withoutParentheses(written)
-  return node.kind === "list" ? node.elements.map(fractionOf) : fractionOf(node)
+  return listedElements(written)?.map(fractionOf) ?? fractionOf(withoutParentheses(written))
 }
 
 function listCall(node: Call, compiler: CallCompiler): AggregateCall {

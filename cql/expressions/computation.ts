@@ -29,20 +29,12 @@ import {
 } from "../terms/expression-tree.ts"
 import { inherit, inheritedIn } from "../terms/inherited-expressions.ts"
 import type { SemanticRules } from "../functions/semantics.ts"
+import { DETERMINISTIC_CONTEXT } from "../functions/context.ts"
 
 /** The limit on an expression's length in characters. Each level of views on views can double the length. */
 const MAX_TEXT_LENGTH = 10_000
 /** Matches a timestamp literal with a named time zone, whose rules can change. */
 const NAMED_ZONE = /^\d{4}-\d+-\d+[\d T:.]*(?![\d T:.]|Z$|UTC|GMT)[A-Z]/
-
-/**
- * A function context that rejects any use of the clock or of randomness, for expressions that must be deterministic.
- */
-export const DETERMINISTIC_CONTEXT: TermContext["functions"] = {
-  nowMicros: notConstant,
-  randomBytes: notConstant,
-  isViewDefinition: true,
-}
 
 /**
  * Converts an expression over the columns of `table` to its stored form, in which the source columns are named s0, s1
@@ -236,8 +228,4 @@ function contextFor(node: Selectable, table: TableSchema): TermContext {
     semantics: table.semantics,
     viewNodes: sqlOperandsIn(node),
   }
-}
-
-function notConstant(): never {
-  throw new InvalidRequestError("Materialized views cannot compute with the current time: write a fixed one")
 }

@@ -7,12 +7,16 @@ import { typeName } from "../../data/types/type-name.ts"
 import { arithmeticType } from "../functions/arithmetic.ts"
 import { DURATION_LENGTH } from "../functions/sort-order.ts"
 import { isAggregateName } from "../functions/view-function-names.ts"
-import type { ArithmeticNode, CastNode, FunctionNode, Selectable } from "../language/ast-terms.ts"
+import type { ArithmeticNode, CastNode, FunctionNode, Selectable, SqlNode } from "../language/ast-terms.ts"
 import { withoutParentheses } from "../language/conditions.ts"
 import { columnsIn, nodesIn, replaceNodes } from "../terms/expression-tree.ts"
 import { inheritedIn } from "../terms/inherited-expressions.ts"
 import { isInteger, numericName } from "../values/numbers.ts"
 import { typeIn } from "./computation.ts"
+import { ARRAY_ELEMENT, ARRAY_SLICE, isQuantified, isSymbolOperator } from "../language/sql-symbols.ts"
+import { isTerm } from "../language/term-nodes.ts"
+import { isText } from "./sql-types.ts"
+import { sqlTypeName } from "../values/json-type.ts"
 
 const wordsOf = (text: string): ReadonlySet<string> => new Set(text.trim().split(/\s+/))
 
@@ -20,7 +24,7 @@ const TOTAL = wordsOf(`
   coalesce nullif greatest least floor ceil ceiling sign pi lower upper initcap length char_length character_length
   octet_length left right trim btrim ltrim rtrim replace strpos instr starts_with concat concat_ws reverse md5 translate
   cardinality array_length array_to_string string_to_array year month day hour minute second day_of_week
-  token ${DURATION_LENGTH}`)
+  array_lower array_upper array_positions ${ARRAY_ELEMENT} ${ARRAY_SLICE} token ${DURATION_LENGTH}`)
 /** These fail only for an invalid unit, format or the like, which CREATE rejects if it is a constant. */
 const TOTAL_WITH_CONSTANTS = wordsOf(`
   date_trunc date_part date_bin to_char timezone round trunc substr substring split_part regexp_like`)
@@ -49,20 +53,30 @@ function failsItself(node: Selectable, table: TableSchema): boolean {
     case "function":
       return callFails(node) || sumsDurations(node, table)
     case "sql":
-      return node.operator.endsWith("like") && node.operands.slice(1).some(isVariable)
+      return operatorFails(node, table)
     default:
       return false
   }
 }
 
+function operatorFails(node: SqlNode, table: TableSchema): boolean {
+  const { operator, operands } = node
+  if (operator.endsWith("like")) return operands.slice(1).some((each) => isVariable(each) || each.kind === "function")
+  if (isQuantified(operator)) return operator.includes("~")
+  // The operators on JSON parse their operands, and `||` limits the size of its result.
+  if (operator === "||") return sqlTypeName(typeIn(node, table)) !== "text"
+  return isSymbolOperator(operator) && operands.some((each) => !isTerm(each) && isText(typeIn(each, table)))
+}
+
 function arithmeticFails(node: ArithmeticNode<Selectable>, table: TableSchema): boolean {
   const divisor = withoutParentheses(node.right)
   if (node.operator === "/" || node.operator === "%") return divisor.kind !== "constant" || !(Number(divisor.text) >= 1)
-  return !UNBOUNDED_TYPES.has(typeName(typeIn(node, table)))
+  return !UNBOUNDED_TYPES.has(sqlTypeName(typeIn(node, table)))
 }
 
 function castFails(node: CastNode<Selectable>, table: TableSchema): boolean {
-  if (node.operand.kind === "null") return false
+  if (node.type.kind !== "native" || node.type.name.startsWith("json")) return true
+  if (withoutParentheses(node.operand).kind === "null") return false
   const [from, to] = [typeIn(node.operand, table), typeIn(node, table)]
   if (typeName(from) === typeName(to) || typeName(to) === "text") return false
   // A timestamp that was written in nanoseconds is beyond the last date.
@@ -73,6 +87,7 @@ function castFails(node: CastNode<Selectable>, table: TableSchema): boolean {
 }
 
 function callFails({ name, arguments: args }: FunctionNode<Selectable>): boolean {
+  if (name.name.startsWith("json")) return true
   if (isAggregateName(name) || name.name.startsWith("key$")) return false
   if (TOTAL.has(name.name)) return name.name === "floor" && args.length > 1
   const data = name.name.startsWith("date_") || name.name === "timezone" ? 1 : 0

@@ -13,7 +13,7 @@ import { resolveTypeNode, testAssignment } from "../terms/test-assignment.ts"
 import { selectedText } from "../terms/term-text.ts"
 import { testType } from "../values/value-compatibility.ts"
 import { asBuffer } from "../../data/bytes.ts"
-import type { OperandCompiler } from "./sql-operands.ts"
+import { type OperandCompiler, peerOperands } from "./sql-operands.ts"
 import { isTerm } from "../language/term-nodes.ts"
 import { evaluateParts } from "./result-size.ts"
 import { alternatives } from "./sql-expressions.ts"
@@ -100,10 +100,10 @@ function arrayExpression(node: ListNode<Selectable>, compiler: OperandCompiler):
   }
 }
 
-/** Compiles `(a, b)`. Each element must have a type of its own. */
-export function tupleExpression(node: Extract<Selectable, { kind: "tuple" }>, compiler: LiteralCompiler): Expression {
-  if (node.elements.some(isTerm)) throw untypedError(node)
-  const parts = node.elements.map((element) => compiler.compile(element))
+/** Compiles `(a, b)`. Except under 'sql', each element must have a type of its own. */
+export function tupleExpression(node: Extract<Selectable, { kind: "tuple" }>, compiler: OperandCompiler): Expression {
+  if (node.elements.some(isTerm) && revised(compiler.context, "ROW", () => true) === null) throw untypedError(node)
+  const parts = node.elements.flatMap((element) => peerOperands([element], compiler))
   return {
     type: { kind: "tuple", elements: parts.map((part) => part.type) },
     name: `(${parts.map((part) => part.name).join(", ")})`,

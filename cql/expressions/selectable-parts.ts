@@ -26,12 +26,23 @@ export function fieldExpression(operand: Expression, field: string): Expression 
   const found = type.fields[index]
   if (found === undefined)
     throw new InvalidRequestError(`${operand.name} of type ${typeName(type)} has no field ${field}`)
+  return fieldAt(operand, field, index, found.type)
+}
+
+/** Compiles `(row).f1`: PostgreSQL numbers the fields of a row that has no type of its own. Otherwise returns null. */
+export function rowField(operand: Expression, field: string): Expression | null {
+  const index = Number(/^f([1-9]\d*)$/.exec(field)?.[1]) - 1
+  const type = operand.type.kind === "tuple" ? operand.type.elements[index] : undefined
+  return type === undefined ? null : fieldAt(operand, field, index, type)
+}
+
+function fieldAt(operand: Expression, field: string, index: number, type: CqlType): Expression {
   return {
-    type: found.type,
+    type,
     name: `${operand.name}.${field}`,
     evaluate: (scope) => {
       const value = operand.evaluate(scope)
-      return value === null ? null : (partsOf(scope, type, value).parts[index] ?? null)
+      return value === null ? null : (partsOf(scope, operand.type, value).parts[index] ?? null)
     },
   }
 }

@@ -2,7 +2,7 @@
 // writetime() and ttl(). Each column gets a slot, its index in `fetched`. Aggregates and terms (literals and bind
 // markers, whose values do not depend on the row) get indexes in the Scope that expressions are evaluated in. All are
 // numbered in order of appearance.
-import { type Buffer, assert } from "../../runtime/pure.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnSchema, MaskDescriptor, TableSchema } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -12,16 +12,16 @@ import { type FunctionArgument, type ScalarFunction, qualifiedName } from "../fu
 import { numericName } from "../values/numbers.ts"
 import type { Operation } from "../functions/operations.ts"
 import { resolveFunction } from "../functions/registry.ts"
-import type { CountRowsNode, FunctionNode, Selectable, SqlNode, Term } from "../language/ast-terms.ts"
+import type { CountRowsNode, FunctionNode, Selectable, SqlNode, Term, ElementNode } from "../language/ast-terms.ts"
 import { compileTerm, constantTerm } from "../terms/compile-term.ts"
 import type { BoundValues } from "../request.ts"
 import { nullOnFailure, ofDefinition } from "./failing-expressions.ts"
-import { elementExpression, fieldExpression, listElement, sliceExpression } from "./selectable-parts.ts"
+import { elementExpression, fieldExpression, listElement, sliceExpression, rowField } from "./selectable-parts.ts"
 import { cellAttributeExpression } from "./selectable-cells.ts"
 import type { AggregateCall, Expression, Scope } from "./select-expression.ts"
 import { columnNamed } from "./select-restriction.ts"
 import { maskArguments } from "../terms/masks.ts"
-import { functionSite, inferType, resolveTypeNode, testAssignment } from "../terms/test-assignment.ts"
+import { functionSite, inferType, resolveTypeNode } from "../terms/test-assignment.ts"
 import { selectedText, termText } from "../terms/term-text.ts"
 import { NO_VALUES } from "../terms/bind-variables.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, columnReceiver } from "../terms/term.ts"
@@ -37,7 +37,7 @@ import {
   sqlExpression,
   withoutFilter,
 } from "./sql-expressions.ts"
-import { type OperandCompiler, peerOperands } from "./sql-operands.ts"
+import { type OperandCompiler, peerOperands, bareLiteral, functionArgument } from "./sql-operands.ts"
 import { isTerm } from "../language/term-nodes.ts"
 import {
   elementsExpression,
@@ -51,6 +51,8 @@ import { castFor, castTarget, negationFor, operationFor, stringOperandType } fro
 import { type Inherited, inheritedIn } from "../terms/inherited-expressions.ts"
 import { inViews } from "../functions/semantics.ts"
 import { withoutParentheses } from "../language/conditions.ts"
+import { arrayOfOne, listedElements } from "../language/parse-arrays.ts"
+import { sqlTypeName } from "../values/json-type.ts"
 
 export { isTerm }
 
@@ -212,16 +214,15 @@ export class SelectableCompiler {
       case "cellAttribute":
         this.needsCells = true
         return cellAttributeExpression(this.#table, node, this, this.#context.hidesMasked)
-      case "field":
-        return fieldExpression(this.compile(node.operand), node.field)
-      case "element": {
+      case "field": {
         const operand = this.compile(node.operand)
-        const key = (type: CqlType): number => this.term(node.key, type, partName(operand))
-        const ofList = inViews(this.#context, "subscripts of lists", () =>
-          listElement(operand, key, termText(node.key)),
+        return (
+          inViews(this.#context, "fields of rows", () => rowField(operand, node.field)) ??
+          fieldExpression(operand, node.field)
         )
-        return ofList ?? elementExpression(operand, key, termText(node.key))
       }
+      case "element":
+        return this.#element(node)
       case "slice": {
         const operand = this.compile(node.operand)
         const bound =
@@ -266,15 +267,39 @@ export class SelectableCompiler {
     }
   }
 
+  #element(node: ElementNode): Expression {
+    const array = this.#context.semantics === "sql" && !this.#table.columnByName.has("array") ? arrayOfOne(node) : node
+    if (array !== node) return this.compile(array)
+    const operand = this.compile(node.operand)
+    const key = (type: CqlType): number =>
+      this.term(
+        operand.type.kind === "list" ? (withoutParentheses(node.key) as Term) : node.key,
+        type,
+        partName(operand),
+      )
+    const ofList = inViews(this.#context, "subscripts of lists", () => listElement(operand, key, termText(node.key)))
+    return ofList ?? elementExpression(operand, key, termText(node.key))
+  }
+
   #cast(node: Extract<Selectable, { kind: "cast" }>): Expression {
     const target = castTarget(node.type, this.#context)
-    if (node.operand.kind === "null" && this.#context.allowsSql === true)
-      return typeHintExpression({ ...node, type: target, kind: "typeHint" }, this.#operandCompiler("[selection]"))
+    const elements = listedElements(node)
+    const isSql = this.#context.semantics === "sql"
+    if (isSql && elements !== null && elements.length > 0) return this.compile({ kind: "list", elements })
+    if (elements !== null || (withoutParentheses(node.operand).kind === "null" && this.#context.allowsSql === true))
+      return typeHintExpression(
+        {
+          operand: elements?.length === 0 ? { kind: "list", elements } : withoutParentheses(node.operand),
+          type: target,
+          kind: "typeHint",
+        },
+        this.#operandCompiler("[selection]"),
+      )
     const operand = this.compile(node.operand)
     const type = resolveTypeNode(target, this.#context)
     // Drop a cast to the same type, except on a descending numeric column, whose type differs in Cassandra.
     const isDescending = node.operand.kind === "column" && columnNamed(this.#table, node.operand.name).reversed
-    if (typeName(operand.type) === typeName(type) && !(isDescending && numericName(type) !== null)) return operand
+    if (sqlTypeName(operand.type) === sqlTypeName(type) && !(isDescending && numericName(type) !== null)) return operand
     return this.#call(
       castFor(operand.type, type, operand.name, this.#context),
       [operand],
@@ -325,6 +350,7 @@ export class SelectableCompiler {
       const inner = this.#termOperand(only, other)
       return { ...inner, name: `(${inner.name})` }
     }
+    if (this.#context.semantics === "sql" && (term.kind === "tuple" || term.kind === "list")) return this.compile(term)
     const type =
       inferType(term, this.#context) ?? (term.kind === "null" || term.kind === "marker" ? (other?.type ?? null) : null)
     if (type === null) throw untypedError(term)
@@ -361,11 +387,13 @@ export class SelectableCompiler {
   #function(node: FunctionNode<Selectable>): Expression {
     const before = this.aggregates.length
     const argumentNodes = node.arguments.map((argument) => {
-      const bare = withoutParentheses(argument)
-      return this.#context.semantics === "sql" && bare.kind === "constant" ? bare : mapsAsUdtLiterals(argument)
+      const bare = this.#context.semantics === "sql" && isTerm(argument) ? bareLiteral(argument) : argument
+      return mapsAsUdtLiterals(bare)
     })
     const compiled = argumentNodes.map((each, at) => (isTerm(each) ? null : this.compile(each, node.arguments[at])))
-    const args = argumentNodes.map((argument, index) => this.#describe(argument, compiled[index] ?? null))
+    const args = argumentNodes.map((argument, index) =>
+      functionArgument(compiled[index] ?? (argument as Term), this.#context),
+    )
     const found = resolveFunction(node.name, args, functionSite(this.#context, null))
     const written = node.name.keyspace === null ? node.name.name : `${node.name.keyspace}.${node.name.name}`
     if (found === null) throw new InvalidRequestError(`Unknown function '${written}'`)
@@ -378,17 +406,6 @@ export class SelectableCompiler {
     const { shownType } = found
     if (found.kind === "scalar") return { ...this.#call(found, operands, name), shownType }
     return { ...this.#aggregate({ node, function: found, arguments: operands }), name, shownType }
-  }
-
-  #describe(argument: Selectable, compiled: Expression | null): FunctionArgument {
-    if (compiled !== null)
-      return { text: compiled.name, type: compiled.type, test: (type) => testType(compiled.type, type) }
-    assert(isTerm(argument), "any other selectable is a term")
-    return {
-      text: selectedText(argument),
-      type: inferType(argument, this.#context),
-      test: (type) => testAssignment(argument, type, this.#context),
-    }
   }
 
   #call(found: ScalarFunction, operands: readonly Expression[], name: string): Expression {

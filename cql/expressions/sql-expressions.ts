@@ -2,15 +2,13 @@
 // right, and only as far as the result needs them, so that an earlier operand can guard against a division by zero.
 import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { castFor } from "../terms/operators.ts"
 import type { CountRowsNode, FunctionNode, Selectable, SqlNode, SqlOperator } from "../language/ast-terms.ts"
-import { TRUE_NODE, sqlNode, withoutParentheses } from "../language/conditions.ts"
+import { TRUE_NODE, sqlNode } from "../language/conditions.ts"
 import { expressionCql, isSqlCall } from "../terms/expression-tree.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { BOOLEAN, type Test, combine, isTrue, truthOf, truthValue } from "./sql-logic.ts"
-import { type OperandCompiler, described, operandBeside, operandOfType, peerOperands } from "./sql-operands.ts"
+import { type OperandCompiler, described, operandOfType, peerOperands } from "./sql-operands.ts"
 import {
   comparisonTest,
   compileComparisons,
@@ -19,12 +17,20 @@ import {
   inListTest,
   inTest,
   likeTest,
+  nullTest,
 } from "./sql-predicates.ts"
 import { caseParts } from "../terms/sql-text.ts"
-import { TEXT, isText } from "./sql-types.ts"
 import type { TermContext } from "../terms/term.ts"
 import { isAggregateName } from "../functions/view-function-names.ts"
 import { commonType, widening } from "../functions/common-type.ts"
+import {
+  type QuantifiedOperator,
+  type SymbolOperator,
+  isQuantified,
+  isSymbolOperator,
+} from "../language/sql-symbols.ts"
+import { concatenation, symbolExpression } from "./sql-symbols.ts"
+import { quantifiedTest } from "./sql-quantifiers.ts"
 
 type Unnamed = Omit<Expression, "name">
 
@@ -35,8 +41,11 @@ export function sqlExpression(node: SqlNode | FunctionNode<Selectable>, compiler
     return { name, ...(node.name.name === "nullif" ? nullIf : coalesce)(node.arguments, compiler) }
   const { operator, operands } = node
   if (operator === "case" || operator === "caseOf") return { name, ...caseExpression(node, compiler) }
-  if (operator === "||") return { name, ...concatenation(operands, compiler) }
-  const test = testOf(operator, operands, compiler)
+  if (operator === "||") return { ...concatenation(operands, compiler), name }
+  if (isSymbolOperator(operator)) return { ...symbolExpression(operator, operands, compiler), name }
+  const test = isQuantified(operator)
+    ? quantifiedTest(operator, operands, compiler, sqlExpression)
+    : testOf(operator, node, compiler)
   const isNegated = operator === "not" || node.isNegated === true
   return { name, type: BOOLEAN, evaluate: (scope) => truthValue(test(scope), isNegated) }
 }
@@ -80,8 +89,8 @@ export function misplacedFilter(call: Selectable): InvalidRequestError {
 
 /** Compiles a boolean operator, without its negation. */
 function testOf(
-  operator: Exclude<SqlOperator, "case" | "caseOf" | "||">,
-  nodes: readonly Selectable[],
+  operator: Exclude<SqlOperator, "case" | "caseOf" | "||" | SymbolOperator | QuantifiedOperator>,
+  { operands: nodes, isNegated }: SqlNode,
   compiler: OperandCompiler,
 ): Test {
   switch (operator) {
@@ -91,10 +100,8 @@ function testOf(
       const conditions = nodes.map((node) => conditionExpression(node, compiler))
       return (scope) => combine(operator === "or", conditions, (condition) => truthOf(condition.evaluate(scope)))
     }
-    case "isNull": {
-      const [operand] = peerOperands(nodes, compiler) as [Expression]
-      return (scope) => operand.evaluate(scope) === null
-    }
+    case "isNull":
+      return nullTest(nodes[0] as Selectable, isNegated === true, compiler)
     case "isTrue":
     case "isFalse": {
       const condition = conditionExpression(nodes[0] as Selectable, compiler)
@@ -113,7 +120,12 @@ function testOf(
       return likeTest(nodes, operator === "ilike", compiler)
     case "contains":
     case "containsKey":
-      return containsTest(nodes, operator === "containsKey", compiler)
+      return containsTest(
+        compiler.compile(nodes[0] as Selectable),
+        nodes[1] as Selectable,
+        operator === "containsKey",
+        compiler,
+      )
     default:
       return comparisonTest(nodes, [operator], compiler)
   }
@@ -189,24 +201,4 @@ export function alternatives(
     return { type, name: operand.name, evaluate }
   })
   return { type, values }
-}
-
-function concatenation(nodes: readonly Selectable[], compiler: OperandCompiler): Unnamed {
-  const operands = nodes.map((node) =>
-    withoutParentheses(node).kind === "constant" ? compiler.compile(node) : operandBeside(node, TEXT, compiler),
-  )
-  if (!operands.some(({ type }) => isText(type)))
-    throw new InvalidRequestError(`|| needs an operand of type text, but got ${operands.map(described).join(" and ")}`)
-  const parts = operands.map((operand) => ({
-    operand,
-    cast: castFor(operand.type, TEXT, operand.name, compiler.context),
-  }))
-  const { functions } = compiler.context
-  return {
-    type: TEXT,
-    evaluate: (scope) => {
-      const texts = parts.map(({ operand, cast }) => cast.execute([operand.evaluate(scope)], functions))
-      return texts.every((text) => text !== null) ? Buffer.concat(texts) : null
-    },
-  }
 }

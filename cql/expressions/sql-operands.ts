@@ -5,15 +5,16 @@ import { InvalidRequestError } from "../errors.ts"
 import type { Selectable, Term } from "../language/ast-terms.ts"
 import { isCqlTerm, withoutParentheses } from "../language/conditions.ts"
 import type { CompiledTerm, TermContext } from "../terms/term.ts"
-import { termText } from "../terms/term-text.ts"
-import { inferType } from "../terms/test-assignment.ts"
+import { termText, selectedText } from "../terms/term-text.ts"
+import { inferType, testAssignment } from "../terms/test-assignment.ts"
 import { testType } from "../values/value-compatibility.ts"
 import type { Expression, Scope } from "./select-expression.ts"
-import { TEXT, comparedType, isText, needsSqlTyping, typeBeside } from "./sql-types.ts"
+import { TEXT, comparedType, needsSqlTyping, typeBeside } from "./sql-types.ts"
 import { usesSql } from "../terms/expression-tree.ts"
 import { numericName } from "../values/numbers.ts"
 import { isTerm } from "../language/term-nodes.ts"
 import { commonType } from "../functions/common-type.ts"
+import type { FunctionArgument } from "../functions/function.ts"
 
 /** What SQL operators need from the SelectableCompiler. */
 export interface OperandCompiler {
@@ -27,12 +28,20 @@ export interface OperandCompiler {
 /** Compiles a node. A literal or bind marker gets the given type if it can have it. */
 export function operandBeside(node: Selectable, type: CqlType, compiler: OperandCompiler): Expression {
   if (!compiler.isLiteral(node)) return compiler.compile(node)
-  const term = type.kind === "tuple" ? node : (withoutParentheses(node) as Term)
+  const isSql = compiler.context.semantics === "sql"
+  // An array or a row of literals keeps its own type if it does not fit, as a number does.
+  const bare = isSql ? bareLiteral(node) : withoutParentheses(node)
+  const isOwn =
+    isSql &&
+    (bare.kind === "list" || bare.kind === "tuple") &&
+    testAssignment(bare as Term, type, compiler.context) === "none"
+  if (isOwn && testAssignment(node, type, compiler.context) === "none") return compiler.compile(bare)
+  const term = isOwn || (type.kind === "tuple" && !(isSql && bare.kind === "tuple")) ? node : (bare as Term)
   // PostgreSQL writes an empty array as a string.
-  const isEmptyArray = term.kind === "constant" && term.text === "{}" && compiler.context.semantics === "sql"
+  const isEmptyArray = term.kind === "constant" && term.text === "{}" && isSql
   if (isEmptyArray && (type.kind === "list" || type.kind === "set"))
     return compiler.literal({ kind: type.kind, elements: [] }, type)
-  return compiler.literal(term, isText(type) ? TEXT : typeBeside(term, type, compiler.context))
+  return compiler.literal(term, typeName(type) === "ascii" ? TEXT : typeBeside(term, type, compiler.context))
 }
 
 /** Compiles a node that must have the given type. `role` names it in the error. */
@@ -71,6 +80,23 @@ export function comparedOperand(node: Selectable, type: CqlType, compiler: Opera
   if (compiler.isLiteral(node)) return operandBeside(node, type, compiler)
   const isTypedByCql = isCqlTerm(node) && !usesSql(node) && !needsSqlTyping(node, type, compiler.context)
   return isTypedByCql ? compiler.literal(node, type) : compiler.compile(node)
+}
+
+/** Removes the parentheses around a literal and around its elements, which CQL would read as tuples. */
+export function bareLiteral(written: Selectable): Selectable {
+  const node = withoutParentheses(written)
+  return node.kind === "list" || node.kind === "tuple" ? { ...node, elements: node.elements.map(bareLiteral) } : node
+}
+
+/** Describes a compiled argument, or a literal, for overload resolution. */
+export function functionArgument(argument: Expression | Term, context: TermContext): FunctionArgument {
+  if (!("kind" in argument))
+    return { text: argument.name, type: argument.type, test: (type) => testType(argument.type, type) }
+  return {
+    text: selectedText(argument),
+    type: inferType(argument, context),
+    test: (type) => testAssignment(argument, type, context),
+  }
 }
 
 export function described({ name, type }: Pick<Expression, "name" | "type">): string {

@@ -22,12 +22,14 @@ import {
   operandOfType,
   comparedOperand,
   comparedOperands,
+  peerOperands,
 } from "./sql-operands.ts"
 import { INTERVAL_ORDER, type Order, TEXT, orderOf } from "./sql-types.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { inViews, underSql } from "../functions/semantics.ts"
+import { inViews, underSql, revised } from "../functions/semantics.ts"
 import { asciiLower } from "../functions/sql/text-functions.ts"
 import { lowerCase } from "../functions/text-functions.ts"
+import { isArrayType, unpackArray } from "../functions/sql/arrays.ts"
 
 type Value = Uint8Array | null
 type Typed = Pick<Expression, "name" | "type">
@@ -67,6 +69,13 @@ export function comparisonTest(
 
 /** Compiles IS DISTINCT FROM, for which a null equals only another null, also within a row. */
 export function distinctTest(nodes: readonly Selectable[], compiler: OperandCompiler): Test {
+  const [first, second] = nodes.map(withoutParentheses)
+  const areRows =
+    first?.kind === "tuple" && second?.kind === "tuple" && first.elements.length === second.elements.length
+  if (areRows && revised(compiler.context, "IS DISTINCT FROM of rows", () => true) !== null) {
+    const tests = first.elements.map((field, at) => distinctTest([field, second.elements[at] as Selectable], compiler))
+    return (scope) => tests.some((test) => test(scope))
+  }
   const [left, right] = comparedOperands(nodes, compiler) as [Expression, Expression]
   const differs = comparison("!=", left, right, compiler)
   return (scope) => {
@@ -74,6 +83,14 @@ export function distinctTest(nodes: readonly Selectable[], compiler: OperandComp
     const b = right.evaluate(scope)
     return differs(a, b) ?? a !== b
   }
+}
+
+/** A row is null if all its fields are, and not null if none is. The caller negates the result for IS NOT NULL. */
+export function nullTest(written: Selectable, isNegated: boolean, compiler: OperandCompiler): Test {
+  const node = withoutParentheses(written)
+  const fields = revised(compiler.context, "IS NULL of a row", () => (node.kind === "tuple" ? node.elements : null))
+  const operands = (fields ?? [written]).flatMap((each) => peerOperands([each], compiler))
+  return (scope) => combine(isNegated, operands, (operand) => operand.evaluate(scope) === null)
 }
 
 export function inTest(nodes: readonly Selectable[], compiler: OperandCompiler): Test {
@@ -126,18 +143,25 @@ export function likeTest(nodes: readonly Selectable[], ignoresCase: boolean, com
   }
 }
 
-export function containsTest(nodes: readonly Selectable[], isKey: boolean, compiler: OperandCompiler): Test {
-  const collection = compiler.compile(nodes[0] as Selectable)
+export function containsTest(
+  collection: Expression,
+  node: Selectable,
+  isKey: boolean,
+  compiler: OperandCompiler,
+): Test {
   const { type, name } = collection
   if (type.kind !== "map" && (isKey || (type.kind !== "list" && type.kind !== "set")))
     throw new InvalidRequestError(`Cannot use CONTAINS${isKey ? " KEY" : ""} on ${described(collection)}`)
   const element = type.kind !== "map" ? type.element : isKey ? type.key : type.value
-  const wanted = comparedOperand(nodes[1] as Selectable, element, compiler)
+  const wanted = comparedOperand(node, element, compiler)
   const order = checkedOrder({ name: `an element of ${name}`, type: element }, wanted, compiler)
   const isSearched = (at: number): boolean => type.kind !== "map" || at % 2 === (isKey ? 0 : 1)
+  const isArray = revised(compiler.context, "= ANY", () => isArrayType(type) || null) !== null
   return (scope) => {
     const whole = collection.evaluate(scope)
     const value = wanted.evaluate(scope)
+    if (whole !== null && isArray)
+      return combine(true, unpackArray(element, whole), (part) => part && value && order(part, value) === 0)
     if (whole === null || value === null) return null
     return unpackCollection(asBuffer(whole)).some((part, at) => isSearched(at) && order(part, value) === 0)
   }
@@ -186,7 +210,8 @@ function comparison(operator: ComparisonOperator, left: Typed, right: Typed, com
 
 /** Whether any node is a row such as `(a, b)`. A null in a row is unknown, whereas in a stored tuple it sorts first. */
 function hasRow(nodes: readonly Selectable[], compiler: OperandCompiler): boolean {
-  return nodes.some((node) => withoutParentheses(node).kind === "tuple" && !compiler.isLiteral(node))
+  const areLiterals = nodes.every((node) => compiler.isLiteral(node))
+  return nodes.some((node) => withoutParentheses(node).kind === "tuple" && (areLiterals || !compiler.isLiteral(node)))
 }
 
 function rowComparison(operator: ComparisonOperator, left: Typed, right: Typed, compiler: OperandCompiler): Comparison {

@@ -21,10 +21,13 @@ import type { TermContext } from "../terms/term.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { asBuffer } from "../../data/bytes.ts"
 import { compareIntervals } from "../functions/intervals.ts"
-import { type SemanticRules, underSql } from "../functions/semantics.ts"
+import { type SemanticRules, underSql, revised } from "../functions/semantics.ts"
 import { isFloating } from "../functions/sql/numeric.ts"
 import { constantType } from "../terms/operators.ts"
 import { commonType, widening } from "../functions/common-type.ts"
+import { compositeOrder } from "../functions/sql/composite-order.ts"
+import { isArrayType } from "../functions/sql/arrays.ts"
+import { jsonFormOf } from "../values/json-type.ts"
 
 export type Order = (a: Uint8Array, b: Uint8Array) => number
 
@@ -57,6 +60,7 @@ export function comparedType(term: Term, other: CqlType, rules: SemanticRules): 
  * 1.5 for an int, `(1)` and `coalesce(?, 0)`.
  */
 export function needsSqlTyping(term: Term, type: CqlType, context: TermContext): boolean {
+  if (jsonFormOf(type) === "jsonb") return true
   if (term.kind === "constant" || term.kind === "marker") return comparedType(term, type, context) !== type
   try {
     compileTerm(term, { keyspace: "", table: "", name: "", type }, { ...context, variables: new BindVariables() })
@@ -79,7 +83,7 @@ export function orderOf(
   functions: FunctionContext,
   rules: SemanticRules = {},
 ): Order | null {
-  const type = commonType(left, right)
+  const type = commonType(left, right, isArrayType(left) ? rules : {})
   if (type === null) return null
   const [first, second] = [numericName(left), numericName(right)]
   if (rules.semantics === "sql" && first !== null && second !== null && isFloating(first))
@@ -89,12 +93,13 @@ export function orderOf(
     if (!isExactDecimal) return numberOrder(first, second)
   }
   const compare = compareValues(type)
+  const ofParts = revised(rules, "comparisons of arrays, rows and JSON", () => compositeOrder(type))
   const widenLeft = widening(left, type, functions)
   const widenRight = widening(right, type, functions)
   return (leftValue, rightValue) => {
     const a = widenLeft(leftValue)
     const b = widenRight(rightValue)
-    return compare(a, 0, a.length, b, 0, b.length)
+    return ofParts?.(a, b) ?? compare(a, 0, a.length, b, 0, b.length)
   }
 }
 

@@ -5,8 +5,12 @@ import { testType } from "../values/value-compatibility.ts"
 import { numericName } from "../values/numbers.ts"
 import { castFunction } from "./cast.ts"
 import type { FunctionContext } from "./context.ts"
-import type { SemanticRules } from "./semantics.ts"
+import { type SemanticRules, revised } from "./semantics.ts"
 import { commonNumber } from "./sql/numeric.ts"
+import { arrayType, isArrayType, packArray, unpackArray } from "./sql/arrays.ts"
+import { asBuffer } from "../../data/bytes.ts"
+import { inJsonForm } from "./json/parse-document.ts"
+import { jsonFormOf } from "../values/json-type.ts"
 
 /** Types whose values are all values of another type. */
 const WIDER: Readonly<Partial<Record<NativeTypeName, NativeTypeName>>> = {
@@ -17,7 +21,12 @@ const WIDER: Readonly<Partial<Record<NativeTypeName, NativeTypeName>>> = {
 
 /** Returns the type that holds the values of both, or null if there is none. */
 export function commonType(a: CqlType, b: CqlType, rules: SemanticRules = {}): CqlType | null {
-  if (testType(a, b) === "exact") return a
+  // Tables hold JSON in plain texts, so a text beside JSON is JSON.
+  if (testType(a, b) === "exact") return jsonFormOf(b) !== undefined && jsonFormOf(a) !== "jsonb" ? b : a
+  if (isArrayType(a) && isArrayType(b)) {
+    const element = revised(rules, "arrays of different types", () => commonType(a.element, b.element, rules))
+    return element && arrayType(element)
+  }
   const [first, second] = [numericName(a), numericName(b)]
   if (first !== null && second !== null) return nativeType(commonNumber(first, second, rules))
   if (a.kind !== "native" || b.kind !== "native") return null
@@ -26,7 +35,16 @@ export function commonType(a: CqlType, b: CqlType, rules: SemanticRules = {}): C
 
 /** Returns the conversion to a common type. An empty value stays empty. */
 export function widening(from: CqlType, to: CqlType, functions: FunctionContext): (value: Uint8Array) => Uint8Array {
+  if (jsonFormOf(to) === "jsonb" && jsonFormOf(from) !== "jsonb") return (value) => inJsonForm(asBuffer(value), "jsonb")
   if (testType(from, to) === "exact" || typeName(to) === "uuid") return (value) => value
+  if (isArrayType(from) && isArrayType(to)) {
+    const widen = widening(from.element, to.element, functions)
+    return (array) =>
+      packArray(
+        to.element,
+        unpackArray(from.element, array).map((each) => each && widen(each)),
+      )
+  }
   const cast = castFunction(from, to, typeName(from))
   return (value) => cast.execute([value], functions) ?? value
 }

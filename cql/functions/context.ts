@@ -1,6 +1,7 @@
 import type { Dialect } from "../../data/dialect.ts"
 import type { ScriptHost } from "../scripts/script-host.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
+import { InvalidRequestError } from "../errors.ts"
 
 /**
  * The environment of CQL functions: the clock, randomness and node settings. The code that compiles statements injects
@@ -25,4 +26,17 @@ export interface FunctionContext {
   readonly scripts?: ScriptHost
   /** Limits on how many rows a SELECT reads at a time. Defaults to DEFAULT_SIZES. */
   readonly sizes?: InternalSizes
+}
+
+/**
+ * A function context that rejects any use of the clock or of randomness, for expressions that must be deterministic.
+ */
+export const DETERMINISTIC_CONTEXT: FunctionContext = {
+  nowMicros: notConstant,
+  randomBytes: notConstant,
+  isViewDefinition: true,
+}
+
+function notConstant(): never {
+  throw new InvalidRequestError("Materialized views cannot compute with the current time: write a fixed one")
 }

@@ -1,5 +1,6 @@
-// array_agg and string_agg. The result has to fit in memory, so the state simply collects the rows, and sorts them when
-// the result is computed. Rows that ORDER BY does not distinguish stay in the order of the view's stored rows.
+// array_agg, string_agg and the aggregates that build JSON. The result has to fit in memory, so the state simply collects
+// the rows, and sorts them when the result is computed. Rows that ORDER BY does not distinguish
+// stay in the order of the view's stored rows.
 //
 // A row is kept as the bytes of a tuple of its arguments and sort keys. Nodes exchange the state in this form:
 //
@@ -10,12 +11,13 @@ import { packTuple, unpackTuple } from "../../data/types/tuples.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { ResultTooLargeError } from "../errors.ts"
-import { freeze } from "../values/types.ts"
 import { type Accumulator, type Sign, readCount, readSized, writeCount, writeSized } from "./accumulators.ts"
 import type { AggregateFunction } from "./function.ts"
 import { sortOrderOf } from "./sort-order.ts"
 import { TEXT, type ViewFunction, wrongArgument } from "./view-function-call.ts"
-import { packArray } from "./sql/arrays.ts"
+import { packArray, arrayType } from "./sql/arrays.ts"
+import { jsonOfRows } from "./json/build-functions.ts"
+import { jsonType } from "../values/json-type.ts"
 
 type Row = readonly (Uint8Array | null)[]
 
@@ -50,6 +52,11 @@ export const stringAgg: ViewFunction = ({ name, args }) => {
   return listAggregate({ name, argumentTypes: [type, type] }, [], false, false)
 }
 
+export const jsonAgg: ViewFunction = ({ name, args }) => {
+  const argumentTypes = (name.includes("object") ? [0, 1] : [0]).map((at) => args[at]?.type ?? TEXT)
+  return listAggregate({ name, argumentTypes }, [], false, false)
+}
+
 /** The state takes the function's own arguments, then `keys`, then the condition of any FILTER. */
 export function listAggregate(
   { name, argumentTypes }: Pick<AggregateFunction, "name" | "argumentTypes">,
@@ -57,7 +64,7 @@ export function listAggregate(
   isDistinct: boolean,
   hasFilter: boolean,
 ): AggregateFunction {
-  const type = argumentTypes[0] as CqlType
+  const [returnType, join] = resultOf(name, argumentTypes)
   const orders = keys.map((key, at) => keyOrder(key, argumentTypes.length + at))
   for (const [at, each] of isDistinct ? argumentTypes.entries() : [])
     orders.push(keyOrder({ type: each, descending: false, nullsFirst: false }, at))
@@ -66,22 +73,31 @@ export function listAggregate(
     isDistinct,
     hasFilter,
     order: (a, b) => orders.reduce((found, order) => found || order(a, b), 0),
-    join:
-      name === "array_agg"
-        ? (rows) =>
-            packArray(
-              type,
-              rows.map(([value = null]) => value),
-            )
-        : stringOf,
+    join,
   }
   return {
     kind: "aggregate",
     name,
     argumentTypes,
-    returnType: name === "array_agg" ? freeze({ kind: "list", element: freeze(type), frozen: false }) : type,
+    returnType,
     newState: (isReversed = false) => new CollectedRows(form, isReversed),
   }
+}
+
+function resultOf(name: string, argumentTypes: readonly CqlType[]): [CqlType, ListForm["join"]] {
+  const type = argumentTypes[0] as CqlType
+  if (name === "string_agg") return [type, stringOf]
+  if (name === "array_agg")
+    return [
+      arrayType(type),
+      (rows) =>
+        packArray(
+          type,
+          rows.map(([value = null]) => value),
+        ),
+    ]
+  const form = name.startsWith("jsonb") ? "jsonb" : "json"
+  return [jsonType(form), jsonOfRows(argumentTypes, form)]
 }
 
 class CollectedRows implements Accumulator {

@@ -10,15 +10,16 @@ import { InvalidRequestError } from "../errors.ts"
 import { aggregateFunctions } from "./aggregates.ts"
 import { blobFunctions } from "./blob-functions.ts"
 import { collectionFunctions } from "./collection-functions.ts"
-import type {
-  AggregateFunction,
-  CqlFunction,
-  FunctionArgument,
-  FunctionName,
-  FunctionSite,
-  Overload,
+import {
+  type AggregateFunction,
+  type CqlFunction,
+  type FunctionArgument,
+  type FunctionName,
+  type FunctionSite,
+  type Overload,
+  native,
+  qualifiedName,
 } from "./function.ts"
-import { native, qualifiedName } from "./function.ts"
 import { durationAggregate } from "./duration-aggregates.ts"
 import { jsonFunctions } from "./json-functions.ts"
 import { maskFunctions } from "./mask-functions.ts"
@@ -32,8 +33,8 @@ import { VIEW_FUNCTIONS } from "./view-functions.ts"
 import { isStateFunction, stateFunction } from "./partial-states.ts"
 import { formatFunctions } from "./format-functions.ts"
 import { lengthFunctions } from "./length-functions.ts"
-import { inViews, underSql, withoutFault } from "./semantics.ts"
-import { SQL_OVERLOADS } from "./sql/overloads.ts"
+import { inViews, underSql, withoutFault, revised } from "./semantics.ts"
+import { SQL_OVERLOADS, REVISED_OVERLOADS } from "./sql/overloads.ts"
 import { ADDED_OVERLOADS, CORRECTED_OVERLOADS } from "./added-overloads.ts"
 
 function uuidFunction(): CqlFunction {
@@ -233,6 +234,7 @@ function viewOverload(name: FunctionName, args: readonly FunctionArgument[], sit
   }
   const construct = `${name.name}(${args.map(({ type }) => (type === null ? "?" : typeName(type))).join(", ")})`
   return (
+    revised(site, construct, among(REVISED_OVERLOADS)) ??
     underSql(site, construct, among(SQL_OVERLOADS)) ??
     inViews(site, construct, among(ADDED_OVERLOADS)) ??
     withoutFault(site, construct, among(CORRECTED_OVERLOADS))

@@ -3,12 +3,13 @@ import { compareValues } from "../../data/types/type-operations.ts"
 import { referencesDuration } from "../values/types.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { booleanAggregate } from "./boolean-aggregates.ts"
-import { arrayAgg, stringAgg } from "./list-aggregates.ts"
+import { arrayAgg, stringAgg, jsonAgg } from "./list-aggregates.ts"
 import { SORTED_VALUES } from "./percentiles.ts"
 import { ExtremeBy } from "./extreme-by.ts"
 import { type AggregateFunction, native } from "./function.ts"
 import { VARIANCE_FORMS, Variance, type VarianceForm } from "./variance.ts"
 import { type Call, INT, type ViewFunction, numberParameter, wrongArgument } from "./view-function-call.ts"
+import { inBothForms } from "./json/read-functions.ts"
 
 export const STATISTICAL_AGGREGATES: ReadonlyMap<string, ViewFunction> = new Map<string, ViewFunction>([
   ...[...VARIANCE_FORMS].map(([name, form]): [string, ViewFunction] => [name, variance(form)]),
@@ -19,6 +20,8 @@ export const STATISTICAL_AGGREGATES: ReadonlyMap<string, ViewFunction> = new Map
   ["bool_or", booleanAggregate("any")],
   ["array_agg", arrayAgg],
   ["string_agg", stringAgg],
+  ...inBothForms("agg", jsonAgg),
+  ...inBothForms("object_agg", jsonAgg),
   ["percentile_cont", withoutOrder],
   ["percentile_disc", withoutOrder],
   ["mode", withoutOrder],

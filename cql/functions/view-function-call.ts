@@ -49,6 +49,19 @@ export function strict(
   return { kind: "scalar", name, argumentTypes, returnType, deterministic: true, execute }
 }
 
+/** Defines a function that is also called for nulls. An empty value counts as null, as in `strict`. */
+export function nonStrict(
+  { name }: Call,
+  argumentTypes: readonly CqlType[],
+  returnType: CqlType,
+  body: (values: readonly (Buffer | null)[]) => Uint8Array | null,
+): ScalarFunction {
+  const minLengths = argumentTypes.map(minLengthOf)
+  const execute: ScalarFunction["execute"] = (args) =>
+    body(args.map((arg, index) => (arg === null || arg.length < (minLengths[index] as number) ? null : asBuffer(arg))))
+  return { kind: "scalar", name, argumentTypes, returnType, deterministic: true, execute }
+}
+
 /** Returns the length below which a value of the type counts as null. */
 export function minLengthOf(type: CqlType): number {
   return ["text", "ascii", "blob"].includes(typeName(type)) ? 0 : 1
@@ -101,4 +114,8 @@ export function encodeInt(value: number): Buffer {
   const out = Buffer.allocUnsafe(4)
   out.writeInt32BE(value)
   return out
+}
+
+export function encodeBoolean(value: boolean): Buffer {
+  return Buffer.of(Number(value))
 }

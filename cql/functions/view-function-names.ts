@@ -7,6 +7,7 @@ import { STATISTICAL_AGGREGATES } from "./statistical-aggregates.ts"
 import { VIEW_FUNCTIONS } from "./view-functions.ts"
 import { isStateFunction } from "./partial-states.ts"
 import { CHECK_FAILURE } from "./failure-functions.ts"
+import { NULL_TOLERANT_ARRAY_FUNCTIONS } from "./sql/array-functions.ts"
 
 const CASSANDRA_AGGREGATES: ReadonlySet<string> = new Set(["count", "sum", "avg", "min", "max"])
 const NULL_TOLERANT: ReadonlySet<string> = new Set([
@@ -14,6 +15,7 @@ const NULL_TOLERANT: ReadonlySet<string> = new Set([
   "concat_ws",
   "greatest",
   "least",
+  ...NULL_TOLERANT_ARRAY_FUNCTIONS.keys(),
   SINGLE_VALUE,
   CHECK_FAILURE,
   NULLS_LAST_KEY,

@@ -18,6 +18,9 @@ import { ADDED_TEXT_FUNCTIONS } from "./sql/text-functions.ts"
 import { ADDED_TIME_FUNCTIONS } from "./sql/time-functions.ts"
 import { CHECK_FAILURE, checkFailure } from "./failure-functions.ts"
 import { SET_ELEMENT_FUNCTIONS } from "./sql/set-functions.ts"
+import { ARRAY_FUNCTIONS } from "./sql/array-functions.ts"
+import { JSON_FUNCTIONS } from "./json/functions.ts"
+import { PATTERN_FUNCTIONS } from "./sql/pattern-functions.ts"
 
 export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
   [DURATION_LENGTH, durationLength],
@@ -30,6 +33,9 @@ export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
   ...ADDED_TEXT_FUNCTIONS,
   ...ADDED_TIME_FUNCTIONS,
   ...REGEXP_FUNCTIONS,
+  ...PATTERN_FUNCTIONS,
+  ...ARRAY_FUNCTIONS,
+  ...JSON_FUNCTIONS,
   ...SET_ELEMENT_FUNCTIONS,
   ...KEY_FUNCTIONS,
   ...STATISTICAL_AGGREGATES,

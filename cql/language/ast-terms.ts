@@ -5,6 +5,7 @@
 // appears in a SELECT clause; it can be any kind of Term node, or a node that reads a column. Composite nodes are
 // therefore generic in the type of their children, and every Term is a Selectable.
 import type { ComparisonOperator } from "../../data/comparison.ts"
+import type { QuantifiedOperator, SymbolOperator } from "./sql-symbols.ts"
 
 /** A type as written. User-defined types are not yet resolved. */
 export type TypeNode =
@@ -225,6 +226,8 @@ export interface SubqueryNode<Query = unknown> {
 }
 
 export type SqlOperator =
+  | SymbolOperator
+  | QuantifiedOperator
   | "or"
   | "and"
   | "not"

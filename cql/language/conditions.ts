@@ -24,6 +24,17 @@ export function withoutParentheses(node: Selectable): Selectable {
   return node.kind === "tuple" && node.elements.length === 1 ? withoutParentheses(node.elements[0] as Selectable) : node
 }
 
+/** Removes parentheses, and the casts that pg_dump adds to texts and integers, as in `'day'::text` and `'-1'::integer`. */
+export function withoutLiteralCast(written: Selectable): Selectable {
+  const node = withoutParentheses(written)
+  if (node.kind !== "cast" || node.type.kind !== "native") return node
+  const literal = withoutLiteralCast(node.operand)
+  if (literal.kind !== "constant") return node
+  if (node.type.name === "text" && literal.type === "string") return literal
+  const isInteger = ["int", "bigint"].includes(node.type.name) && /^-?\d{1,9}$/.test(literal.text)
+  return isInteger ? { ...literal, type: "integer" } : node
+}
+
 /** Splits a condition at its outermost ANDs. */
 export function conjunctsOf(condition: Selectable): Selectable[] {
   const node = withoutParentheses(condition)

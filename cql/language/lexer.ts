@@ -8,6 +8,7 @@ import { InvalidRequestError, SyntaxError } from "../errors.ts"
 import { durationEnd } from "./duration-syntax.ts"
 import { position } from "./syntax-error.ts"
 import { TOKEN, type Token, type TokenKind, type Tokens } from "./tokens.ts"
+import { sqlTokenAt, withNamesRecognized } from "./sql-tokens.ts"
 
 const SPACE = 1
 const LETTER = 2
@@ -45,8 +46,6 @@ function classOf(code: number): number {
 const SYMBOLS: string[] = Array.from({ length: 128 }, (_, code) =>
   "()[]{},;:?.=<>+-*/%".includes(String.fromCharCode(code)) ? String.fromCharCode(code) : "",
 )
-/** A symbol precedes those that are a prefix of it. */
-const SQL_SYMBOLS = ["||", "<>", "!~*", "!~", "~*", "~", "^", "@>", "&&"]
 const TWO_CHARACTERS = new Set(["<=", ">=", "!=", "+=", "-=", ".."])
 
 /**
@@ -73,7 +72,7 @@ export function tokenize(source: string, isSql = false): Tokens {
 class Lexer {
   readonly #source: string
   readonly #list: Token[] = []
-  /** Whether SQL_SYMBOLS are symbols. */
+  /** Whether the tokens of sql-tokens.ts exist. */
   readonly #isSql: boolean
 
   constructor(source: string, isSql: boolean) {
@@ -87,7 +86,9 @@ class Lexer {
     while (at < source.length) {
       const code = source.charCodeAt(at)
       const kind = classOf(code)
-      if (kind === SPACE) at++
+      const ofSql = this.#isSql && kind !== SPACE && kind !== PUNCTUATION ? sqlTokenAt(source, at) : null
+      if (ofSql !== null) at = this.#push(ofSql.kind, ofSql.text, at, ofSql.end)
+      else if (kind === SPACE) at++
       else if (kind === PUNCTUATION) at = this.#push(TOKEN.symbol, SYMBOLS[code] as string, at, at + 1)
       else if ((kind & LETTER) !== 0) at = this.#word(at)
       else if ((kind & DIGIT) !== 0) at = this.#number(at)
@@ -97,7 +98,7 @@ class Lexer {
       else at = this.#symbolOrComment(at, code)
     }
     this.#push(TOKEN.end, "", source.length, source.length)
-    return { source, list: this.#list }
+    return { source, list: this.#isSql ? withNamesRecognized(this.#list) : this.#list }
   }
 
   #push(kind: TokenKind, text: string, start: number, end: number): number {
@@ -228,8 +229,6 @@ class Lexer {
       const pair = source.slice(start, start + 2)
       if (TWO_CHARACTERS.has(pair)) return this.#push(TOKEN.symbol, pair, start, start + 2)
     }
-    const ofSql = this.#isSql ? SQL_SYMBOLS.find((each) => source.startsWith(each, start)) : undefined
-    if (ofSql !== undefined) return this.#push(TOKEN.symbol, ofSql, start, start + ofSql.length)
     const symbol = code < 128 ? (SYMBOLS[code] as string) : ""
     if (symbol === "")
       throw new SyntaxError(

@@ -9,12 +9,12 @@ import type { TokenStream } from "./token-stream.ts"
 type Call = FunctionNode<Selectable>
 type Parse = (stream: TokenStream) => Selectable
 
-const LISTS = /^(array|string)_agg$/
+const LISTS = /^(array|string|jsonb?(_object)?)_agg$/
 const ORDERED_SETS = /^(percentile(_cont|_disc|\$values)|mode)$/
 const IGNORE_DUPLICATES = /^(min|max|bool_and|bool_or|every)$/
-const HAVE_DISTINCT = /^(count|sum|avg|variance|var_(pop|samp)|stddev(_pop|_samp)?|(array|string)_agg)$/
+const HAVE_DISTINCT = /^(count|sum|avg|variance|var_(pop|samp)|stddev(_pop|_samp)?)$/
 
-/** Whether the node calls array_agg or string_agg. */
+/** Whether the node calls array_agg, string_agg or an aggregate that builds JSON. */
 export function isListCall(node: Selectable): boolean {
   return node.kind === "function" && isNamed(node, LISTS)
 }
@@ -29,7 +29,9 @@ export function finishCall(stream: TokenStream, call: Call, isDistinct: boolean,
   const { name } = call.name
   let orderBy = stream.isWord("order") ? parseOrder(stream, parse) : undefined
   if (orderBy !== undefined && !isListCall(call))
-    throw new SyntaxError(`${name} cannot have ORDER BY among its arguments: only array_agg and string_agg can`)
+    throw new SyntaxError(
+      `${name} cannot have ORDER BY among its arguments: only array_agg, string_agg and the JSON aggregates can`,
+    )
   stream.expectSymbol(")")
   if (stream.takeWords("within", "group")) {
     if (!isOrderedSetCall(call))
@@ -41,7 +43,7 @@ export function finishCall(stream: TokenStream, call: Call, isDistinct: boolean,
   }
   const ordered = orderBy === undefined ? call : { ...call, orderBy }
   if (!isDistinct || isNamed(call, IGNORE_DUPLICATES)) return ordered
-  if (isNamed(call, HAVE_DISTINCT)) return { ...ordered, isDistinct: true }
+  if (isNamed(call, HAVE_DISTINCT) || isListCall(call)) return { ...ordered, isDistinct: true }
   throw new SyntaxError(
     `${name}(DISTINCT ...) is not supported: create a materialized view with SELECT DISTINCT, and apply ${name} when reading it`,
   )

@@ -3,6 +3,7 @@
 //
 //   EXTRACT(field FROM t)                                   date_part('field', t)
 //   MAKE_INTERVAL(days => n)                                make_interval(0, 0, 0, n)
+//   OVERLAY(s PLACING part FROM start [FOR count])          overlay(s, part, start, count)
 //   POSITION(part IN s)                                     strpos(s, part)
 //   SUBSTRING(s [FROM start] [FOR count])                   substring(s, start, count)
 //   TRIM([LEADING | TRAILING | BOTH] [characters] FROM s)   ltrim, rtrim or trim(s, characters)
@@ -23,8 +24,9 @@ const INTERVAL_PARAMETERS = ["years", "months", "weeks", "days", "hours", "mins"
 const FORMS: ReadonlyMap<string, Form> = new Map([
   ["extract", { keywords: ["from"], parse: parseExtract }],
   ["make_interval", { keywords: ["="], parse: parseMakeInterval }],
+  ["overlay", { keywords: ["placing"], parse: parseOverlay }],
   ["position", { keywords: ["in"], parse: parsePosition }],
-  ["substring", { keywords: ["from", "for"], parse: parseSubstring }],
+  ["substring", { keywords: ["from", "for", "escape"], parse: parseSubstring }],
   ["trim", { keywords: ["from"], parse: parseTrim }],
 ])
 
@@ -71,6 +73,20 @@ function parseMakeInterval(stream: TokenStream, operand: Operand): Selectable {
   )
 }
 
+/** Parses `pattern [ESCAPE character]`, and returns the equivalent regular expression. */
+export function parseSimilarPattern(stream: TokenStream, operand: Operand): Selectable {
+  return systemCall("similar_to_escape", [operand(), ...(stream.takeWord("escape") ? [operand()] : [])])
+}
+
+function parseOverlay(stream: TokenStream, operand: Operand): Selectable {
+  const args = [operand()]
+  for (const word of ["placing", "from"]) {
+    stream.expectWord(word)
+    args.push(operand())
+  }
+  return systemCall("overlay", stream.takeWord("for") ? [...args, operand()] : args)
+}
+
 function parsePosition(stream: TokenStream, operand: Operand): Selectable {
   const part = operand()
   stream.expectWord("in")
@@ -79,6 +95,7 @@ function parsePosition(stream: TokenStream, operand: Operand): Selectable {
 
 function parseSubstring(stream: TokenStream, operand: Operand): Selectable {
   const text = operand()
+  if (stream.takeWord("similar")) return systemCall("substring", [text, parseSimilarPattern(stream, operand)])
   const start: Selectable = stream.takeWord("from") ? operand() : { kind: "constant", type: "integer", text: "1" }
   return systemCall("substring", stream.takeWord("for") ? [text, start, operand()] : [text, start])
 }

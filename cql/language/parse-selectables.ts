@@ -12,10 +12,11 @@ import { isFunctionCall, parseFunctionName, parseNativeType } from "./parse-type
 import type { TokenStream } from "./token-stream.ts"
 import { parseKeywordCall } from "./parse-keyword-calls.ts"
 import { parseCase, parseConcatenation, parseSqlExpression, parseTypedLiteral, withFilter } from "./parse-sql.ts"
-import { parseSqlCast, takeCastOperator } from "./parse-sql-types.ts"
+import { parseSqlCast, takeCastOperator, skipCatalog } from "./parse-sql-types.ts"
 import { takeSubquery } from "./parse-subqueries.ts"
 import { withWindow } from "./parse-windows.ts"
-import { skipArrayWord, takeTimeZone } from "./parse-sql-operators.ts"
+import { takeTimeZone, takeCollation, takePrefixed } from "./parse-sql-operators.ts"
+import { skipArrayWord, takeSubscript } from "./parse-arrays.ts"
 
 const WORDS_AFTER_COLUMNS = ["from", "as", "is", "in", "and", "or"]
 export const parseSum = arithmeticParser(parseSuffixed)
@@ -39,7 +40,7 @@ export function parseSelector(stream: TokenStream): Selector {
     return { selectable, alias: stream.identifier(), text }
   if (selectable.kind === "column" && stream.isIdentifier() && !stream.isWord("as"))
     throw stream.noAlternative(stream.at - 1)
-  return { selectable, alias: stream.takeWord("as") ? stream.identifier() : null, text }
+  return { selectable, alias: stream.takeWord("as") ? stream.label() : null, text }
 }
 
 export function parseSelectable(stream: TokenStream): Selectable {
@@ -49,7 +50,14 @@ export function parseSelectable(stream: TokenStream): Selectable {
 /** Parses an operand followed by any number of `.field`, `[key]`, `[from..to]` and, in SQL, `::type` suffixes. */
 function parseSuffixed(stream: TokenStream): Selectable {
   if (!stream.isSql) return parseSuffixes(stream, parseOperand(stream))
+  const prefixed = takePrefixed(
+    stream,
+    () => parseSuffixed(stream),
+    () => parseSum(stream),
+  )
+  if (prefixed !== null) return prefixed
   skipArrayWord(stream)
+  skipCatalog(stream)
   const operand = parseSuffixes(stream, parseTypedLiteral(stream) ?? parseOperand(stream))
   return takeTimeZone(stream, operand, () => parseOperand(stream)) ?? operand
 }
@@ -60,7 +68,7 @@ function parseSuffixes(stream: TokenStream, receiver: Selectable): Selectable {
     if (stream.takeSymbol(".")) operand = { kind: "field", operand, field: stream.identifier() }
     else if (stream.takeSymbol("[")) operand = parseSubSelection(stream, operand)
     else if (takeCastOperator(stream)) operand = parseSqlCast(stream, operand)
-    else {
+    else if (!takeCollation(stream)) {
       stream.unlink(links)
       return operand
     }
@@ -70,6 +78,8 @@ function parseSuffixes(stream: TokenStream, receiver: Selectable): Selectable {
 
 /** Parses an element or slice selection after the "[". */
 function parseSubSelection(stream: TokenStream, operand: Selectable): Selectable {
+  const ofSql = stream.isSql ? takeSubscript(stream, operand, parseSelectable) : null
+  if (ofSql !== null) return ofSql
   const from = stream.isSymbol("..") ? null : parseTerm(stream)
   if (stream.takeSymbol("..")) {
     const to = stream.isSymbol("]") ? null : parseTerm(stream)
@@ -121,8 +131,17 @@ function parseColumnOrCall(stream: TokenStream): Selectable {
   if (!stream.isSql) return { kind: "function", name, arguments: stream.listUntil(")", parseSelectable) }
   const isDistinct = takeDistinct(stream)
   if (name.name.startsWith("percentile_") && stream.isSymbol("[", 1)) stream.takeWord("array")
-  const args = stream.isSymbol(")") ? [] : stream.list(parseSelectable)
+  const args = stream.isSymbol(")") ? [] : stream.list(parseArguments).flat()
+  if (name.keyspace === null && name.name === "row" && args.length > 1 && stream.takeSymbol(")"))
+    return { kind: "tuple", elements: args }
   return finishCall(stream, { kind: "function", name, arguments: args }, isDistinct, parseSelectable)
+}
+
+/** Parses one argument, or those that `VARIADIC ARRAY[a, b]` lists. */
+function parseArguments(stream: TokenStream): readonly Selectable[] {
+  if (!stream.takeWords("variadic", "array")) return [parseSelectable(stream)]
+  stream.expectSymbol("[")
+  return stream.listUntil("]", parseSelectable)
 }
 
 /** Consumes SQL's DISTINCT before an expression. Before an operator, the word is a column name, as in CQL. */

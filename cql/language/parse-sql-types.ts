@@ -1,11 +1,13 @@
 // Parses SQL's spellings of types, casts and durations into their CQL equivalents.
 import { SyntaxError } from "../errors.ts"
 import type { Selectable, TypeNode } from "./ast-terms.ts"
-import { isNativeTypeName, parseNativeType } from "./parse-types.ts"
+import { isNativeTypeName, parseNativeType, parseType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
 import { intervalParts, isIntervalUnit } from "./interval-syntax.ts"
 import { systemCall } from "./parse-keyword-calls.ts"
+import { arrayOfOne } from "./parse-arrays.ts"
+import { withoutParentheses } from "./conditions.ts"
 
 const SQL_TYPES = Object.entries({
   smallint: ["int2"],
@@ -17,7 +19,9 @@ const SQL_TYPES = Object.entries({
   decimal: ["numeric", "number"],
   boolean: ["bool"],
   duration: ["interval"],
-  text: ["character varying", "varchar2"],
+  text: ["character varying", "char varying", "varchar2", "name", "character", "char", "bpchar"],
+  json: ["json"],
+  jsonb: ["jsonb"],
   timestamp: ["timestamptz", "timestamp with time zone", "timestamp without time zone"],
 }).flatMap(([name, spellings]) => spellings.map((spelling) => ({ name, words: spelling.split(" ") })))
 
@@ -26,23 +30,50 @@ const QUOTED_TYPES = ["date", "time", "timestamp", "inet"]
 
 /** Parses the type after AS or `::`. */
 export function parseSqlCast(stream: TokenStream, operand: Selectable): Selectable {
-  const spelling = SQL_TYPES.find(({ words }) => words.every((word, at) => stream.isWord(word, at)))
-  if (spelling === undefined && stream.isIdentifier() && !isNativeTypeName(stream))
-    throw new SyntaxError(`Cannot cast to ${stream.text()}: use a native type, such as text, bigint or decimal`)
+  skipCatalog(stream)
+  if (stream.takeWord("unknown")) return operand
+  // A union converts its branches to types of this form.
+  if (stream.isWord("frozen") && stream.isSymbol("<", 1)) return { kind: "cast", operand, type: parseType(stream) }
+  const written = stream.text()
+  const spelling = SQL_TYPES.find(({ words }) =>
+    words.every(
+      (word, at) => stream.isWord(word, at) || (stream.kind(at) === TOKEN.quoted && stream.text(at) === word),
+    ),
+  )
+  if (spelling === undefined && stream.isIdentifier() && !isNativeTypeName(stream)) {
+    const shown = stream.isSymbol(".", 1) ? `${written}.${stream.text(2)}` : written
+    throw new SyntaxError(`Cannot cast to ${shown}: use a native type, such as text, bigint or decimal`)
+  }
   spelling?.words.forEach(() => stream.next())
-  const name = spelling?.name ?? stream.text()
+  const name = spelling?.name ?? written
   const type: TypeNode = spelling === undefined ? parseNativeType(stream) : { kind: "native", name }
   if (stream.isSymbol("]", 1) && stream.takeSymbol("[") && stream.takeSymbol("]")) return typedArray(operand, type)
+  if (spelling?.words.length === 1 && /^(bpchar|char|character)$/.test(written))
+    return fixedLength(stream, written, { kind: "cast", operand, type })
   if (name === "duration" && operand.kind === "constant" && operand.type === "string") return intervalNode(operand.text)
   const isLiteral = operand.kind === "constant" && operand.type === "string" && QUOTED_TYPES.includes(name)
-  return withModifiers(stream, name, { kind: isLiteral ? "typeHint" : "cast", operand, type })
+  const cast = withModifiers(stream, name, { kind: isLiteral ? "typeHint" : "cast", operand, type })
+  if (stream.isSymbol("[") && stream.isSymbol("]", 1))
+    throw new SyntaxError("Cannot cast to an array of a type with a length or precision: cast the elements instead")
+  return cast
+}
+
+/** Consumes `pg_catalog.` before a built-in function, type or collation. */
+export function skipCatalog(stream: TokenStream): void {
+  if (stream.isSymbol(".", 1) && stream.takeWord("pg_catalog")) stream.next()
 }
 
 function typedArray(written: Selectable, element: TypeNode): Selectable {
-  const operand: Selectable =
-    written.kind === "constant" && written.text === "{}" ? { kind: "list", elements: [] } : written
-  if (operand.kind === "list") return { kind: "typeHint", operand, type: { kind: "list", element } }
-  throw new SyntaxError("Only ARRAY[...] and '{}' can be cast to an array type: remove the cast")
+  const isEmpty = written.kind === "constant" && written.text === "{}"
+  const operand: Selectable = isEmpty ? { kind: "list", elements: [] } : arrayOfOne(withoutParentheses(written))
+  return { kind: "cast", operand, type: { kind: "list", element } }
+}
+
+/** Parses the rest of `character(10)`. Its trailing spaces do not count in comparisons and functions, so it has none. */
+function fixedLength(stream: TokenStream, written: string, cast: Selectable): Selectable {
+  const isOne = written !== "bpchar" && !stream.isSymbol("(")
+  const one: Selectable = { kind: "constant", type: "integer", text: "1" }
+  return systemCall("rtrim", [isOne ? systemCall("left", [cast, one]) : withModifiers(stream, "text", cast)])
 }
 
 /** Parses the rest of `numeric(10, 2)` or `varchar(10)`. */

@@ -2,23 +2,32 @@
 //
 //   expression = conjunct { OR conjunct }
 //   conjunct   = negation { AND negation }
-//   negation   = NOT negation | test [ IS [NOT] ( NULL | TRUE | FALSE | DISTINCT FROM test ) ]
-//   test       = text [ comparison text | [NOT] ( BETWEEN text AND text | IN list | [I]LIKE text [ESCAPE text] |
-//                CONTAINS [KEY] text ) ]
-//   text       = sum { "||" sum }
+//   negation   = NOT negation | comparison { IS [NOT] ( NULL | UNKNOWN | TRUE | FALSE | DISTINCT FROM comparison ) }
+//   comparison = test [ ( "=" | "<" | ... ) test ]
+//   test       = text [ ( "~" | "~~" | ... ) text | [NOT] ( BETWEEN text AND text | IN list |
+//                ( [I]LIKE | SIMILAR TO ) text [ESCAPE text] | CONTAINS [KEY] text ) ]
+//   text       = sum { ( "||" | "->" | "@>" | ... ) sum }
 //
 // A chain of OR, AND or || is one node, so that its length does not add to the depth of the tree.
 import type { Selectable, SqlNode, SqlOperator } from "./ast-terms.ts"
 import { isComparison, isCqlTerm, sqlNode } from "./conditions.ts"
-import { parseInterval } from "./parse-sql-types.ts"
+import { parseInterval, parseSqlCast } from "./parse-sql-types.ts"
 import { takeInSubquery, takeQuantified } from "./parse-subqueries.ts"
 import { parseLeaf, parseMarker, startsSimpleTerm } from "./parse-terms.ts"
 import { parseNativeType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
-import { takeArrayTest, takeOtherOperator } from "./parse-sql-operators.ts"
+import { takeArrayTest, symbolTest } from "./parse-sql-operators.ts"
+import { MATCH_SYMBOLS, SYMBOL_OPERATORS } from "./sql-symbols.ts"
+import { arrayOfOne } from "./parse-arrays.ts"
+import { parseSimilarPattern } from "./parse-keyword-calls.ts"
 
 type Parse = (stream: TokenStream) => Selectable
+
+/** The types for which `type 'text'` is a cast. */
+const CAST_LITERALS: ReadonlySet<string> = new Set(
+  "text varchar json jsonb uuid bool boolean int integer bigint numeric".split(" "),
+)
 
 /** `parseSum` parses the operands, which are CQL's selectors. */
 export function parseSqlExpression(stream: TokenStream, parseSum: Parse): Selectable {
@@ -47,6 +56,11 @@ export function parseCase(stream: TokenStream, parse: Parse): SqlNode | null {
 export function parseTypedLiteral(stream: TokenStream): Selectable | null {
   if (stream.kind(1) !== TOKEN.string) return null
   if (stream.takeWord("interval")) return parseInterval(stream)
+  if (CAST_LITERALS.has(stream.text()) && stream.kind() === TOKEN.word) {
+    const cast = parseSqlCast(stream, { kind: "constant", type: "string", text: stream.text(1) })
+    stream.next()
+    return cast
+  }
   if (stream.takeWord("timestamptz"))
     return { kind: "typeHint", type: { kind: "native", name: "timestamp" }, operand: parseLeaf(stream) as Selectable }
   if (!["date", "time", "timestamp"].some((word) => stream.isWord(word))) return null
@@ -65,13 +79,25 @@ export function withFilter(stream: TokenStream, call: Selectable, parse: Parse):
 
 /** Parses an expression without comparisons or logical operators. */
 export function parseConcatenation(stream: TokenStream, parseSum: Parse): Selectable {
-  return parseChain(stream, "||", parseSum)
+  let left = parseSum(stream)
+  for (let links = 0; ; links++) {
+    const chain = [left]
+    while (stream.takeSymbol("||")) chain.push(parseSum(stream))
+    if (chain.length > 1) left = sqlNode("||", chain)
+    const symbol = SYMBOL_OPERATORS.find((each) => stream.takeOperator(each))
+    if (symbol === undefined) {
+      stream.unlink(links)
+      return left
+    }
+    stream.link()
+    left = sqlNode(symbol, [left, arrayOfOne(parseSum(stream))])
+  }
 }
 
-function parseChain(stream: TokenStream, operator: "or" | "and" | "||", parse: Parse): Selectable {
+function parseChain(stream: TokenStream, operator: "or" | "and", parse: Parse): Selectable {
   const first = parse(stream)
   const operands = [first]
-  while (operator === "||" ? stream.takeSymbol(operator) : stream.takeWord(operator)) operands.push(parse(stream))
+  while (stream.takeWord(operator)) operands.push(parse(stream))
   return operands.length === 1 ? first : sqlNode(operator, operands)
 }
 
@@ -82,12 +108,22 @@ function parseNegation(stream: TokenStream, parseSum: Parse): Selectable {
     stream.leave()
     return sqlNode("not", [operand])
   }
-  const test = parseTest(stream, parseSum)
-  if (!stream.takeWord("is")) return test
+  let test = parseComparison(stream, parseTest(stream, parseSum), parseSum)
+  let links = 0
+  for (; ["is", "isnull", "notnull"].some((word) => stream.isWord(word)); links++) {
+    stream.link()
+    test = parseComparison(stream, parseIs(stream, test, parseSum), parseSum)
+  }
+  stream.unlink(links)
+  return test
+}
+
+function parseIs(stream: TokenStream, test: Selectable, parseSum: Parse): Selectable {
+  if (!stream.takeWord("is")) return operation("isNull", [test], stream.next() === "notnull")
   const isNegated = stream.takeWord("not")
-  if (stream.takeWord("null")) return operation("isNull", [test], isNegated)
+  if (stream.takeWord("null") || stream.takeWord("unknown")) return operation("isNull", [test], isNegated)
   if (stream.takeWords("distinct", "from"))
-    return operation("isDistinct", [test, parseTest(stream, parseSum)], isNegated)
+    return operation("isDistinct", [test, parseComparison(stream, parseTest(stream, parseSum), parseSum)], isNegated)
   const backtrack = stream.checkpoint()
   const truth = parseLeaf(stream)
   if (truth?.kind === "constant" && truth.type === "boolean")
@@ -96,20 +132,23 @@ function parseNegation(stream: TokenStream, parseSum: Parse): Selectable {
   throw stream.mismatch("NULL, TRUE, FALSE or DISTINCT FROM")
 }
 
+function parseComparison(stream: TokenStream, left: Selectable, parseSum: Parse): Selectable {
+  const symbol = stream.isSymbol("<>") ? "!=" : stream.text()
+  if (stream.kind() !== TOKEN.symbol || !isComparison(symbol)) return left
+  stream.next()
+  const operand = (): Selectable => parseTest(stream, parseSum)
+  return (
+    takeQuantified(stream, left, symbol) ??
+    takeArrayTest(stream, left, symbol, () => parseConcatenation(stream, parseSum)) ??
+    operation(symbol, [left, operand()])
+  )
+}
+
 function parseTest(stream: TokenStream, parseSum: Parse): Selectable {
   const operand = (): Selectable => parseConcatenation(stream, parseSum)
   const left = operand()
-  const symbol = stream.isSymbol("<>") ? "!=" : stream.text()
-  if (stream.kind() === TOKEN.symbol && isComparison(symbol)) {
-    stream.next()
-    return (
-      takeQuantified(stream, left, symbol) ??
-      takeArrayTest(stream, left, symbol, false, operand) ??
-      operation(symbol, [left, operand()])
-    )
-  }
-  const other = takeOtherOperator(stream, left, operand)
-  if (other !== null) return other
+  const match = MATCH_SYMBOLS.find((each) => stream.takeSymbol(each))
+  if (match !== undefined) return takeArrayTest(stream, left, match, operand) ?? symbolTest(match, left, operand())
   const isNegated = stream.takeWord("not")
   if (stream.takeWord("in"))
     return takeInSubquery(stream, left, isNegated) ?? parseIn(stream, left, isNegated, parseSum)
@@ -121,9 +160,11 @@ function parseTest(stream: TokenStream, parseSum: Parse): Selectable {
   const like = (["like", "ilike"] as const).find((word) => stream.takeWord(word))
   if (like !== undefined)
     return (
-      takeArrayTest(stream, left, like, isNegated, operand) ??
+      takeArrayTest(stream, left, `${isNegated ? "!" : ""}~~${like === "like" ? "" : "*"}`, operand) ??
       operation(like, [left, operand(), ...(stream.takeWord("escape") ? [operand()] : [])], isNegated)
     )
+  if (stream.takeWords("similar", "to"))
+    return symbolTest(isNegated ? "!~" : "~", left, parseSimilarPattern(stream, operand))
   if (stream.takeWord("contains")) {
     const isKey = startsOperand(stream, 1) && stream.takeWord("key")
     return operation(isKey ? "containsKey" : "contains", [left, operand()], isNegated)

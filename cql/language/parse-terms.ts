@@ -6,7 +6,7 @@ import type { SyntaxError } from "../errors.ts"
 import type { BindMarker, Constant, ConstantType, MapEntryNode, Term } from "./ast-terms.ts"
 import { TOKEN } from "./tokens.ts"
 import { arithmeticParser, negate } from "./parse-arithmetic.ts"
-import { isFunctionCall, parseFunctionName, parseNativeType, parseType } from "./parse-types.ts"
+import { isFunctionCall, parseFunctionName, parseNativeType, parseType, isNativeTypeName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { WORDS_AFTER_OPERANDS } from "./reserved-words.ts"
 
@@ -113,11 +113,29 @@ export function parseTypeHint(stream: TokenStream): ReturnType<typeof parseType>
   if (stream.kind() !== TOKEN.string && stream.kind() !== TOKEN.word && stream.kind() !== TOKEN.quoted) return null
   const at = stream.at
   const isType = skipType(stream) && stream.isSymbol(")") && startsSimpleTerm(stream, 1) && !stream.isDoubleColon(1)
+  const isOperand = isType && stream.isSql && endsOperand(stream, at)
   stream.reset(at)
-  if (!isType) return null
+  if (!isType || isOperand) return null
   const type = parseType(stream)
   stream.expectSymbol(")")
   return type
+}
+
+/**
+ * Whether the current ")" ends an operand of SQL that starts at token `start`, as in `(tags)[1]` or `(t.a) AT TIME ZONE`. A
+ * name is a user type only before something that can have such a type.
+ */
+function endsOperand(stream: TokenStream, start: number): boolean {
+  if (stream.isWord("collate", 1) || (stream.isWord("at", 1) && stream.isWord("time", 2))) return true
+  const isClass = stream.kind(-1) === TOKEN.string && /Type\b/.test(stream.text(-1))
+  if (isClass || stream.isSymbol(">", -1) || (stream.at === start + 1 && isNativeTypeName(stream, -1))) return false
+  if (stream.isSymbol("?", 1))
+    return stream.kind(2) === TOKEN.string || stream.isSymbol("|", 2) || stream.isSymbol("&", 2)
+  if (stream.kind(1) === TOKEN.symbol) return stream.isSymbol("[", 1) || stream.isSymbol("-", 1)
+  return (
+    !stream.isWord("null", 1) &&
+    !(stream.isSymbol("(", 2) && !["for", "placing", "except", "intersect"].includes(stream.text(1)))
+  )
 }
 
 /** Skips tokens that could form a type: names, dots and balanced angle brackets. Returns false if they cannot. */

@@ -54,8 +54,8 @@ function parseTypeArguments(stream: TokenStream, name: string): TypeNode {
     : { kind: "vector", element: first, dimension: Number(stream.integer()) }
 }
 
-export function isNativeTypeName(stream: TokenStream): boolean {
-  return stream.kind() === TOKEN.word && NATIVE_TYPES.has(stream.text())
+export function isNativeTypeName(stream: TokenStream, ahead = 0): boolean {
+  return stream.kind(ahead) === TOKEN.word && NATIVE_TYPES.has(stream.text(ahead))
 }
 
 /** Parses a native type without parameters, which is all that CAST accepts. */

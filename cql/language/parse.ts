@@ -46,7 +46,7 @@ import { parseAlterView, parseCreateView } from "./parse-views.ts"
 import { parseViewJob } from "./parse-view-jobs.ts"
 import { TokenStream } from "./token-stream.ts"
 import { checkTreeDepth } from "./tree-depth.ts"
-import { type AcceptsSql, attempt, callsDistinct, parseAsSql, parseCqlOrSql, qualifiesByName } from "./sql-fallback.ts"
+import { type AcceptsSql, attempt, isMisreadAsCql, parseAsSql, parseCqlOrSql, qualifiesByName } from "./sql-fallback.ts"
 import { withRequestClauses } from "./parse-request-clauses.ts"
 import { parseTransaction } from "./parse-transaction.ts"
 import { withSelectOptions } from "./parse-select-options.ts"
@@ -88,7 +88,7 @@ function parseEitherGrammar(text: string, acceptsSql?: AcceptsSql, dialect?: Dia
       const qualified = attempt(() => parseQualified(new TokenStream(text, true, dialect), statement.table, acceptsSql))
       return qualified === null || qualified instanceof SyntaxError ? parsed : qualified
     }
-    const isSql = statement.kind === "createView" && acceptsSql?.(null) === true && callsDistinct(text)
+    const isSql = statement.kind === "createView" && acceptsSql?.(null) === true && isMisreadAsCql(text)
     return isSql ? parseChecked(new TokenStream(text, true, dialect)) : parsed
   } catch (error) {
     if (acceptsSql === undefined || !(error instanceof SyntaxError)) throw error

@@ -10,6 +10,13 @@ export const RESERVED_WORDS: ReadonlySet<string> = new Set(
   ).split(" "),
 )
 
+/** The words among those that the SQL grammar reserves too. NaN and Infinity stay constants in an expression. */
+export const SQL_RESERVED_WORDS: ReadonlySet<string> = new Set(
+  "and asc by create desc from full grant in into is limit not null on or order primary select table to using where with".split(
+    " ",
+  ),
+)
+
 /** Keywords that are also valid identifiers. They are the only identifiers allowed as the value of a property. */
 export const UNRESERVED_KEYWORDS: ReadonlySet<string> = new Set(
   (

@@ -16,21 +16,29 @@ export type AcceptsSql = (table: TableName | null, asQualifier?: true) => boolea
 
 /** Parses text that is known to be allowed to contain SQL, such as part of a stored view definition. */
 export function parseCqlOrSql<T>(text: string, parse: (stream: TokenStream) => T): T {
-  if (callsDistinct(text)) return parse(new TokenStream(text, true))
+  if (isMisreadAsCql(text)) return parse(new TokenStream(text, true))
   const parsed = attempt(() => parse(new TokenStream(text)))
   return parsed instanceof SyntaxError ? parse(new TokenStream(text, true)) : parsed
 }
 
 /**
- * Whether the text has `count(DISTINCT (x))` or `SELECT DISTINCT (x)`. CQL reads these as calls of a user-defined
- * function, which a view definition cannot contain.
+ * Whether the text has SQL that also parses as CQL, with a meaning that no view definition can have. CQL reads
+ * `count(DISTINCT (x))`, `SELECT DISTINCT (x)`, `ROW(a, b)` and `pg_catalog.f(x)` as calls of user-defined functions, and
+ * `(tags)[1]` as a list with a user type.
  */
-export function callsDistinct(text: string): boolean {
-  if (!/distinct/i.test(text)) return false
+export function isMisreadAsCql(text: string): boolean {
+  if (!/distinct|\brow\s*\(|pg_catalog|\)\s*\[/i.test(text)) return false
   const stream = new TokenStream(text, true)
   for (let at = 0; stream.kind(at) !== TOKEN.end; at++) {
     const isBefore = stream.isSymbol("(", at) || stream.isWord("select", at)
     if (isBefore && stream.isWord("distinct", at + 1) && stream.isSymbol("(", at + 2)) return true
+    if (stream.isWord("pg_catalog", at) && stream.isSymbol("(", at + 3)) return true
+    // A constant that WHERE compares with a column may call a user-defined function.
+    const isCompared = at > 0 && /^[<=>.]+$/.test(stream.text(at - 1))
+    if (stream.isWord("row", at) && stream.isSymbol("(", at + 1) && !isCompared) return true
+    const isHint = stream.isSymbol("(", at) && (at === 0 || !stream.isIdentifier(at - 1)) && stream.isIdentifier(at + 1)
+    const end = at + (stream.isSymbol(".", at + 2) ? 4 : 2)
+    if (isHint && stream.isSymbol(")", end) && stream.isSymbol("[", end + 1)) return true
   }
   return false
 }

@@ -22,6 +22,11 @@ export function isCqlTerm(node: Selectable): node is Term {
   }
 }
 
+/** Whether the node is a string or NULL, which in SQL can have any type. */
+export function isUnknownLiteral(node: Selectable): boolean {
+  return node.kind === "null" || (node.kind === "constant" && node.type === "string")
+}
+
 function isLiteralOf(node: Selectable, isPart: (part: Selectable) => boolean): boolean {
   switch (node.kind) {
     case "constant":

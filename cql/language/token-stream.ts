@@ -5,7 +5,7 @@
 import { DEFAULT_DIALECT, type Dialect } from "../../data/dialect.ts"
 import { SyntaxError } from "../errors.ts"
 import { tokenize } from "./lexer.ts"
-import { RESERVED_WORDS } from "./reserved-words.ts"
+import { RESERVED_WORDS, SQL_RESERVED_WORDS } from "./reserved-words.ts"
 import { errorWithLookahead, syntaxError } from "./syntax-error.ts"
 import { TOKEN, type Token, type TokenKind, type Tokens, tokenAt } from "./tokens.ts"
 
@@ -75,10 +75,12 @@ export class TokenStream {
   }
   /** Returns a function that backtracks to the current token, and also undoes the numbering of bind markers. */
   checkpoint(): () => void {
-    const [at, markers] = [this.#at, this.#markers]
+    const [at, markers, depth, links] = [this.#at, this.#markers, this.#depth, this.#links]
     return () => {
       this.#moveTo(at)
       this.#markers = markers
+      this.#depth = depth
+      this.#links = links
     }
   }
   #moveTo(at: number): void {
@@ -122,6 +124,13 @@ export class TokenStream {
     this.#moveTo(this.#at + 1)
     return true
   }
+  /** Like `takeSymbol`, but the operator may consist of two symbols without a space between them. */
+  takeOperator(operator: string): boolean {
+    const isSplit = this.isSymbol(operator.charAt(0)) && this.isSymbol(operator.slice(1), 1)
+    if (!isSplit || this.#current.end !== this.#token(1).start) return this.takeSymbol(operator)
+    this.#moveTo(this.#at + 2)
+    return true
+  }
   expectSymbol(symbol: string): void {
     if (!this.takeSymbol(symbol)) throw this.mismatch(`'${symbol}'`)
   }
@@ -163,13 +172,21 @@ export class TokenStream {
   /** Whether the token is an identifier: an unreserved word or a quoted name. */
   isIdentifier(ahead = 0): boolean {
     const kind = this.kind(ahead)
-    return kind === TOKEN.word
-      ? !RESERVED_WORDS.has(this.text(ahead))
-      : kind === TOKEN.quoted && this.text(ahead) !== ""
+    if (kind !== TOKEN.word) return kind === TOKEN.quoted && this.text(ahead) !== ""
+    if (!this.isSql) return !RESERVED_WORDS.has(this.text(ahead))
+    return (
+      !SQL_RESERVED_WORDS.has(this.text(ahead)) && !(this.isWord("allow", ahead) && this.isWord("filtering", ahead + 1))
+    )
   }
   identifier(): string {
     if (!this.isIdentifier()) throw this.noAlternative()
     return this.next()
+  }
+
+  /** Consumes the name after a selector's AS. In SQL it can be any word. */
+  label(): string {
+    const isWord = this.kind() === TOKEN.word || this.kind() === TOKEN.boolean
+    return this.isSql && isWord ? this.next() : this.identifier()
   }
 
   /** Consumes `tableAlias` and a dot, if they are next. */

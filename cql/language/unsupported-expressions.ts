@@ -10,8 +10,8 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
       "SELECT customer, percentile_cont(0.5) WITHIN GROUP (ORDER BY amount) AS median FROM orders GROUP BY customer",
   },
   {
-    pattern: / (group_concat|listagg|jsonb?_agg|json_group_array|json_arrayagg) \(/,
-    advice: "use string_agg or array_agg",
+    pattern: / (group_concat|listagg|json_group_array|json_arrayagg) \(/,
+    advice: "use string_agg, array_agg or json_agg",
     example: "SELECT customer, string_agg(status, ', ' ORDER BY at) AS statuses FROM orders GROUP BY customer",
   },
   {
@@ -63,21 +63,54 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
     example: "SELECT id, quantity FROM orders",
   },
   {
-    pattern: / (similar to|(glob|regexp) _|regexp_(?!like|replace)\w+ \() /,
-    name: "SIMILAR TO, GLOB, REGEXP or this function on regular expressions",
-    advice: "use LIKE, ~, regexp_replace or substring(text FROM pattern)",
+    pattern: / (glob|regexp|rlike) _ /,
+    advice: "use LIKE or ~",
     example: "SELECT id FROM orders WHERE status ~ '^op'",
   },
   {
-    pattern: / (collate) \w/,
+    pattern: / collate (?!(?:pg_catalog \. )?(?:C|POSIX|default|ucs_basic) )\w/,
+    name: 'COLLATE other than "C"',
     advice: "text is compared by code point, so use lower to ignore case",
     example: "SELECT id FROM orders WHERE lower(status) = 'open'",
   },
   {
-    pattern: / (- >|jsonb?_\w+ \(|: : jsonb?) /,
-    name: "JSON operators or functions",
-    advice: "store the fields in columns, a map or a user-defined type",
-    example: "SELECT id, details['colour'] AS colour FROM orders",
+    pattern: / (jsonb_path_\w+ \(|@ \?|: : jsonpath|json_(table|query|value|exists) \() /,
+    name: "jsonpath",
+    advice: "use ->, #> and @>",
+    example: "SELECT id, to_jsonb(details) #>> ARRAY['colour'] AS colour FROM orders",
+  },
+  {
+    pattern: / (jsonb?_(?:to|populate)_record(?:set)?) \(/,
+    advice: "select each field with ->>",
+    example: "SELECT id, to_jsonb(details) ->> 'colour' AS colour FROM orders",
+  },
+  {
+    pattern:
+      / ((xml(agg|comment|concat|element|exists|forest|parse|pi|root|serialize|table)|xpath(_exists)?) \(|: : xml) /,
+    name: "XML",
+    advice: "use JSON or a regular expression",
+    example: "SELECT id, json_build_object('status', status) AS document FROM orders",
+  },
+  {
+    pattern:
+      / ((\w*to_ts(vector|query)|ts_(rank|rank_cd|headline)|setweight) \(|@ @|: : (tsvector|tsquery|regconfig)) /,
+    name: "full-text search",
+    advice: "use ILIKE or ~*, or split the text into words",
+    example: "SELECT id, regexp_split_to_array(lower(note), ' +') AS words FROM orders",
+  },
+  {
+    pattern:
+      / ((int[48]|num|ts|tstz|date)(multi)?range \(|: : (int[48]|num|ts|tstz|date)(multi)?range|- \| -|overlaps \() /,
+    name: "ranges or OVERLAPS",
+    advice: "compare the bounds",
+    example: "SELECT id FROM orders WHERE quantity >= 1 AND quantity < 5",
+  },
+  {
+    pattern:
+      / ((st_\w+|point|box|circle|polygon) \(|: : (public \. )?(geometry|geography|point|box|circle|polygon)|< ->) /,
+    name: "geometry",
+    advice: "compute with the coordinates",
+    example: "SELECT id, sqrt(amount ^ 2 + quantity ^ 2) AS distance FROM orders",
   },
   {
     pattern: / array \( /,
@@ -86,21 +119,15 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
     example: "SELECT id, (SELECT array_agg(o.id) FROM orders o WHERE o.customer = c.id) AS ids FROM customers c",
   },
   {
-    pattern: / @ /,
-    name: "<@ or @",
-    advice: "use IN for a list of values, and CONTAINS for a collection",
-    example: "SELECT id FROM orders WHERE status IN ('open', 'sent') AND tags CONTAINS 'gift'",
+    pattern: / (between symmetric) /,
+    advice: "order the bounds with least and greatest",
+    example: "SELECT id FROM orders WHERE quantity BETWEEN least(id, 3) AND greatest(id, 3)",
   },
   {
-    pattern: / (= =|isnull|notnull) /,
-    name: "==, ISNULL or NOTNULL",
-    advice: "write =, IS NULL or IS NOT NULL",
+    pattern: / = = /,
+    name: "the operator ==",
+    advice: "write =",
     example: "SELECT id FROM orders WHERE status = 'open' AND note IS NOT NULL",
-  },
-  {
-    pattern: / ([&|#]) /,
-    advice: "use arithmetic, or store the result in a column",
-    example: "SELECT id, quantity * quantity AS square, quantity % 2 AS low_bit FROM orders",
   },
   {
     pattern: / ` /,

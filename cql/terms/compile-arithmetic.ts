@@ -16,6 +16,7 @@ import { termText } from "./term-text.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoReceiver } from "./term.ts"
 import { testType } from "../values/value-compatibility.ts"
 import { castFor, castTarget, constantType, negationFor, operationFor } from "./operators.ts"
+import { revised } from "../functions/semantics.ts"
 
 export function compileArithmetic(
   term: ArithmeticNode<Term> | NegationNode<Term>,
@@ -107,7 +108,9 @@ export function compileCast(
     )
   }
   const operand = compile(term.operand, pseudoReceiver(receiver, `arg0(${cast.name})`, from), context)
-  return computed(receiver, [operand], (values) => cast.execute(values, context.functions) as Buffer | null)
+  // CQL casts '' to null.
+  const takesEmpty = revised(context, "casts of ''", () => operand.constant?.length === 0 || null) ?? false
+  return computed(receiver, [operand], (values) => cast.execute(values, context.functions) as Buffer | null, takesEmpty)
 }
 
 /**

@@ -11,11 +11,12 @@ import { InvalidRequestError } from "../errors.ts"
 import type { ListNode, MapNode, SetNode, Term, TupleNode, UserTypeNode } from "../language/ast-terms.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import type { BoundValues } from "../request.ts"
-import { type Assignable } from "../values/literals.ts"
+import type { Assignable } from "../values/literals.ts"
 import { termText } from "./term-text.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoReceiver } from "./term.ts"
 import { testAssignment, viewUse } from "./test-assignment.ts"
 import { dialectOf } from "../../data/dialect.ts"
+import { type Nullable, packArray } from "../functions/sql/arrays.ts"
 
 export type CompositeTerm = ListNode<Term> | SetNode<Term> | MapNode<Term> | UserTypeNode<Term> | TupleNode<Term>
 /** The type of `compileTerm`, which is passed as a parameter to avoid an import cycle. */
@@ -118,7 +119,13 @@ function compileElements(
     )
     return compile(element, part, context)
   })
+  const isArray = kind === "list" && context.semantics === "sql"
   return composite(receiver, parts, (values) => {
+    if (isArray)
+      return packArray(
+        type,
+        parts.flatMap((part): Nullable[] => (part.constant === null ? [null] : elementValues([part], values))),
+      )
     const encoded = elementValues(parts, values)
     const stored = kind === "set" ? sortedElements(encoded, compareValues(type)) : encoded
     return packCollection(stored.length, stored)

@@ -10,7 +10,7 @@ import type { Relation } from "../language/ast-relations.ts"
 import { WORDS_AFTER_OPERANDS } from "../language/reserved-words.ts"
 import { parseCqlOrSql } from "../language/sql-fallback.ts"
 import { typeNodeText } from "../values/types.ts"
-import { functionNameCql, negatedCql, termCql } from "./term-text.ts"
+import { functionNameCql, negatedCql, termCql, castTypeText } from "./term-text.ts"
 import { bindsLoosely, sqlText } from "./sql-text.ts"
 
 /** Throws SyntaxError. */
@@ -194,7 +194,7 @@ function printed(node: Selectable, isInSql: boolean): string {
     case "typeHint":
       return `(${typeNodeText(node.type)}) ${tight(node.operand)}`
     case "cast":
-      return `CAST(${text(node.operand)} AS ${typeNodeText(node.type)})`
+      return `CAST(${text(node.operand)} AS ${castTypeText(node.type)})`
     case "arithmetic":
       return `${tight(node.left)} ${node.operator} ${tight(node.right)}`
     case "negation":

@@ -9,12 +9,19 @@ import { castFunction } from "../functions/cast.ts"
 import type { ScalarFunction } from "../functions/function.ts"
 import { intervalNegation, intervalOperation } from "../functions/interval-operations.ts"
 import { type Operation, findOperation } from "../functions/operations.ts"
-import { type SemanticRules, inViews, underSql } from "../functions/semantics.ts"
+import { type SemanticRules, inViews, underSql, revised } from "../functions/semantics.ts"
 import { sqlCast } from "../functions/sql/casts.ts"
 import { sqlNegation, sqlOperation } from "../functions/sql/operators.ts"
 import type { Constant, Term, TypeNode } from "../language/ast-terms.ts"
 import { preferredType, testConstant } from "../values/literals.ts"
 import { numericName } from "../values/numbers.ts"
+import { InvalidRequestError } from "../errors.ts"
+import { arrayInput } from "../functions/sql/composite-text.ts"
+import { compositeCast } from "../functions/sql/composite-casts.ts"
+import { inJsonForm } from "../functions/json/parse-document.ts"
+import { isArrayType } from "../functions/sql/arrays.ts"
+import { jsonFormOf } from "../values/json-type.ts"
+import { jsonSubtraction } from "../functions/json/edit-functions.ts"
 
 /** Returns null if there is no such operation. */
 export function operationFor(
@@ -27,7 +34,8 @@ export function operationFor(
   return (
     underSql(rules, name, () => sqlOperation(operator, left, right)) ??
     findOperation(operator, left, right) ??
-    inViews(rules, name, () => intervalOperation(operator, left, right))
+    inViews(rules, name, () => intervalOperation(operator, left, right)) ??
+    revised(rules, name, () => (operator === "-" ? jsonSubtraction(left, right) : null))
   )
 }
 
@@ -42,6 +50,9 @@ export function negationFor(type: CqlType, rules: SemanticRules): Operation | nu
 export function castFor(from: CqlType, to: CqlType, operand: string, rules: SemanticRules): ScalarFunction {
   const name = `CAST(${typeName(from)} AS ${typeName(to)})`
   return (
+    revised(rules, name, () =>
+      compositeCast(from, to, (part, target) => castFor(part, target, `An element of ${operand}`, rules)),
+    ) ??
     underSql(rules, name, () => sqlCast(from, to)) ??
     inViews(rules, name, () => addedCast(from, to)) ??
     castFunction(from, to, operand)
@@ -50,7 +61,10 @@ export function castFor(from: CqlType, to: CqlType, operand: string, rules: Sema
 
 /** Returns the type that a CAST names. PostgreSQL's `float` is a double, and its `real` is CQL's float. */
 export function castTarget(type: TypeNode, rules: SemanticRules): TypeNode {
+  if (type.kind === "list") return { kind: "list", element: castTarget(type.element, rules) }
   if (type.kind !== "native") return type
+  if (type.name.startsWith("json") && rules.semantics !== "sql")
+    throw new InvalidRequestError(`A cast to ${type.name} needs a view WITH semantics = 'sql'`)
   const name = underSql(rules, "CAST AS float", () => (type.name === "float" ? "double" : null))
   return { kind: "native", name: name ?? (type.name === "real" ? "float" : type.name) }
 }
@@ -68,7 +82,9 @@ export function literalParser(
   type: CqlType,
   rules: SemanticRules,
 ): ((text: string) => Buffer) | null {
+  if (constant.type === "string" && jsonFormOf(type) === "jsonb") return (text) => inJsonForm(text, "jsonb")
   if (constant.type !== "string" || testConstant(constant, type) !== "none") return null
+  if (isArrayType(type)) return rules.semantics === "sql" ? arrayInput(type) : null
   if (typeName(type) === "duration") return inViews(rules, "interval literals", () => textParser(type))
   return rules.semantics === "sql" ? textParser(type) : null
 }

@@ -1,5 +1,6 @@
 // Prints SQL operators. Parentheses are added where substituting an expression for a column has made them necessary.
 import type { Selectable, SqlNode, SqlOperator } from "../language/ast-terms.ts"
+import { isQuantified, isSymbolOperator } from "../language/sql-symbols.ts"
 
 const TEST_PRECEDENCE = 5
 /** The precedence of CASE and of all CQL selectors, which bind more tightly than any SQL operator. */
@@ -45,6 +46,7 @@ export function sqlText(node: SqlNode, print: (operand: Selectable) => string): 
   const texts = node.operands.map((each, at) => (needsParentheses(node, each, at) ? `(${print(each)})` : print(each)))
   const [first, second, third] = texts
   const not = node.isNegated === true ? "NOT " : ""
+  if (isQuantified(operator)) return `${first} ${operator.toUpperCase()} (${second})`
   switch (operator) {
     case "not":
       return `NOT ${first}`
@@ -89,5 +91,6 @@ function needsParentheses(parent: SqlNode, operand: Selectable, at: number): boo
 }
 
 function precedenceOf(node: Selectable): number {
-  return node.kind === "sql" ? (PRECEDENCE[node.operator] ?? TEST_PRECEDENCE) : OPERAND_PRECEDENCE
+  if (node.kind !== "sql") return OPERAND_PRECEDENCE
+  return PRECEDENCE[isSymbolOperator(node.operator) ? "||" : node.operator] ?? TEST_PRECEDENCE
 }

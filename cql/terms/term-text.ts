@@ -1,7 +1,7 @@
 // Formats terms as text, either for display or as CQL that can be parsed again.
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import type { FunctionName, Term } from "../language/ast-terms.ts"
+import type { FunctionName, Term, TypeNode } from "../language/ast-terms.ts"
 import { typeNodeText } from "../values/types.ts"
 import { inHashOrder } from "./hash-order.ts"
 
@@ -23,6 +23,10 @@ export function termCql(term: Term): string {
 /** Formats a function's name as CQL. `token` is a reserved word, but needs no quotes here. */
 export function functionNameCql({ keyspace, name }: FunctionName): string {
   return (keyspace === null ? "" : `${quoteIdentifier(keyspace)}.`) + (name === "token" ? name : quoteIdentifier(name))
+}
+
+export function castTypeText(type: TypeNode): string {
+  return type.kind === "list" ? `${typeNodeText(type.element)}[]` : typeNodeText(type)
 }
 
 /** Negates the CQL text of an operand. Two minus signs in a row would begin a comment. */
@@ -73,7 +77,7 @@ function textOf(term: Term, style: TextStyle): string {
     case "typeHint":
       return `(${typeNodeText(term.type)})${text(term.operand)}`
     case "cast":
-      return `CAST(${text(term.operand)} AS ${typeNodeText(term.type)})`
+      return `CAST(${text(term.operand)} AS ${castTypeText(term.type)})`
     case "arithmetic":
       return `${text(term.left)} ${term.operator} ${text(term.right)}`
     case "negation":

@@ -7,7 +7,7 @@ import { hasFunctionFactory, resolveFunction } from "../functions/registry.ts"
 import { userFunctionsOf } from "../functions/user-functions.ts"
 import type { Constant, FunctionNode, MapNode, Term, TypeNode } from "../language/ast-terms.ts"
 import { type Assignable, testConstant } from "../values/literals.ts"
-import { resolveType } from "../values/types.ts"
+import { resolveType, freeze } from "../values/types.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { termText } from "./term-text.ts"
 import type { TermContext } from "./term.ts"
@@ -15,6 +15,10 @@ import { testType } from "../values/value-compatibility.ts"
 import { fieldIndex } from "../values/field-index.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import { castTarget, constantType, literalParser, operationFor } from "./operators.ts"
+import { TEXT } from "../functions/view-function-call.ts"
+import { commonType } from "../functions/common-type.ts"
+import { isUnknownLiteral } from "../language/term-nodes.ts"
+import { revised } from "../functions/semantics.ts"
 
 export function testAssignment(term: Term, type: CqlType, context: TermContext): Assignable {
   switch (term.kind) {
@@ -87,8 +91,12 @@ export function inferType(term: Term, context: TermContext): CqlType | null {
       return inferType(term.operand, context)
     case "tuple": {
       const only = term.elements.length === 1 ? term.elements[0] : undefined
-      return only === undefined ? null : inferType(only, context)
+      return only === undefined
+        ? revised(context, "ROW", () => rowLiteralType(term.elements, context))
+        : inferType(only, context)
     }
+    case "list":
+      return revised(context, "ARRAY", () => arrayLiteralType(term.elements, context))
     case "arithmetic": {
       const left = inferType(term.left, context)
       const right = inferType(term.right, context)
@@ -97,6 +105,18 @@ export function inferType(term: Term, context: TermContext): CqlType | null {
     default:
       return null
   }
+}
+
+/** Strings and nulls take the type of the other elements, and are texts without any. */
+function arrayLiteralType(elements: readonly Term[], context: TermContext): CqlType | null {
+  const types = elements.filter((each) => !isUnknownLiteral(each)).map((each) => inferType(each, context))
+  const element = types.reduce((a, b) => a && b && commonType(a, b, context), types[0] ?? TEXT)
+  return element === null || elements.length === 0 ? null : { kind: "list", element: freeze(element), frozen: false }
+}
+
+function rowLiteralType(fields: readonly Term[], context: TermContext): CqlType | null {
+  const elements = fields.map((each) => (isUnknownLiteral(each) ? TEXT : inferType(each, context)))
+  return elements.every((type) => type !== null) ? { kind: "tuple", elements } : null
 }
 
 /**

@@ -7,6 +7,7 @@ import { InvalidRequestError, SyntaxError } from "../errors.ts"
 import type { TypeNode } from "../language/ast-terms.ts"
 import { CLASS_PREFIX } from "../protocol/type-option.ts"
 import { customType } from "./custom-types.ts"
+import { jsonType } from "./json-type.ts"
 
 const NATIVE_TYPES: ReadonlySet<string> = new Set(NATIVE_TYPE_NAMES)
 
@@ -77,6 +78,8 @@ export function checkPartCount(count: number, what: string): void {
 
 function resolveNative(written: string): CqlType {
   const name = written.toLowerCase() === "varchar" ? "text" : written.toLowerCase()
+  // Only the parser of SQL's casts takes these for native types.
+  if (name === "json" || name === "jsonb") return jsonType(name)
   if (!NATIVE_TYPES.has(name)) throw new InvalidRequestError(`Unknown type ${written}`)
   return nativeType(name as NativeTypeName)
 }

@@ -16,7 +16,7 @@ export type Searched = "keys" | "values"
 
 export class ValueParts {
   /**
-   * The serialized parts, which point into the value. A map's keys and values alternate. Only UDT fields can be null.
+   * The serialized parts, which point into the value. A map's keys and values alternate. Only fields can be null.
    */
   readonly parts: readonly (Buffer | null)[]
   readonly #type: CqlType
@@ -26,7 +26,7 @@ export class ValueParts {
 
   constructor(type: CqlType, value: Buffer) {
     this.#type = type
-    this.parts = type.kind === "udt" ? unpackTuple(value) : unpackCollection(value)
+    this.parts = type.kind === "udt" || type.kind === "tuple" ? unpackTuple(value) : unpackCollection(value)
   }
 
   /**

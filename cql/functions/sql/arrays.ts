@@ -9,6 +9,7 @@ import { Buffer } from "../../../runtime/pure.ts"
 import { freeze } from "../../values/types.ts"
 import { type Call, TEXT, minLengthOf, wrongArgument } from "../view-function-call.ts"
 import { sqlError } from "./errors.ts"
+import { testType } from "../../values/value-compatibility.ts"
 
 export type Nullable = Uint8Array | null
 export type ArrayType = Extract<CqlType, { kind: "list" | "set" }>
@@ -38,8 +39,7 @@ export function packBoundedArray(element: CqlType, values: Iterable<Nullable>): 
   let bytes = 0
   for (const value of values) {
     bytes += 4 + (value?.length ?? 0)
-    if (bytes > MAX_ARRAY_BYTES)
-      throw sqlError("program_limit_exceeded", `an array cannot be larger than ${MAX_ARRAY_BYTES >> 20} MiB`)
+    checkArraySize(bytes)
     kept.push(value)
   }
   return packArray(element, kept)
@@ -56,4 +56,15 @@ export function arrayParameter(call: Call, index = 0): ArrayType {
   if (isArrayType(argument?.type)) return argument.type
   if (argument?.test(arrayType(TEXT)) !== "none") return arrayType(TEXT)
   throw wrongArgument(call, index, "a list or a set")
+}
+
+/** Returns the type of a parameter that accepts a list or a set of texts. */
+export function textArrayParameter({ args }: Call, index: number): ArrayType {
+  const type = args[index]?.type
+  return isArrayType(type) && testType(type.element, TEXT) !== "none" ? type : arrayType(TEXT)
+}
+
+export function checkArraySize(bytes: number): void {
+  if (bytes > MAX_ARRAY_BYTES)
+    throw sqlError("program_limit_exceeded", `an array cannot be larger than ${MAX_ARRAY_BYTES >> 20} MiB`)
 }

@@ -13,6 +13,7 @@ export type Condition =
   | "invalid_argument_for_width_bucket_function"
   | "invalid_parameter_value"
   | "invalid_regular_expression"
+  | "null_value_not_allowed"
   | "program_limit_exceeded"
 
 /** Drivers see the condition as the name of the function that failed. */

@@ -3,8 +3,9 @@ import { SINGLE_VALUE, sqlSingleValue } from "../single-value.ts"
 import type { SqlOverload } from "../view-function-call.ts"
 import { SQL_AGGREGATES } from "./aggregates.ts"
 import { SQL_NUMBER_FUNCTIONS } from "./number-functions.ts"
-import { SQL_TEXT_FUNCTIONS } from "./text-functions.ts"
+import { SQL_TEXT_FUNCTIONS, stringToArray } from "./text-functions.ts"
 import { datePart } from "./time-functions.ts"
+import { convertToJson } from "../json/build-functions.ts"
 
 /** Scalar and aggregate functions. */
 export const SQL_OVERLOADS: ReadonlyMap<string, SqlOverload> = new Map<string, SqlOverload>([
@@ -13,4 +14,10 @@ export const SQL_OVERLOADS: ReadonlyMap<string, SqlOverload> = new Map<string, S
   ...SQL_NUMBER_FUNCTIONS,
   ...SQL_TEXT_FUNCTIONS,
   ["date_part", (call) => (call.isQualified === true ? datePart(call, true) : null)],
+])
+
+/** The same, for the functions that still had their result under 'cql' in release 0.4.0. */
+export const REVISED_OVERLOADS: ReadonlyMap<string, SqlOverload> = new Map<string, SqlOverload>([
+  ["to_json", (call) => convertToJson(call, "json")],
+  ["string_to_array", stringToArray],
 ])

@@ -9,7 +9,7 @@ import { sqlError } from "./errors.ts"
 const MAX_PATTERN_LENGTH = 1000
 const MAX_PROGRAM_SIZE = 2000
 /** Each search may read the rest of the text, so the number of searches bounds the time of one call. */
-const MAX_REPLACEMENTS = 10_000
+const MAX_MATCHES = 10_000
 /** The escapes that RE2 spells differently. PostgreSQL's `\b` is a backspace, and its `\B` a backslash. */
 const ESCAPES: Readonly<Record<string, string>> = { y: "\\b", Y: "\\B", Z: "\\z", b: "\\x08", B: "\\\\" }
 const NO_FLAGS = Buffer.alloc(0)
@@ -51,8 +51,7 @@ function replace(call: Call): ScalarFunction {
     }
     let [result, from] = ["", 0]
     for (let count = 0; (count === 0 || flags.includes("g")) && matcher.find(); count++, from = matcher.end()) {
-      if (count === MAX_REPLACEMENTS)
-        throw sqlError("program_limit_exceeded", `regexp_replace cannot replace more than ${count} matches`)
+      checkMatchCount(call, count + 1)
       result += text.slice(from, matcher.start())
       for (const [at, part] of parts.entries()) {
         result += at % 2 === 0 ? part : expand(part)
@@ -64,12 +63,17 @@ function replace(call: Call): ScalarFunction {
   return checking(1, patternCache(), checkingFlags(3, found))
 }
 
-function checkingFlags(index: number, found: ScalarFunction): ScalarFunction {
+export function checkMatchCount({ name }: Call, count: number): void {
+  if (count > MAX_MATCHES)
+    throw sqlError("program_limit_exceeded", `${name} cannot process more than ${MAX_MATCHES} matches`)
+}
+
+export function checkingFlags(index: number, found: ScalarFunction): ScalarFunction {
   return checking(index, (flags) => compile("", flags.toString()), found)
 }
 
 /** A pattern is nearly always a constant, so it is compiled again only when it changes. */
-function patternCache(): (pattern: Buffer, flags?: Buffer) => LinearPattern {
+export function patternCache(): (pattern: Buffer, flags?: Buffer) => LinearPattern {
   let last: { readonly pattern: string; readonly flags: string; readonly compiled: LinearPattern } | null = null
   return (patternBytes, flagBytes = NO_FLAGS) => {
     const [pattern, flags] = [patternBytes.toString(), flagBytes.toString()]

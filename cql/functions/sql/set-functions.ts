@@ -4,6 +4,9 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { systemCall } from "../../language/parse-keyword-calls.ts"
 import type { ViewFunction } from "../view-function-call.ts"
 import { series, subscripts } from "./series.ts"
+import { type JsonFunction, inBothForms, jsonElements, jsonKeys, jsonMembers } from "../json/read-functions.ts"
+import { allMatches, splitAtMatches } from "./pattern-functions.ts"
+import { stringToArray } from "./text-functions.ts"
 
 export interface SetFunction {
   /** An expression whose value is a frozen list, with one element for each row. Null means no rows. */
@@ -17,11 +20,26 @@ export interface SetColumn {
   of(element: Selectable): Selectable
 }
 
-const SCALAR: readonly SetColumn[] = [{ name: null, of: (element) => element }]
+type Definition = readonly [ViewFunction, readonly SetColumn[]]
 
-const DEFINITIONS = new Map<string, readonly [ViewFunction, readonly SetColumn[]]>([
+const SCALAR: readonly SetColumn[] = [{ name: null, of: (element) => element }]
+const VALUE: readonly SetColumn[] = [{ name: "value", of: (element) => element }]
+const MEMBER: readonly SetColumn[] = ["key", "value"].map((name, at) => ({
+  name,
+  of: (element) => ({ kind: "field", operand: element, field: `f${at + 1}` }),
+}))
+
+const DEFINITIONS = new Map<string, Definition>([
   ["generate_series", [series, SCALAR]],
   ["generate_subscripts", [subscripts, SCALAR]],
+  ["regexp_split_to_table", [splitAtMatches, SCALAR]],
+  ["string_to_table", [stringToArray, SCALAR]],
+  ["regexp_matches", [allMatches, SCALAR]],
+  ...ofJson("array_elements", jsonElements("json"), VALUE),
+  ...ofJson("array_elements_text", jsonElements("text"), VALUE),
+  ...ofJson("each", jsonMembers("json"), MEMBER),
+  ...ofJson("each_text", jsonMembers("text"), MEMBER),
+  ...ofJson("object_keys", jsonKeys, SCALAR),
 ])
 
 /** The scalar functions behind the set-returning ones. Their errors have the name that the user wrote. */
@@ -38,4 +56,8 @@ export function setFunctionOf(call: Selectable): SetFunction | null {
   const columns = DEFINITIONS.get(call.name.name)?.[1]
   if (columns === undefined || call.over !== undefined || call.filter !== undefined) return null
   return { elements: systemCall(`${call.name.name}$list`, call.arguments), columns }
+}
+
+function ofJson(suffix: string, define: JsonFunction, columns: readonly SetColumn[]): [string, Definition][] {
+  return inBothForms(suffix, define).map(([name, inForm]) => [name, [inForm, columns]])
 }

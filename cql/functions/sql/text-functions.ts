@@ -1,8 +1,6 @@
 // PostgreSQL's functions on texts and arrays, with the collation "C", in which only ASCII letters have a case. A list or a
 // set is an array.
-import { asBuffer } from "../../../data/bytes.ts"
 import type { CqlType } from "../../../data/cql-type.ts"
-import { packCollection, unpackNullable } from "../../../data/types/collections.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import { Buffer, md5 } from "../../../runtime/pure.ts"
 import { addedCast } from "../added-casts.ts"
@@ -19,10 +17,12 @@ import {
   integerOf,
   integerParameter,
   strict,
-  wrongArgument,
+  nonStrict,
 } from "../view-function-call.ts"
 import { sqlCast } from "./casts.ts"
 import { sqlError } from "./errors.ts"
+import { arrayParameter, packArray, unpackArray } from "./arrays.ts"
+import { outputOf } from "./composite-text.ts"
 
 const TEXT_LIST: CqlType = { kind: "list", element: TEXT, frozen: true }
 
@@ -41,7 +41,8 @@ export const ADDED_TEXT_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map<s
   ["cardinality", (call) => strict(call, [arrayParameter(call)], INT, (array) => encodeInt(array.readInt32BE(0)))],
   ["array_length", (call) => strict(call, [arrayParameter(call), INT], INT, arrayLength)],
   ["array_to_string", arrayToString],
-  ["string_to_array", (call) => strict(call, [TEXT, TEXT], TEXT_LIST, stringToArray)],
+  ["string_to_array", strictStringToArray],
+  ["overlay", overlay],
 ])
 
 /** The functions whose namesakes in CQL have other results. */
@@ -66,8 +67,9 @@ function mapping(map: (text: string) => string): (call: Call) => ScalarFunction 
 
 /** Returns PostgreSQL's output function for the type where CQL's cast to text differs from it. */
 function sqlPrinter(type: CqlType): ScalarFunction | null {
-  if (typeName(type) !== "boolean") return sqlCast(type, TEXT) ?? addedCast(type, TEXT)
-  return scalar("boolout", [type], TEXT, ([value]) => Buffer.from(value?.[0] === 0 ? "f" : "t"))
+  if (typeName(type) !== "boolean" && type.kind === "native") return sqlCast(type, TEXT) ?? addedCast(type, TEXT)
+  const print = outputOf(type)
+  return scalar("output", [type], TEXT, ([value]) => Buffer.from(print(value as Buffer)))
 }
 
 function printer(type: CqlType, operand: string): ScalarFunction {
@@ -110,43 +112,70 @@ function translate(text: Buffer, from: Buffer, to: Buffer): Buffer {
   return result
 }
 
-function arrayParameter(call: Call): Extract<CqlType, { kind: "list" | "set" }> {
-  const type = call.args[0]?.type ?? TEXT_LIST
-  if (type.kind === "list" || type.kind === "set") return type
-  throw wrongArgument(call, 0, "a list or a set")
-}
-
 function arrayLength(array: Buffer, dimension: Buffer): Buffer | null {
   const length = array.readInt32BE(0)
   return length === 0 || integerOf(dimension) !== 1 ? null : encodeInt(length)
 }
 
+/** Null elements are skipped, unless a third argument gives their text. */
 function arrayToString(call: Call): ScalarFunction {
   const type = arrayParameter(call)
-  const print = printer(type.element, `An element of ${call.args[0]?.text}`)
-  const execute: ScalarFunction["execute"] = ([array = null, separator = null], context) => {
-    if (array === null || array.length === 0 || separator === null) return null
-    const texts = unpackNullable(asBuffer(array)).map((element) => print.execute([element], context))
-    const parts = texts.flatMap((text) => (text === null ? [] : [separator, text])).slice(1)
-    const size = parts.reduce((sum, { length }) => sum + length, 0)
-    checkSize(call.name, size, [array])
-    return Buffer.concat(parts, size)
-  }
-  return {
-    kind: "scalar",
-    name: call.name,
-    argumentTypes: [type, TEXT],
-    returnType: TEXT,
-    deterministic: true,
-    execute,
-  }
+  const print = outputOf(type.element)
+  return nonStrict(
+    call,
+    call.args.length > 2 ? [type, TEXT, TEXT] : [type, TEXT],
+    TEXT,
+    ([array, separator, ofNull]) => {
+      if (!array || !separator) return null
+      const texts = unpackArray(type.element, array).map((each) => (each === null ? ofNull : Buffer.from(print(each))))
+      const parts = texts.flatMap((text) => (text ? [separator, text] : [])).slice(1)
+      const size = parts.reduce((sum, { length }) => sum + length, 0)
+      checkSize(call.name, size, [array])
+      return Buffer.concat(parts, size)
+    },
+  )
 }
 
-function stringToArray(text: Buffer, delimiter: Buffer): Buffer {
-  const parts = text.length === 0 ? [] : delimiter.length === 0 ? [text] : text.toString().split(delimiter.toString())
-  checkSize("string_to_array", 4 * parts.length, [text])
-  return packCollection(
-    parts.length,
-    parts.map((part) => Buffer.from(part)),
+/** A null delimiter separates all characters. The parts that equal a third argument become null. */
+export function stringToArray(call: Call): ScalarFunction {
+  return nonStrict(
+    call,
+    call.args.length > 2 ? [TEXT, TEXT, TEXT] : [TEXT, TEXT],
+    TEXT_LIST,
+    ([bytes, delimiter, ofNull]) => {
+      if (!bytes) return null
+      const [text, nullText] = [bytes.toString(), ofNull?.toString()]
+      const parts =
+        !delimiter || text === ""
+          ? Array.from(text)
+          : delimiter.length === 0
+            ? [text]
+            : text.split(delimiter.toString())
+      checkSize(call.name, 4 * parts.length, [bytes])
+      return packArray(
+        TEXT,
+        parts.map((part) => (part === nullText ? null : Buffer.from(part))),
+      )
+    },
   )
+}
+
+/** Outside 'sql', a null delimiter gives null. */
+function strictStringToArray(call: Call): ScalarFunction {
+  const found = stringToArray(call)
+  return { ...found, execute: (values, context) => (values[1] === null ? null : found.execute(values, context)) }
+}
+
+function overlay(call: Call): ScalarFunction {
+  const types = [TEXT, TEXT, integerParameter(call, 2), ...(call.args.length > 3 ? [integerParameter(call, 3)] : [])]
+  return strict(call, types, TEXT, (text, placed, position, count?: Buffer) => {
+    const [characters, start] = [Array.from(text.toString()), integerOf(position) - 1]
+    if (start < 0) throw sqlError("invalid_parameter_value", "the position of OVERLAY must be positive")
+    const end = start + (count === undefined ? Array.from(placed.toString()).length : integerOf(count))
+    const result = Buffer.from(
+      characters.slice(0, start).join("") + placed.toString() + characters.slice(Math.max(end, 0)).join(""),
+    )
+    checkSize(call.name, result.length, [text])
+    return result
+  })
 }

@@ -14,11 +14,11 @@ import { isListCall } from "../../language/parse-aggregate-calls.ts"
 import { parseStored } from "../../language/parse.ts"
 import { BindVariables } from "../../terms/bind-variables.ts"
 import type { CompileContext } from "../../terms/term.ts"
-import { DETERMINISTIC_CONTEXT } from "../../expressions/computation.ts"
 import { columnsIn, expressionCql, nodesIn } from "../../terms/expression-tree.ts"
 import { type SortedCall, isSortedCall } from "../../expressions/sorted-calls.ts"
 import { bareColumns, hasAggregate, havingOf, isViewFunctionCall } from "./select-having.ts"
 import { type Selection, compileSelection } from "../../expressions/selection.ts"
+import { DETERMINISTIC_CONTEXT } from "../../functions/context.ts"
 
 export interface Group {
   readonly token: Token

@@ -3,7 +3,7 @@
 // 30 March at noon.
 import type { Selectable } from "../../language/ast-terms.ts"
 import { CURRENT_DATE, clockCall, readsClock } from "../../language/clock-calls.ts"
-import { isComparison, withoutParentheses } from "../../language/conditions.ts"
+import { isComparison, withoutParentheses, withoutLiteralCast } from "../../language/conditions.ts"
 import { typeNodeText } from "../../values/types.ts"
 
 /** `clock` is the current timestamp itself. `monotonic` is rising or falling, depending on the row. */
@@ -112,6 +112,7 @@ function unitOf(node: Selectable | undefined): string {
   return textOf(node)?.toLowerCase().replace(/s$/, "") ?? ""
 }
 
-function textOf(node: Selectable | undefined): string | null {
+function textOf(written: Selectable | undefined): string | null {
+  const node = written && withoutLiteralCast(written)
   return node?.kind === "constant" && node.type === "string" ? node.text : null
 }

@@ -4,11 +4,8 @@ import type { ColumnDescriptor, Schema, TableDescriptor, ViewDescriptor, ViewGro
 import { rowsTable } from "../../../data/shown-table.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { checkColumnName } from "../../catalog/columns.ts"
-
 import { isAddition } from "../../functions/registry.ts"
 import { isDuration } from "../../functions/sort-order.ts"
-
-import { DETERMINISTIC_CONTEXT } from "../../expressions/computation.ts"
 import { compileHaving } from "../../select/run/select-having.ts"
 import { SelectableCompiler } from "../../expressions/selectable.ts"
 import { needsSqlTyping } from "../../expressions/sql-types.ts"
@@ -17,6 +14,7 @@ import { nodesIn } from "../../terms/expression-tree.ts"
 import { havingConditions } from "../place/groups.ts"
 import type { Groups } from "../place/layout.ts"
 import { userFunctionNames } from "../stored/source.ts"
+import { DETERMINISTIC_CONTEXT } from "../../functions/context.ts"
 
 /** Validates the aggregates and HAVING, and adds their definition to `rows`. Throws InvalidRequestError. */
 export function withGroups(rows: TableDescriptor, layout: Groups, schema: Schema): TableDescriptor {

@@ -28,6 +28,7 @@ import { userFunctionNames } from "../stored/source.ts"
 import { type Layout, relationsIn } from "./layout.ts"
 import { keyOfTable } from "./rows.ts"
 import type { Store } from "./split.ts"
+import { sqlTypeName } from "../../values/json-type.ts"
 
 /** Every read of the view reads each branch. */
 const MAX_BRANCHES = 16
@@ -127,8 +128,10 @@ function unifiedType(
 }
 
 function converted(node: Selectable, own: CqlType | null, type: CqlType, { semantics }: SemanticRules): Selectable {
-  const name = typeName(type)
-  if (own !== null && typeName(own) === name) return node
+  const name = sqlTypeName(type)
+  if (own !== null && sqlTypeName(own) === name) return node
+  // JSON types have no type hints.
+  if (name !== typeName(type)) return parseExpression(`CAST(${own === null ? "NULL" : expressionCql(node)} AS ${name})`)
   if (node.kind === "null" || expressionCql(node) === UNTYPED_NULL)
     return parseExpression(hasUserType(type) ? UNTYPED_NULL : `(${name}) NULL`)
   const isHinted = own === null || node.kind === "constant" || name === "uuid"

@@ -2,11 +2,11 @@
 import type { Schema, TableSchema } from "../../../data/schema.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { DETERMINISTIC_CONTEXT } from "../../expressions/computation.ts"
 import { isNativeAggregate } from "../../select/run/select-having.ts"
 import { SelectableCompiler, isTerm } from "../../expressions/selectable.ts"
 import { BindVariables } from "../../terms/bind-variables.ts"
 import { columnsIn, expressionCql, nodesIn, parseExpression } from "../../terms/expression-tree.ts"
+import { DETERMINISTIC_CONTEXT } from "../../functions/context.ts"
 
 const NARROW_INTEGERS: ReadonlySet<string> = new Set(["tinyint", "smallint", "int"])
 export const NO_GROUP = ": null forms no group"

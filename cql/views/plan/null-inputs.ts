@@ -7,6 +7,7 @@
 import { toleratesNull } from "../../functions/view-function-names.ts"
 import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
 import { inheritedIn } from "../../terms/inherited-expressions.ts"
+import { isQuantified } from "../../language/sql-symbols.ts"
 
 /** The possible results besides null, as a bit set. A value that is not a boolean counts as ANY. */
 type Results = number
@@ -17,6 +18,7 @@ const ANY = TRUE | FALSE
 
 /** Cassandra's functions that may return a value for a null argument. */
 const ACCEPTS_NULL = /json|^mask_|^collection_|^map_|^token$/
+const NEEDS_ONLY_FIRST = /^(array_to_string|string_to_(array|table\$list))$/
 
 /** Returns true if the condition is never true while the column is null. */
 export function rejectsNull(condition: Selectable, column: string): boolean {
@@ -42,6 +44,7 @@ function resultsOf(node: Selectable, column: string): Results {
   if (node.kind === "function") {
     const operands = node.arguments.map(of)
     if (node.name.name === "coalesce") return union(operands)
+    if (NEEDS_ONLY_FIRST.test(node.name.name)) return strict(operands.slice(0, 1))
     if (node.name.name === "nullif") return operands[0] ?? ANY
     return toleratesNull(node.name) || ACCEPTS_NULL.test(node.name.name) ? ANY : strict(operands)
   }
@@ -61,6 +64,10 @@ function ofOperator(operator: SqlNode["operator"], operands: readonly Results[])
   if (operator === "isDistinct") return ANY
   if (operator === "between") return and(rest.map((bound) => strict([first, bound])))
   if (operator === "in") return strict([first])
+  // An empty array decides these whatever the other operand is.
+  if (operator === "contains" && first !== ONLY_NULL) return strict(rest) | FALSE
+  if (isQuantified(operator) && rest[0] !== ONLY_NULL)
+    return strict([first]) | (operator.endsWith("all") ? TRUE : FALSE)
   if (operator === "case") return ofCase(operands, (when) => when)
   if (operator === "caseOf") return ofCase(rest, (when) => strict([first, when]))
   return strict(operands)

@@ -13,6 +13,7 @@ import { rejectsNull } from "./null-inputs.ts"
 import type { Operator, Output } from "./operator.ts"
 import { Scan } from "./scan.ts"
 import { Unnest } from "./unnest.ts"
+import { isQuantified, isSymbolOperator } from "../../language/sql-symbols.ts"
 
 const NEVER_NULL: ReadonlySet<string> = new Set([NULLS_LAST_KEY, NULLS_FIRST_KEY, "count"])
 /** These neither fail nor return null for arguments that are not null. */
@@ -78,6 +79,8 @@ export function canBeNull(written: Selectable, input: Operator): boolean {
 
 function operatorCanBeNull({ operator, operands }: SqlNode, isNullable: (node: Selectable) => boolean): boolean {
   if (NEVER_UNKNOWN.has(operator)) return false
+  // A JSON value can lack a key, and an array can hold a null.
+  if (isSymbolOperator(operator) || isQuantified(operator) || operator === "contains") return true
   if (operator !== "case" && operator !== "caseOf") return operands.some(isNullable)
   // Pairs of WHEN and THEN are followed by ELSE, if there is one.
   const branches = operands.slice(operator === "case" ? 0 : 1)

@@ -3,7 +3,6 @@
 import { InvalidRequestError } from "../../errors.ts"
 import { isAggregateName } from "../../functions/view-function-names.ts"
 import type { Frame, FrameBound, FunctionNode, Selectable, WindowCall } from "../../language/ast-terms.ts"
-import { withoutParentheses } from "../../language/conditions.ts"
 import { isRankingCall, isWindowCall } from "../../language/parse-windows.ts"
 import {
   asOperand,
@@ -14,6 +13,7 @@ import {
   replaceColumns,
   replaceNodes,
 } from "../../terms/expression-tree.ts"
+import { withoutLiteralCast } from "../../language/conditions.ts"
 
 const MAX_OFFSET = 2 ** 31 - 1
 const WHOLE: Frame = { unit: "rows", start: { side: "preceding" }, end: { side: "following" } }
@@ -149,7 +149,7 @@ function checkedFunction(call: FunctionNode<Selectable>): FunctionNode<Selectabl
 }
 
 function integerOf(written: Selectable, what: string, least: number): number {
-  const node = withoutParentheses(written)
+  const node = withoutLiteralCast(written)
   const value = node.kind === "constant" && node.type === "integer" ? Number(node.text) : Number.NaN
   if (value >= least && value <= MAX_OFFSET) return value
   throw new InvalidRequestError(
