@@ -1,11 +1,14 @@
 // Descriptions of results and of bind variables, as the native protocol carries them.
 import type { CqlType } from "../data/cql-type.ts"
+import type { ViewSemantics } from "../data/view-descriptor.ts"
 
 export interface ColumnSpecification {
   readonly keyspace: string
   readonly table: string
   readonly name: string
   readonly type: CqlType
+  /** The semantics of the view, for a result column whose lists may hold nulls (protocol/result-nulls.ts). */
+  readonly listSemantics?: ViewSemantics
 }
 
 export interface ResultMetadata {

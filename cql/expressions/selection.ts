@@ -13,6 +13,7 @@ import { jsonRow } from "./select-json.ts"
 import { columnNamed } from "./select-restriction.ts"
 import { SelectableCompiler } from "./selectable.ts"
 import { type CompiledTerm, type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
+import { containsList } from "../../data/types/null-elements.ts"
 
 export interface Selection {
   readonly columns: readonly ColumnSpecification[]
@@ -43,12 +44,14 @@ export function compileSelection(
   const isStored = ({ mask, computed }: ColumnSchema): boolean =>
     computed === undefined && (mask === undefined || context.hidesMasked !== true)
   const plain = statement.json || !compiler.fetched.every(isStored) ? null : plainColumns(table, statement)
-  const outputs = statement.json ? [{ expression: jsonRow(named), name: "[json]" }] : named
+  const [isOfView, semantics] = [table.view !== null || context.allowsSql === true, context.semantics ?? "cql"]
+  const outputs = statement.json ? [{ expression: jsonRow(named, semantics), name: "[json]" }] : named
   return {
     plain: operands.length === 0 ? plain : null,
-    columns: outputs.map(({ expression: { type, shownType }, name }) =>
-      columnReceiver(table, { name, type: statement.json ? nativeType("text") : (shownType ?? type) }),
-    ),
+    columns: outputs.map(({ expression: { type, shownType }, name }) => ({
+      ...columnReceiver(table, { name, type: statement.json ? nativeType("text") : (shownType ?? type) }),
+      ...(isOfView && containsList(type) ? { listSemantics: semantics } : {}),
+    })),
     operands: operands.map((operand) => compiler.compile(operand)),
     fetched: compiler.fetched,
     needsCells: compiler.needsCells,

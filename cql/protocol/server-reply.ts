@@ -13,6 +13,7 @@ import { encodeSetKeyspace, encodeVoid } from "./result-kind.ts"
 import { encodePrepared } from "./result-prepared.ts"
 import { type ColumnsCache, beginRows, encodeRows, endRows } from "./result-rows.ts"
 import { encodeSchemaChange } from "./result-schema-change.ts"
+import { adaptNullElements } from "./result-nulls.ts"
 
 /** The operations that a reply needs from its connection. */
 export interface ReplyOwner {
@@ -50,8 +51,9 @@ export class ServerReply implements Reply {
   /** False once encoding a response has failed, or if an error would deny a commit. */
   mayBeReplaced = true
   readonly #owner: ReplyOwner
-  // These three fields are valid between `beginRows` and `endRows`.
+  // These four fields are valid between `beginRows` and `endRows`.
   #out: ByteWriter | null = null
+  #metadata: ResultMetadata | null = null
   #rowsFrom = 0
   #rowCountAt = 0
 
@@ -115,6 +117,7 @@ export class ServerReply implements Reply {
         count,
         rows,
       )
+      adaptNullElements(metadata, this.client.driverName, out.buffer, out.length - rows.length, out.length)
     } catch (error) {
       owner.failReply(this, error)
       return
@@ -125,6 +128,7 @@ export class ServerReply implements Reply {
     const owner = this.#owner
     const out = owner.beginReply(this, OPCODE.result)
     this.#out = out
+    this.#metadata = metadata
     this.#rowsFrom = out.length
     try {
       this.#rowCountAt = beginRows(
@@ -142,8 +146,16 @@ export class ServerReply implements Reply {
     return out
   }
   endRows(pagingState: Buffer | null, count: number): void {
+    const out = this.#out as ByteWriter
     try {
-      endRows(this.#out as ByteWriter, this.#rowsFrom, this.#rowCountAt, pagingState, count)
+      adaptNullElements(
+        this.#metadata as ResultMetadata,
+        this.client.driverName,
+        out.buffer,
+        this.#rowCountAt + 4,
+        out.length,
+      )
+      endRows(out, this.#rowsFrom, this.#rowCountAt, pagingState, count)
     } catch (error) {
       this.#owner.failReply(this, error)
       return
