@@ -40,6 +40,13 @@ export class Calls {
       { sql: `${pick(random, [`percentile_disc(${fraction})`, "mode()"])} ${sorted}`, type },
     ]
     if (type === "text") calls.push({ sql: `string_agg${list(", ','")}`, type })
+    if (type === "text" || type === "int" || type === "boolean")
+      calls.push(
+        pick<Typed>(random, [
+          { sql: `(${pick(random, ["json", "jsonb"])}_agg${list("")})::text`, type: "text" },
+          { sql: `(array_agg${list("")})[1]`, type },
+        ]),
+      )
     if (isFinal && (type === "text" || type === "int")) calls.push({ sql: `array_agg${list("")}`, type })
     if (type === "int" || type === "decimal")
       calls.push(

@@ -20,6 +20,7 @@ export interface Scope {
 }
 
 export const COMPARISONS = ["=", "<>", "<", "<=", ">", ">="]
+const PATTERNS = ["LIKE 'a%'", "ILIKE 'a%'", "LIKE '%!_' ESCAPE '!'", "SIMILAR TO '(a|B)%'", "LIKE ANY ('{a%,_}')"]
 const CONSTANTS: Readonly<Record<Type, readonly string[]>> = {
   // CQL reads `DISTINCT -3` as a subtraction from a column.
   int: INTS.map((text) => (text.startsWith("-") ? `(${text})` : text)),
@@ -67,9 +68,14 @@ export class Expressions {
       () => `${sql} ${pick(random, ["<>", ">=", "<="])} ${constant()}`,
       () => `${sql} ${pick(random, COMPARISONS)} ${this.value(scope, type, 0)}`,
       () => `${sql} IS ${not}NULL`,
+      () =>
+        `${not}(${pick(random, compositeTests(sql, this.value(scope, type, 0), constant(), pick(random, COMPARISONS)))})`,
       () => `${sql} IS ${not}DISTINCT FROM ${this.value(scope, type, 0)}`,
       () => `${sql} ${not}IN (${constant()}, ${constant()})`,
-      () => (type === "text" ? `${sql} ${not}LIKE 'a%'` : `${sql} ${not}BETWEEN ${constant()} AND ${constant()}`),
+      () =>
+        type === "text"
+          ? `${sql} ${not}${pick(random, PATTERNS)}`
+          : `${sql} ${not}BETWEEN ${constant()} AND ${constant()}`,
     ])()
   }
 
@@ -106,6 +112,7 @@ export class Expressions {
     }
     return pick(random, [
       ...own[type],
+      pick(random, throughComposites({ sql, type }, other)),
       `coalesce(${sql}, ${other})`,
       `${pick(random, ["nullif", "greatest", "least"])}(${sql}, ${other})`,
       `CASE WHEN ${this.condition(scope, 0)} THEN ${sql}${pick(random, ["", ` ELSE ${other}`])} END`,
@@ -126,4 +133,44 @@ export class Expressions {
     }
     return pick(this.#random, choices[type]())
   }
+}
+
+/** Conditions on arrays, rows and JSON that are built from three values of one type. */
+function compositeTests(a: string, b: string, constant: string, comparison: string): string[] {
+  const [first, second] = [`ARRAY[${a}, ${b}]`, `ARRAY[${constant}, ${b}, ${a}]`]
+  return [
+    `${constant} ${comparison} ANY (${first})`,
+    `${a} ${comparison} ALL ((${second})[:2])`,
+    `${a} = ANY (array_remove(${second}, ${a}))`,
+    `${first} ${comparison} ${second}`,
+    `${first} <@ ${second}`,
+    `${first} && (${second})[1:1]`,
+    `array_position(${first}, NULL) = 2`,
+    `(${a}, ${b}) IS NULL`,
+    `ROW(${a}, ${b}) IS NOT NULL`,
+    `(${a}, ${b}) ${comparison} (${constant}, ${a})`,
+    `jsonb_build_array(${a}, ${b}) @> jsonb_build_array(${constant})`,
+    `jsonb_strip_nulls(jsonb_build_object('a', ${a})) ? 'a'`,
+  ]
+}
+
+/** Expressions that put a value into an array or into JSON, and take one of the same type out. */
+function throughComposites({ sql, type }: Typed, other: string): string[] {
+  const cast = {
+    int: "int",
+    decimal: "numeric",
+    double: "float8",
+    text: "text",
+    boolean: "boolean",
+    timestamp: "timestamptz",
+  }[type]
+  const array = `ARRAY[${sql}, ${other}]`
+  return [
+    `(${array})[1]`,
+    `(array_remove(${array}, NULL))[1]`,
+    `(${array} || (${sql})::${cast})[3]`,
+    `(${array}::text::${cast}[])[1]`,
+    `(json_build_object('a', ${sql}) ->> 'a')::${cast}`,
+    `((to_jsonb(${array}) - 1) #>> '{-1}')::${cast}`,
+  ]
 }
