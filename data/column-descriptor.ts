@@ -60,8 +60,19 @@ export interface Comparison {
   readonly value: string
 }
 
+/** What stored expressions need besides their text in order to keep their results. */
+export interface Revision {
+  /**
+   * Set if they have a construct whose result under 'sql' has changed since release 0.4.0, such as `ARRAY[a, b]`. Without
+   * it the construct has its earlier result.
+   */
+  readonly isRevised?: true
+  /** The rules of the time zones that they name, by name in lower case (cql/functions/time/zone-rules.ts). */
+  readonly zones?: Readonly<Record<string, string>>
+}
+
 /** A deterministic function of columns of one row. */
-export interface Computation {
+export interface Computation extends Revision {
   /** A CQL selector in which the sources are called s0, s1 and so on. */
   readonly text: string
   readonly sources: readonly ColumnId[]
@@ -85,8 +96,6 @@ export interface ComputedColumn extends Computation {
    * function has its earlier results, under which rows are stored.
    */
   readonly isCorrected?: true
-  /** Likewise for a construct whose result under 'sql' has changed since release 0.4.0, such as `ARRAY[a, b]`. */
-  readonly isRevised?: true
 }
 
 /** A column mask (dynamic data masking): the function that is applied to the column's value. */

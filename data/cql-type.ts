@@ -34,6 +34,8 @@ export type CqlType =
       readonly custom?: CustomType
       /** Set on a text that a view computes as JSON, so that other expressions nest it as JSON and not as a string. */
       readonly json?: JsonForm
+      /** Set on a timestamp without time zone that a view computes (cql/functions/time/local-times.ts). */
+      readonly isLocal?: true
     }
   | { readonly kind: "list"; readonly element: CqlType; readonly frozen: boolean }
   | { readonly kind: "set"; readonly element: CqlType; readonly frozen: boolean }

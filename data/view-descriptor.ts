@@ -4,7 +4,7 @@
 // its key and filter), the witness (a flag that the base row matched the key) and virtual cells (unselected cells
 // without their values). A key form is the one encoding shared by equal values such as 1.5 and 1.50. See
 // docs/reference/glossary.md and docs/internals/views.md.
-import type { ColumnDescriptor, Computation, ComputedColumn } from "./column-descriptor.ts"
+import type { ColumnDescriptor, Computation, ComputedColumn, Revision } from "./column-descriptor.ts"
 import type { ColumnId, TableId } from "./schema-ids.ts"
 
 /** The options that control when a view is updated. */
@@ -24,8 +24,11 @@ export interface ViewMaintenance {
   readonly sinceSeconds: number
 }
 
-/** The definition of a materialized view. Base columns are identified by their ids in the base table. */
-export interface ViewDescriptor {
+/**
+ * The definition of a materialized view. Base columns are identified by their ids in the base table. Its
+ * Revision covers all its expressions, and applies to those of `groups` and `clock`.
+ */
+export interface ViewDescriptor extends Revision {
   readonly baseTable: TableId
   readonly includeAllColumns: boolean
   /** Set on a view that follows PostgreSQL, and on all its hidden views and parts. Otherwise it follows CQL. */

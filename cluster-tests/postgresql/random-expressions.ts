@@ -3,6 +3,7 @@
 import type { Random } from "../../runtime/random.ts"
 import { oneIn, pick } from "../../simulation/operator/draws.ts"
 import { INTS, TIMESTAMPS, WORDS } from "../sql-views/harness/tables.ts"
+import { sortTerm, timesAround } from "./random-times.ts"
 
 export type Type = "int" | "decimal" | "double" | "text" | "boolean" | "timestamp"
 
@@ -82,7 +83,7 @@ export class Expressions {
   /** An ORDER BY list. A total one has no ties between different rows. */
   order(scope: Scope, isTotal: boolean): string {
     const direction = pick(this.#random, ["", "", " DESC", " DESC", " NULLS FIRST", " DESC NULLS LAST"])
-    return [this.term(scope).sql + direction, ...(isTotal ? scope.key : [])].join(", ")
+    return [sortTerm(this.#random, this.term(scope)) + direction, ...(isTotal ? scope.key : [])].join(", ")
   }
 
   /** A moving time that passes a stored timestamp half an hour or an hour and a half from now. */
@@ -113,6 +114,7 @@ export class Expressions {
     return pick(random, [
       ...own[type],
       pick(random, throughComposites({ sql, type }, other)),
+      ...timesAround(random, sql, type),
       `coalesce(${sql}, ${other})`,
       `${pick(random, ["nullif", "greatest", "least"])}(${sql}, ${other})`,
       `CASE WHEN ${this.condition(scope, 0)} THEN ${sql}${pick(random, ["", ` ELSE ${other}`])} END`,

@@ -47,7 +47,7 @@ export function causeOf({ level, view }: RequiredRelease): string {
 
 function levelOf(table: TableDescriptor): number {
   if (table.transactionalMode !== undefined) return FEATURE_LEVEL.transactions
-  if (table.view?.unnest?.isWrapped === true) return FEATURE_LEVEL.damage
+  if ((table.view?.isRevised ?? table.view?.unnest?.isWrapped) === true) return FEATURE_LEVEL.damage
   if (!levels.has(table)) levels.set(table, isLevel4Table(table) ? earlierLevel(table) : FEATURE_LEVEL.viewSemantics)
   return levels.get(table) as number
 }

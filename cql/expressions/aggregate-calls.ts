@@ -91,7 +91,7 @@ function listCall(node: Call, compiler: CallCompiler): AggregateCall {
     throw new InvalidRequestError(`With DISTINCT, ${node.name.name} can only have its own arguments in ORDER BY`)
   const plain = compiler.plain({ ...node, name: { ...node.name, keyspace: "system" } })
   const keys = orderBy.map(({ expression, ...order }) => ({ ...order, ...compiler.compile(expression) }))
-  const found = listAggregate(plain.function, keys, isDistinct, filter !== undefined)
+  const found = listAggregate(plain.function, keys, isDistinct, filter !== undefined, compiler.context)
   const values: Expression[] = [...plain.arguments, ...keys]
   if (filter === undefined) return { node, function: found, arguments: values }
   const condition = compiler.condition(filter)

@@ -1,14 +1,16 @@
 // Expressions over a row and the current time, which only stages evaluate. The time is passed as one more column, so
 // such an expression is an ordinary computation (computation.ts), and can be evaluated as of any time.
+import type { Revision } from "../../data/column-descriptor.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { mergedRevision } from "../functions/semantics.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { CURRENT_DATE, clockCall } from "../language/clock-calls.ts"
 import { columnNode, columnsIn, parseExpression, replaceNodes } from "../terms/expression-tree.ts"
-import { checkedType, computationOf, evaluatorOf } from "./computation.ts"
+import { checkedType, computationOf, evaluatorOf, revisionOf } from "./computation.ts"
 
 /** Returns the expression's value for one row, as of a time in milliseconds since 1970. */
 export type AsOf = (ms: number) => Buffer | null
@@ -26,6 +28,10 @@ export function typeOverClock(node: Selectable, table: TableSchema): CqlType {
   }
 }
 
+export function revisionOverClock(node: Selectable, table: TableSchema): Revision {
+  return revisionOf(withClockColumn(node), withClock(table))
+}
+
 /** Compiles an expression over `table`, for rows that have the values of the columns `names`. */
 export function compileOverClock(
   text: string,
@@ -34,7 +40,8 @@ export function compileOverClock(
 ): (row: readonly (Buffer | null)[]) => AsOf {
   const node = withClockColumn(parseExpression(text))
   const scope = withClock(table)
-  const evaluate = evaluatorOf(scope, computationOf(node, scope))
+  const { isRevised: _isRevised, zones: _zones, ...computation } = computationOf(node, scope)
+  const evaluate = evaluatorOf(scope, { ...computation, ...mergedRevision([table.view ?? {}]) })
   const indexes = columnsIn(node).map((name) => names.indexOf(name))
   const now = Buffer.alloc(8)
   return (row) => {

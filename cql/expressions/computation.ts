@@ -3,19 +3,18 @@
 //
 // A computation depends only on its source values. It is compiled without access to a schema, a clock or randomness, so
 // that it produces the same bytes on every node at any time.
+import type { Revision } from "../../data/column-descriptor.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { ColumnId, ColumnSchema, Computation, Evaluator, TableSchema, ViewSemantics } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { DETERMINISTIC_CONTEXT } from "../functions/context.ts"
 import { isNative, isNonDeterministic } from "../functions/registry.ts"
+import { type SemanticRules, mergedRevision, storedRules } from "../functions/semantics.ts"
 import { withoutValues } from "../functions/sql/errors.ts"
 import type { Selectable } from "../language/ast-terms.ts"
-import { isEvaluationFailure, placeholderOf } from "./failing-expressions.ts"
-import type { Expression, Scope } from "./select-expression.ts"
-import { SelectableCompiler } from "./selectable.ts"
 import { BindVariables, NO_VALUES } from "../terms/bind-variables.ts"
-import type { TermContext } from "../terms/term.ts"
 import {
   asOperand,
   columnNode,
@@ -28,8 +27,10 @@ import {
   sqlOperandsIn,
 } from "../terms/expression-tree.ts"
 import { inherit, inheritedIn } from "../terms/inherited-expressions.ts"
-import type { SemanticRules } from "../functions/semantics.ts"
-import { DETERMINISTIC_CONTEXT } from "../functions/context.ts"
+import type { TermContext } from "../terms/term.ts"
+import { isEvaluationFailure, placeholderOf } from "./failing-expressions.ts"
+import type { Expression, Scope } from "./select-expression.ts"
+import { SelectableCompiler } from "./selectable.ts"
 
 /** The limit on an expression's length in characters. Each level of views on views can double the length. */
 const MAX_TEXT_LENGTH = 10_000
@@ -46,7 +47,7 @@ export function computationOf(node: Selectable, table: TableSchema): Computation
   const text = expressionCql(replaceColumns(node, (name) => columnNode(`s${positions.get(name)}`)))
   checkExpressionLength(text.length)
   const sources = names.map((name) => (table.columnByName.get(name) as ColumnSchema).id)
-  return table.semantics === "sql" ? { text, sources, semantics: "sql" } : { text, sources }
+  return { text, sources, ...(table.semantics === "sql" && { semantics: "sql" }), ...revisionOf(node, table) }
 }
 
 export function checkExpressionLength(length: number): void {
@@ -81,7 +82,7 @@ export function expressionOf(
 export function checkedType(node: Selectable, table: TableSchema, userFunctions: readonly string[]): CqlType {
   const got = `(got ${expressionCql(node)})`
   for (const each of nodesIn(node)) {
-    const rejection = rejectionOf(each, got, userFunctions)
+    const rejection = rejectionOf(each, got, userFunctions, table.semantics)
     if (rejection !== null) throw new InvalidRequestError(rejection)
   }
   const { compiler, expression } = compileExpression(node, table)
@@ -117,12 +118,13 @@ export function compilesAsCql(node: Selectable, table: TableSchema): boolean {
 export function constructsIn(
   node: Selectable,
   table: TableSchema,
-): Record<"additions" | "differences" | "corrections" | "revisions", Set<string>> {
+): Record<"additions" | "differences" | "corrections" | "revisions", Set<string>> & { usedZones: Map<string, string> } {
   const constructs = {
     additions: new Set<string>(),
     differences: new Set<string>(),
     corrections: new Set<string>(),
     revisions: new Set<string>(),
+    usedZones: new Map<string, string>(),
   }
   try {
     compileExpression(node, table, constructs)
@@ -132,15 +134,27 @@ export function constructsIn(
   return constructs
 }
 
+/** Returns what must be stored with a new expression. */
+export function revisionOf(node: Selectable, table: TableSchema): Revision {
+  if (table.semantics === "cql" && nodesIn(node).every((each) => inheritedIn(each) === null)) return {}
+  const { revisions, usedZones } = constructsIn(node, table)
+  return revisions.size === 0 ? {} : mergedRevision([{ isRevised: true, zones: Object.fromEntries(usedZones) }])
+}
+
 /** Returns the reason why this syntax node is not allowed in a view definition, or null if it is allowed. */
-export function rejectionOf(node: Selectable, got: string, userFunctions: readonly string[]): string | null {
+export function rejectionOf(
+  node: Selectable,
+  got: string,
+  userFunctions: readonly string[],
+  semantics: ViewSemantics,
+): string | null {
   const store = "store the value in a column of the table, or compute it when the view is read"
   if (node.kind === "marker") return "Bind variables are not allowed in CREATE MATERIALIZED VIEW statements"
   if (node.kind === "cellAttribute") {
     return `Materialized views cannot keep ${node.attribute}() ${got}: select the column, and request it when the view is read`
   }
-  if (node.kind === "constant" && NAMED_ZONE.test(node.text)) {
-    return `Materialized views cannot use named time zones, whose rules change ${got}: write an offset such as +0100`
+  if (semantics === "cql" && node.kind === "constant" && NAMED_ZONE.test(node.text)) {
+    return `Materialized views cannot use named time zones, whose rules change ${got}: write an offset such as +0100, or use semantics = 'sql'`
   }
   if (node.kind !== "function" || isSqlCall(node)) return null
   if (isNonDeterministic(node.name))
@@ -186,7 +200,7 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
   const isWritten = "id" in computation
   // The keys and filters of stored rows must keep the results with which those rows were written.
   const keepsFaults = isWritten && !("isCorrected" in computation)
-  const rules = { keepsFaults, isUnrevised: isWritten && !("isRevised" in computation) }
+  const rules = { keepsFaults, ...storedRules(computation) }
   const columns = [...sources.columnByName.values()]
   const { compiler, expression, terms } = compileExpression(parseExpression(computation.text), sources, rules)
   const indexOfSlot = compiler.fetched.map((column) => columns.indexOf(column))

@@ -2,43 +2,41 @@
 // writetime() and ttl(). Each column gets a slot, its index in `fetched`. Aggregates and terms (literals and bind
 // markers, whose values do not depend on the row) get indexes in the Scope that expressions are evaluated in. All are
 // numbered in order of appearance.
-import type { Buffer } from "../../runtime/pure.ts"
+import { asBuffer } from "../../data/bytes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnSchema, MaskDescriptor, TableSchema } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { COUNT_ROWS } from "../functions/aggregates.ts"
 import { type FunctionArgument, type ScalarFunction, qualifiedName } from "../functions/function.ts"
-import { numericName } from "../values/numbers.ts"
+import { withOneSign } from "../functions/intervals.ts"
 import type { Operation } from "../functions/operations.ts"
 import { resolveFunction } from "../functions/registry.ts"
-import type { CountRowsNode, FunctionNode, Selectable, SqlNode, Term, ElementNode } from "../language/ast-terms.ts"
-import { compileTerm, constantTerm } from "../terms/compile-term.ts"
+import { inViews } from "../functions/semantics.ts"
+import { isLocalTime } from "../functions/time/local-times.ts"
+import type { CountRowsNode, ElementNode, FunctionNode, Selectable, SqlNode, Term } from "../language/ast-terms.ts"
+import { withoutParentheses } from "../language/conditions.ts"
+import { arrayOfOne, listedElements } from "../language/parse-arrays.ts"
+import { isTerm } from "../language/term-nodes.ts"
 import type { BoundValues } from "../request.ts"
+import { NO_VALUES } from "../terms/bind-variables.ts"
+import { compileTerm, constantTerm } from "../terms/compile-term.ts"
+import { columnsIn, expressionCql } from "../terms/expression-tree.ts"
+import { type Inherited, inheritedIn } from "../terms/inherited-expressions.ts"
+import { maskArguments } from "../terms/masks.ts"
+import { castFor, castTarget, negationFor, operationFor, stringOperandType } from "../terms/operators.ts"
+import { selectedText, termText } from "../terms/term-text.ts"
+import { type CompiledTerm, type TermContext, type TermValue, UNSET, columnReceiver } from "../terms/term.ts"
+import { functionSite, inferType, resolveTypeNode } from "../terms/test-assignment.ts"
+import { sqlTypeName } from "../values/json-type.ts"
+import { numericName } from "../values/numbers.ts"
+import { testType } from "../values/value-compatibility.ts"
+import { compileCall, needsCallCompiler } from "./aggregate-calls.ts"
 import { nullOnFailure, ofDefinition } from "./failing-expressions.ts"
-import { elementExpression, fieldExpression, listElement, sliceExpression, rowField } from "./selectable-parts.ts"
-import { cellAttributeExpression } from "./selectable-cells.ts"
 import type { AggregateCall, Expression, Scope } from "./select-expression.ts"
 import { columnNamed } from "./select-restriction.ts"
-import { maskArguments } from "../terms/masks.ts"
-import { functionSite, inferType, resolveTypeNode } from "../terms/test-assignment.ts"
-import { selectedText, termText } from "../terms/term-text.ts"
-import { NO_VALUES } from "../terms/bind-variables.ts"
-import { type CompiledTerm, type TermContext, type TermValue, UNSET, columnReceiver } from "../terms/term.ts"
-import { testType } from "../values/value-compatibility.ts"
-import { asBuffer } from "../../data/bytes.ts"
-import { compileCall, needsCallCompiler } from "./aggregate-calls.ts"
-import { isSortedCall } from "./sorted-calls.ts"
-import { columnsIn, expressionCql } from "../terms/expression-tree.ts"
-import {
-  conditionExpression,
-  isBuiltInSqlCall,
-  misplacedFilter,
-  sqlExpression,
-  withoutFilter,
-} from "./sql-expressions.ts"
-import { type OperandCompiler, peerOperands, bareLiteral, functionArgument } from "./sql-operands.ts"
-import { isTerm } from "../language/term-nodes.ts"
+import { cellAttributeExpression } from "./selectable-cells.ts"
 import {
   elementsExpression,
   mapsAsUdtLiterals,
@@ -46,13 +44,16 @@ import {
   typeHintExpression,
   untypedError,
 } from "./selectable-literals.ts"
-import { withOneSign } from "../functions/intervals.ts"
-import { castFor, castTarget, negationFor, operationFor, stringOperandType } from "../terms/operators.ts"
-import { type Inherited, inheritedIn } from "../terms/inherited-expressions.ts"
-import { inViews } from "../functions/semantics.ts"
-import { withoutParentheses } from "../language/conditions.ts"
-import { arrayOfOne, listedElements } from "../language/parse-arrays.ts"
-import { sqlTypeName } from "../values/json-type.ts"
+import { elementExpression, fieldExpression, listElement, rowField, sliceExpression } from "./selectable-parts.ts"
+import { isSortedCall } from "./sorted-calls.ts"
+import {
+  conditionExpression,
+  isBuiltInSqlCall,
+  misplacedFilter,
+  sqlExpression,
+  withoutFilter,
+} from "./sql-expressions.ts"
+import { type OperandCompiler, bareLiteral, functionArgument, peerOperands } from "./sql-operands.ts"
 
 export { isTerm }
 
@@ -116,11 +117,15 @@ export class SelectableCompiler {
    * that `node` is a copy of. Throws InvalidRequestError.
    */
   compile(node: Selectable, original: Selectable = node): Expression {
+    const outer = this.#context
+    const isOfView = outer.viewNodes?.has(original) === true
+    if (isOfView && outer.viewRules !== undefined)
+      this.#context = { ...outer, ...outer.viewRules, viewRules: undefined }
     this.#depth++
     const compiled = this.#compile(node)
+    this.#context = outer
     const expression = --this.#depth === 0 && node.kind !== "column" ? asDuration(compiled) : compiled
-    const { viewNodes, semantics } = this.#context
-    return viewNodes?.has(original) === true ? ofDefinition(expression, this.#table, semantics ?? "cql") : expression
+    return isOfView ? ofDefinition(expression, this.#table, outer.semantics ?? "cql") : expression
   }
 
   /** Like `compile`, for an expression that must be a boolean. */
@@ -161,9 +166,11 @@ export class SelectableCompiler {
     return { ...this.#aggregate({ node, function: COUNT_ROWS, arguments: [] }), name: "count" }
   }
 
-  #inherited({ node, semantics }: Inherited): Expression {
+  #inherited({ node, semantics, isUnrevised }: Inherited): Expression {
     const outer = this.#context
-    this.#context = { ...outer, semantics, differences: undefined }
+    // Release 0.4.0 does not know the call that asks for its own results.
+    if (isUnrevised === true) outer.revisions?.add("an inherited expression")
+    this.#context = { ...outer, semantics, isUnrevised: isUnrevised ?? outer.isUnrevised, differences: undefined }
     const expression = this.compile(node)
     this.#context = outer
     return semantics === "cql" ? nullOnFailure(expression) : expression
@@ -299,7 +306,8 @@ export class SelectableCompiler {
     const type = resolveTypeNode(target, this.#context)
     // Drop a cast to the same type, except on a descending numeric column, whose type differs in Cassandra.
     const isDescending = node.operand.kind === "column" && columnNamed(this.#table, node.operand.name).reversed
-    if (sqlTypeName(operand.type) === sqlTypeName(type) && !(isDescending && numericName(type) !== null)) return operand
+    if (sqlTypeName(operand.type) === sqlTypeName(type) && !(isDescending && numericName(type) !== null))
+      return isLocalTime(operand.type) === isLocalTime(type) ? operand : { ...operand, type }
     return this.#call(
       castFor(operand.type, type, operand.name, this.#context),
       [operand],

@@ -1,20 +1,21 @@
 // Compiles the operands of SQL operators. Literals and bind markers take their types from the other operands.
 import type { CqlType } from "../../data/cql-type.ts"
-import { typeName } from "../../data/types/type-name.ts"
+import { nativeType, typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { commonType } from "../functions/common-type.ts"
+import type { FunctionArgument } from "../functions/function.ts"
+import { revised } from "../functions/semantics.ts"
 import type { Selectable, Term } from "../language/ast-terms.ts"
 import { isCqlTerm, withoutParentheses } from "../language/conditions.ts"
+import { isTerm } from "../language/term-nodes.ts"
+import { usesSql } from "../terms/expression-tree.ts"
+import { selectedText, termText } from "../terms/term-text.ts"
 import type { CompiledTerm, TermContext } from "../terms/term.ts"
-import { termText, selectedText } from "../terms/term-text.ts"
 import { inferType, testAssignment } from "../terms/test-assignment.ts"
+import { numericName } from "../values/numbers.ts"
 import { testType } from "../values/value-compatibility.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { TEXT, comparedType, needsSqlTyping, typeBeside } from "./sql-types.ts"
-import { usesSql } from "../terms/expression-tree.ts"
-import { numericName } from "../values/numbers.ts"
-import { isTerm } from "../language/term-nodes.ts"
-import { commonType } from "../functions/common-type.ts"
-import type { FunctionArgument } from "../functions/function.ts"
 
 /** What SQL operators need from the SelectableCompiler. */
 export interface OperandCompiler {
@@ -56,7 +57,11 @@ export function peerOperands(nodes: readonly Selectable[], compiler: OperandComp
   const compiled = nodes.map((node) => (compiler.isLiteral(node) ? null : compiler.compile(node)))
   const known = compiled.flatMap((operand) => operand?.type ?? [])
   const types = known.length > 0 ? known : literalTypes(nodes as readonly Term[], compiler.context)
-  const type = types.reduce((a, b) => commonType(a, b, compiler.context) ?? a)
+  const common = types.reduce((a, b) => commonType(a, b, compiler.context) ?? a)
+  const hasInteger = nodes.map(withoutParentheses).some((node) => node.kind === "constant" && node.type === "integer")
+  const isWidened = hasInteger && ["smallint", "tinyint"].includes(typeName(common))
+  const type =
+    revised(compiler.context, "an integer beside a smallint", () => (isWidened ? nativeType("int") : null)) ?? common
   return nodes.map((node, at) => compiled[at] ?? operandBeside(node, type, compiler))
 }
 
@@ -91,7 +96,12 @@ export function bareLiteral(written: Selectable): Selectable {
 /** Describes a compiled argument, or a literal, for overload resolution. */
 export function functionArgument(argument: Expression | Term, context: TermContext): FunctionArgument {
   if (!("kind" in argument))
-    return { text: argument.name, type: argument.type, test: (type) => testType(argument.type, type) }
+    return {
+      text: argument.name,
+      type: argument.type,
+      isVariable: argument.term === undefined,
+      test: (type) => testType(argument.type, type),
+    }
   return {
     text: selectedText(argument),
     type: inferType(argument, context),

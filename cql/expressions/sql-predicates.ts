@@ -1,35 +1,37 @@
 // Compiles the SQL operators that test values: comparisons, BETWEEN, IN, LIKE and CONTAINS.
-import { SATISFIES } from "../../data/comparison.ts"
 import { partitionPoint } from "../../data/arrays.ts"
 import { asBuffer } from "../../data/bytes.ts"
+import { SATISFIES } from "../../data/comparison.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { unpackCollection } from "../../data/types/collections.ts"
 import { unpackTuple } from "../../data/types/tuples.ts"
+import { typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { commonType } from "../functions/common-type.ts"
+import { inViews, revised, underSql } from "../functions/semantics.ts"
+import { isArrayType, unpackArray } from "../functions/sql/arrays.ts"
+import { revisedOrder } from "../functions/sql/sort-keys.ts"
+import { asciiLower } from "../functions/sql/text-functions.ts"
+import { lowerCase } from "../functions/text-functions.ts"
 import type { ComparisonOperator } from "../language/ast-relations.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { withoutParentheses } from "../language/conditions.ts"
-import { testType } from "../values/value-compatibility.ts"
 import { referencesDuration } from "../values/types.ts"
+import { testType } from "../values/value-compatibility.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { type LikeMatcher, likeMatcher } from "./sql-like.ts"
 import { type Test, type Truth, combine } from "./sql-logic.ts"
 import {
   type OperandCompiler,
+  comparedOperand,
+  comparedOperands,
   described,
   oncePerRequest,
   operandBeside,
   operandOfType,
-  comparedOperand,
-  comparedOperands,
   peerOperands,
 } from "./sql-operands.ts"
 import { INTERVAL_ORDER, type Order, TEXT, orderOf } from "./sql-types.ts"
-import { typeName } from "../../data/types/type-name.ts"
-import { inViews, underSql, revised } from "../functions/semantics.ts"
-import { asciiLower } from "../functions/sql/text-functions.ts"
-import { lowerCase } from "../functions/text-functions.ts"
-import { isArrayType, unpackArray } from "../functions/sql/arrays.ts"
 
 type Value = Uint8Array | null
 type Typed = Pick<Expression, "name" | "type">
@@ -198,14 +200,19 @@ function searchTest(
 
 function comparison(operator: ComparisonOperator, left: Typed, right: Typed, compiler: OperandCompiler): Comparison {
   const equality = checkedOrder(left, right, compiler)
-  const order =
-    operator === "=" || operator === "!=" || !referencesDuration(left.type)
-      ? equality
-      : inViews(compiler.context, "the order of durations", () => (isDuration(left) ? INTERVAL_ORDER : null))
+  const order = operator === "=" || operator === "!=" ? equality : ordering(left, right, equality, compiler)
   if (order === null)
     throw new InvalidRequestError(`Cannot use ${operator} on ${described(left)}: durations have no order`)
   const satisfies = SATISFIES[operator]
   return (a, b) => (a === null || b === null ? null : satisfies(order(a, b)))
+}
+
+function ordering(left: Typed, right: Typed, equality: Order, { context }: OperandCompiler): Order | null {
+  const type = commonType(left.type, right.type)
+  const byKeys = type?.kind === "native" ? revisedOrder(type, context) : null
+  if (byKeys !== null) return (a, b) => byKeys(a, 0, a.length, b, 0, b.length)
+  if (!referencesDuration(left.type)) return equality
+  return inViews(context, "the order of durations", () => (isDuration(left) ? INTERVAL_ORDER : null))
 }
 
 /** Whether any node is a row such as `(a, b)`. A null in a row is unknown, whereas in a stored tuple it sorts first. */

@@ -1,11 +1,24 @@
 // The type rules of SQL operators: the type that a literal takes, the common type of alternatives, and the order of
 // values of different types. Values of one type compare as they do in a key, so that a filter agrees with a slice.
+import { asBuffer } from "../../data/bytes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { nativeType, typeName } from "../../data/types/type-name.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
+import { InvalidRequestError } from "../errors.ts"
+import { commonType, widening } from "../functions/common-type.ts"
 import type { FunctionContext } from "../functions/context.ts"
+import { compareIntervals } from "../functions/intervals.ts"
+import { type SemanticRules, revised, underSql } from "../functions/semantics.ts"
+import { isArrayType } from "../functions/sql/arrays.ts"
+import { compositeOrder } from "../functions/sql/composite-order.ts"
+import { isFloating } from "../functions/sql/numeric.ts"
+import { revisedOrder } from "../functions/sql/sort-keys.ts"
 import type { Term } from "../language/ast-terms.ts"
-import { testType } from "../values/value-compatibility.ts"
+import { BindVariables } from "../terms/bind-variables.ts"
+import { compileTerm } from "../terms/compile-term.ts"
+import { constantType } from "../terms/operators.ts"
+import type { TermContext } from "../terms/term.ts"
+import { jsonFormOf } from "../values/json-type.ts"
 import {
   type NumericName,
   decodeAsNumber,
@@ -15,19 +28,7 @@ import {
   numericName,
   parseInteger,
 } from "../values/numbers.ts"
-import { BindVariables } from "../terms/bind-variables.ts"
-import { compileTerm } from "../terms/compile-term.ts"
-import type { TermContext } from "../terms/term.ts"
-import { InvalidRequestError } from "../errors.ts"
-import { asBuffer } from "../../data/bytes.ts"
-import { compareIntervals } from "../functions/intervals.ts"
-import { type SemanticRules, underSql, revised } from "../functions/semantics.ts"
-import { isFloating } from "../functions/sql/numeric.ts"
-import { constantType } from "../terms/operators.ts"
-import { commonType, widening } from "../functions/common-type.ts"
-import { compositeOrder } from "../functions/sql/composite-order.ts"
-import { isArrayType } from "../functions/sql/arrays.ts"
-import { jsonFormOf } from "../values/json-type.ts"
+import { testType } from "../values/value-compatibility.ts"
 
 export type Order = (a: Uint8Array, b: Uint8Array) => number
 
@@ -71,9 +72,11 @@ export function needsSqlTyping(term: Term, type: CqlType, context: TermContext):
   }
 }
 
-/** Whether this compares durations by their length, which CQL's relations cannot. */
-export function comparesLengths(operator: string, type: CqlType, { semantics }: SemanticRules): boolean {
-  return typeName(type) === "duration" && (semantics === "sql" || (operator !== "=" && operator !== "!="))
+/** Whether this compares values in another way than CQL's relations can, such as durations by their length. */
+export function needsSqlOrder(operator: string, type: CqlType, rules: SemanticRules): boolean {
+  const isOrdering = operator !== "=" && operator !== "!="
+  if (typeName(type) === "duration") return isOrdering || rules.semantics === "sql"
+  return isOrdering && revisedOrder(type, rules) !== null
 }
 
 /** Returns null if values of the two types cannot be compared. */

@@ -1,16 +1,17 @@
 // The type that alternatives such as the results of CASE have in common, and the conversion to it.
+import { asBuffer } from "../../data/bytes.ts"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { nativeType, typeName } from "../../data/types/type-name.ts"
-import { testType } from "../values/value-compatibility.ts"
+import { jsonFormOf } from "../values/json-type.ts"
 import { numericName } from "../values/numbers.ts"
+import { testType } from "../values/value-compatibility.ts"
 import { castFunction } from "./cast.ts"
 import type { FunctionContext } from "./context.ts"
-import { type SemanticRules, revised } from "./semantics.ts"
-import { commonNumber } from "./sql/numeric.ts"
-import { arrayType, isArrayType, packArray, unpackArray } from "./sql/arrays.ts"
-import { asBuffer } from "../../data/bytes.ts"
 import { inJsonForm } from "./json/parse-document.ts"
-import { jsonFormOf } from "../values/json-type.ts"
+import { type SemanticRules, revised } from "./semantics.ts"
+import { arrayType, isArrayType, packArray, unpackArray } from "./sql/arrays.ts"
+import { commonNumber } from "./sql/numeric.ts"
+import { isLocalTime } from "./time/local-times.ts"
 
 /** Types whose values are all values of another type. */
 const WIDER: Readonly<Partial<Record<NativeTypeName, NativeTypeName>>> = {
@@ -21,6 +22,7 @@ const WIDER: Readonly<Partial<Record<NativeTypeName, NativeTypeName>>> = {
 
 /** Returns the type that holds the values of both, or null if there is none. */
 export function commonType(a: CqlType, b: CqlType, rules: SemanticRules = {}): CqlType | null {
+  if (isLocalTime(a) && typeName(b) === "timestamp") return b
   // Tables hold JSON in plain texts, so a text beside JSON is JSON.
   if (testType(a, b) === "exact") return jsonFormOf(b) !== undefined && jsonFormOf(a) !== "jsonb" ? b : a
   if (isArrayType(a) && isArrayType(b)) {

@@ -7,8 +7,8 @@ import type { Field, Instant } from "./calendar.ts"
 export type DateFormat = (instant: Instant) => string
 
 const MAX_FORMAT_LENGTH = 1000
-const MONTHS = "January February March April May June July August September October November December".split(" ")
-const WEEKDAYS = "Monday Tuesday Wednesday Thursday Friday Saturday Sunday".split(" ")
+export const MONTHS = "January February March April May June July August September October November December".split(" ")
+export const WEEKDAYS = "Monday Tuesday Wednesday Thursday Friday Saturday Sunday".split(" ")
 
 const hour12: Field = (instant) => calendar.hour(instant) % 12 || 12
 const monthName: DateFormat = (instant) => MONTHS[calendar.month(instant) - 1] as string

@@ -44,7 +44,7 @@ export const FIELDS: Readonly<Record<string, Field>> = {
   isoyear: calendar.isoYear,
 }
 
-const UNITS: Readonly<Record<string, Truncation>> = {
+export const UNITS: Readonly<Record<string, Truncation>> = {
   year: toMonths(12),
   quarter: toMonths(3),
   month: toMonths(1),

@@ -84,6 +84,8 @@ export interface FunctionArgument {
    * it, as for a bind marker.
    */
   readonly type: CqlType | null
+  /** True unless the value is known before any row is read. */
+  readonly isVariable?: boolean
 }
 
 /** The call site: everything besides the arguments that overload resolution may depend on. */

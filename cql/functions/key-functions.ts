@@ -1,10 +1,12 @@
 // The functions that let a key hold a null (cql/views/plan/nullable-keys.ts). A wrapped value is a tuple of a flag and the
 // value. It is never null or empty, and the flag decides where nulls sort. Several values can share one wrapper.
+import { asBuffer } from "../../data/bytes.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { unwrappedValue, wrappedValue } from "../../data/wrapped-values.ts"
-import { freeze } from "../values/types.ts"
+import { freeze, referencesDuration } from "../values/types.ts"
 import { type ScalarFunction, native } from "./function.ts"
+import { type SortKeyForm, sortKeyForm } from "./sql/sort-keys.ts"
 import { type Call, TEXT, type ViewFunction, checkArgumentCount, strict, wrongArgument } from "./view-function-call.ts"
 
 export const NULLS_LAST_KEY = "key$nulls_last"
@@ -26,17 +28,25 @@ export function isWrapperType(type: CqlType): boolean {
   return type.kind === "tuple" && type.isWrapper === true
 }
 
-function wrapping(call: Call, nullsFirst: boolean): ScalarFunction {
+/** No key can hold a duration, so its length stands for it, and cannot be unwrapped. Returns null without durations. */
+export function wrappingLengths(call: Call): ScalarFunction | null {
+  const forms = call.args.map(({ type }) => (type !== null && referencesDuration(type) ? sortKeyForm(type) : null))
+  return forms.every((form) => form === null) ? null : wrapping(call, call.name === NULLS_FIRST_KEY, forms)
+}
+
+function wrapping(call: Call, nullsFirst: boolean, forms: readonly (SortKeyForm | null)[] = []): ScalarFunction {
   checkArgumentCount(call, 1)
   const argumentTypes = call.args.map(({ type }) => (type === null || typeName(type) === "ascii" ? TEXT : type))
   const isFloating = argumentTypes.map((type) => ["float", "double"].includes(typeName(type)))
-  const keyForm = (value: Uint8Array | null, at: number): Uint8Array | null =>
-    value !== null && isFloating[at] === true ? withoutNegativeZero(value) : value
+  const keyForm = (value: Uint8Array | null, at: number): Uint8Array | null => {
+    if (value === null || value.length === 0) return value
+    return isFloating[at] === true ? withoutNegativeZero(value) : (forms[at]?.of(asBuffer(value)) ?? value)
+  }
   return {
     kind: "scalar",
     name: call.name,
     argumentTypes,
-    returnType: wrappedType(argumentTypes),
+    returnType: wrappedType(argumentTypes.map((type, at) => forms[at]?.type ?? type)),
     deterministic: true,
     execute: (values) => wrappedValue(values.map(keyForm), nullsFirst),
   }

@@ -11,13 +11,15 @@ import { packTuple, unpackTuple } from "../../data/types/tuples.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { ResultTooLargeError } from "../errors.ts"
+import { jsonType } from "../values/json-type.ts"
 import { type Accumulator, type Sign, readCount, readSized, writeCount, writeSized } from "./accumulators.ts"
 import type { AggregateFunction } from "./function.ts"
-import { sortOrderOf } from "./sort-order.ts"
-import { TEXT, type ViewFunction, wrongArgument } from "./view-function-call.ts"
-import { packArray, arrayType } from "./sql/arrays.ts"
 import { jsonOfRows } from "./json/build-functions.ts"
-import { jsonType } from "../values/json-type.ts"
+import type { SemanticRules } from "./semantics.ts"
+import { sortOrderOf } from "./sort-order.ts"
+import { arrayType, packArray } from "./sql/arrays.ts"
+import { revisedOrder } from "./sql/sort-keys.ts"
+import { TEXT, type ViewFunction, wrongArgument } from "./view-function-call.ts"
 
 type Row = readonly (Uint8Array | null)[]
 
@@ -63,11 +65,12 @@ export function listAggregate(
   keys: readonly ListKey[],
   isDistinct: boolean,
   hasFilter: boolean,
+  rules: SemanticRules = {},
 ): AggregateFunction {
   const [returnType, join] = resultOf(name, argumentTypes)
-  const orders = keys.map((key, at) => keyOrder(key, argumentTypes.length + at))
+  const orders = keys.map((key, at) => keyOrder(key, argumentTypes.length + at, rules))
   for (const [at, each] of isDistinct ? argumentTypes.entries() : [])
-    orders.push(keyOrder({ type: each, descending: false, nullsFirst: false }, at))
+    orders.push(keyOrder({ type: each, descending: false, nullsFirst: false }, at, rules))
   const form: ListForm = {
     name,
     isDistinct,
@@ -188,8 +191,8 @@ class CollectedRows implements Accumulator {
   }
 }
 
-function keyOrder({ type, descending, nullsFirst }: ListKey, at: number): ListForm["order"] {
-  const compare = sortOrderOf(type)
+function keyOrder({ type, descending, nullsFirst }: ListKey, at: number, rules: SemanticRules): ListForm["order"] {
+  const compare = revisedOrder(type, rules) ?? sortOrderOf(type)
   return (left, right) => {
     const [a = null, b = null] = [left[at], right[at]]
     if (a === null || b === null) return (nullsFirst ? -1 : 1) * (Number(a === null) - Number(b === null))

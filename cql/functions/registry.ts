@@ -7,9 +7,12 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { compareValues, validate } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { ADDED_OVERLOADS, CORRECTED_OVERLOADS } from "./added-overloads.ts"
 import { aggregateFunctions } from "./aggregates.ts"
 import { blobFunctions } from "./blob-functions.ts"
 import { collectionFunctions } from "./collection-functions.ts"
+import { durationAggregate } from "./duration-aggregates.ts"
+import { formatFunctions } from "./format-functions.ts"
 import {
   type AggregateFunction,
   type CqlFunction,
@@ -20,22 +23,20 @@ import {
   native,
   qualifiedName,
 } from "./function.ts"
-import { durationAggregate } from "./duration-aggregates.ts"
 import { jsonFunctions } from "./json-functions.ts"
+import { lengthFunctions } from "./length-functions.ts"
 import { maskFunctions } from "./mask-functions.ts"
 import { mathFunctions } from "./math-functions.ts"
+import { isStateFunction, stateFunction } from "./partial-states.ts"
+import { inViews, revised, underSql, withoutFault } from "./semantics.ts"
+import { REVISED_OVERLOADS, SQL_OVERLOADS } from "./sql/overloads.ts"
 import { textFunctions } from "./text-functions.ts"
 import { timeFunctions } from "./time-functions.ts"
+import { withKindOf } from "./time/local-times.ts"
 import { tokenFunction } from "./token-function.ts"
 import { vectorFunctions } from "./vector-functions.ts"
 import { isViewFunction } from "./view-function-names.ts"
 import { VIEW_FUNCTIONS } from "./view-functions.ts"
-import { isStateFunction, stateFunction } from "./partial-states.ts"
-import { formatFunctions } from "./format-functions.ts"
-import { lengthFunctions } from "./length-functions.ts"
-import { inViews, underSql, withoutFault, revised } from "./semantics.ts"
-import { SQL_OVERLOADS, REVISED_OVERLOADS } from "./sql/overloads.ts"
-import { ADDED_OVERLOADS, CORRECTED_OVERLOADS } from "./added-overloads.ts"
 
 function uuidFunction(): CqlFunction {
   return {
@@ -92,6 +93,9 @@ const FUNCTIONS: ReadonlyMap<string, readonly Overload[]> = new Map<string, read
  * user-defined function of the same name takes precedence, except in a view's definition.
  */
 const ADDITIONS: ReadonlyMap<string, readonly Overload[]> = new Map(textFunctions())
+
+/** These decide themselves whether their result has a time zone. */
+const TAKES_ZONE: ReadonlySet<string> = new Set(["timezone", "date_trunc"])
 
 const LENGTH_AND_FORMAT: ReadonlyMap<string, readonly Overload[]> = new Map([
   ...lengthFunctions(),
@@ -171,6 +175,16 @@ export function resolveFunction(
   args: readonly FunctionArgument[],
   site: FunctionSite,
 ): CqlFunction | null {
+  const found = findFunction(name, args, site)
+  if (found === null || site.semantics !== "sql" || TAKES_ZONE.has(name.name)) return found
+  const returnType = withKindOf(
+    args.flatMap(({ type }) => type ?? []),
+    found.returnType,
+  )
+  return returnType === found.returnType ? found : { ...found, returnType }
+}
+
+function findFunction(name: FunctionName, args: readonly FunctionArgument[], site: FunctionSite): CqlFunction | null {
   if (isInDefinition(name, site) && isStateFunction(name)) {
     const whole = (named: string, inputs: typeof args): AggregateFunction =>
       resolveFunction({ ...name, name: named }, inputs, {
@@ -179,6 +193,8 @@ export function resolveFunction(
         view: "definition",
         semantics: site.semantics,
         differences: site.differences,
+        isUnrevised: site.isUnrevised,
+        revisions: site.revisions,
       }) as AggregateFunction
     return stateFunction(name.name, args, whole)
   }
@@ -225,12 +241,12 @@ export function resolveFunction(
 /** Returns the overload that replaces or extends CQL's. In a query, a user-defined function comes first. */
 function viewOverload(name: FunctionName, args: readonly FunctionArgument[], site: FunctionSite): CqlFunction | null {
   if ((site.allowsSql !== true && site.semantics !== "sql") || (name.keyspace ?? "system") !== "system") return null
-  const among = (overloads: typeof SQL_OVERLOADS) => (): CqlFunction | null => {
+  const among = (overloads: typeof REVISED_OVERLOADS) => (): CqlFunction | null => {
     const overload = overloads.get(name.name)
     if (overload === undefined) return null
     const isOfUser = (each: CqlFunction): boolean => !isFunctionName(name) || matchArguments(each, args) !== "none"
     if (!isInDefinition(name, site) && (site.userFunctions?.(name) ?? []).some(isOfUser)) return null
-    return overload({ name: name.name, args, isQualified: name.keyspace !== null })
+    return overload({ name: name.name, args, isQualified: name.keyspace !== null }, site)
   }
   const construct = `${name.name}(${args.map(({ type }) => (type === null ? "?" : typeName(type))).join(", ")})`
   return (

@@ -2,6 +2,7 @@
 //
 // Under the semantics 'sql', each of them is first looked up in sql/. A lookup there returns null where PostgreSQL agrees
 // with CQL, so the successful ones are exactly the places where the two semantics can give different results.
+import type { Revision } from "../../data/column-descriptor.ts"
 import type { ViewSemantics } from "../../data/view-descriptor.ts"
 
 export interface SemanticRules {
@@ -17,10 +18,14 @@ export interface SemanticRules {
   readonly keepsFaults?: boolean | undefined
   /** If present, collects the names of the functions that would have such a fault. */
   readonly corrections?: Set<string> | undefined
-  /** True for the keys and filters that release 0.4.0 stored, which keep that release's results under 'sql'. */
+  /** True for the expressions that release 0.4.0 stored, which keep that release's results under 'sql'. */
   readonly isUnrevised?: boolean | undefined
   /** If present, collects the names of the constructs that release 0.4.0 lacks, or computes differently. */
   readonly revisions?: Set<string> | undefined
+  /** The stored rules of time zones. Others are read from Node.js. */
+  readonly zones?: Revision["zones"]
+  /** If present, collects the rules of the time zones that are named. */
+  readonly usedZones?: Map<string, string> | undefined
 }
 
 /** Returns the result of `find` under 'sql', and null under 'cql'. `construct` names it for users. */
@@ -49,4 +54,16 @@ export function revised<T>(rules: SemanticRules, construct: string, find: () => 
   const found = rules.semantics === "sql" && rules.isUnrevised !== true ? find() : null
   if (found !== null) rules.revisions?.add(construct)
   return found
+}
+
+/** Returns the rules under which stored expressions keep their results. */
+export function storedRules({ isRevised, zones }: Revision): Pick<SemanticRules, "isUnrevised" | "zones"> {
+  return { isUnrevised: isRevised !== true, zones }
+}
+
+/** Returns the revision that covers all of these. */
+export function mergedRevision(revisions: readonly Revision[]): Revision {
+  if (revisions.every(({ isRevised }) => isRevised !== true)) return {}
+  const zones = revisions.flatMap((each) => Object.entries(each.zones ?? {}))
+  return zones.length === 0 ? { isRevised: true } : { isRevised: true, zones: Object.fromEntries(zones) }
 }

@@ -5,22 +5,28 @@
 // fails. Results become the keys of stored rows, which a node of any release must be able to compute again in order to
 // remove them. Nothing here may therefore depend on a locale, a time zone database or a Unicode version.
 import { DATE_FUNCTIONS } from "./date-functions.ts"
+import { CHECK_FAILURE, checkFailure } from "./failure-functions.ts"
+import { QUOTING_FUNCTIONS } from "./format/format-text.ts"
+import { numberOfText } from "./format/template-functions.ts"
+import { JSON_FUNCTIONS } from "./json/functions.ts"
 import { KEY_FUNCTIONS } from "./key-functions.ts"
 import { NUMBER_FUNCTIONS } from "./number-functions.ts"
 import { SINGLE_VALUE, singleValue } from "./single-value.ts"
 import { DURATION_LENGTH, durationLength } from "./sort-order.ts"
-import { STATISTICAL_AGGREGATES } from "./statistical-aggregates.ts"
-import { STRING_FUNCTIONS } from "./string-functions.ts"
-import type { ViewFunction } from "./view-function-call.ts"
+import { ARRAY_FUNCTIONS } from "./sql/array-functions.ts"
 import { ADDED_NUMBER_FUNCTIONS } from "./sql/number-functions.ts"
+import { PATTERN_FUNCTIONS } from "./sql/pattern-functions.ts"
 import { REGEXP_FUNCTIONS } from "./sql/regular-expressions.ts"
+import { SCALAR_FUNCTIONS } from "./sql/scalar-functions.ts"
+import { SET_ELEMENT_FUNCTIONS } from "./sql/set-functions.ts"
+import { SORT_KEY, sortKey } from "./sql/sort-keys.ts"
 import { ADDED_TEXT_FUNCTIONS } from "./sql/text-functions.ts"
 import { ADDED_TIME_FUNCTIONS } from "./sql/time-functions.ts"
-import { CHECK_FAILURE, checkFailure } from "./failure-functions.ts"
-import { SET_ELEMENT_FUNCTIONS } from "./sql/set-functions.ts"
-import { ARRAY_FUNCTIONS } from "./sql/array-functions.ts"
-import { JSON_FUNCTIONS } from "./json/functions.ts"
-import { PATTERN_FUNCTIONS } from "./sql/pattern-functions.ts"
+import { TRIGONOMETRIC_FUNCTIONS } from "./sql/trigonometry.ts"
+import { STATISTICAL_AGGREGATES } from "./statistical-aggregates.ts"
+import { STRING_FUNCTIONS } from "./string-functions.ts"
+import { TIME_CONSTRUCTORS } from "./time/constructors.ts"
+import type { ViewFunction } from "./view-function-call.ts"
 
 export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
   [DURATION_LENGTH, durationLength],
@@ -32,6 +38,12 @@ export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
   ...ADDED_NUMBER_FUNCTIONS,
   ...ADDED_TEXT_FUNCTIONS,
   ...ADDED_TIME_FUNCTIONS,
+  ...TIME_CONSTRUCTORS,
+  ...QUOTING_FUNCTIONS,
+  ["to_number", numberOfText],
+  ...TRIGONOMETRIC_FUNCTIONS,
+  ...SCALAR_FUNCTIONS,
+  [SORT_KEY, sortKey],
   ...REGEXP_FUNCTIONS,
   ...PATTERN_FUNCTIONS,
   ...ARRAY_FUNCTIONS,

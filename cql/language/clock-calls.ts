@@ -7,7 +7,7 @@ export const CURRENT_DATE = call("current_date")
 
 const KEYWORDS: ReadonlyMap<string, Selectable> = new Map([
   ["current_timestamp", CURRENT_TIMESTAMP],
-  ["localtimestamp", CURRENT_TIMESTAMP],
+  ["localtimestamp", { kind: "cast", operand: CURRENT_TIMESTAMP, type: { kind: "native", name: "timestamp" } }],
   ["current_date", CURRENT_DATE],
 ])
 

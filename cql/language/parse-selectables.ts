@@ -4,19 +4,19 @@
 // `stream.enter` and `stream.link` count nesting levels and chained operators, to limit the depth of the syntax tree.
 import type { Selector } from "./ast-dml.ts"
 import type { Selectable } from "./ast-terms.ts"
-import { TOKEN } from "./tokens.ts"
 import { finishCall } from "./parse-aggregate-calls.ts"
 import { arithmeticParser } from "./parse-arithmetic.ts"
+import { skipArrayWord, takeSubscript } from "./parse-arrays.ts"
+import { parseKeywordCall } from "./parse-keyword-calls.ts"
+import { parseTimeZones, takeCollation, takePrefixed } from "./parse-sql-operators.ts"
+import { parseSqlCast, skipCatalog, takeCastOperator } from "./parse-sql-types.ts"
+import { parseCase, parseConcatenation, parseSqlExpression, parseTypedLiteral, withFilter } from "./parse-sql.ts"
+import { takeSubquery } from "./parse-subqueries.ts"
 import { parseLeaf, parseSetOrMap, parseTerm, parseTypeHint, takeNegativeConstant } from "./parse-terms.ts"
 import { isFunctionCall, parseFunctionName, parseNativeType } from "./parse-types.ts"
-import type { TokenStream } from "./token-stream.ts"
-import { parseKeywordCall } from "./parse-keyword-calls.ts"
-import { parseCase, parseConcatenation, parseSqlExpression, parseTypedLiteral, withFilter } from "./parse-sql.ts"
-import { parseSqlCast, takeCastOperator, skipCatalog } from "./parse-sql-types.ts"
-import { takeSubquery } from "./parse-subqueries.ts"
 import { withWindow } from "./parse-windows.ts"
-import { takeTimeZone, takeCollation, takePrefixed } from "./parse-sql-operators.ts"
-import { skipArrayWord, takeSubscript } from "./parse-arrays.ts"
+import type { TokenStream } from "./token-stream.ts"
+import { TOKEN } from "./tokens.ts"
 
 const WORDS_AFTER_COLUMNS = ["from", "as", "is", "in", "and", "or"]
 export const parseSum = arithmeticParser(parseSuffixed)
@@ -59,7 +59,7 @@ function parseSuffixed(stream: TokenStream): Selectable {
   skipArrayWord(stream)
   skipCatalog(stream)
   const operand = parseSuffixes(stream, parseTypedLiteral(stream) ?? parseOperand(stream))
-  return takeTimeZone(stream, operand, () => parseOperand(stream)) ?? operand
+  return parseTimeZones(stream, operand, () => parseSuffixes(stream, parseTypedLiteral(stream) ?? parseOperand(stream)))
 }
 
 function parseSuffixes(stream: TokenStream, receiver: Selectable): Selectable {

@@ -83,10 +83,14 @@ export function takeCollation(stream: TokenStream): boolean {
   return true
 }
 
-export function takeTimeZone(stream: TokenStream, time: Selectable, operand: Operand): Selectable | null {
-  if (stream.kind() !== TOKEN.word || !["at", "time", "zone"].every((word, at) => stream.isWord(word, at))) return null
-  for (let count = 0; count < 3; count++) stream.next()
-  return systemCall("timezone", [operand(), time])
+/** Parses any number of AT TIME ZONE after an operand. */
+export function parseTimeZones(stream: TokenStream, operand: Selectable, zone: Operand): Selectable {
+  let time = operand
+  while (stream.kind() === TOKEN.word && ["at", "time", "zone"].every((word, at) => stream.isWord(word, at))) {
+    stream.reset(stream.at + 3)
+    time = systemCall("timezone", [zone(), time])
+  }
+  return time
 }
 
 function forEach(

@@ -1,13 +1,14 @@
 // Parses SQL's spellings of types, casts and durations into their CQL equivalents.
 import { SyntaxError } from "../errors.ts"
 import type { Selectable, TypeNode } from "./ast-terms.ts"
+import { withoutParentheses } from "./conditions.ts"
+import { intervalParts, isIntervalUnit } from "./interval-syntax.ts"
+import { arrayOfOne } from "./parse-arrays.ts"
+import { systemCall } from "./parse-keyword-calls.ts"
+import { type TimeType, parseTimeType, takeIntervalFields } from "./parse-time-types.ts"
 import { isNativeTypeName, parseNativeType, parseType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
-import { intervalParts, isIntervalUnit } from "./interval-syntax.ts"
-import { systemCall } from "./parse-keyword-calls.ts"
-import { arrayOfOne } from "./parse-arrays.ts"
-import { withoutParentheses } from "./conditions.ts"
 
 const SQL_TYPES = Object.entries({
   smallint: ["int2"],
@@ -18,15 +19,13 @@ const SQL_TYPES = Object.entries({
   double: ["double precision", "float8", "binary_double"],
   decimal: ["numeric", "number"],
   boolean: ["bool"],
-  duration: ["interval"],
   text: ["character varying", "char varying", "varchar2", "name", "character", "char", "bpchar"],
   json: ["json"],
   jsonb: ["jsonb"],
-  timestamp: ["timestamptz", "timestamp with time zone", "timestamp without time zone"],
 }).flatMap(([name, spellings]) => spellings.map((spelling) => ({ name, words: spelling.split(" ") })))
 
 /** The types whose CQL literals are strings, but that a text cannot be cast to. */
-const QUOTED_TYPES = ["date", "time", "timestamp", "inet"]
+const QUOTED_TYPES = ["date", "time", "timestamp", "timestamptz", "inet"]
 
 /** Parses the type after AS or `::`. */
 export function parseSqlCast(stream: TokenStream, operand: Selectable): Selectable {
@@ -34,6 +33,8 @@ export function parseSqlCast(stream: TokenStream, operand: Selectable): Selectab
   if (stream.takeWord("unknown")) return operand
   // A union converts its branches to types of this form.
   if (stream.isWord("frozen") && stream.isSymbol("<", 1)) return { kind: "cast", operand, type: parseType(stream) }
+  const time = parseTimeType(stream)
+  if (time !== null) return castToTime(stream, operand, time)
   const written = stream.text()
   const spelling = SQL_TYPES.find(({ words }) =>
     words.every(
@@ -50,12 +51,36 @@ export function parseSqlCast(stream: TokenStream, operand: Selectable): Selectab
   if (stream.isSymbol("]", 1) && stream.takeSymbol("[") && stream.takeSymbol("]")) return typedArray(operand, type)
   if (spelling?.words.length === 1 && /^(bpchar|char|character)$/.test(written))
     return fixedLength(stream, written, { kind: "cast", operand, type })
-  if (name === "duration" && operand.kind === "constant" && operand.type === "string") return intervalNode(operand.text)
-  const isLiteral = operand.kind === "constant" && operand.type === "string" && QUOTED_TYPES.includes(name)
-  const cast = withModifiers(stream, name, { kind: isLiteral ? "typeHint" : "cast", operand, type })
+  const cast = withModifiers(stream, name, castNode(operand, name, type))
   if (stream.isSymbol("[") && stream.isSymbol("]", 1))
     throw new SyntaxError("Cannot cast to an array of a type with a length or precision: cast the elements instead")
   return cast
+}
+
+function castNode(operand: Selectable, name: string, type: TypeNode = { kind: "native", name }): Selectable {
+  const isString = operand.kind === "constant" && operand.type === "string"
+  if (isString && name === "duration") return intervalNode(operand.text)
+  return { kind: isString && QUOTED_TYPES.includes(name) ? "typeHint" : "cast", operand, type }
+}
+
+export function castToTime(stream: TokenStream, operand: Selectable, { name, precision }: TimeType): Selectable {
+  if (stream.isSymbol("]", 1) && stream.takeSymbol("[") && stream.takeSymbol("]"))
+    return typedArray(operand, { kind: "native", name: name.replace("timestamptz", "timestamp") })
+  const field = name === "duration" ? takeIntervalFields(stream) : null
+  const cast = field === null ? castNode(operand, name) : intervalTo(operand, field)
+  return precision === null
+    ? cast
+    : systemCall("time$round", [cast, { kind: "constant", type: "integer", text: precision }])
+}
+
+/** The last field of an interval type is the unit of a bare number, and smaller fields are dropped. */
+function intervalTo(operand: Selectable, field: string): Selectable {
+  const text = operand.kind === "constant" && operand.type === "string" ? operand.text : ""
+  if (/^\s*[+-]?\d+\s*$/.test(text)) return intervalNode(`${text} ${field}`)
+  const interval = castNode(operand, "duration")
+  return field === "second"
+    ? interval
+    : systemCall("date_trunc", [{ kind: "constant", type: "string", text: field }, interval])
 }
 
 /** Consumes `pg_catalog.` before a built-in function, type or collation. */
@@ -98,6 +123,8 @@ export function takeCastOperator(stream: TokenStream): boolean {
 export function parseInterval(stream: TokenStream): Selectable {
   const text = stream.string()
   if (stream.kind() !== TOKEN.word || !isIntervalUnit(stream.text())) return intervalNode(text)
+  const last = stream.isWord("to", 1) ? takeIntervalFields(stream) : null
+  if (last !== null) return intervalTo({ kind: "constant", type: "string", text }, last)
   if (!/^\s*[+-]?[\d.]+\s*$/.test(text))
     throw new SyntaxError("INTERVAL takes units inside the quotes or after them, not both. For an alias, write AS")
   return intervalNode(`${text} ${stream.next()}`)

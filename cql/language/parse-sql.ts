@@ -11,16 +11,17 @@
 // A chain of OR, AND or || is one node, so that its length does not add to the depth of the tree.
 import type { Selectable, SqlNode, SqlOperator } from "./ast-terms.ts"
 import { isComparison, isCqlTerm, sqlNode } from "./conditions.ts"
-import { parseInterval, parseSqlCast } from "./parse-sql-types.ts"
-import { takeInSubquery, takeQuantified } from "./parse-subqueries.ts"
-import { parseLeaf, parseMarker, startsSimpleTerm } from "./parse-terms.ts"
-import { parseNativeType } from "./parse-types.ts"
-import type { TokenStream } from "./token-stream.ts"
-import { TOKEN } from "./tokens.ts"
-import { takeArrayTest, symbolTest } from "./parse-sql-operators.ts"
-import { MATCH_SYMBOLS, SYMBOL_OPERATORS } from "./sql-symbols.ts"
 import { arrayOfOne } from "./parse-arrays.ts"
 import { parseSimilarPattern } from "./parse-keyword-calls.ts"
+import { symbolTest, takeArrayTest } from "./parse-sql-operators.ts"
+import { castToTime, parseInterval, parseSqlCast } from "./parse-sql-types.ts"
+import { takeInSubquery, takeQuantified } from "./parse-subqueries.ts"
+import { parseLeaf, parseMarker, startsSimpleTerm } from "./parse-terms.ts"
+import { parseTimeType } from "./parse-time-types.ts"
+import { parseNativeType } from "./parse-types.ts"
+import { MATCH_SYMBOLS, SYMBOL_OPERATORS } from "./sql-symbols.ts"
+import type { TokenStream } from "./token-stream.ts"
+import { TOKEN } from "./tokens.ts"
 
 type Parse = (stream: TokenStream) => Selectable
 
@@ -54,6 +55,10 @@ export function parseCase(stream: TokenStream, parse: Parse): SqlNode | null {
 
 /** Parses a literal such as `DATE '2024-01-01'` or `INTERVAL '1' DAY`. Otherwise returns null, consuming nothing. */
 export function parseTypedLiteral(stream: TokenStream): Selectable | null {
+  const start = stream.at
+  const time = stream.isWord("interval") ? null : parseTimeType(stream)
+  if (time !== null && stream.kind() === TOKEN.string) return castToTime(stream, parseLeaf(stream) as Selectable, time)
+  stream.reset(start)
   if (stream.kind(1) !== TOKEN.string) return null
   if (stream.takeWord("interval")) return parseInterval(stream)
   if (CAST_LITERALS.has(stream.text()) && stream.kind() === TOKEN.word) {
@@ -61,9 +66,7 @@ export function parseTypedLiteral(stream: TokenStream): Selectable | null {
     stream.next()
     return cast
   }
-  if (stream.takeWord("timestamptz"))
-    return { kind: "typeHint", type: { kind: "native", name: "timestamp" }, operand: parseLeaf(stream) as Selectable }
-  if (!["date", "time", "timestamp"].some((word) => stream.isWord(word))) return null
+  if (!stream.isWord("date")) return null
   return { kind: "typeHint", type: parseNativeType(stream), operand: parseLeaf(stream) as Selectable }
 }
 

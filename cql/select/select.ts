@@ -1,41 +1,42 @@
 // Compiles a SELECT: looks up the table, compiles the clauses and builds the plan. Clauses are compiled in Cassandra's
 // order, so that a query with several errors reports the same one as Cassandra.
 import { maxOf } from "../../data/arrays.ts"
+import { dialectOf } from "../../data/dialect.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { rowsTable, shownTable } from "../../data/shown-table.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { columnNamed } from "../expressions/select-restriction.ts"
+import { type Selection, compileSelection } from "../expressions/selection.ts"
+import { storedRules } from "../functions/semantics.ts"
 import type { Ordering, SelectStatement } from "../language/ast-dml.ts"
 import type { Term } from "../language/ast-terms.ts"
 import { compileTerm } from "../terms/compile-term.ts"
-import { EqualValues } from "../where/equal-values.ts"
-import { resultMetadata } from "../terms/result-metadata.ts"
-import { type FilterSource, compileCollectionFilters, compileFilter } from "../where/row-filter.ts"
-import type { Grouping, SelectDefinition } from "./run/select-definition.ts"
-import { compileGrouping } from "./select-grouping.ts"
-import { compileHaving, havingOf } from "./run/select-having.ts"
-import { type GroupsSelect, selectOfGroups } from "./select-of-groups.ts"
-import { SelectPlan } from "./run/select-plan.ts"
-import { columnNamed } from "../expressions/select-restriction.ts"
-import { checkTopK, compileAnn } from "./run/select-ann.ts"
-import { analyzingIndex, indexesFor } from "../where/select-index.ts"
-import type { SlowRows } from "./run/adaptive-batch-size.ts"
-import { DISTINCT_WHERE, type WhereClause } from "../where/select-where.ts"
-import { type Selection, compileSelection } from "../expressions/selection.ts"
 import { acceptsSql, findTable } from "../terms/find-table.ts"
+import { resultMetadata } from "../terms/result-metadata.ts"
 import type { CompileContext, CompiledTerm, TermContext } from "../terms/term.ts"
-import { selectOfRanked } from "./sources/ranking-plan.ts"
-import { withPredicates } from "../where/where-predicates.ts"
-import { withListedColumns, withWrappedKeys } from "./wrapped-columns.ts"
-import { planSource } from "./sources/select-source.ts"
-import { compileSelectWhere } from "./null-filters.ts"
+import { EqualValues } from "../where/equal-values.ts"
 import { hintedWhere } from "../where/index-hints.ts"
-import { isSliceWithGaps } from "./view-exclusions.ts"
+import { type FilterSource, compileCollectionFilters, compileFilter } from "../where/row-filter.ts"
+import { analyzingIndex, indexesFor } from "../where/select-index.ts"
+import { DISTINCT_WHERE, type WhereClause } from "../where/select-where.ts"
+import { withPredicates } from "../where/where-predicates.ts"
+import { compileSelectWhere } from "./null-filters.ts"
+import type { SlowRows } from "./run/adaptive-batch-size.ts"
+import { checkTopK, compileAnn } from "./run/select-ann.ts"
+import type { Grouping, SelectDefinition } from "./run/select-definition.ts"
+import { compileHaving, havingOf } from "./run/select-having.ts"
 import { type Sorting, inStoredOrder, sortedQuery, withDefaultOrder } from "./run/select-order.ts"
+import { SelectPlan } from "./run/select-plan.ts"
 import { mergePlan, sortPlan } from "./run/sort-records.ts"
+import { compileGrouping } from "./select-grouping.ts"
+import { type GroupsSelect, selectOfGroups } from "./select-of-groups.ts"
+import { selectOfRanked } from "./sources/ranking-plan.ts"
+import { planSource } from "./sources/select-source.ts"
 import { hasSqlOrder, isExtendedView } from "./sql-reads.ts"
-import { dialectOf } from "../../data/dialect.ts"
+import { isSliceWithGaps } from "./view-exclusions.ts"
+import { withListedColumns, withWrappedKeys } from "./wrapped-columns.ts"
 
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
@@ -203,7 +204,13 @@ function compileClauses(
   const statement = groups?.statement ?? selectOfRanked(written, table)
   // The view's own expressions may use SQL even where the query may not. `selectOfGroups` has checked the query.
   const allowsSql = context.allowsSql === true || groups !== null
-  const termContext: TermContext = { ...context, table, allowsSql, viewNodes: groups?.viewNodes }
+  const termContext: TermContext = {
+    ...context,
+    table,
+    allowsSql,
+    viewNodes: groups?.viewNodes,
+    viewRules: storedRules(table.view ?? {}),
+  }
   const having = groups?.having ?? havingOf(written, termContext)
   const selectionOf = (): Selection =>
     compileSelection(table, statement, termContext, [

@@ -1,28 +1,29 @@
 // Compiles a term for its receiver: the column or pseudo-column that takes its value. Constants are encoded once at
 // compile time, bind markers point into the request's frame, and everything else is evaluated when values are bound.
-import { type Buffer, assert } from "../../runtime/pure.ts"
 import { isCounterType } from "../../data/counters.ts"
 import type { CqlType } from "../../data/cql-type.ts"
+import { dialectOf } from "../../data/dialect.ts"
 import { canonicalFormOf } from "../../data/types/canonical-form.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { operationsOf } from "../../data/types/type-operations.ts"
+import { type Buffer, assert } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { qualifiedName } from "../functions/function.ts"
 import { resolveFunction } from "../functions/registry.ts"
+import { isTimeType } from "../functions/time/time-input.ts"
 import type { BindMarker, Constant, FunctionNode, Term } from "../language/ast-terms.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import type { BoundValues } from "../request.ts"
+import { encodeConstant, hasTextForm, testConstant } from "../values/literals.ts"
+import { encodeTupleConstant, valueOfText } from "../values/text-values.ts"
+import { NO_VALUES, evaluateOnce } from "./bind-variables.ts"
 import { compileArithmetic, compileCast } from "./compile-arithmetic.ts"
 import { compileCollection } from "./compile-collection.ts"
-import { encodeConstant, hasTextForm, testConstant } from "../values/literals.ts"
-import { NO_VALUES, evaluateOnce } from "./bind-variables.ts"
-import { functionArguments, functionSite, resolveTypeNode, testAssignment } from "./test-assignment.ts"
-import { termText } from "./term-text.ts"
-import { encodeTupleConstant, valueOfText } from "../values/text-values.ts"
-import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoReceiver } from "./term.ts"
-import { dialectOf } from "../../data/dialect.ts"
-import { boundValueError } from "./value-errors.ts"
 import { literalParser } from "./operators.ts"
+import { termText } from "./term-text.ts"
+import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoReceiver } from "./term.ts"
+import { functionArguments, functionSite, resolveTypeNode, testAssignment } from "./test-assignment.ts"
+import { boundValueError } from "./value-errors.ts"
 
 /** Throws InvalidRequestError when the term cannot be a value of the receiver's type. */
 export function compileTerm(term: Term, receiver: ColumnSpecification, context: TermContext): CompiledTerm {
@@ -55,7 +56,12 @@ export function compileTerm(term: Term, receiver: ColumnSpecification, context: 
           `Cannot assign value ${termText(term)} to ${receiver.name} of type ${typeName(receiver.type)}`,
         )
       }
-      return compileTerm(term.operand, receiver, context)
+      // The kind of timestamp decides whether an offset counts.
+      return compileTerm(
+        term.operand,
+        typeName(type) === "timestamp" && isTimeType(receiver.type) ? { ...receiver, type } : receiver,
+        context,
+      )
     }
     case "cast":
       return compileCast(term, receiver, context, compileTerm)

@@ -192,6 +192,8 @@ function printed(node: Selectable, isInSql: boolean): string {
     case "function":
       return `${functionNameCql(node.name)}(${node.isDistinct === true ? "DISTINCT " : ""}${list(node.arguments)}${orderText(node)})${filterText(node.filter)}${windowText(node.over)}`
     case "typeHint":
+      // CQL's hints have no name for this type, and a cast of a string is parsed as a hint.
+      if (typeNodeText(node.type) === "timestamptz") return `CAST(${text(node.operand)} AS timestamptz)`
       return `(${typeNodeText(node.type)}) ${tight(node.operand)}`
     case "cast":
       return `CAST(${text(node.operand)} AS ${castTypeText(node.type)})`

@@ -6,10 +6,19 @@ import type { Selectable } from "../language/ast-terms.ts"
 export interface Inherited {
   readonly node: Selectable
   readonly semantics: ViewSemantics
+  readonly isUnrevised?: true
+}
+
+const UNREVISED = "sql$unrevised"
+
+/** Returns an expression that means what `node` meant under 'sql' in release 0.4.0. */
+export function unrevised(node: Selectable): Selectable {
+  return { kind: "function", name: { keyspace: null, name: UNREVISED }, arguments: [node] }
 }
 
 /** Returns an expression that means under `outer` what `node` means under its own semantics. */
-export function inherit({ node, semantics }: Inherited, outer: ViewSemantics): Selectable {
+export function inherit({ node, semantics, isUnrevised }: Inherited, outer: ViewSemantics): Selectable {
+  if (isUnrevised === true) return unrevised(node)
   if (semantics === outer || node.kind === "column") return node
   return { kind: "function", name: { keyspace: null, name: `${semantics}$` }, arguments: [node] }
 }
@@ -17,6 +26,8 @@ export function inherit({ node, semantics }: Inherited, outer: ViewSemantics): S
 /** The inverse of `inherit`. Returns null for any other node. */
 export function inheritedIn(call: Selectable): Inherited | null {
   if (call.kind !== "function" || call.name.keyspace !== null || call.arguments.length !== 1) return null
+  if (call.name.name === UNREVISED)
+    return { node: call.arguments[0] as Selectable, semantics: "sql", isUnrevised: true }
   const semantics = call.name.name === "cql$" ? "cql" : call.name.name === "sql$" ? "sql" : null
   return semantics === null ? null : { node: call.arguments[0] as Selectable, semantics }
 }

@@ -3,25 +3,30 @@
 import type { CqlType } from "../../data/cql-type.ts"
 import { nativeType, typeName } from "../../data/types/type-name.ts"
 import type { Buffer } from "../../runtime/pure.ts"
+import { InvalidRequestError } from "../errors.ts"
 import { addedCast, textParser } from "../functions/added-casts.ts"
 import { type ArithmeticOperator, negate } from "../functions/arithmetic.ts"
 import { castFunction } from "../functions/cast.ts"
 import type { ScalarFunction } from "../functions/function.ts"
 import { intervalNegation, intervalOperation } from "../functions/interval-operations.ts"
+import { jsonSubtraction } from "../functions/json/edit-functions.ts"
+import { inJsonForm } from "../functions/json/parse-document.ts"
 import { type Operation, findOperation } from "../functions/operations.ts"
-import { type SemanticRules, inViews, underSql, revised } from "../functions/semantics.ts"
+import { type SemanticRules, inViews, revised, underSql } from "../functions/semantics.ts"
+import { addressCast } from "../functions/sql/address-casts.ts"
+import { isArrayType } from "../functions/sql/arrays.ts"
 import { sqlCast } from "../functions/sql/casts.ts"
+import { compositeCast } from "../functions/sql/composite-casts.ts"
+import { arrayInput } from "../functions/sql/composite-text.ts"
 import { sqlNegation, sqlOperation } from "../functions/sql/operators.ts"
+import { LOCAL_TIMESTAMP, hasTimeZone } from "../functions/time/local-times.ts"
+import { isTimeType, parseSqlTime } from "../functions/time/time-input.ts"
+import { timeCast, timeLiteral, timeOperation } from "../functions/time/time-operators.ts"
+import { fixedZone } from "../functions/time/zone-names.ts"
 import type { Constant, Term, TypeNode } from "../language/ast-terms.ts"
+import { jsonFormOf } from "../values/json-type.ts"
 import { preferredType, testConstant } from "../values/literals.ts"
 import { numericName } from "../values/numbers.ts"
-import { InvalidRequestError } from "../errors.ts"
-import { arrayInput } from "../functions/sql/composite-text.ts"
-import { compositeCast } from "../functions/sql/composite-casts.ts"
-import { inJsonForm } from "../functions/json/parse-document.ts"
-import { isArrayType } from "../functions/sql/arrays.ts"
-import { jsonFormOf } from "../values/json-type.ts"
-import { jsonSubtraction } from "../functions/json/edit-functions.ts"
 
 /** Returns null if there is no such operation. */
 export function operationFor(
@@ -31,12 +36,14 @@ export function operationFor(
   rules: SemanticRules,
 ): Operation | null {
   const name = `${typeName(left)} ${operator} ${typeName(right)}`
-  return (
+  const found =
+    revised(rules, name, () => timeOperation(operator, left, right)) ??
     underSql(rules, name, () => sqlOperation(operator, left, right)) ??
     findOperation(operator, left, right) ??
     inViews(rules, name, () => intervalOperation(operator, left, right)) ??
     revised(rules, name, () => (operator === "-" ? jsonSubtraction(left, right) : null))
-  )
+  const isLocal = found !== null && hasTimeZone(found.type) && ![left, right].some(hasTimeZone)
+  return revised(rules, name, () => (isLocal ? { ...found, type: LOCAL_TIMESTAMP } : null)) ?? found
 }
 
 /** Returns an operation that ignores its second operand, or null if the type cannot be negated. */
@@ -53,6 +60,7 @@ export function castFor(from: CqlType, to: CqlType, operand: string, rules: Sema
     revised(rules, name, () =>
       compositeCast(from, to, (part, target) => castFor(part, target, `An element of ${operand}`, rules)),
     ) ??
+    revised(rules, name, () => timeCast(from, to) ?? addressCast(from, to)) ??
     underSql(rules, name, () => sqlCast(from, to)) ??
     inViews(rules, name, () => addedCast(from, to)) ??
     castFunction(from, to, operand)
@@ -83,6 +91,10 @@ export function literalParser(
   rules: SemanticRules,
 ): ((text: string) => Buffer) | null {
   if (constant.type === "string" && jsonFormOf(type) === "jsonb") return (text) => inJsonForm(text, "jsonb")
+  if (constant.type === "string" && isTimeType(type)) {
+    const value = revised(rules, "literals of times", () => timeLiteral(constant, type, rules))
+    return value && (() => value)
+  }
   if (constant.type !== "string" || testConstant(constant, type) !== "none") return null
   if (isArrayType(type)) return rules.semantics === "sql" ? arrayInput(type) : null
   if (typeName(type) === "duration") return inViews(rules, "interval literals", () => textParser(type))
@@ -99,7 +111,9 @@ export function stringOperandType(
   if (term.kind !== "constant" || term.type !== "string") return null
   if (numericName(other) !== null) return rules.semantics === "sql" ? other : null
   const isTime = ["timestamp", "date", "time", "duration"].includes(typeName(other))
+  const isSpelled = (): boolean =>
+    isTimeType(other) && revised(rules, "literals of times", () => parseSqlTime(term.text, other, fixedZone)) !== null
   // As in PostgreSQL, `at - '...'` subtracts another time, unless the string cannot be one.
-  const isSameType = operator === "-" && /^\d+(?:-\d+-|:)/.test(term.text)
+  const isSameType = operator === "-" && (/^\d+(?:-\d+-|:)/.test(term.text) || isSpelled())
   return inViews(rules, "interval literals", () => (!isTime ? null : isSameType ? other : nativeType("duration")))
 }

@@ -75,6 +75,7 @@ function textOf(term: Term, style: TextStyle): string {
     case "function":
       return `${style.isCql ? functionNameCql(term.name) : plainName(term.name)}(${term.arguments.map(text).join(", ")})`
     case "typeHint":
+      if (typeNodeText(term.type) === "timestamptz") return `CAST(${text(term.operand)} AS timestamptz)`
       return `(${typeNodeText(term.type)})${text(term.operand)}`
     case "cast":
       return `CAST(${text(term.operand)} AS ${castTypeText(term.type)})`

@@ -1,14 +1,14 @@
 // Compiled terms. A term is compiled for a receiver (the column or pseudo-column that takes its value), and yields
 // serialized bytes once the request's values are bound.
-import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { Schema, TableSchema, ViewSemantics } from "../../data/schema.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import type { FunctionContext } from "../functions/context.ts"
+import type { SemanticRules } from "../functions/semantics.ts"
+import type { Reference, Selectable } from "../language/ast-terms.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import type { BoundValues } from "../request.ts"
-import type { Selectable, Reference } from "../language/ast-terms.ts"
 import type { BindVariables } from "./bind-variables.ts"
-import type { SemanticRules } from "../functions/semantics.ts"
 
 /** A variable that the client left unset. */
 export const UNSET: unique symbol = Symbol("unset")
@@ -61,6 +61,8 @@ export interface TermContext extends CompileContext, Omit<SemanticRules, "allows
   readonly table: TableSchema | null
   /** The nodes of a selection that come from a view's definition. They yield null instead of failing. */
   readonly viewNodes?: ReadonlySet<Selectable> | undefined
+  /** The rules of those nodes, where they differ from the query's. */
+  readonly viewRules?: Pick<SemanticRules, "isUnrevised" | "zones"> | undefined
 }
 
 /** Returns a receiver that is not a real column, such as `[limit]`, `in(k)` or `value(m)`. */

@@ -1,24 +1,26 @@
 // Type checking of terms, like Cassandra's testAssignment: whether a term is assignable to a type exactly, weakly or
 // not at all. It runs before a term is compiled, to produce error messages and to resolve function overloads.
 import type { CqlType } from "../../data/cql-type.ts"
+import { dialectOf } from "../../data/dialect.ts"
+import { typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { commonType } from "../functions/common-type.ts"
 import type { FunctionArgument, FunctionSite } from "../functions/function.ts"
 import { hasFunctionFactory, resolveFunction } from "../functions/registry.ts"
+import { revised } from "../functions/semantics.ts"
+import { LOCAL_TIMESTAMP, TIMESTAMP } from "../functions/time/local-times.ts"
+import { isTimeType } from "../functions/time/time-input.ts"
 import { userFunctionsOf } from "../functions/user-functions.ts"
+import { TEXT } from "../functions/view-function-call.ts"
 import type { Constant, FunctionNode, MapNode, Term, TypeNode } from "../language/ast-terms.ts"
+import { isUnknownLiteral } from "../language/term-nodes.ts"
+import { fieldIndex } from "../values/field-index.ts"
 import { type Assignable, testConstant } from "../values/literals.ts"
-import { resolveType, freeze } from "../values/types.ts"
-import { typeName } from "../../data/types/type-name.ts"
+import { freeze, resolveType } from "../values/types.ts"
+import { testType } from "../values/value-compatibility.ts"
+import { castTarget, constantType, literalParser, operationFor } from "./operators.ts"
 import { termText } from "./term-text.ts"
 import type { TermContext } from "./term.ts"
-import { testType } from "../values/value-compatibility.ts"
-import { fieldIndex } from "../values/field-index.ts"
-import { dialectOf } from "../../data/dialect.ts"
-import { castTarget, constantType, literalParser, operationFor } from "./operators.ts"
-import { TEXT } from "../functions/view-function-call.ts"
-import { commonType } from "../functions/common-type.ts"
-import { isUnknownLiteral } from "../language/term-nodes.ts"
-import { revised } from "../functions/semantics.ts"
 
 export function testAssignment(term: Term, type: CqlType, context: TermContext): Assignable {
   switch (term.kind) {
@@ -55,7 +57,8 @@ export function testAssignment(term: Term, type: CqlType, context: TermContext):
 }
 
 function testLiteral(constant: Constant, type: CqlType, context: TermContext): Assignable {
-  const test = literalParser(constant, type, context) === null ? testConstant(constant, type) : "weak"
+  const test =
+    isTimeType(type) || literalParser(constant, type, context) === null ? testConstant(constant, type) : "weak"
   if (test === "none" || context.semantics !== "sql") return test
   return testType(constantType(constant, { semantics: "sql" }), type) === "exact" ? "exact" : "weak"
 }
@@ -181,6 +184,8 @@ export function functionSite(context: TermContext, receiver: CqlType | null): Fu
     corrections: context.corrections,
     isUnrevised: context.isUnrevised,
     revisions: context.revisions,
+    zones: context.zones,
+    usedZones: context.usedZones,
     dialect: dialectOf(context.functions),
   }
 }
@@ -193,6 +198,9 @@ export function viewUse({ functions, table, tokenTable, allowsSql }: TermContext
 
 /** User types are looked up in the table's keyspace, or the session's. */
 export function resolveTypeNode(node: TypeNode, context: TermContext): CqlType {
+  if (node.kind === "native" && node.name === "timestamptz") return TIMESTAMP
+  if (node.kind === "native" && node.name === "timestamp")
+    return revised(context, "timestamps without time zone", () => LOCAL_TIMESTAMP) ?? TIMESTAMP
   const keyspace = context.table?.keyspace ?? context.keyspace ?? ""
   return resolveType(node, { keyspace, types: context.schema.keyspaces.get(keyspace)?.types ?? new Map() })
 }

@@ -13,9 +13,12 @@ import { bindWithOrder } from "./bind/default-order.ts"
 import { type Key, NO_KEY, bindKey, isGiven } from "./bind/key.ts"
 import { Binder, type Consumer, type Sources } from "./bind/query.ts"
 import type { ClockStage } from "./clock/clock-stage.ts"
+import { withExplicitClock } from "./clock/implied-clock.ts"
 import { withoutClock } from "./clock/isolate.ts"
 import { type DraftInput, ViewDraft, withFields } from "./draft.ts"
+import { differenceWarnings, differencesIn } from "./emit/differences.ts"
 import type { Target } from "./emit/rows.ts"
+import { listedColumnsOf, wrappedColumnsOf } from "./emit/shown-columns.ts"
 import { emitOnUnion, emitUnion, unstoredUnion } from "./emit/union.ts"
 import { type CompiledView, emitView, withCorrection } from "./emit/view.ts"
 import { Expansions } from "./limits.ts"
@@ -34,9 +37,7 @@ import { withoutStars } from "./query-text.ts"
 import { explainingRefusals } from "./refusals.ts"
 import { isBlock } from "./rewrite/merge.ts"
 import { withNullRows } from "./rewrite/null-keys.ts"
-import { listedColumnsOf, wrappedColumnsOf } from "./emit/shown-columns.ts"
 import { storedParts, tableWithId } from "./stored/dependencies.ts"
-import { differenceWarnings, differencesIn } from "./emit/differences.ts"
 
 type Request = Omit<Target, "schema" | "keyspace" | "id">
 
@@ -44,7 +45,9 @@ type Request = Omit<Target, "schema" | "keyspace" | "id">
 const MAX_HIDDEN_VIEWS = 32
 
 /** Returns a draft with the view, and any hidden views that it needs. Throws RequestError. */
-export function compileView(input: DraftInput, request: Request): ViewDraft {
+export function compileView(input: DraftInput, written: Request): ViewDraft {
+  const request =
+    written.semantics === "sql" ? { ...written, statement: withExplicitClock(written.statement) } : written
   const cheapest = new Compilation(input, request, true)
   try {
     return cheapest.run()

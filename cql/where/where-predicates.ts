@@ -4,17 +4,17 @@ import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { Relation } from "../language/ast-relations.ts"
-import type { Selectable } from "../language/ast-terms.ts"
-import { allOf, conditionOf } from "../language/conditions.ts"
-import type { TermContext } from "../terms/term.ts"
-import type { FilterSource } from "./row-filter.ts"
 import type { Scope } from "../expressions/select-expression.ts"
 import { columnNamed } from "../expressions/select-restriction.ts"
 import { SelectableCompiler } from "../expressions/selectable.ts"
 import { bindTerms } from "../expressions/selection.ts"
 import { isTrue } from "../expressions/sql-logic.ts"
-import { comparesLengths, needsSqlTyping } from "../expressions/sql-types.ts"
+import { needsSqlOrder, needsSqlTyping } from "../expressions/sql-types.ts"
+import type { Relation } from "../language/ast-relations.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import { allOf, conditionOf } from "../language/conditions.ts"
+import type { TermContext } from "../terms/term.ts"
+import type { FilterSource } from "./row-filter.ts"
 
 export interface WherePredicate {
   readonly columns: readonly ColumnSchema[]
@@ -86,7 +86,7 @@ export function nullTestFor({ column, operator, value }: Extract<Relation, { kin
 export function hasSqlTypedValue(relation: Relation, type: CqlType, context: TermContext): boolean {
   if (
     (relation.kind === "comparison" || relation.kind === "in") &&
-    comparesLengths(relation.kind === "in" ? "=" : relation.operator, type, context)
+    needsSqlOrder(relation.kind === "in" ? "=" : relation.operator, type, context)
   )
     return true
   if (relation.kind === "comparison") return needsSqlTyping(relation.value, type, context)

@@ -8,10 +8,7 @@ import type { TableSchema } from "../../../data/schema.ts"
 import { shownTable } from "../../../data/shown-table.ts"
 import { nativeType } from "../../../data/types/type-name.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
-
-export const DAY_MS = 86_400_000
-/** Changes are sought up to the end of the second day after today. The stage's daily scan finds the later ones. */
-const DAYS_AHEAD = 2
+import { ClockPeriods, firstDifferentMs } from "./clock-periods.ts"
 
 type Values = readonly (Buffer | null)[]
 
@@ -34,6 +31,7 @@ export class ClockColumns {
   readonly names: readonly string[]
   readonly #conditions: readonly Term[]
   readonly #columns: readonly Term[]
+  readonly #periods: ClockPeriods
 
   /** `names` are those of the values in the source's rows. `failureOf` converts an error for storage, or throws it. */
   constructor(source: TableSchema, names: readonly string[], failureOf: (error: unknown) => Buffer) {
@@ -51,6 +49,7 @@ export class ClockColumns {
         }
       }
     }
+    this.#periods = new ClockPeriods([...conditions, ...columns.map(({ text }) => text)], shownTable(source))
     this.names = columns.map(({ name }) => name)
     this.#conditions = conditions.map((text) => termOf(text, nativeType("boolean")))
     this.#columns = columns.map(({ text, type }) => termOf(text, type))
@@ -72,32 +71,26 @@ export class ClockColumns {
   /** Returns the first time after `nowMs` at which `apply` may give another result, or Infinity if it is days away. */
   nextChangeMs(row: Values, nowMs: number): number {
     let nextMs = Infinity
-    for (const term of this.#conditions) nextMs = Math.min(nextMs, firstChangeMs(term(row), nowMs))
-    for (const term of this.#columns) nextMs = Math.min(nextMs, firstChangeMs(term(row), nowMs))
+    for (const term of this.#conditions) nextMs = Math.min(nextMs, firstChangeMs(term(row), nowMs, this.#periods))
+    for (const term of this.#columns) nextMs = Math.min(nextMs, firstChangeMs(term(row), nowMs, this.#periods))
     return nextMs
   }
 }
 
-/** REQUIRES: the value changes at most once within a day in UTC. It may also change at midnight. */
-function firstChangeMs(outcomeAt: ReturnType<Term>, nowMs: number): number {
+/** REQUIRES: the value changes at most once within a period. It may also change between two. */
+function firstChangeMs(outcomeAt: ReturnType<Term>, nowMs: number, periods: ClockPeriods): number {
   const { value: current, failure: currentFailure } = outcomeAt(nowMs)
   const differs = (ms: number): boolean => {
     const { value, failure } = outcomeAt(ms)
     if ((failure === undefined) !== (currentFailure === undefined)) return true
     return value === null || current === null ? value !== current : !value.equals(current)
   }
-  for (let day = 0, sameMs = nowMs; day <= DAYS_AHEAD; day++) {
-    let otherMs = (Math.floor(nowMs / DAY_MS) + day + 1) * DAY_MS - 1
-    if (differs(otherMs)) {
-      while (otherMs - sameMs > 1) {
-        const middleMs = Math.floor((sameMs + otherMs) / 2)
-        if (differs(middleMs)) otherMs = middleMs
-        else sameMs = middleMs
-      }
-      return otherMs
-    }
-    sameMs = otherMs + 1
-    if (differs(sameMs)) return sameMs
+  let sameMs = nowMs
+  for (const startMs of periods.startsOn(nowMs)) {
+    if (startMs <= nowMs) continue
+    if (differs(startMs - 1)) return firstDifferentMs(differs, sameMs, startMs - 1)
+    if (differs(startMs)) return startMs
+    sameMs = startMs
   }
   return Infinity
 }

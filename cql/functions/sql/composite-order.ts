@@ -2,11 +2,12 @@
 import { asBuffer } from "../../../data/bytes.ts"
 import type { CqlType } from "../../../data/cql-type.ts"
 import { unpackTuple } from "../../../data/types/tuples.ts"
+import { compareValues } from "../../../data/types/type-operations.ts"
 import { jsonFormOf } from "../../values/json-type.ts"
 import { documentOrderKey } from "../json/compare-documents.ts"
 import { parseDocument } from "../json/parse-document.ts"
-import { sortOrderOf } from "../sort-order.ts"
 import { type Nullable, unpackArray } from "./arrays.ts"
+import { sortKeyOrder } from "./sort-keys.ts"
 
 type Compare = (a: Uint8Array, b: Uint8Array) => number
 
@@ -34,7 +35,7 @@ export function compositeOrder(type: CqlType): Compare | null {
 }
 
 export function nullsLastOrder(type: CqlType): (a: Nullable, b: Nullable) => number {
-  const ofScalars = sortOrderOf(type)
+  const ofScalars = sortKeyOrder(type) ?? compareValues(type)
   const compare: Compare = compositeOrder(type) ?? ((a, b) => ofScalars(a, 0, a.length, b, 0, b.length))
   return (a, b) => (a === null || b === null ? Number(a === null) - Number(b === null) : compare(a, b))
 }

@@ -2,6 +2,7 @@
 import { asBuffer } from "../../../data/bytes.ts"
 import type { CqlType } from "../../../data/cql-type.ts"
 import { sortedElements } from "../../../data/types/collections.ts"
+import { formatInet } from "../../../data/types/inet.ts"
 import { unpackTuple } from "../../../data/types/tuples.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import { compareValues } from "../../../data/types/type-operations.ts"
@@ -12,6 +13,7 @@ import { addedCast, textParser } from "../added-casts.ts"
 import { castFunction } from "../cast.ts"
 import { DETERMINISTIC_CONTEXT } from "../context.ts"
 import { inJsonForm } from "../json/parse-document.ts"
+import { instantText } from "../time/time-operators.ts"
 import { TEXT, minLengthOf } from "../view-function-call.ts"
 import { type ArrayType, checkArraySize, isArrayType, packArray, packBoundedArray, unpackArray } from "./arrays.ts"
 import { sqlCast } from "./casts.ts"
@@ -22,6 +24,16 @@ const ELEMENT =
 
 /** Returns PostgreSQL's output function for the type. Throws InvalidRequestError if there is none. */
 export function outputOf(type: CqlType): (value: Buffer) => string {
+  return revisedOutputOf(type) ?? unrevisedOutputOf(type)
+}
+
+/** Returns null for the types that release 0.4.0 prints in the same way. */
+export function revisedOutputOf(type: CqlType): ((value: Buffer) => string) | null {
+  if (typeName(type) === "inet") return formatInet
+  return ["timestamp", "date"].includes(typeName(type)) ? (time) => instantText(type, time) : null
+}
+
+export function unrevisedOutputOf(type: CqlType): (value: Buffer) => string {
   if (isArrayType(type)) return arrayOutput(type.element)
   if (type.kind === "tuple" || type.kind === "udt") return rowOutput(directParts(type))
   if (typeName(type) === "boolean") return (value) => (value[0] === 0 ? "f" : "t")

@@ -73,11 +73,11 @@ test.each([
 })
 
 test("a key that release 0.4.0 stored keeps its value", () => {
-  const stored = {
+  const revised = {
     id: 1000,
     ...computationOf(parseExpression("array_to_string([k, 1], '', '-') || to_json(k)"), table),
   }
-  const revised = { ...stored, isRevised: true }
+  const { isRevised: _, ...stored } = revised
   expect(String(evaluatorOf(table, stored)([null]))).toBe("1null")
   expect(evaluatorOf(table, revised)([null])).toBeNull()
 })

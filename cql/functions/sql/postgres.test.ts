@@ -58,9 +58,7 @@ test("types, values and errors equal those recorded from PostgreSQL", () => {
     const ours = evaluate(text!)
     if (type === "error")
       return new RegExp(`^error (${CONDITIONS[value!]})$`).test(ours) ? [] : [`${line}, not ${ours}`]
-    // Every timestamp has the time zone UTC.
-    const printed = type === "timestamp without time zone" ? value!.replace(/'$/, "+00'") : value
-    return ours === `${TYPES[type!] ?? type} ${printed}` ? [] : [`${line}, not ${ours}`]
+    return ours === `${TYPES[type!] ?? type} ${value}` ? [] : [`${line}, not ${ours}`]
   })
   expect(differences).toEqual([])
 })
@@ -88,8 +86,10 @@ test.each([
   ["power(9.9, 2000000000)", "numeric_value_out_of_range"],
   ["regexp_replace(repeat('a', 20000), 'a', 'b', 'g')", "program_limit_exceeded"],
   [String.raw`'aa' ~ '(a)\1'`, "invalid_regular_expression"],
-  ["DATE '2024-01-01' AT TIME ZONE 'Europe/Oslo'", "only 'UTC'"],
-  ["('2024-01-01 10:00 ' || 'CET')::timestamp", "invalid_text_representation"],
+  ["DATE '2024-01-01' AT TIME ZONE 'Europe/Olso'", "is not recognized"],
+  ["DATE '2024-01-01' AT TIME ZONE k::text", "must be a constant"],
+  ["DATE '2024-01-01' < 'today'", "current_date"],
+  ["('2024-01-01 10:00 ' || 'Europe/Oslo')::timestamp", "invalid_text_representation"],
 ])("%s is refused", (text, message) => {
   expect(evaluate(text)).toContain(message)
 })

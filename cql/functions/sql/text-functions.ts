@@ -9,20 +9,20 @@ import { type ScalarFunction, scalar } from "../function.ts"
 import { charLength, checkSize, concat } from "../string-functions.ts"
 import {
   type Call,
-  type SqlOverload,
   INT,
+  type SqlOverload,
   TEXT,
   type ViewFunction,
   encodeInt,
   integerOf,
   integerParameter,
-  strict,
   nonStrict,
+  strict,
 } from "../view-function-call.ts"
-import { sqlCast } from "./casts.ts"
-import { sqlError } from "./errors.ts"
 import { arrayParameter, packArray, unpackArray } from "./arrays.ts"
-import { outputOf } from "./composite-text.ts"
+import { sqlCast } from "./casts.ts"
+import { outputOf, revisedOutputOf, unrevisedOutputOf } from "./composite-text.ts"
+import { sqlError } from "./errors.ts"
 
 const TEXT_LIST: CqlType = { kind: "list", element: TEXT, frozen: true }
 
@@ -53,6 +53,13 @@ export const SQL_TEXT_FUNCTIONS: ReadonlyMap<string, SqlOverload> = new Map<stri
   ["concat_ws", (call) => (isPrintedAsInCql(call) ? null : concat(call, true, printer))],
 ])
 
+/** The functions that print times and addresses differently since release 0.4.0. */
+export const REVISED_TEXT_FUNCTIONS: ReadonlyMap<string, SqlOverload> = new Map<string, SqlOverload>([
+  ["concat", (call) => (hasRevisedOutput(call) ? concat(call, false, outputFunction) : null)],
+  ["concat_ws", (call) => (hasRevisedOutput(call) ? concat(call, true, outputFunction) : null)],
+  ["array_to_string", (call) => revisedOutputOf(arrayParameter(call).element) && arrayToString(call, outputOf)],
+])
+
 export function asciiLower(text: string): string {
   return text.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase())
 }
@@ -68,6 +75,15 @@ function mapping(map: (text: string) => string): (call: Call) => ScalarFunction 
 /** Returns PostgreSQL's output function for the type where CQL's cast to text differs from it. */
 function sqlPrinter(type: CqlType): ScalarFunction | null {
   if (typeName(type) !== "boolean" && type.kind === "native") return sqlCast(type, TEXT) ?? addedCast(type, TEXT)
+  return outputFunction(type)
+}
+
+function hasRevisedOutput({ args }: Call): boolean {
+  return args.some(({ type }) => type !== null && revisedOutputOf(type) !== null)
+}
+
+function outputFunction(type: CqlType): ScalarFunction {
+  if (typeName(type) === "text") return castFunction(type, TEXT, "")
   const print = outputOf(type)
   return scalar("output", [type], TEXT, ([value]) => Buffer.from(print(value as Buffer)))
 }
@@ -118,9 +134,9 @@ function arrayLength(array: Buffer, dimension: Buffer): Buffer | null {
 }
 
 /** Null elements are skipped, unless a third argument gives their text. */
-function arrayToString(call: Call): ScalarFunction {
+function arrayToString(call: Call, printerOf = unrevisedOutputOf): ScalarFunction {
   const type = arrayParameter(call)
-  const print = outputOf(type.element)
+  const print = printerOf(type.element)
   return nonStrict(
     call,
     call.args.length > 2 ? [type, TEXT, TEXT] : [type, TEXT],

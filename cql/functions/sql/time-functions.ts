@@ -77,7 +77,7 @@ export const ADDED_TIME_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map<s
   ["timezone", timezone],
   [
     "make_date",
-    (call) => strict(call, [INT, INT, INT], DATE, (year, month, day) => encodeDays(daysOf(year, month, day))),
+    (call) => strict(call, [INT, INT, INT], DATE, (year, month, day) => encodeDays(daysOfFields(year, month, day))),
   ],
   ["make_interval", makeInterval],
   [
@@ -126,7 +126,7 @@ function over<T>(decode: (value: Buffer) => T, field: (decoded: T) => number): (
   return (value) => field(decode(value))
 }
 
-function instantParameter({ args }: Call, index: number): [CqlType, (value: Buffer) => bigint] {
+export function instantParameter({ args }: Call, index: number): [CqlType, (value: Buffer) => bigint] {
   const given = args[index]?.type ?? TIMESTAMP
   const type = instantMs(given) === null ? TIMESTAMP : given
   return [type, instantMs(type) as (value: Buffer) => bigint]
@@ -182,7 +182,7 @@ function timezone(call: Call): ScalarFunction {
   const check = (zone: Buffer): void => {
     if (/^(?:(?:etc\/)?(?:utc|gmt)|z)$/i.test(zone.toString())) return
     throw new InvalidRequestError(
-      "AT TIME ZONE supports only 'UTC', because the rules of other zones change: add a fixed offset, as in at + 2h",
+      "AT TIME ZONE supports only 'UTC' in this view: create it WITH semantics = 'sql' for other zones",
     )
   }
   const found = strict(call, [TEXT, type], TIMESTAMP, (zone, time) => {
@@ -192,7 +192,7 @@ function timezone(call: Call): ScalarFunction {
   return checking(0, check, found)
 }
 
-function daysOf(...fields: Buffer[]): number {
+export function daysOfFields(...fields: Buffer[]): number {
   const [year, month, day] = fields.map(integerOf) as [number, number, number]
   const days = year === 0 ? null : daysFromDate(year < 0 ? year + 1 : year, month, day)
   if (days !== null) return days

@@ -2,23 +2,23 @@
 // value satisfies no condition.
 import { SATISFIES } from "../../../data/comparison.ts"
 import type { ColumnSchema, TableSchema } from "../../../data/schema.ts"
+import { typeName } from "../../../data/types/type-name.ts"
 import { compareValues } from "../../../data/types/type-operations.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { InvalidRequestError } from "../../errors.ts"
+import type { Expression } from "../../expressions/select-expression.ts"
+import { needsSqlOrder, needsSqlTyping } from "../../expressions/sql-types.ts"
 import { callsViewFunction } from "../../functions/registry.ts"
-import { functionSite } from "../../terms/test-assignment.ts"
 import { isAggregateName, isViewFunction } from "../../functions/view-function-names.ts"
 import type { GroupCondition, SelectStatement } from "../../language/ast-dml.ts"
 import type { Selectable, Term } from "../../language/ast-terms.ts"
-import { referencesDuration } from "../../values/types.ts"
-import { compileTerm } from "../../terms/compile-term.ts"
-import { type TermContext, UNSET, columnReceiver } from "../../terms/term.ts"
-import { columnNode, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
-import type { FilterSource } from "../../where/row-filter.ts"
-import type { Expression } from "../../expressions/select-expression.ts"
 import { TRUE_NODE, sqlNode } from "../../language/conditions.ts"
-import { typeName } from "../../../data/types/type-name.ts"
-import { comparesLengths, needsSqlTyping } from "../../expressions/sql-types.ts"
+import { compileTerm } from "../../terms/compile-term.ts"
+import { columnNode, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
+import { type TermContext, UNSET, columnReceiver } from "../../terms/term.ts"
+import { functionSite } from "../../terms/test-assignment.ts"
+import { referencesDuration } from "../../values/types.ts"
+import type { FilterSource } from "../../where/row-filter.ts"
 import { compilePredicate } from "../../where/where-predicates.ts"
 
 /**
@@ -48,14 +48,15 @@ export function compileHaving(
   table: TableSchema,
   conditions: readonly GroupCondition[],
   operands: readonly Expression[],
-  context: TermContext,
+  outer: TermContext,
 ): FilterSource[] {
-  return conditions.map(({ operator, values }, slot): FilterSource => {
+  return conditions.map(({ operand, operator, values }, slot): FilterSource => {
+    const context = outer.viewNodes?.has(operand) === true ? { ...outer, ...outer.viewRules } : outer
     const { name, type } = operands[slot] as Expression
     if (values[0] === TRUE_NODE && typeName(type) !== "boolean")
       throw new InvalidRequestError(`A condition must be of type boolean, but got ${name} of type ${typeName(type)}`)
     const isSql = (value: Term): boolean =>
-      comparesLengths(operator, type, context) || needsSqlTyping(value, type, context)
+      needsSqlOrder(operator, type, context) || needsSqlTyping(value, type, context)
     if (context.allowsSql === true && values.some(isSql)) {
       // Test the operand's value as if it were the only column of a row.
       const column: ColumnSchema = { ...(table.partitionKey[0] as ColumnSchema), name, type, hidden: null }

@@ -2,13 +2,14 @@
 // their stored order, or sorting them on the coordinator (sorted-page.ts). `table` is the view as clients see it.
 import type { TableSchema } from "../../../data/schema.ts"
 import { InvalidRequestError } from "../../errors.ts"
+import { type Selection, compileSelection } from "../../expressions/selection.ts"
+import { revisedOrder } from "../../functions/sql/sort-keys.ts"
 import type { Ordering, ResultOrdering, SelectStatement, Selector } from "../../language/ast-dml.ts"
 import type { AggregateOrder, Selectable } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
 import { BindVariables } from "../../terms/bind-variables.ts"
 import { columnNode, expressionCql, nodesIn, selectorOf } from "../../terms/expression-tree.ts"
 import type { CompileContext } from "../../terms/term.ts"
-import { type Selection, compileSelection } from "../../expressions/selection.ts"
 
 /** What the coordinator sorts by. */
 export interface Sorting {
@@ -141,6 +142,8 @@ function selectsPartitionKey(query: SelectStatement, table: TableSchema): boolea
 function storedOrdering({ expression, descending, nullsFirst }: AggregateOrder, table: TableSchema): Ordering | null {
   if (expression.kind !== "column") return null
   const { name } = expression
+  const type = table.columnByName.get(name)?.type
+  if (type !== undefined && revisedOrder(type, table) !== null) return null
   const wrapped = table.view?.wrappedColumns?.find(({ column }) => column === name)
   const column = wrapped?.key ?? name
   if (mayBeMissing(column, table)) return null

@@ -14,12 +14,13 @@ import type { Token } from "../../../data/topology.ts"
 import { type ValueComparator, compareBytes, int32At } from "../../../data/types/operations.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
-import { sortOrderOf } from "../../functions/sort-order.ts"
-import type { CompileContext } from "../../terms/term.ts"
 import type { Expression, Scope } from "../../expressions/select-expression.ts"
+import { orderOf } from "../../expressions/sql-types.ts"
+import { sortOrderOf } from "../../functions/sort-order.ts"
+import { revisedOrder } from "../../functions/sql/sort-keys.ts"
+import type { CompileContext } from "../../terms/term.ts"
 import type { Sorting } from "./select-order.ts"
 import { writeRow } from "./select-output.ts"
-import { orderOf } from "../../expressions/sql-types.ts"
 
 /** Compares the records that start at the two offsets. */
 export type RecordOrder = (a: Buffer, aAt: number, b: Buffer, bAt: number) => number
@@ -119,6 +120,6 @@ function recordOrder(fields: readonly Field[]): Pick<SortPlan, "compare" | "fiel
 function valueOrder(type: CqlType, { functions, semantics }: CompileContext): ValueComparator {
   const isSqlFloat = semantics === "sql" && ["float", "double"].includes(typeName(type))
   const order = isSqlFloat ? orderOf(type, type, functions, { semantics }) : null
-  if (order === null) return sortOrderOf(type)
+  if (order === null) return revisedOrder(type, { semantics }) ?? sortOrderOf(type)
   return (a, aFrom, aTo, b, bFrom, bTo) => order(a.subarray(aFrom, aTo), b.subarray(bFrom, bTo))
 }

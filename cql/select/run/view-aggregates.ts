@@ -1,24 +1,25 @@
 // The aggregates in a view's definition, in an order that all nodes agree on. Such a view stores one row for each base
 // row. Replicas cache partial aggregates, the aggregates' states over parts of a group (coordinator/views/aggregates).
-import type { ColumnDescriptor, Schema, TableSchema, ViewDescriptor, ViewGroups } from "../../../data/schema.ts"
 import { type ClusteringSlice, NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
+import type { ColumnDescriptor, Schema, TableSchema, ViewDescriptor, ViewGroups } from "../../../data/schema.ts"
 import type { Token } from "../../../data/topology.ts"
 import { GROUP_LEVEL, groupDepth, showsWrittenKey } from "../../../data/view-groups.ts"
 import { conditionColumn, viewShape } from "../../../data/view-shape.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
+import { type Selection, compileSelection } from "../../expressions/selection.ts"
+import { type SortedCall, isSortedCall } from "../../expressions/sorted-calls.ts"
+import { DETERMINISTIC_CONTEXT } from "../../functions/context.ts"
 import type { AggregateState } from "../../functions/function.ts"
 import { isAddition } from "../../functions/registry.ts"
+import { storedRules } from "../../functions/semantics.ts"
 import type { GroupCondition, SelectStatement, Selector } from "../../language/ast-dml.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { isListCall } from "../../language/parse-aggregate-calls.ts"
 import { parseStored } from "../../language/parse.ts"
 import { BindVariables } from "../../terms/bind-variables.ts"
-import type { CompileContext } from "../../terms/term.ts"
 import { columnsIn, expressionCql, nodesIn } from "../../terms/expression-tree.ts"
-import { type SortedCall, isSortedCall } from "../../expressions/sorted-calls.ts"
+import type { CompileContext } from "../../terms/term.ts"
 import { bareColumns, hasAggregate, havingOf, isViewFunctionCall } from "./select-having.ts"
-import { type Selection, compileSelection } from "../../expressions/selection.ts"
-import { DETERMINISTIC_CONTEXT } from "../../functions/context.ts"
 
 export interface Group {
   readonly token: Token
@@ -145,6 +146,7 @@ export function viewAggregates(view: TableSchema, schema: Schema): Selection {
     functions: DETERMINISTIC_CONTEXT,
     allowsSql: true,
     semantics: view.semantics,
+    ...storedRules(view.view ?? {}),
   }
   const { statement, having, nodes } = groupsDefinition(view)
   const operands = having.map(({ operand }) => operand)

@@ -1,18 +1,19 @@
 // Compiles the window functions of a view that have a frame (ViewWindowCall).
+import type { CqlType } from "../../../data/cql-type.ts"
 import type { ColumnId, ColumnSchema, TableSchema } from "../../../data/schema.ts"
 import { compareValues } from "../../../data/types/type-operations.ts"
 import type { ViewFrame, ViewFrameBound, ViewWindowCall } from "../../../data/view-descriptor.ts"
-import type { CqlType } from "../../../data/cql-type.ts"
 import { Buffer } from "../../../runtime/pure.ts"
+import { compileExpression, sourceTable } from "../../expressions/computation.ts"
+import { afterFailure, ofDefinition } from "../../expressions/failing-expressions.ts"
+import type { AggregateCall } from "../../expressions/select-expression.ts"
+import { type SemanticRules, storedRules } from "../../functions/semantics.ts"
 import type { Constant, Selectable } from "../../language/ast-terms.ts"
 import { isListCall } from "../../language/parse-aggregate-calls.ts"
 import { parseExpression } from "../../terms/expression-tree.ts"
-import { compileExpression, sourceTable } from "../../expressions/computation.ts"
-import { afterFailure, ofDefinition } from "../../expressions/failing-expressions.ts"
+import { RowReader } from "../run/select-row-reader.ts"
 import { type Arguments, type FrameState, ValueAt } from "./frame-states.ts"
 import { type RowsPlan, type WindowRow, comparePeers } from "./partition-rows.ts"
-import type { AggregateCall } from "../../expressions/select-expression.ts"
-import { RowReader } from "../run/select-row-reader.ts"
 
 /** What the rows of one partition are read with. */
 export interface FrameScope {
@@ -43,7 +44,7 @@ export interface FramePlan {
 export function framePlan(table: TableSchema, call: ViewWindowCall, frame: ViewFrame): FramePlan {
   const node = parseExpression(call.text)
   const source = sourceTable(table, call)
-  const { type, newState, compiled, operands } = compileCall(node, source)
+  const { type, newState, compiled, operands } = compileCall(node, source, storedRules(call))
   const { compiler, terms } = compiled
   const fetched = compiler.fetched.map(({ id }) => table.columnById[id] as ColumnSchema)
   const read = readerOf(table, fetched)
@@ -80,14 +81,14 @@ interface CompiledCall {
 }
 
 /** `node` calls an aggregate, last_value or nth_value, without OVER. Throws InvalidRequestError. */
-export function compileCall(node: Selectable, table: TableSchema): CompiledCall {
+export function compileCall(node: Selectable, table: TableSchema, rules: SemanticRules = {}): CompiledCall {
   if (node.kind === "function" && ["last_value", "nth_value"].includes(node.name.name)) {
     const [value, position] = node.arguments as [Selectable, Constant?]
-    const compiled = compileExpression(value, table)
+    const compiled = compileExpression(value, table, rules)
     const newState = (): ValueAt => new ValueAt(position === undefined ? "last" : Number(position.text))
     return { type: compiled.expression.type, newState, operands: [ofDefinition(compiled.expression, table)], compiled }
   }
-  const compiled = compileExpression(node, table)
+  const compiled = compileExpression(node, table, rules)
   const call = compiled.compiler.aggregates[0] as AggregateCall
   const newState = (): FrameState => call.function.newState()
   return {

@@ -5,9 +5,10 @@ import type { TableDescriptor, TableSchema, ViewDescriptor, ViewSemantics } from
 import { shownTable } from "../../../data/shown-table.ts"
 import { keyFormOf } from "../../../data/types/key-form.ts"
 import { typeName } from "../../../data/types/type-name.ts"
-import type { Selectable } from "../../language/ast-terms.ts"
-import { typeOverClock } from "../../expressions/clock-expression.ts"
+import { revisionOverClock, typeOverClock } from "../../expressions/clock-expression.ts"
 import { checkExpressionLength } from "../../expressions/computation.ts"
+import { mergedRevision } from "../../functions/semantics.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
 import { expressionCql } from "../../terms/expression-tree.ts"
 import { freeze } from "../../values/types.ts"
 import type { Key } from "../bind/key.ts"
@@ -100,7 +101,9 @@ export class ClockStage {
       const type = typeOverClock(node, shown)
       return { name, type: isMultiCell(type) ? freeze(type) : type, text: textOf(node) }
     })
-    const view = { ...(source.view as ViewDescriptor), clock: { conditions, columns } }
+    const revisions = [...this.conditions, ...this.#columns.values()].map((node) => revisionOverClock(node, shown))
+    const stored = source.view as ViewDescriptor
+    const view = { ...stored, ...mergedRevision([stored, ...revisions]), clock: { conditions, columns } }
     return { views: [{ ...source, view }, ...parts], warnings }
   }
 }

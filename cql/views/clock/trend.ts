@@ -1,9 +1,10 @@
 // Determines how an expression changes, for a given row, while the clock passes through one day in UTC. Days are taken
 // one at a time because calendars are not monotonic: a month before 31 March at 01:00 is earlier than a month before
-// 30 March at noon.
+// 30 March at noon. A day also ends where a time zone that the expression uses has its midnight, or changes its offset.
 import type { Selectable } from "../../language/ast-terms.ts"
 import { CURRENT_DATE, clockCall, readsClock } from "../../language/clock-calls.ts"
-import { isComparison, withoutParentheses, withoutLiteralCast } from "../../language/conditions.ts"
+import { isComparison, withoutLiteralCast, withoutParentheses } from "../../language/conditions.ts"
+import { columnsIn } from "../../terms/expression-tree.ts"
 import { typeNodeText } from "../../values/types.ts"
 
 /** `clock` is the current timestamp itself. `monotonic` is rising or falling, depending on the row. */
@@ -16,7 +17,7 @@ export type IsInterval = (node: Selectable) => boolean
 const RISING_IN_ALL = /^(greatest|least|coalesce)$/
 const RISING_IN_FIRST =
   /^(floor|ceil|ceiling|round|trunc|date|(min|max)_?timeuuid|to_?(date|timestamp|unix_?timestamp))$/
-const ORDERED_TYPES = /^(timestamp|date|bigint|int|varint|decimal|double|float)$/
+const ORDERED_TYPES = /^(timestamp|timestamptz|date|bigint|int|varint|decimal|double|float)$/
 const CALENDAR_FIELDS =
   /^(date|to_?date|year|quarter|month|week|day|day_of_week|dow|isodow|doy|isoyear|decade|century)$/
 
@@ -65,7 +66,7 @@ function ofArithmetic(operator: string, left: Trend, right: Trend): Trend {
 
 function ofCast(type: string, operand: Trend): Trend {
   if (operand === "constant" || (operand === "clock" && type === "date")) return "constant"
-  if (operand === "clock" && type === "timestamp") return "clock"
+  if (operand === "clock" && type.startsWith("timestamp")) return "clock"
   return ORDERED_TYPES.test(type) || (operand === "clock" && type === "time") ? derived(operand) : "unknown"
 }
 
@@ -78,12 +79,17 @@ function ofCall(name: string, args: readonly Selectable[], isInterval: IsInterva
   const trend = trends[at] as Trend
   const isClock = trend === "clock"
   const unit = unitOf(args[0])
+  // A stage finds the days of a zone once for all rows.
+  const hasZone = name === "timezone" || (name === "date_trunc" && args.length > 2)
+  if (hasZone && (at !== 1 || args.some((each) => columnsIn(each).length > 0))) return "unknown"
+  if (name === "timezone") return trend
   if (name === "date_trunc" && at === 1) return isClock && CALENDAR_FIELDS.test(unit) ? "constant" : derived(trend)
   if (name === "date_bin" && at === 1) return derived(trend)
   if (name === "date_part" && at === 1)
     return unit === "day" && !isClock && isInterval(args[1] as Selectable) ? trend : ofField(unit, trend)
   if (at !== 0) return "unknown"
-  if (name === "to_char") return isClock && !/hh|mi|s|[ap]\.?m/i.test(textOf(args[1]) ?? "hh") ? "constant" : "unknown"
+  if (name === "to_char")
+    return isClock && !/hh|mi|s|ff|[ap]\.?m/i.test(textOf(args[1]) ?? "hh") ? "constant" : "unknown"
   const field = ofField(name, trend)
   return field === "unknown" && RISING_IN_FIRST.test(name) ? derived(trend) : field
 }

@@ -90,8 +90,8 @@ export class ViewColumns {
       if (computation === null) continue
       for (const column of source.sourcesOf(id)) store(column)
       const sources = computation.sources.map((each) => viewIdByBaseId.get(each) as ColumnId)
-      const { text, semantics } = computation
-      this.#add({ name, type, hidden, computed: { text, sources, ...(semantics && { semantics }) } })
+      const { id: _id, type: _type, isCorrected: _isCorrected, ...stored } = computation
+      this.#add({ name, type, hidden, computed: { ...stored, sources } })
     }
     const unselected = base.regulars.filter(
       ({ id }) => !viewIdByBaseId.has(id) && (newKeyColumns.length === 0 || filtered.has(id)),

@@ -7,12 +7,13 @@
 import { resolveTable } from "../../../data/resolve-schema.ts"
 import type { Schema, TableDescriptor, TableSchema, ViewDescriptor, ViewGroups } from "../../../data/schema.ts"
 import { InvalidRequestError } from "../../errors.ts"
-import { SORTED_VALUES } from "../../functions/percentiles.ts"
-import { DURATION_LENGTH, isDuration } from "../../functions/sort-order.ts"
-import type { Selectable } from "../../language/ast-terms.ts"
-import { allOf, withoutParentheses } from "../../language/conditions.ts"
 import { checkedType } from "../../expressions/computation.ts"
 import { type SortedCall, splitCall, withSortedArgument } from "../../expressions/sorted-calls.ts"
+import { SORTED_VALUES } from "../../functions/percentiles.ts"
+import { DURATION_LENGTH, isDuration } from "../../functions/sort-order.ts"
+import { SORT_KEY, revisedOrder } from "../../functions/sql/sort-keys.ts"
+import type { Selectable } from "../../language/ast-terms.ts"
+import { allOf, withoutParentheses } from "../../language/conditions.ts"
 import { sortedCalls } from "../../select/run/view-aggregates.ts"
 import {
   asOperand,
@@ -92,8 +93,10 @@ function partFor({ argument, value, uses }: Sorted, offset: number, input: Disti
   const taken = new Set([...from.columnByName.keys(), ...groups.keys.keys()])
   try {
     // A duration cannot be in a key, so the part has its length there, and computes the duration from other columns.
-    const isKey = !isDuration(checkedType(argument, from, []))
-    const key = isKey ? argument : callNode(DURATION_LENGTH, [argument])
+    const type = checkedType(argument, from, [])
+    const isResorted = uses.some(({ call }) => call.orderBy !== undefined) && revisedOrder(type, from) !== null
+    const isKey = !isDuration(type) && !isResorted
+    const key = isKey ? argument : callNode(isResorted ? SORT_KEY : DURATION_LENGTH, [argument])
     const text = expressionCql(key)
     const asKey = keys.find(([, node]) => expressionCql(node) === text)?.[0]
     const name = asKey ?? (key.kind === "column" ? key.name : takeName(text, "distinct", taken))

@@ -3,11 +3,15 @@ import type { Schema, TableDescriptor, ViewDescriptor } from "../../../data/sche
 import { assert } from "../../../runtime/pure.ts"
 import { withTables } from "../../catalog/edit.ts"
 import { CorrectableError, InvalidRequestError, RequestError, problemOf } from "../../errors.ts"
+import { revisionOf } from "../../expressions/computation.ts"
+import { canFail } from "../../expressions/fallible-expressions.ts"
+import { mergedRevision } from "../../functions/semantics.ts"
 import type { Layout } from "../place/layout.ts"
 import { Join } from "../plan/join.ts"
 import { Scan } from "../plan/scan.ts"
 import { scanOf } from "../plan/selection.ts"
 import type { Unnest } from "../plan/unnest.ts"
+import { withFailureColumn } from "../stored/failures.ts"
 import { withMaintenance } from "../stored/maintenance.ts"
 import { withSqlNotNull } from "../stored/not-null-conditions.ts"
 import { checkRules, withCurrentRules } from "../stored/rules.ts"
@@ -19,10 +23,8 @@ import { joinedView } from "./join.ts"
 import { withJoinRanking, withRanking } from "./ranking.ts"
 import { type Target, partTarget, rowsView } from "./rows.ts"
 import { withFeatureLevel } from "./sql-features.ts"
-import { joinWarnings, tableWarnings, unnestWarnings } from "./warnings.ts"
-import { canFail } from "../../expressions/fallible-expressions.ts"
-import { withFailureColumn } from "../stored/failures.ts"
 import { type StoredExpression, storedExpressions } from "./stored-expressions.ts"
+import { joinWarnings, tableWarnings, unnestWarnings } from "./warnings.ts"
 
 export interface CompiledView {
   /** The view, followed by its hidden parts. */
@@ -41,7 +43,10 @@ export function emitView(layout: Layout, target: Target): CompiledView {
     "a view and its parts have consecutive ids",
   )
   const maintained = withFeatureLevel(built.views, layout, statement.isSql === true, from, schema).map((view) =>
-    withSqlNotNull(withMaintenance(withFailureFlag(view, schema), statement.properties, target.nowMicros), from),
+    withSqlNotNull(
+      withMaintenance(withFailureFlag(withRevision(view, schema), schema), statement.properties, target.nowMicros),
+      from,
+    ),
   )
   const keyspace = withTables(target.keyspace, maintained)
   const created = maintained[0] as TableDescriptor
@@ -67,6 +72,13 @@ export function withCorrection<T>(build: () => T, advise: (problem: string) => I
     }
     throw refusal
   }
+}
+
+function withRevision(part: TableDescriptor, schema: Schema): TableDescriptor {
+  const revisions = storedExpressions(part, schema).map(({ node, condition = node, table }) =>
+    revisionOf(condition, table),
+  )
+  return { ...part, view: { ...(part.view as ViewDescriptor), ...mergedRevision(revisions) } }
 }
 
 function withFailureFlag(part: TableDescriptor, schema: Schema): TableDescriptor {

@@ -25,7 +25,7 @@ export function describeCall(node: Selectable, scope: CallScope): Computation & 
   if (!isWindowCall(node)) return { ...computationOf(node, scope.table), type: nativeType("bigint") }
   const call = withoutOver(node)
   for (const each of nodesIn(call)) {
-    const rejection = rejectionOf(each, `(got ${expressionCql(call)})`, scope.userFunctions)
+    const rejection = rejectionOf(each, `(got ${expressionCql(call)})`, scope.userFunctions, scope.table.semantics)
     if (rejection !== null) throw new InvalidRequestError(rejection)
   }
   // Nodes evaluate the stored text, so it must fit the parser's limits.

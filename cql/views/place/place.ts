@@ -12,7 +12,6 @@ import { checkJoinable, joinKeys } from "../bind/join-keys.ts"
 import { type Key, NO_KEY, isGiven } from "../bind/key.ts"
 import type { Consumer } from "../bind/query.ts"
 import type { Definition } from "../bind/select.ts"
-import { userFunctionNames } from "../stored/source.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join } from "../plan/join.ts"
@@ -22,12 +21,14 @@ import { type Operator, operatorsIn, replacedOutputs } from "../plan/operator.ts
 import { Project } from "../plan/project.ts"
 import { Scan } from "../plan/scan.ts"
 import { Selection, defaultName, scanOf } from "../plan/selection.ts"
+import { withJoinedLengths } from "../rewrite/sorted-terms.ts"
 import { Union } from "../plan/union.ts"
 import { Window } from "../plan/window.ts"
 import { aggregatedFirst } from "../rewrite/aggregate-first.ts"
+import { withoutBareColumns } from "../rewrite/bare-columns.ts"
 import { type Block, type Source, isBlock, merged, sourceOf, whereOf, withSource } from "../rewrite/merge.ts"
 import { withKeyColumns, withNullGroups } from "../rewrite/null-keys.ts"
-import { withoutBareColumns } from "../rewrite/bare-columns.ts"
+import { userFunctionNames } from "../stored/source.ts"
 import { checkDeterministic, groupsLayout } from "./groups.ts"
 import { joinGroupsLayout } from "./join-groups.ts"
 import type { Layout, Misfit } from "./layout.ts"
@@ -76,7 +77,7 @@ export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): 
     const grouped = withNullGroups(plan, key, stages.view)
     return place(grouped.plan, grouped.key, stages, isStage)
   }
-  const block = merged(plan, stages.expansions)
+  const block = withJoinedLengths(merged(plan, stages.expansions))
   const keyed =
     block instanceof Window
       ? withKeyTerms(block, stages)

@@ -9,9 +9,11 @@ import { checkedType } from "../../expressions/computation.ts"
 import { TEXT, typeBeside } from "../../expressions/sql-types.ts"
 import { commonType } from "../../functions/common-type.ts"
 import type { SemanticRules } from "../../functions/semantics.ts"
+import { hasTimeZone, isLocalTime } from "../../functions/time/local-times.ts"
 import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { asOperand, columnsIn, expressionCql, parseExpression } from "../../terms/expression-tree.ts"
+import { sqlTypeName } from "../../values/json-type.ts"
 import { directParts, freeze } from "../../values/types.ts"
 import { isConstant, passedOn } from "../bind/select.ts"
 import type { Expansions } from "../limits.ts"
@@ -28,7 +30,6 @@ import { userFunctionNames } from "../stored/source.ts"
 import { type Layout, relationsIn } from "./layout.ts"
 import { keyOfTable } from "./rows.ts"
 import type { Store } from "./split.ts"
-import { sqlTypeName } from "../../values/json-type.ts"
 
 /** Every read of the view reads each branch. */
 const MAX_BRANCHES = 16
@@ -129,6 +130,8 @@ function unifiedType(
 
 function converted(node: Selectable, own: CqlType | null, type: CqlType, { semantics }: SemanticRules): Selectable {
   const name = sqlTypeName(type)
+  if (semantics === "sql" && name === "timestamp" && !isLocalTime(type) && !(own !== null && hasTimeZone(own)))
+    return parseExpression(`CAST(${expressionCql(node)} AS timestamptz)`)
   if (own !== null && sqlTypeName(own) === name) return node
   // JSON types have no type hints.
   if (name !== typeName(type)) return parseExpression(`CAST(${own === null ? "NULL" : expressionCql(node)} AS ${name})`)

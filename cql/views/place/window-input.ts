@@ -11,6 +11,7 @@ import { Filter } from "../plan/filter.ts"
 import { canBeNull, isNullableKey, keyNameOf, nullableKey, nullableKeys } from "../plan/nullable-keys.ts"
 import { replacedOutputs } from "../plan/operator.ts"
 import { Selection, defaultName, scanOf } from "../plan/selection.ts"
+import { hasIntervals, sortedTerm } from "../rewrite/sorted-terms.ts"
 import { type Ranking, Window, replacedRanking } from "../plan/window.ts"
 import { type Block, filterOf, sourceOf, whereOf } from "../rewrite/merge.ts"
 import { MAX_NEW_KEY_COLUMNS } from "../stored/key-inputs.ts"
@@ -41,11 +42,11 @@ function wrapped(ranking: Ranking, input: Filter): Ranking {
   const runs: SortKey[][] = []
   for (const { expression, descending, nullsFirst = descending } of orderBy) {
     if (isLong && orderBy.length > 1 && isAmong(expression, partitionBy)) continue
-    const key = { expression: keyOf(expression, nullsFirst !== descending), descending }
+    const key = { expression: keyOf(sortedTerm(expression, input), nullsFirst !== descending), descending }
     if (isLong && runs.at(-1)?.[0]?.descending === descending) runs.at(-1)?.push(key)
     else runs.push([key])
   }
-  const keys = partitionBy.map((node) => keyOf(node, false))
+  const keys = partitionBy.map((node) => keyOf(hasIntervals(node, input) ? sortedTerm(node, input) : node, false))
   return {
     ...ranking,
     partitionBy: isLong && keys.length > 0 ? [packed(keys)] : keys,

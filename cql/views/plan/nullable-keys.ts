@@ -4,8 +4,10 @@
 import type { ColumnDescriptor } from "../../../data/schema.ts"
 import { ELEMENT_VALUE, NULLABLE_ELEMENT, isElement } from "../../../data/view-shape.ts"
 import { KEY_VALUE, NULLS_FIRST_KEY, NULLS_LAST_KEY, isWrapperType } from "../../functions/key-functions.ts"
+import { SORT_KEY } from "../../functions/sql/sort-keys.ts"
 import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
 import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
+import { isQuantified, isSymbolOperator } from "../../language/sql-symbols.ts"
 import { callNode, columnNode, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
 import { Filter } from "./filter.ts"
 import { Join } from "./join.ts"
@@ -13,11 +15,10 @@ import { rejectsNull } from "./null-inputs.ts"
 import type { Operator, Output } from "./operator.ts"
 import { Scan } from "./scan.ts"
 import { Unnest } from "./unnest.ts"
-import { isQuantified, isSymbolOperator } from "../../language/sql-symbols.ts"
 
 const NEVER_NULL: ReadonlySet<string> = new Set([NULLS_LAST_KEY, NULLS_FIRST_KEY, "count"])
 /** These neither fail nor return null for arguments that are not null. */
-const TOTAL: ReadonlySet<string> = new Set(["lower", "upper", "length", "date_trunc", "token"])
+const TOTAL: ReadonlySet<string> = new Set(["lower", "upper", "length", "date_trunc", "token", SORT_KEY])
 const NEVER_UNKNOWN: ReadonlySet<SqlNode["operator"]> = new Set(["isNull", "isTrue", "isFalse", "isDistinct"])
 /** Stands for the tested expression in a condition. No column can have this name. */
 const TESTED = ""

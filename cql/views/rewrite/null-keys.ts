@@ -6,14 +6,15 @@ import { withoutParentheses } from "../../language/conditions.ts"
 import { callNode, columnNode, columnsIn } from "../../terms/expression-tree.ts"
 import { coversKey, isAmong } from "../bind/join-keys.ts"
 import { type Key, isGiven, withKeyNames } from "../bind/key.ts"
-import { aggregating } from "./bare-columns.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Join } from "../plan/join.ts"
 import { canBeNull, keyNameOf, keyValue, nullableKey, nullableKeys } from "../plan/nullable-keys.ts"
-import { type Output, nodesOf, replacedTerms } from "../plan/operator.ts"
+import { type Operator, type Output, nodesOf, replacedTerms } from "../plan/operator.ts"
 import type { Project } from "../plan/project.ts"
 import { Selection, takeName } from "../plan/selection.ts"
+import { hasIntervals } from "./sorted-terms.ts"
 import { rowKeyOf } from "../stored/source.ts"
+import { aggregating } from "./bare-columns.ts"
 import { type Block, type Source, filterOf, sourceOf } from "./merge.ts"
 
 /** A view's key can add four columns to that of its table, and count(DISTINCT) needs one of them. */
@@ -36,7 +37,7 @@ export function withNullGroups(aggregate: Aggregate, given: Key, view: string): 
   const wrapped = new Map<string, Output>()
   const keys = kept.flatMap(({ name, node, ...rest }): Output[] => {
     if (packed.some((each) => each.name === name)) return []
-    if (!canBeNull(node, filter)) return [{ name, node, ...rest }]
+    if (!needsWrapping(node, filter)) return [{ name, node, ...rest }]
     wrapped.set(name, { name: takeName(keyNameOf(name), "group", taken), node: nullableKey(node) })
     return [wrapped.get(name) as Output]
   })
@@ -48,7 +49,7 @@ export function withNullGroups(aggregate: Aggregate, given: Key, view: string): 
   const overGroups = aggregating(aggregate, view, (node) => {
     const term = aggregate.keys.find((each) => isAmong(node, [each.node]))
     if (term === undefined) return null
-    if (wrapped.has(term.name)) return keyValue(nullableKey(term.node))
+    if (wrapped.has(term.name) && !hasIntervals(term.node, filter)) return keyValue(nullableKey(term.node))
     return keys.some(({ name }) => name === term.name) ? node : callNode("min", [withoutParentheses(node)])
   })
   const groupBy = keys.map(({ name }) => name)
@@ -69,7 +70,9 @@ export function withNullRows(plan: Project, written: Key): Keyed<Project> {
   const taken = new Set(project.names)
   const wrapped = new Map(
     project.outputs
-      .filter(({ name, node }) => [...partitionKey, ...clustering].includes(name) && canBeNull(node, filterOf(project)))
+      .filter(
+        ({ name, node }) => [...partitionKey, ...clustering].includes(name) && needsWrapping(node, filterOf(project)),
+      )
       .map(({ name, node }) => [name, { name: takeName(keyNameOf(name), "row", taken), node: nullableKey(node) }]),
   )
   return {
@@ -86,6 +89,10 @@ export function withKeyColumns<Plan extends Block>(block: Plan, written: Key): {
     isGiven(written) || name.includes(QUALIFIER_MARK) ? shown.keyName(name) : name,
   )
   return { block: block.selecting(shown.outputs) as Plan, key }
+}
+
+function needsWrapping(node: Selectable, input: Operator): boolean {
+  return canBeNull(node, input) || hasIntervals(node, input)
 }
 
 /** Whether the term can be null, and reads only a table whose whole key is among the other terms. */

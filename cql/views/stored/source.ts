@@ -9,6 +9,7 @@ import type {
   ColumnDescriptor,
   ColumnId,
   ColumnSchema,
+  Computation,
   ComputedColumn,
   Schema,
   TableSchema,
@@ -21,7 +22,7 @@ import { typeName } from "../../../data/types/type-name.ts"
 import { withElementColumns } from "../../../data/view-elements.ts"
 import { ELEMENT_VALUE, FIRST_COMPUTED_ID, baseColumnOf, conditionColumn, isElement } from "../../../data/view-shape.ts"
 import { InvalidRequestError } from "../../errors.ts"
-import { checkedType, computationOf, constructsIn, expressionOf } from "../../expressions/computation.ts"
+import { checkedType, computationOf, constructsIn, expressionOf, revisionOf } from "../../expressions/computation.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { conjunctsOf } from "../../language/conditions.ts"
 import {
@@ -32,7 +33,7 @@ import {
   parseExpression,
   replaceColumns,
 } from "../../terms/expression-tree.ts"
-import { inherit } from "../../terms/inherited-expressions.ts"
+import { inherit, unrevised } from "../../terms/inherited-expressions.ts"
 import { freeze, referencesDuration } from "../../values/types.ts"
 import { isNullableElement, sortsNullsFirst, wrappedIn } from "../plan/nullable-keys.ts"
 import { takeName } from "../plan/selection.ts"
@@ -144,7 +145,9 @@ export class ViewSource {
     if (view === null || computed === undefined) return []
     const semantics = computed.semantics ?? "cql"
     const condition = expressionOf(computed, (id) => baseNode(this.base, baseColumnOf(view, id) as ColumnId), semantics)
-    return conjunctsOf(condition).map((node) => this.compute(inherit({ node, semantics }, this.base.semantics)).id)
+    return conjunctsOf(condition).map(
+      (node) => this.compute(asStored(inherit({ node, semantics }, this.base.semantics), computed, this.base)).id,
+    )
   }
 
   /** Returns the expression over the base table that defines a base or computed column. */
@@ -185,13 +188,12 @@ export class ViewSource {
       // Type-check the expression as parsed back from its text. Nodes evaluate that text, so it must fit the parser's
       // limits.
       const type = checkedType(parseExpression(expressionCql(node)), this.base, [])
-      const { corrections, revisions } = constructsIn(node, this.base)
+      const { corrections } = constructsIn(node, this.base)
       computed = {
         id: FIRST_COMPUTED_ID + this.#computed.length,
         type: isMultiCell(type) ? freeze(type) : type,
         ...computation,
         ...(corrections.size > 0 ? { isCorrected: true } : {}),
-        ...(revisions.size > 0 ? { isRevised: true } : {}),
       }
       this.#computed.push(computed)
       this.#computedByText.set(name, computed)
@@ -248,7 +250,8 @@ export function overBase(node: Selectable, from: TableSchema, base: TableSchema)
     view === null || isElement(id) ? baseNode(base, id) : definedAs(view, base, baseColumnOf(view, id) as ColumnId)
   return replaceColumns(node, (name) => {
     const { id, computed } = from.columnByName.get(name) as ColumnSchema
-    const inner = computed === undefined ? stored(id) : expressionOf(computed, stored, base.semantics)
+    const inner =
+      computed === undefined ? stored(id) : asStored(expressionOf(computed, stored, base.semantics), computed, base)
     return node.kind === "column" ? inner : asOperand(inner)
   })
 }
@@ -260,7 +263,17 @@ function definedAs(view: ViewDescriptor, base: TableSchema, id: ColumnId): Selec
 }
 
 function overSources(computed: ComputedColumn, base: TableSchema): Selectable {
-  return expressionOf(computed, (id) => baseNode(base, id), base.semantics)
+  return asStored(
+    expressionOf(computed, (id) => baseNode(base, id), base.semantics),
+    computed,
+    base,
+  )
+}
+
+/** An expression that is inherited from a view of release 0.4.0 keeps the results that it has in that view. */
+function asStored(node: Selectable, { semantics, isRevised }: Computation, base: TableSchema): Selectable {
+  const hasChanged = semantics === "sql" && isRevised !== true && revisionOf(node, base).isRevised === true
+  return hasChanged ? unrevised(node) : node
 }
 
 function baseNode(base: TableSchema, id: ColumnId): Selectable {
