@@ -81,7 +81,11 @@ interface CompiledCall {
 }
 
 /** `node` calls an aggregate, last_value or nth_value, without OVER. Throws InvalidRequestError. */
-export function compileCall(node: Selectable, table: TableSchema, rules: SemanticRules = {}): CompiledCall {
+export function compileCall(
+  node: Selectable,
+  table: TableSchema,
+  rules: Omit<SemanticRules, "allowsSql"> = {},
+): CompiledCall {
   if (node.kind === "function" && ["last_value", "nth_value"].includes(node.name.name)) {
     const [value, position] = node.arguments as [Selectable, Constant?]
     const compiled = compileExpression(value, table, rules)
