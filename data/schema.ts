@@ -96,6 +96,8 @@ export interface TableDescriptor {
   readonly name: string
   readonly columns: readonly ColumnDescriptor[]
   readonly nextColumnId: ColumnId
+  /** The columns in the order of CREATE TABLE. Absent for views, and for the tables of releases before 0.5.0. */
+  readonly declaredOrder?: readonly ColumnId[]
   readonly droppedColumns: readonly DroppedColumn[]
   readonly options: TableOptions
   /** The view definition if this table is a materialized view, and null otherwise. */

@@ -90,6 +90,8 @@ export interface ViewDescriptor extends Revision {
   readonly wrappedColumns?: readonly { readonly column: string; readonly key: string; readonly nullsFirst?: true }[]
   /** Set on a view with inner views or `listed`: its query and any PRIMARY KEY as they were written, for DESCRIBE. */
   readonly queryText?: string
+  /** The column list that was written before `queryText`. */
+  readonly columnNames?: readonly string[]
   /** Set on a view and its parts if one of its base tables is a result table (stages.ts). */
   readonly isStaged?: true
   /** Set on a hidden copy of the view `partOf`, which exists while that view is rebuilt (cql/views/stored/copies.ts). */

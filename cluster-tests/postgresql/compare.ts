@@ -5,6 +5,7 @@ import { type Row, type Value, expectRows, literalOf, rowText, rowsOf } from "..
 import type { SendOptions, Session } from "../sql-views/harness/session.ts"
 import type { BaseRows } from "../sql-views/harness/sqlite.ts"
 import type { PostgresServer } from "./server.ts"
+import { TABLES, type Table, columnsOf, namesOf } from "../sql-views/harness/tables.ts"
 
 export interface Expected {
   readonly query: string
@@ -55,18 +56,33 @@ export async function expectView(
   expectRows(`${expected.query} has other rows with ${JSON.stringify(options)}`, rowsOf(result), expected.rows)
 }
 
+/** Returns each query as pg_dump would print it. */
+export function printedQueries(server: PostgresServer, queries: readonly string[]): string[] {
+  const reads = queries.map(
+    (query, at) => `CREATE TEMPORARY VIEW v${at} AS ${query};\n\\echo ${SEPARATOR}\nSELECT pg_get_viewdef('v${at}');`,
+  )
+  const output = server.run([...loading(new Map(TABLES.map((table) => [table, []]))), ...reads].join("\n"))
+  return output
+    .split(SEPARATOR)
+    .slice(1)
+    .map((text) => text.trim().replace(/;$/, ""))
+}
+
+/** Declares the columns in the order that a view's own `*` has. */
+export function inCqlOrder(table: Table): Table {
+  return { ...table, regulars: table.regulars.toSorted((a, b) => (a.name < b.name ? -1 : 1)) }
+}
+
 export function baseText(base: BaseRows): string {
   return [...base].flatMap(([{ name }, rows]) => rows.map((row) => `${name}: ${rowText(row)}`)).join("\n")
 }
 
 function loading(base: BaseRows): string[] {
   return [...base].flatMap(([table, rows]) => {
-    // This is the order of `*` in CQL.
-    const regulars = table.regulars.toSorted((a, b) => (a.name < b.name ? -1 : 1))
-    const columns = [...table.key, ...regulars].filter(({ type }) => !type.includes("map<"))
+    const columns = columnsOf(inCqlOrder(table)).filter(({ type }) => !type.includes("map<"))
     const definitions = columns.map(({ name, type }) => `${name} ${postgresType(type)}`)
     const values = rows.map((row) => `(${columns.map(({ name, type }) => literal(row[name] ?? null, type)).join()})`)
-    const create = `CREATE TEMPORARY TABLE ${table.name} (${definitions.join()});`
+    const create = `CREATE TEMPORARY TABLE ${table.name} (${definitions.join()}, PRIMARY KEY (${namesOf(table.key)}));`
     return rows.length === 0 ? [create] : [create, `INSERT INTO ${table.name} VALUES ${values.join()};`]
   })
 }

@@ -13,7 +13,9 @@ import { sampled } from "../tiers/sample.ts"
 const VIEWS = Number(process.env["POSTGRESQL_VIEWS"] ?? sampled(50, 300))
 const FIRST_SEED = Number(process.env["POSTGRESQL_SEED"] ?? 0)
 const VIEWS_PER_SEED = 5
-const EXAMPLES = readFileSync(new URL("testdata/examples.sql", import.meta.url), "utf8").match(/^[^-\n].*/gm)!
+const EXAMPLES = ["examples", "clauses"].flatMap((name) =>
+  readFileSync(new URL(`testdata/${name}.sql`, import.meta.url), "utf8").match(/^[^-\n].*/gm)!,
+)
 
 const range = (first: number, count: number): number[] =>
   Array.from({ length: Math.ceil(count) }, (_, at) => first + at)
@@ -34,6 +36,18 @@ test.for(range(FIRST_SEED, VIEWS / VIEWS_PER_SEED))(
       range(seed * VIEWS_PER_SEED, VIEWS_PER_SEED).map((at) => randomQuery(new SimulatedRandom(`view ${at}`), nowMs)),
     )
     expect(outcomes.filter(({ problem }) => problem !== null)).toEqual([])
+  },
+)
+
+test.for(range(FIRST_SEED, VIEWS / VIEWS_PER_SEED))(
+  "random views with every construct equal PostgreSQL's results, as written and as it prints them, seed %i",
+  async (seed) => {
+    const draw = (nowMs: number): string[] =>
+      range(seed * VIEWS_PER_SEED, VIEWS_PER_SEED).map((at) =>
+        randomQuery(new SimulatedRandom(`view ${at}`), nowMs, true),
+      )
+    for (const spelling of ["written", "printed"] as const)
+      expect((await runViews(server, seed, draw, spelling)).filter(({ problem }) => problem !== null)).toEqual([])
   },
 )
 

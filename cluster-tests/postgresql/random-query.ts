@@ -5,17 +5,18 @@ import { oneIn, pick } from "../../simulation/operator/draws.ts"
 import { ORDERS, POSTS, TABLES, columnsOf } from "../sql-views/harness/tables.ts"
 import { Calls } from "./random-calls.ts"
 import { COMPARISONS, Expressions, type Scope, type Type, type Typed } from "./random-expressions.ts"
+import {
+  type From,
+  randomConstantRows,
+  randomGroupingSets,
+  randomOrderedRows,
+  withRandomLateral,
+} from "./random-clauses.ts"
 
 /** Its columns are called c0, c1 and so on. */
 interface Query {
   readonly sql: string
   readonly types: readonly Type[]
-}
-
-interface From extends Scope {
-  readonly sql: string
-  /** The alias of the last table, if that is `posts`. */
-  readonly posts?: string
 }
 
 interface Shape {
@@ -29,8 +30,9 @@ interface Shape {
 const JOINS = ["JOIN", "JOIN", "JOIN", "LEFT JOIN", "LEFT JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN"]
 const SET_OPERATORS = ["UNION ALL", "UNION ALL", "UNION", "UNION", "INTERSECT", "EXCEPT", "INTERSECT ALL", "EXCEPT ALL"]
 
-export function randomQuery(random: Random, nowMs: number): string {
-  return new Queries(random, nowMs).draw()
+/** `hasEveryClause` adds trees of joins, functions in FROM, grouping sets, and results in the order of a subquery. */
+export function randomQuery(random: Random, nowMs: number, hasEveryClause = false): string {
+  return new Queries(random, nowMs, hasEveryClause).draw()
 }
 
 class Queries {
@@ -38,10 +40,12 @@ class Queries {
   readonly #expressions: Expressions
   readonly #calls: Calls
   readonly #with: string[] = []
+  readonly #hasEveryClause: boolean
   #budget: number
   #aliases = 0
 
-  constructor(random: Random, nowMs: number) {
+  constructor(random: Random, nowMs: number, hasEveryClause: boolean) {
+    this.#hasEveryClause = hasEveryClause
     this.#random = random
     this.#expressions = new Expressions(random, nowMs)
     this.#calls = new Calls(random, this.#expressions)
@@ -55,6 +59,10 @@ class Queries {
 
   #spends(odds: number): boolean {
     return oneIn(this.#random, odds) && this.#budget-- > 0
+  }
+
+  #addsClause(odds: number): boolean {
+    return this.#hasEveryClause && oneIn(this.#random, odds)
   }
 
   #some<T>(least: number, most: number, draw: (at: number) => T): T[] {
@@ -111,6 +119,8 @@ class Queries {
   #groups(from: Scope): From {
     const terms = oneIn(this.#random, 6) ? [] : this.#some(1, 2, () => this.#expressions.term(from))
     const key = terms.map(({ sql }) => sql)
+    if (terms.length > 0 && this.#addsClause(2))
+      return randomGroupingSets(this.#random, terms, this.#calls.aggregate(from, false))
     const scope = { columns: [...terms, this.#calls.aggregate(from, false)], key, hasAggregates: true }
     const having = oneIn(this.#random, 5) ? ` HAVING ${this.#expressions.condition(scope)}` : ""
     return { ...scope, sql: (key.length === 0 ? "" : ` GROUP BY ${key.join(", ")}`) + having }
@@ -145,6 +155,10 @@ class Queries {
   #scalar(outer: Scope): Typed {
     if (oneIn(this.#random, 5)) return { sql: `(${this.#test(outer)})`, type: "boolean" }
     const from = this.#from()
+    if (this.#addsClause(2)) {
+      const list = `SELECT (${this.#expressions.term(from).sql}) IS NULL FROM ${from.sql}${this.#where(from, outer)}`
+      return { sql: `ARRAY(${list} ORDER BY ${this.#expressions.order(from, true)})::text`, type: "text" }
+    }
     const isFirst = oneIn(this.#random, 4)
     const { sql, type } = isFirst ? this.#expressions.term(from) : this.#calls.aggregate(from, false)
     const tail = isFirst ? ` ORDER BY ${this.#expressions.order(from, true)} LIMIT 1` : ""
@@ -163,9 +177,13 @@ class Queries {
 
   #from(): From {
     let from = this.#unnested(this.#source())
-    while (this.#spends(3)) {
+    while (this.#spends(this.#hasEveryClause ? 2 : 3)) {
       const join = pick(this.#random, JOINS)
-      const right = this.#source()
+      const right = this.#addsClause(4)
+        ? randomConstantRows(this.#random, `t${this.#aliases++}`)
+        : this.#addsClause(3)
+          ? this.#enclosed()
+          : this.#source()
       const both = { columns: [...from.columns, ...right.columns], key: [...from.key, ...right.key] }
       const operator = join !== "FULL JOIN" && oneIn(this.#random, 12) ? "<" : "="
       const more = oneIn(this.#random, 4) ? ` AND ${this.#expressions.condition(both, 0)}` : ""
@@ -173,6 +191,12 @@ class Queries {
       from = this.#unnested({ ...right, ...both, sql })
     }
     return from
+  }
+
+  #enclosed(): From {
+    const [left, right] = [this.#source(), this.#source()]
+    const sql = `(${left.sql} ${pick(this.#random, JOINS)} ${right.sql} ON ${this.#link(left, right, "=")})`
+    return { sql, columns: [...left.columns, ...right.columns], key: [...left.key, ...right.key] }
   }
 
   #source(): From {
@@ -189,10 +213,13 @@ class Queries {
       type.includes("<") ? [] : { sql: `${alias}.${name}`, type: type.replace("bigint", "int") as Type },
     )
     const key = table.key.map(({ name }) => `${alias}.${name}`)
+    if (this.#addsClause(8))
+      return randomOrderedRows(this.#random, this.#expressions, { sql: `${table.name} ${alias}`, columns, key }, alias)
     return { sql: `${table.name} ${alias}`, columns, key, ...(table === POSTS && { posts: alias }) }
   }
 
   #unnested(from: From): From {
+    if (this.#addsClause(6)) return withRandomLateral(this.#random, this.#expressions, from, `t${this.#aliases++}`)
     const { posts, columns, key } = from
     if (posts === undefined || !oneIn(this.#random, 3)) return from
     const collection = pick(this.#random, ["tags", "tags", "frozen_tags", "marks"])

@@ -12,7 +12,7 @@ import { readBase } from "../sql-views/harness/sqlite.ts"
 import { TABLES, createTable } from "../sql-views/harness/tables.ts"
 import { exampleWrites, randomWrite } from "../sql-views/harness/writes.ts"
 import { CREATE_KEYSPACE } from "../view-compiler/sample-schema.ts"
-import { baseText, expectView, expectedResults } from "./compare.ts"
+import { baseText, expectView, expectedResults, inCqlOrder, printedQueries } from "./compare.ts"
 import type { PostgresServer } from "./server.ts"
 
 export interface Outcome {
@@ -22,6 +22,9 @@ export interface Outcome {
   hadRows: boolean
 }
 
+/** A query is used as it was written, or as PostgreSQL prints it. */
+export type Spelling = "written" | "printed"
+
 const ROUNDS = 2
 const WRITES = 30
 
@@ -29,13 +32,15 @@ export async function runViews(
   server: PostgresServer,
   seed: number,
   queriesAt: (nowMs: number) => readonly string[],
+  spelling: Spelling = "written",
 ): Promise<Outcome[]> {
   const cluster = await SimulatedCluster.start({ seed, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
   const { clock, scheduler } = cluster.simulation
   const random = cluster.simulation.random.child("writes")
   const session = new Session(cluster)
   const queries = queriesAt(clock.nowMicros() / 1000)
-  const outcomes = queries.map((query): Outcome => ({ query, problem: null, hadRows: false }))
+  const texts = spelling === "written" ? queries : printedQueries(server, queries)
+  const outcomes = texts.map((query): Outcome => ({ query, problem: null, hadRows: false }))
   const forEachView = async (step: (at: number) => Promise<unknown>): Promise<void> => {
     for (const [at, outcome] of outcomes.entries())
       outcome.problem ??= await cluster.wait(step(at).then(() => null, String))
@@ -54,8 +59,8 @@ export async function runViews(
     })
   }
 
-  await cluster.wait(session.run([CREATE_KEYSPACE, ...TABLES.map(createTable), ...exampleWrites(seed)]))
-  await forEachView((at) => session.send(`CREATE MATERIALIZED VIEW v${at} AS ${queries[at]} WITH semantics = 'sql'`))
+  await cluster.wait(session.run([CREATE_KEYSPACE, ...TABLES.map(inCqlOrder).map(createTable), ...exampleWrites(seed)]))
+  await forEachView((at) => session.send(`CREATE MATERIALIZED VIEW v${at} AS ${texts[at]} WITH semantics = 'sql'`))
   await compare()
   for (let round = 0; round < ROUNDS; round++) {
     const options = { nowMicros: clock.nowMicros(), tieMicros: 1000, ttlsSeconds: [1800, 5400] }

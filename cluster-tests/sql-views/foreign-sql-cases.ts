@@ -115,7 +115,6 @@ export const ACCEPTED: readonly (readonly [string, string?])[] = [
 
 /** Part of the error, and a definition. The error's example must return what SQLite returns for the definition. */
 export const REWRITTEN: readonly (readonly [string, string])[] = [
-  ["join in parentheses", "SELECT name, amount FROM (orders o JOIN customers c ON ((o.customer = c.id)))"],
   ["SELECT ALL", "SELECT ALL o.id, o.quantity FROM orders o"],
   ["TOTAL", "SELECT customer, total(amount) AS total FROM orders GROUP BY customer"],
   ["JULIANDAY", "SELECT id, julianday(at / 1000, 'unixepoch') - julianday('2024-01-01') AS days FROM orders"],
@@ -137,16 +136,7 @@ export const REFUSED: readonly (readonly [string, string])[] = [
   ["OR REPLACE MATERIALIZED", "CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT * FROM orders"],
   ["VIEW LOG", "CREATE MATERIALIZED VIEW LOG ON orders WITH ROWID"],
   ["TABLESPACE", "CREATE MATERIALIZED VIEW v TABLESPACE users AS SELECT * FROM orders"],
-  ["cannot apply to *", "CREATE MATERIALIZED VIEW v (a, b) AS SELECT * FROM customers"],
   ["3 names for 2", "CREATE MATERIALIZED VIEW v (a, b, c) AS SELECT id, name FROM customers"],
-  [
-    "the name amount",
-    "CREATE MATERIALIZED VIEW v (id, amount) AS SELECT id, quantity FROM orders ORDER BY amount LIMIT 2",
-  ],
-  [
-    "the name amount",
-    "CREATE MATERIALIZED VIEW v (id, n) AS SELECT id, quantity AS amount FROM orders ORDER BY amount LIMIT 2",
-  ],
   ["WITH READ ONLY", "SELECT * FROM orders WITH READ ONLY"],
   [
     "WITH RECURSIVE",
@@ -156,22 +146,12 @@ export const REFUSED: readonly (readonly [string, string])[] = [
   ["CROSS APPLY", "SELECT c.id FROM customers c CROSS APPLY (SELECT * FROM orders WHERE customer = c.id) o"],
   ["(+)", "SELECT name, amount FROM orders o, customers c WHERE o.customer(+) = c.id"],
   ["cast to money", "SELECT id, amount::money FROM orders"],
-  ["several stars", "SELECT o.*, c.* FROM orders o JOIN customers c ON o.customer = c.id"],
   ["TO_NUMBER", "SELECT id, to_number(note) FROM orders"],
   ["MINUS", "SELECT id FROM customers MINUS SELECT customer FROM orders"],
-  ["ROLLUP", "SELECT customer, status, count(*) FROM orders GROUP BY ROLLUP (customer, status)"],
-  ["CUBE", "SELECT customer, status, count(*) FROM orders GROUP BY CUBE (customer, status)"],
-  ["GROUPING SETS", "SELECT customer, count(*) FROM orders GROUP BY GROUPING SETS ((customer), ())"],
   ["PIVOT", "SELECT * FROM orders PIVOT (count(*) FOR status IN ('open'))"],
   ["KEEP", "SELECT customer, max(amount) KEEP (DENSE_RANK LAST ORDER BY at) FROM orders GROUP BY customer"],
-  ["OFFSET", "SELECT id FROM orders ORDER BY amount OFFSET 2"],
-  ["LIMIT", "SELECT id FROM orders LIMIT 3"],
-  ["empty select list", "SELECT id FROM customers WHERE EXISTS (SELECT FROM orders)"],
-  ["star as an argument", "SELECT count(o.*) FROM orders o"],
-  ["ARRAY(...)", "SELECT id, ARRAY(SELECT id FROM orders) FROM customers"],
   ["ROWNUM", "SELECT id FROM orders WHERE ROWNUM <= 3"],
   ["TABLESAMPLE", "SELECT * FROM orders TABLESAMPLE SYSTEM (50)"],
-  ["VALUES", "SELECT * FROM (VALUES (1), (2)) t"],
   ["MEDIAN", "SELECT customer, median(amount) FROM orders GROUP BY customer"],
   ["GROUP_CONCAT", "SELECT customer, group_concat(status) FROM orders GROUP BY customer"],
   ["APPROX_COUNT_DISTINCT", "SELECT approx_count_distinct(customer) FROM orders"],

@@ -3,13 +3,14 @@
 // INVARIANT: the lists describe that release, and never grow. Only when the parser changes the tree that it builds for
 // syntax of 0.3.0 must they follow, or an upgraded node would shut out the members that are not upgraded yet.
 import { SyntaxError } from "../../cql/errors.ts"
-import { QUALIFIER_MARK } from "../../cql/language/ast-schema.ts"
 import type { FunctionNode, Selectable } from "../../cql/language/ast-terms.ts"
+import type { FromItem, SelectQuery } from "../../cql/language/ast-view-query.ts"
 import { tokenize } from "../../cql/language/lexer.ts"
 import { parseStored } from "../../cql/language/parse.ts"
 import { attempt } from "../../cql/language/sql-fallback.ts"
 import { TOKEN } from "../../cql/language/tokens.ts"
 import { parseExpression } from "../../cql/terms/expression-tree.ts"
+import { starsOf } from "../../cql/language/query-tree.ts"
 
 export function wordSet(text: string): ReadonlySet<string> {
   return new Set(text.trim().split(/\s+/))
@@ -43,15 +44,17 @@ const SYMBOLS = wordSet("( ) [ ] { } , . .. : + - * / % = != <> < <= > >= ||")
 const PROPERTIES = wordSet(`
   kind type text name keyspace elements entries key value fields arguments filter isDistinct over partitionBy orderBy
   expression descending operand operator left right attribute field from to operands isNegated element dimension
-  className column columns values isBetween selectors selectable alias hasStar starIndex distinctOn baseTable subquery
-  unionAll join leftAlias leftSubquery steps starred isOuter table on using unnest argument names hasOrdinality hop
-  slide size isOutsideStar where groupBy having qualify limit count offset withTies view ifNotExists isSql
+  className column columns values isBetween selectors selectable alias starOf distinctOn baseTable query branches
+  setOperator form joinType table on using windows columnNames qualifiedKeys queryOffset argument names hasOrdinality hop
+  slide size where groupBy having qualify limit count offset withTies view ifNotExists isSql
   queryText primaryKey partitionKey clustering clusteringOrder compactStorage properties`)
 const VALUES: Readonly<Record<string, ReadonlySet<string>>> = {
   kind: wordSet(`
     constant null list set map udt tuple function typeHint cast arithmetic negation column countRows cellAttribute field
     element slice sql native vector frozen user custom comparison in values contains like isNotNull token
     tupleComparison tupleIn notIn tupleNotIn notContains predicate createView`),
+  setOperator: new Set(["union all"]),
+  joinType: wordSet("inner left"),
   operator: wordSet(`
     + - * / % or and not || = != < <= > >= isNull isTrue isFalse isDistinct between like ilike contains containsKey in
     case caseOf`),
@@ -95,9 +98,10 @@ function isKnownTree(tree: object, names: Set<string>): boolean {
   const open: unknown[] = [tree]
   while (open.length > 0) {
     const node = open.pop()
-    if (typeof node === "string") for (const name of node.split(QUALIFIER_MARK)) names.add(name)
+    if (typeof node === "string") names.add(node)
     if (typeof node !== "object" || node === null) continue
     if ("kind" in node && node.kind === "function" && !isKnownCall(node as FunctionNode<Selectable>)) return false
+    if (isLaterQueryPart(node)) return false
     for (const [key, value] of Object.entries(node)) {
       if (!Array.isArray(node) && !PROPERTIES.has(key) && value !== undefined) return false
       if (VALUES[key]?.has(value as string) === false) return false
@@ -111,4 +115,13 @@ function isKnownCall({ name: { name }, isDistinct, over }: FunctionNode<Selectab
   if (RANKINGS.has(name)) return true
   if (over !== undefined || (isDistinct === true && !["count", "min", "max"].includes(name))) return false
   return FUNCTIONS.has(name) || FUNCTION_FAMILIES.test(name)
+}
+
+function isLaterQueryPart(part: object): boolean {
+  const item = part as FromItem
+  if (item.form === "call") return item.name !== "unnest" || item.alias === undefined
+  return (
+    "columnNames" in part ||
+    ("groupBy" in part && ((part as SelectQuery).from === null || starsOf(part as SelectQuery).length > 1))
+  )
 }

@@ -20,7 +20,7 @@ import { type Output, operatorsIn } from "../views/plan/operator.ts"
 import type { Project } from "../views/plan/project.ts"
 import { Union } from "../views/plan/union.ts"
 import { Window } from "../views/plan/window.ts"
-import { fromText, selectText, selectorText } from "../views/stored/from-text.ts"
+import { columnListText, fromText, selectText, selectorText } from "../views/stored/from-text.ts"
 import { optionsText } from "./create-text-options.ts"
 import { INDENT, primaryKeyText, tableName } from "./create-text-tables.ts"
 import { semanticsOf } from "../../data/view-semantics.ts"
@@ -44,7 +44,7 @@ export function createViewText(
     /;$/,
     `${last};`,
   )
-  return `CREATE MATERIALIZED VIEW ${tableName(view)} AS\n${INDENT}${lines}\n${options}`
+  return `CREATE MATERIALIZED VIEW ${tableName(view)}${columnListText(view.view)} AS\n${INDENT}${lines}\n${options}`
 }
 
 /** Returns what follows AS, without the options. */

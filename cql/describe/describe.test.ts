@@ -277,7 +277,10 @@ test("law: executing the output of DESCRIBE creates a schema with the same outpu
       const text = statements(describe(sandbox, "DESCRIBE SCHEMA WITH INTERNALS"))
       const again = replay(text)
       expect(statements(describe(again, "DESCRIBE SCHEMA WITH INTERNALS"))).toBe(text)
-      expect(again.descriptor).toEqual(sandbox.descriptor)
+      // As in Cassandra, DESCRIBE sorts the columns, and the copy declares them in that order.
+      const [keyspace] = sandbox.descriptor.keyspaces
+      const tables = keyspace!.tables.map((each) => ({ ...each, declaredOrder: each.columns.map(({ id }) => id) }))
+      expect(again.descriptor).toEqual({ ...sandbox.descriptor, keyspaces: [{ ...keyspace, tables }] })
     }),
     { numRuns: 150 },
   )

@@ -1,9 +1,10 @@
 // Syntax tree types for DESCRIBE and for the statements that define keyspaces, tables, types, indexes, views, functions
 // and triggers.
 import type { AnnotationKind } from "../../data/annotations.ts"
-import type { GroupCondition, Selector, TableName } from "./ast-dml.ts"
-import type { ComparisonOperator, Relation } from "./ast-relations.ts"
-import type { FunctionName, Selectable, SortKey, Term, TypeNode } from "./ast-terms.ts"
+import type { TableName } from "./ast-dml.ts"
+import type { ComparisonOperator } from "./ast-relations.ts"
+import type { FunctionName, Term, TypeNode } from "./ast-terms.ts"
+import type { ViewQuery } from "./ast-view-query.ts"
 
 /** One property of a WITH clause. The parser rejects duplicate properties. */
 export interface Property {
@@ -121,111 +122,22 @@ export interface DropTableStatement {
   readonly ifExists: boolean
 }
 
-/**
- * Separates the table from the column in a qualified column name, in the ON, WHERE, PRIMARY KEY and CLUSTERING ORDER
- * clauses of a join view. No column name contains this character.
- */
-export const QUALIFIER_MARK = "\u0000"
-
-/** A chain of joins, which are applied from left to right. */
-export interface JoinClause {
-  readonly leftAlias: string | null
-  /** Set if the first table is a subquery. */
-  readonly leftSubquery?: ViewQuery
-  readonly steps: readonly JoinStep[]
-  /** The `t` of `t.*` in the select list. */
-  readonly starred?: string
-}
-export interface JoinStep {
-  /** True for LEFT JOIN and FULL JOIN. */
-  readonly isOuter: boolean
-  /** Set for RIGHT JOIN and FULL JOIN. */
-  readonly keepsRight?: true
-  readonly isNatural?: true
-  readonly isLateral?: true
-  readonly table: TableName
-  readonly alias: string | null
-  /** Null after a comma, and with CROSS JOIN or USING. */
-  readonly on: Selectable | null
-  readonly using?: readonly string[]
-  /** If set, `table` is its `baseTable`. */
-  readonly subquery?: ViewQuery
-}
-/** The SELECT of a view definition. */
-export interface ViewQuery {
-  /** Null for `SELECT *`. */
-  readonly selectors: readonly Selector[] | null
-  /** Set if the select list has `*` in addition to `selectors`. */
-  readonly hasStar?: true
-  /** The number of selectors before that `*`. */
-  readonly starIndex?: number
-  /** The index of the token `*`, if the token stream `marksStars`. */
-  readonly starAt?: number
-  readonly distinctOn?: readonly Selectable[]
-  readonly isDistinct?: true
-  /** Set on a generated query whose GROUP BY and LEFT JOINs keep rows with null keys, whatever the semantics. */
-  readonly keepsNulls?: true
-  /** The first table in FROM or, if there is a subquery, its `baseTable`. */
-  readonly baseTable: TableName
-  readonly subquery?: ViewQuery
-  /** The branches of UNION ALL. The query then has no other clauses, and the first branch's `baseTable`. */
-  readonly unionAll?: readonly ViewQuery[]
-  /** Set if another operator than UNION ALL combines the branches. */
-  readonly setOperator?: "union" | "intersect" | "intersect all" | "except" | "except all"
-  /** Set for a SELECT without FROM. Its `baseTable` has no name, except in a statement, where it is the first table of the query. */
-  readonly hasNoFrom?: true
-  /** The alias of `subquery` or `baseTable`. A join has its aliases in `join`. */
-  readonly alias?: string
-  readonly join?: JoinClause
-  /** Follows the first table directly. */
-  readonly unnest?: UnnestClause
-  readonly laterUnnests?: readonly LaterUnnest[]
-  /** Renames the first columns of a subquery, as in `WITH t (a, b)`. */
-  readonly columnNames?: readonly string[]
-  readonly where: readonly Relation[]
-  /** The GROUP BY terms. Empty if the view has no GROUP BY clause. */
-  readonly groupBy: readonly Selectable[]
-  /** The HAVING conditions, if there are any. */
-  readonly having?: readonly GroupCondition[]
-  readonly qualify?: Selectable
-  readonly orderBy?: readonly SortKey[]
-  readonly limit?: RowLimit
-}
-/** UNNEST, hop() or tumble() in FROM. */
-export interface UnnestClause {
-  /** The collection, or the time that determines the windows. */
-  readonly argument: Selectable
-  /** The names of the columns that the clause adds. */
-  readonly names: readonly string[]
-  readonly hasOrdinality: boolean
-  /** The `e` of `UNNEST(m) AS e(k, v)`. */
-  readonly alias?: string
-  readonly hop?: { readonly slide: Selectable; readonly size: Selectable }
-  /** Set if the select list has `t.*`, which does not include the added columns. */
-  readonly isOutsideStar?: true
-  /** Set by the binder. Names the column that keeps a list's equal elements apart, which is otherwise hidden. */
-  readonly pathName?: string
-}
-/** An UNNEST that follows a join or another UNNEST. */
-export interface LaterUnnest {
-  /** The number of joins before it. */
-  readonly joins: number
-  readonly clause: UnnestClause
-}
-/** LIMIT or FETCH FIRST, with its OFFSET. */
-export interface RowLimit {
-  readonly count: number
-  readonly offset: number
-  readonly withTies: boolean
-}
-export interface CreateViewStatement extends ViewQuery {
+export interface CreateViewStatement {
   readonly kind: "createView"
   readonly view: TableName
   readonly ifNotExists: boolean
   /** Set if only the SQL grammar accepts the statement. */
   readonly isSql?: true
+  readonly columnNames?: readonly string[]
+  readonly query: ViewQuery
+  /** The first table of the query. */
+  readonly baseTable: TableName
   /** The query and its PRIMARY KEY, as written. */
-  readonly queryText?: string
+  readonly queryText: string
+  /** Where `queryText` starts in the statement. */
+  readonly queryOffset: number
+  /** The names in `primaryKey` and `clusteringOrder` that were written `table.column`. */
+  readonly qualifiedKeys: readonly { readonly name: string; readonly table: string; readonly column: string }[]
   /** Has no columns if the clause was omitted. */
   readonly primaryKey: PrimaryKeyDefinition
   readonly clusteringOrder: readonly ClusteringOrder[]

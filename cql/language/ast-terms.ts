@@ -221,6 +221,8 @@ export interface SqlNode {
 export interface SubqueryNode<Query = unknown> {
   readonly kind: "subquery"
   readonly query: Query
+  /** Set for `ARRAY (query)`. */
+  readonly isArray?: true
   /** `EXISTS (query)`, or `operand operator ANY (query)`. Without a test, the node is the query's only value. */
   readonly test?: "exists" | { readonly operand: Selectable; readonly operator: ComparisonOperator }
 }

@@ -61,7 +61,11 @@ export function isNegation(relation: Relation): boolean {
 
 /** Returns a relation as a boolean expression. Throws InvalidRequestError for a custom index expression. */
 export function conditionOf(relation: Relation): Selectable {
-  const column = (name: string): Selectable => ({ kind: "column", name })
+  return conditionOver(relation, (name) => ({ kind: "column", name }))
+}
+
+/** Like `conditionOf`, with an expression in place of each column. */
+export function conditionOver(relation: Relation, column: (name: string) => Selectable): Selectable {
   const isNot = isNegation(relation)
   const among = (left: Selectable, values: InValues): Selectable =>
     values.kind === "marker"

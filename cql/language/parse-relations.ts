@@ -16,14 +16,11 @@ type Compared =
   | { readonly kind: "comparison"; readonly column: string }
   | { readonly kind: "token" | "tupleComparison"; readonly columns: readonly string[] }
 
-/**
- * Parses the relations after WHERE, which are joined by AND. `parseName` parses the column name that begins a relation.
- * In SQL it is not used: a qualified name is a field selection, and so its relation is a predicate.
- */
-export function parseWhere(stream: TokenStream, parseName = parseColumn): Relation[] {
+/** Parses the relations after WHERE, which are joined by AND. */
+export function parseWhere(stream: TokenStream): Relation[] {
   if (stream.isSql) return relationsOf(parseSelectable(stream))
-  const relations = [parseRelation(stream, parseName)]
-  while (stream.takeWord("and")) relations.push(parseRelation(stream, parseName))
+  const relations = [parseRelation(stream, parseColumn)]
+  while (stream.takeWord("and")) relations.push(parseRelation(stream, parseColumn))
   return relations.flat()
 }
 
@@ -57,7 +54,8 @@ function parseIsNull(stream: TokenStream): Relation | null {
   return { kind: "predicate", expression: sqlNode("isNull", [{ kind: "column", name }]) }
 }
 
-function parseRelation(stream: TokenStream, parseName: typeof parseColumn): Parsed {
+/** `parseName` parses the column that begins the relation. */
+export function parseRelation(stream: TokenStream, parseName: typeof parseColumn): Parsed {
   if (stream.isSymbol("(")) return parseParenthesised(stream, parseName)
   if (stream.isWord("token")) return parseTokenRelation(stream)
   if (stream.isWord("expr") && stream.isSymbol("(", 1)) return parseCustomIndex(stream)

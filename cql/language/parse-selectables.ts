@@ -14,6 +14,7 @@ import { parseCase, parseConcatenation, parseSqlExpression, parseTypedLiteral, w
 import { takeSubquery } from "./parse-subqueries.ts"
 import { parseLeaf, parseSetOrMap, parseTerm, parseTypeHint, takeNegativeConstant } from "./parse-terms.ts"
 import { isFunctionCall, parseFunctionName, parseNativeType } from "./parse-types.ts"
+import { spanned } from "./source-spans.ts"
 import { withWindow } from "./parse-windows.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
@@ -96,9 +97,16 @@ function parseOperand(stream: TokenStream): Selectable {
   const leaf = parseLeaf(stream) ?? takeSubquery(stream)
   if (leaf !== null) return leaf
   if (stream.kind() !== TOKEN.symbol) {
-    if (!stream.isSql) return parseColumnOrCall(stream)
+    const start = stream.at
+    if (!stream.isSql) return spanned(stream, start, parseColumnOrCall(stream))
     const operand = parseCase(stream, parseSelectable) ?? withFilter(stream, parseColumnOrCall(stream), parseSelectable)
-    return withWindow(stream, operand, parseSelectable, parseSum)
+    // `t.*` is the whole row of `t`.
+    const isRow = stream.isInView && stream.isSymbol("*", 1) && stream.takeSymbol(".")
+    return spanned(
+      stream,
+      start,
+      isRow ? { kind: "field", operand, field: stream.next() } : withWindow(stream, operand, parseSelectable, parseSum),
+    )
   }
   stream.enter()
   const group = parseBracketed(stream)

@@ -1,7 +1,7 @@
 // Parses the subqueries in the expressions of a view definition. IN is `= ANY`, and ALL is the negation of ANY with the
 // opposite comparison. Each function returns null, and consumes nothing, if no subquery follows.
 import type { ComparisonOperator } from "./ast-relations.ts"
-import type { ViewQuery } from "./ast-schema.ts"
+import type { ViewQuery } from "./ast-view-query.ts"
 import type { Selectable, SubqueryNode } from "./ast-terms.ts"
 import { TRUE_NODE, sqlNode } from "./conditions.ts"
 import type { TokenStream } from "./token-stream.ts"
@@ -10,16 +10,17 @@ import { TOKEN } from "./tokens.ts"
 const OPPOSITE = { "=": "!=", "!=": "=", "<": ">=", "<=": ">", ">": "<=", ">=": "<" } as const
 const WORDS_AFTER_QUERIES = ["union", "intersect", "except", "order", "limit", "offset", "fetch"]
 
-/** Parses `(query)` or `EXISTS (query)`. */
+/** Parses `(query)`, `ARRAY (query)` or `EXISTS (query)`. */
 export function takeSubquery(stream: TokenStream): Selectable | null {
   if (startsQuery(stream, 0)) return parseNode(stream)
+  if (startsQuery(stream, 1) && stream.takeWord("array")) return { ...parseNode(stream), isArray: true }
   if (!startsQuery(stream, 1) || !stream.takeWord("exists")) return null
   const written = parseNode(stream).query as ViewQuery
   // The view does not depend on the columns of this star.
-  const { starAt: _, ...rest } = written
-  const isStar = written.selectors === null && (written.unionAll ?? written.orderBy) === undefined
+  const isStar =
+    "from" in written && written.orderBy === undefined && written.selectors.every((each) => "starOf" in each)
   const selectors = [{ selectable: TRUE_NODE, alias: null, text: "true" }]
-  return { kind: "subquery", query: isStar ? { ...rest, selectors } : written, test: "exists" }
+  return { kind: "subquery", query: isStar ? { ...written, selectors } : written, test: "exists" }
 }
 
 /** Parses `(query)` after `operand [NOT] IN`. */
@@ -53,11 +54,12 @@ function parseNode(stream: TokenStream): SubqueryNode {
 }
 
 /** Tells `((SELECT ...) UNION ...)` from an expression such as `((SELECT ...) + 1)`. */
-function startsQuery(stream: TokenStream, ahead: number): boolean {
+export function startsQuery(stream: TokenStream, ahead: number): boolean {
   if (stream.parseSubquery === null) return false
   let at = ahead
   while (stream.isSymbol("(", at)) at++
-  if (at === ahead || !(stream.isWord("select", at) || stream.isWord("with", at))) return false
+  const isValues = stream.isWord("values", at) && stream.isSymbol("(", at + 1)
+  if (at === ahead || !(isValues || stream.isWord("select", at) || stream.isWord("with", at))) return false
   // Each of the inner parentheses has to be followed by more of a query.
   for (let open = at - ahead - 1, depth = 0; open > 0 && stream.kind(at) !== TOKEN.end; at++) {
     depth += Number(stream.isSymbol("(", at)) - Number(stream.isSymbol(")", at))

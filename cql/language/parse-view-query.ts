@@ -1,14 +1,12 @@
-// Parses the query of a view definition.
-import { SyntaxError } from "../errors.ts"
+// Parses the query of a view in the SQL grammar.
 import type { Selector } from "./ast-dml.ts"
-import type { ViewQuery } from "./ast-schema.ts"
-import { type From, parseFrom } from "./parse-from.ts"
-import { parseQualifiedColumn } from "./parse-joins.ts"
-import { parseWhere } from "./parse-relations.ts"
 import type { Selectable } from "./ast-terms.ts"
+import { type FromItem, GROUPING_SETS, type SelectQuery, type Star, type ViewQuery } from "./ast-view-query.ts"
+import { parseFrom } from "./parse-from.ts"
+import { parseWhere } from "./parse-relations.ts"
 import { parseHaving, takeClause } from "./parse-select.ts"
-import { parseSelectable, parseSelector, parseSelectors, parseSum, takeDistinct } from "./parse-selectables.ts"
-import { parseColumn } from "./parse-tables.ts"
+import { parseSelectable, parseSelector, parseSum, takeDistinct } from "./parse-selectables.ts"
+import { parseSetOperators } from "./parse-set-operators.ts"
 import {
   allowingWindows,
   isWindowCall,
@@ -16,24 +14,16 @@ import {
   takeNamedWindows,
   withNamedWindows,
 } from "./parse-windows.ts"
+import { parseWith } from "./parse-with.ts"
+import { spanned } from "./source-spans.ts"
 import type { TokenStream } from "./token-stream.ts"
-import { parseSetOperators } from "./parse-set-operators.ts"
 import { TOKEN } from "./tokens.ts"
 import { checkTreeDepth } from "./tree-depth.ts"
-import { parseWith } from "./parse-with.ts"
 
-export { queriesIn, tablesIn } from "./query-tree.ts"
-
-const WORDS_AFTER_FROM = ["where", "union", "intersect", "except", "order", "with"]
-
-interface SelectList extends Pick<ViewQuery, "selectors" | "hasStar" | "starIndex" | "starAt"> {
-  /** The `t` of `t.*`. */
-  readonly starred: string | null
-}
+const WORDS_AFTER_FROM = ["where", "union", "intersect", "except", "order", "limit", "with"]
 
 export function parseViewQuery(stream: TokenStream): ViewQuery {
-  if (!stream.isSql) return parseOneSelect(stream)
-  const parseBody = (): ViewQuery => parseSetOperators(stream, parseOneSelect, parseSubquery)
+  const parseBody = (): ViewQuery => parseSetOperators(stream, parseSelect, parseSubquery)
   const { parseSubquery: outer, allowsWindows } = stream
   Object.assign(stream, { parseSubquery, allowsWindows: false })
   const query = stream.takeWord("with") ? parseWith(stream, parseSubquery, parseBody) : parseBody()
@@ -41,91 +31,88 @@ export function parseViewQuery(stream: TokenStream): ViewQuery {
   return query
 }
 
-function parseOneSelect(stream: TokenStream): ViewQuery {
+function parseSubquery(stream: TokenStream): ViewQuery {
+  return inParentheses(stream, parseViewQuery)
+}
+
+function parseSelect(stream: TokenStream): ViewQuery {
+  const start = stream.at
+  const query = stream.takeWord("values")
+    ? { rows: stream.list(() => inParentheses(stream, () => stream.list(parseSelectable))) }
+    : parseClauses(stream)
+  return spanned(stream, start, query)
+}
+
+function parseClauses(stream: TokenStream): SelectQuery {
   stream.expectWord("select")
   const distinct = parseDistinct(stream)
-  const { starred, ...selection } = parseSelectList(stream)
+  const selectors = stream.isWord("from") ? [] : stream.list(parseSelectItem)
   const from = parseFromClause(stream)
-  if (starred !== null && from.join === undefined && starred !== (from.alias ?? from.baseTable.name))
-    throw new SyntaxError(`${starred}.* must name the only table in FROM: select *, or list the columns`)
-  const parseName = from.join === undefined ? parseColumn : parseQualifiedColumn
-  const where = stream.takeWord("where") ? parseWhere(stream, parseName) : []
-  const groupBy = parseGroupBy(stream)
-  const having = parseHaving(stream)
+  const where = stream.takeWord("where") ? parseWhere(stream) : []
+  const groups = { ...parseGroupBy(stream), ...parseHaving(stream) }
   const windows = takeNamedWindows(stream, parseSelectable, parseSum)
-  const ranking = stream.isSql ? parseRankingClauses(stream, parseSelectable) : {}
-  const join = starred === null || from.join === undefined ? {} : { join: { ...from.join, starred } }
-  const unnest =
-    starred === null || from.unnest?.alias === undefined
-      ? {}
-      : { unnest: { ...from.unnest, isOutsideStar: true as const } }
-  const query = { ...distinct, ...selection, ...from, ...join, ...unnest, where, groupBy, ...having, ...ranking }
-  if (!stream.isSql) return query
+  const ranking = parseRankingClauses(stream, parseSelectable)
+  const query = { ...distinct, selectors, from, where, ...groups, ...ranking }
   // The rest of the parser walks the query recursively.
   if (stream.hasManyLinks) checkTreeDepth(query)
-  return { ...query, ...withNamedWindows({ ...selection, ...ranking }, windows) }
+  return { ...query, ...withNamedWindows({ selectors, ...ranking }, windows) }
 }
 
-function parseFromClause(stream: TokenStream): From {
-  const isEnd = stream.kind() === TOKEN.end || stream.isSymbol(")") || stream.isSymbol(";")
-  if (stream.isSql && (isEnd || WORDS_AFTER_FROM.some((word) => stream.isWord(word))))
-    return { baseTable: { keyspace: null, name: "" }, hasNoFrom: true }
-  stream.expectWord("from")
-  return parseFrom(stream, parseSubquery)
-}
-
-function parseGroupBy(stream: TokenStream): Selectable[] {
-  return takeClause(stream, "group") ? stream.list(parseSelectable) : []
-}
-
-export function parseDistinct(stream: TokenStream): Pick<ViewQuery, "distinctOn" | "isDistinct"> {
+function parseDistinct(stream: TokenStream): Pick<SelectQuery, "distinctOn" | "isDistinct"> {
   const isStar = stream.isSymbol("*", 1) && (stream.isWord("from", 2) || stream.isSymbol(",", 2))
-  if (stream.isSql && isStar && stream.takeWord("distinct")) return { isDistinct: true }
-  if (!takeDistinct(stream)) return {}
-  if (!stream.takeWord("on")) return { isDistinct: true }
-  stream.expectSymbol("(")
-  const distinctOn = stream.list(parseSelectable)
-  stream.expectSymbol(")")
-  return { distinctOn }
+  if (!(isStar && stream.takeWord("distinct")) && !takeDistinct(stream)) return {}
+  return stream.takeWord("on")
+    ? { distinctOn: inParentheses(stream, () => stream.list(parseSelectable)) }
+    : { isDistinct: true }
 }
 
-export function parseSelectList(stream: TokenStream): SelectList {
-  const markOfStar = (): Pick<ViewQuery, "starAt"> =>
-    stream.marksStars && stream.isSymbol("*") ? { starAt: stream.at } : {}
-  if (!stream.isSql) return { ...markOfStar(), selectors: parseSelectors(stream), starred: null }
-  const selectors: Selector[] = []
-  let starred: string | null = null
-  let hasStar = false
-  let starIndex = 0
-  let mark = {}
-  do {
-    if (!hasStar && stream.isSymbol(".", 1) && stream.isSymbol("*", 2)) {
-      starred = stream.identifier()
-      stream.next()
-    }
-    if (!hasStar) mark = markOfStar()
-    if (!hasStar) starIndex = selectors.length
-    if (!hasStar && stream.takeSymbol("*")) hasStar = true
-    else selectors.push(parseSqlSelector(stream))
-  } while (stream.takeSymbol(","))
-  if (selectors.length === 0) return { selectors: null, starred, ...mark }
-  return hasStar ? { selectors, hasStar, starIndex, starred, ...mark } : { selectors, starred }
-}
-
-/** A window function needs no AS before its alias. Without an alias, its column is named after the function. */
-function parseSqlSelector(stream: TokenStream): Selector {
+function parseSelectItem(stream: TokenStream): Selector | Star {
+  const start = stream.at
+  const starOf = stream.isSymbol(".", 1) && stream.isSymbol("*", 2) ? stream.identifier() : null
+  if (starOf !== null) stream.next()
+  if (stream.takeSymbol("*")) return spanned(stream, start, { starOf })
   const selector = allowingWindows(stream, parseSelector)
   const { selectable, alias } = selector
-  if (alias !== null || !isWindowCall(selectable)) return selector
-  const name = selectable.kind === "countRows" ? "count" : selectable.name.name
-  return { ...selector, alias: stream.isIdentifier() ? stream.identifier() : name }
+  if (alias !== null) return selector
+  // The last alias of a SELECT without FROM needs no AS either.
+  if (stream.isIdentifier() && !WORDS_AFTER_FROM.some((word) => stream.isWord(word)) && endsSelect(stream, 1))
+    return { ...selector, alias: stream.identifier() }
+  if (!isWindowCall(selectable)) return selector
+  return { ...selector, alias: selectable.kind === "countRows" ? "count" : selectable.name.name }
 }
 
-export function parseSubquery(stream: TokenStream): ViewQuery {
+function parseFromClause(stream: TokenStream): FromItem | null {
+  if (endsSelect(stream, 0)) return null
+  stream.expectWord("from")
+  return parseFrom(stream)
+}
+
+function endsSelect(stream: TokenStream, ahead: number): boolean {
+  const isEnd = stream.kind(ahead) === TOKEN.end || stream.isSymbol(")", ahead) || stream.isSymbol(";", ahead)
+  return isEnd || WORDS_AFTER_FROM.some((word) => stream.isWord(word, ahead))
+}
+
+function parseGroupBy(stream: TokenStream): Pick<SelectQuery, "groupBy" | "hasDistinctSets"> {
+  if (!takeClause(stream, "group")) return { groupBy: [] }
+  const isBeforeTerm = stream.isIdentifier(1) && !endsSelect(stream, 1) && !stream.isWord("having", 1)
+  const hasDistinctSets = isBeforeTerm && stream.takeWord("distinct")
+  return { groupBy: stream.list(parseGroupingTerm), ...(hasDistinctSets && { hasDistinctSets }) }
+}
+
+function parseGroupingTerm(stream: TokenStream): Selectable {
+  const start = stream.at
+  if (stream.isSymbol("(") && stream.isSymbol(")", 1))
+    return { kind: "tuple", elements: inParentheses(stream, () => []) }
+  if (!stream.takeWords("grouping", "sets")) return parseSelectable(stream)
+  const sets = inParentheses(stream, () => stream.list(parseGroupingTerm))
+  return spanned(stream, start, { kind: "function", name: { keyspace: null, name: GROUPING_SETS }, arguments: sets })
+}
+
+function inParentheses<T>(stream: TokenStream, parse: (stream: TokenStream) => T): T {
   stream.expectSymbol("(")
   stream.enter()
-  const subquery = parseViewQuery(stream)
+  const parsed = parse(stream)
   stream.leave()
   stream.expectSymbol(")")
-  return subquery
+  return parsed
 }

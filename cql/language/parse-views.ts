@@ -1,16 +1,19 @@
 // Parses CREATE and ALTER MATERIALIZED VIEW.
+import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { SyntaxError } from "../errors.ts"
-import type { AlterViewStatement, CreateViewStatement, ViewQuery } from "./ast-schema.ts"
-import { parseQualifiedColumn } from "./parse-joins.ts"
+import type { AlterViewStatement, CreateViewStatement } from "./ast-schema.ts"
+import type { SelectQuery } from "./ast-view-query.ts"
+import { parseCqlQuery } from "./parse-cql-query.ts"
+import { takeColumnNames } from "./parse-from.ts"
 import { takeIfExists, takeIfNotExists } from "./parse-modifications.ts"
 import { addProperty, parseProperties } from "./parse-properties.ts"
 import { parseDataClause, parseRefreshClauses } from "./parse-refresh-clauses.ts"
 import { parseColumn, parsePrimaryKey, parseTableProperties } from "./parse-tables.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
-import { TokenStream } from "./token-stream.ts"
-import { parseViewQuery, tablesIn } from "./parse-view-query.ts"
+import type { TokenStream } from "./token-stream.ts"
+import { parseViewQuery } from "./parse-view-query.ts"
 import { withAdvice } from "./view-advice.ts"
-import { withColumnNames } from "./view-column-list.ts"
+import { leavesOf, selectorsOf, tablesIn } from "./query-tree.ts"
 
 /** Parses the rest of a statement after CREATE MATERIALIZED VIEW. */
 export function parseCreateView(stream: TokenStream): CreateViewStatement {
@@ -34,22 +37,28 @@ export function parseAlterView(stream: TokenStream): AlterViewStatement {
 function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const ifNotExists = takeIfNotExists(stream)
   const view = stream.isSql ? parseQualifiedName(stream, "table") : parseTableName(stream)
-  const names = stream.isSql && stream.takeSymbol("(") ? stream.listUntil(")", parseColumn) : null
+  const names = stream.isSql ? takeColumnNames(stream) : {}
   const properties = stream.isSql ? parseRefreshClauses(stream) : []
   stream.expectWord("as")
-  const start = stream.at
-  const written = parseViewQuery(stream)
-  const source = stream.sourceSince(start)
-  const named = names === null ? source : withColumnNames(source, names)
-  const query = names === null ? written : parseViewQuery(new TokenStream(named, true))
-  const [baseTable] = query.baseTable.name === "" ? tablesIn(query) : [query.baseTable]
+  const { at: start, offset: queryOffset } = stream
+  stream.isInView = true
+  const query = stream.isSql ? parseViewQuery(stream) : parseCqlQuery(stream)
+  const [baseTable] = tablesIn(query)
   if (baseTable === undefined) throw new SyntaxError("A materialized view must select from a table: add FROM")
-  const parseName = query.join === undefined && !stream.isSql ? parseColumn : parseQualifiedColumn
-  const hasKey = stream.isWord("primary") || !(stream.isSql || hasGroups(query))
+  const qualifiedKeys: CreateViewStatement["qualifiedKeys"][number][] = []
+  const parseName = (): string => {
+    const table = parseColumn(stream)
+    if (!(stream.isSql || leavesOf(query).length > 1) || !stream.takeSymbol(".")) return table
+    const column = stream.identifier()
+    const name = [table, column].map(quoteIdentifier).join(".")
+    qualifiedKeys.push({ name, table, column })
+    return name
+  }
+  const hasKey = stream.isWord("primary") || !(stream.isSql || hasGroups(query as SelectQuery))
   if (hasKey) stream.expectWord("primary")
   if (hasKey) stream.expectWord("key")
   const primaryKey = hasKey ? parsePrimaryKey(stream, parseName) : { partitionKey: [], clustering: [] }
-  const text = { queryText: named + stream.sourceSince(start).slice(source.length) }
+  const text = { queryText: stream.sourceSince(start), queryOffset }
   if (stream.isSql) for (const property of parseDataClause(stream)) addProperty(properties, property)
   const options = parseTableProperties(stream, parseName)
   for (const property of options.properties) addProperty(properties, property)
@@ -62,9 +71,11 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
     view,
     ifNotExists,
     ...grammar,
-    ...query,
+    ...names,
+    query,
     baseTable,
     ...text,
+    qualifiedKeys,
     primaryKey,
     ...options,
     properties,
@@ -72,6 +83,6 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
 }
 
 /** Without the SQL grammar, only these views may omit their PRIMARY KEY. */
-function hasGroups({ groupBy, selectors }: ViewQuery): boolean {
-  return groupBy.length > 0 || selectors?.some(({ text }) => /\b(count|sum|avg|min|max)\s*\(/i.test(text)) === true
+function hasGroups(query: SelectQuery): boolean {
+  return query.groupBy.length > 0 || selectorsOf(query).some(({ text }) => /\b(count|sum|avg|min|max)\s*\(/i.test(text))
 }

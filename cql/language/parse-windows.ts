@@ -1,6 +1,7 @@
 // Parses the clauses with which a view definition ranks rows: OVER, WINDOW, ORDER BY, LIMIT, OFFSET and FETCH.
 import { SyntaxError } from "../errors.ts"
-import type { RowLimit, ViewQuery } from "./ast-schema.ts"
+import { MAX_RANK, type RankingClauses, type RowLimit } from "./ast-view-query.ts"
+import { replaceSyntax } from "./query-tree.ts"
 import type { FunctionNode, Selectable, SortKey, Window, WindowCall } from "./ast-terms.ts"
 import { FRAME_UNITS, takeFrame } from "./parse-frames.ts"
 import type { TokenStream } from "./token-stream.ts"
@@ -66,13 +67,7 @@ export function takeNamedWindows(stream: TokenStream, parse: Parse, parseSum: Pa
 
 /** Copies a syntax tree, with the definitions of the windows that it names. */
 export function withNamedWindows<Tree>(tree: Tree, windows: ReadonlyMap<string, Window>): Tree {
-  if (typeof tree !== "object" || tree === null) return tree
-  if (Array.isArray(tree)) return tree.map((each: unknown) => withNamedWindows(each, windows)) as Tree
-  const entries = Object.entries(tree).map(([key, value]: [string, unknown]) => {
-    const copy = withNamedWindows(value, windows)
-    return [key, key === "over" ? extended(copy as Window, windows) : copy]
-  })
-  return Object.fromEntries(entries) as Tree
+  return replaceSyntax(tree, (part, field) => (field === "over" ? extended(part as Window, windows) : part))
 }
 
 function extended({ base: name, ...own }: Window, windows: ReadonlyMap<string, Window>): Window {
@@ -106,10 +101,7 @@ function parseWindow(stream: TokenStream, parse: Parse, parseSum: Parse): Window
 }
 
 /** Parses the optional clauses that follow HAVING. */
-export function parseRankingClauses(
-  stream: TokenStream,
-  parse: Parse,
-): Pick<ViewQuery, "qualify" | "orderBy" | "limit"> {
+export function parseRankingClauses(stream: TokenStream, parse: Parse): RankingClauses {
   const qualify = stream.takeWord("qualify") ? { qualify: allowingWindows(stream, parse) } : {}
   const orderBy = allowingWindows(stream, () => parseOrderBy(stream, parse))
   const limit = parseLimit(stream)
@@ -130,19 +122,32 @@ export function parseSortKey(stream: TokenStream, parse: Parse): SortKey {
   return { expression, descending, nullsFirst }
 }
 
-/** `LIMIT n [OFFSET m]`, or `[OFFSET m ROWS] FETCH FIRST [n] ROWS ONLY | WITH TIES`. */
+/** `LIMIT {n | ALL}` or `FETCH FIRST [n] ROWS {ONLY | WITH TIES}`, before or after `OFFSET m [ROWS]`. */
 function parseLimit(stream: TokenStream): RowLimit | null {
   const takeRows = (): boolean => stream.takeWord("rows") || stream.takeWord("row")
-  const takeOffset = (): number => (stream.takeWord("offset") ? Number(stream.integer()) : 0)
-  if (stream.takeWord("limit")) return { count: Number(stream.integer()), offset: takeOffset(), withTies: false }
-  if (!stream.isWord("offset") && !stream.isWord("fetch")) return null
-  const offset = takeOffset()
-  takeRows()
-  stream.expectWord("fetch")
-  if (!stream.takeWord("next")) stream.expectWord("first")
-  const count = stream.isWord("row") || stream.isWord("rows") ? 1 : Number(stream.integer())
-  if (!takeRows()) throw stream.mismatch("K_ROWS")
-  const withTies = stream.takeWords("with", "ties")
-  if (!withTies) stream.expectWord("only")
-  return { count, offset, withTies }
+  const takeOffset = (): number | null => {
+    if (!stream.takeWord("offset")) return null
+    const offset = parseCount(stream)
+    takeRows()
+    return offset
+  }
+  const before = takeOffset()
+  let count = stream.takeWord("limit") && !stream.takeWord("all") ? parseCount(stream) : null
+  let withTies = false
+  if (count === null && stream.takeWord("fetch")) {
+    if (!stream.takeWord("next")) stream.expectWord("first")
+    count = stream.isWord("row") || stream.isWord("rows") ? 1 : parseCount(stream)
+    if (!takeRows()) throw stream.mismatch("K_ROWS")
+    withTies = stream.takeWords("with", "ties")
+    if (!withTies) stream.expectWord("only")
+  }
+  const offset = before ?? takeOffset() ?? 0
+  return count === null && offset === 0 ? null : { count: count ?? MAX_RANK - offset, offset, withTies }
+}
+
+function parseCount(stream: TokenStream): number {
+  const isEnclosed = stream.takeSymbol("(")
+  const count = Number(stream.integer())
+  if (isEnclosed) stream.expectSymbol(")")
+  return count
 }

@@ -1,53 +1,70 @@
-// Traverses the queries within a view definition: those in FROM, the branches of set operators, and the subqueries of
-// expressions.
-import type { TableName } from "./ast-dml.ts"
-import type { ViewQuery } from "./ast-schema.ts"
+// Traverses the syntax tree of a view's query.
+import type { Selector, TableName } from "./ast-dml.ts"
 import type { SubqueryNode } from "./ast-terms.ts"
+import type { FromItem, JoinItem, SelectQuery, Star, ViewQuery } from "./ast-view-query.ts"
+import { withSpanOf } from "./source-spans.ts"
 
-/** The fields of ViewQuery, JoinClause and JoinStep that hold other queries. */
-const QUERY_FIELDS: ReadonlySet<string> = new Set(["subquery", "leftSubquery", "unionAll"])
-
-/** Returns the tables and views that a query and its subqueries select from. */
+/** Returns the tables and views that a query and its subqueries select from, starting with those of its FROM. */
 export function tablesIn(query: ViewQuery): TableName[] {
-  const { subquery, baseTable, join, unionAll, hasNoFrom } = query
-  if (unionAll !== undefined) return unionAll.flatMap(tablesIn)
-  const first = hasNoFrom === true ? [] : [{ table: baseTable, subquery: subquery ?? join?.leftSubquery }]
-  return [
-    ...[...first, ...(join?.steps ?? [])].flatMap((each) =>
-      each.subquery === undefined ? each.table : tablesIn(each.subquery),
-    ),
-    ...subqueriesOf(query).flatMap(tablesIn),
-  ]
+  if ("branches" in query) return query.branches.flatMap(tablesIn)
+  const own = leavesOf(query).flatMap((item) =>
+    item.form === "table" ? item.table : item.form === "query" ? tablesIn(item.query) : [],
+  )
+  return [...own, ...subqueriesOf(query).flatMap(tablesIn)]
 }
 
 /** Returns the query and all queries within it. */
 export function queriesIn(query: ViewQuery): ViewQuery[] {
-  const { subquery, join, unionAll = [] } = query
-  const inner = [subquery, join?.leftSubquery, ...unionAll, ...(join?.steps ?? []).map((step) => step.subquery)]
-  return [query, ...[...inner, ...subqueriesOf(query)].flatMap((each) => (each === undefined ? [] : queriesIn(each)))]
+  if ("branches" in query) return [query, ...query.branches.flatMap(queriesIn)]
+  const inner = leavesOf(query).flatMap((item) => (item.form === "query" ? item.query : []))
+  return [query, ...[...inner, ...subqueriesOf(query)].flatMap(queriesIn)]
+}
+
+export function selectsIn(query: ViewQuery): SelectQuery[] {
+  return queriesIn(query).filter((each) => "from" in each)
+}
+
+/** Returns the tables, subqueries and functions of one FROM, from left to right. */
+export function leavesOf(query: ViewQuery): Exclude<FromItem, JoinItem>[] {
+  return itemsIn("from" in query ? query.from : null).filter((item) => item.form !== "join")
+}
+
+export function joinsOf({ from }: SelectQuery): JoinItem[] {
+  return itemsIn(from).filter((item) => item.form === "join")
+}
+
+export function starsOf({ selectors }: SelectQuery): Star[] {
+  return selectors.filter((each) => "starOf" in each)
+}
+
+export function selectorsOf({ selectors }: SelectQuery): Selector[] {
+  return selectors.filter((each) => "selectable" in each)
 }
 
 /** Returns the subqueries in the expressions of one SELECT, or of a part of it. */
 export function subqueriesOf(syntax: unknown): ViewQuery[] {
-  const found: ViewQuery[] = []
-  withSubqueries(syntax, (query) => {
-    found.push(query)
-    return query
-  })
-  return found
+  if (typeof syntax !== "object" || syntax === null) return []
+  const isSubquery = (syntax as Partial<SubqueryNode>).kind === "subquery"
+  return Object.entries(syntax).flatMap(([field, value]) =>
+    field !== "query" ? subqueriesOf(value) : isSubquery ? (value as ViewQuery) : [],
+  )
 }
 
-/** Replaces what `subqueriesOf` returns. Parts without a replacement keep their identity. */
-export function withSubqueries<Syntax>(syntax: Syntax, replace: (query: ViewQuery) => ViewQuery): Syntax {
+/** Replaces the objects in a tree, from the leaves up. Parts without a replacement keep their identity. */
+export function replaceSyntax<Syntax>(syntax: Syntax, replace: (part: object, field: string) => object): Syntax {
   if (typeof syntax !== "object" || syntax === null) return syntax
-  const isSubquery = (syntax as Partial<SubqueryNode>).kind === "subquery"
   let result = syntax
   for (const [field, old] of Object.entries(syntax)) {
-    if (QUERY_FIELDS.has(field)) continue
-    const value: unknown = isSubquery && field === "query" ? replace(old as ViewQuery) : withSubqueries(old, replace)
+    if (typeof old !== "object" || old === null) continue
+    const value = replace(replaceSyntax(old as object, replace), field)
     if (value === old) continue
-    if (result === syntax) result = (Array.isArray(syntax) ? [...syntax] : { ...syntax }) as typeof result
+    if (result === syntax)
+      result = withSpanOf(syntax, Array.isArray(syntax) ? [...syntax] : { ...syntax }) as typeof result
     Object.assign(result, { [field]: value })
   }
   return result
+}
+
+function itemsIn(item: FromItem | null): FromItem[] {
+  return item === null ? [] : item.form === "join" ? [...itemsIn(item.left), item, ...itemsIn(item.right)] : [item]
 }

@@ -29,8 +29,8 @@ export class TokenStream {
   allowsWindows = false
   /** Parses a query in parentheses. Null unless expressions may have subqueries (parse-subqueries.ts). */
   parseSubquery: ((stream: TokenStream) => object) | null = null
-  /** Whether each SELECT of a view records the position of its `*`. */
-  marksStars = false
+  /** Whether the query of a view has started, whose parts record their positions (source-spans.ts). */
+  isInView = false
   /** Collects the LET variables that a transaction refers to. Null outside a transaction. */
   references: string[] | null = null
   get hasTransactionGrammar(): boolean {
@@ -109,6 +109,9 @@ export class TokenStream {
     const { kind, text } = this.#current
     if (kind !== TOKEN.end) this.#moveTo(this.#at + 1)
     return text
+  }
+  spanSince(from: number): { source: string; start: number; end: number } {
+    return { source: this.source, start: tokenAt(this.#tokens, from).start, end: this.#token(-1).end }
   }
   /** Returns the source text from token `from` through the last consumed token. */
   sourceSince(from: number): string {

@@ -25,18 +25,6 @@ export const UNSUPPORTED_CLAUSES: readonly Refusal[] = [
     example: "SELECT e.id, m.name AS manager_name FROM employees e JOIN employees m ON e.manager = m.id",
   },
   {
-    pattern: / select from /,
-    name: "an empty select list",
-    advice: "select a constant",
-    example: "SELECT id FROM customers c WHERE EXISTS (SELECT 1 FROM orders o WHERE o.customer = c.id)",
-  },
-  {
-    pattern: /\( \w+ \. \* \)/,
-    name: "a table's star as an argument",
-    advice: "name one of its key columns",
-    example: "SELECT c.id, count(o.id) AS n FROM customers c LEFT JOIN orders o ON o.customer = c.id GROUP BY c.id",
-  },
-  {
     pattern: / (cross apply|outer apply) \( select /,
     advice: "use CROSS JOIN LATERAL, or LEFT JOIN LATERAL with ON true",
     example:
@@ -49,27 +37,9 @@ export const UNSUPPORTED_CLAUSES: readonly Refusal[] = [
     example: "SELECT c.name, o.amount FROM customers c LEFT JOIN orders o ON o.customer = c.id",
   },
   {
-    pattern: / from (\( ){1,9}(?!select )\w+( \. \w+)?( \w+){0,4} join /,
-    name: "a join in parentheses",
-    advice: "remove them",
-    example: "SELECT name, amount FROM orders o JOIN customers c ON o.customer = c.id",
-  },
-  {
     pattern: / (minus) (\( )?select /,
     advice: "use EXCEPT",
     example: "SELECT id FROM customers EXCEPT SELECT customer FROM orders",
-  },
-  {
-    pattern: / (rollup|cube|grouping sets) \(/,
-    advice: "group by all the columns, and add up the groups when reading, or create a view for each grouping",
-    example:
-      "SELECT customer, status, count(*) AS n FROM orders GROUP BY customer, status; SELECT sum(n) FROM v WHERE customer = 1",
-  },
-  {
-    pattern: /\. \* , \w+ \. \* /,
-    name: "several stars",
-    advice: "list the other table's columns",
-    example: "SELECT o.*, c.name FROM orders o JOIN customers c ON o.customer = c.id",
   },
   {
     pattern: / (pivot) \(/,
@@ -82,7 +52,7 @@ export const UNSUPPORTED_CLAUSES: readonly Refusal[] = [
     example: "SELECT customer, max_by(amount, at) AS latest FROM orders GROUP BY customer",
   },
   {
-    pattern: /(?<! limit _) offset _ (?!(rows? )?fetch )| limit (all|_ ,) | _ percent rows? /,
+    pattern: / limit _ , | _ percent rows? /,
     name: "this form of LIMIT or OFFSET",
     advice: "give a number of rows, and then any offset",
     example: "SELECT id, amount FROM orders ORDER BY amount DESC LIMIT 3 OFFSET 2",
@@ -98,11 +68,6 @@ export const UNSUPPORTED_CLAUSES: readonly Refusal[] = [
     example: "SELECT * FROM orders WHERE token(id) % 2 = 0",
   },
   {
-    pattern: / (values|generate_series) \(/,
-    advice: "store the rows in a table, and select from that",
-    example: "SELECT * FROM orders WHERE paid",
-  },
-  {
     pattern: / (for update|with read only|with check option|tablespace|nologging|on prebuilt table|using heap) /,
     advice: "remove the clause",
     example: "SELECT * FROM orders WHERE paid",
@@ -114,7 +79,6 @@ export const EXAMPLES_BY_MESSAGE: readonly (readonly [RegExp, Refusal["example"]
   [/^Cannot cast to (?!json|char)/, "SELECT id, CAST(amount AS decimal) AS exact FROM orders"],
   [/^INTERVAL takes/, "SELECT id, at + INTERVAL '1 hour 30 minutes' AS due FROM orders"],
   [/^The column list of/, "SELECT customer AS buyer, count(*) AS n FROM orders GROUP BY customer"],
-  [/^LIMIT in a materialized view needs/, "SELECT id, amount FROM orders ORDER BY amount DESC LIMIT 3"],
   [
     /^Materialized views cannot compute with the current time|^A materialized view cannot keep a value that changes/,
     "SELECT id FROM orders WHERE at < now() - INTERVAL '7 days'",

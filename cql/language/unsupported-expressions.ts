@@ -113,12 +113,6 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
     example: "SELECT id, sqrt(amount ^ 2 + quantity ^ 2) AS distance FROM orders",
   },
   {
-    pattern: / array \( /,
-    name: "ARRAY(...)",
-    advice: "use array_agg in the subquery",
-    example: "SELECT id, (SELECT array_agg(o.id) FROM orders o WHERE o.customer = c.id) AS ids FROM customers c",
-  },
-  {
     pattern: / (between symmetric) /,
     advice: "order the bounds with least and greatest",
     example: "SELECT id FROM orders WHERE quantity BETWEEN least(id, 3) AND greatest(id, 3)",

@@ -14,10 +14,6 @@ type Advice = readonly (readonly [RegExp, string])[]
 
 const SQL_ADVICE: Advice = [
   [
-    / left( outer)? join( lateral)? unnest \(/,
-    "Materialized views cannot have LEFT JOIN UNNEST: use CROSS JOIN UNNEST, and a second view with WHERE collection IS NULL for the rows without elements",
-  ],
-  [
     / unnest \(/,
     "UNNEST follows a table, view or subquery: FROM t, UNNEST(collection) [WITH ORDINALITY] AS e(name, ...)",
   ],

@@ -305,7 +305,13 @@ function dropColumns(
   }
   const ids = new Set(dropped.map(({ id }) => id))
   const columns = table.columns.filter(({ id }) => !ids.has(id))
-  return { ...table, columns, droppedColumns: [...table.droppedColumns, ...dropped] }
+  const declaredOrder = table.declaredOrder?.filter((id) => !ids.has(id))
+  return {
+    ...table,
+    columns,
+    ...(declaredOrder && { declaredOrder }),
+    droppedColumns: [...table.droppedColumns, ...dropped],
+  }
 }
 
 function checkDroppable(

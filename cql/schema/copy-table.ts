@@ -50,6 +50,7 @@ export function copyTable(statement: CopyTableStatement, sessionKeyspace: string
     const options = alteredOptions(source.options, statement.properties)
     checkTableName(to, name)
     if (columns.some(({ type }) => isCounter(type))) refuseTimeToLive(options)
+    const newIds = new Map(columns.map(({ id }, at) => [id, at]))
     const bare: TableDescriptor = {
       id: descriptor.nextTableId,
       uuid: newUuid(),
@@ -57,6 +58,7 @@ export function copyTable(statement: CopyTableStatement, sessionKeyspace: string
       name,
       columns: columns.map((column, id) => ({ ...column, id })),
       nextColumnId: columns.length,
+      ...(source.declaredOrder && { declaredOrder: source.declaredOrder.flatMap((id) => newIds.get(id) ?? []) }),
       droppedColumns: [],
       options,
       view: null,

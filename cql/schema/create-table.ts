@@ -61,6 +61,7 @@ export function createTable(
     const columns = statement.compactStorage ? compactColumns(declared) : declared
     checkTableName(keyspaceName, name)
     if (columns.some(({ type }) => isCounter(type))) refuseTimeToLive(given.options)
+    const ids = new Map(columns.map((column) => [column.name, column.id]))
     const table: TableDescriptor = {
       id: descriptor.nextTableId,
       uuid: given.uuid ?? newUuid(),
@@ -68,6 +69,7 @@ export function createTable(
       name,
       columns,
       nextColumnId: columns.length,
+      declaredOrder: statement.columns.flatMap((column) => ids.get(column.name) ?? []),
       droppedColumns: [],
       options: given.options,
       view: null,

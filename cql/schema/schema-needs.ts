@@ -18,7 +18,7 @@ import {
   tableResource,
 } from "../permissions/resources.ts"
 import { findKeyspace, isReplicatedSystem } from "../catalog/edit.ts"
-import { tablesIn } from "../language/parse-view-query.ts"
+import { tablesIn } from "../language/query-tree.ts"
 
 interface NeedsContext {
   readonly schema: Schema
@@ -65,7 +65,7 @@ export function schemaNeeds(statement: SchemaStatement, context: NeedsContext): 
     case "createIndex":
       return table("ALTER", statement.table.name)
     case "createView": {
-      const from = tablesIn(statement)
+      const from = tablesIn(statement.query)
       return from
         .flatMap(({ name }) => baseTables(context.schema, keyspace, name) ?? name)
         .flatMap((name) => table("ALTER", name))

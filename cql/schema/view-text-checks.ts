@@ -1,4 +1,4 @@
-// A view that is split into stages keeps its query as one text (views/query-text.ts). A change to a table's columns can make a
+// A view that is split into stages keeps its query as one text (views/resolve/query-text.ts). A change to a table's columns can make a
 // name in that text ambiguous or undefined, or make it mean a column instead of an alias. The view would keep working,
 // but DESCRIBE would no longer recreate it. So the text is compiled before and after each such change.
 import { canonicalJson } from "../../data/canonical-json.ts"
@@ -13,6 +13,7 @@ import { findKeyspace, withKeyspace } from "../catalog/edit.ts"
 import { tableWithId } from "../views/stored/dependencies.ts"
 import { createView } from "./view.ts"
 import { semanticsOf } from "../../data/view-semantics.ts"
+import { columnListText } from "../views/stored/from-text.ts"
 
 interface Context {
   readonly schema: Schema
@@ -45,7 +46,7 @@ function meaningOf(
   const tablesOf = (all: SchemaDescriptor): readonly TableDescriptor[] => findKeyspace(all, keyspace)?.tables ?? []
   const name = takeName("recreated", "x", new Set(tablesOf(descriptor).map((each) => each.name)))
   try {
-    const text = `CREATE MATERIALIZED VIEW ${name} AS ${view?.queryText} WITH semantics = '${semanticsOf(view)}'`
+    const text = `CREATE MATERIALIZED VIEW ${name}${columnListText(view)} AS ${view?.queryText} WITH semantics = '${semanticsOf(view)}'`
     const statement = parseStatement(text, () => true)
     const create = createView(statement as CreateViewStatement, keyspace, { ...functions, hasViewExtensions: true })
     const { next } = create(schema, descriptor, nowMicros, () => uuid)

@@ -17,7 +17,7 @@ import {
 import { AlreadyExistsError, InvalidRequestError, RequestError, SyntaxError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
-import { tablesIn } from "../language/parse-view-query.ts"
+import { tablesIn } from "../language/query-tree.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { compileView } from "../views/compile.ts"
 import type { Target } from "../views/emit/rows.ts"
@@ -43,7 +43,7 @@ export function createView(
     throw new SyntaxError("COMPACT STORAGE tables are not allowed starting with version 4.0")
   const keyspaceName = keyspaceOf(statement.view, sessionKeyspace)
   const name = statement.view.name
-  if (tablesIn(statement).some((table) => (table.keyspace ?? keyspaceName) !== keyspaceName)) {
+  if (tablesIn(statement.query).some((table) => (table.keyspace ?? keyspaceName) !== keyspaceName)) {
     throw new InvalidRequestError("Cannot create a materialized view on a table in a different keyspace")
   }
   return (schema, descriptor, nowMicros, newUuid) => {

@@ -1,4 +1,4 @@
-// Compiles the query of CREATE MATERIALIZED VIEW in four passes: bind, rewrite, place and emit. Each stage that is found
+// Compiles the query of CREATE MATERIALIZED VIEW: resolve, lower, bind, rewrite, place and emit. Each stage that is found
 // on the way goes through the last three before its consumer does. See docs/internals/view-compiler.md.
 import { pushAll } from "../../data/arrays.ts"
 import { resolveTable, underSemantics } from "../../data/resolve-schema.ts"
@@ -7,10 +7,9 @@ import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError, problemOf } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { readsClock } from "../language/clock-calls.ts"
-import { tablesIn } from "../language/parse-view-query.ts"
+import { selectorsOf, starsOf, tablesIn } from "../language/query-tree.ts"
 import { columnNode } from "../terms/expression-tree.ts"
-import { bindWithOrder } from "./bind/default-order.ts"
-import { type Key, NO_KEY, bindKey, isGiven } from "./bind/key.ts"
+import { type Key, NO_KEY, isGiven } from "./bind/key.ts"
 import { Binder, type Consumer, type Sources } from "./bind/query.ts"
 import type { ClockStage } from "./clock/clock-stage.ts"
 import { withExplicitClock } from "./clock/implied-clock.ts"
@@ -22,7 +21,7 @@ import { listedColumnsOf, wrappedColumnsOf } from "./emit/shown-columns.ts"
 import { emitOnUnion, emitUnion, unstoredUnion } from "./emit/union.ts"
 import { type CompiledView, emitView, withCorrection } from "./emit/view.ts"
 import { Expansions } from "./limits.ts"
-import { lowered } from "./lower/lower.ts"
+import { Lowering } from "./lower/lower.ts"
 import { constantKeyWarning, hasConstantKey } from "./place/constant-key.ts"
 import { type Stages, needsStage, place } from "./place/place.ts"
 import type { Store } from "./place/split.ts"
@@ -33,16 +32,17 @@ import { Project } from "./plan/project.ts"
 import { Scan } from "./plan/scan.ts"
 import { scanOf } from "./plan/selection.ts"
 import { Union } from "./plan/union.ts"
-import { withoutStars } from "./query-text.ts"
+import { DefinitionResolver } from "./resolve/resolve.ts"
 import { explainingRefusals } from "./refusals.ts"
 import { isBlock } from "./rewrite/merge.ts"
 import { withNullRows } from "./rewrite/null-keys.ts"
 import { storedParts, tableWithId } from "./stored/dependencies.ts"
+import type { SelectQuery } from "../language/ast-view-query.ts"
 
 type Request = Omit<Target, "schema" | "keyspace" | "id">
 
 /** Each stage adds a table, several writes for each change, and a delay. */
-const MAX_HIDDEN_VIEWS = 32
+const MAX_HIDDEN_VIEWS = 80
 
 /** Returns a draft with the view, and any hidden views that it needs. Throws RequestError. */
 export function compileView(input: DraftInput, written: Request): ViewDraft {
@@ -58,8 +58,11 @@ export function compileView(input: DraftInput, written: Request): ViewDraft {
   }
 }
 
-function hasGroupClauses(statement: CreateViewStatement): boolean {
-  return statement.groupBy.length > 0 || statement.having !== undefined || !isGiven(statement)
+/** Returns a clause that Cassandra lacks. REQUIRES: the statement is in the CQL grammar. */
+function addedClause(statement: CreateViewStatement): string | null {
+  const { from, groupBy, having } = statement.query as SelectQuery
+  if (from?.form === "join") return "JOIN"
+  return groupBy.length > 0 || having !== undefined || !isGiven(statement) ? "GROUP BY" : null
 }
 
 /** Methods throw RequestError. */
@@ -95,15 +98,14 @@ class Compilation implements Sources, Stages {
   run(): ViewDraft {
     const { statement, functions } = this.#request
     if (functions.hasViewExtensions === true) {
-      for (const { name } of tablesIn(statement)) this.#draft.source(name)
+      for (const { name } of tablesIn(statement.query)) this.#draft.source(name)
       explainingRefusals(statement, this.#draft.stored, () => this.#addView())
       pushAll(this.#draft.warnings, differenceWarnings(this.view, this.#differences))
       return this.#draft
     }
-    if (statement.join !== undefined)
-      throw new InvalidRequestError("JOIN in materialized views needs materialized_view_extensions_enabled")
-    if (hasGroupClauses(statement))
-      throw new InvalidRequestError("GROUP BY in materialized views needs materialized_view_extensions_enabled")
+    const clause = addedClause(statement)
+    if (clause !== null)
+      throw new InvalidRequestError(`${clause} in materialized views needs materialized_view_extensions_enabled`)
     this.#addCassandraView()
     return this.#draft
   }
@@ -115,42 +117,54 @@ class Compilation implements Sources, Stages {
   /** The statement is its own layout. Emitting it directly reports Cassandra's errors, in Cassandra's order. */
   #addCassandraView(): void {
     const { statement } = this.#request
-    const { baseTable, selectors, where, primaryKey, clusteringOrder } = statement
-    const layout = { source: this.named(baseTable.name), selectors, where, primaryKey, clusteringOrder }
+    const { baseTable, primaryKey, clusteringOrder } = statement
+    const query = statement.query as SelectQuery
+    const selectors = starsOf(query).length > 0 ? null : selectorsOf(query)
+    const layout = { source: this.named(baseTable.name), selectors, where: query.where, primaryKey, clusteringOrder }
     this.#draft.add(emitView(layout, this.#target(statement)))
   }
 
-  #addView(): void {
+  #isCassandraView(): boolean {
     const { statement } = this.#request
-    const isCql =
-      (statement.isSql ?? statement.join) === undefined && !hasGroupClauses(statement) && !readsClock(statement.where)
-    const hasOnlyColumns = (statement.selectors ?? []).every(({ selectable }) => selectable.kind === "column")
-    const low = lowered(statement, this)
-    const from = this.named(statement.baseTable.name)
-    const isPlain = from.branches.length === 0 && this.#descriptorOf(from)?.listed === undefined
-    if (isCql && hasOnlyColumns && isPlain && this.semantics === "cql") return this.#addCassandraView()
+    if (this.semantics === "sql" || statement.isSql === true || addedClause(statement) !== null) return false
+    const [query, from] = [statement.query as SelectQuery, this.named(statement.baseTable.name)]
+    const isPlain = from.branches.length === 0 && this.viewOf(from)?.listed === undefined
+    return (
+      isPlain && !readsClock(query.where) && selectorsOf(query).every(({ selectable }) => selectable.kind === "column")
+    )
+  }
+
+  #addView(): void {
+    if (this.#isCassandraView()) return this.#addCassandraView()
+    const { statement } = this.#request
+    const resolver = new DefinitionResolver(statement, this.semantics, this)
+    const { isDirect, warnings } = resolver.context
+    const lowering = new Lowering(resolver.context, statement.baseTable)
+    const { query, key } = resolver.definition()
     try {
-      const binder = new Binder(this)
-      const { plan, unselected, order } = bindWithOrder(low?.query ?? statement, binder)
-      const compiled = this.#emit(plan, bindKey(statement, plan), false)
+      const binder = new Binder(this, isDirect)
+      const { plan, unselected, order } = binder.view(lowering.lower(query))
+      for (const [star, { ids, isJoin }] of binder.stars) resolver.text.relist(star, ids, isJoin)
+      const compiled = this.#emit(plan, key, false)
+      const { columnNames } = statement
       const selected = plan.names.filter((name) => !unselected.has(name))
-      const tables = tablesIn(statement).map(({ name }) => this.named(name).table)
+      const tables = tablesIn(statement.query).map(({ name }) => this.named(name).table)
       const listed = listedColumnsOf(
         compiled.views[0] as TableDescriptor,
         selected,
         tables,
-        (low ?? order) !== undefined,
+        !isDirect || order !== undefined,
       )
       const keepsText = this.#stored.length > 0 || listed.listed !== undefined
       this.#draft.add(
         compiled,
         keepsText
-          ? { ...listed, ...(order && { order }), queryText: withoutStars(statement, (low ?? binder).stars) }
+          ? { ...listed, ...(order && { order }), ...(columnNames && { columnNames }), queryText: resolver.queryText() }
           : {},
       )
-      pushAll(this.#draft.warnings, [...(low?.warnings ?? []), ...this.#costs])
+      pushAll(this.#draft.warnings, [...warnings, ...this.#costs])
     } catch (error) {
-      if (!(error instanceof InvalidRequestError) || (low === null && this.#stored.length === 0)) throw error
+      if (!(error instanceof InvalidRequestError) || (isDirect && this.#stored.length === 0)) throw error
       // A corrected statement would be that of one stage.
       throw new InvalidRequestError(
         this.#stored.reduceRight((text, name) => text.replaceAll(name, "subquery"), problemOf(error)),
@@ -164,12 +178,7 @@ class Compilation implements Sources, Stages {
     return new Scan(underSemantics(resolveTable(table), this.semantics), undefined, branches)
   }
 
-  listed(scan: Scan): readonly string[] {
-    return this.#descriptorOf(scan)?.listed ?? scan.names
-  }
-
-  /** Returns the view whose rows a Scan reads, directly or from its result table. */
-  #descriptorOf({ table: { descriptor } }: Scan): ViewDescriptor | null {
+  viewOf({ table: { descriptor } }: Scan): ViewDescriptor | null {
     return descriptor.stage === undefined
       ? descriptor.view
       : tableWithId(this.#draft.stored, descriptor.stage.source).view
@@ -233,7 +242,7 @@ class Compilation implements Sources, Stages {
     const emit = scanOf(layout.source).branches.length > 0 ? emitOnUnion : emitView
     const { views, warnings } = emit(clock?.spread(layout) ?? layout, target())
     this.#noteDifferences([layout], views)
-    const wrappedColumns = wrappedColumnsOf(layout, (scan) => this.#descriptorOf(scan)?.wrappedColumns ?? [])
+    const wrappedColumns = wrappedColumnsOf(layout, (scan) => this.viewOf(scan)?.wrappedColumns ?? [])
     const first = views[0] as TableDescriptor
     return {
       views: wrappedColumns.length === 0 ? views : views.with(0, withFields(first, { wrappedColumns })),

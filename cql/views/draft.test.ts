@@ -95,8 +95,8 @@ test.each([
 test("the length of a chain is limited", () => {
   const extend = (at: number): unknown =>
     view(`v${at}`, `SELECT a, count(*) AS n FROM ${at === 1 ? "sums" : `v${at - 1}`} GROUP BY a`)
-  for (let at = 1; at <= 40; at++) extend(at)
-  expect(() => extend(41)).toThrow("more than 40 stages")
+  for (let at = 1; at <= 100; at++) extend(at)
+  expect(() => extend(101)).toThrow("more than 100 stages")
 })
 
 test("a result table follows its source to a rebuilt copy", () => {

@@ -5,11 +5,14 @@ import { InvalidRequestError } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { conjunctsOf } from "../language/conditions.ts"
-import { queriesIn } from "../language/parse-view-query.ts"
+import { joinsOf, leavesOf, selectsIn } from "../language/query-tree.ts"
 import { expressionCql, visitNodes } from "../terms/expression-tree.ts"
+import { atPosition } from "../language/source-spans.ts"
 
 /** Compilation takes time in proportion to this count. A query of WITH counts once for each use. */
 const MAX_NODES = 10_000
+/** In one FROM. Each table can add a stage. */
+const MAX_TABLES = 32
 /** These lists form keys, and their items are compared with each other. */
 const MAX_KEY_TERMS = 200
 /** Each use of an alias, or of a column that a subquery computes, copies its expression. */
@@ -42,13 +45,21 @@ export function checkDefinitionSize(statement: CreateViewStatement): void {
     tally(1)
     if ("over" in node) checkTerms([...node.over.partitionBy, ...node.over.orderBy], "terms in OVER")
   })
-  for (const { groupBy, distinctOn = [], orderBy = [], join, where } of queriesIn(statement)) {
+  for (const query of selectsIn(statement.query)) {
+    const { groupBy, distinctOn = [], orderBy = [], where } = query
+    const items = leavesOf(query)
+    const excess = items[MAX_TABLES]
+    if (excess !== undefined)
+      throw new InvalidRequestError(
+        `A materialized view can join at most ${MAX_TABLES} tables, but has another${atPosition(excess)}: create several views`,
+      )
     checkTerms(groupBy, "terms in GROUP BY or SELECT DISTINCT")
     checkTerms([...distinctOn, ...orderBy], "terms in DISTINCT ON and ORDER BY")
-    const on = (join?.steps ?? []).flatMap((step): readonly unknown[] =>
-      step.on === null ? (step.using ?? []) : conjunctsOf(step.on),
+    const on = joinsOf(query).flatMap((step): readonly unknown[] =>
+      step.on === undefined ? (step.using ?? []) : conjunctsOf(step.on),
     )
-    if (join !== undefined) checkTerms([...on, ...where], "conditions between ANDs in one join")
+    if (items.filter(({ form }) => form !== "call").length > 1)
+      checkTerms([...on, ...where], "conditions between ANDs in one join")
   }
   const { partitionKey, clustering } = statement.primaryKey
   tally(partitionKey.length + clustering.length + statement.clusteringOrder.length)

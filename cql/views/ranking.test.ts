@@ -65,8 +65,6 @@ test.each([
   [`${RANKED} QUALIFY rank() < 3`, "needs a window", TOP],
   ["SELECT * FROM t PER PARTITION LIMIT 3", "A ranking is written", TOP],
   ["SELECT * FROM t QUALIFY a = 1", "in WHERE", "SELECT * FROM t WHERE a = 1"],
-  ["SELECT * FROM t LIMIT 3", "add ORDER BY", LIMITED],
-  ["SELECT * FROM t ORDER BY 1 LIMIT 3", "name the column", LIMITED],
   [
     "SELECT * FROM t ORDER BY b OFFSET 1 ROW FETCH NEXT 2 ROWS WITH TIES",
     "write QUALIFY",

@@ -114,21 +114,21 @@ test.each([
   [`SELECT category, sum(nope) ${SOLD} GROUP BY category`, "Undefined column name nope"],
   [`SELECT n, "sum$merge"(0x00, x) FROM o GROUP BY n`, "Unknown function"],
   [`SELECT * FROM (SELECT n FROM o GROUP BY n HAVING "sum$merge"(0x00, x) > 0)`, "Unknown function"],
-  [`SELECT -x AS y, o.* ${SOLD} ORDER BY 1 LIMIT 2`, "Position 1 is not in a select list without *"],
 ])("%s is refused", (query, message) => {
   expect(() => create(query)).toThrow(message)
 })
 
 test("a cheaper plan is given up if it needs too many stages", () => {
   const total = (at: number): string => `(SELECT p.id, sum(n + ${at}) AS n ${SOLD} GROUP BY p.id) q${at}`
-  const branch = (at: number): string => `SELECT name FROM c JOIN ${total(at)} ON q${at}.id = c.id`
+  const join = (at: number): string => `JOIN ${total(at)} ON q${at}.id = c.id`
+  const branch = (at: number): string => `SELECT name FROM c ${join(at)} ${join(at + 20)} ${join(at + 40)}`
   const union = (count: number): string => Array.from({ length: count }, (_, at) => branch(at)).join(" UNION ALL ")
   const stages = (): number => sandbox.descriptor.keyspaces[0]!.tables.filter(({ stage }) => stage !== undefined).length
-  create(union(10))
-  expect(stages()).toBe(30)
-  sandbox.run("DROP MATERIALIZED VIEW v")
   create(union(11))
-  expect(stages()).toBe(22)
+  expect(stages()).toBe(77)
+  sandbox.run("DROP MATERIALIZED VIEW v")
+  create(union(12))
+  expect(stages()).toBe(48)
 })
 
 test("unnesting a stage warns that large collections are left out, because no write to a table is rejected", () => {

@@ -49,10 +49,6 @@ test.each([
 })
 
 test.each([
-  ["SELECT * FROM t, UNNEST(tags)", "needs a name", TAGS],
-  ["SELECT unnest(tags), unnest(f) FROM t", "belongs in FROM", TAGS],
-  ["SELECT * FROM t LEFT JOIN UNNEST(tags) tag ON true", "IS NULL", "SELECT * FROM t WHERE tags IS NULL"],
-  ["SELECT tag FROM t JOIN UNNEST(tags) tag ON tag = 'a'", "needs ON true", `${TAGS} WHERE tag = 'a'`],
   ["SELECT tags FROM t, UNNEST(tags) tag", "only its elements", "SELECT f FROM t, UNNEST(f) x"],
   [`${TAGS} WHERE tags CONTAINS 'a'`, "only its elements", `${TAGS} WHERE tag = 'a'`],
   ["SELECT * FROM t, UNNEST(map_keys(m)) x", "non-frozen column 'm'", "SELECT x FROM t, UNNEST(m) e(x, y)"],
@@ -60,7 +56,6 @@ test.each([
   ["SELECT * FROM t, UNNEST(m) e(k, v)", "two columns k", TAGS],
   ["SELECT * FROM t, UNNEST(m) e(v, v)", "two columns v", TAGS],
   ["SELECT * FROM t, UNNEST(at) x", "a set, a list or a map", TAGS],
-  ["SELECT * FROM t, UNNEST((list<int>) [1]) x", "use a regular column", TAGS],
   ["SELECT * FROM t, UNNEST(places) WITH ORDINALITY e(x, n)", "remove it", "SELECT * FROM t, UNNEST(places) x"],
   [`${TAGS} WITH query_rewrite = true`, "name the view in the query", TAGS],
   ["SELECT * FROM hop(t, at, 10s, 2s)", "shorter than its slide", HOP],

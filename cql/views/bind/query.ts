@@ -1,25 +1,22 @@
-// The first pass: turns the syntax tree of a query into a plan. This file binds FROM, and select.ts the other clauses.
+// Turns a lowered query into a plan. This file binds FROM, and select.ts the other clauses.
 //
 // Queries are bound from the inside out. A subquery that its consumer cannot read directly is stored first, and the
-// consumer is bound against the stored result, exactly as against a named view. That is why it also sees the key columns
-// that the subquery does not select.
-import type { Schema } from "../../../data/schema.ts"
-import { InvalidRequestError } from "../../errors.ts"
-import type { TableName } from "../../language/ast-dml.ts"
-import { type JoinClause, type JoinStep, QUALIFIER_MARK, type ViewQuery } from "../../language/ast-schema.ts"
-import type { Selectable } from "../../language/ast-terms.ts"
-import { conditionOf, conjunctsOf, sqlNode } from "../../language/conditions.ts"
-import { columnNode, expressionCql } from "../../terms/expression-tree.ts"
+// consumer is bound against the stored result, exactly as against a named view.
+import type { Schema, ViewDescriptor } from "../../../data/schema.ts"
+import type { Star } from "../../language/ast-view-query.ts"
+import { conjunctsOf } from "../../language/conditions.ts"
+import { columnNode, columnsIn, expressionCql } from "../../terms/expression-tree.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join, fullNameOf } from "../plan/join.ts"
 import { type Operator, operatorsIn } from "../plan/operator.ts"
 import { Project } from "../plan/project.ts"
-import { Scan } from "../plan/scan.ts"
+import type { Scan } from "../plan/scan.ts"
 import { Union } from "../plan/union.ts"
 import { Unnest } from "../plan/unnest.ts"
 import { Window } from "../plan/window.ts"
-import { type Bound, Scope } from "./scope.ts"
+import { type Query, type Select, type Source, keyOf, withoutTables } from "../query/query.ts"
+import { type Bound, binderOver } from "./columns.ts"
 import { type Definition, type Role, aggregates, bindSelect, passedOn, ranks } from "./select.ts"
 import { unnested } from "./unnest.ts"
 
@@ -32,175 +29,129 @@ export interface Sources extends Definition {
   /** Whether the key is derived, and `SELECT *` from the view omits the columns that it adds. */
   readonly hidesKey: boolean
   named(name: string): Scan
-  /** Returns the columns of `SELECT *` from a table or view. */
-  listed(scan: Scan): readonly string[]
+  viewOf(scan: Scan): ViewDescriptor | null
   /** Returns the plan itself if the consumer can read it, and otherwise a Scan that has at least its columns. */
   readable(plan: Operator, consumer: Consumer): Operator
 }
 
-/** A read holds a page of each table in memory. */
-export const MAX_TABLES = 8
-const NONE: ReadonlySet<string> = new Set()
-
 /** Methods throw InvalidRequestError. */
 export class Binder {
-  /** The columns that each `*` stands for, by `starKey`. */
-  readonly stars = new Map<string, readonly string[]>()
+  /** The columns that each `cqlStar` stands for. Those of a join are CQL texts. */
+  readonly stars = new Map<Star, { readonly ids: readonly string[]; readonly isJoin: boolean }>()
   readonly #sources: Sources
-  /** A subquery that is joined several times is stored once. */
-  readonly #joined = new Map<string, Bound>()
+  readonly #isDirect: boolean
+  /** A subquery that is read several times is stored once. */
+  readonly #stored = new Map<string, Bound>()
   readonly #copies = new Map<string, Bound>()
 
-  constructor(sources: Sources) {
+  constructor(sources: Sources, isDirect: boolean) {
     this.#sources = sources
+    this.#isDirect = isDirect
   }
 
-  bind(query: ViewQuery, role: Role = "whole"): Bound {
-    if (query.unionAll !== undefined) return this.#union(query.unionAll)
-    const from = query.join === undefined ? this.#from(query) : this.#join(query, query.join)
-    const { starred, ...bound } = bindSelect(query, from, role, this.#sources)
-    if (starred.length > 0) this.stars.set(starKey(query), starred)
-    return bound
-  }
-
-  #from(query: ViewQuery): Bound {
-    const { baseTable, subquery, unnest } = query
-    const consumer = unnest ? "unnest" : aggregates(query) ? "aggregate" : ranks(query) ? "window" : "project"
-    const from = this.#input(baseTable, subquery, consumer, query)
-    if (unnest === undefined) return from
-    const argument = new Scope(from, { ...query, selectors: null }).bind(unnest.argument)
-    const clause = { ...unnest, argument, ...(this.#sources.hidesKey && { pathName: `${unnest.names[0]}$id` }) }
-    const { table } = unnested(clause, (from.plan as Scan).table, this.#sources.schema)
-    const plan = new Unnest(from.plan, clause, table)
+  /**
+   * Binds the outermost query. There, ORDER BY without LIMIT is the order of the reads that have none of their own. Terms
+   * that it does not select become unselected columns.
+   */
+  view(query: Query): Bound & Pick<ViewDescriptor, "order"> {
+    if ("branches" in query) return this.#bind(query, "whole")
+    const { orderBy, ...ranking } = query.ranking
+    if (orderBy === undefined || (ranking.limit ?? ranking.distinctOn) !== undefined) return this.#bind(query, "whole")
+    const columns = [...query.columns]
+    const order = orderBy.map(({ expression, ...direction }) => {
+      const equal = columns.filter(({ node, isStarred }) => isStarred !== true && keyOf(node) === keyOf(expression))
+      const column = equal.find(({ node }) => node === expression) ??
+        equal[0] ?? { name: `order$${columns.length - query.columns.length}`, node: expression }
+      if (equal.length === 0) columns.push(column)
+      return { column: column.name, ...direction }
+    })
+    const { plan, unselected } = this.#bind({ ...query, columns, ranking }, "whole")
     return {
       plan,
-      listed: [...(from.listed ?? []), ...clause.names],
-      unselected: new Set([...from.unselected, ...plan.names.filter((name) => name === clause.pathName)]),
+      unselected: new Set([...unselected, ...columns.slice(query.columns.length).map(({ name }) => name)]),
+      order,
     }
   }
 
-  #input(table: TableName, subquery: ViewQuery | undefined, consumer: Consumer, outer?: ViewQuery): Bound {
-    const role = consumer === "project" || consumer === "window" ? "merged" : "whole"
-    const bound = subquery === undefined ? this.#named(table.name) : this.#subquery(subquery, role)
-    const limited = consumer === "project" || outer === undefined ? bound.plan : this.#withLimit(bound, outer)
-    const plan = this.#sources.readable(limited, consumer)
-    const selected = new Set(bound.listed ?? bound.plan.names.filter((name) => !bound.unselected.has(name)))
-    return { plan, listed: [...selected], unselected: new Set(plan.names.filter((name) => !selected.has(name))) }
+  #bind(query: Query, role: Role): Bound {
+    if ("branches" in query) return this.#union(query.branches)
+    const isJoin = query.from.length > 1
+    const from = isJoin ? this.#join(query.from) : this.#from(query)
+    const { starred, ...bound } = bindSelect(query, from, role, this.#isDirect, this.#sources)
+    if (query.cqlStar !== undefined) this.stars.set(query.cqlStar, { ids: starred, isJoin })
+    return bound
   }
 
-  /** Lowering copies subqueries, as for the two tests of NOT IN. The copies share the stages within them. */
-  #subquery(query: ViewQuery, role: Role): Bound {
-    if (query.keepsNulls !== true) return this.bind(query, role)
-    const key = JSON.stringify([query, role])
-    if (!this.#copies.has(key)) this.#copies.set(key, this.bind(query, role))
-    return this.#copies.get(key) as Bound
+  #from(select: Select): Bound {
+    const [{ rows, unnest }] = select.from as [Source]
+    const consumer = unnest ? "unnest" : aggregates(select) ? "aggregate" : ranks(select) ? "window" : "project"
+    const from = this.#input(rows, consumer, select)
+    if (unnest === undefined) return from
+    const argument = binderOver(from.plan)(unnest.argument)
+    const clause = { ...unnest, argument, ...(this.#sources.hidesKey && { pathName: `${unnest.names[0]}$id` }) }
+    const { table } = unnested(clause, (from.plan as Scan).table, this.#sources.schema)
+    const plan = new Unnest(from.plan, clause, table)
+    return { plan, unselected: new Set([...from.unselected, ...plan.names.filter((name) => name === clause.pathName)]) }
+  }
+
+  #input(rows: Source["rows"], consumer: Consumer, outer?: Select): Bound {
+    const role = consumer === "project" || consumer === "window" ? "merged" : "whole"
+    const key = JSON.stringify(["table" in rows ? rows.table.name : rows, role])
+    // Lowering copies subqueries, as for the two tests of NOT IN.
+    const isShared = consumer === "join" || (!this.#isDirect && !("table" in rows))
+    const bound =
+      (isShared ? this.#copies.get(key) : undefined) ??
+      ("table" in rows ? this.#named(rows.table.name) : this.#bind(rows, role))
+    if (isShared) this.#copies.set(key, bound)
+    const limited = consumer === "project" || outer === undefined ? bound.plan : this.#withLimit(bound, outer)
+    const isReusable =
+      isShared && limited === bound.plan && role === "whole" && (consumer === "join" || !(limited instanceof Union))
+    if (isReusable && this.#stored.has(key)) return this.#stored.get(key) as Bound
+    const plan = this.#sources.readable(limited, consumer)
+    const selected = new Set(bound.plan.names.filter((name) => !bound.unselected.has(name)))
+    const input = { plan, unselected: new Set(plan.names.filter((name) => !selected.has(name))) }
+    if (isReusable) this.#stored.set(key, input)
+    return input
   }
 
   #named(name: string): Bound {
     const plan = this.#sources.named(name)
-    const listed = this.#sources.listed(plan)
-    return { plan, listed, unselected: new Set(plan.names.filter((each) => !listed.includes(each))) }
+    const listed = new Set(this.#sources.viewOf(plan)?.listed ?? plan.names)
+    return { plan, unselected: new Set(plan.names.filter((each) => !listed.has(each))) }
   }
 
   /** A ranking that is stored needs its limit, which may be in the WHERE of its consumer. */
-  #withLimit(subquery: Bound, { baseTable, alias, where, unnest }: ViewQuery): Operator {
-    const { plan } = subquery
+  #withLimit({ plan, unselected }: Bound, { where }: Select): Operator {
     if (plan instanceof Union || !operatorsIn(plan).some((each) => each instanceof Window)) return plan
-    const all: ViewQuery = { selectors: null, baseTable, where, groupBy: [], ...(alias === undefined ? {} : { alias }) }
-    const scope = new Scope(subquery, all)
-    const own = where.filter((each) => unnest === undefined || scope.canBind(conditionOf(each)))
-    return bindSelect({ ...all, where: own }, subquery, "merged", this.#sources).plan
+    const own = where.filter((node) => columnsIn(withoutTables(node)).every((name) => plan.names.includes(name)))
+    const names = plan.names.filter((name) => this.#sources.semantics === "cql" || !unselected.has(name))
+    const outputs = names.map((name) => ({ name, node: columnNode(name) }))
+    return this.#sources.withoutClock(new Project(Filter.of(plan, own.map(binderOver(plan))), outputs))
   }
 
-  #join(query: ViewQuery, { leftAlias, leftSubquery, steps }: JoinClause): Bound {
-    if (steps.length >= MAX_TABLES) throw tooManyTables()
-    const first = { isOuter: false, table: query.baseTable, alias: leftAlias, on: null }
-    const all: JoinStep[] = [leftSubquery === undefined ? first : { ...first, subquery: leftSubquery }, ...steps]
-    const inputs = all.map(({ table, subquery }) => {
-      const key = withoutStarMarks(subquery ?? table.name)
-      const input = this.#joined.get(key) ?? this.#input(table, subquery, "join")
-      this.#joined.set(key, input)
-      return input
-    })
+  #join(from: readonly Source[]): Bound {
+    const inputs = from.map(({ rows }) => this.#input(rows, "join"))
     const scans = inputs.map(({ plan }) => plan as Scan)
-    const sides = all.map(({ table, subquery, alias, isOuter, using }, side) => ({
-      alias: alias ?? (subquery === undefined ? table.name : (scans[side] as Scan).table.name),
-      isOuter,
-      using,
-      on: [],
-    }))
-    const repeated = sides.find(({ alias }, side) => sides.findIndex((each) => each.alias === alias) < side)
-    if (repeated !== undefined)
-      throw new InvalidRequestError(
-        `Both tables of the join are called ${repeated.alias}: give one another name with AS`,
-      )
-    const unselected = new Set(
-      sides.flatMap(({ alias }, side) =>
-        [...(inputs[side] as Bound).unselected].map((name) => fullNameOf(alias, name)),
-      ),
+    const sides = from.map(({ alias, isOuter, using }) => ({ alias, isOuter, using, on: [] }))
+    const tables = new Join(scans, sides)
+    const joined = sides.map((each, side) => {
+      const on = (from[side] as Source).on.map(binderOver(tables, side))
+      return { ...each, on: on.flatMap(conjunctsOf).filter((node) => expressionCql(node) !== "true") }
+    })
+    const unselected = from.flatMap(({ alias }, side) =>
+      [...(inputs[side] as Bound).unselected].map((name) => fullNameOf(alias, name)),
     )
-    const tables = { plan: new Join(scans, sides), unselected }
-    const joined = sides.map((each, side) => ({ ...each, on: bindOn(all[side] as JoinStep, side, tables, query) }))
-    const listed = sides.flatMap(({ alias }, side) =>
-      (inputs[side]?.listed ?? []).map((name) => fullNameOf(alias, name)),
-    )
-    return { plan: new Join(scans, joined), listed, unselected }
+    return { plan: new Join(scans, joined), unselected: new Set(unselected) }
   }
 
-  #union(queries: readonly ViewQuery[]): Bound {
-    const branches = queries.map((query, at) => {
-      const { plan, unselected } = this.bind(query, at === 0 ? "merged" : "branch")
-      checkBranch(query, plan)
+  #union(selects: readonly Select[]): Bound {
+    const branches = selects.map((select): Bound => {
+      const { plan, unselected } = this.#bind(select, "branch")
       // The terms of GROUP BY that a branch does not select are not among its columns.
-      if (!aggregates(query) || !(plan instanceof Aggregate || plan instanceof Project)) return { plan, unselected }
+      if (!aggregates(select) || !(plan instanceof Aggregate || plan instanceof Project)) return { plan, unselected }
       const selected = plan.outputs.filter(({ name }) => !unselected.has(name))
-      return { plan: new Project(new Filter(plan, []), passedOn(selected)), unselected: NONE }
+      return { plan: new Project(new Filter(plan, []), passedOn(selected)), unselected: new Set() }
     })
     return { plan: new Union(branches.map(({ plan }) => plan)), unselected: (branches[0] as Bound).unselected }
   }
-}
-
-export function tooManyTables(): InvalidRequestError {
-  return new InvalidRequestError(`A materialized view can join at most ${MAX_TABLES} tables: create several views`)
-}
-
-/** Identifies the clauses that determine the columns of a query's `*`. */
-export function starKey({ baseTable, subquery, join, unnest, laterUnnests, where }: ViewQuery): string {
-  return withoutStarMarks([baseTable, subquery !== undefined, join, unnest, laterUnnests, where])
-}
-
-function withoutStarMarks(syntax: unknown): string {
-  return JSON.stringify(syntax, (field, value: unknown) => (field === "starAt" ? undefined : value))
-}
-
-function bindOn(
-  { on, using = [] }: JoinStep,
-  side: number,
-  from: Bound & { plan: Join },
-  query: ViewQuery,
-): Selectable[] {
-  if (on !== null) {
-    const scope = new Scope(from, query, { lastSide: side })
-    return conjunctsOf(scope.bind(on)).filter((node) => expressionCql(node) !== "true")
-  }
-  const tables = from.plan
-  return using.map((name) => {
-    const pair = [tables.find(name, side - 1), tables.find(tables.aliases[side] + QUALIFIER_MARK + name)]
-    return sqlNode(
-      "=",
-      pair.map(({ fullName }) => columnNode(fullName)),
-    )
-  })
-}
-
-/** The columns of a branch are matched by position, so each must be at a known one. */
-function checkBranch(query: ViewQuery, plan: Operator): void {
-  if (plan.names.length < (query.selectors?.length ?? 0))
-    throw new InvalidRequestError("A branch of UNION ALL has two columns of one name: give one another name with AS")
-  // The syntax tree does not record where in the list the star was.
-  if (query.hasStar === true)
-    throw new InvalidRequestError("A branch of UNION ALL cannot select both * and other columns: list the columns")
-  const [input] = plan.inputs.flatMap(({ inputs }) => inputs)
-  if (query.selectors === null && query.subquery !== undefined && !(input instanceof Scan))
-    checkBranch(query.subquery, input as Operator)
 }

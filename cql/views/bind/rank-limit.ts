@@ -3,8 +3,7 @@ import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
 import { RANKING_FUNCTIONS, type RankingFunction, isRankingCall } from "../../language/parse-windows.ts"
-
-const MAX_LIMIT = 2 ** 31 - 1
+import { MAX_RANK } from "../../language/ast-view-query.ts"
 
 interface Bound {
   readonly limit: number
@@ -34,8 +33,8 @@ export function rankLimit(conditions: readonly Selectable[], preferred: RankingF
 }
 
 export function checkRankLimit(limit: number): void {
-  if (limit >= 1 && limit <= MAX_LIMIT) return
-  throw new InvalidRequestError(`The limit of a top-N view must be between 1 and ${MAX_LIMIT} (got ${limit})`)
+  if (limit >= 1 && limit <= MAX_RANK) return
+  throw new InvalidRequestError(`The limit of a top-N view must be between 1 and ${MAX_RANK} (got ${limit})`)
 }
 
 function boundOf(node: Selectable, name: RankingFunction): Bound {

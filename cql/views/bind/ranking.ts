@@ -1,7 +1,6 @@
-// Binds DISTINCT ON, ORDER BY, LIMIT, QUALIFY and the window functions of one SELECT, to a Window for each order. A whole
-// term of ORDER BY or DISTINCT ON means an alias before it means a column.
+// Binds DISTINCT ON, ORDER BY, LIMIT, QUALIFY and the window functions of one SELECT, to a Window for each order.
 import { InvalidRequestError } from "../../errors.ts"
-import type { ViewQuery } from "../../language/ast-schema.ts"
+import type { RankingClauses } from "../../language/ast-view-query.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { conjunctsOf, withoutParentheses } from "../../language/conditions.ts"
 import { isRankingCall, isWindowCall } from "../../language/parse-windows.ts"
@@ -20,30 +19,30 @@ import { type Operator, type Output, nodesOf } from "../plan/operator.ts"
 import { Selection } from "../plan/selection.ts"
 import { Window, usesWindow } from "../plan/window.ts"
 import { checkRankLimit } from "./rank-limit.ts"
-import type { SelectList } from "./select-list.ts"
 import { type Level, levelsOf, newLevel } from "./window-levels.ts"
 
 /** `input` is the SELECT's Aggregate if it has one, and otherwise its Filter. Throws InvalidRequestError. */
-export function bindRanking(query: ViewQuery, list: SelectList, input: Operator): Window {
-  const outputs = list.outputs().map(({ name, node }) => ({ name, node }))
-  const qualify = query.qualify === undefined ? [] : conjunctsOf(list.scope.bind(query.qualify))
-  const levels = levelsOf(nodesOf(outputs), qualify, limitsOf(query, list)).map((level): Level =>
-    query.keepsNulls === true ? { ...level, ranking: { ...level.ranking, nulls: "kept" } } : level,
+export function bindRanking(
+  clauses: RankingClauses,
+  selected: readonly Output[],
+  input: Operator,
+  from: Operator,
+  keepsNulls: boolean,
+): Window {
+  const outputs = selected.map(({ name, node }) => ({ name, node }))
+  const qualify = clauses.qualify === undefined ? [] : conjunctsOf(clauses.qualify)
+  const levels = levelsOf(nodesOf(outputs), qualify, limitsOf(clauses)).map((level): Level =>
+    keepsNulls ? { ...level, ranking: { ...level.ranking, nulls: "kept" } } : level,
   )
-  return stacked(levels, outputs, input, list.scope.from.plan)
+  return stacked(levels, outputs, input, from)
 }
 
-function limitsOf({ distinctOn, orderBy = [], limit }: ViewQuery, list: SelectList): Level[] {
+function limitsOf({ distinctOn, orderBy = [], limit }: RankingClauses): Level[] {
   if ((distinctOn ?? limit) === undefined) return []
-  const termOf = (node: Selectable): Selectable => list.orderTerm(node)
   const levelOf = (partitionBy: readonly Selectable[], { count = 1, offset = 0, withTies = false }): Level => {
     const name = withTies ? "rank" : "row_number"
-    const over = {
-      partitionBy: partitionBy.map(termOf),
-      orderBy: orderBy.map((key) => ({ ...key, expression: termOf(key.expression) })),
-    }
     const conditions = [`${name}() <= ${count + offset}`, ...(offset > 0 ? [`${name}() > ${offset}`] : [])]
-    return newLevel(name, over, conditions.map(parseExpression))
+    return newLevel(name, { partitionBy, orderBy }, conditions.map(parseExpression))
   }
   return [...(distinctOn === undefined ? [] : [levelOf(distinctOn, {})]), ...(limit ? [levelOf([], limit)] : [])]
 }
@@ -87,9 +86,8 @@ function stacked(levels: readonly Level[], outputs: readonly Output[], input: Op
 }
 
 /** Throws InvalidRequestError. */
-export function checkOrderAndLimit({ orderBy, limit }: ViewQuery): void {
+export function checkLimit({ limit }: RankingClauses): void {
   if (limit === undefined) return
-  if (orderBy === undefined) throw new InvalidRequestError("LIMIT in a materialized view needs an order: add ORDER BY")
   if (limit.offset < 0) throw new InvalidRequestError("OFFSET must not be negative")
   if (limit.offset > 0 && limit.withTies)
     throw new InvalidRequestError(

@@ -1,33 +1,27 @@
 // Binds the clauses of one SELECT against its FROM. The result is a Project, an Aggregate, a Window, or a Window over an
 // Aggregate. The lowest of these reads a Filter, which may have no conditions.
-import { isMultiCell } from "../../../data/cql-type.ts"
 import type { ViewSemantics } from "../../../data/schema.ts"
 import { assert } from "../../../runtime/pure.ts"
 import { InvalidRequestError } from "../../errors.ts"
-import type { Selector } from "../../language/ast-dml.ts"
-import type { ViewQuery } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { conditionOf } from "../../language/conditions.ts"
 import { hasAggregate } from "../../select/run/select-having.ts"
-import { columnNode, columnsIn, expressionCql, nodesIn, selectorName } from "../../terms/expression-tree.ts"
+import { columnNode, columnsIn, expressionCql } from "../../terms/expression-tree.ts"
 import type { Expansions } from "../limits.ts"
 import { Filter } from "../plan/filter.ts"
-import { Join, type JoinColumn } from "../plan/join.ts"
-import type { Operator, Output, Term } from "../plan/operator.ts"
+import { Join } from "../plan/join.ts"
+import { type Operator, type Output, type Term, nodesOf } from "../plan/operator.ts"
 import { Project } from "../plan/project.ts"
 import { Scan } from "../plan/scan.ts"
-import { takeName } from "../plan/selection.ts"
 import { Unnest } from "../plan/unnest.ts"
 import { usesWindow } from "../plan/window.ts"
+import { type Select, type Source, isReference, mapResults, selectOf } from "../query/query.ts"
+import { type Bound, binderOver } from "./columns.ts"
+import { cqlStarOf } from "./cql-star.ts"
 import { bindGroups } from "./groups.ts"
-import { checkJoinable, equalities, isAmong, joinKeys } from "./join-keys.ts"
 import { withJoinNulls } from "./null-joins.ts"
-import { bindRanking, checkOrderAndLimit } from "./ranking.ts"
-import { type Bound, Scope } from "./scope.ts"
-import { SelectList } from "./select-list.ts"
-import { withSqlNames } from "./sql-names.ts"
+import { bindRanking, checkLimit } from "./ranking.ts"
 
-/** A SELECT is stored as a whole, or merged into its consumer. A later branch of a union also names no columns. */
+/** A SELECT is stored as a whole, merged into its consumer, or a branch of a union. */
 export type Role = "whole" | "merged" | "branch"
 
 /** What all SELECTs of one view share. */
@@ -39,66 +33,64 @@ export interface Definition {
   readonly withoutClock: (select: Operator) => Operator
 }
 
-/** `starred` has the ids of the columns of `*`. Throws InvalidRequestError. */
+/** `starred` has the ids of the columns of `select.cqlStar`. Throws InvalidRequestError. */
 export function bindSelect(
-  query: ViewQuery,
+  resolved: Select,
   from: Bound,
   role: Role,
-  { view, expansions, semantics, withoutClock }: Definition,
+  isDirect: boolean,
+  { view, semantics, withoutClock }: Definition,
 ): Bound & { starred: string[] } {
-  checkOrderAndLimit(query)
-  const isGrouped = aggregates(query)
-  const isSpelled = keepsSpelling(query, from, role)
-  const input = isSpelled || isGrouped ? withAlias(from, query.alias) : from
-  const isSql = semantics === "sql"
-  const keepsNulls = isSql || query.keepsNulls === true
-  const scope = new Scope(input, query, { expansions, isSql })
-  const all = query.selectors === null || query.hasStar === true ? starOf(query, scope) : []
-  const byId = new Map(all.map((each) => [columnsIn(each.node)[0], each]))
-  const listed = from.listed ?? from.plan.names.filter((id) => !from.unselected.has(id))
-  const starred = isSql ? listed.flatMap((id) => byId.get(id) ?? []) : all
-  const written = query.selectors ?? []
-  const selectors = namedSelectors(
-    isSql && role !== "branch" ? withSqlNames(written, starred) : written,
-    scope,
-    isSpelled,
-    role,
-  )
-  const list = new SelectList(scope, starred, selectors, view)
-  const groups = isGrouped ? bindGroups(query, list, keepsNulls) : null
-  const outputs = list.outputs()
-  const filter = withJoinNulls(new Filter(input.plan, bindWhere(query, scope, isSpelled || isGrouped)), keepsNulls)
-  const aggregate = groups?.(filter)
-  const isStar = isSpelled && !isSql && query.selectors === null && input.plan instanceof Scan
-  const plan = ranks(query)
-    ? bindRanking(query, list, aggregate ?? filter)
+  const select = withSafeSpellings(resolved, from)
+  const { cqlStar, spellings } = select
+  checkLimit(select.ranking)
+  const keepsNulls = semantics === "sql" || !isDirect
+  const bind = binderOver(from.plan)
+  const written = select.columns.flatMap((each) => (each.isStarred ? [] : { ...each, node: bind(each.node) }))
+  // Whether one stored view has this SELECT as it was written.
+  const isWhole =
+    role === "whole" &&
+    !ranks(select) &&
+    (from.plan instanceof Unnest || (from.plan instanceof Scan && select.hasStarAndMore !== true))
+  const isSpelled = isWhole || aggregates(select)
+  const input = isSpelled ? withAlias(from.plan, (select.from[0] as Source).alias) : from.plan
+  const where = select.where
+    .map(bind)
+    .map((node, at) =>
+      termOf(node, isSpelled && spellings?.where[at] !== expressionCql(node) ? spellings?.where[at] : undefined),
+    )
+  if (nodesOf(where).some(usesWindow))
+    throw new InvalidRequestError("WHERE applies before rows are ranked: write the condition on the rank in QUALIFY")
+  const listed = select.columns.flatMap(({ name, isStarred }) => (isStarred ? name : []))
+  const starred = cqlStar === undefined ? [] : cqlStarOf(from, cqlStar.starOf, listed, nodesOf(where))
+  if (role === "branch" && from.unselected.size === 0 && !(input instanceof Join))
+    starred.sort((a, b) => listed.indexOf(a.name) - listed.indexOf(b.name))
+  const outputs = withoutRepeats([...starred, ...written], view)
+  const filter = withJoinNulls(new Filter(input, where), keepsNulls)
+  const having = select.having.map((node, at) => termOf(bind(node), spellings?.having[at]))
+  const aggregate = aggregates(select)
+    ? bindGroups(filter, outputs, select.groupBy.map(bind), having, keepsNulls)
+    : null
+  const { ranking } = mapResults(selectOf({ ranking: select.ranking }), bind)
+  const isStar = isWhole && cqlStar !== undefined && written.length === 0 && input instanceof Scan
+  const plan = ranks(select)
+    ? bindRanking(ranking, outputs, aggregate ?? filter, input, !isDirect)
     : (aggregate ?? new Project(filter, outputs, isStar))
-  // As in SQL, the order of a subquery without a limit has no effect, but its names must exist.
-  if ((query.limit ?? query.distinctOn) === undefined)
-    for (const { expression } of query.orderBy ?? []) list.orderTerm(expression)
   assert(new Set(plan.names).size === plan.names.length, "the columns of an operator have different names")
   const hidden = new Set(
     starred.flatMap(({ name, node }) => (from.unselected.has(columnsIn(node)[0] ?? "") ? name : [])),
   )
   const selected = new Set(outputs.map(({ name }) => name))
   const unselected = new Set(plan.names.filter((name) => hidden.has(name) || !selected.has(name)))
-  return { plan: withoutClock(plan), unselected, starred: starred.flatMap(({ node }) => columnsIn(node)) }
+  return { plan: withoutClock(plan), unselected, starred: nodesOf(starred).flatMap(columnsIn) }
 }
 
-export function ranks({ distinctOn, qualify, limit, selectors }: ViewQuery): boolean {
-  if ((distinctOn ?? qualify ?? limit) !== undefined) return true
-  return (selectors ?? []).some(({ selectable }) => nodesIn(selectable).some((node) => "over" in node))
+export function ranks({ ranking: { distinctOn, qualify, limit }, columns }: Select): boolean {
+  return (distinctOn ?? qualify ?? limit) !== undefined || nodesOf(columns).some(usesWindow)
 }
 
-export function aggregates(query: ViewQuery): boolean {
-  return query.isDistinct === true || hasGroups(query)
-}
-
-/** Whether the rows are grouped before any DISTINCT applies. */
-export function hasGroups({ groupBy, having, selectors }: ViewQuery): boolean {
-  return (
-    groupBy.length > 0 || having !== undefined || (selectors ?? []).some(({ selectable }) => hasAggregate(selectable))
-  )
+export function aggregates({ groupBy, having, columns }: Select): boolean {
+  return groupBy.length + having.length > 0 || nodesOf(columns).some((node) => hasAggregate(node))
 }
 
 /** Selects the outputs from their stored result. Constants are repeated, because they take their type from a union. */
@@ -110,93 +102,37 @@ export function isConstant(node: Selectable): boolean {
   return columnsIn(node).length === 0 && !hasAggregate(node) && !usesWindow(node)
 }
 
-/**
- * Whether one stored view has this SELECT as it was written. The default names of its columns then come from the user's
- * text, and otherwise from the normalized one: `x::int` is called `x_int` or `cast_x_as_int`.
- */
-function keepsSpelling(query: ViewQuery, from: Bound, role: Role): boolean {
-  const { plan } = from
-  if (ranks(query)) return false
-  if (plan instanceof Join)
-    return (
-      role === "whole" &&
-      !aggregates(query) &&
-      joinKeys(joinConditions(query, new Scope(from, query)), plan).keys.length > 0
-    )
-  if (aggregates(query)) return true
-  return role === "whole" && (plan instanceof Unnest || (plan instanceof Scan && query.hasStar !== true))
+export function twoColumns(view: string, name: string): InvalidRequestError {
+  return new InvalidRequestError(`Materialized view '${view}' has two columns ${name}: give one another name with AS`)
 }
 
-function withAlias(from: Bound, alias: string | undefined): Bound {
-  const { plan } = from
-  if (plan instanceof Scan) return { ...from, plan: new Scan(plan.table, alias, plan.branches) }
-  if (!(plan instanceof Unnest)) return from
-  return { ...from, plan: plan.over([withAlias({ ...from, plan: plan.inputs[0] }, alias).plan], (node) => node) }
+/** A stored text that names an alias would mean the input's unselected column of that name. */
+function withSafeSpellings(select: Select, { unselected }: Bound): Select {
+  const isHiding = ({ name, node }: Output): boolean =>
+    unselected.has(name) && !(isReference(node) && node.field === name)
+  if (!select.columns.some(isHiding)) return select
+  const { spellings: _, ...rest } = select
+  return { ...rest, columns: select.columns.map(({ spelling: _text, ...column }) => column) }
 }
 
-function namedSelectors(selectors: readonly Selector[], scope: Scope, isSpelled: boolean, role: Role): Selector[] {
-  const taken = new Set(selectors.flatMap(({ alias }) => alias ?? []))
-  return selectors.map(({ selectable, alias, text: written }) => {
-    const plain = scope.unqualified(selectable)
-    const printed = expressionCql(plain)
-    const text = scope.from.plan instanceof Join || printed === expressionCql(selectable) ? written : printed
-    const name = selectorName({ selectable: plain, alias, text: isSpelled ? text : printed })
-    return {
-      selectable,
-      text,
-      alias: role === "branch" && alias === null ? takeName(name || "column", "next", taken) : name,
-    }
-  })
+function termOf(node: Selectable, spelling: string | undefined): Term {
+  return spelling === undefined ? { node } : { node, spelling }
 }
 
-function starOf(query: ViewQuery, scope: Scope): Output[] {
-  const { plan } = scope.from
-  if (plan instanceof Join)
-    return starOfJoin(query, plan, scope).map(({ column, fullName }) => ({
-      name: column.name,
-      node: columnNode(fullName),
-    }))
-  const omitted = new Set(plan instanceof Unnest ? outsideStar(plan) : [])
-  return plan.names.filter((name) => !omitted.has(name)).map((name) => ({ name, node: columnNode(name) }))
-}
-
-/** A view cannot store the non-frozen column that it unnests, and `t.*` has none of the added columns. */
-function outsideStar({ clause: { argument, names, isOutsideStar }, table }: Unnest): string[] {
-  const column = argument.kind === "column" ? table.columnByName.get(argument.name) : undefined
-  return [...(column !== undefined && isMultiCell(column.type) ? [column.name] : []), ...(isOutsideStar ? names : [])]
-}
-
-/** Of the columns that are joined with each other, `*` has the first. */
-function starOfJoin(query: ViewQuery, join: Join, scope: Scope): JoinColumn[] {
-  const table = query.join?.starred
-  if (table !== undefined) {
-    if (join.aliases.includes(table)) return join.columns.filter(({ side }) => join.aliases[side] === table)
-    throw new InvalidRequestError(`${table}.* must name a table in FROM: ${join.aliases.join(" or ")}`)
+/** A column that is selected twice under one name is returned once. */
+function withoutRepeats(outputs: readonly Output[], view: string): Output[] {
+  const byName = new Map<string, Output>()
+  for (const output of outputs) {
+    const other = byName.get(output.name)
+    if (other !== undefined && expressionCql(other.node) !== expressionCql(output.node))
+      throw twoColumns(view, output.name)
+    byName.set(output.name, output)
   }
-  const where = joinConditions(query, scope)
-  const found = joinKeys(where, join)
-  const { keys } = found
-  if (keys.length === 0) checkJoinable(found, join)
-  const equal =
-    keys.length > 0 ? keys.map(({ expressions }) => expressions) : equalities([...join.expressions, ...where], join)
-  const repeated = equal.flatMap((nodes) => nodes.filter(({ kind }) => kind === "column").slice(1))
-  return join.columns.filter((each) => !join.isMerged(each) && !isAmong(columnNode(each.fullName), repeated))
+  return [...byName.values()]
 }
 
-/** Returns the conditions of WHERE that can be bound before the select list. */
-function joinConditions({ where }: ViewQuery, scope: Scope): Selectable[] {
-  return where.flatMap((each) =>
-    each.kind === "predicate" && scope.canBind(each.expression) ? scope.bind(each.expression) : [],
-  )
-}
-
-function bindWhere({ where }: ViewQuery, scope: Scope, isSpelled: boolean): Term[] {
-  return where.map(conditionOf).map((written) => {
-    const node = scope.bind(written)
-    if (usesWindow(node))
-      throw new InvalidRequestError("WHERE applies before rows are ranked: write the condition on the rank in QUALIFY")
-    if (!isSpelled || scope.from.plan instanceof Join) return { node }
-    const spelling = expressionCql(scope.unqualified(written))
-    return spelling === expressionCql(node) ? { node } : { node, spelling }
-  })
+function withAlias(plan: Operator, alias: string): Operator {
+  if (plan instanceof Scan)
+    return new Scan(plan.table, alias === plan.table.name || alias.includes("$") ? undefined : alias, plan.branches)
+  return plan instanceof Unnest ? plan.over([withAlias(plan.inputs[0], alias)], (node) => node) : plan
 }

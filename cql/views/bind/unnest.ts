@@ -8,7 +8,7 @@ import { ELEMENT_PATH, ELEMENT_VALUE, WINDOW_END } from "../../../data/view-shap
 import { assert } from "../../../runtime/pure.ts"
 import { checkColumnName } from "../../catalog/columns.ts"
 import { InvalidRequestError } from "../../errors.ts"
-import type { UnnestClause } from "../../language/ast-schema.ts"
+import type { UnnestClause } from "../../language/ast-view-query.ts"
 import { expressionCql } from "../../terms/expression-tree.ts"
 import { type Unnesting, ViewSource } from "../stored/source.ts"
 import { elementsOf, withNullElements } from "./element-columns.ts"

@@ -3,7 +3,7 @@ import type { TableDescriptor, TableSchema, ViewDescriptor } from "../../../data
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import type { Selector, TableName } from "../../language/ast-dml.ts"
 import type { CreateViewStatement, PrimaryKeyDefinition } from "../../language/ast-schema.ts"
-import { tablesIn } from "../../language/parse-view-query.ts"
+import { tablesIn } from "../../language/query-tree.ts"
 import { columnNode, columnsIn, selectorName, selectorOf } from "../../terms/expression-tree.ts"
 import type { Key } from "../bind/key.ts"
 import type { Rows } from "../place/layout.ts"
@@ -70,7 +70,7 @@ export function unionText(
   { primaryKey, clusteringOrder }: Key,
   branches: readonly TableDescriptor[],
 ): string {
-  const selects = tablesIn(statement).map((table, at) =>
+  const selects = tablesIn(statement.query).map((table, at) =>
     selectText(written(table), branches[at]?.view as ViewDescriptor),
   )
   const order = clusteringOrder.map(

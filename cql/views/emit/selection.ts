@@ -5,7 +5,7 @@ import { InvalidRequestError } from "../../errors.ts"
 import type { Selector } from "../../language/ast-dml.ts"
 import { checkColumnName } from "../../catalog/columns.ts"
 import { columnNode, expressionCql, selectorName, selectorOf } from "../../terms/expression-tree.ts"
-import { twoColumns } from "../bind/select-list.ts"
+import { twoColumns } from "../bind/select.ts"
 import type { Rows } from "../place/layout.ts"
 import type { ViewSource } from "../stored/source.ts"
 

@@ -23,6 +23,7 @@ import { type Target, partTarget } from "./rows.ts"
 import { rowKeyOf } from "../stored/source.ts"
 import { combinedBranches } from "./union-layout.ts"
 import { type CompiledView, emitView, withCorrection } from "./view.ts"
+import { queriesIn } from "../../language/query-tree.ts"
 
 /** The branches of a union in FROM have ids from here, which stay below those of all tables. */
 const UNSTORED_ID = -1000
@@ -73,7 +74,7 @@ export function emitOnUnion(layout: Layout, target: Target): CompiledView {
     (problem) => {
       const corrected = withCompleteOrder(correctedView(layout, union))
       const [first] = pushedDown(corrected).views
-      if (target.statement.subquery === undefined)
+      if (queriesIn(target.statement.query).length === 1)
         return new CorrectableError(problem, viewText(target.statement, corrected, first?.view as ViewDescriptor))
       const key = rowKeyOf(union).map(quoteIdentifier).join(", ")
       return new InvalidRequestError(`${problem}. Select the union's key (${key}), and include it in PRIMARY KEY`)

@@ -10,7 +10,7 @@ import { MIRRORED, allOf, isComparison, sqlNode, withoutParentheses } from "../.
 import { isWindowCall } from "../../language/parse-windows.ts"
 import { callNode } from "../../terms/expression-tree.ts"
 import { nodesOf } from "../plan/operator.ts"
-import type { Context } from "./context.ts"
+import type { Context } from "../query/context.ts"
 import {
   type Query,
   type Reference,
@@ -19,9 +19,9 @@ import {
   hasSubquery,
   isAggregateCall,
   isGrouped,
-} from "./query.ts"
-import { isIn, keyOf, mapResults, reference, referencesOf, replaceOuter, replaceOwn } from "./query.ts"
-import { replaceReferences, selectFrom, selectOf, sourceOf } from "./query.ts"
+} from "../query/query.ts"
+import { isIn, keyOf, mapResults, reference, referencesOf, replaceOuter, replaceOwn } from "../query/query.ts"
+import { replaceReferences, selectFrom, selectOf, sourceOf } from "../query/query.ts"
 import { integer } from "./set-operators.ts"
 
 /** A column of the decorrelated query that must equal an expression of the outer one. */

@@ -1,9 +1,18 @@
 // Splits a SELECT whose subqueries or DISTINCT apply to its groups into the groups, and a SELECT of those.
 import type { Selectable } from "../../language/ast-terms.ts"
 import { type Output, nodesOf } from "../plan/operator.ts"
-import type { Context } from "./context.ts"
-import { type Select, hasOwn, isAggregateCall, isGrouped, isReference, keyOf, mapResults, reference } from "./query.ts"
-import { replaceOuter, replaceOwn, resultsOf, isRanked, selectFrom, selectOf, sourceOf } from "./query.ts"
+import type { Context } from "../query/context.ts"
+import {
+  type Select,
+  hasOwn,
+  isAggregateCall,
+  isGrouped,
+  isReference,
+  keyOf,
+  mapResults,
+  reference,
+} from "../query/query.ts"
+import { replaceOuter, replaceOwn, resultsOf, isRanked, selectFrom, selectOf, sourceOf } from "../query/query.ts"
 
 /** Returns the SELECT itself if its subqueries are all within aggregates and terms of GROUP BY. */
 export function overGroups(select: Select, context: Context): Select {

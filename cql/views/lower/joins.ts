@@ -3,10 +3,19 @@
 import type { Selectable } from "../../language/ast-terms.ts"
 import { sqlNode } from "../../language/conditions.ts"
 import { nodesOf } from "../plan/operator.ts"
-import type { Context } from "./context.ts"
+import type { Context } from "../query/context.ts"
 import { type Domain, correlationOf, decorrelated, joinConditions } from "./decorrelate.ts"
-import { type Query, type Select, type Source, hasSubquery, isIn, isReference, keyOf, reference } from "./query.ts"
-import { referencesOf, replaceReferences, selectOf } from "./query.ts"
+import {
+  type Query,
+  type Select,
+  type Source,
+  hasSubquery,
+  isIn,
+  isReference,
+  keyOf,
+  reference,
+} from "../query/query.ts"
+import { referencesOf, replaceReferences, selectOf } from "../query/query.ts"
 
 const PAIRS_WARNING =
   "A subquery that is correlated by more than equalities is evaluated for each distinct combination of the outer columns that it uses: " +

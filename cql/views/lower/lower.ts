@@ -1,48 +1,43 @@
-// Runs before the binder, and rewrites what that lacks into joins, groups and UNION ALL: subqueries in expressions,
-// LATERAL, set operators, and RIGHT, FULL and NATURAL JOIN. See docs/internals/view-compiler.md.
+// The second pass: rewrites subqueries in expressions, and LATERAL, into joins and groups. The result is the whole query
+// in terms of the plan's operators, before any stage is stored. See docs/internals/view-compiler.md.
 //
 // A SELECT is lowered before the queries within it, so it never refers to an enclosing one by then.
-import { InvalidRequestError } from "../../errors.ts"
 import type { TableName } from "../../language/ast-dml.ts"
-import type { ViewQuery } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { conjunctsOf } from "../../language/conditions.ts"
-import { queriesIn } from "../../language/query-tree.ts"
 import { checkTreeDepth } from "../../language/tree-depth.ts"
 import { columnNode, parseExpression } from "../../terms/expression-tree.ts"
-import { MAX_TABLES, type Sources } from "../bind/query.ts"
 import { rejectsNull } from "../plan/null-inputs.ts"
 import type { Output } from "../plan/operator.ts"
-import { Context } from "./context.ts"
+import type { Context } from "../query/context.ts"
 import { limited } from "./decorrelate.ts"
 import { overGroups } from "./groups.ts"
 import { Joins } from "./joins.ts"
-import { needsLowering } from "./needs-lowering.ts"
-import { enclosed } from "./outer-joins.ts"
-import { type Query, type Select, type Source, columnsOf, hasSubquery, isIn, keyOf, mapResults } from "./query.ts"
-import { reference, referencesOf, replaceOuter, replaceOwn, replaceReferences, selectOf, sourceOf } from "./query.ts"
-import { Resolver } from "./resolve.ts"
+import {
+  type Query,
+  type Select,
+  type Source,
+  columnsOf,
+  hasSubquery,
+  isIn,
+  keyOf,
+  mapResults,
+} from "../query/query.ts"
+import {
+  reference,
+  referencesOf,
+  replaceOuter,
+  replaceOwn,
+  replaceReferences,
+  selectOf,
+  sourceOf,
+} from "../query/query.ts"
 import { Subqueries, onlyIf, singleRowOf } from "./subqueries.ts"
-import { syntaxOf } from "./syntax.ts"
-import { withUnnestsEnclosed } from "./unnests.ts"
+import { withStoredArguments, withUnnestsEnclosed } from "./unnests.ts"
+import { withGuardedSubqueries } from "./pushdown.ts"
 
-export interface Lowered {
-  readonly query: ViewQuery
-  readonly stars: Resolver["stars"]
-  readonly warnings: readonly string[]
-}
-
-/** Returns null if the binder accepts the query as it is. Throws InvalidRequestError. */
-export function lowered(query: ViewQuery, sources: Sources): Lowered | null {
-  if (!queriesIn(query).some((each) => needsLowering(each, sources.semantics))) return null
-  const context = new Context(sources.semantics === "sql")
-  const resolver = new Resolver(context, sources)
-  const result = syntaxOf(new Lowering(context, query.baseTable).query(resolver.resolve(query)))
-  checkTreeDepth(result)
-  return { query: result, stars: resolver.stars, warnings: [...context.warnings] }
-}
-
-class Lowering {
+/** Methods throw InvalidRequestError. */
+export class Lowering {
   readonly #context: Context
   /** Copies of a query get the same generated names, so that the binder can store them once. */
   readonly #done = new Map<string, Select>()
@@ -50,25 +45,43 @@ class Lowering {
   /** The source of a SELECT without FROM: a total has a row although it counts none. */
   readonly #oneRow: Source
 
+  /** `table` is any table of the query. */
   constructor(context: Context, table: TableName) {
     this.#context = context
-    const from = [sourceOf("none", { table, key: null })]
+    const from = [sourceOf("none", { table, key: null, multiCell: [] })]
     const columns = [{ name: context.name("none"), node: parseExpression("count(*)") }]
     this.#oneRow = sourceOf(context.name("row"), selectOf({ columns, from, where: [parseExpression("false")] }))
   }
 
-  query(query: Query): Query {
+  lower(query: Query): Query {
+    const result = this.#query(query)
+    if (!this.#context.isDirect) checkTreeDepth(result)
+    return result
+  }
+
+  #query(query: Query): Query {
     return "branches" in query ? { branches: query.branches.map((each) => this.#select(each)) } : this.#select(query)
   }
 
   #select(written: Select): Select {
+    if (this.#context.isDirect) return this.#withLoweredFrom(this.#guarded(written))
     const text = this.#context.measure(written)
-    const known = this.#done.get(text)
-    if (known !== undefined) return known
-    const select = this.#withinLimits(this.#joined(this.#prepared(written)))
-    const from = select.from.map((each) => ("table" in each.rows ? each : { ...each, rows: this.query(each.rows) }))
-    this.#done.set(text, { ...select, from })
-    return { ...select, from }
+    const select =
+      this.#done.get(text) ??
+      this.#withLoweredFrom(withUnnestsEnclosed(this.#joined(this.#prepared(this.#guarded(written)))))
+    this.#done.set(text, select)
+    return select
+  }
+
+  #guarded(select: Select): Select {
+    return withGuardedSubqueries(withStoredArguments(select, this.#context), this.#context)
+  }
+
+  #withLoweredFrom(select: Select): Select {
+    return {
+      ...select,
+      from: select.from.map((each) => ("table" in each.rows ? each : { ...each, rows: this.#query(each.rows) })),
+    }
   }
 
   /** Leaves only subqueries that are evaluated for each row of FROM, or for each row of a part of it. */
@@ -112,8 +125,6 @@ class Lowering {
     const joins = new Joins(select.where, this.#context)
     const subqueries = new Subqueries(joins, this.#context)
     for (const source of select.from) {
-      if (source.unnest !== undefined && hasSubquery(source.unnest.argument))
-        throw new InvalidRequestError("Materialized views cannot have a subquery in UNNEST: select it in FROM first")
       joins.add({ ...source, on: source.on.filter((node) => !moved.includes(node)).map(subqueries.condition) })
     }
     const where = [...select.where, ...moved].map(subqueries.condition).flatMap(conjunctsOf)
@@ -133,17 +144,12 @@ class Lowering {
       groupBy,
     }
   }
-
-  #withinLimits(joined: Select): Select {
-    let select = withUnnestsEnclosed(joined)
-    while (select.from.length > MAX_TABLES) select = enclosed(select, MAX_TABLES, this.#context)
-    return select
-  }
 }
 
 /** Replaces the columns of a LATERAL total, or of a LATERAL query without FROM, with their expressions. */
 function withoutSingleRow(select: Select, alias: string): Select {
   const source = select.from.find((each) => each.alias === alias) as Source
+  if (source.unnest !== undefined) return select
   if ("table" in source.rows || (referencesOf(source.rows).length === 0 && !isWithoutFrom(source.rows))) return select
   const row = singleRowOf(source.rows)
   if (row === null) return select

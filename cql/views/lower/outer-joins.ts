@@ -4,22 +4,62 @@ import { TRUE_NODE, sqlNode } from "../../language/conditions.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import type { Output } from "../plan/operator.ts"
 import { takeName } from "../plan/selection.ts"
-import type { Context } from "./context.ts"
-import { type Reference, type Select, type Source, isIn, isReference, keyOf, reference } from "./query.ts"
-import { replaceOuter, selectOf, sourceOf } from "./query.ts"
+import type { Context } from "../query/context.ts"
+import {
+  type Item,
+  type Reference,
+  type Select,
+  type Source,
+  isIn,
+  isReference,
+  keyOf,
+  reference,
+} from "../query/query.ts"
+import { replaceOuter, selectOf, sourceOf, sourcesIn } from "../query/query.ts"
 
 /** `at` is the position of a source that follows RIGHT JOIN or FULL JOIN. REQUIRES: no earlier source does. */
 export function withoutRightJoin(written: Select, at: number, context: Context): Select {
   const select = at > 1 ? enclosed(written, at, context) : written
-  const [left, right, ...rest] = select.from as [Source, Source, ...Source[]]
-  if (right.isOuter) return withoutFullJoin(select, context)
-  return { ...select, from: [{ ...right, on: [] }, { ...left, isOuter: true, on: right.on }, ...rest] }
+  const [left, { keepsRight: _, using, ...right }, ...rest] = select.from as [Item, Item, ...Item[]]
+  if (right.isOuter) return withoutFullJoin({ ...select, from: [left, right, ...rest] }, context)
+  return {
+    ...select,
+    from: [{ ...right, on: [] }, { ...left, isOuter: true, on: right.on, ...(using && { using }) }, ...rest],
+  }
 }
 
 /** Moves the first sources into a subquery, which selects the columns that the rest of the SELECT uses. */
 export function enclosed(select: Select, count: number, context: Context): Select {
   const [from, later] = [select.from.slice(0, count), select.from.slice(count)]
   const alias = context.name("joined")
+  const { rest, columns } = readingFrom(alias, from, { ...select, from: later }, context)
+  return { ...rest, from: [sourceOf(alias, selectOf({ columns, from })), ...rest.from] }
+}
+
+/** Makes the join in parentheses at this position a subquery, which is passed through `flatten`. */
+export function withEnclosedGroup(
+  select: Select,
+  at: number,
+  context: Context,
+  flatten: (group: Select) => Select,
+): Select {
+  const { isGroup: _, ...item } = select.from[at] as Item
+  const { from } = item.rows as Select
+  const without = { ...select, from: select.from.with(at, { ...item, rows: selectOf({}) }) }
+  const { rest, columns } = readingFrom(item.alias, sourcesIn(from), without, context)
+  return {
+    ...rest,
+    from: rest.from.with(at, { ...(rest.from[at] as Item), rows: flatten(selectOf({ columns, from })) }),
+  }
+}
+
+/** Replaces the references to `from`, which the SELECT no longer has, with those to the `columns` of `alias`. */
+function readingFrom(
+  alias: string,
+  from: readonly Source[],
+  select: Select,
+  context: Context,
+): { rest: Select; columns: Output[] } {
   const columns = new Map<string, Output>()
   const taken = new Set<string>()
   const moved = (node: Reference): Selectable | null => {
@@ -28,9 +68,8 @@ export function enclosed(select: Select, count: number, context: Context): Selec
     columns.set(keyOf(node), column)
     return reference(alias, column.name)
   }
-  const rest = replaceOuter({ ...select, from: later }, moved)
-  const selected = columns.size > 0 ? [...columns.values()] : [{ name: context.name("row"), node: TRUE_NODE }]
-  return { ...rest, from: [sourceOf(alias, selectOf({ columns: selected, from })), ...rest.from] }
+  const rest = replaceOuter(select, moved)
+  return { rest, columns: columns.size > 0 ? [...columns.values()] : [{ name: context.name("row"), node: TRUE_NODE }] }
 }
 
 function withoutFullJoin(select: Select, context: Context): Select {

@@ -1,20 +1,20 @@
 // Replaces UNION, INTERSECT and EXCEPT with groups of a UNION ALL. A row's group tells which branches have it. With ALL,
 // each branch first numbers its equal rows, so that the nth copy in one meets the nth copy in the other.
 import { InvalidRequestError } from "../../errors.ts"
-import type { ViewQuery } from "../../language/ast-schema.ts"
+import type { SetOperator } from "../../language/ast-view-query.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { sqlNode } from "../../language/conditions.ts"
 import { callNode, parseExpression } from "../../terms/expression-tree.ts"
 import { type Output, nodesOf } from "../plan/operator.ts"
-import type { Context } from "./context.ts"
-import { type Query, type Select, columnsOf, isReference, reference, selectFrom } from "./query.ts"
+import type { Context } from "../query/context.ts"
+import { type Query, type Select, columnsOf, isReference, reference, selectFrom } from "../query/query.ts"
 
-/** An undefined operator is UNION ALL. Throws InvalidRequestError. */
-export function combinedQuery(operator: ViewQuery["setOperator"], queries: readonly Query[], context: Context): Query {
+/** Throws InvalidRequestError. */
+export function combinedQuery(operator: SetOperator, queries: readonly Query[], context: Context): Query {
   const counts = queries.map((query) => columnsOf(query).length)
   if (new Set(counts).size > 1)
     throw new InvalidRequestError(
-      `The branches of ${(operator ?? "union all").toUpperCase()} must select the same number of columns (got ${counts.join(", ")}): select NULL for those that a branch lacks`,
+      `The branches of ${operator.toUpperCase()} must select the same number of columns (got ${counts.join(", ")}): select NULL for those that a branch lacks`,
     )
   const names = columnsOf(queries[0] as Query).map(({ name }) => name)
   const sides = queries.map((query) =>
@@ -23,7 +23,7 @@ export function combinedQuery(operator: ViewQuery["setOperator"], queries: reado
       columns: branch.columns.map(({ node }, at) => ({ name: names[at] as string, node })),
     })),
   )
-  if (operator === undefined) return { branches: sides.flat() }
+  if (operator === "union all") return { branches: sides.flat() }
   const [alias, side, copy] = [context.name("set"), context.name("side"), context.name("copy")]
   const isAll = operator.endsWith("all")
   const branches = sides.flatMap((selects, at) => {
@@ -45,6 +45,10 @@ export function branchesOf(query: Query): readonly Select[] {
 
 export function integer(value: number): Selectable {
   return parseExpression(String(value))
+}
+
+export function integers(values: readonly number[]): Selectable {
+  return parseExpression(`(frozen<list<int>>) [${values.join(", ")}]`)
 }
 
 function numbered(branches: readonly Select[], name: string, context: Context): Select {

@@ -6,11 +6,20 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { TRUE_NODE, allOf, sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { asOperand, callNode, parseExpression } from "../../terms/expression-tree.ts"
 import { type Output, nodesOf } from "../plan/operator.ts"
-import type { Context } from "./context.ts"
+import type { Context } from "../query/context.ts"
 import { correlationOf, isTotal, withCorrelatedWhere, withoutFrom } from "./decorrelate.ts"
 import type { Joins } from "./joins.ts"
-import { type Query, type Select, type Source, type Subquery, columnsOf, isAggregateCall } from "./query.ts"
-import { isGrouped, isIn, isRanked, isReference, reference, referencesOf, replaceOwn, selectFrom } from "./query.ts"
+import { type Query, type Select, type Source, type Subquery, columnsOf, isAggregateCall } from "../query/query.ts"
+import {
+  isGrouped,
+  isIn,
+  isRanked,
+  isReference,
+  reference,
+  referencesOf,
+  replaceOwn,
+  selectFrom,
+} from "../query/query.ts"
 import { branchesOf, integer } from "./set-operators.ts"
 
 const COUNT: Selectable = { kind: "countRows" }

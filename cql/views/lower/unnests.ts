@@ -1,21 +1,123 @@
-// The binder accepts one UNNEST in a SELECT, directly after its only table. This file moves the others into subqueries.
-// Until then, such an UNNEST is an item of FROM with an alias of its own, and without rows.
-import type { UnnestClause } from "../../language/ast-schema.ts"
+// The plan has one UNNEST in a SELECT, directly after its only table. This file moves the others into subqueries. Until
+// then, such an UNNEST is an item of FROM with an alias of its own, and without rows.
 import type { Selectable } from "../../language/ast-terms.ts"
-import { isWindowCall } from "../../language/parse-windows.ts"
-import type { Context } from "./context.ts"
+import type { UnnestClause } from "../../language/ast-view-query.ts"
+import { readsClock } from "../../language/clock-calls.ts"
+import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
+import { callNode } from "../../terms/expression-tree.ts"
+import { propagatesNull } from "../plan/null-inputs.ts"
+import type { Output } from "../plan/operator.ts"
+import type { Context } from "../query/context.ts"
+import {
+  type Item,
+  type Select,
+  type Source,
+  hasSubquery,
+  isIn,
+  isReference,
+  reference,
+  usedColumns,
+  withoutTables,
+} from "../query/query.ts"
+import { referencesOf, replaceOuter, selectOf, sourceOf, sourcesIn } from "../query/query.ts"
 import { enclosed } from "./outer-joins.ts"
-import { type Select, type Source, hasOwn, isGrouped, isIn, keyOf, mapResults, mapSelect, reference } from "./query.ts"
-import { referencesOf, replaceOuter, replaceOwn, resultsOf, selectOf, sourceOf } from "./query.ts"
+import { integer } from "./set-operators.ts"
 
-export function unnestItem(unnest: UnnestClause, context: Context): Source {
-  return { ...sourceOf(context.name("elements"), selectOf({})), unnest }
+export function unnestItem(unnest: UnnestClause, context: Context): Item {
+  return { ...sourceOf(context.name("elements"), selectOf({})), unnest, isUnnest: true }
 }
 
-/** Attaches the UNNEST at this position to the table that it reads or, if that is impossible, to the join before it. */
-export function withAttachedUnnest(select: Select, at: number, context: Context): Select {
+/** Makes each UNNEST that reads no earlier item a subquery, in the order of its elements. */
+export function withIndependentUnnests(select: Select, context: Context): Select {
+  const from = select.from.map((item: Item, at): Item => {
+    const { isUnnest, unnest, ...rest } = item
+    if (isUnnest !== true || unnest === undefined) return item
+    const earlier = sourcesIn(select.from.slice(0, at))
+    return referencesOf(unnest.argument).some((each) => isIn(each, earlier))
+      ? item
+      : { ...rest, rows: elementsOf(unnest, context) }
+  })
+  return { ...select, from }
+}
+
+/** Joins the UNNEST at this position. With LEFT JOIN, the rows without an element are a second branch of a UNION ALL. */
+export function withJoinedUnnest(select: Select, at: number, context: Context): Select {
+  const item = select.from[at] as Item & { unnest: UnnestClause }
+  if (!item.isOuter && item.on.length === 0) return withAttachedUnnest(select, at, context)
+  const outer = enclosed(select, at + 1, context)
+  const [source] = outer.from as [Source & { rows: Select }]
+  const earlier = select.from.slice(0, at)
+  const matched = withAttachedUnnest(
+    {
+      ...source.rows,
+      from: [...earlier, { ...item, unnest: { ...item.unnest, isKeyedByRow: true }, on: [] }],
+      where: item.on,
+    },
+    at,
+    context,
+  )
+  const partners = (): Select =>
+    selectOf({ from: [sourceOf(item.alias, elementsOf(item.unnest, context))], where: item.on })
+  const isMatched: Selectable =
+    item.on.length === 0
+      ? sqlNode(">", [callNode("collection_count", [item.unnest.argument]), integer(0)])
+      : { kind: "subquery", query: partners(), test: "exists" }
+  const columns = source.rows.columns.map(({ name, node }): Output => ({
+    name,
+    node: isReference(node) && isIn(node, [item]) ? { kind: "null" } : node,
+  }))
+  const unmatched = selectOf({ columns, from: earlier, where: [sqlNode("isTrue", [isMatched], true)] })
+  return {
+    ...outer,
+    from: outer.from.with(0, { ...source, rows: item.isOuter ? { branches: [matched, unmatched] } : matched }),
+  }
+}
+
+/** Computes each argument that a view cannot unnest when a row is written in a subquery, which a stage then stores. */
+export function withStoredArguments(select: Select, context: Context): Select {
+  const from = select.from.map((source) => {
+    const { alias, rows, unnest } = source
+    if (unnest === undefined) return source
+    const used = usedColumns(
+      {
+        ...select,
+        from: select.from.map((each) => (each === source ? { ...sourceOf(alias, rows), on: source.on } : each)),
+      },
+      alias,
+    )
+    if (!needsStoring(source, unnest, used, context)) return source
+    const name = "elements$of"
+    const passed = used
+      .filter((each) => !unnest.names.includes(each))
+      .map((each) => ({ name: each, node: reference(alias, each) }))
+    const node = unnest.hasOrdinality && context.isSql ? asList(unnest.argument) : unnest.argument
+    const stored = selectOf({ columns: [...passed, { name, node }], from: [sourceOf(alias, rows)] })
+    return {
+      ...source,
+      rows: stored,
+      unnest: { ...unnest, argument: reference(alias, name), isKeyedByRow: true as const },
+    }
+  })
+  return { ...select, from }
+}
+
+/** Makes each table of a join that has an UNNEST a subquery. REQUIRES: no query in FROM refers to another. */
+export function withUnnestsEnclosed(select: Select): Select {
+  if (select.from.length === 1) return select
+  const plain = { ...select, from: select.from.map(({ unnest: _, ...source }) => source) }
+  const from = select.from.map(({ unnest, ...source }) => {
+    if (unnest === undefined) return source
+    const names = new Set([...unnest.names, ...usedColumns(plain, source.alias)])
+    const columns = [...names].map((name) => ({ name, node: reference(source.alias, name) }))
+    return { ...source, rows: selectOf({ columns, from: [{ ...sourceOf(source.alias, source.rows), unnest }] }) }
+  })
+  return { ...select, from }
+}
+
+/** Attaches an UNNEST to the table that it reads or, if that is impossible, to the join before it. */
+function withAttachedUnnest(select: Select, at: number, context: Context): Select {
   const item = select.from[at] as Source
-  const { alias: _, ...unnest } = item.unnest as UnnestClause
+  const unnest = item.unnest as UnnestClause
   const references = referencesOf(unnest.argument)
   const earlier = select.from.slice(0, at)
   const owner = earlier.find(
@@ -32,46 +134,49 @@ export function withAttachedUnnest(select: Select, at: number, context: Context)
   )
 }
 
-/**
- * Moves `unnest(x)` from the select list to FROM. PostgreSQL evaluates it after windows, after the groups that it is not
- * a term of, and in step with any other call. Those uses are left to the binder, which refuses them.
- */
-export function withUnnestInFrom(select: Select, context: Context): Select {
-  const calls = new Map<string, Selectable>()
-  const collect = (node: Selectable): null => {
-    if (isUnnestCall(node)) calls.set(keyOf(node), node.arguments[0] as Selectable)
-    return null
-  }
-  for (const node of isGrouped(select) ? select.groupBy : resultsOf(select)) replaceOwn(node, collect)
-  const [argument, other] = calls.values()
-  const isLate = select.ranking.distinctOn !== undefined || resultsOf(select).some((node) => hasOwn(node, isWindowCall))
-  if (argument === undefined || other !== undefined || select.from.length === 0 || (isLate && !isGrouped(select)))
-    return select
-  const source = unnestItem({ argument, names: ["element"], hasOrdinality: false }, context)
-  const replace = (root: Selectable): Selectable =>
-    replaceOwn(root, (node) =>
-      isUnnestCall(node) && calls.has(keyOf(node)) ? reference(source.alias, "element") : null,
-    )
-  const rest = { ...mapResults(select, replace), groupBy: select.groupBy.map(replace), from: [...select.from, source] }
-  return withAttachedUnnest(rest, select.from.length, context)
-}
-
-export function isUnnestCall(node: Selectable): node is Extract<Selectable, { kind: "function" }> {
-  return node.kind === "function" && node.name.name === "unnest" && node.arguments.length === 1
-}
-
-/** Makes each table of a join that has an UNNEST a subquery. REQUIRES: no query in FROM refers to another. */
-export function withUnnestsEnclosed(select: Select): Select {
-  if (select.from.length === 1) return select
-  const used: Selectable[] = []
-  const plain = select.from.map(({ unnest: _, ...source }) => source)
-  mapSelect({ ...select, from: plain }, (node) => (used[used.length] = node))
-  const from = select.from.map(({ unnest, ...source }) => {
-    if (unnest === undefined) return source
-    const own = referencesOf(selectOf({ where: used })).filter((each) => isIn(each, [source]))
-    const names = new Set([...unnest.names, ...own.map(({ field }) => field)])
-    const columns = [...names].map((name) => ({ name, node: reference(source.alias, name) }))
-    return { ...source, rows: selectOf({ columns, from: [{ ...sourceOf(source.alias, source.rows), unnest }] }) }
+function elementsOf({ argument, names, hasOrdinality }: UnnestClause, context: Context): Select {
+  const [alias, list] = [context.name("list"), context.name("elements")]
+  const isMap = !hasOrdinality && names.length > 1
+  const isOrdered = hasOrdinality || (!isMap && (context.isSql || referencesOf(argument).length === 0))
+  const all = isOrdered && !hasOrdinality ? [...names, context.name("position")] : names
+  const rows = selectOf({ columns: [{ name: list, node: isOrdered && context.isSql ? asList(argument) : argument }] })
+  return selectOf({
+    columns: names.map((name) => ({ name, node: reference(alias, name) })),
+    from: [
+      {
+        ...sourceOf(alias, rows),
+        unnest: { argument: reference(alias, list), names: all, hasOrdinality: isOrdered, isKeyedByRow: true },
+      },
+    ],
+    ranking: isOrdered ? { orderBy: [{ expression: reference(alias, all.at(-1) as string), descending: false }] } : {},
   })
-  return { ...select, from }
+}
+
+/** Only a list has positions. */
+function asList(collection: Selectable): Selectable {
+  return callNode("array_cat", [collection, { kind: "null" }])
+}
+
+function needsStoring(
+  { alias, rows }: Source,
+  { argument, hasOrdinality, isKeyedByRow }: UnnestClause,
+  used: readonly string[],
+  context: Context,
+): boolean {
+  if (context.isDirect && !context.isSql) return false
+  if (isKeyedByRow === true && !isReference(withoutParentheses(argument))) return true
+  const inputs = referencesOf(argument)
+  if (
+    hasSubquery(argument) ||
+    readsClock(argument) ||
+    inputs.length === 0 ||
+    inputs.some(({ operand }) => operand.name !== alias)
+  )
+    return true
+  const collections = inputs.filter(({ field }) => "table" in rows && rows.multiCell.includes(field))
+  if (
+    collections.some(({ field }) => hasOrdinality || !isReference(withoutParentheses(argument)) || used.includes(field))
+  )
+    return true
+  return context.isSql && !inputs.every(({ field }) => propagatesNull(withoutTables(argument), field))
 }

@@ -35,7 +35,7 @@ import type { Layout, Misfit } from "./layout.ts"
 import { rankingLayout } from "./ranking.ts"
 import { rowsLayout } from "./rows.ts"
 import { argumentsToStore, withGuardedArguments } from "./sorted-arguments.ts"
-import { type Store, overStoredPrefix, overStoredRows } from "./split.ts"
+import { MAX_JOIN_SIDES, type Store, overStoredPrefix, overStoredRows } from "./split.ts"
 import { rankedGroupWarnings, splitJoinWarnings } from "./stage-warnings.ts"
 import { hasComputableKey, keyTermsOf, overStoredJoinKeys, replacesNulls } from "./stored-keys.ts"
 import { withKeyTerms } from "./window-input.ts"
@@ -111,6 +111,8 @@ function layoutOf(block: Block, key: Key, view: string): Layout | Misfit {
   const source = sourceOf(block) as Source
   assert(!isBlock(source) && !(source instanceof Union), "subqueries are merged or stored before they are laid out")
   if (source instanceof Join) {
+    if (source.tables.length > MAX_JOIN_SIDES)
+      return `A materialized view joins more than ${MAX_JOIN_SIDES} tables in stages: join fewer`
     const keys = joinKeys(whereOf(block), source)
     if (keys.keys.length === 0) {
       checkJoinable(keys, source)

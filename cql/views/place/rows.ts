@@ -1,12 +1,11 @@
 // Lays out a Project. Without PRIMARY KEY, it gets the key of its source. Key columns that it does not select are added,
 // because drivers need a view's whole key.
-import type { TableSchema } from "../../../data/schema.ts"
-import { isElement } from "../../../data/view-shape.ts"
+import { NULLABLE_ELEMENT, isElement } from "../../../data/view-shape.ts"
 import { isWrapperType } from "../../functions/key-functions.ts"
 import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { columnNode } from "../../terms/expression-tree.ts"
-import { CONSTANT_KEY, isSameExpression, joinKeys, unjoinedKeyColumns } from "../bind/join-keys.ts"
+import { columnNode, columnsIn } from "../../terms/expression-tree.ts"
+import { CONSTANT_KEY, type JoinKey, isSameExpression, joinKeys, unjoinedKeyColumns } from "../bind/join-keys.ts"
 import { type Key, isGiven, withKeyNames } from "../bind/key.ts"
 import { Join } from "../plan/join.ts"
 import { isNullableElement, keyNameOf, nullableKey } from "../plan/nullable-keys.ts"
@@ -14,6 +13,9 @@ import type { Project } from "../plan/project.ts"
 import { Selection } from "../plan/selection.ts"
 import { type Source, filterOf, whereOf } from "../rewrite/merge.ts"
 import { type Layout, relationsIn } from "./layout.ts"
+import { MAX_NEW_KEY_COLUMNS } from "../stored/key-inputs.ts"
+import { Unnest } from "../plan/unnest.ts"
+import { keyFormOf } from "../../../data/types/key-form.ts"
 
 /** Throws InvalidRequestError. REQUIRES: the tables of a join have a common key. */
 export function rowsLayout(project: Project, source: Source, given: Key): Layout {
@@ -22,7 +24,7 @@ export function rowsLayout(project: Project, source: Source, given: Key): Layout
   const nullable = isGiven(given) ? undefined : source.table.columns.find(isNullableElement)
   const derived = (): PrimaryKeyDefinition => {
     if (source instanceof Join) return keyOfJoin(project, source, rows)
-    const { partitionKey, clustering } = keyOfTable(source.table)
+    const { partitionKey, clustering } = keyOfTable(source)
     const keyOf = (name: string): string =>
       name === nullable?.name ? rows.add(nullableKey(columnNode(name)), keyNameOf(name)) : select(name)
     return { partitionKey: partitionKey.map(keyOf), clustering: clustering.map(select) }
@@ -54,13 +56,24 @@ function withWrappedKeys(key: Key, source: Source, rows: Selection): Key {
 }
 
 /** With UNNEST or windows, the first column that they add comes before the table's key, as the partition key. */
-export function keyOfTable(table: TableSchema): PrimaryKeyDefinition {
-  const element = table.descriptor.columns.find(({ id }) => isElement(id))
+export function keyOfTable(source: Source): PrimaryKeyDefinition {
+  const { table } = source
+  const element =
+    source instanceof Unnest && isKeyedByRow(source)
+      ? undefined
+      : table.descriptor.columns.find(({ id }) => isElement(id))
   const partitionKey = (element === undefined ? table.partitionKey : [element]).map(({ name }) => name)
   const clustering = [...table.partitionKey, ...table.clustering].flatMap(({ name, hidden }) =>
     hidden === "source" || partitionKey.includes(name) ? [] : [name],
   )
   return { partitionKey, clustering }
+}
+
+/** Elements such as 1.5 and 1.50 would be different keys. Those of a key column have no cells, so the key must hold them. */
+function isKeyedByRow({ clause, table }: Unnest): boolean {
+  const element = table.columnById[NULLABLE_ELEMENT] ?? null
+  const hasCells = columnsIn(clause.argument).some((name) => table.columnByName.get(name)?.kind === "regular")
+  return hasCells && (clause.isKeyedByRow === true || (element !== null && keyFormOf(element.type) !== null))
 }
 
 /** A join is keyed by its joined values, and then by the other key columns of all tables. */
@@ -70,9 +83,20 @@ function keyOfJoin(project: Project, join: Join, rows: Selection): PrimaryKeyDef
     if (selected === undefined && equal[0] === CONSTANT_KEY) return rows.add(CONSTANT_KEY, "all$key")
     return selected?.name ?? rows.add(equal.find(({ kind }) => kind === "column") ?? (equal[0] as Selectable))
   }
-  const { keys } = joinKeys(whereOf(project), join)
+  const keys = storable(joinKeys(whereOf(project), join).keys, join)
   return {
     partitionKey: keys.map(({ expressions }) => nameOf(expressions.filter((_, side) => !join.isOuter(side)))),
     clustering: unjoinedKeyColumns(join, keys).map(({ fullName }) => rows.select(columnNode(fullName))),
   }
+}
+
+/** A view's key can add only a few columns to that of its table. The equalities beyond those are tested on rows. */
+function storable(keys: readonly JoinKey[], join: Join): JoinKey[] {
+  const added = (some: readonly JoinKey[], side: number): number =>
+    some.filter(({ expressions }) =>
+      columnsIn(expressions[side] as Selectable).some((name) => join.named(name).column.position < 0),
+    ).length
+  const fits = (some: readonly JoinKey[]): boolean =>
+    join.sides.every((_, side) => added(some, side) <= MAX_NEW_KEY_COLUMNS)
+  return keys.reduce<JoinKey[]>((kept, key) => (fits([...kept, key]) ? [...kept, key] : kept), [])
 }

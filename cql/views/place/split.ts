@@ -18,6 +18,9 @@ import { usesWindow } from "../plan/window.ts"
 import { type Block, filterOf, sourceOf, whereOf } from "../rewrite/merge.ts"
 import { inJoinableOrder } from "./constant-key.ts"
 
+/** The tables that one stored view joins. A read holds a page of each in memory. */
+export const MAX_JOIN_SIDES = 8
+
 /** Makes the plan a hidden view, and returns the Scan of its result. Throws InvalidRequestError. */
 export type Store = (plan: Operator) => Scan
 
@@ -97,7 +100,7 @@ function prefixOf(join: Join, where: readonly Selectable[], count: number): Filt
 }
 
 function prefixLength(join: Join, where: readonly Selectable[]): number {
-  for (let count = join.tables.length - 1; count >= 2; count--) {
+  for (let count = Math.min(join.tables.length - 1, MAX_JOIN_SIDES); count >= 2; count--) {
     const { inputs, expressions } = prefixOf(join, where, count)
     if (joinKeys(expressions, inputs[0] as Join).keys.length > 0) return count
   }

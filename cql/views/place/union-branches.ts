@@ -63,7 +63,7 @@ export function branchesOf({ inputs }: Union, store: Store, expansions: Expansio
     const source = sourceOf(block) as Source
     const selected = new Map(block.outputs.map(({ name, node }) => [name, node]))
     const where = relationsIn(filterOf(block), [])
-    return { source, where, from: source.table, key: keyOfTable(source.table), selected }
+    return { source, where, from: source.table, key: keyOfTable(source), selected }
   })
 }
 

@@ -1,7 +1,6 @@
 import type { ColumnSchema, TableSchema } from "../../../data/schema.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
-import { QUALIFIER_MARK } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf } from "../../language/conditions.ts"
 import { columnNode, columnsIn, expressionCql, parseExpression, replaceColumns } from "../../terms/expression-tree.ts"
@@ -98,21 +97,17 @@ export class Join implements Operator {
     return replaceColumns(expression, (name) => columnNode(this.named(name).column.name))
   }
 
-  /** Returns the columns of the first tables that a name from the parser can mean. */
-  candidates(written: string, lastSide = Infinity): JoinColumn[] {
-    const [first, second] = written.split(QUALIFIER_MARK) as [string, string?]
-    return this.aliases.flatMap((alias, side) => {
-      if (side > lastSide || (second !== undefined && alias !== first)) return []
-      const found = this.named(fullNameOf(alias, second ?? first)) as JoinColumn | undefined
-      return found === undefined || (second === undefined && this.isMerged(found)) ? [] : [found]
-    })
-  }
-
-  /** Resolves a name from the parser. Throws InvalidRequestError if it is unknown or ambiguous. */
+  /**
+   * Finds a column of the first tables by its id or, for an open name or one in PRIMARY KEY, by its own name. Throws
+   * InvalidRequestError if it is unknown or ambiguous.
+   */
   find(written: string, lastSide = Infinity): JoinColumn {
-    const [found, other] = this.candidates(written, lastSide)
+    if (this.table.columnByName.has(written)) return this.named(written)
+    const [found, other] = this.columns.filter(
+      (each) => each.side <= lastSide && each.column.name === written && !this.isMerged(each),
+    )
     if (found !== undefined && other === undefined) return found
-    const text = written.split(QUALIFIER_MARK).map(quoteIdentifier).join(".")
+    const text = written.includes(".") ? written : quoteIdentifier(written)
     const tables = this.tables.slice(0, lastSide + 1).map(({ name }) => name)
     throw new InvalidRequestError(
       other === undefined

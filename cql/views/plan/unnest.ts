@@ -1,6 +1,6 @@
 import type { TableSchema } from "../../../data/schema.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
-import type { UnnestClause } from "../../language/ast-schema.ts"
+import type { UnnestClause } from "../../language/ast-view-query.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import type { Operator, Print, Replace } from "./operator.ts"
 

@@ -1,6 +1,5 @@
 // Keeps the rows that a view would leave out for a null in its key, by wrapping that part of the key
 // (plan/nullable-keys.ts). Values that cannot be null stay as they are, and cost no stage.
-import { QUALIFIER_MARK } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
 import { callNode, columnNode, columnsIn } from "../../terms/expression-tree.ts"
@@ -86,7 +85,7 @@ export function withKeyColumns<Plan extends Block>(block: Plan, written: Key): {
   const shown = new Selection(sourceOf(block), block.outputs)
   // Without PRIMARY KEY, CLUSTERING ORDER BY may name key columns that have yet to be added.
   const key = withKeyNames(written, (name) =>
-    isGiven(written) || name.includes(QUALIFIER_MARK) ? shown.keyName(name) : name,
+    isGiven(written) || sourceOf(block).names.includes(name) ? shown.keyName(name) : name,
   )
   return { block: block.selecting(shown.outputs) as Plan, key }
 }

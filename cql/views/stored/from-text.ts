@@ -29,6 +29,11 @@ export function selectorText({ name, text }: WrittenView["selectors"][number]): 
   return text === quoteIdentifier(name) ? text : `${text} AS ${quoteIdentifier(name)}`
 }
 
+/** Formats what follows the view's name. */
+export function columnListText(view: ViewDescriptor | null): string {
+  return view?.columnNames === undefined ? "" : ` (${view.columnNames.map(quoteIdentifier).join(", ")})`
+}
+
 function lengthText(ms: number): string {
   return ms % 1000 === 0 ? secondsText(ms / 1000) : `${ms}ms`
 }

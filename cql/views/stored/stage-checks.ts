@@ -8,7 +8,7 @@ import { stagedCellAttribute } from "../../expressions/selectable-cells.ts"
 import { listedNames, readersOfResult, tableWithId } from "./dependencies.ts"
 
 /** Bounds the delay of a chain, and the depth to which code follows it. */
-const MAX_STAGES = 40
+const MAX_STAGES = 100
 
 /** Throws InvalidRequestError. */
 export function checkStagedDefinition(keyspace: KeyspaceDescriptor, table: TableDescriptor): void {

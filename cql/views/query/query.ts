@@ -1,10 +1,14 @@
-// The form in which queries are lowered. Its names are resolved, so that a clause can be moved without changing its
+// The form in which queries are lowered and bound. Its names are resolved, so that a clause can be moved without changing its
 // meaning: there are no stars, positions or references to the select list, and every column is written `alias.name`.
 //
+// A direct definition (resolve/direct.ts) may also have OPEN names, which the resolver did not find. The binder looks for
+// them among the key columns of stored subqueries. Over a join, such a name may lack its alias.
+//
 // Invariant: no table has the alias of a table of an enclosing query that it can refer to.
-import type { UnnestClause, ViewQuery } from "../../language/ast-schema.ts"
+import type { ViewDescriptor } from "../../../data/schema.ts"
+import type { RankingClauses, Star, UnnestClause } from "../../language/ast-view-query.ts"
 import type { TableName } from "../../language/ast-dml.ts"
-import type { Selectable, SubqueryNode } from "../../language/ast-terms.ts"
+import type { FunctionNode, Selectable, SubqueryNode } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
 import { isWindowCall } from "../../language/parse-windows.ts"
 import { isNativeAggregate } from "../../select/run/select-having.ts"
@@ -14,13 +18,23 @@ import type { Output } from "../plan/operator.ts"
 export type Query = Select | UnionAll
 
 export interface Select {
-  readonly columns: readonly Output[]
+  readonly columns: readonly Selected[]
   /** Without sources, the SELECT reads one row. */
   readonly from: readonly Source[]
   readonly where: readonly Selectable[]
   readonly groupBy: readonly Selectable[]
   readonly having: readonly Selectable[]
-  readonly ranking: Pick<ViewQuery, "distinctOn" | "qualify" | "orderBy" | "limit">
+  readonly ranking: RankingClauses
+  /** What the user wrote for each condition, until the SELECT is rewritten (see `Term`). */
+  readonly spellings?: Readonly<Record<"where" | "having", readonly (string | undefined)[]>>
+  /** Set if the binder decides the columns that are `isStarred` (bind/cql-star.ts). */
+  readonly cqlStar?: Star
+  /** Set if a direct definition selects other columns beside `*`. Its added key columns then ignore the table's alias. */
+  readonly hasStarAndMore?: true
+}
+
+export interface Selected extends Output {
+  readonly isStarred?: true
 }
 
 export interface UnionAll {
@@ -35,12 +49,25 @@ export interface Source {
   readonly unnest?: UnnestClause
   readonly isOuter: boolean
   readonly on: readonly Selectable[]
+  readonly using?: readonly string[]
 }
 
-export interface Table {
+/** An item of a FROM that has been resolved, but not yet flattened (lower/flatten.ts). */
+export interface Item extends Source {
+  /** Set after RIGHT JOIN and FULL JOIN. */
+  readonly keepsRight?: true
+  /** Set for a join in parentheses. `rows` has its items, which the SELECT still refers to directly. */
+  readonly isGroup?: true
+  /** Set for an UNNEST that belongs to no table yet. */
+  readonly isUnnest?: true
+}
+
+export interface Table extends Pick<ViewDescriptor, "order"> {
   readonly table: TableName
   /** The primary key. Null for a view, whose visible columns may not identify a row. */
   readonly key: readonly string[] | null
+  /** The non-frozen collections and user types. */
+  readonly multiCell: readonly string[]
 }
 
 export interface Reference {
@@ -62,6 +89,15 @@ export function sourceOf(alias: string, rows: Source["rows"]): Source {
 
 export function columnsOf(query: Query): readonly Output[] {
   return "branches" in query ? (query.branches[0] as Select).columns : query.columns
+}
+
+export function mapBranches(query: Query, replace: (select: Select) => Select): Query {
+  return "branches" in query ? { branches: query.branches.map(replace) } : replace(query)
+}
+
+/** Returns the items, including those within groups. */
+export function sourcesIn(items: readonly Item[]): Source[] {
+  return items.flatMap((item) => (item.isGroup ? sourcesIn((item.rows as Select).from) : item))
 }
 
 /** Selects all columns of a query. Constants are repeated, because they take their type from their use. */
@@ -86,6 +122,18 @@ export function isRow(node: Selectable): node is Extract<Selectable, { kind: "tu
   return node.kind === "tuple" && node.elements.length > 1
 }
 
+export function isCallOf<Name extends string>(
+  node: Selectable,
+  ...names: Name[]
+): node is FunctionNode<Selectable> & { name: { name: Name } } {
+  return node.kind === "function" && node.name.keyspace === null && names.includes(node.name.name as Name)
+}
+
+/** Returns the expression with `alias.name` as `name`. */
+export function withoutTables(root: Selectable): Selectable {
+  return replaceOwn(root, (node) => (isReference(node) ? columnNode(node.field) : null))
+}
+
 /** Equal expressions have the same key. */
 export function keyOf(node: Selectable): string {
   return JSON.stringify(withoutParentheses(node))
@@ -103,7 +151,7 @@ export function mapSelect(select: Select, replace: Replace): Select {
 }
 
 /** Replaces the expressions that are evaluated after any grouping. */
-export function mapResults(select: Select, replace: Replace): Select {
+export function mapResults({ spellings: _, ...select }: Select, replace: Replace): Select {
   const { distinctOn, qualify, orderBy } = select.ranking
   const columns = select.columns.map(({ name, node }) => ({ name, node: replace(node) }))
   const ranking = {
@@ -197,6 +245,12 @@ export function referencesOf(part: Selectable | Source["rows"]): Reference[] {
   if ("kind" in part) replaceReferences(part, add)
   else if (!("table" in part)) replaceOuter(part, add)
   return [...found.values()]
+}
+
+/** Returns the names of the columns of one source that the SELECT uses, also within its other sources. */
+export function usedColumns(select: Select, alias: string): string[] {
+  const from = select.from.map((each) => (each.alias === alias ? { ...each, alias: "", rows: selectOf({}) } : each))
+  return referencesOf({ ...select, from }).flatMap(({ operand, field }) => (operand.name === alias ? field : []))
 }
 
 export function isIn({ operand }: Reference, from: readonly Source[]): boolean {

@@ -4,14 +4,17 @@ import { InvalidRequestError } from "../../errors.ts"
 const MAX_LENGTH = 4_000_000
 const MAX_NAMES = 2000
 
-/** What the steps of one definition's lowering share. Methods throw InvalidRequestError. */
+/** What the steps that resolve and lower one definition share. Methods throw InvalidRequestError. */
 export class Context {
   readonly isSql: boolean
+  /** See resolve/direct.ts. */
+  readonly isDirect: boolean
   readonly warnings = new Set<string>()
   #names = 0
   #length = 0
 
-  constructor(isSql: boolean) {
+  constructor(isSql: boolean, isDirect: boolean) {
+    this.isDirect = isDirect
     this.isSql = isSql
   }
 

@@ -1,0 +1,56 @@
+import { beforeEach, expect, test } from "vitest"
+import { SchemaSandbox } from "../../schema/testing-schema.ts"
+
+let sandbox: SchemaSandbox
+beforeEach(() => {
+  sandbox = new SchemaSandbox()
+  sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
+  sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  sandbox.run("CREATE TABLE t (z int, k int PRIMARY KEY, a int)")
+})
+
+const create = (query: string) => sandbox.run(`CREATE MATERIALIZED VIEW v AS\n${query} WITH semantics = 'sql'`)
+const listed = () => sandbox.table("v").view!.listed
+
+test("a view's own * keeps the order of CQL", () => {
+  create("SELECT * FROM t")
+  expect(listed()).toEqual(["k", "a", "z"])
+})
+
+test("added columns follow the declared ones", () => {
+  for (const change of ["ADD y int", "ADD b int", "DROP z", "ADD z int", "RENAME k TO r"])
+    sandbox.run(`ALTER TABLE t ${change}`)
+  expect(create("SELECT * FROM t UNION ALL SELECT * FROM t").warnings).toEqual([])
+  expect(listed()).toEqual(["r", "a", "y", "b", "z"])
+})
+
+test("a table of an earlier release gets a warning, and agrees with a new one of the same columns", () => {
+  sandbox.descriptor = JSON.parse(
+    JSON.stringify(sandbox.descriptor, (field, value) => (field === "declaredOrder" ? undefined : value)),
+  )
+  sandbox.run("CREATE TABLE u (z int, k int PRIMARY KEY, a int)")
+  expect(create("SELECT * FROM u UNION ALL SELECT * FROM t").warnings.join()).toContain(
+    "t are matched by position as (k, a, z)",
+  )
+  expect(listed()).toEqual(["k", "a", "z"])
+})
+
+test.each([
+  [`SELECT count(*) FROM t GROUP BY CUBE (${"a, ".repeat(40)}z)`, /more than 64 grouping sets.* at line 2:32/],
+  ["SELECT count(*) FROM t GROUP BY CUBE (a, z, k), CUBE (a, z, k), ROLLUP (a)", /more than 64 grouping sets/],
+  ["SELECT z FROM t GROUP BY ROLLUP (k)", /z must be in the GROUP BY/],
+  ["SELECT grouping(z) FROM t GROUP BY ROLLUP (k)", /GROUPING takes/],
+  [`SELECT k FROM t, (VALUES ${"(1), ".repeat(250)}(1)) x`, /VALUES at line 2:18 cannot have more than 250 rows/],
+  ["SELECT k FROM t, (VALUES (1), (1, 2)) x", /VALUES at line 2:18 must all have the same length/],
+  ["SELECT max(t.*) FROM t", /whole row at line 2:11/],
+  ["SELECT FROM t", /empty select list at line 2:0/],
+  ["SELECT k FROM t x (a, b, c, d)", /x at line 2:14 has 3 columns, but 4 names/],
+  ["SELECT a FROM (SELECT a, z AS a FROM t) s", /a is ambiguous/],
+  ["SELECT k FROM t RIGHT JOIN generate_series(1, a) n ON true", /not RIGHT JOIN or FULL JOIN at line 2:27/],
+  [
+    `SELECT k FROM t ${Array.from({ length: 31 }, (_, at) => `LEFT JOIN generate_series(1, a) n${at} ON true`).join(" ")}`,
+    /too large a query/,
+  ],
+])("refusal %# names its cause", (query, message) => {
+  expect(() => create(query)).toThrow(message)
+})
