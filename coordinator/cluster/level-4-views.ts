@@ -49,7 +49,7 @@ const VALUES = setsOf({
   rules: "2",
 })
 /** The fields that hold expressions. */
-const TEXTS = wordSet("text selectors having filterText whereClause on argument")
+export const TEXTS = wordSet("text selectors having filterText whereClause on argument")
 /** Ordinary tables have these fields too, so their contents are not a matter of views. */
 const SKIPPED = wordSet("type options droppedColumns indexes mask constraints")
 /** Without `needsSqlViews` these are CQL, in which an unknown name is a user-defined function of an earlier release. */

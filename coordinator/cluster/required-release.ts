@@ -5,6 +5,7 @@ import { shownName } from "../../data/logical-schema.ts"
 import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "./features.ts"
 import { isLevel4Table, isMisreadAtLevel4 } from "./level-4-views.ts"
+import { hasLevel8Syntax } from "./level-8-syntax.ts"
 
 export interface RequiredRelease {
   /** The lowest FEATURE_LEVEL at which a node understands every view. */
@@ -48,8 +49,13 @@ export function causeOf({ level, view }: RequiredRelease): string {
 function levelOf(table: TableDescriptor): number {
   if (table.transactionalMode !== undefined) return FEATURE_LEVEL.transactions
   if ((table.view?.isRevised ?? table.view?.unnest?.isWrapped) === true) return FEATURE_LEVEL.damage
-  if (!levels.has(table)) levels.set(table, isLevel4Table(table) ? earlierLevel(table) : FEATURE_LEVEL.viewSemantics)
+  if (!levels.has(table)) levels.set(table, levelOfContents(table))
   return levels.get(table) as number
+}
+
+function levelOfContents(table: TableDescriptor): number {
+  if (!hasLevel8Syntax(table)) return FEATURE_LEVEL.damage
+  return isLevel4Table(table) ? earlierLevel(table) : FEATURE_LEVEL.viewSemantics
 }
 
 function earlierLevel({ view }: TableDescriptor): number {

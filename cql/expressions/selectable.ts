@@ -13,7 +13,7 @@ import { type FunctionArgument, type ScalarFunction, qualifiedName } from "../fu
 import { withOneSign } from "../functions/intervals.ts"
 import type { Operation } from "../functions/operations.ts"
 import { resolveFunction } from "../functions/registry.ts"
-import { inViews } from "../functions/semantics.ts"
+import { inViews, revised } from "../functions/semantics.ts"
 import { isLocalTime } from "../functions/time/local-times.ts"
 import type { CountRowsNode, ElementNode, FunctionNode, Selectable, SqlNode, Term } from "../language/ast-terms.ts"
 import { withoutParentheses } from "../language/conditions.ts"
@@ -224,7 +224,7 @@ export class SelectableCompiler {
       case "field": {
         const operand = this.compile(node.operand)
         return (
-          inViews(this.#context, "fields of rows", () => rowField(operand, node.field)) ??
+          revised(this.#context, "fields of rows", () => rowField(operand, node.field)) ??
           fieldExpression(operand, node.field)
         )
       }

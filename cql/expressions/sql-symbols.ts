@@ -17,6 +17,7 @@ import { BOOLEAN, combine, truthValue } from "./sql-logic.ts"
 import { type OperandCompiler, bareLiteral, described, functionArgument, operandBeside } from "./sql-operands.ts"
 import { containsTest } from "./sql-predicates.ts"
 import { TEXT, isText } from "./sql-types.ts"
+import { revised } from "../functions/semantics.ts"
 
 /** A literal stays uncompiled until the operator has chosen its type. */
 type Operand = Expression | Term
@@ -31,7 +32,11 @@ export function symbolExpression(
 ): Expression {
   const [left, right] = nodes as [Selectable, Selectable]
   // Under 'cql' these are shorthands for CONTAINS, which also takes maps, and is unknown for a null.
-  if (compiler.context.semantics !== "sql" && right.kind === "list" && (operator === "@>" || operator === "&&")) {
+  if (
+    revised(compiler.context, operator, () => true) === null &&
+    right.kind === "list" &&
+    (operator === "@>" || operator === "&&")
+  ) {
     const collection = compiler.compile(left)
     const tests = right.elements.map((each) => containsTest(collection, each, false, compiler))
     return {
@@ -49,7 +54,8 @@ export function symbolExpression(
 
 export function concatenation(nodes: readonly Selectable[], compiler: OperandCompiler): Expression {
   const operands = operandsOf(nodes, compiler)
-  if (!operands.some((each) => isArray(each) || isJsonb(each))) return textConcatenation(operands, compiler)
+  if (compiler.context.semantics !== "sql" || !operands.some((each) => isArray(each) || isJsonb(each)))
+    return textConcatenation(operands, compiler)
   if (operands.length > MAX_CHAIN_LENGTH)
     throw new InvalidRequestError(`|| cannot join more than ${MAX_CHAIN_LENGTH} arrays or JSON values`)
   return operands.reduce((left, right) => {

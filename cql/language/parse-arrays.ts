@@ -12,11 +12,17 @@ const FIRST: Selectable = { kind: "constant", type: "integer", text: "1" }
 const LAST: Selectable = { kind: "constant", type: "integer", text: String(2 ** 31 - 1) }
 
 /**
- * Consumes the word of `ARRAY[...]`, which leaves a list literal. `array[1]` can also be an element of a column, so it is
- * left to `arrayOfOne`.
+ * Parses `ARRAY[...]`, or returns null, consuming nothing. `array[1]` can also be an element of a column, so it is left to
+ * `arrayOfOne`.
  */
-export function skipArrayWord(stream: TokenStream): void {
-  if (stream.isWord("array") && stream.isSymbol("[", 1) && !isCqlSubscript(stream, 2)) stream.next()
+export function takeArray(stream: TokenStream, parse: (stream: TokenStream) => Selectable): Selectable | null {
+  if (!stream.isWord("array") || !stream.isSymbol("[", 1) || isCqlSubscript(stream, 2)) return null
+  const isExpected =
+    stream.at > 1 && (["@>", "&&"].includes(stream.text(-1)) || /^(any|some|all)$/.test(stream.text(-2)))
+  stream.reset(stream.at + 2)
+  const elements = stream.listUntil("]", parse)
+  stream.hasLevel9Syntax ||= elements.length === 1 && !isExpected
+  return { kind: "list", elements }
 }
 
 /** Reads `array[term]` as a list, for use where an array is expected or no column has that name. Returns other nodes. */

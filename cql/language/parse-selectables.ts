@@ -6,7 +6,7 @@ import type { Selector } from "./ast-dml.ts"
 import type { Selectable } from "./ast-terms.ts"
 import { finishCall } from "./parse-aggregate-calls.ts"
 import { arithmeticParser } from "./parse-arithmetic.ts"
-import { skipArrayWord, takeSubscript } from "./parse-arrays.ts"
+import { takeSubscript, takeArray } from "./parse-arrays.ts"
 import { parseKeywordCall } from "./parse-keyword-calls.ts"
 import { parseTimeZones, takeCollation, takePrefixed } from "./parse-sql-operators.ts"
 import { parseSqlCast, skipCatalog, takeCastOperator } from "./parse-sql-types.ts"
@@ -57,9 +57,11 @@ function parseSuffixed(stream: TokenStream): Selectable {
     () => parseSum(stream),
   )
   if (prefixed !== null) return prefixed
-  skipArrayWord(stream)
   skipCatalog(stream)
-  const operand = parseSuffixes(stream, parseTypedLiteral(stream) ?? parseOperand(stream))
+  const operand = parseSuffixes(
+    stream,
+    takeArray(stream, parseSelectable) ?? parseTypedLiteral(stream) ?? parseOperand(stream),
+  )
   return parseTimeZones(stream, operand, () => parseSuffixes(stream, parseTypedLiteral(stream) ?? parseOperand(stream)))
 }
 
@@ -140,14 +142,17 @@ function parseColumnOrCall(stream: TokenStream): Selectable {
   const isDistinct = takeDistinct(stream)
   if (name.name.startsWith("percentile_") && stream.isSymbol("[", 1)) stream.takeWord("array")
   const args = stream.isSymbol(")") ? [] : stream.list(parseArguments).flat()
-  if (name.keyspace === null && name.name === "row" && args.length > 1 && stream.takeSymbol(")"))
+  if (name.keyspace === null && name.name === "row" && args.length > 1 && stream.takeSymbol(")")) {
+    stream.hasLevel9Syntax = true
     return { kind: "tuple", elements: args }
+  }
   return finishCall(stream, { kind: "function", name, arguments: args }, isDistinct, parseSelectable)
 }
 
 /** Parses one argument, or those that `VARIADIC ARRAY[a, b]` lists. */
 function parseArguments(stream: TokenStream): readonly Selectable[] {
   if (!stream.takeWords("variadic", "array")) return [parseSelectable(stream)]
+  stream.hasLevel9Syntax = true
   stream.expectSymbol("[")
   return stream.listUntil("]", parseSelectable)
 }

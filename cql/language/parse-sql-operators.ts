@@ -8,7 +8,7 @@
 //   t AT TIME ZONE z                        timezone(z, t)
 import { SyntaxError } from "../errors.ts"
 import type { Selectable } from "./ast-terms.ts"
-import { sqlNode, isComparison } from "./conditions.ts"
+import { sqlNode, isComparison, withoutParentheses } from "./conditions.ts"
 import { systemCall } from "./parse-keyword-calls.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
@@ -49,7 +49,11 @@ export function takeArrayTest(
   stream.expectSymbol(")")
   const isAll = word === "all"
   const isMembership = symbol === (isAll ? "!=" : "=")
-  const elements = listedElements(array)
+  const listed = listedElements(array)
+  // Under 'cql' a list with a cast drops its nulls, which IN would not.
+  const areConstants = listed?.length !== 0 && listed?.every(isCastConstant) === true
+  const elements = isMembership && array.kind !== "list" && !areConstants ? null : listed
+  stream.hasLevel9Syntax ||= /^!?~\*?$/.test(symbol) || (elements !== null && array.kind !== "list" && !isMembership)
   if (elements === null) {
     if (isMembership && !isTerm(array)) return sqlNode("contains", [array, left], isAll)
     return sqlNode(`${symbol} ${isAll ? "all" : "any"}`, [left, array])
@@ -62,6 +66,7 @@ export function takeArrayTest(
 export function takePrefixed(stream: TokenStream, factor: Operand, sum: Operand): Selectable | null {
   const symbol = ["+", "@", "|/", "~"].find((each) => stream.takeOperator(each))
   if (symbol === undefined) return null
+  stream.hasLevel9Syntax = true
   stream.enter()
   const operand = symbol === "+" ? factor() : sum()
   stream.leave()
@@ -77,6 +82,7 @@ export function takePrefixed(stream: TokenStream, factor: Operand, sum: Operand)
 /** Consumes COLLATE and a collation that changes nothing. Throws SyntaxError for any other collation. */
 export function takeCollation(stream: TokenStream): boolean {
   if (!stream.isSql || !stream.isIdentifier(1) || stream.isWord("as", 1) || !stream.takeWord("collate")) return false
+  stream.hasLevel9Syntax = true
   skipCatalog(stream)
   if (!BINARY_COLLATIONS.includes(stream.text())) throw stream.mismatch('"C"')
   stream.next()
@@ -104,6 +110,11 @@ function forEach(
   const [first, second] = elements.map(test)
   if (first === undefined) return { kind: "constant", type: "boolean", text: String(isAll) }
   return second === undefined ? first : grouped(sqlNode(isAll ? "and" : "or", elements.map(test)))
+}
+
+function isCastConstant(written: Selectable): boolean {
+  const node = withoutParentheses(written)
+  return node.kind === "cast" ? isCastConstant(node.operand) : node.kind === "constant"
 }
 
 function grouped(node: Selectable): Selectable {

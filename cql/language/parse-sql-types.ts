@@ -29,6 +29,16 @@ const QUOTED_TYPES = ["date", "time", "timestamp", "timestamptz", "inet"]
 
 /** Parses the type after AS or `::`. */
 export function parseSqlCast(stream: TokenStream, operand: Selectable): Selectable {
+  const start = stream.at
+  const cast = parseCastType(stream, operand)
+  const length = stream.at - start
+  stream.castTypes.push(Array.from({ length }, (_, at) => stream.text(at - length)).join(" "))
+  const isListed = operand.kind === "list" || (operand.kind === "constant" && operand.text === "{}")
+  stream.hasLevel9Syntax ||= stream.kind(-1) === TOKEN.quoted || (stream.isSymbol("]", -1) && !isListed)
+  return cast
+}
+
+function parseCastType(stream: TokenStream, operand: Selectable): Selectable {
   skipCatalog(stream)
   if (stream.takeWord("unknown")) return operand
   // A union converts its branches to types of this form.
@@ -85,7 +95,9 @@ function intervalTo(operand: Selectable, field: string): Selectable {
 
 /** Consumes `pg_catalog.` before a built-in function, type or collation. */
 export function skipCatalog(stream: TokenStream): void {
-  if (stream.isSymbol(".", 1) && stream.takeWord("pg_catalog")) stream.next()
+  if (!stream.isSymbol(".", 1) || !stream.takeWord("pg_catalog")) return
+  stream.hasLevel9Syntax = true
+  stream.next()
 }
 
 function typedArray(written: Selectable, element: TypeNode): Selectable {

@@ -31,6 +31,10 @@ export class TokenStream {
   parseSubquery: ((stream: TokenStream) => object) | null = null
   /** Whether the query of a view has started, whose parts record their positions (source-spans.ts). */
   isInView = false
+  /** Set by the rules that release 0.4.0 lacks and that leave no trace in the tree (coordinator/cluster/level-8-syntax.ts). */
+  hasLevel9Syntax = false
+  /** The types of SQL's casts, as their tokens joined by spaces, for the same purpose. */
+  readonly castTypes: string[] = []
   /** Collects the LET variables that a transaction refers to. Null outside a transaction. */
   references: string[] | null = null
   get hasTransactionGrammar(): boolean {
@@ -183,13 +187,16 @@ export class TokenStream {
   }
   identifier(): string {
     if (!this.isIdentifier()) throw this.noAlternative()
+    this.hasLevel9Syntax ||= this.isSql && this.kind() === TOKEN.word && RESERVED_WORDS.has(this.text())
     return this.next()
   }
 
   /** Consumes the name after a selector's AS. In SQL it can be any word. */
   label(): string {
     const isWord = this.kind() === TOKEN.word || this.kind() === TOKEN.boolean
-    return this.isSql && isWord ? this.next() : this.identifier()
+    if (!this.isSql || !isWord || this.isIdentifier()) return this.identifier()
+    this.hasLevel9Syntax = true
+    return this.next()
   }
 
   /** Consumes `tableAlias` and a dot, if they are next. */

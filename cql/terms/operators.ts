@@ -96,7 +96,7 @@ export function literalParser(
     return value && (() => value)
   }
   if (constant.type !== "string" || testConstant(constant, type) !== "none") return null
-  if (isArrayType(type)) return rules.semantics === "sql" ? arrayInput(type) : null
+  if (isArrayType(type)) return revised(rules, "array literals", () => arrayInput(type))
   if (typeName(type) === "duration") return inViews(rules, "interval literals", () => textParser(type))
   return rules.semantics === "sql" ? textParser(type) : null
 }

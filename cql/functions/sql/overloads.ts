@@ -38,5 +38,12 @@ export const REVISED_OVERLOADS: ReadonlyMap<string, RevisedOverload> = new Map<s
   ...REVISED_TEXT_FUNCTIONS,
   ...ORDERED_FUNCTIONS,
   ["to_json", (call) => convertToJson(call, "json")],
+  ...["concat", "concat_ws"].map((name): [string, SqlOverload] => [
+    name,
+    (call) =>
+      call.args.some(({ type }) => type !== null && type.kind !== "native")
+        ? (SQL_TEXT_FUNCTIONS.get(name)?.(call) ?? null)
+        : null,
+  ]),
   ["string_to_array", stringToArray],
 ])
