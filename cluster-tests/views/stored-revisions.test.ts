@@ -80,3 +80,24 @@ test("reads select and sort by keys that are intervals or UUIDs", async () => {
   const slice = "g = 0 AND u > 80000000-0000-4000-8000-000000000000"
   expect(await session.rows(`SELECT p FROM k.w WHERE ${slice} ORDER BY u`)).toEqual(sorted)
 })
+
+test("CREATE warns of two conversions of a column whose kind is not stated", async () => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  await session.run("CREATE TABLE k.u (p int PRIMARY KEY, at timestamp)")
+  for (const [at, time] of ["at", "at::timestamp", "at::timestamptz"].entries()) {
+    const query = `SELECT (${time} AT TIME ZONE 'UTC' AT TIME ZONE 'Asia/Tokyo')::date AS day, count(*) FROM k.u GROUP BY 1`
+    const { warnings } = await session.run(`CREATE MATERIALIZED VIEW k.v${at} AS ${query} WITH semantics = 'sql'`)
+    expect(warnings.some((text) => text.includes("twice"))).toBe(time === "at")
+  }
+})
+
+test("elements that can be null and sort keys inherit masks", async () => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  await session.run("CREATE TABLE k.u (p int PRIMARY KEY, s text MASKED WITH DEFAULT, u uuid MASKED WITH DEFAULT)")
+  await create(session, "v", "SELECT x FROM k.u, unnest(string_to_array(s, ',')) AS x")
+  await create(session, "w", "SELECT u FROM k.u WHERE u IS NOT NULL ORDER BY u LIMIT 1")
+  for (const view of ["v", "w"]) {
+    const { columns } = session.cluster.table("k", view)
+    expect(columns.filter(({ name, mask }) => mask === undefined && !["p", "scope"].includes(name))).toEqual([])
+  }
+})

@@ -70,6 +70,8 @@ function operatorFails(node: SqlNode, table: TableSchema): boolean {
 
 function arithmeticFails(node: ArithmeticNode<Selectable>, table: TableSchema): boolean {
   const divisor = withoutParentheses(node.right)
+  // A quotient can underflow.
+  if (node.operator === "/" && ["float", "double"].includes(typeName(typeIn(node, table)))) return true
   if (node.operator === "/" || node.operator === "%") return divisor.kind !== "constant" || !(Number(divisor.text) >= 1)
   return !UNBOUNDED_TYPES.has(sqlTypeName(typeIn(node, table)))
 }

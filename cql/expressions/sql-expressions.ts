@@ -1,11 +1,25 @@
 // Compiles the SQL expressions of materialized views. AND, OR, CASE and COALESCE evaluate their operands from left to
 // right, and only as far as the result needs them, so that an earlier operand can guard against a division by zero.
 import type { CqlType } from "../../data/cql-type.ts"
-import { typeName } from "../../data/types/type-name.ts"
+import { nativeType, typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { commonType, widening } from "../functions/common-type.ts"
+import { revised } from "../functions/semantics.ts"
+import { isFloating } from "../functions/sql/numeric.ts"
+import { isAggregateName } from "../functions/view-function-names.ts"
 import type { CountRowsNode, FunctionNode, Selectable, SqlNode, SqlOperator } from "../language/ast-terms.ts"
-import { TRUE_NODE, sqlNode } from "../language/conditions.ts"
+import { TRUE_NODE, sqlNode, withoutParentheses } from "../language/conditions.ts"
+import {
+  type QuantifiedOperator,
+  type SymbolOperator,
+  isQuantified,
+  isSymbolOperator,
+} from "../language/sql-symbols.ts"
 import { expressionCql, isSqlCall } from "../terms/expression-tree.ts"
+import { constantType } from "../terms/operators.ts"
+import { caseParts } from "../terms/sql-text.ts"
+import type { TermContext } from "../terms/term.ts"
+import { isInteger, numericName } from "../values/numbers.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { BOOLEAN, type Test, combine, isTrue, truthOf, truthValue } from "./sql-logic.ts"
 import { type OperandCompiler, described, operandOfType, peerOperands } from "./sql-operands.ts"
@@ -19,18 +33,8 @@ import {
   likeTest,
   nullTest,
 } from "./sql-predicates.ts"
-import { caseParts } from "../terms/sql-text.ts"
-import type { TermContext } from "../terms/term.ts"
-import { isAggregateName } from "../functions/view-function-names.ts"
-import { commonType, widening } from "../functions/common-type.ts"
-import {
-  type QuantifiedOperator,
-  type SymbolOperator,
-  isQuantified,
-  isSymbolOperator,
-} from "../language/sql-symbols.ts"
-import { concatenation, symbolExpression } from "./sql-symbols.ts"
 import { quantifiedTest } from "./sql-quantifiers.ts"
+import { concatenation, symbolExpression } from "./sql-symbols.ts"
 
 type Unnamed = Omit<Expression, "name">
 
@@ -168,14 +172,27 @@ function coalesce(nodes: readonly Selectable[], compiler: OperandCompiler): Unna
 
 function nullIf(nodes: readonly Selectable[], compiler: OperandCompiler): Unnamed {
   if (nodes.length !== 2) throw new InvalidRequestError(`NULLIF needs two arguments, but got ${nodes.length}`)
-  const { subject, tests } = compileComparisons(nodes, [], compiler)
+  const { context } = compiler
+  const { subject, others, tests } = compileComparisons(nodes, [], compiler)
+  const second = withoutParentheses(nodes[1] as Selectable)
+  const other = second.kind === "constant" ? constantType(second, context) : (others[0] as Expression).type
+  const type =
+    revised(context, "NULLIF of different numbers", () => comparedNumber(subject.type, other)) ?? subject.type
+  const widen = widening(subject.type, type, context.functions)
   return {
-    type: subject.type,
+    type,
     evaluate: (scope) => {
       const value = subject.evaluate(scope)
-      return tests[0]?.(value, scope) === true ? null : value
+      return tests[0]?.(value, scope) === true || value === null ? null : widen(value)
     },
   }
+}
+
+/** Returns the type to which PostgreSQL converts a number in order to compare it, or null if it keeps its own. */
+function comparedNumber(type: CqlType, other: CqlType): CqlType | null {
+  const [own, wider] = [numericName(type), numericName(other)]
+  if (own === null || wider === null || own === wider || isFloating(own) || isInteger(wider)) return null
+  return nativeType(isFloating(wider) ? "double" : "decimal")
 }
 
 /** Compiles the possible results of CASE or COALESCE, or the elements of ARRAY, converted to their common type. */
@@ -193,7 +210,7 @@ export function alternatives(
     type = common
   }
   const values = operands.map((operand): Expression => {
-    const widen = widening(operand.type, type, compiler.context.functions)
+    const widen = widening(operand.type, type, compiler.context.functions, compiler.context)
     const evaluate: Expression["evaluate"] = (scope) => {
       const value = operand.evaluate(scope)
       return value === null ? null : widen(value)

@@ -97,8 +97,8 @@ export function orderOf(
   }
   const compare = compareValues(type)
   const ofParts = revised(rules, "comparisons of arrays, rows and JSON", () => compositeOrder(type))
-  const widenLeft = widening(left, type, functions)
-  const widenRight = widening(right, type, functions)
+  const widenLeft = widening(left, type, functions, rules)
+  const widenRight = widening(right, type, functions, rules)
   return (leftValue, rightValue) => {
     const a = widenLeft(leftValue)
     const b = widenRight(rightValue)

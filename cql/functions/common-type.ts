@@ -12,6 +12,7 @@ import { type SemanticRules, revised } from "./semantics.ts"
 import { arrayType, isArrayType, packArray, unpackArray } from "./sql/arrays.ts"
 import { commonNumber } from "./sql/numeric.ts"
 import { isLocalTime } from "./time/local-times.ts"
+import { timeCast } from "./time/time-operators.ts"
 
 /** Types whose values are all values of another type. */
 const WIDER: Readonly<Partial<Record<NativeTypeName, NativeTypeName>>> = {
@@ -36,17 +37,23 @@ export function commonType(a: CqlType, b: CqlType, rules: SemanticRules = {}): C
 }
 
 /** Returns the conversion to a common type. An empty value stays empty. */
-export function widening(from: CqlType, to: CqlType, functions: FunctionContext): (value: Uint8Array) => Uint8Array {
+export function widening(
+  from: CqlType,
+  to: CqlType,
+  functions: FunctionContext,
+  rules: SemanticRules = {},
+): (value: Uint8Array) => Uint8Array {
   if (jsonFormOf(to) === "jsonb" && jsonFormOf(from) !== "jsonb") return (value) => inJsonForm(asBuffer(value), "jsonb")
   if (testType(from, to) === "exact" || typeName(to) === "uuid") return (value) => value
   if (isArrayType(from) && isArrayType(to)) {
-    const widen = widening(from.element, to.element, functions)
+    const widen = widening(from.element, to.element, functions, rules)
     return (array) =>
       packArray(
         to.element,
         unpackArray(from.element, array).map((each) => each && widen(each)),
       )
   }
-  const cast = castFunction(from, to, typeName(from))
+  const cast =
+    revised(rules, "dates beside timestamps", () => timeCast(from, to)) ?? castFunction(from, to, typeName(from))
   return (value) => cast.execute([value], functions) ?? value
 }

@@ -125,6 +125,12 @@ export function isNative(name: string): boolean {
   return FUNCTIONS.has(name) || ADDITIONS.has(name) || VIEW_FUNCTIONS.has(name)
 }
 
+/** The names of all functions that a view can call. */
+export function nativeNames(): string[] {
+  const registries = [FUNCTIONS, ADDITIONS, VIEW_FUNCTIONS, SQL_OVERLOADS, REVISED_OVERLOADS, ADDED_OVERLOADS]
+  return [...new Set(registries.flatMap((registry) => [...registry.keys()]))]
+}
+
 /** Cassandra's native functions by name. */
 export function nativeFunctions(): ReadonlyMap<string, readonly Overload[]> {
   return FUNCTIONS

@@ -6,6 +6,7 @@ import type { Schema, TableDescriptor, ViewDescriptor, ViewSemantics } from "../
 import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError, problemOf } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
+import type { SelectQuery } from "../language/ast-view-query.ts"
 import { readsClock } from "../language/clock-calls.ts"
 import { selectorsOf, starsOf, tablesIn } from "../language/query-tree.ts"
 import { columnNode } from "../terms/expression-tree.ts"
@@ -20,6 +21,7 @@ import type { Target } from "./emit/rows.ts"
 import { listedColumnsOf, wrappedColumnsOf } from "./emit/shown-columns.ts"
 import { emitOnUnion, emitUnion, unstoredUnion } from "./emit/union.ts"
 import { type CompiledView, emitView, withCorrection } from "./emit/view.ts"
+import { zoneWarnings } from "./emit/zone-warnings.ts"
 import { Expansions } from "./limits.ts"
 import { Lowering } from "./lower/lower.ts"
 import { constantKeyWarning, hasConstantKey } from "./place/constant-key.ts"
@@ -32,12 +34,11 @@ import { Project } from "./plan/project.ts"
 import { Scan } from "./plan/scan.ts"
 import { scanOf } from "./plan/selection.ts"
 import { Union } from "./plan/union.ts"
-import { DefinitionResolver } from "./resolve/resolve.ts"
 import { explainingRefusals } from "./refusals.ts"
+import { DefinitionResolver } from "./resolve/resolve.ts"
 import { isBlock } from "./rewrite/merge.ts"
 import { withNullRows } from "./rewrite/null-keys.ts"
 import { storedParts, tableWithId } from "./stored/dependencies.ts"
-import type { SelectQuery } from "../language/ast-view-query.ts"
 
 type Request = Omit<Target, "schema" | "keyspace" | "id">
 
@@ -242,6 +243,7 @@ class Compilation implements Sources, Stages {
     const emit = scanOf(layout.source).branches.length > 0 ? emitOnUnion : emitView
     const { views, warnings } = emit(clock?.spread(layout) ?? layout, target())
     this.#noteDifferences([layout], views)
+    for (const warning of zoneWarnings(views[0] as TableDescriptor, this.schema)) this.#costs.add(warning)
     const wrappedColumns = wrappedColumnsOf(layout, (scan) => this.viewOf(scan)?.wrappedColumns ?? [])
     const first = views[0] as TableDescriptor
     return {

@@ -24,7 +24,7 @@ SELECT wall AT TIME ZONE '+01:00' AS t FROM (SELECT DISTINCT date_trunc('day', t
 SELECT w AT TIME ZONE 'Asia/Tokyo' AS t FROM (SELECT lag(at::timestamp) OVER (ORDER BY shop, id) AS w FROM orders) s
 SELECT (w AT TIME ZONE 'Asia/Tokyo')::text AS t FROM (SELECT at::timestamp AS w FROM orders UNION ALL SELECT at FROM posts) s
 SELECT shop, date_trunc('day', max(at), 'Australia/Sydney') AS day FROM orders GROUP BY shop HAVING extract(hour FROM max(at) AT TIME ZONE 'Asia/Tokyo') < 24
-SELECT id, (now() AT TIME ZONE 'Atlantic/Cape_Verde')::date::text AS today FROM orders WHERE at AT TIME ZONE 'Asia/Tokyo' < now() AT TIME ZONE 'Asia/Tokyo'
+SELECT id, (now() AT TIME ZONE 'Atlantic/Cape_Verde')::date::text AS today FROM orders WHERE at AT TIME ZONE 'Asia/Tokyo' < current_timestamp AT TIME ZONE 'Asia/Tokyo'
 SELECT id, date_trunc('day', now(), 'America/Noronha') AS today FROM orders WHERE at < current_date::timestamp AT TIME ZONE 'Europe/Oslo'
 -- intervals as keys
 SELECT shop, id FROM orders ORDER BY at - TIMESTAMPTZ '2020-01-01' DESC, id, shop LIMIT 5
@@ -49,3 +49,7 @@ SELECT id, rank() OVER (ORDER BY ARRAY[quantity, customer]) AS r, rank() OVER (O
 -- formats
 SELECT format('%s costs %s', status, to_char(price, 'FM990.00')) AS label, count(*) AS n FROM orders GROUP BY 1
 SELECT id FROM orders WHERE to_date(to_char(at, 'DD Mon YYYY'), 'DD Mon YYYY') = at::date
+-- windows and sorted aggregates
+SELECT id, row_number() OVER w AS a, ntile(3) OVER w AS b, lead(price) OVER w AS c, first_value(note) OVER w AS d, last_value(at) OVER w AS e, nth_value(amount, 2) OVER w AS f FROM orders WINDOW w AS (ORDER BY quantity, shop, id)
+SELECT id, dense_rank() OVER w AS a, percent_rank() OVER w AS b, cume_dist() OVER w AS c FROM orders WINDOW w AS (ORDER BY quantity::bigint * 900000000000000000)
+SELECT shop, mode() WITHIN GROUP (ORDER BY status) AS a, percentile_cont(0.5) WITHIN GROUP (ORDER BY quantity) AS b FROM orders GROUP BY shop

@@ -98,7 +98,7 @@ function cellsOf(template: NumberTemplate, digits: Digits): string {
   const fraction = digits.fraction.slice(0, kept)
   const whole = digits.whole === "0" && fraction !== "" ? "" : digits.whole
   const padded = whole.padStart(template.whole.replace(/^9+/, "").length, "0").padStart(template.whole.length)
-  const hasPoint = digits.fraction !== "" || (template.has(".") && digits.whole.startsWith("#"))
+  const hasPoint = digits.fraction !== "" || (template.has(".") && /^#*$/.test(digits.whole))
   return hasPoint ? `${padded}.${fraction}` : padded
 }
 

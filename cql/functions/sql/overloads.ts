@@ -6,6 +6,7 @@ import { NULLS_FIRST_KEY, NULLS_LAST_KEY, wrappingLengths } from "../key-functio
 import type { SemanticRules } from "../semantics.ts"
 import { SINGLE_VALUE, sqlSingleValue } from "../single-value.ts"
 import { makeTimestampInZone } from "../time/constructors.ts"
+import { REVISED_TIME_FUNCTIONS } from "../time/revised-functions.ts"
 import { atTimeZone, sqlDateTrunc } from "../time/zone-functions.ts"
 import type { Call, SqlOverload } from "../view-function-call.ts"
 import { SQL_AGGREGATES } from "./aggregates.ts"
@@ -36,14 +37,8 @@ export const REVISED_OVERLOADS: ReadonlyMap<string, RevisedOverload> = new Map<s
   [NULLS_FIRST_KEY, wrappingLengths],
   [NULLS_LAST_KEY, wrappingLengths],
   ...REVISED_TEXT_FUNCTIONS,
+  ...REVISED_TIME_FUNCTIONS,
   ...ORDERED_FUNCTIONS,
   ["to_json", (call) => convertToJson(call, "json")],
-  ...["concat", "concat_ws"].map((name): [string, SqlOverload] => [
-    name,
-    (call) =>
-      call.args.some(({ type }) => type !== null && type.kind !== "native")
-        ? (SQL_TEXT_FUNCTIONS.get(name)?.(call) ?? null)
-        : null,
-  ]),
   ["string_to_array", stringToArray],
 ])

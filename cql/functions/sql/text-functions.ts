@@ -5,7 +5,7 @@ import { typeName } from "../../../data/types/type-name.ts"
 import { Buffer, md5 } from "../../../runtime/pure.ts"
 import { addedCast } from "../added-casts.ts"
 import { castFunction } from "../cast.ts"
-import { type ScalarFunction, scalar } from "../function.ts"
+import type { ScalarFunction } from "../function.ts"
 import { charLength, checkSize, concat } from "../string-functions.ts"
 import {
   type Call,
@@ -53,7 +53,7 @@ export const SQL_TEXT_FUNCTIONS: ReadonlyMap<string, SqlOverload> = new Map<stri
   ["concat_ws", (call) => (isPrintedAsInCql(call) ? null : concat(call, true, printer))],
 ])
 
-/** The functions that print times and addresses differently since release 0.4.0. */
+/** The functions that print times, addresses, arrays or rows differently from release 0.4.0. */
 export const REVISED_TEXT_FUNCTIONS: ReadonlyMap<string, SqlOverload> = new Map<string, SqlOverload>([
   ["concat", (call) => (hasRevisedOutput(call) ? concat(call, false, outputFunction) : null)],
   ["concat_ws", (call) => (hasRevisedOutput(call) ? concat(call, true, outputFunction) : null)],
@@ -79,13 +79,12 @@ function sqlPrinter(type: CqlType): ScalarFunction | null {
 }
 
 function hasRevisedOutput({ args }: Call): boolean {
-  return args.some(({ type }) => type !== null && revisedOutputOf(type) !== null)
+  return args.some(({ type }) => type !== null && (type.kind !== "native" || revisedOutputOf(type) !== null))
 }
 
 function outputFunction(type: CqlType): ScalarFunction {
-  if (typeName(type) === "text") return castFunction(type, TEXT, "")
   const print = outputOf(type)
-  return scalar("output", [type], TEXT, ([value]) => Buffer.from(print(value as Buffer)))
+  return strict({ name: "output", args: [] }, [type], TEXT, (value) => Buffer.from(print(value)))
 }
 
 function printer(type: CqlType, operand: string): ScalarFunction {

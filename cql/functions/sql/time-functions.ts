@@ -38,7 +38,7 @@ const NO_TIME: DurationValue = { months: 0, days: 0, nanoseconds: 0n }
 const [MIN_MS, MAX_MS] = [-62_135_596_800_000, 253_402_300_799_999]
 
 const secondsOf = (nanoseconds: bigint): number => Number(nanoseconds) / 1e9
-const INTERVAL_FIELDS: Readonly<Record<string, (value: DurationValue) => number>> = {
+export const INTERVAL_FIELDS: Readonly<Record<string, (value: DurationValue) => number>> = {
   year: ({ months }) => Math.trunc(months / 12) + 0,
   month: ({ months }) => (months % 12) + 0,
   day: ({ days }) => days,
@@ -88,14 +88,20 @@ export const ADDED_TIME_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map<s
 ])
 
 /** Defines date_part. With `isExact` it is EXTRACT under the semantics 'sql', which returns a numeric. */
-export function datePart(call: Call, isExact: boolean): ScalarFunction {
+export function datePart(
+  call: Call,
+  isExact: boolean,
+  intervalFields = INTERVAL_FIELDS,
+  unitOf = (name: string): string => name,
+): ScalarFunction {
   const isInterval = typeName(call.args[1]?.type ?? TIMESTAMP) === "duration"
   const { type, instantOf } = isInterval ? { type: DURATION, instantOf: null } : timeParameter(call, 1, true)
-  const readerOf = cachingLast((written): ((value: Buffer) => Buffer) => {
+  const readerOf = cachingLast((name): ((value: Buffer) => Buffer) => {
+    const written = unitOf(name)
     const fields = typeName(type) === "time" ? SQL_TIME_FIELDS : SQL_FIELDS
     const field =
       instantOf === null
-        ? over(decodeDuration, unitIn(INTERVAL_FIELDS, written, call))
+        ? over(decodeDuration, unitIn(intervalFields, written, call))
         : over(instantOf, unitIn(fields, written, call))
     if (!isExact) return (value) => encodeFloating("double", field(value))
     const scale = typeName(type) === "date" ? 0 : (SCALES[written.toLowerCase().replace(/s$/, "")] ?? 0)

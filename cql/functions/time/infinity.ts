@@ -2,6 +2,7 @@
 import type { CqlType } from "../../../data/cql-type.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import { Buffer } from "../../../runtime/pure.ts"
+import { sqlError } from "../sql/errors.ts"
 import { encodeMs } from "../time-functions.ts"
 
 const MAX_MS = 2n ** 63n - 1n
@@ -25,4 +26,8 @@ export function movedTime(time: Buffer, move: () => bigint): Buffer {
   const sign = infiniteSign(time)
   const ms = sign === 0 ? move() : BigInt(sign) * 2n * MAX_MS
   return encodeMs(ms > MAX_MS ? MAX_MS : ms < -MAX_MS ? -MAX_MS - 1n : ms)
+}
+
+export function failOnInfinity(): never {
+  throw sqlError("datetime_field_overflow", "cannot subtract infinite times")
 }

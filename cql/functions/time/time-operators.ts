@@ -9,7 +9,7 @@ import { splitDays } from "../../values/value-text.ts"
 import type { ArithmeticOperator } from "../arithmetic.ts"
 import { addDuration } from "../duration-arithmetic.ts"
 import type { ScalarFunction } from "../function.ts"
-import { encodeDays, instantMs } from "../interval-operations.ts"
+import { encodeDays, instantMs, intervalOperation } from "../interval-operations.ts"
 import { NANOSECONDS_PER_DAY, encodeInterval } from "../intervals.ts"
 import type { Operation } from "../operations.ts"
 import type { SemanticRules } from "../semantics.ts"
@@ -18,12 +18,12 @@ import { sqlError } from "../sql/errors.ts"
 import { SQL_TEXT } from "../sql/value-text.ts"
 import { decodeDateMs, decodeDuration, decodeMs, encodeMs } from "../time-functions.ts"
 import { strict } from "../view-function-call.ts"
-import { infiniteSign, infinityOf, movedTime } from "./infinity.ts"
+import { failOnInfinity, infiniteSign, infinityOf, movedTime } from "./infinity.ts"
 import { TIMESTAMP, isLocalTime } from "./local-times.ts"
 import { isTimeType, parseSqlTime } from "./time-input.ts"
 import { fixedZone, namedZone } from "./zone-names.ts"
 
-type Convert = (value: Buffer) => Buffer
+type Convert = (value: Buffer) => Buffer | null
 
 /** CQL's counts of milliseconds, days or nanoseconds, which are too long to be taken for a date, and its word for the clock. */
 const OF_CQL = /^(?:-?\d{9,}|now)$/i
@@ -57,14 +57,15 @@ export function timeCast(from: CqlType, to: CqlType): ScalarFunction | null {
   return convert === null ? null : strict({ name: `castas${typeName(to)}`, args: [] }, [from], to, convert)
 }
 
-/** Adds an interval to a point in time, or subtracts it. The result is rounded down to milliseconds. */
+/** Adds to a point in time, or subtracts from it. A timestamp is rounded down to milliseconds. */
 export function timeOperation(operator: ArithmeticOperator, left: CqlType, right: CqlType): Operation | null {
-  if (operator === "+" && isDuration(left) && !isDuration(right)) {
+  if (operator === "+" && instantMs(left) === null && instantMs(right) !== null) {
     const swapped = timeOperation(operator, right, left)
     return swapped && { type: swapped.type, calculate: (a, b) => swapped.calculate(b, a) }
   }
   const msOf = instantMs(left)
-  if (msOf === null || !isDuration(right) || (operator !== "+" && operator !== "-")) return null
+  if (msOf === null || (operator !== "+" && operator !== "-")) return null
+  if (!isDuration(right)) return keepingInfinity(intervalOperation(operator, left, right), instantMs(right) !== null)
   const sign = operator === "+" ? 1 : -1
   const calculate: Operation["calculate"] = (time, bytes) => {
     const length = decodeDuration(bytes)
@@ -72,6 +73,16 @@ export function timeOperation(operator: ArithmeticOperator, left: CqlType, right
     return movedTime(time, () => addDuration(msOf(time), length, sign) - borrowed)
   }
   return { type: TIMESTAMP, calculate }
+}
+
+function keepingInfinity(operation: Operation | null, isDifference: boolean): Operation | null {
+  if (operation === null) return null
+  const calculate: Operation["calculate"] = (time, other) => {
+    const sign = infiniteSign(time) || (isDifference ? infiniteSign(other) : 0)
+    if (sign === 0) return operation.calculate(time, other)
+    return isDifference ? failOnInfinity() : infinityOf(operation.type, sign)
+  }
+  return { type: operation.type, calculate }
 }
 
 function conversion(from: CqlType, to: CqlType): Convert | null {
@@ -85,6 +96,9 @@ function conversion(from: CqlType, to: CqlType): Convert | null {
     case "timestamp date":
       return (time) =>
         infiniteSign(time) === 0 ? encodeDays(splitDays(decodeMs(time)).days) : infinityOf(to, infiniteSign(time))
+    case "timestamp time":
+      return (time) =>
+        infiniteSign(time) === 0 ? encodeMs(BigInt(splitDays(decodeMs(time)).restMs) * 1_000_000n) : null
     case "date text":
     case "timestamp text":
       return (time) => Buffer.from(instantText(from, time))

@@ -17,6 +17,7 @@ import { decodeDuration, decodeMs } from "../time-functions.ts"
 import { type Call, TEXT, checking, strict } from "../view-function-call.ts"
 import { movedTime } from "./infinity.ts"
 import { LOCAL_TIMESTAMP, TIMESTAMP, isLocalTime, withKindOf } from "./local-times.ts"
+import { fullUnit } from "./unit-names.ts"
 import { namedZone } from "./zone-names.ts"
 import { Zone } from "./zone-rules.ts"
 
@@ -58,8 +59,8 @@ export function sqlDateTrunc(call: Call, rules: SemanticRules): ScalarFunction {
   if (["duration", "time"].includes(typeName(call.args[1]?.type ?? TIMESTAMP))) return intervalTrunc(call)
   const [type, msOf] = instantParameter(call, 1)
   const unitOf = cachingLast((unit) => ({
-    truncate: unitIn(TIME_UNITS, unit, call),
-    isWithinDay: /hour|minute|second/i.test(unit),
+    truncate: unitIn(TIME_UNITS, fullUnit(unit), call),
+    isWithinDay: /hour|minute|second/i.test(fullUnit(unit)),
   }))
   const startOf = (unit: Buffer, ms: bigint): bigint => {
     const { days, restMs } = unitOf(unit).truncate(splitDays(ms))
@@ -106,7 +107,7 @@ export function intervalParameter({ args }: Call, index: number): [CqlType, (val
 function intervalTrunc(call: Call): ScalarFunction {
   const [type, intervalOf] = intervalParameter(call, 1)
   const stepOf = cachingLast((unit) =>
-    unitIn<number | bigint | null>({ ...MONTHS_OF, day: null, ...NANOSECONDS_OF }, unit, call),
+    unitIn<number | bigint | null>({ ...MONTHS_OF, day: null, ...NANOSECONDS_OF }, fullUnit(unit), call),
   )
   const found = strict(call, [TEXT, type], DURATION, (unit, value) => {
     const [step, { months, days, nanoseconds }] = [stepOf(unit), intervalOf(value)]

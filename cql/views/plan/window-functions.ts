@@ -20,7 +20,7 @@ const WHOLE: Frame = { unit: "rows", start: { side: "preceding" }, end: { side: 
 const UP_TO_PEERS: Frame = { unit: "range", start: { side: "preceding" }, end: { side: "current" } }
 
 /** The least and the greatest number of arguments of each function that is not an aggregate. */
-const ARGUMENTS: ReadonlyMap<string, readonly [number, number]> = new Map([
+export const WINDOW_ARGUMENTS: ReadonlyMap<string, readonly [number, number]> = new Map([
   ["row_number", [0, 0]],
   ["rank", [0, 0]],
   ["dense_rank", [0, 0]],
@@ -42,7 +42,7 @@ const PERCENT_RANK = "CAST(rank() - 1 AS double) / CAST(CASE WHEN total > 1 THEN
 
 /** Whether the node calls a function that exists only with OVER. */
 export function needsWindow(node: Selectable): boolean {
-  return node.kind === "function" && node.name.keyspace === null && ARGUMENTS.has(node.name.name)
+  return node.kind === "function" && node.name.keyspace === null && WINDOW_ARGUMENTS.has(node.name.name)
 }
 
 export function withoutOver({ over: _, ...call }: WindowCall): Selectable {
@@ -142,7 +142,7 @@ function checkedFunction(call: FunctionNode<Selectable>): FunctionNode<Selectabl
   if (!needsWindow(call))
     throw new InvalidRequestError(`OVER needs a window function or a native aggregate function ${got}`)
   if (call.filter !== undefined) throw new InvalidRequestError(`FILTER needs an aggregate function ${got}`)
-  const [least, most] = ARGUMENTS.get(call.name.name) as readonly [number, number]
+  const [least, most] = WINDOW_ARGUMENTS.get(call.name.name) as readonly [number, number]
   if (call.arguments.length >= least && call.arguments.length <= most) return call
   const count = least === most ? least : `${least} to ${most}`
   throw new InvalidRequestError(`${call.name.name} takes ${count} argument${most === 1 ? "" : "s"} ${got}`)
