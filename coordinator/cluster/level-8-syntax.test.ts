@@ -43,6 +43,13 @@ test.each([
   "SELECT s, json_agg(k) AS a FROM t GROUP BY s",
   "SELECT max(_n) AS m FROM (SELECT count(*) AS _n FROM t GROUP BY s) x",
   "SELECT k, array_remove(l, 1) AS a FROM t WHERE k IS NOT NULL PRIMARY KEY (k)",
+  "SELECT a.k FROM (t a RIGHT JOIN t b ON a.k = b.k)",
+  "SELECT a.k FROM t a, t b RIGHT JOIN t c ON b.k = c.k",
+  "SELECT k, e FROM t LEFT JOIN unnest(l) WITH ORDINALITY x (e, n) ON true WITH semantics = 'sql'",
+  "SELECT k FROM t UNION VALUES (1)",
+  "SELECT count(*) FROM t GROUP BY GROUPING SETS (k, ())",
+  "SELECT k FROM t ORDER BY k OFFSET 1 LIMIT 2 WITH semantics = 'sql'",
+  "WITH spare AS (SELECT k FROM t) SELECT k FROM t WITH semantics = 'sql'",
 ])("%s needs level 9", (query) => {
   const sandbox = new SchemaSandbox()
   sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }

@@ -18,6 +18,8 @@ import { nodesIn } from "../../cql/terms/expression-tree.ts"
 import { parseCreateView } from "../../cql/language/parse-views.ts"
 import { parseSelectable } from "../../cql/language/parse-selectables.ts"
 import { tokenize } from "../../cql/language/lexer.ts"
+import { hasLevel8Clauses } from "./level-8-queries.ts"
+import type { ViewQuery } from "../../cql/language/ast-view-query.ts"
 
 const FUNCTIONS = wordSet(`
   duration$length subquery$value length char_length octet_length substr substring left right trim btrim ltrim rtrim
@@ -59,6 +61,7 @@ function isKnown(field: string, value: unknown): boolean {
   if (Array.isArray(value)) return value.every((each) => isKnown(field, each))
   if (typeof value !== "string") return Object.entries(value ?? {}).every(([name, each]) => isKnown(name, each))
   if (field === "queryText") return isKnownText(`v AS ${value}`, parseCreateView)
+  if (field === "columnNames") return false
   // The release would nest a JSON column of another view as a string.
   return field !== "json" && (!TEXTS.has(field) || isLevel8Expression(value))
 }
@@ -67,6 +70,7 @@ function isKnownText(text: string, parse: (stream: TokenStream) => object): bool
   const parsed = attempt(() => parseCqlOrSql(text, (stream) => ({ tree: parse(stream), stream })))
   // Only earlier releases stored texts that do not parse.
   if (parsed instanceof SyntaxError) return true
+  if ("query" in parsed.tree && !hasLevel8Clauses(parsed.tree.query as ViewQuery)) return false
   const { isSql, hasLevel9Syntax, castTypes } = parsed.stream
   if (hasLevel9Syntax || !castTypes.every((type) => CAST_TYPE.test(type))) return false
   return (

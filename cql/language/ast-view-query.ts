@@ -74,6 +74,8 @@ export interface CallItem extends Aliased {
   readonly form: "call"
   readonly name: string
   readonly arguments: readonly Selectable[]
+  /** The typed columns of json_to_record or json_to_recordset. The only column in each value stands for the object. */
+  readonly fields?: readonly { readonly name: string; readonly value: Selectable }[]
   readonly hasOrdinality: boolean
 }
 

@@ -1,12 +1,14 @@
 // Parses what follows FROM in the SQL grammar. Joins associate to the left, and bind more tightly than commas.
 import type { Selectable } from "./ast-terms.ts"
-import type { Aliased, FromItem, JoinItem, ViewQuery } from "./ast-view-query.ts"
+import type { Aliased, CallItem, FromItem, JoinItem, ViewQuery } from "./ast-view-query.ts"
 import { parseSelectable } from "./parse-selectables.ts"
 import { startsQuery } from "./parse-subqueries.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
 import { isWindowClause } from "./parse-windows.ts"
 import { spanned } from "./source-spans.ts"
 import type { TokenStream } from "./token-stream.ts"
+import { sqlNode } from "./conditions.ts"
+import { parseSqlCast } from "./parse-sql-types.ts"
 
 /** These may follow a table, and are read as its alias only after AS. */
 const JOIN_WORDS = ["join", "inner", "left", "right", "full", "cross", "natural", "outer"]
@@ -84,6 +86,8 @@ function parseItem(stream: TokenStream): FromItem {
   const start = stream.at
   const item = parseUnnamed(stream)
   const named = takeAlias(stream)
+  if (item.form === "call" && /^jsonb?_to_record(set)?$/.test(item.name))
+    return spanned(stream, start, { ...item, ...named, fields: parseFields(stream) })
   return spanned(stream, start, named.alias === undefined ? item : { ...item, ...named, ...takeColumnNames(stream) })
 }
 
@@ -107,7 +111,7 @@ function parseUnnamed(stream: TokenStream): FromItem {
 
 function parseTable(stream: TokenStream): Extract<FromItem, { form: "table" }> {
   // No table inherits from another, so ONLY changes nothing. Before a keyspace, it cannot be a table with an alias.
-  if (stream.isSymbol(".", 2) && stream.isIdentifier(1)) stream.takeWord("only")
+  if (stream.isSymbol(".", 2) && stream.isIdentifier(1) && stream.takeWord("only")) stream.hasLevel9Syntax = true
   return { form: "table", table: spanned(stream, stream.at, parseQualifiedName(stream, "table")) }
 }
 
@@ -130,6 +134,21 @@ function parseWindows(stream: TokenStream): FromItem {
   const hop = { slide, size: isSliding ? nextArgument() : slide }
   stream.expectSymbol(")")
   return { ...table, windows: { argument, hasOrdinality: false, names: ["window_start", "window_end"], hop } }
+}
+
+function parseFields(stream: TokenStream): NonNullable<CallItem["fields"]> {
+  stream.expectSymbol("(")
+  return stream.listUntil(")", () => {
+    const name = stream.identifier()
+    const operands: Selectable[] = [
+      { kind: "column", name: "" },
+      { kind: "constant", type: "string", text: name },
+    ]
+    const text = sqlNode("->>", operands)
+    // JSON's null becomes that of SQL, whatever the type.
+    const json = sqlNode("case", [sqlNode("isNull", [text], true), sqlNode("->", operands)])
+    return { name, value: parseSqlCast(stream, stream.isWord("json") || stream.isWord("jsonb") ? json : text) }
+  })
 }
 
 function parseNames(stream: TokenStream): string[] {

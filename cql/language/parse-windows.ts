@@ -132,6 +132,8 @@ function parseLimit(stream: TokenStream): RowLimit | null {
     return offset
   }
   const before = takeOffset()
+  stream.hasLevel9Syntax ||=
+    before === null ? stream.isWord("limit") && stream.isWord("all", 1) : !stream.isWord("fetch")
   let count = stream.takeWord("limit") && !stream.takeWord("all") ? parseCount(stream) : null
   let withTies = false
   if (count === null && stream.takeWord("fetch")) {
@@ -140,6 +142,7 @@ function parseLimit(stream: TokenStream): RowLimit | null {
     if (!takeRows()) throw stream.mismatch("K_ROWS")
     withTies = stream.takeWords("with", "ties")
     if (!withTies) stream.expectWord("only")
+    stream.hasLevel9Syntax ||= stream.isWord("offset")
   }
   const offset = before ?? takeOffset() ?? 0
   return count === null && offset === 0 ? null : { count: count ?? MAX_RANK - offset, offset, withTies }
@@ -147,6 +150,7 @@ function parseLimit(stream: TokenStream): RowLimit | null {
 
 function parseCount(stream: TokenStream): number {
   const isEnclosed = stream.takeSymbol("(")
+  stream.hasLevel9Syntax ||= isEnclosed
   const count = Number(stream.integer())
   if (isEnclosed) stream.expectSymbol(")")
   return count

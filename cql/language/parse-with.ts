@@ -25,7 +25,10 @@ export function parseWith(stream: TokenStream, parseSubquery: Parse, parseBody: 
     if (!stream.takeWords("not", "materialized")) stream.takeWord("materialized")
     queries.set(name, { query: inlined(parseSubquery(stream), queries), ...names })
   } while (stream.takeSymbol(","))
-  return inlined(parseBody(stream), queries)
+  const query = inlined(parseBody(stream), queries)
+  const used = queriesIn(query)
+  stream.hasLevel9Syntax ||= [...queries.values()].some((named) => !used.includes(named.query))
+  return query
 }
 
 function inlined(written: ViewQuery, queries: ReadonlyMap<string, Named>): ViewQuery {

@@ -81,7 +81,7 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
   },
   {
     pattern: / (jsonb?_(?:to|populate)_record(?:set)?) \(/,
-    advice: "select each field with ->>",
+    advice: "select each field with ->>, or write FROM jsonb_to_record(doc) AS r (a int)",
     example: "SELECT id, to_jsonb(details) ->> 'colour' AS colour FROM orders",
   },
   {

@@ -47,6 +47,19 @@ SELECT o.id, p.cost, e.key, e.n FROM orders o CROSS JOIN jsonb_each(to_jsonb(o) 
 SELECT c.id, string_agg(n::text, '') AS s FROM customers c JOIN products p ON p.id = c.id, generate_series(3, 1 - p.id % 2, -1) n GROUP BY c.id
 SELECT p.author, p.id, array_agg(m) AS l FROM posts p LEFT JOIN unnest(p.marks) m ON true GROUP BY 1, 2
 SELECT p.author, p.id, array_agg(m) AS l FROM (SELECT author, id, unnest(frozen_marks) AS m FROM posts) p GROUP BY 1, 2
+SELECT unnest(tags) AS t, count(*) AS n FROM posts GROUP BY ROLLUP(1)
+SELECT id, (SELECT max(x) FROM (VALUES (quantity),(customer),(product)) v(x)) AS m FROM orders
+SELECT id, ARRAY(SELECT DISTINCT unnest(marks) ORDER BY 1) AS m FROM posts
+SELECT m, count(o.id) AS n FROM generate_series(date_trunc('day', now()) - interval '2 days', now(), '1 day') m LEFT JOIN orders o ON o.at >= m GROUP BY m
+SELECT (current_date - n)::text AS d, count(o.id) AS c FROM generate_series(0,3) n LEFT JOIN orders o ON o.at::date = current_date - n GROUP BY 1
+SELECT generate_series(min(id), max(id)) AS n FROM orders EXCEPT SELECT id FROM customers
+SELECT id, e ->> 'a' AS a FROM customers, jsonb_array_elements(jsonb_build_array(jsonb_build_object('a', name), '{}'::jsonb)) e
+SELECT c.id, x.a FROM customers c, jsonb_to_record(jsonb_build_object('a', rate)) AS x(a int)
+SELECT row_number() OVER () AS r, a FROM (VALUES ('z'),('b'),('c')) v(a) WHERE EXISTS (SELECT 1 FROM orders)
+SELECT c.id, to_jsonb(array_agg(d ORDER BY d.id))::text AS j FROM customers c JOIN customers d ON d.id > c.rate GROUP BY c.id
+SELECT c.id, x.a, x.b::text FROM customers c, jsonb_to_recordset(jsonb_build_array(jsonb_build_object('a', rate, 'b', name), '{}'::jsonb)) AS x (a int, b jsonb)
+SELECT c.id, d FROM customers c, generate_series(current_date - interval '22 hours 30 minutes', now(), interval '1 day') d
+SELECT id, (SELECT jsonb_agg(e) FROM jsonb_array_elements(to_jsonb(marks)) e)::text AS j FROM posts
 -- The order of a subquery
 SELECT c.id, ARRAY(SELECT o.quantity FROM orders o WHERE o.customer = c.id ORDER BY o.id DESC, o.shop) FROM customers c
 SELECT c.id, ARRAY(SELECT DISTINCT o.status FROM orders o WHERE o.customer = c.id ORDER BY 1 DESC LIMIT 2) AS l FROM customers c

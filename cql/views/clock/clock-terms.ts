@@ -8,7 +8,7 @@ import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { hasAggregate } from "../../select/run/select-having.ts"
 import { asOperand, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
 import { usesWindow } from "../plan/window.ts"
-import { type IsInterval, countsDays, trendOf, trendOfComparison } from "./trend.ts"
+import { type IsInterval, countsDays, growsDaily, trendOf, trendOfComparison } from "./trend.ts"
 
 export class ClockTerms {
   readonly #isInterval: IsInterval
@@ -39,7 +39,7 @@ export class ClockTerms {
     const node = withoutParentheses(expression)
     if (!readsClock(node) || hasAggregate(node) || usesWindow(node)) return false
     if (node.kind === "sql" && node.operator !== "=" && node.operator !== "!=" && this.#isOrdering(node)) return true
-    if (countsDays(node, this.#isInterval)) return true
+    if (countsDays(node, this.#isInterval) || growsDaily(node, this.#isInterval)) return true
     return node.kind !== "tuple" && trendOf(node, this.#isInterval) === "constant"
   }
 
@@ -50,7 +50,7 @@ export class ClockTerms {
 
 export function continuousClock(node: Selectable): InvalidRequestError {
   return new InvalidRequestError(
-    `A materialized view cannot keep a value that changes continuously with the current time (got ${expressionCql(node)}): ` +
+    `A materialized view cannot keep a value that changes continuously with the current time (got ${expressionCql(node).replaceAll(/system\."(\w+)\$list"/g, "$1")}): ` +
       "compare it with a value of the row, use current_date, or compute the value when the view is read",
   )
 }

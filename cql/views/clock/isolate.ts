@@ -54,7 +54,9 @@ function overTimedSides(block: Block, terms: ClockTerms, store: StoreTimed): Blo
     return (expression) =>
       terms.replace(expression, (term) => {
         const side = sideOf(term, own)
-        if (side === null) return null
+        // The ON of a LEFT JOIN cannot wait for the joined rows, but the operands of its term may read one table each.
+        if (side === null)
+          return join.isOuter(own) ? replaceNodes(term, (part) => (part === term ? null : replacer(own)(part))) : null
         const name = (stages[side] as ClockStage).select(join.unqualify(term))
         return columnNode(fullNameOf(join.aliases[side] as string, name))
       })

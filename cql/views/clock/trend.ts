@@ -6,6 +6,8 @@ import { CURRENT_DATE, clockCall, readsClock } from "../../language/clock-calls.
 import { isComparison, withoutLiteralCast, withoutParentheses } from "../../language/conditions.ts"
 import { columnsIn } from "../../terms/expression-tree.ts"
 import { typeNodeText } from "../../values/types.ts"
+import { intervalParts } from "../../language/interval-syntax.ts"
+import { parseDuration } from "../../values/duration-text.ts"
 
 /** `clock` is the current timestamp itself. `monotonic` is rising or falling, depending on the row. */
 export type Trend = "constant" | "clock" | "rising" | "falling" | "monotonic" | "unknown"
@@ -54,6 +56,17 @@ export function countsDays(node: Selectable, isInterval: IsInterval): boolean {
   const times = (isDifference ? [span.left, span.right] : isAge ? span.arguments : []).filter(readsClock)
   if (times.length !== 1 || !["day", "month", "year"].includes(unitOf(node.arguments[0]))) return false
   return trendOf(times[0] as Selectable, isInterval) === "clock" && isInterval(span)
+}
+
+/** Whether the node is a series up to the clock, in steps of a day or more. It gains at most one element a day. */
+export function growsDaily(node: Selectable, isInterval: IsInterval): boolean {
+  if (node.kind !== "function" || node.name.name !== "generate_series$list") return false
+  const [start, stop] = node.arguments.map((each) => trendOf(each, isInterval))
+  const step = withoutLiteralCast(withoutParentheses(node.arguments[2] ?? node))
+  if (start !== "constant" || stop !== "clock" || step.kind !== "constant") return false
+  const [added, subtracted] = intervalParts(step.text) ?? [step.text, null]
+  const length = subtracted === null ? parseDuration(added ?? "") : null
+  return length !== null && length.months + length.days > 0
 }
 
 function ofArithmetic(operator: string, left: Trend, right: Trend): Trend {

@@ -1,12 +1,12 @@
 // Rewrites a SELECT that has just been resolved, so that its FROM is a chain of JOINs and LEFT JOINs, and it has at most
 // one GROUP BY. Its subqueries are left to lower.ts.
 import type { Context } from "../query/context.ts"
-import type { Item, Select } from "../query/query.ts"
+import { type Item, type Select, hasOwn } from "../query/query.ts"
 import { overGroupingSets } from "./grouping-sets.ts"
 import { distinctRows } from "./groups.ts"
 import { withInheritedOrder } from "./inherited-order.ts"
 import { withEnclosedGroup, withoutRightJoin } from "./outer-joins.ts"
-import { withCallsInFrom } from "./set-calls.ts"
+import { isSetCall, withCallsInFrom } from "./set-calls.ts"
 import { withIndependentUnnests, withJoinedUnnest } from "./unnests.ts"
 
 /** `sets` are any grouping sets, as positions in GROUP BY. Throws InvalidRequestError. */
@@ -17,8 +17,10 @@ export function flattened(
   context: Context,
 ): Select {
   const ordered = withInheritedOrder(withIndependentUnnests(resolved, context), context)
-  const joined = chained(ordered, context)
-  let select = sets === null ? joined : overGroupingSets(joined, sets, context)
+  let select = chained(ordered, context)
+  while (select.groupBy.some((node) => hasOwn(node, isSetCall)))
+    select = chained(withCallsInFrom(select, context) as Select, context)
+  if (sets !== null) select = overGroupingSets(select, sets, context)
   for (let next; (next = withCallsInFrom(select, context)) !== null;) select = chained(next, context)
   return isDistinct ? distinctRows(select, context) : select
 }

@@ -5,7 +5,7 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import type { CallItem } from "../../language/ast-view-query.ts"
 import { sqlNode } from "../../language/conditions.ts"
 import { isWindowCall } from "../../language/parse-windows.ts"
-import { callNode, expressionCql } from "../../terms/expression-tree.ts"
+import { callNode, expressionCql, replaceColumns } from "../../terms/expression-tree.ts"
 import type { Output } from "../plan/operator.ts"
 import type { Context } from "../query/context.ts"
 import {
@@ -39,6 +39,19 @@ export function isSetCall(node: Selectable): node is Call {
 
 /** Returns the item for a function in FROM, whose arguments are resolved, and its columns before any renaming. */
 export function callItem(item: CallItem, context: Context): { source: Item; columns: Output[] } {
+  const { fields, ...untyped } = item
+  if (fields !== undefined) {
+    const objects = item.name.endsWith("set") ? item.name.replace("to_recordset", "array_elements") : "coalesce"
+    const { source, columns } = callItem({ ...untyped, name: objects }, context)
+    const object = (): Selectable => (columns[0] as Output).node
+    return {
+      source,
+      columns: [
+        ...fields.map((each) => ({ name: each.name, node: replaceColumns(each.value, object) })),
+        ...columns.slice(1),
+      ],
+    }
+  }
   const { name, arguments: args, hasOrdinality, alias = name, columnNames = [alias] } = item
   const call = callNode(name, args)
   if (name === "unnest" && args.length === 1) {

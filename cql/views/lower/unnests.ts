@@ -154,6 +154,7 @@ function elementsOf({ argument, names, hasOrdinality }: UnnestClause, context: C
 
 /** Only a list has positions. */
 function asList(collection: Selectable): Selectable {
+  if (collection.kind === "function" && collection.name.name.endsWith("$list")) return collection
   return callNode("array_cat", [collection, { kind: "null" }])
 }
 

@@ -16,6 +16,7 @@ import { type Layout, relationsIn } from "./layout.ts"
 import { MAX_NEW_KEY_COLUMNS } from "../stored/key-inputs.ts"
 import { Unnest } from "../plan/unnest.ts"
 import { keyFormOf } from "../../../data/types/key-form.ts"
+import { keyNameOf } from "../plan/nullable-keys.ts"
 
 /** Throws InvalidRequestError. REQUIRES: the tables of a join have a common key. */
 export function rowsLayout(project: Project, source: Source, given: Key): Layout {
@@ -39,11 +40,15 @@ export function rowsLayout(project: Project, source: Source, given: Key): Layout
   return { source, selectors, where: relationsIn(filterOf(project), project.names), ...key }
 }
 
-/** Completes a key with the wrapped key columns of its source, which the statement cannot know. */
+/** Completes a key with the key columns of its source that are wrapped there or here, which the statement cannot know. */
 function withWrappedKeys(key: Key, source: Source, rows: Selection): Key {
   const { partitionKey, clustering } = key.primaryKey
+  const isWrapped = (name: string): boolean => [...partitionKey, ...clustering].includes(keyNameOf(name))
   const missing = source.table.columns
-    .filter(({ position, type }) => position >= 0 && isWrapperType(type) && !(source instanceof Join))
+    .filter(
+      ({ name, position, type }) =>
+        position >= 0 && (isWrapperType(type) || isWrapped(name)) && !(source instanceof Join),
+    )
     .map(({ name }) => rows.select(columnNode(name)))
     .filter((name) => !partitionKey.includes(name) && !clustering.includes(name))
   const unordered = missing.filter(

@@ -20,7 +20,7 @@ import {
   withoutTables,
 } from "../query/query.ts"
 import type { Resolver } from "./resolver.ts"
-import { type Level, type Scope, columnIn, findColumn, qualifierOf } from "./scope.ts"
+import { type Level, type Scope, columnIn, findColumn, qualifierOf, scalarIn } from "./scope.ts"
 import { withWholeRows } from "./whole-rows.ts"
 
 export interface Aliases {
@@ -62,6 +62,7 @@ export function resolveExpression(
         preferred ??
         (column && { ...column.node }) ??
         aliased(node.name) ??
+        scalarIn(scope, node.name) ??
         clockKeyword(node.name) ??
         open(node, scope, resolver)
       )
@@ -87,6 +88,7 @@ function qualified(
   const range = qualifierOf(node, scope)
   const column = range && findColumn(range.columns, node.field)
   if (column !== undefined) return { ...column.node }
+  if (range?.isScalar === true && node.field === "*") return scalarIn(scope, name) as Selectable
   if (range !== undefined && node.field === "*")
     throw new InvalidRequestError(
       `Materialized views cannot have a whole row${atPosition(node)}, except in count(), IS NULL and the functions that build JSON: list its columns`,

@@ -143,7 +143,12 @@ export class From {
   #call(item: CallItem, before: Level): Part {
     const args = item.arguments.map((node) => resolveExpression(node, [before, ...this.#outer], this.#resolver))
     const { source, columns } = callItem({ ...item, arguments: args }, this.#resolver.context)
-    const range = { alias: source.alias, presence: (): Selectable => (columns.at(-1) as Output).node, isTable: false }
+    const range = {
+      alias: source.alias,
+      presence: (): Selectable => (columns.at(-1) as Output).node,
+      isTable: false,
+      isScalar: columns.length === 1 && item.fields === undefined,
+    }
     this.#aliases.push(source.alias)
     return { items: [source], level: levelOf(item.alias ?? item.name, renamed(columns, item), range) }
   }
@@ -200,7 +205,12 @@ export class From {
     const isTaken = left.level.columns.some(({ name }) => names.includes(name))
     if (!this.#resolver.hasCqlStars && (isTaken || referencesOf(argument).length === 0)) return null
     const added = names.map((name) => ({ name, node: reference(source.alias, name) }))
-    const range = { alias: source.alias, presence: (): Selectable => (added.at(-1) as Output).node, isTable: false }
+    const range = {
+      alias: source.alias,
+      presence: (): Selectable => (added.at(-1) as Output).node,
+      isTable: false,
+      isScalar: added.length === 1,
+    }
     const elements = { ...levelOf(alias, added, range), aliases: [] }
     // A view cannot store the non-frozen column that it unnests without a stage, so `*` omits it.
     const omitted =

@@ -20,6 +20,8 @@ export interface Range {
   readonly columns: readonly Column[]
   /** Returns an expression that is null only where an outer join found no row. */
   readonly presence: () => Selectable
+  /** For a function with one column, the name of the item also means that column. */
+  readonly isScalar?: boolean
   /** True for a table or view, whose columns the query's text does not fix. */
   readonly isTable: boolean
 }
@@ -49,6 +51,11 @@ export function columnIn(scope: Scope, name: string): Column | undefined {
     if (found !== undefined) return found
   }
   return undefined
+}
+
+export function scalarIn(scope: Scope, name: string): Selectable | undefined {
+  const range = rangeIn(scope, name)
+  return range?.isScalar === true ? range.columns[0]?.node : undefined
 }
 
 export function rangeIn(scope: Scope, name: string): Range | undefined {

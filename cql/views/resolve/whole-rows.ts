@@ -6,12 +6,12 @@ import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { leavesOf } from "../../language/query-tree.ts"
 import { callNode, expressionCql, nodesIn, parseExpression } from "../../terms/expression-tree.ts"
 import { onlyIf } from "../lower/subqueries.ts"
-import { isCallOf, replaceOwn } from "../query/query.ts"
+import { hasOwn, isCallOf, replaceOwn } from "../query/query.ts"
 import type { QueryText } from "./query-text.ts"
 import { type Column, type Range, type Scope, columnIn, rangeIn } from "./scope.ts"
 import { JSON_ROW } from "../../functions/json/functions.ts"
 
-const BUILDS_JSON = /^(to_jsonb?|row_to_json|jsonb?_(agg|object_agg|build_object|build_array))$/
+const BUILDS_JSON = /^(to_jsonb?|(row|array)_to_json|jsonb?_(agg|object_agg|build_object|build_array))$/
 
 /** Returns the resolved node if it has a whole row as an operand, and otherwise null. Throws InvalidRequestError. */
 export function withWholeRows(
@@ -22,16 +22,16 @@ export function withWholeRows(
   resolve: (part: Selectable) => Selectable,
 ): Selectable | null {
   const isTest = node.kind === "sql" && node.operator === "isNull"
-  const operands = isTest
-    ? node.operands
-    : node.kind === "function" && (buildsJson(node) || node.name.name === "count")
-      ? node.arguments
-      : []
+  const operands = isTest ? node.operands : isCallOf(node, "count") ? node.arguments : jsonValuesIn(node)
   const rows = new Map<Selectable, Range>()
   for (const operand of operands.map(withoutParentheses)) {
     const name = rowName(operand)
     const range = rangeIn(scope, name)
-    if (range !== undefined && (operand.kind === "field" || (columnIn(scope, name) ?? findAlias(name)) === undefined))
+    if (
+      range !== undefined &&
+      range.isScalar !== true &&
+      (operand.kind === "field" || (columnIn(scope, name) ?? findAlias(name)) === undefined)
+    )
       rows.set(operand, range)
   }
   if (rows.size === 0) return null
@@ -54,17 +54,23 @@ export function withWholeRows(
   }
   return replaceOwn(node, (part) => {
     const row = rows.get(withoutParentheses(part))
-    return part === node ? null : row === undefined ? resolve(part) : valueOf(withoutParentheses(part), row)
+    if (row !== undefined) return valueOf(withoutParentheses(part), row)
+    return hasOwn(part, (each) => rows.has(each)) ? null : resolve(part)
   })
 }
 
 /** Whether a SELECT may turn one of its items into JSON, which keeps the order of the columns. */
 export function mayPrintRows(query: SelectQuery): boolean {
   const names = leavesOf(query).map((item) => item.alias ?? (item.form === "table" ? item.table.name : null))
-  return nodesIn(query.selectors as unknown as Selectable).some(
-    (node) =>
-      node.kind === "function" && buildsJson(node) && node.arguments.some((each) => names.includes(rowName(each))),
+  return nodesIn(query.selectors as unknown as Selectable).some((node) =>
+    jsonValuesIn(node).some((each) => names.includes(rowName(each))),
   )
+}
+
+/** Returns the expressions that a call turns into JSON. */
+function jsonValuesIn(node: Selectable): Selectable[] {
+  if (node.kind !== "function" || !buildsJson(node)) return []
+  return node.arguments.flatMap((each) => (isCallOf(each, "array_agg") ? each.arguments : each))
 }
 
 function buildsJson(node: Selectable): boolean {
