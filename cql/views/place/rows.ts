@@ -16,7 +16,6 @@ import { type Layout, relationsIn } from "./layout.ts"
 import { MAX_NEW_KEY_COLUMNS } from "../stored/key-inputs.ts"
 import { Unnest } from "../plan/unnest.ts"
 import { keyFormOf } from "../../../data/types/key-form.ts"
-import { keyNameOf } from "../plan/nullable-keys.ts"
 
 /** Throws InvalidRequestError. REQUIRES: the tables of a join have a common key. */
 export function rowsLayout(project: Project, source: Source, given: Key): Layout {
