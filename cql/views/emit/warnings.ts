@@ -69,6 +69,8 @@ export function unnestWarnings({ name, view }: TableDescriptor, schema: Schema):
   const base = schema.tableById(view.baseTable)
   const type = base?.columnById[view.unnest.source]?.type
   if (type !== undefined && isMultiCell(type)) return []
+  // The user wrote no such list. Reads report it if one is too long.
+  if (view.written.unnest.argument.includes("$") && base?.descriptor.stage !== undefined) return []
   const { elements, bytes } = frozenLimitsOf(view.unnest)
   return [
     `Materialized view '${name}' limits ${view.written.unnest.argument} to ${elements} elements and ${bytes / 1024} KiB: ` +

@@ -74,9 +74,14 @@ export function withNullRows(plan: Project, written: Key): Keyed<Project> {
       )
       .map(({ name, node }) => [name, { name: takeName(keyNameOf(name), "row", taken), node: nullableKey(node) }]),
   )
+  const key = withKeyNames(given, (name) => wrapped.get(name)?.name ?? name)
+  // DESCRIBE names a wrapper itself if its column completes the key.
+  const clusteringOrder = key.clusteringOrder.map((each, at) =>
+    given.clusteringOrder.some(({ column }) => column === each.column) ? (given.clusteringOrder[at] ?? each) : each,
+  )
   return {
     plan: wrapped.size === 0 ? project : project.selecting([...project.outputs, ...wrapped.values()]),
-    key: withKeyNames(given, (name) => wrapped.get(name)?.name ?? name),
+    key: { ...key, clusteringOrder },
   }
 }
 
