@@ -53,3 +53,5 @@ SELECT id FROM orders WHERE to_date(to_char(at, 'DD Mon YYYY'), 'DD Mon YYYY') =
 SELECT id, row_number() OVER w AS a, ntile(3) OVER w AS b, lead(price) OVER w AS c, first_value(note) OVER w AS d, last_value(at) OVER w AS e, nth_value(amount, 2) OVER w AS f FROM orders WINDOW w AS (ORDER BY quantity, shop, id)
 SELECT id, dense_rank() OVER w AS a, percent_rank() OVER w AS b, cume_dist() OVER w AS c FROM orders WINDOW w AS (ORDER BY quantity::bigint * 900000000000000000)
 SELECT shop, mode() WITHIN GROUP (ORDER BY status) AS a, percentile_cont(0.5) WITHIN GROUP (ORDER BY quantity) AS b FROM orders GROUP BY shop
+-- long lists
+SELECT extract(year FROM d) AS y, count(*) AS days, count(o.id) AS n FROM generate_series(DATE '2020-01-01', '20291231', interval '1 day') d LEFT JOIN orders o ON o.at::date = d::date GROUP BY 1
