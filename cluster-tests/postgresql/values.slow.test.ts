@@ -14,6 +14,9 @@ beforeAll(() => void (server = new PostgresServer()))
 afterAll(() => server.stop())
 
 test.for(SECTIONS)("views equal PostgreSQL's results: %s", async ([, ...queries]) => {
-  const outcomes = await runViews(server, 1, () => queries)
+  const outcomes = [
+    ...(await runViews(server, 1, () => queries)),
+    ...(await runViews(server, 2, () => queries, "printed")),
+  ]
   expect(outcomes.filter(({ problem, hadRows }) => problem !== null || !hadRows)).toEqual([])
 })

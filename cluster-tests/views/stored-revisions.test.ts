@@ -101,3 +101,12 @@ test("elements that can be null and sort keys inherit masks", async () => {
     expect(columns.filter(({ name, mask }) => mask === undefined && !["p", "scope"].includes(name))).toEqual([])
   }
 })
+
+test("a definition or a read with too many zones is refused", async () => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  const zones = Intl.supportedValuesOf("timeZone").slice(0, 17)
+  const list = zones.map((zone, at) => `to_timestamp(b) AT TIME ZONE '${zone}' AS t${at}`).join()
+  await expect(create(session, "v", `SELECT ${list} FROM k.t`)).rejects.toThrow("at most 16 time zones")
+  await create(session, "v", "SELECT b FROM k.t")
+  await expect(session.run(`SELECT ${list} FROM k.v`)).rejects.toThrow("at most 16 time zones")
+})

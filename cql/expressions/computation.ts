@@ -240,6 +240,7 @@ function contextFor(node: Selectable, table: TableSchema): TermContext {
     functions: DETERMINISTIC_CONTEXT,
     allowsSql: true,
     semantics: table.semantics,
+    usedZones: new Map(),
     viewNodes: sqlOperandsIn(node),
   }
 }

@@ -75,7 +75,11 @@ export function compileSelect(select: SelectStatement, given: CompileContext): S
   const isOfView = given.isStage !== true && given.tokenTable === undefined
   const written = isOfView ? withDefaultOrder(select, findTable(select.table, given)) : select
   // A query that was rewritten from a table keeps the semantics of that table.
-  const context = { ...given, semantics: (given.tokenTable ?? findTable(written.table, given)).semantics }
+  const context = {
+    ...given,
+    usedZones: new Map<string, string>(),
+    semantics: (given.tokenTable ?? findTable(written.table, given)).semantics,
+  }
   const extensions = extensionsFor(written, context)
   const clauses = acceptsSql(written.table, context)
     ? compileInOrder(withSqlConditions(written, context), { ...context, allowsSql: true }, extensions)

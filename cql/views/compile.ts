@@ -15,6 +15,7 @@ import { Binder, type Consumer, type Sources } from "./bind/query.ts"
 import type { ClockStage } from "./clock/clock-stage.ts"
 import { withExplicitClock } from "./clock/implied-clock.ts"
 import { withoutClock } from "./clock/isolate.ts"
+import { checkNamedZones } from "./clock/zone-limit.ts"
 import { type DraftInput, ViewDraft, withFields } from "./draft.ts"
 import { differenceWarnings, differencesIn } from "./emit/differences.ts"
 import type { Target } from "./emit/rows.ts"
@@ -47,6 +48,7 @@ const MAX_HIDDEN_VIEWS = 80
 
 /** Returns a draft with the view, and any hidden views that it needs. Throws RequestError. */
 export function compileView(input: DraftInput, written: Request): ViewDraft {
+  if (written.semantics === "sql") checkNamedZones(written.statement)
   const request =
     written.semantics === "sql" ? { ...written, statement: withExplicitClock(written.statement) } : written
   const cheapest = new Compilation(input, request, true)

@@ -43,6 +43,9 @@ const POSIX_OFFSET = /^(?:etc\/gmt|[a-z]*|<[^>]*>)([+-]?)(\d{1,3})(?::([0-5]?\d)
 /** Intl also knows Java's names of three letters, to which PostgreSQL gives other meanings. */
 const IANA_NAME = /^(?:[a-z][\w/+-]{3,63}|gb|nz|prc|roc|rok)$/
 
+/** Reading the rules of a zone blocks the node for about a tenth of a second, the first time. */
+const MAX_NAMED_ZONES = 16
+
 /** By name in lower case. It is bounded because it holds only names that exist. */
 const localRules = new Map<string, string>()
 
@@ -67,7 +70,13 @@ export function namedZone(written: string, { zones = {}, usedZones }: SemanticRu
       `Time zone '${written.slice(0, 100)}' is not recognized: use a name such as 'Europe/Oslo'`,
     )
   usedZones?.set(name, rules)
+  checkZoneCount((usedZones?.size ?? 0) - Object.keys(zones).length)
   return new Zone(rules)
+}
+
+export function checkZoneCount(count: number): void {
+  if (count <= MAX_NAMED_ZONES) return
+  throw new InvalidRequestError(`A statement can name at most ${MAX_NAMED_ZONES} time zones: create several views`)
 }
 
 function localRulesOf(name: string): string | null {
