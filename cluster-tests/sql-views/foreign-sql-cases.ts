@@ -163,6 +163,7 @@ export const REFUSED: readonly (readonly [string, string])[] = [
   ["STRFTIME", "SELECT id, strftime('%Y', at) FROM orders"],
   ["jsonpath", "SELECT id FROM orders WHERE note @? '$.colour'"],
   ["JSONB_TO_RECORD", "SELECT id, jsonb_to_record(note) FROM orders"],
+  ["OPERATOR", "SELECT id FROM orders WHERE status OPERATOR(public.=) 'open'"],
   ["XML", "SELECT id, XMLELEMENT(NAME a, status) FROM orders"],
   ["full-text search", "SELECT id, to_tsvector(note) FROM orders"],
   ["ranges", "SELECT id FROM orders WHERE int4range(1, 5) @> quantity"],

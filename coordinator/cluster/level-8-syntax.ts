@@ -33,7 +33,7 @@ const FUNCTIONS = wordSet(`
 /** The release has these only with two arguments. */
 const BINARY_FUNCTIONS = wordSet("array_to_string string_to_array")
 const CAST_TYPE = new RegExp(
-  String.raw`^((?!jsonb?\b|name\b|(bp)?char\b|character\b|unknown\b)\w+|double precision|character varying|timestamp with(out)? time zone)( \[ \])?$|` +
+  String.raw`^((?!jsonb?\b|name\b|bytea\b|(bp)?char\b|character\b|unknown\b)\w+|double precision|character varying|timestamp with(out)? time zone)( \[ \])?$|` +
     String.raw`^(decimal|numeric|number|text|varchar2?|character varying) \(`,
 )
 const SPELLINGS: Readonly<Partial<Record<TokenKind, RegExp>>> = {

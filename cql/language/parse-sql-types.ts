@@ -9,6 +9,7 @@ import { type TimeType, parseTimeType, takeIntervalFields } from "./parse-time-t
 import { isNativeTypeName, parseNativeType, parseType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
+import { spanned } from "./source-spans.ts"
 
 const SQL_TYPES = Object.entries({
   smallint: ["int2"],
@@ -20,6 +21,7 @@ const SQL_TYPES = Object.entries({
   decimal: ["numeric", "number"],
   boolean: ["bool"],
   text: ["character varying", "char varying", "varchar2", "name", "character", "char", "bpchar"],
+  blob: ["bytea"],
   json: ["json"],
   jsonb: ["jsonb"],
 }).flatMap(([name, spellings]) => spellings.map((spelling) => ({ name, words: spelling.split(" ") })))
@@ -35,7 +37,7 @@ export function parseSqlCast(stream: TokenStream, operand: Selectable): Selectab
   stream.castTypes.push(Array.from({ length }, (_, at) => stream.text(at - length)).join(" "))
   const isListed = operand.kind === "list" || (operand.kind === "constant" && operand.text === "{}")
   stream.hasLevel9Syntax ||= stream.kind(-1) === TOKEN.quoted || (stream.isSymbol("]", -1) && !isListed)
-  return cast
+  return spanned(stream, start, cast)
 }
 
 function parseCastType(stream: TokenStream, operand: Selectable): Selectable {
@@ -75,7 +77,7 @@ function castNode(operand: Selectable, name: string, type: TypeNode = { kind: "n
 
 export function castToTime(stream: TokenStream, operand: Selectable, { name, precision }: TimeType): Selectable {
   if (stream.isSymbol("]", 1) && stream.takeSymbol("[") && stream.takeSymbol("]"))
-    return typedArray(operand, { kind: "native", name: name.replace("timestamptz", "timestamp") })
+    return typedArray(operand, { kind: "native", name })
   const field = name === "duration" ? takeIntervalFields(stream) : null
   const cast = field === null ? castNode(operand, name) : intervalTo(operand, field)
   return precision === null

@@ -22,6 +22,7 @@ import { parseNativeType } from "./parse-types.ts"
 import { MATCH_SYMBOLS, SYMBOL_OPERATORS } from "./sql-symbols.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
+import { spanned } from "./source-spans.ts"
 
 type Parse = (stream: TokenStream) => Selectable
 
@@ -88,13 +89,14 @@ export function parseConcatenation(stream: TokenStream, parseSum: Parse): Select
     const chain = [left]
     while (stream.takeSymbol("||")) chain.push(parseSum(stream))
     if (chain.length > 1) left = sqlNode("||", chain)
+    const start = stream.at
     const symbol = SYMBOL_OPERATORS.find((each) => stream.takeOperator(each))
     if (symbol === undefined) {
       stream.unlink(links)
       return left
     }
     stream.link()
-    left = sqlNode(symbol, [left, arrayOfOne(parseSum(stream))])
+    left = spanned(stream, start, sqlNode(symbol, [left, arrayOfOne(parseSum(stream))]))
   }
 }
 

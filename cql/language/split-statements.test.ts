@@ -47,3 +47,8 @@ test("a very long batch and a very long string are split", () => {
   const { statements } = splitStatements(`${batch};${insert};`)
   expect(statements.map(({ length }) => length)).toEqual([batch.length, insert.length])
 })
+
+test("PostgreSQL's strings hide semicolons", () => {
+  const statements = [String.raw`SELECT E'a''\';'`, "SELECT $x$';$x$", String.raw`SELECT a$b$ LIKE'\'`]
+  expect(splitStatements(`${statements.join(";")};`).statements).toEqual(statements)
+})

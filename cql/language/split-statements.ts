@@ -2,7 +2,7 @@
 // bodies and comments, or inside a batch or a transaction. An unterminated string or comment extends to the end of
 // the script. cqlsh's own commands also end at the end of their line. Each character is scanned once.
 
-const MARK = /['";]|\$\$|--|\/\/|\/\*/g
+const MARK = /['";]|\b[eE]'|\$\$|(?<![\w$])\$[A-Za-z_]\w*\$|--|\/\/|\/\*/g
 const SHELL_COMMAND =
   /^(\?|(consistency|serial|describe|desc|tracing|paging|expand|elapsed|show|source|exit|quit|help|history|clear|cls|unicode|capture|login)\b)/i
 const BATCH_END = /\bapply batch ?$/i
@@ -88,8 +88,9 @@ export class StatementSplitter {
   }
 
   #readEnclosed(line: string, from: number, closer: string): number {
-    const found = line.indexOf(closer, from)
-    const to = found === -1 ? line.length : found + closer.length
+    const hasEscapes = closer.toLowerCase() === "e'"
+    const found = hasEscapes ? unescapedQuote(line, from) : line.indexOf(closer, from)
+    const to = found === -1 ? line.length : found + (hasEscapes ? 1 : closer.length)
     if (closer !== "*/") this.#text += line.slice(from, to)
     if (found !== -1) this.#closer = null
     return to
@@ -132,4 +133,13 @@ function cqlKind(start: string): CqlKind {
 function explainedKind(code: string): CqlKind {
   const [verb] = /\b(?:begin|select|insert|update|delete)\b/i.exec(code) ?? []
   return verb === undefined ? "explain" : cqlKind(verb)
+}
+
+/** Finds the end of PostgreSQL's `E'...'`, which views accept. Returns -1 if it is not on this line. */
+function unescapedQuote(line: string, from: number): number {
+  for (let at = from; at < line.length; at++) {
+    if (line[at] === "\\" || line.startsWith("''", at)) at++
+    else if (line[at] === "'") return at
+  }
+  return -1
 }

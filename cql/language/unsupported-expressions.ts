@@ -118,6 +118,12 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
     example: "SELECT id FROM orders WHERE quantity BETWEEN least(id, 3) AND greatest(id, 3)",
   },
   {
+    pattern: / operator \( \w+ \. [^\w(]/,
+    name: "OPERATOR(...)",
+    advice: "write a built-in operator by itself",
+    example: "SELECT id FROM orders WHERE status = 'open'",
+  },
+  {
     pattern: / = = /,
     name: "the operator ==",
     advice: "write =",

@@ -8,6 +8,6 @@ test.each([
   const parse = (count: number) => () =>
     parseStatement(`CREATE MATERIALIZED VIEW v AS SELECT , ${words.repeat(count)}`, () => isSql)
   expect(parse(100)).toThrow(advice)
-  expect(parse(5000)).toThrow(/^line 1:/)
+  expect(parse(5000)).toThrow(isSql ? /^The definition has an unexpected ',' at line 1:37$/ : /^line 1:/)
   expect(parse(5000)).not.toThrow(advice)
 })

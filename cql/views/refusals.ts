@@ -3,10 +3,17 @@ import type { KeyspaceDescriptor } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
-import { exampleFor, refusalOf } from "../language/view-advice.ts"
-import { nodesIn } from "../terms/expression-tree.ts"
+import { exampleFor, refusalOf, type Word } from "../language/view-advice.ts"
+import { nodesIn, isSqlCall } from "../terms/expression-tree.ts"
+import { isNative, isNonDeterministic } from "../functions/registry.ts"
+import { position } from "../language/syntax-error.ts"
+import { spanOf } from "../language/source-spans.ts"
+import { typeNodeText } from "../values/types.ts"
+import { tokenize } from "../language/lexer.ts"
 
 const UNDEFINED_KEYWORD = /^Undefined column name (rownum|sys\w+)\b/
+const UNKNOWN_FUNCTION = /^Unknown function '?(?:\w+\.)?([^' ]+)/
+const MISUSED_FUNCTION = /(?:(?:of|call to) function (?:system\.)?|aggregate function \(got )(\w+)/
 
 /** Runs `compile`, and explains the InvalidRequestError that it throws. */
 export function explainingRefusals(
@@ -18,23 +25,55 @@ export function explainingRefusals(
     compile()
   } catch (error) {
     if (!(error instanceof InvalidRequestError)) throw error
+    const nodes = nodesIn(statement as unknown as Selectable)
+    const source = [statement.query, ...nodes].map(spanOf).find((span) => span !== undefined)?.source ?? ""
     // An unknown aggregate can first cause an error about grouping, so the refusal replaces the message.
-    const refusal = refusalOf(foreignNames(statement, keyspace, error.message))
+    const refusal = refusalOf([...foreignCalls(nodes, keyspace), ...undefinedKeywords(error.message, source)], source)
     if (refusal !== undefined) throw new InvalidRequestError(refusal)
+    const message = located(error.message, nodes, statement.isSql === true)
     const example = exampleFor(error.message)
-    throw example === undefined ? error : new InvalidRequestError(`${error.message}. ${example}`)
+    if (example === undefined && message === error.message) throw error
+    throw new InvalidRequestError(example === undefined ? message : `${message}. ${example}`)
   }
 }
 
-/** Lists the calls that are not user-defined, and an undefined column that is a keyword such as SYSDATE. */
-function foreignNames(
-  statement: CreateViewStatement,
-  { functions = [], aggregates = [] }: KeyspaceDescriptor,
-  message: string,
-): string {
+/** Lists the calls that are not user-defined. */
+function foreignCalls(nodes: readonly Selectable[], { functions = [], aggregates = [] }: KeyspaceDescriptor): Word[] {
   const defined = new Set([...functions, ...aggregates].map(({ name }) => name))
-  const calls = nodesIn(statement as unknown as Selectable).flatMap((node) =>
-    node.kind === "function" && !defined.has(node.name.name) ? `${node.name.name} ( )` : [],
-  )
-  return ` ${calls.join(" ")} ${UNDEFINED_KEYWORD.exec(message)?.[1] ?? ""} `
+  return nodes.flatMap((node) => {
+    const start = spanOf(node)?.start ?? 0
+    return node.kind === "function" && !defined.has(node.name.name) ? { text: `${node.name.name} ( )`, start } : []
+  })
+}
+
+/** Finds an undefined column that is a keyword elsewhere, such as SYSDATE. */
+function undefinedKeywords(message: string, source: string): Word[] {
+  const keyword = UNDEFINED_KEYWORD.exec(message)?.[1]
+  return keyword === undefined ? [] : tokenize(source, true).list.filter(({ text }) => text === keyword)
+}
+
+/** Adds the position of the first use of the function, operator or cast that the message is about. */
+function located(message: string, nodes: readonly Selectable[], isSql: boolean): string {
+  const unknown = UNKNOWN_FUNCTION.exec(message)?.[1]
+  // Cassandra has the other messages too, for the WHERE clause of a definition in CQL.
+  if (/\bline \d+:/.test(message) || !(isSql || /^(Unknown function '|Materialized)/.test(message))) return message
+  const isMeant = (node: Selectable): boolean => {
+    if (node.kind === "sql") return message.startsWith(`The operator ${node.operator} `)
+    if (node.kind === "cast") return message.includes(`cannot be cast to ${typeNodeText(node.type)}`)
+    if (node.kind !== "function") return false
+    const { keyspace, name } = node.name
+    if (message.includes("cannot call non-deterministic"))
+      return isNonDeterministic(node.name) && message.includes(`${name}(`)
+    if (message.includes("cannot call user-defined"))
+      return (
+        (keyspace === null ? !isNative(name) && !isSqlCall(node) : keyspace !== "system") &&
+        message.includes(`${name}(`)
+      )
+    return name === (unknown ?? MISUSED_FUNCTION.exec(message)?.[1])
+  }
+  const span = nodes
+    .filter(isMeant)
+    .map(spanOf)
+    .find((each) => each !== undefined)
+  return span === undefined ? message : `${message} (at ${position(span.source, span.start)})`
 }

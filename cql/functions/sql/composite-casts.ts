@@ -1,4 +1,4 @@
-// The casts of arrays, rows and JSON.
+// The casts of arrays, rows, blobs and JSON.
 import type { CqlType } from "../../../data/cql-type.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import { Buffer } from "../../../runtime/pure.ts"
@@ -12,7 +12,7 @@ import { wrongJsonKind } from "../json/document.ts"
 import { inJsonForm, parseDocument } from "../json/parse-document.ts"
 import { TEXT, encodeBoolean, strict } from "../view-function-call.ts"
 import { type Nullable, isArrayType, packBoundedArray, unpackArray } from "./arrays.ts"
-import { arrayInput, outputOf } from "./composite-text.ts"
+import { arrayInput, outputOf, blobInput } from "./composite-text.ts"
 
 type Convert = (value: Buffer) => Nullable
 type FindCast = (from: CqlType, to: CqlType) => ScalarFunction
@@ -44,7 +44,8 @@ function conversion(from: CqlType, to: CqlType, part: (from: CqlType, to: CqlTyp
     const parse = isFromText ? arrayInput(to) : null
     return parse && ((text) => parse(text.toString()))
   }
-  if (typeName(to) === "text" && ["list", "set", "tuple", "udt"].includes(from.kind)) {
+  if (typeName(to) === "blob" && isFromText) return blobInput
+  if (typeName(to) === "text" && (["list", "set", "tuple", "udt"].includes(from.kind) || typeName(from) === "blob")) {
     const print = outputOf(from)
     return (value) => Buffer.from(print(value))
   }

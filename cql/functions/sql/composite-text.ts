@@ -56,6 +56,17 @@ export function arrayInput({ kind, element }: ArrayType): ((text: string) => Buf
   }
 }
 
+/** Parses a bytea: `\x` and hexadecimal digits, or a text in which `\\` and `\101` stand for bytes. */
+export function blobInput(bytes: Buffer): Buffer {
+  const text = bytes.toString("latin1")
+  if (text.length % 2 === 0 && /^\\x[\da-fA-F]*$/.test(text)) return Buffer.from(text.slice(2), "hex")
+  const unescaped = text.replaceAll(/\\(\\|[0-3][0-7]{2}|)/g, (_, code: string) => {
+    if (code === "") throw sqlError("invalid_text_representation", "invalid input syntax for type bytea")
+    return code === "\\" ? code : String.fromCharCode(Number.parseInt(code, 8))
+  })
+  return Buffer.from(unescaped, "latin1")
+}
+
 function elementInput(type: CqlType): ((text: string) => Buffer) | null {
   const form = jsonFormOf(type)
   if (form !== undefined) return (text) => inJsonForm(text, form)

@@ -16,6 +16,7 @@ const table = underSemantics(sandbox.schema.table("ks", "t")!, "sql")
 
 const TYPES: Readonly<Record<string, string>> = {
   unknown: "text",
+  bytea: "blob",
   integer: "int",
   numeric: "decimal",
   real: "float",
