@@ -9,14 +9,14 @@ import { DURATION_LENGTH } from "../functions/sort-order.ts"
 import { isAggregateName } from "../functions/view-function-names.ts"
 import type { ArithmeticNode, CastNode, FunctionNode, Selectable, SqlNode } from "../language/ast-terms.ts"
 import { withoutParentheses } from "../language/conditions.ts"
-import { columnsIn, nodesIn, replaceNodes } from "../terms/expression-tree.ts"
+import { columnsIn, nodesIn, replaceNodes, isSqlCall } from "../terms/expression-tree.ts"
 import { inheritedIn } from "../terms/inherited-expressions.ts"
 import { isInteger, numericName } from "../values/numbers.ts"
 import { typeIn } from "./computation.ts"
 import { ARRAY_ELEMENT, ARRAY_SLICE, isQuantified, isSymbolOperator } from "../language/sql-symbols.ts"
 import { isTerm } from "../language/term-nodes.ts"
 import { isText } from "./sql-types.ts"
-import { sqlTypeName } from "../values/json-type.ts"
+import { sqlTypeName, jsonFormOf } from "../values/json-type.ts"
 
 const wordsOf = (text: string): ReadonlySet<string> => new Set(text.trim().split(/\s+/))
 
@@ -51,7 +51,9 @@ function failsItself(node: Selectable, table: TableSchema): boolean {
     case "cast":
       return castFails(node, table)
     case "function":
-      return callFails(node) || sumsDurations(node, table)
+      return (
+        callFails(node) || (isSqlCall(node) && mixesJsonAndText(node.arguments, table)) || sumsDurations(node, table)
+      )
     case "sql":
       return operatorFails(node, table)
     default:
@@ -62,10 +64,17 @@ function failsItself(node: Selectable, table: TableSchema): boolean {
 function operatorFails(node: SqlNode, table: TableSchema): boolean {
   const { operator, operands } = node
   if (operator.endsWith("like")) return operands.slice(1).some((each) => isVariable(each) || each.kind === "function")
+  if (mixesJsonAndText(operands, table)) return true
   if (isQuantified(operator)) return operator.includes("~")
   // The operators on JSON parse their operands, and `||` limits the size of its result.
   if (operator === "||") return sqlTypeName(typeIn(node, table)) !== "text"
   return isSymbolOperator(operator) && operands.some((each) => !isTerm(each) && isText(typeIn(each, table)))
+}
+
+/** A text column is parsed if it is compared with a jsonb column, or is an alternative to one. */
+function mixesJsonAndText(operands: readonly Selectable[], table: TableSchema): boolean {
+  const names = operands.flatMap(columnsIn)
+  return new Set(names).size > 1 && names.some((name) => jsonFormOf(table.columnByName.get(name)?.type) === "jsonb")
 }
 
 function arithmeticFails(node: ArithmeticNode<Selectable>, table: TableSchema): boolean {

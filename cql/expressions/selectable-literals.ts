@@ -94,7 +94,7 @@ function arrayExpression(node: ListNode<Selectable>, compiler: OperandCompiler):
   if (node.elements.length === 0) throw untypedError(node)
   const { type, values } = alternatives("ARRAY", node.elements, compiler)
   return {
-    type: { kind: "list", element: type, frozen: false },
+    type: { kind: "list", element: freeze(type), frozen: false },
     name: `[${values.map(({ name }) => name).join(", ")}]`,
     evaluate: (scope) => packArray(type, evaluateParts(values, scope)),
   }

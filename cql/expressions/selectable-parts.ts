@@ -10,6 +10,8 @@ import type { Expression, Scope } from "./select-expression.ts"
 import { fieldIndex } from "../values/field-index.ts"
 import { ValueParts } from "../../data/types/value-parts.ts"
 import { asBuffer } from "../../data/bytes.ts"
+import type { Term } from "../language/ast-terms.ts"
+import { testConstant } from "../values/literals.ts"
 
 /**
  * Values of at least this size are unpacked once per row and cached. Smaller ones are unpacked again by each selector.
@@ -89,6 +91,17 @@ export function elementExpression(operand: Expression, key: (type: CqlType) => n
       return at < 0 ? null : (unpacked.parts[at + stride - 1] as Buffer)
     },
   }
+}
+
+/** Returns a set as a list if its subscript is an integer that cannot be an element, and so is a position. Otherwise null. */
+export function setAsList(operand: Expression, key: Term): Expression | null {
+  const { type } = operand
+  const isPosition =
+    type.kind === "set" &&
+    key.kind === "constant" &&
+    key.type === "integer" &&
+    testConstant(key, type.element) === "none"
+  return isPosition ? { ...operand, type: { ...type, kind: "list" } } : null
 }
 
 /** Compiles SQL's `array[n]`, which counts from 1. Returns null if the operand is not a list. */

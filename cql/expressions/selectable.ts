@@ -44,7 +44,14 @@ import {
   typeHintExpression,
   untypedError,
 } from "./selectable-literals.ts"
-import { elementExpression, fieldExpression, listElement, rowField, sliceExpression } from "./selectable-parts.ts"
+import {
+  elementExpression,
+  fieldExpression,
+  listElement,
+  rowField,
+  sliceExpression,
+  setAsList,
+} from "./selectable-parts.ts"
 import { isSortedCall } from "./sorted-calls.ts"
 import {
   conditionExpression,
@@ -277,7 +284,8 @@ export class SelectableCompiler {
   #element(node: ElementNode): Expression {
     const array = this.#context.semantics === "sql" && !this.#table.columnByName.has("array") ? arrayOfOne(node) : node
     if (array !== node) return this.compile(array)
-    const operand = this.compile(node.operand)
+    const collection = this.compile(node.operand)
+    const operand = revised(this.#context, "positions in sets", () => setAsList(collection, node.key)) ?? collection
     const key = (type: CqlType): number =>
       this.term(
         operand.type.kind === "list" ? (withoutParentheses(node.key) as Term) : node.key,

@@ -29,6 +29,7 @@ import {
   parseInteger,
 } from "../values/numbers.ts"
 import { testType } from "../values/value-compatibility.ts"
+import { inferType } from "../terms/test-assignment.ts"
 
 export type Order = (a: Uint8Array, b: Uint8Array) => number
 
@@ -64,6 +65,7 @@ export function needsSqlTyping(term: Term, type: CqlType, context: TermContext):
   if (jsonFormOf(type) === "jsonb") return true
   if (term.kind === "constant" || term.kind === "marker") return comparedType(term, type, context) !== type
   try {
+    if (context.semantics === "sql" && jsonFormOf(inferType(term, context)) === "jsonb") return true
     compileTerm(term, { keyspace: "", table: "", name: "", type }, { ...context, variables: new BindVariables() })
     return false
   } catch (error) {
