@@ -198,6 +198,8 @@ export function viewUse({ functions, table, tokenTable, allowsSql }: TermContext
 
 /** User types are looked up in the table's keyspace, or the session's. */
 export function resolveTypeNode(node: TypeNode, context: TermContext): CqlType {
+  if (node.kind === "list" && node.element.kind === "native" && node.element.name.startsWith("timestamp"))
+    return { kind: "list", element: resolveTypeNode(node.element, context), frozen: false }
   if (node.kind === "native" && node.name === "timestamptz") return TIMESTAMP
   if (node.kind === "native" && node.name === "timestamp")
     return revised(context, "timestamps without time zone", () => LOCAL_TIMESTAMP) ?? TIMESTAMP

@@ -60,6 +60,7 @@ SELECT id, rank() OVER (ORDER BY to_jsonb(quantity)) AS r FROM orders
 SELECT id, row_to_json(c)::text AS a, (to_jsonb(c) - 'id')::text AS b FROM customers c
 SELECT country, jsonb_agg(c ORDER BY id)::text AS a FROM customers c GROUP BY country
 SELECT id, to_json(at::timestamp)::text AS a, ARRAY[at]::timestamptz[]::text AS b, ARRAY[at]::timestamp[]::text AS c FROM orders
+SELECT id, (ARRAY[at]::text::timestamptz[])[1] AS a, cardinality('{}'::timestamptz[]) AS b, ARRAY[at]::text::timestamp[]::text AS c FROM orders
 -- functions that return rows
 SELECT id, g FROM customers, generate_series(rate, 1, -3) g
 SELECT id, generate_series(0.5, rate, 2.25) AS g FROM customers
