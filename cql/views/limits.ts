@@ -17,17 +17,28 @@ const MAX_TABLES = 32
 const MAX_KEY_TERMS = 200
 /** Each use of an alias, or of a column that a subquery computes, copies its expression. */
 const MAX_EXPANDED_LENGTH = 250_000
+/** A select list outgrows its tables only by repeating names. With `SELECT *, *`, each subquery doubles it. */
+const MAX_REPEATED_NAMES = 2000
 
 /** Counts the expressions that one compilation substitutes for names, which the syntax tree does not show. */
 export class Expansions {
   #length = 0
+  #repeatedNames = 0
+
+  /** Counts a column of `*` whose name is already in its select list. Throws InvalidRequestError. */
+  addRepeatedName(): void {
+    if (++this.#repeatedNames <= MAX_REPEATED_NAMES) return
+    throw new InvalidRequestError(
+      `The stars of a materialized view cannot repeat more than ${MAX_REPEATED_NAMES} column names: list the columns that are needed`,
+    )
+  }
 
   /** Returns the length of the expression's text. Throws InvalidRequestError. */
   add(expression: Selectable): number {
     const { length } = expressionCql(expression)
     if ((this.#length += length) <= MAX_EXPANDED_LENGTH) return length
     throw new InvalidRequestError(
-      `The aliases of a materialized view cannot expand to more than ${MAX_EXPANDED_LENGTH} characters: use long expressions less often, or create several views`,
+      `The aliases and whole rows of a materialized view cannot expand to more than ${MAX_EXPANDED_LENGTH} characters: use long expressions less often, or create several views`,
     )
   }
 }

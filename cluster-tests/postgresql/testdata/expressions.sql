@@ -80,3 +80,12 @@ SELECT key, count(value) AS n FROM customers c, jsonb_each_text(to_jsonb(c)) GRO
 SELECT id, e.* FROM customers, json_each_text(json_build_object('a', name, 'a', rate)) e
 SELECT id, jsonb_object_keys(jsonb_strip_nulls(to_jsonb(c))) AS k FROM customers c
 SELECT id, k FROM customers c, json_object_keys(to_json(c)) k
+SELECT id, (ARRAY[1] || rate)::text AS a FROM customers WHERE id IN (SELECT id FROM products)
+SELECT c.id, coalesce(p.frozen_marks, ARRAY[0])::text AS a FROM customers c JOIN posts p ON p.id = c.id
+SELECT id, array_append(ARRAY['a'], name)::text AS a FROM customers
+SELECT id, x FROM customers, unnest(ARRAY['a']) x
+SELECT id FROM posts WHERE frozen_marks = ARRAY[1]
+SELECT id FROM posts WHERE frozen_marks <@ ARRAY[1] OR ARRAY['a'] && tags
+SELECT shop, coalesce(array_agg(id ORDER BY id), ARRAY[0])::text AS a FROM orders GROUP BY shop
+SELECT id, CASE WHEN rate > 1 THEN ARRAY['x'] ELSE ARRAY[]::text[] END::text AS a FROM customers
+SELECT id, d - current_date AS n FROM customers, unnest(ARRAY[current_date, current_date - 1]) d

@@ -29,6 +29,8 @@ export function unnestItem(unnest: UnnestClause, context: Context): Item {
 
 /** Makes each UNNEST that reads no earlier item a subquery, in the order of its elements. */
 export function withIndependentUnnests(select: Select, context: Context): Select {
+  // Such a subquery has no FROM, and only lowering can give it one.
+  if (context.isDirect) return select
   const from = select.from.map((item: Item, at): Item => {
     const { isUnnest, unnest, ...rest } = item
     if (isUnnest !== true || unnest === undefined) return item

@@ -6,6 +6,7 @@ import { checkExpressionLength } from "../../expressions/computation.ts"
 import type { Selectable, SubqueryNode } from "../../language/ast-terms.ts"
 import type { ViewQuery } from "../../language/ast-view-query.ts"
 import { clockKeyword } from "../../language/clock-calls.ts"
+import { arrayOfOne } from "../../language/parse-arrays.ts"
 import { atPosition } from "../../language/source-spans.ts"
 import { checkTreeDepth } from "../../language/tree-depth.ts"
 import { arrayOfRows } from "../lower/inherited-order.ts"
@@ -53,9 +54,12 @@ export function resolveExpression(
     replaceOwn(root, (node) => {
       if (prefersAliases && isAggregateCall(node)) return resolved(node, false)
       if (node.kind === "subquery") return subqueryOf(node, scope, resolver, (part) => resolved(part, prefersAliases))
+      const array = arrayOfOne(node)
+      if (array !== node && (columnIn(scope, "array") ?? aliases.find("array")) === undefined)
+        return resolved(array, prefersAliases)
       if (node.kind === "field") return qualified(node, scope, resolver, aliases)
       if (node.kind !== "column")
-        return withWholeRows(node, scope, resolver.text, aliases.find, (part) => resolved(part, prefersAliases))
+        return withWholeRows(node, scope, resolver, aliases.find, (part) => resolved(part, prefersAliases))
       const preferred = prefersAliases ? aliased(node.name) : undefined
       const column = preferred ? undefined : columnIn(scope, node.name)
       return (

@@ -35,6 +35,12 @@ test("a table of an earlier release gets a warning, and agrees with a new one of
   expect(listed()).toEqual(["k", "a", "z"])
 })
 
+test("array[1] is an element only if a column has that name", () => {
+  sandbox.run("CREATE TABLE u (k int PRIMARY KEY, array frozen<list<text>>)")
+  create("SELECT upper(array[1]) AS a FROM u UNION ALL SELECT array_to_string(array[1], '') FROM t")
+  expect(listed()).toEqual(["a"])
+})
+
 test.each([
   [`SELECT count(*) FROM t GROUP BY CUBE (${"a, ".repeat(40)}z)`, /more than 64 grouping sets.* at line 2:32/],
   ["SELECT count(*) FROM t GROUP BY CUBE (a, z, k), CUBE (a, z, k), ROLLUP (a)", /more than 64 grouping sets/],
@@ -43,6 +49,15 @@ test.each([
   [`SELECT k FROM t, (VALUES ${"(1), ".repeat(250)}(1)) x`, /VALUES at line 2:18 cannot have more than 250 rows/],
   ["SELECT k FROM t, (VALUES (1), (1, 2)) x", /VALUES at line 2:18 must all have the same length/],
   ["SELECT max(t.*) FROM t", /whole row at line 2:11/],
+  [
+    `SELECT count(*) FROM ${"(SELECT *, *, *, * FROM ".repeat(5)}t${") x".repeat(5)}`,
+    /repeat more than 2000 column names/,
+  ],
+  [
+    `SELECT count(*) FROM ${"(SELECT * FROM ".repeat(10)}t${" x, LATERAL (SELECT x.*) y)".repeat(10)} x`,
+    /repeat more than 2000/,
+  ],
+  [`SELECT ${"to_json(x), ".repeat(900)}1 FROM t x (${"c".repeat(300)})`, /cannot expand to more than/],
   ["SELECT FROM t", /empty select list at line 2:0/],
   ["SELECT k FROM t x (a, b, c, d)", /x at line 2:14 has 3 columns, but 4 names/],
   ["SELECT a FROM (SELECT a, z AS a FROM t) s", /a is ambiguous/],

@@ -47,7 +47,6 @@ export class SelectList {
     const stars = new Map(starsOf(query).map((star) => [star, this.#starred(star, query, use)]))
     const starred = [...stars.values()].flat()
     const named = namedSelectors(query, level, starred, use, resolver.context)
-    for (const { name, node } of starred) this.#declare({ name, node })
     const entries = new Map(
       selectorsOf(query).map((each, at) => {
         const { alias, text } = named[at] as Selector
@@ -134,6 +133,7 @@ export class SelectList {
     throw new InvalidRequestError(`${clause} position ${expressionCql(term)} is not in the select list`)
   }
 
+  /** Declares and returns the columns of a star. */
   #starred(star: Star, query: SelectQuery, { isPositional }: Use): Selected[] {
     const level = this.#scope[0] as Level
     const all = star.starOf === null ? level.columns : rangeIn(this.#scope, star.starOf)?.columns
@@ -143,6 +143,10 @@ export class SelectList {
       )
     const omitted = level.outsideStar && keyOf(level.outsideStar)
     const columns = all.filter(({ node }) => omitted === undefined || keyOf(node) !== omitted)
+    for (const { name, node } of columns) {
+      if (this.#entries.has(name)) this.#resolver.catalog.expansions.addRepeatedName()
+      this.#declare({ name, node })
+    }
     this.#resolver.text.noteStar(star, query, level, columns, isPositional)
     return columns.map(({ name, node }) => ({ name, node, ...(this.#resolver.hasCqlStars && { isStarred: true }) }))
   }

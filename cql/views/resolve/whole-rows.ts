@@ -6,8 +6,8 @@ import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { leavesOf } from "../../language/query-tree.ts"
 import { callNode, expressionCql, nodesIn, parseExpression } from "../../terms/expression-tree.ts"
 import { onlyIf } from "../lower/subqueries.ts"
-import { hasOwn, isCallOf, replaceOwn } from "../query/query.ts"
-import type { QueryText } from "./query-text.ts"
+import { hasOwn, isCallOf, replaceOwn, withoutTables } from "../query/query.ts"
+import type { Resolver } from "./resolver.ts"
 import { type Column, type Range, type Scope, columnIn, rangeIn } from "./scope.ts"
 import { JSON_ROW } from "../../functions/json/functions.ts"
 
@@ -17,7 +17,7 @@ const BUILDS_JSON = /^(to_jsonb?|(row|array)_to_json|jsonb?_(agg|object_agg|buil
 export function withWholeRows(
   node: Selectable,
   scope: Scope,
-  text: QueryText,
+  { text, catalog }: Resolver,
   findAlias: (name: string) => Selectable | undefined,
   resolve: (part: Selectable) => Selectable,
 ): Selectable | null {
@@ -47,10 +47,12 @@ export function withWholeRows(
       ])
       return onlyIf([sqlNode("isNull", [marker], true)], buildsJson(node) ? callNode(JSON_ROW, pairs) : fields)
     }
+    const value = over((each) => each.node, presence)
+    catalog.expansions.add(withoutTables(value))
     const key = range.columns.find((each) => expressionCql(each.node) === expressionCql(presence))
     if (range.isTable && key !== undefined)
       text.replace(operand, expressionCql(over((each) => parseExpression(each.text), parseExpression(key.text))))
-    return over((each) => each.node, presence)
+    return value
   }
   return replaceOwn(node, (part) => {
     const row = rows.get(withoutParentheses(part))
