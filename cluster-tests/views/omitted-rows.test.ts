@@ -82,3 +82,15 @@ test("a stage's list of several thousand elements is kept", async () => {
   expect(await session.one("SELECT n FROM k.v")).toEqual({ n: 3653 })
   await expectOmitted(session, 0)
 })
+
+test.for([
+  "SELECT p FROM k.t y WHERE p > 0 AND NOT EXISTS (SELECT 1 FROM k.t x WHERE x.b * x.b = y.p)",
+  "SELECT y.p FROM k.t y JOIN (SELECT b * b AS m FROM k.t WHERE b * b IS NOT NULL GROUP BY 1) g ON g.m = y.p + 1",
+  "SELECT p FROM k.t y WHERE p > 0 AND NOT EXISTS (SELECT 1 FROM (SELECT max(b) * max(b) AS m FROM k.t) x WHERE m = y.p)",
+])("a failed key is reported although the stage's result is keyed for the join: %s", async (query) => {
+  const session = await withView(query)
+  await session.run("INSERT INTO k.t (p, b) VALUES (7, 70000)")
+  await expectOmitted(session, 1)
+  await session.run("DELETE FROM k.t WHERE p = 7")
+  await expectOmitted(session, 0)
+})

@@ -24,6 +24,7 @@ import type { JoinDefinition } from "./join-definition.ts"
 import { type Join, qualifiedCql } from "../plan/join.ts"
 import { type Side, joinedColumnsWithForms } from "../stored/keys-by-value.ts"
 import { userFunctionNames } from "../stored/source.ts"
+import { keyCanFail } from "../stored/failures.ts"
 import { asPart } from "../stored/dependencies.ts"
 import { sideIndex } from "../../../data/join-sides.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
@@ -78,7 +79,9 @@ function builtSides(input: JoinInput): BuiltSide[] {
   for (const [side, table] of input.join.tables.entries()) {
     const index = sides.filter(({ isStored }) => isStored).length
     const rows = input.buildSide(sideRows(input, side), side, index)
-    sides.push({ rows, base: table.descriptor, isStored: side === 0 || !duplicatesTable(rows, table) })
+    // A row whose key failed matches nothing, and only a stored side counts it as omitted.
+    const isStored = side === 0 || !duplicatesTable(rows, table) || keyCanFail(table, input.schema)
+    sides.push({ rows, base: table.descriptor, isStored })
   }
   // Reject a join column that one side must compare by bytes and another by value (keys-by-value.ts).
   const { byBytes } = joinedColumnsWithForms(sides)

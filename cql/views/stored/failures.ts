@@ -1,7 +1,8 @@
 // The conditions through which a view under the semantics 'sql' reports a failure that happened when a row was stored, or
 // in an earlier stage (docs/internals/view-errors.md).
-import type { ColumnSchema, TableSchema } from "../../../data/schema.ts"
+import type { ColumnSchema, Schema, TableId, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
 import { shownTable } from "../../../data/shown-table.ts"
+import { hiddenPartIds } from "../../../data/view-parts.ts"
 import { CURRENT_DATE, clockCall } from "../../language/clock-calls.ts"
 import { canFail } from "../../expressions/fallible-expressions.ts"
 import { CHECK_FAILURE } from "../../functions/failure-functions.ts"
@@ -15,6 +16,20 @@ export const FAILURE_COLUMN = "row$failure"
 /** Whether this is a result table in which the regular columns of a row may hold placeholders. */
 export function storesFailures({ descriptor }: TableSchema): boolean {
   return descriptor.columns.some(({ hidden }) => hidden === "failure")
+}
+
+/** Whether this is a result table whose partition key may hold a placeholder, of its own stage or of an earlier one. */
+export function keyCanFail(table: TableSchema, schema: Schema): boolean {
+  const source = table.descriptor.stage?.source
+  if (source === undefined || !storesFailures(table)) return false
+  const tableOf = (id: TableId): TableSchema => schema.tableById(id) as TableSchema
+  return [source, ...hiddenPartIds(tableOf(source).view)].map(tableOf).some(({ view, partitionKey }) => {
+    const { keyColumns, baseTable, computed = [] } = view as ViewDescriptor
+    const key = keyColumns.slice(0, partitionKey.length)
+    return (
+      storesFailures(tableOf(baseTable)) || computed.some(({ id, sources }) => key.includes(id) && sources.length > 0)
+    )
+  })
 }
 
 /** Whether a term can fail that the stage of this view computes from the clock. */
