@@ -7,8 +7,8 @@ export interface ColumnSpecification {
   readonly table: string
   readonly name: string
   readonly type: CqlType
-  /** The semantics of the view, for a result column whose lists may hold nulls (protocol/result-nulls.ts). */
-  readonly listSemantics?: ViewSemantics
+  /** The semantics of the view, for a result column whose values some drivers cannot decode (protocol/driver-limits.ts). */
+  readonly viewSemantics?: ViewSemantics
 }
 
 export interface ResultMetadata {

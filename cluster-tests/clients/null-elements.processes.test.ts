@@ -58,3 +58,20 @@ try: session.execute('SELECT * FROM plain')
 except InvalidRequest: print(session.execute('SELECT numbers FROM plain').one().numbers)`)
   expect(stdout).toBe("[None]\n")
 })
+
+test("the Python driver gets an error for a timestamp beyond its years", async () => {
+  const times = ["infinity", "-infinity", "10000-01-01", "9999-12-31 23:59:59.999", "0001-01-01"]
+  const list = times.map((time, at) => `timestamptz '${time}' AS t${at}`).join()
+  await client.execute(`CREATE MATERIALIZED VIEW times AS SELECT id, ${list} FROM t WITH semantics = 'sql'`)
+  await client.execute("WAIT FOR VIEW times")
+  const { address, nativePort } = cluster.local.node(1)
+  const { stdout } = await pythonText(`
+from cassandra import InvalidRequest
+from cassandra.cluster import Cluster
+session = Cluster(['${address}'], port=${nativePort}).connect('ks')
+for selected in ['*', 't0', 't1', 't2', 'ARRAY[t3, t0]', '(id, t1)', 't3', 't4', 't0::text']:
+    try: print(str(session.execute(f'SELECT {selected} FROM times').one()[0])[:8])
+    except InvalidRequest as error: print('::text' in str(error))`)
+  expect(stdout).toBe(`${"True\n".repeat(6)}9999-12-\n0001-01-\ninfinity\n`)
+  expect((await client.execute("SELECT t0, t0::date, t1::date FROM times")).rowLength).toBe(1)
+})

@@ -13,6 +13,7 @@ import { jsonRow } from "./select-json.ts"
 import { columnNamed } from "./select-restriction.ts"
 import { SelectableCompiler } from "./selectable.ts"
 import { type CompiledTerm, type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
+import { containsTimestamp } from "../../data/types/nested-timestamps.ts"
 import { containsList } from "../../data/types/null-elements.ts"
 
 export interface Selection {
@@ -50,7 +51,9 @@ export function compileSelection(
     plain: operands.length === 0 ? plain : null,
     columns: outputs.map(({ expression: { type, shownType }, name }) => ({
       ...columnReceiver(table, { name, type: statement.json ? nativeType("text") : (shownType ?? type) }),
-      ...(isOfView && containsList(type) ? { listSemantics: semantics } : {}),
+      ...(isOfView && (containsList(type) || (semantics === "sql" && containsTimestamp(type)))
+        ? { viewSemantics: semantics }
+        : {}),
     })),
     operands: operands.map((operand) => compiler.compile(operand)),
     fetched: compiler.fetched,

@@ -13,7 +13,7 @@ import { encodeSetKeyspace, encodeVoid } from "./result-kind.ts"
 import { encodePrepared } from "./result-prepared.ts"
 import { type ColumnsCache, beginRows, encodeRows, endRows } from "./result-rows.ts"
 import { encodeSchemaChange } from "./result-schema-change.ts"
-import { adaptNullElements } from "./result-nulls.ts"
+import { adaptToDriver } from "./driver-limits.ts"
 
 /** The operations that a reply needs from its connection. */
 export interface ReplyOwner {
@@ -117,7 +117,7 @@ export class ServerReply implements Reply {
         count,
         rows,
       )
-      adaptNullElements(metadata, this.client.driverName, out.buffer, out.length - rows.length, out.length)
+      adaptToDriver(metadata, this.client.driverName, out.buffer, out.length - rows.length, out.length)
     } catch (error) {
       owner.failReply(this, error)
       return
@@ -148,7 +148,7 @@ export class ServerReply implements Reply {
   endRows(pagingState: Buffer | null, count: number): void {
     const out = this.#out as ByteWriter
     try {
-      adaptNullElements(
+      adaptToDriver(
         this.#metadata as ResultMetadata,
         this.client.driverName,
         out.buffer,
