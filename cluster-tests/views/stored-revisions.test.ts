@@ -113,3 +113,15 @@ test("a definition or a read with too many zones is refused", async () => {
   await create(session, "v", "SELECT b FROM k.t")
   await expect(session.run(`SELECT ${list} FROM k.v`)).rejects.toThrow("at most 16 time zones")
 })
+
+test("a stored cast to an interval keeps its reading of minutes and seconds", async () => {
+  const query = "SELECT (a || ':30.5')::interval::text AS x FROM k.t"
+  const session = await withEdited(query, (field, value) => (field === "isRevised" ? undefined : value))
+  expect(await session.rows("SELECT x FROM k.v")).toEqual([{ x: "01:30:00.5" }])
+})
+
+test("a read may still give a timestamp as a count that cannot be a date", async () => {
+  const session = await ViewSession.start(1, { nodes: 1 }, 1)
+  await create(session, "v", "SELECT p, to_timestamp(b + 1) AS at FROM k.t")
+  for (const count of ["0", "-1"]) expect(await session.rows(`SELECT p FROM k.v WHERE at > '${count}'`)).toHaveLength(1)
+})

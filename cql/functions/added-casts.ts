@@ -5,7 +5,7 @@ import { typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { ConstantType } from "../language/ast-terms.ts"
-import { intervalParts } from "../language/interval-syntax.ts"
+import { intervalParts, withExplicitHours } from "../language/interval-syntax.ts"
 import { parseDuration } from "../values/duration-text.ts"
 import { encodeConstant } from "../values/literals.ts"
 import {
@@ -75,6 +75,11 @@ export function textParser(type: CqlType): ((text: string) => Buffer) | null {
     // The message leaves out the text, which may be that of a masked column.
     throw sqlError("invalid_text_representation", `invalid input syntax for type ${typeName(type)}`)
   }
+}
+
+/** Reads an interval in an expression that has been revised (semantics.ts). */
+export function parseSqlInterval(text: string): Buffer {
+  return textParser(native("duration"))?.(withExplicitHours(text)) as Buffer
 }
 
 function conversion(from: CqlType, to: CqlType): ((value: Buffer) => Buffer) | null {

@@ -37,6 +37,14 @@ export function isIntervalUnit(word: string): boolean {
 }
 
 /**
+ * Rewrites '1:30.5', which means minutes and seconds, as '0:1:30.5'. `intervalParts` alone reads it as hours, minutes and
+ * a fraction of a second, and the keys of stored views depend on that.
+ */
+export function withExplicitHours(text: string): string {
+  return text.replace(/(?<![\d:])\d+:\d+\./, "0:$&")
+}
+
+/**
  * Returns the positive and the negative fields of an interval as two unsigned durations, each null if there are none. At
  * least one is not null. Returns null if the text is no interval.
  */

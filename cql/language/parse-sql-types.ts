@@ -2,7 +2,7 @@
 import { SyntaxError } from "../errors.ts"
 import type { Selectable, TypeNode } from "./ast-terms.ts"
 import { withoutParentheses } from "./conditions.ts"
-import { intervalParts, isIntervalUnit } from "./interval-syntax.ts"
+import { intervalParts, isIntervalUnit, withExplicitHours } from "./interval-syntax.ts"
 import { arrayOfOne } from "./parse-arrays.ts"
 import { systemCall } from "./parse-keyword-calls.ts"
 import { type TimeType, parseTimeType, takeIntervalFields } from "./parse-time-types.ts"
@@ -78,17 +78,18 @@ function castNode(operand: Selectable, name: string, type: TypeNode = { kind: "n
 export function castToTime(stream: TokenStream, operand: Selectable, { name, precision }: TimeType): Selectable {
   if (stream.isSymbol("]", 1) && stream.takeSymbol("[") && stream.takeSymbol("]"))
     return typedArray(operand, { kind: "native", name })
-  const field = name === "duration" ? takeIntervalFields(stream) : null
-  const cast = field === null ? castNode(operand, name) : intervalTo(operand, field)
+  const fields = name === "duration" ? takeIntervalFields(stream) : null
+  const cast = fields === null ? castNode(operand, name) : intervalTo(operand, fields)
   return precision === null
     ? cast
     : systemCall("time$round", [cast, { kind: "constant", type: "integer", text: precision }])
 }
 
 /** The last field of an interval type is the unit of a bare number, and smaller fields are dropped. */
-function intervalTo(operand: Selectable, field: string): Selectable {
+function intervalTo(operand: Selectable, [first, field]: readonly [string, string]): Selectable {
   const text = operand.kind === "constant" && operand.type === "string" ? operand.text : ""
   if (/^\s*[+-]?\d+\s*$/.test(text)) return intervalNode(`${text} ${field}`)
+  if (first === "minute" && field === "second" && /:\d+\s*$/.test(text)) return intervalNode(`${text.trim()}.0`)
   const interval = castNode(operand, "duration")
   return field === "second"
     ? interval
@@ -137,8 +138,8 @@ export function takeCastOperator(stream: TokenStream): boolean {
 export function parseInterval(stream: TokenStream): Selectable {
   const text = stream.string()
   if (stream.kind() !== TOKEN.word || !isIntervalUnit(stream.text())) return intervalNode(text)
-  const last = stream.isWord("to", 1) ? takeIntervalFields(stream) : null
-  if (last !== null) return intervalTo({ kind: "constant", type: "string", text }, last)
+  const fields = stream.isWord("to", 1) ? takeIntervalFields(stream) : null
+  if (fields !== null) return intervalTo({ kind: "constant", type: "string", text }, fields)
   if (!/^\s*[+-]?[\d.]+\s*$/.test(text))
     throw new SyntaxError("INTERVAL takes units inside the quotes or after them, not both. For an alias, write AS")
   return intervalNode(`${text} ${stream.next()}`)
@@ -146,7 +147,7 @@ export function parseInterval(stream: TokenStream): Selectable {
 
 /** The fields of a duration have one sign, so an interval such as '1 month - 1 day' becomes a difference. */
 function intervalNode(text: string): Selectable {
-  const [added, subtracted] = intervalParts(text) ?? []
+  const [added, subtracted] = intervalParts(withExplicitHours(text)) ?? []
   const constant = (duration: string): Selectable => ({ kind: "constant", type: "duration", text: duration })
   if (added === undefined || subtracted === undefined)
     throw new SyntaxError("INTERVAL takes numbers with units: write INTERVAL '2 hours 30 minutes', or 2h30m")

@@ -26,12 +26,12 @@ export function parseTimeType(stream: TokenStream): TimeType | null {
   return { name: hasZone ? "timestamptz" : word, precision }
 }
 
-/** Consumes `DAY` or `DAY TO SECOND`, and returns the last field. Returns null if there is none. */
-export function takeIntervalFields(stream: TokenStream): string | null {
+/** Consumes `DAY` or `DAY TO SECOND`, and returns the first and the last field. Returns null if there is none. */
+export function takeIntervalFields(stream: TokenStream): [string, string] | null {
   const take = (): string | null => FIELDS.find((each) => stream.takeWord(each)) ?? null
   const first = take()
-  if (first === null || !stream.takeWord("to")) return first
-  const last = take()
+  if (first === null) return null
+  const last = stream.takeWord("to") ? take() : first
   if (last === null) throw stream.mismatch("a field of an interval")
-  return last
+  return [first, last]
 }

@@ -4,7 +4,7 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { nativeType, typeName } from "../../data/types/type-name.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { addedCast, textParser } from "../functions/added-casts.ts"
+import { addedCast, parseSqlInterval, textParser } from "../functions/added-casts.ts"
 import { type ArithmeticOperator, negate } from "../functions/arithmetic.ts"
 import { castFunction } from "../functions/cast.ts"
 import type { ScalarFunction } from "../functions/function.ts"
@@ -24,6 +24,7 @@ import { isTimeType, parseSqlTime } from "../functions/time/time-input.ts"
 import { timeCast, timeLiteral, timeOperation } from "../functions/time/time-operators.ts"
 import { fixedZone } from "../functions/time/zone-names.ts"
 import type { Constant, Term, TypeNode } from "../language/ast-terms.ts"
+import { withExplicitHours } from "../language/interval-syntax.ts"
 import { jsonFormOf } from "../values/json-type.ts"
 import { preferredType, testConstant } from "../values/literals.ts"
 import { numericName } from "../values/numbers.ts"
@@ -97,8 +98,12 @@ export function literalParser(
   }
   if (constant.type !== "string" || testConstant(constant, type) !== "none") return null
   if (isArrayType(type)) return revised(rules, "array literals", () => arrayInput(type))
-  if (typeName(type) === "duration") return inViews(rules, "interval literals", () => textParser(type))
-  return rules.semantics === "sql" ? textParser(type) : null
+  if (typeName(type) !== "duration") return rules.semantics === "sql" ? textParser(type) : null
+  const lacksHours = withExplicitHours(constant.text) !== constant.text
+  return (
+    revised(rules, "interval literals", () => (lacksHours ? parseSqlInterval : null)) ??
+    inViews(rules, "interval literals", () => textParser(type))
+  )
 }
 
 /** Returns the type of a string in arithmetic, as in `at + '1 day'`. Returns null for other terms, and for text. */

@@ -10,6 +10,8 @@ SELECT id, x FROM orders, unnest(string_to_array(id || ',a,a', ',')) AS x WHERE 
 SELECT x FROM (SELECT shop, array_agg(quantity ORDER BY id) AS l FROM orders GROUP BY shop) s, unnest(l) AS x UNION ALL SELECT quantity FROM orders
 SELECT x, count(*) AS n FROM (SELECT id, x FROM orders, unnest(ARRAY[id, NULL, shop]) AS x) e GROUP BY x
 -- literals and intervals
+SELECT shop, id, (interval '1:30.5')::text AS a, (interval '1:30' minute to second)::text AS b, ('-1:30'::interval minute to second)::text AS c, (interval '1:02:03.5')::text AS d FROM orders
+SELECT shop, id, at + '1 day -1:30.5' AS a, (id || ':30.25')::interval::text AS b, '{1:30.5,1:30}'::interval[]::text AS c FROM orders
 SELECT id FROM orders WHERE at >= '20000101' AND at < 'infinity' AND at::time >= '00:00' AND at::date <> 'Jan 5, 2024'
 SELECT id FROM orders WHERE at < '29990101' AND at > TIMESTAMP WITH TIME ZONE '1999-06-01 10:00 Europe/Oslo'
 SELECT shop FROM orders GROUP BY shop HAVING max(at) < '29990101' AND max(at) > '1999-01-01 00:00:00+00'::timestamp with time zone

@@ -9,7 +9,7 @@ import { compareValues } from "../../../data/types/type-operations.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { jsonFormOf } from "../../values/json-type.ts"
 import { directParts } from "../../values/types.ts"
-import { addedCast, textParser } from "../added-casts.ts"
+import { addedCast, parseSqlInterval, textParser } from "../added-casts.ts"
 import { castFunction } from "../cast.ts"
 import { DETERMINISTIC_CONTEXT } from "../context.ts"
 import { inJsonForm } from "../json/parse-document.ts"
@@ -70,6 +70,7 @@ export function blobInput(bytes: Buffer): Buffer {
 function elementInput(type: CqlType): ((text: string) => Buffer) | null {
   const form = jsonFormOf(type)
   if (form !== undefined) return (text) => inJsonForm(text, form)
+  if (typeName(type) === "duration") return parseSqlInterval
   return typeName(type) === "text" ? (text) => Buffer.from(text) : textParser(type)
 }
 

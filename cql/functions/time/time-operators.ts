@@ -6,6 +6,7 @@ import { InvalidRequestError } from "../../errors.ts"
 import type { Constant } from "../../language/ast-terms.ts"
 import { encodeConstant } from "../../values/literals.ts"
 import { splitDays } from "../../values/value-text.ts"
+import { parseSqlInterval } from "../added-casts.ts"
 import type { ArithmeticOperator } from "../arithmetic.ts"
 import { addDuration } from "../duration-arithmetic.ts"
 import type { ScalarFunction } from "../function.ts"
@@ -25,8 +26,8 @@ import { fixedZone, namedZone } from "./zone-names.ts"
 
 type Convert = (value: Buffer) => Buffer | null
 
-/** CQL's counts of milliseconds, days or nanoseconds, which are too long to be taken for a date, and its word for the clock. */
-const OF_CQL = /^(?:-?\d{9,}|now)$/i
+/** CQL's counts of milliseconds, days or nanoseconds, where they cannot be taken for a date or a year, and its word for the clock. */
+const OF_CQL = /^(?:0|-\d+|\d{9,}|now)$/i
 
 /** Returns the value of a string, or null if CQL gives it the same. Throws InvalidRequestError. */
 export function timeLiteral(constant: Constant, type: CqlType, rules: SemanticRules): Buffer | null {
@@ -102,6 +103,9 @@ function conversion(from: CqlType, to: CqlType): Convert | null {
     case "date text":
     case "timestamp text":
       return (time) => Buffer.from(instantText(from, time))
+    case "ascii duration":
+    case "text duration":
+      return (text) => parseSqlInterval(text.toString())
     case "time duration":
       return (time) => encodeInterval({ months: 0, days: 0, nanoseconds: decodeMs(time) })
     case "duration time":
