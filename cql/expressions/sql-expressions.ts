@@ -14,6 +14,7 @@ import {
   type SymbolOperator,
   isQuantified,
   isSymbolOperator,
+  ARRAY_CONCAT,
 } from "../language/sql-symbols.ts"
 import { expressionCql, isSqlCall } from "../terms/expression-tree.ts"
 import { constantType } from "../terms/operators.ts"
@@ -41,6 +42,10 @@ type Unnamed = Omit<Expression, "name">
 /** Compiles a SQL operator, or a call of coalesce() or nullif(). Throws InvalidRequestError. */
 export function sqlExpression(node: SqlNode | FunctionNode<Selectable>, compiler: OperandCompiler): Expression {
   const name = expressionCql(node)
+  if (node.kind === "function" && node.name.name === ARRAY_CONCAT) {
+    compiler.context.revisions?.add(ARRAY_CONCAT)
+    return { ...concatenation(node.arguments, compiler), name }
+  }
   if (node.kind === "function")
     return { name, ...(node.name.name === "nullif" ? nullIf : coalesce)(node.arguments, compiler) }
   const { operator, operands } = node

@@ -8,6 +8,7 @@ import { VIEW_FUNCTIONS } from "./view-functions.ts"
 import { isStateFunction } from "./partial-states.ts"
 import { CHECK_FAILURE } from "./failure-functions.ts"
 import { NULL_TOLERANT_ARRAY_FUNCTIONS } from "./sql/array-functions.ts"
+import { ARRAY_CONCAT } from "../language/sql-symbols.ts"
 
 const CASSANDRA_AGGREGATES: ReadonlySet<string> = new Set(["count", "sum", "avg", "min", "max"])
 const NULL_TOLERANT: ReadonlySet<string> = new Set([
@@ -20,6 +21,7 @@ const NULL_TOLERANT: ReadonlySet<string> = new Set([
   "num_nulls",
   "num_nonnulls",
   ...NULL_TOLERANT_ARRAY_FUNCTIONS.keys(),
+  ARRAY_CONCAT,
   SINGLE_VALUE,
   CHECK_FAILURE,
   NULLS_LAST_KEY,

@@ -31,6 +31,8 @@ export type QuantifiedOperator = `${TestSymbol} ${"any" | "all"}`
 /** The functions that stand for `array[expression]` and `array[from:to]`. */
 export const ARRAY_ELEMENT = "array$element"
 export const ARRAY_SLICE = "array$slice"
+/** Stands for a chain of `||` whose operands may be arrays (cql/views/resolve/arrays.ts). */
+export const ARRAY_CONCAT = "array$concat"
 
 export function isSymbolOperator(operator: string): operator is SymbolOperator {
   return (SYMBOL_OPERATORS as readonly string[]).includes(operator)

@@ -12,6 +12,7 @@ import { parseCqlOrSql } from "../language/sql-fallback.ts"
 import { typeNodeText } from "../values/types.ts"
 import { functionNameCql, negatedCql, termCql, castTypeText } from "./term-text.ts"
 import { bindsLoosely, sqlText } from "./sql-text.ts"
+import { ARRAY_CONCAT } from "../language/sql-symbols.ts"
 
 /** Throws SyntaxError. */
 export function parseExpression(text: string): Selectable {
@@ -95,11 +96,11 @@ export function columnsTestedBy(relation: Relation): readonly string[] {
   return relation.kind === "customIndex" ? [] : "columns" in relation ? relation.columns : [relation.column]
 }
 
-/** Whether the node calls coalesce() or nullif(), which are compiled like SQL operators. */
+/** Whether the node calls coalesce(), nullif() or ARRAY_CONCAT, which are compiled like SQL operators. */
 export function isSqlCall(node: Selectable): boolean {
   if (node.kind !== "function") return false
   const { keyspace, name } = node.name
-  return (name === "coalesce" || name === "nullif") && (keyspace ?? "system") === "system"
+  return (name === "coalesce" || name === "nullif" || name === ARRAY_CONCAT) && (keyspace ?? "system") === "system"
 }
 
 /** Whether the expression has a SQL operator, a FILTER, coalesce(), nullif(), or a constant that CQL cannot type. */

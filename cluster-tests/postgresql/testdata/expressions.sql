@@ -17,7 +17,9 @@ SELECT id FROM orders WHERE at < date_trunc('day', now()) AND extract(year FROM 
 SELECT id, 'a' AS kind, NULL::int AS n FROM orders UNION ALL SELECT id, NULL, rate FROM customers
 -- arrays
 SELECT id, ARRAY[customer] AS a, ARRAY[note, status] AS b, (ARRAY[quantity, product])[1] AS c, '{}'::text[] AS d FROM orders
+SELECT id, ARRAY['a'] AS a, marks || array[1] AS b FROM posts
 SELECT id, marks[id] AS a, marks[2:] AS b, marks[:id] AS c, tags::text AS d, array_remove(tags, 'a') AS e, (marks)[1] AS f FROM posts
+SELECT id, tags || frozen_tags AS a, coalesce(tags, ARRAY[title]) AS b, tags = ARRAY['a'] AS c, coalesce(tags, '{}'::text[]) AS d FROM posts
 SELECT id FROM posts WHERE tags <@ '{a,b}' OR marks && frozen_marks
 SELECT id FROM posts WHERE NOT ARRAY[score, 7] @> ARRAY[2]
 SELECT id FROM posts WHERE frozen_tags <> '{}' AND frozen_marks >= ARRAY[2, 1]
@@ -27,6 +29,10 @@ SELECT id FROM posts WHERE score < ALL (frozen_marks)
 SELECT id FROM posts WHERE title = ANY ('{a,ab,""}')
 SELECT id FROM posts WHERE 2 = ANY (marks || score)
 SELECT frozen_marks || score AS a, count(*) AS n FROM posts GROUP BY 1
+SELECT id, x FROM posts, unnest(frozen_marks || score) AS x
+SELECT id FROM (SELECT id, score, frozen_marks AS m FROM posts) s WHERE cardinality(m || score) = 1
+SELECT id FROM posts WHERE frozen_marks = ARRAY[1] OR frozen_marks || score = ARRAY[2]
+SELECT author, array_agg(id ORDER BY id) || ARRAY[9] AS a FROM posts GROUP BY author HAVING array_agg(id) <> ARRAY[9]
 SELECT ARRAY[note, status] AS a, count(*) AS n FROM orders GROUP BY 1
 SELECT array_agg(quantity ORDER BY id) AS a FROM orders GROUP BY shop UNION ALL SELECT ARRAY[stock, 1] FROM products
 SELECT shop, array_remove(array_agg(note ORDER BY id), NULL) AS a, (array_agg(id ORDER BY id))[1:2] AS b, coalesce(array_agg(id) FILTER (WHERE id > 9), '{}') AS c FROM orders GROUP BY shop

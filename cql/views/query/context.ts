@@ -10,6 +10,8 @@ export class Context {
   /** See resolve/direct.ts. */
   readonly isDirect: boolean
   readonly warnings = new Set<string>()
+  /** The names of the columns that may hold arrays, in any table or subquery so far (resolve/arrays.ts). */
+  readonly arrays = new Set<string>()
   #names = 0
   #length = 0
 

@@ -14,6 +14,7 @@ import { keyOf, reference, referencesOf, replaceOwn } from "../query/query.ts"
 import { hasGroups, hasStarAndMore } from "./direct.ts"
 import type { Use } from "./resolver.ts"
 import { type Level, unqualified } from "./scope.ts"
+import { ARRAY_ELEMENT, ARRAY_SLICE } from "../../language/sql-symbols.ts"
 
 /** Gives every selector an alias, and the text that a view over one table can store for it. */
 export function namedSelectors(
@@ -119,7 +120,11 @@ export function sqlNameOf(written: Selectable): string | null {
     case "field":
       return node.field
     case "function":
-      return node.name.name
+      return [ARRAY_ELEMENT, ARRAY_SLICE].includes(node.name.name)
+        ? sqlNameOf(node.arguments[0] as Selectable)
+        : node.name.name
+    case "list":
+      return "array"
     case "subquery":
       return node.isArray === true ? "array" : null
     case "countRows":

@@ -6,7 +6,6 @@ import { checkExpressionLength } from "../../expressions/computation.ts"
 import type { Selectable, SubqueryNode } from "../../language/ast-terms.ts"
 import type { ViewQuery } from "../../language/ast-view-query.ts"
 import { clockKeyword } from "../../language/clock-calls.ts"
-import { arrayOfOne } from "../../language/parse-arrays.ts"
 import { atPosition } from "../../language/source-spans.ts"
 import { checkTreeDepth } from "../../language/tree-depth.ts"
 import { arrayOfRows } from "../lower/inherited-order.ts"
@@ -23,6 +22,8 @@ import {
 import type { Resolver } from "./resolver.ts"
 import { type Level, type Scope, columnIn, findColumn, qualifierOf, scalarIn } from "./scope.ts"
 import { withWholeRows } from "./whole-rows.ts"
+import { arrayOfOne } from "../../language/parse-arrays.ts"
+import { withArrayConcatenations } from "./arrays.ts"
 
 export interface Aliases {
   readonly find: (name: string) => Selectable | undefined
@@ -77,7 +78,7 @@ export function resolveExpression(
     throw new InvalidRequestError(
       "Materialized views cannot have an aggregate of only the outer query's columns in a subquery: group the outer query in FROM or WITH, and use the aggregate's alias",
     )
-  return node
+  return context.isSql ? withArrayConcatenations(node, context.arrays) : node
 }
 
 /** Returns null for the field of a value. */

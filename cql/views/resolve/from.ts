@@ -35,6 +35,7 @@ import {
   findColumn,
   joinedLevel,
 } from "./scope.ts"
+import { mayReturnArrays } from "./arrays.ts"
 
 /** A column that is added to a subquery, to tell whether an outer join found a row of it. */
 const PRESENCE = "row$found"
@@ -103,6 +104,7 @@ export class From {
     const key = [...partitionKey, ...clustering].map(({ name }) => name)
     const multiCell = columns.flatMap(({ name, type }) => (isMultiCell(type) ? name : []))
     const names = this.#resolver.columnsOf(scan, this.#use.isPositional || item.columnNames !== undefined)
+    for (const { name, type } of columns) if (type.kind !== "native") this.#resolver.context.arrays.add(name)
     text.noteTable(item, names)
     const outputs = names.map((name) => {
       const type = item === this.#root && item.alias === undefined ? columnByName.get(name)?.type : undefined
@@ -132,6 +134,8 @@ export class From {
     ).map(({ name }) => name)
     const isRenamed = item.columnNames !== undefined && new Set(names).size === names.length
     const rows = isRenamed ? withColumnNames(resolved.rows, names) : resolved.rows
+    const { arrays } = this.#resolver.context
+    for (const [at, { name }] of columnsOf(rows).entries()) if (mayReturnArrays(rows, at, arrays)) arrays.add(name)
     const outputs = columnsOf(rows).map(({ name }, at) => ({ name: names[at] as string, node: reference(alias, name) }))
     const presence = (): Selectable => {
       this.#counted.add(alias)
@@ -149,6 +153,9 @@ export class From {
       isTable: false,
       isScalar: columns.length === 1 && item.fields === undefined,
     }
+    if (item.name === "regexp_matches")
+      for (const { field } of columns.flatMap(({ node }) => referencesOf(node)))
+        this.#resolver.context.arrays.add(field)
     this.#aliases.push(source.alias)
     return { items: [source], level: levelOf(item.alias ?? item.name, renamed(columns, item), range) }
   }
