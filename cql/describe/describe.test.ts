@@ -10,6 +10,7 @@ import type { QueryOptions } from "../request.ts"
 import { NO_VALUES } from "../terms/bind-variables.ts"
 import { compileDescribe } from "./describe.ts"
 import { SchemaSandbox } from "../schema/testing-schema.ts"
+import type { TableDescriptor } from "../../data/schema.ts"
 
 const CONTEXT: DescribeContext = {
   clusterName: "Test Cluster",
@@ -279,7 +280,14 @@ test("law: executing the output of DESCRIBE creates a schema with the same outpu
       expect(statements(describe(again, "DESCRIBE SCHEMA WITH INTERNALS"))).toBe(text)
       // As in Cassandra, DESCRIBE sorts the columns, and the copy declares them in that order.
       const [keyspace] = sandbox.descriptor.keyspaces
-      const tables = keyspace!.tables.map((each) => ({ ...each, declaredOrder: each.columns.map(({ id }) => id) }))
+      const printedOrder = ({ columns }: TableDescriptor): number[] =>
+        columns
+          .toSorted(
+            (a, b) =>
+              text.indexOf(`\n    ${quoteIdentifier(a.name)} `) - text.indexOf(`\n    ${quoteIdentifier(b.name)} `),
+          )
+          .map(({ id }) => id)
+      const tables = keyspace!.tables.map((each) => ({ ...each, declaredOrder: printedOrder(each) }))
       expect(again.descriptor).toEqual({ ...sandbox.descriptor, keyspaces: [{ ...keyspace, tables }] })
     }),
     { numRuns: 150 },

@@ -3,6 +3,7 @@ import type { RankingClauses, SetOperation, SetOperator, ViewQuery } from "./ast
 import { parseSelectable } from "./parse-selectables.ts"
 import { parseRankingClauses } from "./parse-windows.ts"
 import type { TokenStream } from "./token-stream.ts"
+import { checkTreeDepth } from "./tree-depth.ts"
 
 type Parse = (stream: TokenStream) => ViewQuery
 
@@ -23,6 +24,7 @@ export function parseSetOperators(stream: TokenStream, parseSelect: Parse, parse
   }
   const query = parseChain(stream, ["union", "except"], () => parseChain(stream, ["intersect"], parseBranch))
   if (Object.keys(order).length === 0) return query
+  if (stream.hasManyLinks) checkTreeDepth(order)
   return { selectors: [{ starOf: null }], from: { form: "query", query }, where: [], groupBy: [], ...order }
 }
 

@@ -142,7 +142,9 @@ export function parseInterval(stream: TokenStream): Selectable {
   if (fields !== null) return intervalTo({ kind: "constant", type: "string", text }, fields)
   if (!/^\s*[+-]?[\d.]+\s*$/.test(text))
     throw new SyntaxError("INTERVAL takes units inside the quotes or after them, not both. For an alias, write AS")
-  return intervalNode(`${text} ${stream.next()}`)
+  // As a field of SQL, the unit drops whatever is smaller.
+  const isField = /^(year|month|day|hour|minute)$/.test(stream.text())
+  return intervalNode(`${isField ? text.replace(/(\d*)\.\d*/, "0$1") : text} ${stream.next()}`)
 }
 
 /** The fields of a duration have one sign, so an interval such as '1 month - 1 day' becomes a difference. */

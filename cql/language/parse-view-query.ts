@@ -40,6 +40,7 @@ function parseSelect(stream: TokenStream): ViewQuery {
   const query = stream.takeWord("values")
     ? { rows: stream.list(() => inParentheses(stream, () => stream.list(parseSelectable))) }
     : parseClauses(stream)
+  if ("rows" in query && stream.hasManyLinks) checkTreeDepth(query)
   return spanned(stream, start, query)
 }
 

@@ -43,7 +43,10 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const { at: start, offset: queryOffset } = stream
   stream.isInView = true
   const query = stream.isSql ? parseViewQuery(stream) : parseCqlQuery(stream)
-  const [baseTable] = tablesIn(query)
+  // CQL has no subqueries, and its expressions may still be too deep to search for any.
+  const [baseTable] = stream.isSql
+    ? tablesIn(query)
+    : leavesOf(query).flatMap((item) => (item.form === "table" ? item.table : []))
   if (baseTable === undefined) throw new SyntaxError("A materialized view must select from a table: add FROM")
   const qualifiedKeys: CreateViewStatement["qualifiedKeys"][number][] = []
   const parseName = (): string => {

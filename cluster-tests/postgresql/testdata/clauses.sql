@@ -8,6 +8,7 @@ SELECT c.id, p.cost FROM customers c LEFT JOIN orders o JOIN (products p LEFT JO
 SELECT a.id, b.id AS twin FROM orders a JOIN orders b USING (customer, product, quantity, status, paid, at)
 SELECT a.id, b.id AS twin FROM orders a LEFT JOIN orders b USING (customer, product, quantity, status, paid, at)
 SELECT a.id, j.name FROM customers a, customers b, customers c, customers d, customers e, customers f, customers g, customers h, customers i, customers j WHERE a.id = j.id AND b.id = j.id AND c.id = j.id AND d.id = j.id AND e.id = j.id AND f.id = j.id AND g.id = j.id AND h.id = j.id AND i.id = j.id
+SELECT t0.id, t1.rate FROM products t0 LEFT JOIN customers t1 ON concat(t0.category, t0.category) = concat(t1.name, t1.name) WHERE t1.name < t1.country
 -- Stars, column lists and whole rows
 SELECT s.*, 1 AS one, c.* FROM (SELECT customer, count(*) AS n FROM orders GROUP BY 1) s JOIN customers c ON c.id = s.customer
 SELECT * FROM (SELECT 3 AS goal) g CROSS JOIN customers

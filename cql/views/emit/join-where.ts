@@ -11,7 +11,7 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf, conditionOf, relationsOf } from "../../language/conditions.ts"
 import { columnsIn, expressionCql } from "../../terms/expression-tree.ts"
 import { type JoinColumn, type Join, qualifiedCql } from "../plan/join.ts"
-import { rejectsNull } from "../plan/null-inputs.ts"
+import { propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
 import { isPredicate } from "./sql-features.ts"
 import { asConjunct } from "./predicates.ts"
 import { checkedRelation } from "./where.ts"
@@ -64,6 +64,20 @@ export function joinWhere(view: string, { keys, on, where }: JoinKeys, join: Joi
     if (!join.isOuter(found.side) || keyInputs.includes(found.fullName)) restrict(found, relation)
     return relationCql(relation, found)
   })
+  // The same holds for a predicate that excludes the nulls which a key would replace.
+  for (const key of keys.flatMap(({ expressions }) => expressions)) {
+    for (const found of columnsIn(key).map((name) => join.named(name))) {
+      const needsFilter =
+        join.isOuter(found.side) &&
+        found.column.position < 0 &&
+        !restricted.has(found) &&
+        !propagatesNull(key, found.fullName)
+      const isExcludedBy = (nodes: readonly Selectable[]): boolean =>
+        nodes.some((node) => rejectsNull(node, found.fullName))
+      if (needsFilter && isExcludedBy(predicates) && !isExcludedBy(tested[found.side] ?? []))
+        restrict(found, { kind: "isNotNull", column: found.fullName })
+    }
+  }
   const place = (conditions: readonly Selectable[], mayFilter: (side: number) => boolean): Selectable | null =>
     placeConditions(conditions, mayFilter, { join, sides, restricted, restrict })
   return {

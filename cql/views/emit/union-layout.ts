@@ -133,7 +133,9 @@ function shownColumns(first: TableDescriptor, branches: readonly TableDescriptor
       checkRankExpression(all, branches)
       return [column]
     }
-    const values = all.filter((each) => !/^\([^()]+\) NULL$/.test(each.computed?.text ?? ""))
+    const values = all.filter(
+      (each) => !/^(\([^()]+\) NULL|CAST\(NULL AS timestamptz\))$/.test(each.computed?.text ?? ""),
+    )
     const { type } = values[0] ?? all.find((each) => each.computed?.text !== UNTYPED_NULL) ?? column
     if (values.some((each) => typeName(freeze(each.type)) !== typeName(freeze(type))))
       throw new InvalidRequestError(

@@ -97,7 +97,7 @@ export function withStoredArguments(select: Select, context: Context): Select {
     return {
       ...source,
       rows: stored,
-      unnest: { ...unnest, argument: reference(alias, name), isKeyedByRow: true as const },
+      unnest: { ...unnest, argument: reference(alias, name) },
     }
   })
   return { ...select, from }

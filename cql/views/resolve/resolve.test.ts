@@ -69,3 +69,9 @@ test.each([
 ])("refusal %# names its cause", (query, message) => {
   expect(() => create(query)).toThrow(message)
 })
+
+test("an UNNEST whose argument needs a stage keeps the clustering that 0.4.0 describes", () => {
+  sandbox.run(`CREATE MATERIALIZED VIEW v AS SELECT k, x FROM t, unnest(ARRAY[a, z]) x
+    WITH CLUSTERING ORDER BY (k ASC, "x$id" ASC) AND semantics = 'sql'`)
+  expect(listed()).toEqual(["k", "x"])
+})
