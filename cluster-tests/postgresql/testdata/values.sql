@@ -57,4 +57,4 @@ SELECT id, dense_rank() OVER w AS a, percent_rank() OVER w AS b, cume_dist() OVE
 SELECT shop, mode() WITHIN GROUP (ORDER BY status) AS a, percentile_cont(0.5) WITHIN GROUP (ORDER BY quantity) AS b FROM orders GROUP BY shop
 -- long lists
 SELECT extract(year FROM d) AS y, count(*) AS days, count(o.id) AS n FROM generate_series(DATE '2020-01-01', '20291231', interval '1 day') d LEFT JOIN orders o ON o.at::date = d::date GROUP BY 1
-SELECT id, at + interval '1.5' day AS a, at + interval '-.5' hour AS b, at + interval '1.5' second AS c FROM orders
+SELECT id, at + interval '1.5' day AS a, at + interval '-2.5' hour AS b, at + interval '1.5' second AS c FROM orders
