@@ -11,7 +11,7 @@ import { SelectableCompiler } from "../../expressions/selectable.ts"
 import { needsSqlTyping } from "../../expressions/sql-types.ts"
 import { BindVariables, NO_VALUES } from "../../terms/bind-variables.ts"
 import { nodesIn } from "../../terms/expression-tree.ts"
-import { havingConditions } from "../place/groups.ts"
+import { havingConditions, havingText } from "../place/groups.ts"
 import type { Groups } from "../place/layout.ts"
 import { userFunctionNames } from "../stored/source.ts"
 import { DETERMINISTIC_CONTEXT } from "../../functions/context.ts"
@@ -62,7 +62,7 @@ export function withGroups(rows: TableDescriptor, layout: Groups, schema: Schema
   const groups: ViewGroups = {
     columns,
     selectors: [...key.map(({ name }) => quoteIdentifier(name)), ...values.map(({ text }) => text)],
-    ...(having.length === 0 ? {} : { having: layout.having.join(" AND ") }),
+    ...(having.length === 0 ? {} : { having: havingText(layout.having) }),
     ...(layout.isWhole ? { isWhole: true } : {}),
     ...(additions.length === 0 ? {} : { callsNative: true }),
     ...(sumsDurations ? { sumsDurations } : {}),

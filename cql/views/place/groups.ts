@@ -109,10 +109,17 @@ export function rowsOfGroups(
   }
 }
 
+export function havingText(conditions: readonly string[]): string {
+  const isOr = (node: Selectable): boolean => node.kind === "sql" && node.operator === "or"
+  return conditions
+    .map((text) => (conditions.length > 1 && isOr(parseExpression(text)) ? `(${text})` : text))
+    .join(" AND ")
+}
+
 /** Parses HAVING as readers will, and replaces its aliases. */
 export function havingConditions({ values, having }: Pick<Groups, "values" | "having">): GroupCondition[] {
   if (having.length === 0) return []
-  const parsed = parseCqlOrSql(`HAVING ${having.join(" AND ")}`, (stream) => {
+  const parsed = parseCqlOrSql(`HAVING ${havingText(having)}`, (stream) => {
     const conditions = parseHaving(stream)
     stream.expectEnd()
     return conditions
