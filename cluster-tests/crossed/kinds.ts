@@ -74,6 +74,16 @@ export const KINDS: readonly Kind[] = [
     "id,place 1,1 2,2 3,1",
   ),
   view("unnested", "SELECT tag, id FROM tagged, UNNEST(tags) AS tag", "tag,id 4,1"),
+  view(
+    "subtotals",
+    "SELECT grouping(shop, paid) AS level, sum(amount) AS total FROM sales GROUP BY ROLLUP (shop, paid)",
+    "level,total 0,10 0,20 0,40 1,30 1,40 3,70",
+  ),
+  view(
+    "expanded",
+    `SELECT to_jsonb(shops) ->> 'id' AS id, date_part('hour', to_timestamp(n) AT TIME ZONE 'Asia/Tokyo')::int AS h FROM shops, generate_series(1, id) n`,
+    "id,h 1,9 2,9 2,9",
+  ),
   { ...view("on_view", "SELECT n, count(*) AS c FROM staged GROUP BY n", "n,c 1,1 2,1"), from: ["sales"] },
   view("on_masked", "SELECT v, id FROM masked", "v,id 2,1"),
   view(

@@ -28,8 +28,8 @@ export const TESTING_TOOLS: readonly Tool[] = [
         expect(updated).toContain(`${KEYSPACE}.staged`)
         expect(updated.join()).not.toMatch(INTERNAL_NAME)
         return allOf(hasRows(await readAll(client)), ({ name }) => {
-          // An aggregate without GROUP BY always has a row.
-          expect(emptied[name]!.slice(1)).toEqual(name === "whole" ? [",0"] : [])
+          // A total always has a row.
+          expect(emptied[name]!.slice(1)).toEqual({ whole: [",0"], subtotals: ["3,"] }[name] ?? [])
         })
       } finally {
         await client.shutdown()

@@ -45,7 +45,7 @@ const PROPERTIES = wordSet(`
   kind type text name keyspace elements entries key value fields arguments filter isDistinct over partitionBy orderBy
   expression descending operand operator left right attribute field from to operands isNegated element dimension
   className column columns values isBetween selectors selectable alias starOf distinctOn baseTable query branches
-  setOperator form joinType table on using windows columnNames qualifiedKeys queryOffset argument names hasOrdinality hop
+  setOperator form joinType table on using windows columnNames qualifiedKeys argument names hasOrdinality hop
   slide size where groupBy having qualify limit count offset withTies view ifNotExists isSql
   queryText primaryKey partitionKey clustering clusteringOrder compactStorage properties`)
 const VALUES: Readonly<Record<string, ReadonlySet<string>>> = {

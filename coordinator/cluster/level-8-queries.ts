@@ -5,6 +5,7 @@ import { joinsOf, leavesOf, queriesIn, starsOf } from "../../cql/language/query-
 import { nodesIn } from "../../cql/terms/expression-tree.ts"
 import { isProduct } from "../../cql/views/resolve/direct.ts"
 import { hasGroupingSets } from "../../cql/views/resolve/grouping-sets.ts"
+import { usesWindow } from "../../cql/views/plan/window.ts"
 
 const MAX_TABLES = 8
 
@@ -16,6 +17,7 @@ export function hasLevel8Clauses(definition: ViewQuery): boolean {
 function isKnownQuery(query: ViewQuery): boolean {
   if (!("from" in query)) return "branches" in query
   if (starsOf(query).length > 1 || query.hasDistinctSets === true || hasGroupingSets(query)) return false
+  if (query.distinctOn?.some(usesWindow) === true) return false
   const items = leavesOf(query)
   const areKnown = items.every((item, at) =>
     item.form === "call"

@@ -55,6 +55,13 @@ export function viewQueryText(view: TableSchema, byId: TableLookup, indent = "")
 /** Returns the columns of CLUSTERING ORDER BY. A wrapper that the query's own key causes gets its column's name. */
 function writtenClustering({ clustering, columnByName, view }: TableSchema): readonly ColumnSchema[] {
   const { queryText, ranking, groups, wrappedColumns = [] } = view as ViewDescriptor
+  // Lowering numbers the names that it makes up, and the query implies their order.
+  if (
+    queryText !== undefined &&
+    clustering.some(({ name }) => /\$\d/.test(name)) &&
+    clustering.every((each) => isImplied(each, view as ViewDescriptor))
+  )
+    return []
   if (queryText === undefined || !clustering.some(({ type }) => isWrapperType(type))) return clustering
   // A window implies its order.
   if (ranking !== undefined) return []
@@ -68,6 +75,10 @@ function writtenClustering({ clustering, columnByName, view }: TableSchema): rea
     const isOther = (columnByName.get(name)?.position ?? -1) >= 0 || queryText.includes(each.name)
     return isWritten && !isOther ? { ...each, name } : each
   })
+}
+
+function isImplied({ name, reversed }: ColumnSchema, { listed }: ViewDescriptor): boolean {
+  return !reversed && listed?.includes(unwrappedName(name)) === false
 }
 
 function definitionLines(table: TableSchema, byId: TableLookup, key: string): string[] {

@@ -134,8 +134,6 @@ export interface CreateViewStatement {
   readonly baseTable: TableName
   /** The query and its PRIMARY KEY, as written. */
   readonly queryText: string
-  /** Where `queryText` starts in the statement. */
-  readonly queryOffset: number
   /** The names in `primaryKey` and `clusteringOrder` that were written `table.column`. */
   readonly qualifiedKeys: readonly { readonly name: string; readonly table: string; readonly column: string }[]
   /** Has no columns if the clause was omitted. */

@@ -57,14 +57,14 @@ function parseClauses(stream: TokenStream): SelectQuery {
   const query = { ...distinct, selectors, from, where, ...groups, ...ranking }
   // The rest of the parser walks the query recursively.
   if (stream.hasManyLinks) checkTreeDepth(query)
-  return { ...query, ...withNamedWindows({ selectors, ...ranking }, windows) }
+  return { ...query, ...withNamedWindows({ ...distinct, selectors, ...ranking }, windows) }
 }
 
 function parseDistinct(stream: TokenStream): Pick<SelectQuery, "distinctOn" | "isDistinct"> {
   const isStar = stream.isSymbol("*", 1) && (stream.isWord("from", 2) || stream.isSymbol(",", 2))
   if (!(isStar && stream.takeWord("distinct")) && !takeDistinct(stream)) return {}
   return stream.takeWord("on")
-    ? { distinctOn: inParentheses(stream, () => stream.list(parseSelectable)) }
+    ? { distinctOn: inParentheses(stream, () => stream.list(() => allowingWindows(stream, parseSelectable))) }
     : { isDistinct: true }
 }
 

@@ -14,6 +14,7 @@ import type { TokenStream } from "./token-stream.ts"
 import { parseViewQuery } from "./parse-view-query.ts"
 import { withAdvice } from "./view-advice.ts"
 import { leavesOf, selectorsOf, tablesIn } from "./query-tree.ts"
+import { spanned } from "./source-spans.ts"
 
 /** Parses the rest of a statement after CREATE MATERIALIZED VIEW. */
 export function parseCreateView(stream: TokenStream): CreateViewStatement {
@@ -40,9 +41,9 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const names = stream.isSql ? takeColumnNames(stream) : {}
   const properties = stream.isSql ? parseRefreshClauses(stream) : []
   stream.expectWord("as")
-  const { at: start, offset: queryOffset } = stream
+  const start = stream.at
   stream.isInView = true
-  const query = stream.isSql ? parseViewQuery(stream) : parseCqlQuery(stream)
+  const query = spanned(stream, start, stream.isSql ? parseViewQuery(stream) : parseCqlQuery(stream))
   // CQL has no subqueries, and its expressions may still be too deep to search for any.
   const [baseTable] = stream.isSql
     ? tablesIn(query)
@@ -61,7 +62,7 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   if (hasKey) stream.expectWord("primary")
   if (hasKey) stream.expectWord("key")
   const primaryKey = hasKey ? parsePrimaryKey(stream, parseName) : { partitionKey: [], clustering: [] }
-  const text = { queryText: stream.sourceSince(start), queryOffset }
+  const text = { queryText: stream.sourceSince(start) }
   if (stream.isSql) for (const property of parseDataClause(stream)) addProperty(properties, property)
   const options = parseTableProperties(stream, parseName)
   for (const property of options.properties) addProperty(properties, property)

@@ -4,16 +4,20 @@ import { InvalidRequestError } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { exampleFor, refusalOf, type Word } from "../language/view-advice.ts"
-import { nodesIn, isSqlCall } from "../terms/expression-tree.ts"
+import { callNode, nodesIn, isSqlCall } from "../terms/expression-tree.ts"
 import { isNative, isNonDeterministic } from "../functions/registry.ts"
 import { position } from "../language/syntax-error.ts"
-import { spanOf } from "../language/source-spans.ts"
+import { spanOf, withSpanOf } from "../language/source-spans.ts"
 import { typeNodeText } from "../values/types.ts"
 import { tokenize } from "../language/lexer.ts"
+import { leavesOf, queriesIn } from "../language/query-tree.ts"
+import { isSetCall } from "./lower/set-calls.ts"
+import { CURRENT_TIMESTAMP, clockCall, clockKeyword } from "../language/clock-calls.ts"
 
 const UNDEFINED_KEYWORD = /^Undefined column name (rownum|sys\w+)\b/
 const UNKNOWN_FUNCTION = /^Unknown function '?(?:\w+\.)?([^' ]+)/
-const MISUSED_FUNCTION = /(?:(?:of|call to) function (?:system\.)?|aggregate function \(got )(\w+)/
+const MISUSED_FUNCTION =
+  /(?:(?:of|call to) function (?:system\.)?|aggregate function \(got |cannot select |^(?=\w+\(\) ))(\w+)/
 
 /** Runs `compile`, and explains the InvalidRequestError that it throws. */
 export function explainingRefusals(
@@ -25,7 +29,7 @@ export function explainingRefusals(
     compile()
   } catch (error) {
     if (!(error instanceof InvalidRequestError)) throw error
-    const nodes = nodesIn(statement as unknown as Selectable)
+    const nodes = [...nodesIn(statement as unknown as Selectable), ...callsInFrom(statement)]
     const source = [statement.query, ...nodes].map(spanOf).find((span) => span !== undefined)?.source ?? ""
     // An unknown aggregate can first cause an error about grouping, so the refusal replaces the message.
     const refusal = refusalOf([...foreignCalls(nodes, keyspace), ...undefinedKeywords(error.message, source)], source)
@@ -35,6 +39,16 @@ export function explainingRefusals(
     if (example === undefined && message === error.message) throw error
     throw new InvalidRequestError(example === undefined ? message : `${message}. ${example}`)
   }
+}
+
+function callsInFrom({ query }: CreateViewStatement): Selectable[] {
+  // Those of UNNEST and the like are valid here, and refused elsewhere.
+  const calls = queriesIn(query)
+    .flatMap(leavesOf)
+    .flatMap((item) =>
+      item.form === "call" && item.fields === undefined ? withSpanOf(item, callNode(item.name, item.arguments)) : [],
+    )
+  return calls.filter((call) => !isSetCall(call))
 }
 
 /** Lists the calls that are not user-defined. */
@@ -58,6 +72,9 @@ function located(message: string, nodes: readonly Selectable[], isSql: boolean):
   // Cassandra has the other messages too, for the WHERE clause of a definition in CQL.
   if (/\bline \d+:/.test(message) || !(isSql || /^(Unknown function '|Materialized)/.test(message))) return message
   const isMeant = (node: Selectable): boolean => {
+    if (message.includes("changes continuously"))
+      return (node.kind === "column" ? clockKeyword(node.name) : clockCall(node)) === CURRENT_TIMESTAMP
+    if (node.kind === "column") return message.includes(`the zone's rules (got ${node.name}`)
     if (node.kind === "sql") return message.startsWith(`The operator ${node.operator} `)
     if (node.kind === "cast") return message.includes(`cannot be cast to ${typeNodeText(node.type)}`)
     if (node.kind !== "function") return false

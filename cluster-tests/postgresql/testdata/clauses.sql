@@ -70,7 +70,8 @@ SELECT id, row_number() OVER () AS n, lag(id) OVER () AS before, rank() OVER () 
 SELECT DISTINCT ON (shop) id FROM (SELECT * FROM orders ORDER BY shop, quantity DESC, id) s
 SELECT id FROM (SELECT id FROM customers ORDER BY rate DESC, id) s LIMIT 2
 SELECT p.author, p.id, array_agg(m) AS l FROM posts p, unnest(p.marks) m GROUP BY p.author, p.id
--- Grouping sets
+-- Groups and grouping sets
+SELECT shop, id FROM orders WHERE EXISTS (SELECT 1 FROM customers) GROUP BY shop, id HAVING min(id) > 3 AND (max(shop) = 0 OR max(id) < 2)
 SELECT status, sum(quantity) AS q FROM orders GROUP BY ROLLUP (status)
 SELECT status, paid, grouping(status, paid) AS level, count(*) AS n, count(status) AS m FROM orders GROUP BY ROLLUP (status, paid)
 SELECT coalesce(c.country, 'all') AS country, o.quantity % 2 AS odd, o.paid, o.shop, count(DISTINCT o.product) AS n FROM orders o JOIN customers c ON c.id = o.customer GROUP BY CUBE (c.country, 2, (o.paid, o.shop)) HAVING count(*) > 1
@@ -82,3 +83,10 @@ SELECT c.id, s.* FROM customers c, LATERAL (SELECT paid, shop, count(*) AS n FRO
 -- Columns that would fail in rows that the outer query does not need
 WITH g AS (SELECT id, sum(id) AS n, 100 / sum(id) AS rate FROM orders GROUP BY id) SELECT id, rate FROM g WHERE n > 0
 SELECT c.name, s.share FROM customers c LEFT JOIN (SELECT customer, id, 10 / id AS share, 1 / (shop - shop) AS unused FROM orders) s ON s.customer = c.id AND s.id <> 0
+-- Keys that are computed from arrays with nulls, or from windows
+SELECT shop, count(DISTINCT (ARRAY[id, product])[1]) AS a, count(DISTINCT ARRAY[quantity, product]) AS b FROM orders GROUP BY shop
+SELECT c.id, count(DISTINCT ARRAY[o.quantity, o.product]) AS n FROM customers c JOIN orders o ON o.shop = c.id GROUP BY c.id
+SELECT o.id, c.name FROM orders o JOIN customers c ON (ARRAY[o.shop, o.product])[1] = c.id
+SELECT a.id, b.shop FROM orders a JOIN orders b ON ARRAY[a.quantity, a.product] = ARRAY[b.quantity, b.product]
+SELECT (ARRAY[id, product])[1] AS k, count(*) AS n FROM orders WHERE (ARRAY[id, product])[1] >= 0 GROUP BY 1
+SELECT DISTINCT ON (rank() OVER (ORDER BY shop)) shop, id FROM orders ORDER BY rank() OVER (ORDER BY shop), id

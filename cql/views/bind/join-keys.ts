@@ -13,6 +13,7 @@ import { numericName } from "../../values/numbers.ts"
 import { type Join, type JoinColumn, qualifiedCql } from "../plan/join.ts"
 import { propagatesNull } from "../plan/null-inputs.ts"
 import { commonType } from "../../functions/common-type.ts"
+import { freeze } from "../../values/types.ts"
 
 export interface JoinKey {
   /** The key's expression in each side, over full names. */
@@ -189,7 +190,8 @@ function widenedOperandsOf(conjunct: Selectable, join: Join): [Operand, Operand]
 }
 
 function typeOf({ node }: Operand, join: Join): string {
-  return typeName(keyType(node, join))
+  // A computed collection is one value, as it is once a stage has stored it.
+  return typeName(node.kind === "column" ? keyType(node, join) : freeze(keyType(node, join)))
 }
 
 /** The binder looks for keys before it has moved the clock into a stage. */

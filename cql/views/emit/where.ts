@@ -24,7 +24,6 @@ import {
   columnNode,
   columnsIn,
   expressionCql,
-  isSqlExpression,
   replaceColumns,
   selectorName,
 } from "../../terms/expression-tree.ts"
@@ -45,6 +44,7 @@ import {
 import { isElement } from "../../../data/view-shape.ts"
 import { dialectOf } from "../../../data/dialect.ts"
 import { canFail } from "../../expressions/fallible-expressions.ts"
+import { isStrictByDefinition } from "../plan/null-inputs.ts"
 
 const NO_TOKEN = "Cannot use token relation when defining a materialized view"
 
@@ -179,7 +179,10 @@ function needsPredicate(relation: Relation, source: ViewSource, selection: ViewS
   if (hasSqlTypedValue(relation, type, constantContext(source.from, scope))) return true
   const node = source.definitionOf(id)
   if (node.kind === "column" && relation.kind === "isNotNull") return false
-  return isSqlExpression(node) || source.sourcesOf(id).some((column) => isMultiCell(column.type))
+  return (
+    !isStrictByDefinition(node, source.from.semantics) ||
+    source.sourcesOf(id).some((column) => isMultiCell(column.type))
+  )
 }
 
 /** A filter would drop a row by the placeholder of a failed value, so that its error would never be raised. */

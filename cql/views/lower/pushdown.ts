@@ -18,7 +18,7 @@ import {
   isIn,
   isRanked,
 } from "../query/query.ts"
-import { keyOf, mapBranches, referencesOf, replaceReferences, usedColumns } from "../query/query.ts"
+import { isUnknownCall, keyOf, mapBranches, referencesOf, replaceReferences, usedColumns } from "../query/query.ts"
 import type { Output } from "../plan/operator.ts"
 import { typeNodeText } from "../../values/types.ts"
 
@@ -38,7 +38,10 @@ export function withGuardedSubqueries(select: Select, context: Context): Select 
     const filtered = mapBranches(rows, (branch) => withConditions(branch, conditions, names, context))
     return {
       ...source,
-      rows: "branches" in filtered ? filtered : withoutUnused(filtered, usedColumns(select, source.alias)),
+      rows:
+        "branches" in filtered || context.hasOpenNames
+          ? filtered
+          : withoutUnused(filtered, usedColumns(select, source.alias)),
     }
   })
   return { ...select, from }
@@ -90,7 +93,8 @@ function withConditions(
 function withoutUnused(select: Select, used: readonly string[]): Select {
   const terms = new Set(select.groupBy.map(keyOf))
   const columns = select.columns.filter(
-    ({ name, node }) => used.includes(name) || terms.has(keyOf(node)) || !hasOwn(node, isPartial),
+    ({ name, node }) =>
+      used.includes(name) || terms.has(keyOf(node)) || !hasOwn(node, isPartial) || hasOwn(node, isUnknownCall),
   )
   const { spellings: _, ...rest } = { ...select, columns: columns.map(({ name, node }) => ({ name, node })) }
   const isSame = columns.length > 0 && isGrouped(rest) === isGrouped(select) && isRanked(rest) === isRanked(select)

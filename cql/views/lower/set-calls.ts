@@ -16,6 +16,7 @@ import {
   isCallOf,
   isGrouped,
   isReference,
+  isUnknownCall,
   keyOf,
   mapResults,
   reference,
@@ -61,6 +62,7 @@ export function callItem(item: CallItem, context: Context): { source: Item; colu
   }
   const calls = name === "unnest" ? args.map((each) => callNode(name, [each])) : [call]
   if (calls.length === 0 || !calls.every(isSetCall)) {
+    if (isUnknownCall(call)) throw new InvalidRequestError(`Unknown function '${name}'`)
     const columns = [
       { name: alias, node: call },
       ...(hasOrdinality ? [{ name: "ordinality", node: asBigint(integer(1)) }] : []),

@@ -171,7 +171,9 @@ function inStages(plan: Block, key: Key, stages: Stages, misfit: Misfit): Placed
   const needsRows = levels.some((level) => !(level instanceof Project)) || isGiven(key)
   const split = (block: Block): Block => {
     if (!needsRows) return overStoredPrefix(block, stages.store)
-    const computed = keyTermsOf(block, keyed.key).filter((node) => misfit === COMPUTED_KEY || replacesNulls(node))
+    const computed = keyTermsOf(block, keyed.key).filter(
+      (node) => misfit === COMPUTED_KEY || replacesNulls(node, stages.semantics),
+    )
     if (!(block instanceof Aggregate)) return overStoredRows(block, stages.store, computed)
     const whole = withoutBareColumns(block, stages.view)
     const rest = source instanceof Join ? aggregatedFirst(whole, stages.store) : whole

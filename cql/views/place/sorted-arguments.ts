@@ -8,18 +8,11 @@ import { TRUE_NODE, allOf, sqlNode } from "../../language/conditions.ts"
 import { checkedType } from "../../expressions/computation.ts"
 import { canFail } from "../../expressions/fallible-expressions.ts"
 import { isSortedCall, splitCall, withSortedArgument } from "../../expressions/sorted-calls.ts"
-import {
-  asOperand,
-  columnNode,
-  columnsIn,
-  isSqlExpression,
-  nodesIn,
-  replaceNodes,
-} from "../../terms/expression-tree.ts"
+import { asOperand, columnNode, columnsIn, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
 import { isAmong } from "../bind/join-keys.ts"
 import type { Aggregate } from "../plan/aggregate.ts"
 import { Join } from "../plan/join.ts"
-import { propagatesNull } from "../plan/null-inputs.ts"
+import { isStrictByDefinition, propagatesNull } from "../plan/null-inputs.ts"
 import { canBeNull } from "../plan/nullable-keys.ts"
 import { nodesOf } from "../plan/operator.ts"
 import { type Source, filterOf, sourceOf, whereOf } from "../rewrite/merge.ts"
@@ -36,7 +29,7 @@ export function argumentsToStore(aggregate: Aggregate, schema: Schema): Selectab
     if (source instanceof Join) {
       const isReplaced = (name: string): boolean =>
         !propagatesNull(value, name) && canBeNull(columnNode(name), filter) && !isAmong(columnNode(name), keys)
-      return isSqlExpression(value) && columnsIn(value).some(isReplaced)
+      return !isStrictByDefinition(value, source.table.semantics) && columnsIn(value).some(isReplaced)
     }
     const canKey = (terms: readonly Selectable[]): boolean => isComputable(terms, source, whereOf(aggregate), schema)
     return !canKey(canKey(keys) ? [...keys, value] : [value])

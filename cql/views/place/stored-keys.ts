@@ -2,18 +2,18 @@
 // that replaces nulls, such as `coalesce(a, 0)` or a wrapped key, is first stored by a stage, which also follows expiry.
 import { isMultiCell } from "../../../data/cql-type.ts"
 import { resolveTable, underSemantics } from "../../../data/resolve-schema.ts"
-import type { ColumnSchema, Schema } from "../../../data/schema.ts"
+import type { ColumnSchema, Schema, ViewSemantics } from "../../../data/schema.ts"
 import { isElement } from "../../../data/view-shape.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
-import { columnNode, columnsIn, isSqlExpression, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
+import { columnNode, columnsIn, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
 import { isAmong, joinKeys } from "../bind/join-keys.ts"
 import type { Key } from "../bind/key.ts"
 import { unnested } from "../bind/unnest.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join, fullNameOf, innerConditions } from "../plan/join.ts"
-import { propagatesNull } from "../plan/null-inputs.ts"
+import { isStrictByDefinition, propagatesNull } from "../plan/null-inputs.ts"
 import { type Replace, nodesOf } from "../plan/operator.ts"
 import { Project } from "../plan/project.ts"
 import { Scan } from "../plan/scan.ts"
@@ -34,8 +34,8 @@ export function keyTermsOf(block: Block, { primaryKey: { partitionKey, clusterin
 }
 
 /** Whether the expression can have a value although one of its columns is null. */
-export function replacesNulls(node: Selectable): boolean {
-  return isSqlExpression(node) && columnsIn(node).some((name) => !propagatesNull(node, name))
+export function replacesNulls(node: Selectable, semantics: ViewSemantics): boolean {
+  return !isStrictByDefinition(node, semantics) && columnsIn(node).some((name) => !propagatesNull(node, name))
 }
 
 /** Whether each table of the layout can compute its part of the key when a row is written. Throws InvalidRequestError. */

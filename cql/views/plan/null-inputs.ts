@@ -8,6 +8,8 @@ import { toleratesNull } from "../../functions/view-function-names.ts"
 import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
 import { inheritedIn } from "../../terms/inherited-expressions.ts"
 import { isQuantified } from "../../language/sql-symbols.ts"
+import { isSqlExpression, nodesIn } from "../../terms/expression-tree.ts"
+import type { ViewSemantics } from "../../../data/schema.ts"
 
 /** The possible results besides null, as a bit set. A value that is not a boolean counts as ANY. */
 type Results = number
@@ -28,6 +30,16 @@ export function rejectsNull(condition: Selectable, column: string): boolean {
 /** Returns true if the expression is null whenever the column is. */
 export function propagatesNull(expression: Selectable, column: string): boolean {
   return resultsOf(expression, column) === ONLY_NULL
+}
+
+/**
+ * A key or filter in plain CQL is null by definition if any input is, even `to_json(a)` or `(a, b)`. Under 'sql', arrays
+ * and rows keep their nulls.
+ */
+export function isStrictByDefinition(expression: Selectable, semantics: ViewSemantics | undefined): boolean {
+  const keepsNulls = (node: Selectable): boolean =>
+    node.kind === "list" || (node.kind === "tuple" && node.elements.length > 1)
+  return !isSqlExpression(expression) && !(semantics === "sql" && nodesIn(expression).some(keepsNulls))
 }
 
 function resultsOf(node: Selectable, column: string): Results {

@@ -12,6 +12,8 @@ export class Context {
   readonly warnings = new Set<string>()
   /** The names of the columns that may hold arrays, in any table or subquery so far (resolve/arrays.ts). */
   readonly arrays = new Set<string>()
+  /** Whether the binder has names to check (query.ts), so that no column may be dropped before it. */
+  hasOpenNames = false
   #names = 0
   #length = 0
 

@@ -12,8 +12,9 @@ import type { FunctionNode, Selectable, SubqueryNode } from "../../language/ast-
 import { withoutParentheses } from "../../language/conditions.ts"
 import { isWindowCall } from "../../language/parse-windows.ts"
 import { isNativeAggregate } from "../../select/run/select-having.ts"
-import { asOperand, columnNode, replaceNodes } from "../../terms/expression-tree.ts"
+import { asOperand, columnNode, isSqlCall, replaceNodes } from "../../terms/expression-tree.ts"
 import type { Output } from "../plan/operator.ts"
+import { isNative } from "../../functions/registry.ts"
 
 export type Query = Select | UnionAll
 
@@ -202,6 +203,11 @@ export function hasSubquery(node: Selectable): boolean {
 
 export function isAggregateCall(node: Selectable): boolean {
   return isNativeAggregate(node) && !isWindowCall(node)
+}
+
+/** Such a function might return several rows, so its call must be refused even if its value is unused. */
+export function isUnknownCall(node: Selectable): boolean {
+  return node.kind === "function" && !isSqlCall(node) && !isWindowCall(node) && !isNative(node.name.name)
 }
 
 export function isGrouped(select: Select): boolean {

@@ -24,6 +24,7 @@ import { type Level, type Scope, columnIn, findColumn, qualifierOf, scalarIn } f
 import { withWholeRows } from "./whole-rows.ts"
 import { arrayOfOne } from "../../language/parse-arrays.ts"
 import { withArrayConcatenations } from "./arrays.ts"
+import { nodesIn } from "../../terms/expression-tree.ts"
 
 export interface Aliases {
   readonly find: (name: string) => Selectable | undefined
@@ -76,7 +77,7 @@ export function resolveExpression(
   if (length > 0) checkTreeDepth(node)
   if (scope.length > 1 && hasOwn(node, (each) => isOuterAggregate(each, scope[0] as Level)))
     throw new InvalidRequestError(
-      "Materialized views cannot have an aggregate of only the outer query's columns in a subquery: group the outer query in FROM or WITH, and use the aggregate's alias",
+      `Materialized views cannot have an aggregate of only the outer query's columns in a subquery${atPosition(nodesIn(written).find(isAggregateCall) ?? written)}: group the outer query in FROM or WITH, and use the aggregate's alias`,
     )
   return context.isSql ? withArrayConcatenations(node, context.arrays) : node
 }
@@ -98,7 +99,10 @@ function qualified(
     throw new InvalidRequestError(
       `Materialized views cannot have a whole row${atPosition(node)}, except in count(), IS NULL and the functions that build JSON: list its columns`,
     )
-  if (range !== undefined && context.isDirect) return reference(range.alias, node.field)
+  if (range !== undefined && context.isDirect) {
+    context.hasOpenNames = true
+    return reference(range.alias, node.field)
+  }
   const mayBeOpen = context.isDirect && scope[0]?.aliases.length === 1
   if (range === undefined && (mayBeOpen || (columnIn(scope, name) ?? aliases.find(name)) !== undefined)) return null
   throw new InvalidRequestError(`Undefined column name ${fullNameOf(name, node.field)}`)
@@ -107,6 +111,7 @@ function qualified(
 /** The name may be a key column that a subquery does not select. Only the binder knows those, once it has stored them. */
 function open(node: Extract<Selectable, { kind: "column" }>, scope: Scope, { context }: Resolver): Selectable {
   if (!context.isDirect) throw new InvalidRequestError(`Undefined column name ${quoteIdentifier(node.name)}`)
+  context.hasOpenNames = true
   const [only, other] = scope.flatMap(({ aliases }) => aliases)
   return only !== undefined && other === undefined ? reference(only, node.name) : node
 }

@@ -66,7 +66,8 @@ export class QueryText {
   }
 
   #edited(edits: Edits): string {
-    const { queryText, queryOffset } = this.#statement
+    const { queryText, query } = this.#statement
+    const queryOffset = (spanOf(query) as Span).start
     let [result, copied] = ["", 0]
     for (const [{ start, end }, text] of [...this.#edits, ...edits].toSorted(([a], [b]) => a.start - b.start)) {
       result += queryText.slice(copied, start - queryOffset)

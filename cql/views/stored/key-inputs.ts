@@ -2,8 +2,7 @@
 // (plan/null-inputs.ts).
 import type { ColumnId, ColumnSchema, ViewFilter } from "../../../data/schema.ts"
 import { isElement } from "../../../data/view-shape.ts"
-import { isSqlExpression } from "../../terms/expression-tree.ts"
-import { propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
+import { isStrictByDefinition, propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
 import type { ViewSource } from "./source.ts"
 
 /** The maximum number of regular base columns in a view's key. With N of them, one write may update 2^N view keys. */
@@ -26,8 +25,9 @@ export function presenceIn({ source, key, filters, predicates }: RowConditions):
   const required = new Set([
     ...filters.flatMap(({ column }) => source.sourcesOf(column)),
     ...predicates.flatMap((id) => inputsOf(id, rejectsNull)),
-    // A key in plain CQL is null by definition if any input is, even `to_json(a)` or `(a, b)`.
-    ...key.flatMap(({ id }) => inputsOf(id, (node, name) => !isSqlExpression(node) || propagatesNull(node, name))),
+    ...key.flatMap(({ id }) =>
+      inputsOf(id, (node, name) => isStrictByDefinition(node, source.from.semantics) || propagatesNull(node, name)),
+    ),
   ])
   return (column) => column.position >= 0 || isElement(column.id) || required.has(column)
 }
