@@ -5,7 +5,7 @@ import { jsonConcatenation, jsonbSet, stripNulls } from "./edit-functions.ts"
 import { extractPath, inBothForms, jsonArrayLength, jsonTypeOf } from "./read-functions.ts"
 
 /** Like json_build_object, with the spacing that PostgreSQL gives the row of a table. */
-export const JSON_ROW = "json$row"
+export const JSON_ROW = "json_row"
 
 export const JSON_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map<string, ViewFunction>([
   ["to_jsonb", (call) => convertToJson(call, "jsonb")],
