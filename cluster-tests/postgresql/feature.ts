@@ -6,12 +6,12 @@ import { expectView, expectedResults } from "./compare.ts"
 import { randomQuery } from "./random-query.ts"
 import type { PostgresServer } from "./server.ts"
 
-export function postgresFeature(server: PostgresServer): Feature {
+export function postgresFeature(server: PostgresServer, hasEveryClause = false): Feature {
   return {
     name: "postgresql",
     examples: [],
     draw(random, name) {
-      const sql = randomQuery(random, SIMULATION_START_MICROS / 1000)
+      const sql = randomQuery(random, SIMULATION_START_MICROS / 1000, hasEveryClause)
       return [{ name, sql, cql: `${sql} WITH semantics = 'sql'` }]
     },
     async compare(session, base, views) {

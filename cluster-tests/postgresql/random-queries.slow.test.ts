@@ -54,3 +54,7 @@ test.for(range(FIRST_SEED, VIEWS / VIEWS_PER_SEED))(
 forSeeds("random views equal PostgreSQL's results under faults", 4, (_, environment) =>
   runWithFaults(postgresFeature(server), environment),
 )
+
+forSeeds("random views with every construct equal PostgreSQL's results under faults", 4, (_, environment) =>
+  runWithFaults(postgresFeature(server, true), environment),
+)

@@ -55,7 +55,7 @@ export function viewQueryText(view: TableSchema, byId: TableLookup, indent = "")
 /** Returns the columns of CLUSTERING ORDER BY. A wrapper that the query's own key causes gets its column's name. */
 function writtenClustering({ clustering, columnByName, view }: TableSchema): readonly ColumnSchema[] {
   const { queryText, ranking, groups, wrappedColumns = [] } = view as ViewDescriptor
-  // Lowering numbers the names that it makes up, and the query implies their order.
+  // Generated key columns such as `position$5` are ascending by default, so the clause need not name them.
   if (
     queryText !== undefined &&
     clustering.some(({ name }) => /\$\d/.test(name)) &&

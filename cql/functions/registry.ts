@@ -255,7 +255,7 @@ function viewOverload(name: FunctionName, args: readonly FunctionArgument[], sit
     return overload({ name: name.name, args, isQualified: name.keyspace !== null }, site)
   }
   const construct = `${name.name}(${args.map(({ type }) => (type === null ? "?" : typeName(type))).join(", ")})`
-  // A revision of an overload that differs from CQL differs too.
+  // The warning under 'cql' must name this function, although a revised overload may be chosen below.
   if (site.differences !== undefined) underSql(site, construct, among(SQL_OVERLOADS))
   return (
     revised(site, construct, among(REVISED_OVERLOADS)) ??

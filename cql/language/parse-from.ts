@@ -1,4 +1,5 @@
 // Parses what follows FROM in the SQL grammar. Joins associate to the left, and bind more tightly than commas.
+import { SyntaxError } from "../errors.ts"
 import type { Selectable } from "./ast-terms.ts"
 import type { Aliased, CallItem, FromItem, JoinItem, ViewQuery } from "./ast-view-query.ts"
 import { parseSelectable } from "./parse-selectables.ts"
@@ -147,7 +148,12 @@ function parseFields(stream: TokenStream): NonNullable<CallItem["fields"]> {
     const text = sqlNode("->>", operands)
     // JSON's null becomes that of SQL, whatever the type.
     const json = sqlNode("case", [sqlNode("isNull", [text], true), sqlNode("->", operands)])
-    return { name, value: parseSqlCast(stream, stream.isWord("json") || stream.isWord("jsonb") ? json : text) }
+    const value = parseSqlCast(stream, stream.isWord("json") || stream.isWord("jsonb") ? json : text)
+    if (stream.isSymbol("]", -1))
+      throw new SyntaxError(
+        `Materialized views cannot read the JSON member ${name} as an array: declare it jsonb, and expand it with jsonb_array_elements`,
+      )
+    return { name, value }
   })
 }
 

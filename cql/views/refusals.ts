@@ -42,7 +42,7 @@ export function explainingRefusals(
 }
 
 function callsInFrom({ query }: CreateViewStatement): Selectable[] {
-  // Those of UNNEST and the like are valid here, and refused elsewhere.
+  // A function that returns rows is valid in FROM, so an error about it means a call elsewhere.
   const calls = queriesIn(query)
     .flatMap(leavesOf)
     .flatMap((item) =>

@@ -61,6 +61,12 @@ SELECT c.id, to_jsonb(array_agg(d ORDER BY d.id))::text AS j FROM customers c JO
 SELECT c.id, x.a, x.b::text FROM customers c, jsonb_to_recordset(jsonb_build_array(jsonb_build_object('a', rate, 'b', name), '{}'::jsonb)) AS x (a int, b jsonb)
 SELECT c.id, d FROM customers c, generate_series(current_date - interval '22 hours 30 minutes', now(), interval '1 day') d
 SELECT id, (SELECT jsonb_agg(e) FROM jsonb_array_elements(to_jsonb(marks)) e)::text AS j FROM posts
+SELECT c.id, count(x.*) AS n FROM customers c LEFT JOIN jsonb_each_text(jsonb_build_object('a', name)) x ON true GROUP BY 1
+SELECT c.id, to_jsonb(x)::text AS n FROM customers c, jsonb_each_text(jsonb_build_object('a', name)) x
+SELECT c.id, to_jsonb(x)::text AS n FROM customers c, jsonb_to_recordset(jsonb_build_array(jsonb_build_object('a', 1))) x (a int, b int)
+SELECT c.id, to_jsonb(x)::text AS n FROM customers c, unnest(ARRAY[1, 2], ARRAY[rate]) x (a, b)
+SELECT c.id, x.a, x.b FROM customers c LEFT JOIN unnest(ARRAY[1, 2], ARRAY[rate]) x (a, b) ON x.a > 5
+SELECT c.id, to_jsonb(x)::text AS j FROM customers c, jsonb_to_record(jsonb_build_object('a', rate)) x (a int, b int)
 -- The order of a subquery
 SELECT c.id, ARRAY(SELECT o.quantity FROM orders o WHERE o.customer = c.id ORDER BY o.id DESC, o.shop) FROM customers c
 SELECT c.id, ARRAY(SELECT DISTINCT o.status FROM orders o WHERE o.customer = c.id ORDER BY 1 DESC LIMIT 2) AS l FROM customers c

@@ -1,5 +1,4 @@
 // Limits the named time zones of a whole definition before any of their rules are read.
-import { pushAll } from "../../../data/arrays.ts"
 import { checkZoneCount, fixedZone } from "../../functions/time/zone-names.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { nodesIn } from "../../terms/expression-tree.ts"
@@ -13,15 +12,10 @@ const ZONE_IN_LITERAL = /\d:\d\d.* ([a-z]+\/[\w/+-]+)$/i
 
 /** Throws InvalidRequestError. */
 export function checkNamedZones(syntax: object): void {
-  const names = new Set<string>()
-  const open: unknown[] = [syntax]
-  while (open.length > 0) {
-    const node = open.pop()
-    if (typeof node !== "object" || node === null) continue
-    for (const name of zonesAt(node as Selectable)) if (fixedZone(name) === null) names.add(name.toLowerCase())
-    pushAll(open, Object.values(node))
-  }
-  checkZoneCount(names.size)
+  const names = nodesIn(syntax as Selectable)
+    .flatMap(zonesAt)
+    .filter((name) => fixedZone(name) === null)
+  checkZoneCount(new Set(names.map((name) => name.toLowerCase())).size)
 }
 
 function zonesAt(node: Selectable): string[] {

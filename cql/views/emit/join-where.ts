@@ -64,7 +64,7 @@ export function joinWhere(view: string, { keys, on, where }: JoinKeys, join: Joi
     if (!join.isOuter(found.side) || keyInputs.includes(found.fullName)) restrict(found, relation)
     return relationCql(relation, found)
   })
-  // The same holds for a predicate that excludes the nulls which a key would replace.
+  // A key such as coalesce(a, 0) needs its side to filter out nulls. That is safe if WHERE rejects those rows anyway.
   for (const key of keys.flatMap(({ expressions }) => expressions)) {
     for (const found of columnsIn(key).map((name) => join.named(name))) {
       const needsFilter =

@@ -3,7 +3,7 @@ import { InvalidRequestError } from "../../errors.ts"
 import { setFunctionOf } from "../../functions/sql/set-functions.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import type { CallItem } from "../../language/ast-view-query.ts"
-import { sqlNode } from "../../language/conditions.ts"
+import { TRUE_NODE, sqlNode } from "../../language/conditions.ts"
 import { isWindowCall } from "../../language/parse-windows.ts"
 import { callNode, expressionCql, replaceColumns } from "../../terms/expression-tree.ts"
 import type { Output } from "../plan/operator.ts"
@@ -31,6 +31,13 @@ import { ARRAY_ELEMENT } from "../../language/sql-symbols.ts"
 
 type Call = Extract<Selectable, { kind: "function" }>
 
+interface CallRows {
+  readonly source: Item
+  readonly columns: readonly Output[]
+  /** For a row of several columns, this is null only where an outer join found none. */
+  readonly presence: Selectable
+}
+
 /** Each column is one CASE over the number of the row. */
 export const MAX_VALUES_ROWS = 250
 
@@ -39,14 +46,15 @@ export function isSetCall(node: Selectable): node is Call {
 }
 
 /** Returns the item for a function in FROM, whose arguments are resolved, and its columns before any renaming. */
-export function callItem(item: CallItem, context: Context): { source: Item; columns: Output[] } {
+export function callItem(item: CallItem, context: Context): CallRows {
   const { fields, ...untyped } = item
   if (fields !== undefined) {
     const objects = item.name.endsWith("set") ? item.name.replace("to_recordset", "array_elements") : "coalesce"
-    const { source, columns } = callItem({ ...untyped, name: objects }, context)
+    const { source, columns, presence } = callItem({ ...untyped, name: objects }, context)
     const object = (): Selectable => (columns[0] as Output).node
     return {
       source,
+      presence,
       columns: [
         ...fields.map((each) => ({ name: each.name, node: replaceColumns(each.value, object) })),
         ...columns.slice(1),
@@ -58,7 +66,8 @@ export function callItem(item: CallItem, context: Context): { source: Item; colu
   if (name === "unnest" && args.length === 1) {
     const names = hasOrdinality && columnNames.length === 1 ? [...columnNames, "ordinality"] : columnNames
     const source = unnestItem({ argument: args[0] as Selectable, hasOrdinality, names }, context)
-    return { source, columns: names.map((each) => ({ name: each, node: reference(source.alias, each) })) }
+    const columns = names.map((each) => ({ name: each, node: reference(source.alias, each) }))
+    return { source, columns, presence: (columns.at(-1) as Output).node }
   }
   const calls = name === "unnest" ? args.map((each) => callNode(name, [each])) : [call]
   if (calls.length === 0 || !calls.every(isSetCall)) {
@@ -67,8 +76,16 @@ export function callItem(item: CallItem, context: Context): { source: Item; colu
       { name: alias, node: call },
       ...(hasOrdinality ? [{ name: "ordinality", node: asBigint(integer(1)) }] : []),
     ]
-    const source = sourceOf(context.name("value"), selectOf({ columns }))
-    return { source, columns: columns.map((each) => ({ name: each.name, node: reference(source.alias, each.name) })) }
+    const found = context.name("found")
+    const source = sourceOf(
+      context.name("value"),
+      selectOf({ columns: [...columns, { name: found, node: TRUE_NODE }] }),
+    )
+    return {
+      source,
+      presence: reference(source.alias, found),
+      columns: columns.map((each) => ({ name: each.name, node: reference(source.alias, each.name) })),
+    }
   }
   const { source, elements, position } = inStep(calls, context)
   const columns = calls.flatMap((each, at) => {
@@ -80,7 +97,11 @@ export function callItem(item: CallItem, context: Context): { source: Item; colu
       }
     )
   })
-  return { source, columns: hasOrdinality ? [...columns, { name: "ordinality", node: asBigint(position) }] : columns }
+  return {
+    source,
+    presence: position,
+    columns: hasOrdinality ? [...columns, { name: "ordinality", node: asBigint(position) }] : columns,
+  }
 }
 
 /** REQUIRES: all rows have the same length. */

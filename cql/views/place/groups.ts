@@ -109,6 +109,7 @@ export function rowsOfGroups(
   }
 }
 
+/** Joins the conditions with AND, which binds more tightly than an OR among them. */
 export function havingText(conditions: readonly string[]): string {
   const isOr = (node: Selectable): boolean => node.kind === "sql" && node.operator === "or"
   return conditions

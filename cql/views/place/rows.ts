@@ -39,7 +39,7 @@ export function rowsLayout(project: Project, source: Source, given: Key): Layout
   return { source, selectors, where: relationsIn(filterOf(project), project.names), ...key }
 }
 
-/** Completes a key with the key columns of its source that are wrapped there or here, which the statement cannot know. */
+/** Adds the source's key columns that a statement cannot name: each `x$key`, and each `x` that this key holds as `x$key`. */
 function withWrappedKeys(key: Key, source: Source, rows: Selection): Key {
   const { partitionKey, clustering } = key.primaryKey
   const isWrapped = (name: string): boolean => [...partitionKey, ...clustering].includes(keyNameOf(name))

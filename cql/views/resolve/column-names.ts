@@ -123,8 +123,6 @@ export function sqlNameOf(written: Selectable): string | null {
       return [ARRAY_ELEMENT, ARRAY_SLICE].includes(node.name.name)
         ? sqlNameOf(node.arguments[0] as Selectable)
         : node.name.name
-    case "list":
-      return "array"
     case "subquery":
       return node.isArray === true ? "array" : null
     case "countRows":

@@ -146,10 +146,10 @@ export class From {
 
   #call(item: CallItem, before: Level): Part {
     const args = item.arguments.map((node) => resolveExpression(node, [before, ...this.#outer], this.#resolver))
-    const { source, columns } = callItem({ ...item, arguments: args }, this.#resolver.context)
+    const { source, columns, presence } = callItem({ ...item, arguments: args }, this.#resolver.context)
     const range = {
       alias: source.alias,
-      presence: (): Selectable => (columns.at(-1) as Output).node,
+      presence: (): Selectable => presence,
       isTable: false,
       isScalar: columns.length === 1 && item.fields === undefined,
     }

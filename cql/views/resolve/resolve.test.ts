@@ -64,6 +64,7 @@ test.each([
   ["SELECT k, now() FROM t", /continuously.* \(at line 2:10/],
   ["SELECT k FROM (SELECT k, mine(a) FROM t) s", /Unknown function 'mine'/],
   ["SELECT k FROM (SELECT k, 1 / missing FROM t) s", /Undefined column name missing/],
+  ["SELECT k FROM t, jsonb_to_record(to_jsonb(t)) r (l int[])", /member l as an array.* line 2:/],
   ["SELECT FROM t", /empty select list at line 2:0/],
   ["SELECT k FROM t x (a, b, c, d)", /x at line 2:14 has 3 columns, but 4 names/],
   ["SELECT a FROM (SELECT a, z AS a FROM t) s", /a is ambiguous/],
@@ -80,4 +81,9 @@ test("an UNNEST whose argument needs a stage keeps the clustering that 0.4.0 des
   sandbox.run(`CREATE MATERIALIZED VIEW v AS SELECT k, x FROM t, unnest(ARRAY[a, z]) x
     WITH CLUSTERING ORDER BY (k ASC, "x$id" ASC) AND semantics = 'sql'`)
   expect(listed()).toEqual(["k", "x"])
+})
+
+test("an array without an alias keeps the name that it has in 0.4.0", () => {
+  create("SELECT k, ARRAY[a, z] FROM t")
+  expect(listed()).toEqual(["k", "?column?"])
 })
