@@ -32,7 +32,7 @@ import { BatchTracker } from "./batchlog/batch-tracker.ts"
 import { CounterWrites } from "./counters/counter-writes.ts"
 import { GroupRead, type GroupReadParts } from "./views/aggregates/group-reads.ts"
 import { GroupScan } from "./views/aggregates/group-scans.ts"
-import { SCAN_LEVEL } from "../data/view-groups.ts"
+import { GROUP_LEVEL, SCAN_LEVEL } from "../data/view-groups.ts"
 import { AggregateCache } from "./views/aggregates/aggregate-cache.ts"
 import type { DeliverHint } from "./hints/hint-delivery.ts"
 import { Exchanges } from "./reads/exchanges.ts"
@@ -93,6 +93,7 @@ export class NodeCoordinator implements Coordinator {
   readonly #view: ClusterView
   readonly #requests: RequestTable
   readonly #speculations: RequestTable
+  readonly #readLocally: (command: ReadCommand, sink: RowSink) => MaybePromise<void>
   readonly #exchanges: Exchanges
   readonly #writes: WritePath
   readonly #reads: ReadPath
@@ -137,6 +138,7 @@ export class NodeCoordinator implements Coordinator {
         : this.aggregateCache.read(command, command.aggregateLevel, sink),
     )
     const exchanges = new Exchanges(deps, view, this.#requests, this.#speculations, latency, readLocally)
+    this.#readLocally = readLocally
     this.#exchanges = exchanges
     this.#writes = new WritePath(deps, view, this.#requests, this.#local)
     this.#reconciler = new ReadReconciler(deps, view, exchanges, this.#writes)
@@ -245,6 +247,17 @@ export class NodeCoordinator implements Coordinator {
         completion,
       )
     })
+  }
+
+  /** Like `readFrom` this node alone, but passes one partition or group to the sink without encoding a response. */
+  readHere(command: ReadCommand, sink: RowSink): MaybePromise<void> {
+    const { table, target, aggregateLevel, lookups, pageBytes } = command
+    if (target.kind === "partition" && lookups === undefined && !this.isIncompleteHere(table)) {
+      if (aggregateLevel === undefined && pageBytes === sink.maxBytes) return this.#readLocally(command, sink)
+      const whole = aggregateLevel === GROUP_LEVEL ? this.aggregateCache.wholeGroup(command) : null
+      if (whole !== null) return (sink as RowSink & AggregatesSink).aggregates(whole)
+    }
+    return this.readFrom(command, [this.#view.self], sink)
   }
 
   isIncompleteHere(table: TableSchema): boolean {

@@ -16,6 +16,8 @@ export interface PartitionWrite {
    * deletion, a range deletion or a static cell.
    */
   clusterings(): Buffer[] | null
+  /** Returns the timestamp of a write of single rows, if it has only one. */
+  timestamp(): number | null
 }
 
 /** The store calls a listener in the middle of a change, so it must not throw, read or write. */

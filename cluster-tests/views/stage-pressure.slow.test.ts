@@ -42,10 +42,10 @@ test("the lag of a slow stage stays bounded, because writers on other nodes slow
   const { cluster } = session
   // On node 1, the last stage updates 4 groups a second. The writer would send it about 13.
   const stage = cluster.node(1).parts.stages.of(cluster.table("k", "v").view!.baseTable)!
-  const update = stage.pages.update.bind(stage.pages)
-  stage.pages.update = async (extent, local, replicas) => {
-    if (local.differences.length > 0) await cluster.node(1).process.clock.sleep(1000)
-    return update(extent, local, replicas)
+  const replicasAt = stage.pages.replicasAt.bind(stage.pages)
+  stage.pages.replicasAt = async (token, replicas) => {
+    await cluster.node(1).process.clock.sleep(1000)
+    return replicasAt(token, replicas)
   }
   let lagMs = 0
   for (let round = 0; round < 12; round++) {

@@ -14,6 +14,8 @@ const NO_BYTES = Buffer.alloc(0)
 
 export interface ReadTracker {
   add?(command: ReadCommand): void
+  /** Receives a text for each live row or group. Replicas that give the same texts would give them when merged too. */
+  readonly input?: ((text: string) => void) | undefined
   /** Reports a future expiry in a stored row, or in the group with this clustering prefix. */
   expires?(table: TableId, key: Buffer, clustering: Buffer, seconds: number): void
 }
@@ -69,7 +71,10 @@ export class TrackedSelect implements Select, AggregatesSink {
   row(source: Uint8Array, from: number, to: number, live: boolean): boolean {
     const bytes = asBuffer(source)
     this.rows++
-    if (live && (itemFlags(bytes, from) & FLAG.simple) === 0) {
+    if (live || (itemFlags(bytes, from) & FLAG.static) !== 0)
+      this.#watch.input?.(`${this.#command?.table.id} ${bytes.toString("latin1", from, to)}`)
+    // An entry that is not visible may become so when a cell expires.
+    if ((itemFlags(bytes, from) & FLAG.simple) === 0) {
       const { clustering, marker, cells } = decodeRow(new ByteReader(bytes, from, to))
       if (marker !== null) this.#note(marker.expiresAt, clustering)
       for (const cell of cells) if (cell.kind === CELL_KIND.expiring) this.#note(cell.expiresAt, clustering)
@@ -82,10 +87,12 @@ export class TrackedSelect implements Select, AggregatesSink {
 
   aggregates(aggregates: GroupAggregates | null): void {
     this.#note(aggregates?.untilSeconds ?? Infinity, this.#command?.slices?.[0]?.start ?? NO_BYTES)
+    this.#watch.input?.(String(aggregates?.fingerprint))
     this.#select.aggregates(aggregates)
   }
   group(group: Group, aggregates: GroupAggregates): boolean {
     this.#note(aggregates.untilSeconds ?? Infinity, group.prefix, group.key)
+    this.#watch.input?.(String(aggregates.fingerprint))
     return this.#select.group(group, aggregates)
   }
   scanEnded(isComplete: boolean): void {

@@ -5,6 +5,8 @@ import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
 import type { PartitionWrite, TableListener } from "../../data/table-changes.ts"
 import { MUTATION_KEY_AT, MUTATION_TOKEN_AT, hasPartitionDeletion, itemsAt, keyEnd } from "../merge/mutation-layout.ts"
+import { visitTimes } from "../../data/row-times.ts"
+import { toNumber } from "../../data/timestamp.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 
@@ -13,12 +15,14 @@ export class TableListeners implements PartitionWrite {
   #bytes: Buffer = NO_BYTES
   #mutation = 0
   #update = 0
+  #timestamp: number | null | undefined
 
   /** Reports one update of a mutation. REQUIRES: checkMutation has passed. */
   written(bytes: Buffer, mutation: number, update: number): void {
     this.#bytes = bytes
     this.#mutation = mutation
     this.#update = update
+    this.#timestamp = undefined
     for (const listener of this.all) listener.written(this)
     this.#bytes = NO_BYTES
   }
@@ -47,5 +51,22 @@ export class TableListeners implements PartitionWrite {
       clusterings.push(bytes.subarray(clusteringStart(item), clusteringEnd(bytes, item)))
     }
     return clusterings
+  }
+
+  timestamp(): number | null {
+    if (this.#timestamp !== undefined) return this.#timestamp
+    const bytes = this.#bytes
+    if (hasPartitionDeletion(bytes, this.#update)) return null
+    const items = itemsAt(bytes, this.#update)
+    for (let left = readUint32(bytes, items), item = items + 4; left > 0; left--, item += itemSize(bytes, item)) {
+      if ((itemFlags(bytes, item) & FLAG.range) === 0) visitTimes(bytes, item, this.#noteTimestamp)
+      else this.#timestamp = null
+    }
+    return this.#timestamp ?? null
+  }
+
+  readonly #noteTimestamp = (high: number, low: number): void => {
+    const timestamp = toNumber(high, low)
+    this.#timestamp = this.#timestamp === undefined || this.#timestamp === timestamp ? timestamp : null
   }
 }

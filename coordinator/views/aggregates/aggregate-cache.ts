@@ -27,15 +27,18 @@ import { type EntryRange, sendSpans, entryRangeOf } from "./aggregate-messages.t
 import { GroupBlocks } from "./group-blocks.ts"
 import { GroupPageWalk, type PageWalkParts } from "./group-page-walk.ts"
 import { sendPage } from "./group-records.ts"
-import { EntryAggregator } from "./partial-aggregate.ts"
+import { EntryAggregator, type PartialAggregate } from "./partial-aggregate.ts"
 import { SpanWalk } from "./span-walk.ts"
 import { DEFAULT_AGGREGATE_SIZES, GroupSpans, type Span, rankOf } from "./spans.ts"
+import type { GroupPosition } from "./group-position.ts"
 
 /**
  * After a write of an entry larger than this, the memory use of its spans is estimated again. Smaller entries cannot
  * change it by much.
  */
 const LARGE_ENTRY_BYTES = 256
+/** Recounting fewer entries costs no more than updating their total. */
+const MIN_TOTAL_ENTRIES = 6
 
 interface CachedView {
   readonly aggregator: EntryAggregator
@@ -89,6 +92,17 @@ export class AggregateCache {
     router.tracing.trace?.event(`Read the partial aggregates of a group, scanning ${counted} entries`)
   }
 
+  /** Returns a copy of the aggregate of the command's group, or null if it fails or takes more than one request. */
+  wholeGroup(command: ReadCommand): PartialAggregate | null {
+    const { entries } = this.#deps.store
+    if (entries === undefined) return null
+    const view = this.#viewOf(command.table)
+    const { spans, counted } = this.#walkSpans(entries, view, entryRangeOf(command), GROUP_LEVEL, command.nowSeconds)
+    this.entriesCounted += counted
+    const { end, aggregate } = spans[0] as Span
+    return end === null && aggregate.failures === 0 ? view.aggregator.copy(aggregate) : null
+  }
+
   #readPage(store: EntryStore, view: CachedView, command: ReadCommand, sink: RowSink): void {
     const { router } = this.#deps
     const recount: PageWalkParts["recount"] = ({ token, key, prefix }) => {
@@ -96,8 +110,12 @@ export class AggregateCache {
       const { spans, counted } = this.#walkSpans(store, view, range, GROUP_LEVEL, command.nowSeconds)
       return { aggregate: spans[0]?.end === null ? spans[0].aggregate : null, counted }
     }
+    const counted: PageWalkParts["counted"] = (group, aggregate, entries) => {
+      if (view.aggregator.isIncremental && this.#hasRoomForTotal(entries))
+        this.#keepTotal(view, group, view.aggregator.copy(aggregate), command.nowSeconds)
+    }
     const walk = new GroupPageWalk(
-      { store, aggregator: view.aggregator, blocks: this.blocks, sizes: this.#sizes, recount },
+      { store, aggregator: view.aggregator, blocks: this.blocks, sizes: this.#sizes, recount, counted },
       command,
     )
     sendPage(walk.page(), sink)
@@ -119,13 +137,34 @@ export class AggregateCache {
     group.spans.nowSeconds = nowSeconds
     const walk = new SpanWalk(entries, view.aggregator, group.spans, range, this.#sizes)
     const result = { spans: walk.spans(level), counted: walk.counted }
-    // A small group is not worth caching: aggregating a few entries costs no more than sending the response.
-    if (!wasCached && walk.counted < 2 ** (this.#sizes.leafBits - 2)) return result
-    view.groups.set(name, group)
+    if (!wasCached && walk.counted < 2 ** (this.#sizes.leafBits - 2)) {
+      if (!this.#hasRoomForTotal(walk.counted)) return result
+      // The lower spans of a small group would only repeat its total.
+      group.spans.drop((_aggregate, each) => each < GROUP_LEVEL)
+    }
+    this.#keep(group)
+    return result
+  }
+
+  /** A total alone spares recounting its group after each write. It must not displace the spans of large groups. */
+  #hasRoomForTotal(entries: number): boolean {
+    return entries >= MIN_TOTAL_ENTRIES && this.bytes < this.#sizes.maxBytes / 2
+  }
+
+  #keepTotal(view: CachedView, { key, prefix }: GroupPosition, aggregate: PartialAggregate, nowSeconds: number): void {
+    const name = groupKeyOf(view, key, prefix)
+    if (view.groups.has(name)) return
+    const spans = new GroupSpans(view.aggregator.view)
+    spans.nowSeconds = nowSeconds
+    spans.keep(GROUP_LEVEL, { start: null, end: null, aggregate })
+    this.#keep({ view, name, spans, bytes: 0 })
+  }
+
+  #keep(group: CachedGroup): void {
+    group.view.groups.set(group.name, group)
     this.#groups.add(group)
     this.#updateSize(group)
     this.#makeRoom()
-    return result
   }
 
   #viewOf(table: TableSchema): CachedView {

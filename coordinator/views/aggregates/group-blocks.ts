@@ -19,8 +19,8 @@ import type { RecordWriter } from "./group-records.ts"
 /** The memory that a block's objects take, and that a written group takes in addition to its name. */
 const BLOCK_OVERHEAD_BYTES = 1600
 const WRITTEN_OVERHEAD_BYTES = 100
-/** A block with more written groups is dropped, because scanning it costs less than looking up each of them. */
-const MAX_WRITTEN_GROUPS = 256
+/** A block with this many more written groups than records is dropped: scanning new groups beats looking them up. */
+const MAX_NEW_GROUPS = 256
 
 export interface Block extends Interval {
   readonly records: Buffer
@@ -115,7 +115,7 @@ export class GroupBlocks {
     const name = (cached.view.keyForms.clustering?.(prefix) ?? prefix).toString("latin1") + key.toString("latin1")
     block.written ??= new Set()
     if (block.written.has(name)) return
-    if (block.written.add(name).size > MAX_WRITTEN_GROUPS) return this.#removeAt(cached, index)
+    if (block.written.add(name).size > block.count + MAX_NEW_GROUPS) return this.#removeAt(cached, index)
     block.bytes += WRITTEN_OVERHEAD_BYTES + name.length
     this.#charge(cached, WRITTEN_OVERHEAD_BYTES + name.length)
     this.#makeRoom()

@@ -29,6 +29,8 @@ export interface PageWalkParts {
   readonly sizes: AggregateSizes
   /** Aggregates one group through its spans. The aggregate is null if that takes more than one request's work. */
   recount(group: GroupPosition): { readonly aggregate: PartialAggregate | null; readonly counted: number }
+  /** Offers the aggregate of a group whose entries the walk has read. It is valid only during the call. */
+  counted(group: GroupPosition, aggregate: PartialAggregate, entries: number): void
 }
 
 export class GroupPageWalk {
@@ -146,6 +148,7 @@ export class GroupPageWalk {
     const close = (isComplete: boolean): boolean => {
       if (open === null) return true
       writer.add(open, isComplete ? aggregate : null)
+      if (isComplete) this.#parts.counted(open, aggregate, this.counted - countedBefore)
       aggregate.reset()
       this.#lastCounted = open
       const hasRoom = isComplete && !this.#isSpent && writer.out.length < sizes.blockBytes && writer.count < limit

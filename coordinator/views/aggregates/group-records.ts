@@ -52,11 +52,11 @@ export class RecordWriter {
   fromSeconds = 0
   untilSeconds = Infinity
 
-  /** Adds the group, unless it has no visible entries. A null aggregate is unknown, and holds at no time. */
+  /** Adds the group, unless it is empty and no expiry can change that. A null aggregate holds at no time. */
   add(group: GroupPosition, aggregate: PartialAggregate | null): void {
     const { out } = this
     this.fromSeconds = Math.max(this.fromSeconds, aggregate?.fromSeconds ?? 0)
-    if (aggregate?.rows === 0) return
+    if (aggregate?.rows === 0 && aggregate.untilSeconds === Infinity) return
     const untilSeconds = Math.min(aggregate?.untilSeconds ?? 0, FOREVER)
     this.#note(untilSeconds)
     writePosition(group, out)
@@ -103,7 +103,8 @@ export function readRecords(bytes: Buffer): GroupRecord[] {
 export function resultsOf({ bytes, resultsAt, to, untilSeconds }: GroupRecord): GroupAggregates | null {
   if (resultsAt === to) return null
   const reader = new ByteReader(bytes, resultsAt, to)
-  reader.skip(FINGERPRINT_BYTES, "fingerprint")
+  const fingerprint: number[] = []
+  while (reader.at < resultsAt + FINGERPRINT_BYTES) fingerprint.push(reader.int32("fingerprint"))
   const rows = readCount(reader)
   const states: AggregateResult[] = []
   while (reader.remaining > 0) {
@@ -112,7 +113,13 @@ export function resultsOf({ bytes, resultsAt, to, untilSeconds }: GroupRecord): 
     reader.skip(Math.max(size, 0), "result")
     states.push({ compute: () => (size < 0 ? null : bytes.subarray(at, at + size)) })
   }
-  return { rows, states, bytes: to - resultsAt, untilSeconds: untilSeconds === FOREVER ? Infinity : untilSeconds }
+  return {
+    rows,
+    states,
+    fingerprint,
+    bytes: to - resultsAt,
+    untilSeconds: untilSeconds === FOREVER ? Infinity : untilSeconds,
+  }
 }
 
 /** Compares the results, which include the fingerprints. */

@@ -158,7 +158,7 @@ export class GroupScan {
         await Promise.all(batch.map((each) => this.#resolve(each)))
       }
       const { group, results } = compared
-      if (results === null || (results.rows > 0 && !sink.group(group, results))) return false
+      if (results === null || !sink.group(group, results)) return false
     }
     return true
   }

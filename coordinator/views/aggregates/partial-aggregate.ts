@@ -167,6 +167,12 @@ export class EntryAggregator {
     return new PartialAggregate(this.#calls.map((call) => call.function.newState() as Accumulator))
   }
 
+  copy(aggregate: PartialAggregate): PartialAggregate {
+    const copy = this.empty()
+    copy.merge(aggregate, 1)
+    return copy
+  }
+
   /**
    * Returns the partial aggregate of one entry. The object is reused by the next call with the same `slot`. Returns
    * null if the entry contributes nothing at any read time, as is the case for a retraction.
@@ -175,7 +181,7 @@ export class EntryAggregator {
     const aggregate = (this.#singles[slot] ??= this.empty())
     aggregate.reset()
     this.add(aggregate, key, entry, 0, nowSeconds)
-    return aggregate.rows === 0 && aggregate.fromSeconds === 0 ? null : aggregate
+    return aggregate.rows === 0 && aggregate.fromSeconds === 0 && aggregate.untilSeconds === Infinity ? null : aggregate
   }
 
   /** Decodes the output of `PartialAggregate.write`. Throws CorruptionError. */

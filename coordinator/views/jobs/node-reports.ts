@@ -3,7 +3,7 @@
 // scrubs (comparisons of views with their base tables), and the progress of its tasks (its parts of cluster-wide view
 // jobs).
 import type { TableId } from "../../../data/schema.ts"
-import { Buffer } from "../../../runtime/pure.ts"
+import { Buffer, type MaybePromise } from "../../../runtime/pure.ts"
 import type { Mismatch } from "../../cluster/view-jobs.ts"
 import type { ScrubRequestKind } from "../../requests/scrub-messages.ts"
 import type { CountProgress } from "../omissions/omitted-rows.ts"
@@ -84,11 +84,11 @@ export class Broadcast<TRequest, TResponse> {
   readonly #kind: ScrubRequestKind
 
   /** `answer` computes this node's response to a request. */
-  constructor(deps: TaskDeps, kind: ScrubRequestKind, answer: (asked: TRequest) => TResponse) {
+  constructor(deps: TaskDeps, kind: ScrubRequestKind, answer: (asked: TRequest) => MaybePromise<TResponse>) {
     this.#deps = deps
     this.#kind = kind
     deps.messages.answer(kind, async (payload) =>
-      Buffer.from(JSON.stringify(answer(JSON.parse(payload.toString()) as TRequest))),
+      Buffer.from(JSON.stringify(await answer(JSON.parse(payload.toString()) as TRequest))),
     )
   }
 

@@ -3,6 +3,7 @@ import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isResult } from "../../cluster/view-chain.ts"
 import type { Ticket, WaitRequest, WaitResponse } from "../stages/stages.ts"
 import type { Broadcast, ReportDeps } from "./node-reports.ts"
+import { MAX_PAUSE_MS } from "./view-wait.ts"
 
 /** This and the next type are serialized as JSON; property names are part of the format. */
 export interface DeliveryRequest {
@@ -28,7 +29,8 @@ export interface StepRequests {
 export function stepsOf(chain: readonly TableSchema[], { deliveries, stages }: StepRequests): Step[] {
   return chain.flatMap((table): Step[] => {
     if (!isResult(table)) return [(node, ticket) => deliveries.askOne(node, { view: table.id, ticket })]
-    const step: Step = (node, ticket) => stages.askOne(node, { result: table.id, tickets: { [node]: ticket } })
+    const step: Step = (node, ticket) =>
+      stages.askOne(node, { result: table.id, tickets: { [node]: ticket }, holdMs: ticket === null ? 0 : MAX_PAUSE_MS })
     return [step, step]
   })
 }

@@ -1,6 +1,6 @@
 // The part of WAIT FOR VIEW that waits for one stage. Under load the marks never run out, so it waits for those that
 // each replica has when it is first asked. It does so twice, because an update that was already in flight may write an
-// older result after another replica has finished.
+// older result after another replica has finished. A replica holds each request, and responds as soon as its marks end.
 import type { TableSchema } from "../../../data/schema.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
@@ -21,9 +21,9 @@ export class StageWait {
   }
 
   /** Resolves with a description of what is still being waited for, or null if the wait is over. */
-  async missing(snapshot: Snapshot): Promise<string | null> {
+  async missing(snapshot: Snapshot, holdMs: () => number): Promise<string | null> {
     for (; this.#roundsLeft > 0; this.#roundsLeft--) {
-      const responses = await this.#poll({ result: this.#result.id, tickets: this.#tickets })
+      const responses = await this.#poll({ result: this.#result.id, tickets: this.#tickets, holdMs: holdMs() })
       const causes: string[] = []
       for (const node of ownersOf(snapshot, this.#result.keyspace)) {
         const { ticket, obstacle } = responses.get(node) ?? { ticket: null, obstacle: "does not respond" }

@@ -73,7 +73,7 @@ export class ViewJobs {
       return lines.filter(({ length }, index) => (bytes += length) <= MAX_FINDINGS_BYTES_PER_RESPONSE || index === 0)
     })
     this.marks = new RefreshMarks(deps)
-    this.#stageWaits = new Broadcast(deps, SCRUB_REQUEST.stageWait, (request) => deps.stages.poll(request))
+    this.#stageWaits = new Broadcast(deps, SCRUB_REQUEST.stageWait, (request) => deps.stages.wait(request))
     this.#deliveries = new Broadcast(deps, SCRUB_REQUEST.delivered, (request) => deliveryState(deps, request))
     this.#rebuilds = new ViewRebuilds(deps)
     this.#schedule = new RefreshSchedule(deps, (view) => this.begin(view, { kind: "refresh", isDryRun: false }))

@@ -58,7 +58,9 @@ export async function waitForView(
     ? chain.map((each) => (isResult(each) ? new StageWait(each, pollStages) : viewsStep([each])))
     : [viewsStep(chain)]
   for (let pauseMs = FIRST_PAUSE_MS; steps[0] !== undefined;) {
-    const missing = await steps[0].missing(metadata.current())
+    const nextMs = Math.min(clock.monotonicMs() + pauseMs, deadlineMs)
+    const untilNextMs = (): number => Math.max(0, nextMs - clock.monotonicMs())
+    const missing = await steps[0].missing(metadata.current(), untilNextMs)
     if (metadata.current().schema.tableById(view.id) === null) throw droppedError(view)
     if (missing === null) {
       steps.shift()
@@ -67,7 +69,7 @@ export async function waitForView(
     }
     const leftMs = deadlineMs - clock.monotonicMs()
     if (leftMs < 1) throw waitTimeoutError(view, CONSISTENCY.all, missing)
-    await clock.sleep(Math.min(pauseMs, leftMs))
+    await clock.sleep(untilNextMs())
     pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
   }
 }

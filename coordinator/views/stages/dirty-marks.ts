@@ -7,15 +7,21 @@ import type { Clock } from "../../../runtime/clock.ts"
 import { type Buckets, bucketIndex, bucketOf, bucketsAt } from "../../cluster/ring-buckets.ts"
 import { ENTRY_BYTES, type GroupId, keyIn, rangeIn } from "./group-id.ts"
 import { type Failure, nextFailure, retryAtMs } from "./stage-failures.ts"
+import { PartitionWatches } from "./partition-watches.ts"
 
 /** The delay of the first live replica. Each later one waits three times this much longer. */
 const DELAY_MS = 100
 /** Replaces DELAY_MS for marks that a WAIT FOR VIEW has asked about in the last AWAITED_MS. */
 const AWAITED_DELAY_MS = 5
 const AWAITED_MS = 2000
-/** Writes of the result restart a mark's delay only until it is this old. */
+/** The work of other replicas postpones a mark only until it is this old. */
 const MAX_RESTART_MS = 2000
+const MAX_AWAITED_DEFERRAL_MS = 500
 const MAX_PAUSE_MS = 10_000
+/** An idle stage runs this many batches without a delay, and regains one in every DELAY_MS. */
+const PROMPT_BATCHES = 3
+/** A group that changes constantly rests several times as long as its comparison and update take. */
+const REST_MS_PER_INPUT_ROW = 0.02
 
 export interface Mark {
   readonly id: GroupId
@@ -28,6 +34,8 @@ export interface Mark {
   createdMs: number
   /** When a write to an input first marked the group, or -Infinity if none has. */
   writtenMs: number
+  /** Set if an input has changed and this is the first live replica, which need not wait for another. */
+  isPrompt: boolean
   /** When the delay began. */
   fromMs: number
   pauseMs: number
@@ -51,6 +59,7 @@ const NO_BUCKETS: MarkedBuckets = { buckets: 0n, number: Infinity }
 
 export class DirtyMarks {
   lastNumber = 0
+  readonly watches = new PartitionWatches()
   readonly #options: MarksOptions
   readonly #waiting = new Map<GroupId, Mark>()
   readonly #taken = new Map<GroupId, Mark>()
@@ -63,6 +72,9 @@ export class DirtyMarks {
   #waitingBuckets = NO_BUCKETS
   #takenBuckets = NO_BUCKETS
   #awaited = { number: 0, untilMs: 0 }
+  /** When prompt marks are next due. It lags behind the clock while the stage is idle. */
+  #promptMs = -Infinity
+  #otherWorkedMs = -Infinity
 
   constructor(options: MarksOptions) {
     this.#options = options
@@ -129,14 +141,32 @@ export class DirtyMarks {
 
   inputChanged(id: GroupId): void {
     if (this.#pauses.delete(id)) this.#pausesBytes -= ENTRY_BYTES + id.length
-    this.#mark(id, (mark) => (mark.pauseMs = 0))
+    this.watches.touch(id)
+    this.#mark(id, (mark) => {
+      mark.pauseMs = 0
+      mark.isPrompt = mark.rank === 0
+    })
   }
 
   /** Another replica is probably at work, so all but the first restart their delay. */
-  resultChanged(id: GroupId): void {
+  resultChanged(id: GroupId, timestamp: number | null = null): void {
+    this.watches.touch(id, timestamp)
     this.#mark(id, (mark, nowMs) => {
       if (mark.rank > 0 && nowMs - mark.createdMs < MAX_RESTART_MS) mark.fromMs = nowMs
     })
+  }
+
+  /** Another replica is running agreed updates, which will probably clear the marks here. */
+  otherIsWorking(): void {
+    this.#otherWorkedMs = this.#options.clock.monotonicMs()
+  }
+
+  /** Ends the group's waiting mark if its number is higher than `above`. REQUIRES: its result equals its inputs. */
+  clear(id: GroupId, above: number): void {
+    if ((this.#waiting.get(id)?.number ?? 0) <= above) return
+    this.#waiting.delete(id)
+    this.#waitingBytes -= ENTRY_BYTES + id.length
+    this.#failures.delete(id)
   }
 
   /** Marks a group again after an update, and doubles its back-off. */
@@ -172,18 +202,22 @@ export class DirtyMarks {
       this.#waitingBytes -= ENTRY_BYTES + mark.id.length
       this.#taken.set(mark.id, mark)
     }
+    if (due.some(({ isPrompt }) => isPrompt))
+      this.#promptMs = Math.min(Math.max(this.#promptMs, nowMs - (PROMPT_BATCHES - 1) * DELAY_MS), nowMs) + DELAY_MS
     this.#options.onGroupDue(nextMs)
     return due
   }
 
-  /** Ends a taken mark. If the group has been marked again, its next comparison waits at least `restMs`. */
-  finish({ id }: Mark, restMs: number): void {
-    this.#taken.delete(id)
-    const next = this.#waiting.get(id)
-    const hadFailed = this.#failures.delete(id)
-    if (next === undefined) return
-    next.notBeforeMs = this.#options.clock.monotonicMs() + restMs
-    if (hadFailed) this.#options.onGroupDue(this.#dueMs(next))
+  /** Ends taken marks. A group that has been marked again rests in proportion to the rows that were read. */
+  finish(marks: readonly Mark[], inputRows: number): void {
+    for (const { id } of marks) {
+      this.#taken.delete(id)
+      const next = this.#waiting.get(id)
+      const hadFailed = this.#failures.delete(id)
+      if (next === undefined) continue
+      next.notBeforeMs = this.#options.clock.monotonicMs() + (REST_MS_PER_INPUT_ROW * inputRows) / marks.length
+      if (hadFailed) this.#options.onGroupDue(this.#dueMs(next))
+    }
   }
 
   /** Puts a taken mark back after an error. It keeps its number and its age. */
@@ -207,9 +241,13 @@ export class DirtyMarks {
     this.#takenBuckets = NO_BUCKETS
   }
 
+  haveEnded(upTo: number): boolean {
+    return [this.#waitingBuckets, this.#takenBuckets, ...this.#all()].every(({ number }) => number > upTo)
+  }
+
   /** Returns whether all marks up to this number have ended. If not, it shortens their delays. */
   hurry(number: number): boolean {
-    if ([this.#waitingBuckets, this.#takenBuckets, ...this.#all()].every((each) => each.number > number)) return true
+    if (this.haveEnded(number)) return true
     const nowMs = this.#options.clock.monotonicMs()
     this.#awaited = { number: Math.max(number, this.#awaited.number), untilMs: nowMs + AWAITED_MS }
     this.#options.onGroupDue(nowMs)
@@ -229,14 +267,13 @@ export class DirtyMarks {
     return number <= this.#awaited.number && this.#options.clock.monotonicMs() < this.#awaited.untilMs
   }
 
-  #dueMs({ id, rank, number, createdMs, fromMs, pauseMs, notBeforeMs }: Mark): number {
+  #dueMs({ id, rank, isPrompt, number, createdMs, fromMs, pauseMs, notBeforeMs }: Mark): number {
     const failure = this.#failures.get(id)
     const retryMs = failure === undefined ? 0 : retryAtMs(failure, this.isAwaited(number))
-    return Math.max(
-      notBeforeMs,
-      retryMs,
-      this.delayMs(rank, number) + (this.isAwaited(number) ? createdMs : fromMs + pauseMs),
-    )
+    const delayedMs = this.delayMs(rank, number) + (this.isAwaited(number) ? createdMs : fromMs + pauseMs)
+    const maxDeferralMs = this.isAwaited(number) ? MAX_AWAITED_DEFERRAL_MS : MAX_RESTART_MS
+    const deferredMs = rank === 0 ? 0 : Math.min(this.#otherWorkedMs + DELAY_MS, createdMs + maxDeferralMs)
+    return Math.max(notBeforeMs, retryMs, deferredMs, isPrompt ? Math.min(delayedMs, this.#promptMs) : delayedMs)
   }
 
   #mark(id: GroupId, adjust: (mark: Mark, nowMs: number) => void): void {
@@ -257,6 +294,7 @@ export class DirtyMarks {
         number: ++this.lastNumber,
         createdMs: nowMs,
         writtenMs: -Infinity,
+        isPrompt: false,
         fromMs: nowMs,
         pauseMs,
         notBeforeMs: 0,

@@ -1,46 +1,34 @@
-// Compares and updates one batch of marked groups. Groups of the same partition share their reads and writes.
+// Compares and updates one batch of marked groups. Groups of the same partition share their reads. Those on which the
+// replicas agree are updated together (agreed-update.ts), and the others read by read, from merged inputs.
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { pushAll } from "../../../data/arrays.ts"
-import { compareBounds } from "../../../data/range-tombstones.ts"
-import type { TableSchema } from "../../../data/schema.ts"
 import { turnEnd } from "../../../runtime/clock.ts"
-import type { Buffer } from "../../../runtime/pure.ts"
 import { bucketOf } from "../../cluster/ring-buckets.ts"
-import type { DirtyMarks, Mark } from "./dirty-marks.ts"
-import { type GroupId, groupId, keyIn, partitionOf, prefixIn } from "./group-id.ts"
-import type { Comparison } from "./row-differences.ts"
-import type { StageDeps } from "./stage-deps.ts"
-import type { StagePages } from "./stage-pages.ts"
+import type { Mark } from "./dirty-marks.ts"
+import { type GroupId, groupId, partitionOf } from "./group-id.ts"
 import type { BatchOutcome } from "./stage-pressure.ts"
 import { StageReplicas } from "./stage-replicas.ts"
+import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { AgreedUpdate, type Read } from "./agreed-update.ts"
+import { type StageParts, differingGroups, extentOf } from "./stage-parts.ts"
 
 const CONCURRENT_READS = 64
+const CONCURRENT_REPLICA_SETS = 16
 const GROUPS_PER_READ = 250
 /** Groups that take this many pages more than their number are left to a scan, so that they do not delay the others. */
 const EXTRA_PAGES = 4
-/** A group that changes constantly rests several times as long as its comparison and update take. */
-const REST_MS_PER_INPUT_ROW = 0.02
-
-export interface StageParts {
-  readonly deps: StageDeps
-  readonly pages: StagePages
-  readonly marks: DirtyMarks
-  /** The number of clustering columns in the groups that a change of the result marks. */
-  readonly depth: number
-}
 
 export async function runGroupBatch(parts: StageParts): Promise<BatchOutcome> {
   const { deps, pages, marks } = parts
-  const reads = takeReads(parts)
   const replicas = new StageReplicas(deps, pages.result.id)
   const { writes } = pages
   const startMs = deps.clock.monotonicMs()
+  const reads = await updateAgreed(parts, takeReads(parts), replicas)
   let hasStalled = false
   const work = async (): Promise<void> => {
     for (let groups = reads.shift(); groups !== undefined; groups = reads.shift()) {
       try {
-        const inputRows = await settleGroups(parts, groups, replicas)
-        for (const mark of groups) marks.finish(mark, (REST_MS_PER_INPUT_ROW * inputRows) / groups.length)
+        marks.finish(groups, await settleGroups(parts, groups, replicas))
       } catch (error) {
         const text = pages.failed(error)
         hasStalled ||= groups.some(({ id }) => marks.failedAttempts(id) === 0)
@@ -52,8 +40,31 @@ export async function runGroupBatch(parts: StageParts): Promise<BatchOutcome> {
   return { startMs, endMs: deps.clock.monotonicMs(), hasWritten: pages.writes > writes, hasStalled }
 }
 
-export function differingGroups({ differences }: Comparison, depth: number): Set<GroupId> {
-  return new Set(differences.map(({ position: { key, prefix } }) => groupId(key, prefix, depth)))
+/** Resolves with the reads that remain. */
+async function updateAgreed(parts: StageParts, reads: Read[], replicas: StageReplicas): Promise<Read[]> {
+  const { deps, pages, marks } = parts
+  if (pages.isStopped || deps.metadata.outdatedMember(FEATURE_LEVEL.damage) !== null) return reads
+  const { epoch } = deps.metadata.current()
+  const byReplicas = Map.groupBy(reads, (read) => {
+    const { id, token, range } = read[0] as Mark
+    if (range !== null || marks.failedAttempts(id) > 0) return null
+    return pages
+      .placementAt(token)
+      .read.toSorted((a, b) => a - b)
+      .join()
+  })
+  const remaining = byReplicas.get(null) ?? []
+  byReplicas.delete(null)
+  const queues = [...byReplicas.values()]
+  const work = async (): Promise<void> => {
+    for (let queue = queues.pop(); queue !== undefined; queue = queues.pop()) {
+      while (queue.length > 0 && deps.metadata.current().epoch === epoch)
+        pushAll(remaining, await new AgreedUpdate(parts, replicas).run(queue))
+      pushAll(remaining, queue)
+    }
+  }
+  await Promise.all(Array.from({ length: Math.min(queues.length, CONCURRENT_REPLICA_SETS) }, work))
+  return remaining
 }
 
 /** Each failure halves the size of a read, so that a group that always fails stops holding back its neighbours. */
@@ -74,7 +85,8 @@ async function settleGroups(
   groups: readonly Mark[],
   replicas: StageReplicas,
 ): Promise<number> {
-  const extents = [await pages.rows.affected(extentOf(pages.result, groups))]
+  const ids = groups.map(({ id }) => id)
+  const extents = [await pages.rows.affected(extentOf(pages.result, ids))]
   const differing = new Set<GroupId>()
   let inputRows = 0
   for (let left = groups.length + EXTRA_PAGES; left > 0 && extents.length > 0; left--) {
@@ -91,23 +103,4 @@ async function settleGroups(
   }
   if (extents.length > 0) for (const { token, number } of groups) marks.markBuckets(bucketOf(token.high), number)
   return inputRows
-}
-
-/** Returns sorted, disjoint slices. One group may contain others, or equal them although its bytes differ. */
-function extentOf({ compareClustering }: TableSchema, groups: readonly Mark[]): Extent {
-  const { id, token, range } = groups[0] as Mark
-  if (range !== null) return { target: { kind: "range", range }, slices: null, after: null }
-  const starts = groups.map(({ id }) => ({ prefix: prefixIn(id), side: -1 as const }))
-  const prefixes: Buffer[] = []
-  for (const { prefix } of starts.sort((a, b) => compareBounds(a, b, compareClustering))) {
-    const last = prefixes.at(-1)
-    if (last === undefined || compareClustering(last, 0, last.length, prefix, 0, prefix.length) !== 0)
-      prefixes.push(prefix)
-  }
-  const slices = prefixes.map((prefix) => ({ start: prefix, startInclusive: true, end: prefix, endInclusive: true }))
-  return {
-    target: { kind: "partition", token, key: keyIn(id) },
-    slices: prefixes[0]?.length === 0 ? null : slices,
-    after: null,
-  }
 }

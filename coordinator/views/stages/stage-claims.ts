@@ -9,17 +9,35 @@ import { FEATURE_LEVEL } from "../../cluster/features.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { type RowClaim, RowClaims, type SavedClaims } from "./row-claims.ts"
 import { type StageDeps, isLive } from "./stage-deps.ts"
+import type { GroupId } from "./group-id.ts"
 
 const TIMEOUT_MS = 2000
 
-/** The response is a boolean, or for "list" an array of timestamps. Serialized as JSON. */
+/** The groups of an agreed update (agreed-update.ts), by partition. It needs feature level 9. */
+export interface Proposal {
+  readonly epoch: number
+  readonly reads: readonly (readonly GroupId[])[]
+}
+
+/** A replica's fingerprint of each read of a proposal. A missing one counts as different. */
+export type Vote = readonly (string | null)[]
+
+export interface Voter {
+  vote(timestamp: number, proposal: Proposal): Promise<Vote>
+  /** The claim has ended. `settled` has the indexes of the reads whose differences all replicas have applied. */
+  end(timestamp: number, settled: readonly number[]): void
+}
+
+/** The response is a boolean, a Vote for "propose", or an array of timestamps for "list". Serialized as JSON. */
 type ClaimRequest = { readonly result: TableId } & (
   | { readonly action: "open"; readonly claim: RowClaim }
-  | { readonly action: "release"; readonly timestamp: number }
+  | { readonly action: "propose"; readonly claim: RowClaim; readonly proposal: Proposal }
+  | { readonly action: "release"; readonly timestamp: number; readonly settled?: readonly number[] }
   | { readonly action: "list" }
 )
 
 export class StageClaims {
+  readonly #voterOf: (result: TableId) => Voter | undefined
   readonly #deps: StageDeps
   readonly #byResult = new Map<TableId, RowClaims>()
   /** The claims that were open at the previous check. */
@@ -29,7 +47,8 @@ export class StageClaims {
   #nextSave: Promise<boolean> | null = null
 
   /** Registers a request handler, so it must run before the router starts. */
-  constructor(deps: StageDeps) {
+  constructor(deps: StageDeps, voterOf: (result: TableId) => Voter | undefined) {
+    this.#voterOf = voterOf
     this.#deps = deps
     try {
       for (const [result, saved] of Object.entries((deps.claimsFile.read() ?? {}) as Record<string, SavedClaims>))
@@ -54,9 +73,24 @@ export class StageClaims {
     return nodes.filter((_, index) => answers[index] === true)
   }
 
+  /** Opens the claim here before it returns. Resolves with the other nodes' votes, or null if it was not saved here. */
+  async propose(
+    result: TableId,
+    claim: RowClaim,
+    nodes: readonly number[],
+    proposal: Proposal,
+  ): Promise<Vote[] | null> {
+    const others = nodes.filter((node) => node !== this.#deps.self)
+    const [isSaved, ...votes] = await Promise.all([
+      this.#answer({ result, action: "open", claim }),
+      ...others.map((node) => this.#ask(node, { result, action: "propose", claim, proposal })),
+    ])
+    return isSaved === true ? votes.map((vote) => (vote ?? []) as Vote) : null
+  }
+
   /** A replica that misses the release abandons the claim. */
-  release(result: TableId, { timestamp }: RowClaim, nodes: readonly number[]): void {
-    for (const node of nodes) void this.#ask(node, { result, action: "release", timestamp })
+  release(result: TableId, { timestamp }: RowClaim, nodes: readonly number[], settled: readonly number[] = []): void {
+    for (const node of nodes) void this.#ask(node, { result, action: "release", timestamp, settled })
   }
 
   /** Abandons the claims that have been open since the previous check, unless their nodes are still running them. */
@@ -68,7 +102,11 @@ export class StageClaims {
       const old = claims.allOpen.filter((claim) => lingering.has(claim))
       return [...Map.groupBy(old, ({ node }) => node)].map(async ([node, ofNode]) => {
         const running = (await this.#ask(node, { result, action: "list" })) as number[] | null
-        for (const { timestamp } of ofNode) if (running?.includes(timestamp) !== true) claims.abandon(timestamp)
+        for (const { timestamp } of ofNode) {
+          if (running?.includes(timestamp) === true) continue
+          claims.abandon(timestamp)
+          this.#voterOf(result)?.end(timestamp, [])
+        }
       })
     })
     this.#lingering = new Set([...this.#byResult.values()].flatMap(({ allOpen }) => allOpen))
@@ -90,14 +128,21 @@ export class StageClaims {
     return response === null ? null : JSON.parse(response.payload.toString())
   }
 
-  async #answer(request: ClaimRequest): Promise<boolean | number[]> {
+  async #answer(request: ClaimRequest): Promise<boolean | Vote | number[]> {
     const claims = this.of(request.result)
     switch (request.action) {
       case "open":
         claims.open(request.claim)
         return this.#save()
+      case "propose": {
+        claims.open(request.claim)
+        const voting = this.#voterOf(request.result)?.vote(request.claim.timestamp, request.proposal)
+        const [isSaved, vote = []] = await Promise.all([this.#save(), voting])
+        return isSaved ? vote : []
+      }
       case "release":
         claims.release(request.timestamp)
+        this.#voterOf(request.result)?.end(request.timestamp, request.settled ?? [])
         return true
       case "list":
         return claims.allOpen.map(({ timestamp }) => timestamp)

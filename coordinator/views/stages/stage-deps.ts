@@ -10,6 +10,7 @@ import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.t
 import type { Coordinator } from "../../requests/coordinator.ts"
 import type { ScrubMessages } from "../../requests/scrub-messages.ts"
 import type { CheckpointFile } from "../state/checkpoints.ts"
+import type { MaybePromise } from "../../../runtime/pure.ts"
 
 export interface StageDeps {
   readonly self: number
@@ -25,6 +26,7 @@ export interface StageDeps {
   readonly coordinator: Pick<Coordinator, "write"> & {
     readonly maxMutationBytes: number
     readFrom(command: ReadCommand, nodes: readonly number[], sink: RowSink): Promise<void>
+    readHere(command: ReadCommand, sink: RowSink): MaybePromise<void>
     isIncompleteHere(table: TableSchema): boolean
   }
   /** Returns the number of this node's view updates that wait for live replicas. */

@@ -20,8 +20,8 @@ import {
 } from "./row-differences.ts"
 import type { StageClaims } from "./stage-claims.ts"
 import { type StageDeps, isLive, msOf, secondsOf } from "./stage-deps.ts"
-import { quorumAmong } from "./stage-quorum.ts"
-import type { StageReplicas } from "./stage-replicas.ts"
+import { type StageQuorum, quorumAmong } from "./stage-quorum.ts"
+import type { Participants, StageReplicas } from "./stage-replicas.ts"
 import { type ChangeTracker, type PageEnd, StageRows } from "./stage-rows.ts"
 
 const MUTATION_BYTES = 64 << 10
@@ -32,6 +32,16 @@ const YIELD_POLL_MS = 10
 /** The differences that an update did not leave to another, and the end of the part that it covered. */
 export interface Update extends Comparison {
   readonly hasYielded: boolean
+}
+
+export interface LocalComparison extends Comparison {
+  readonly inputRows: number
+  /** The highest timestamp in the page of the result. */
+  readonly maxTimestamp: number
+}
+
+export interface UpdateReplicas extends Participants {
+  readonly quorum: StageQuorum
 }
 
 export class StagePages {
@@ -78,12 +88,25 @@ export class StagePages {
 
   /** Returns this node's index among the token's live replicas, or -1 if it is not a replica. */
   rankAt(token: Token): number {
-    return this.#placement(token)
+    return this.placementAt(token)
       .read.filter((node) => isLive(this.#deps, node))
       .indexOf(this.#deps.self)
   }
 
-  async compare(extent: Extent): Promise<Comparison & { readonly inputRows: number }> {
+  /** Returns the replicas that take part in an update. Throws UnavailableError unless they are a quorum. */
+  async replicasAt(token: Token, replicas: StageReplicas): Promise<UpdateReplicas> {
+    const placement = this.placementAt(token)
+    const found = await replicas.among(placement.read)
+    return { ...found, quorum: quorumAmong(this.#cluster, this.result.keyspace, placement, found.nodes) }
+  }
+
+  async yieldWhile(isClaimed: () => boolean): Promise<void> {
+    const { clock } = this.#deps
+    for (const untilMs = clock.monotonicMs() + MAX_YIELD_MS; isClaimed() && clock.monotonicMs() < untilMs;)
+      await clock.sleep(YIELD_POLL_MS)
+  }
+
+  async compare(extent: Extent, input?: ChangeTracker["input"]): Promise<LocalComparison> {
     const { self, clock } = this.#deps
     const request = { extent, nodes: [self], nowMs: msOf(clock.nowMicros()) }
     this.latestSeconds = Math.max(this.latestSeconds, secondsOf(request.nowMs))
@@ -94,9 +117,10 @@ export class StagePages {
       bookmarks !== null && extent.target.kind === "partition"
         ? { bookmarks }
         : { extent: this.#upTo(extent, stored.end) }
-    const computed = await this.rows.computed({ ...request, ...part }, this.#expiries)
+    const computed = await this.rows.computed({ ...request, ...part }, { ...this.#expiries, input })
     const abandoned = this.#claims.of(this.result.id).abandonedIn(this.result, extent)
-    return { ...comparePages(this.result, stored, computed, abandoned), inputRows: computed.inputRows }
+    const { differences, rows, end } = comparePages(this.result, stored, computed, abandoned)
+    return { differences, rows, end, inputRows: computed.inputRows, maxTimestamp: stored.maxTimestamp }
   }
 
   /**
@@ -107,7 +131,7 @@ export class StagePages {
    */
   async update(whole: Extent, first: Comparison, replicas: StageReplicas): Promise<Update> {
     const { result } = this
-    const { clock, sizes } = this.#deps
+    const { sizes } = this.#deps
     let local = first
     for (let before = Infinity; local.differences.length > 0;) {
       const rows = new Set(local.differences.map(({ position }) => rowId(position)))
@@ -115,8 +139,7 @@ export class StagePages {
       const yields = (timestamp = Infinity): boolean => mayYield && this.#claims.of(result.id).hasOpen(rows, timestamp)
       const end = yields() ? "yielded" : await this.#tryUpdate(whole, local, replicas, yields)
       if (end !== "yielded") return { ...local, end, hasYielded: local !== first }
-      for (const untilMs = clock.monotonicMs() + MAX_YIELD_MS; yields() && clock.monotonicMs() < untilMs;)
-        await clock.sleep(YIELD_POLL_MS)
+      await this.yieldWhile(yields)
       const again = await this.compare(this.#upTo(whole, local.end))
       const differences = differencesAt(result, again.differences, local.differences)
       local = { ...local, differences, end: earlierEnd(result, local.end, again.end) }
@@ -134,6 +157,45 @@ export class StagePages {
     return [laterPartitions(command, positionOf(end)), inPartition].filter((each) => each !== null)
   }
 
+  /** Encodes the rows, and returns a function that writes them and resolves with whether all replicas have them. */
+  writer(
+    differences: readonly Difference[],
+    { epoch, ...time }: { timestamp: number; nowSeconds: number; epoch: number },
+  ): (quorum: StageQuorum) => Promise<boolean> {
+    const { coordinator } = this.#deps
+    const maxBytes = Math.min(MUTATION_BYTES, coordinator.maxMutationBytes / 4)
+    const { bytes, count } = mutationsOf(this.rows, differences, { ...time, maxBytes })
+    const write = (level: Consistency): Promise<void> =>
+      new Promise((resolve, reject) => {
+        const done = (error: Error | null): void => (error === null ? resolve() : reject(error))
+        coordinator.write(this.result.keyspace, bytes, count, level, "SIMPLE", { done }, epoch)
+      })
+    return async ({ level }) => {
+      // ALL makes a fast replica wait for the others. Without it, their own marks make up for a lost write.
+      const isEverywhere = await write(CONSISTENCY.all).then(
+        () => true,
+        () => false,
+      )
+      if (!isEverywhere) await write(level)
+      this.writes++
+      return isEverywhere
+    }
+  }
+
+  /** Each member uses one residue class, because two rows with equal timestamps would be merged cell by cell. */
+  timestampAbove(storedUpTo: number, { usedUpTo, quorum, nowMicros }: UpdateReplicas): number {
+    // A data centre that is on its own leaves out the clock, and so loses to the results that it has not seen.
+    const floor = Math.max(storedUpTo, usedUpTo, quorum.isLocal ? 0 : nowMicros())
+    const members = [...this.#deps.metadata.current().nodes.keys()]
+    const residue = members.filter((node) => node < this.#deps.self).length
+    const above = Math.max(floor, this.#claims.of(this.result.id).highest)
+    return above - (above % members.length) + members.length + residue
+  }
+
+  placementAt({ high, low }: Token): Placement {
+    return this.#deps.metadata.current().placement(this.result.keyspace, high, low)
+  }
+
   /** `yields` tells whether to give way to an update with a lower timestamp. */
   async #tryUpdate(
     whole: Extent,
@@ -145,12 +207,10 @@ export class StagePages {
     const { self, metadata } = this.#deps
     const { epoch } = metadata.current()
     const extent = this.#upTo(whole, local.end)
-    const placement = this.#placement(tokenIn(extent))
-    const { nodes, usedUpTo, nowMicros } = await replicas.among(placement.read)
-    const quorum = quorumAmong(this.#cluster, result.keyspace, placement, nodes)
+    const participants = await this.replicasAt(tokenIn(extent), replicas)
+    const { nodes, quorum, nowMicros } = participants
     const stored = await this.rows.stored({ extent, nodes, nowMs: msOf(nowMicros()) })
-    // A data centre that is on its own leaves out the clock, and so loses to the results that it has not seen.
-    const timestamp = this.#timestampAbove(Math.max(stored.maxTimestamp, usedUpTo, quorum.isLocal ? 0 : nowMicros()))
+    const timestamp = this.timestampAbove(stored.maxTimestamp, participants)
     if (yields(timestamp)) return "yielded"
     const claim = { node: self, timestamp, rows: local.differences.map(({ position }) => rowId(position)) }
     const claims = this.#claims.of(result.id)
@@ -165,12 +225,10 @@ export class StagePages {
       const merged = comparePages(result, stored, computed, abandonedAmong(local.differences))
       const differences = differencesAt(result, merged.differences, local.differences)
       if (differences.length > 0) {
-        const write = this.#writer(differences, { timestamp, nowSeconds: secondsOf(nowMs), epoch })
+        const write = this.writer(differences, { timestamp, nowSeconds: secondsOf(nowMs), epoch })
         isOutcomeKnown = false
-        // ALL makes a fast replica wait for the others. Without it, their own marks make up for a lost write.
-        await write(CONSISTENCY.all).catch(() => write(quorum.level))
+        await write(quorum)
         isOutcomeKnown = true
-        this.writes++
         claims.rewritten(result, abandonedAmong(differences), timestamp)
       }
       return earlierEnd(result, local.end, merged.end)
@@ -178,21 +236,6 @@ export class StagePages {
       if (isOutcomeKnown) this.#claims.release(result.id, claim, nodes)
       else claims.abandon(timestamp)
     }
-  }
-
-  /** Encodes the rows, and returns a function that writes them. */
-  #writer(
-    differences: readonly Difference[],
-    { epoch, ...time }: { timestamp: number; nowSeconds: number; epoch: number },
-  ): (level: Consistency) => Promise<void> {
-    const { coordinator } = this.#deps
-    const maxBytes = Math.min(MUTATION_BYTES, coordinator.maxMutationBytes / 4)
-    const { bytes, count } = mutationsOf(this.rows, differences, { ...time, maxBytes })
-    return (level) =>
-      new Promise((resolve, reject) => {
-        const done = (error: Error | null): void => (error === null ? resolve() : reject(error))
-        coordinator.write(this.result.keyspace, bytes, count, level, "SIMPLE", { done }, epoch)
-      })
   }
 
   /** Shortens the extent, so that a read of few rows does not walk far beyond the page that it is compared with. */
@@ -205,18 +248,6 @@ export class StagePages {
     }
     const range = { start: target.range.start, end: end.token }
     return compareTokens(range.start, range.end) < 0 ? { ...extent, target: { kind: "range", range } } : extent
-  }
-
-  /** Each member uses one residue class, because two rows with equal timestamps would be merged cell by cell. */
-  #timestampAbove(floor: number): number {
-    const members = [...this.#deps.metadata.current().nodes.keys()]
-    const residue = members.filter((node) => node < this.#deps.self).length
-    const above = Math.max(floor, this.#claims.of(this.result.id).highest)
-    return above - (above % members.length) + members.length + residue
-  }
-
-  #placement({ high, low }: Token): Placement {
-    return this.#deps.metadata.current().placement(this.result.keyspace, high, low)
   }
 }
 

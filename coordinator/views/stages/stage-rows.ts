@@ -15,7 +15,7 @@ import { MIN_TOKEN, tokenOf } from "../../../data/token.ts"
 import type { Token } from "../../../data/topology.ts"
 import type { ScanPosition } from "../../../data/view-groups.ts"
 import { turnEnd } from "../../../runtime/clock.ts"
-import { Buffer, assert } from "../../../runtime/pure.ts"
+import { Buffer, type MaybePromise, assert } from "../../../runtime/pure.ts"
 import { type ReadTracker, TrackedSelect } from "../../reads/tracked-select.ts"
 import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
 import { ClockColumns, type TimedRow } from "./clock-columns.ts"
@@ -124,8 +124,8 @@ export class StageRows {
   /** Reads the result table, and repairs those of the replicas that lack rows. */
   async stored({ extent, nodes, nowMs }: PageRequest): Promise<RowPage & { readonly maxTimestamp: number }> {
     const command = this.commandFor(extent, secondsOf(nowMs))
-    const page = new StoredPage(this.columns)
-    await this.#deps.coordinator.readFrom(command, nodes, page)
+    const page = new StoredPage(this.columns, command.pageBytes)
+    await this.#readFrom(command, nodes, page)
     if (page.rows.length >= command.limit) page.end = page.rows.at(-1) ?? null
     return page
   }
@@ -133,15 +133,11 @@ export class StageRows {
   /** Returns all rows that the marked groups of the extent stand for. */
   async affected(marked: Extent): Promise<Extent> {
     if (this.reach === null) return marked
-    const { self, clock, coordinator } = this.#deps
+    const { self, clock } = this.#deps
     const command = this.commandFor(marked, secondsOf(msOf(clock.nowMicros())))
     return widened(this.result, marked, this.reach, async (slice, count, reversed) => {
-      const page = new StoredPage([])
-      await coordinator.readFrom(
-        { ...command, slices: [slice], reversed, limit: Math.min(count, NO_LIMIT) },
-        [self],
-        page,
-      )
+      const page = new StoredPage([], command.pageBytes)
+      await this.#readFrom({ ...command, slices: [slice], reversed, limit: Math.min(count, NO_LIMIT) }, [self], page)
       return page.rows[count - 1]?.prefix ?? null
     })
   }
@@ -184,6 +180,12 @@ export class StageRows {
     return { ...page, rows }
   }
 
+  #readFrom(command: ReadCommand, nodes: readonly number[], sink: RowSink): MaybePromise<void> {
+    const { self, coordinator } = this.#deps
+    const isHere = nodes.length === 1 && nodes[0] === self
+    return isHere ? coordinator.readHere(command, sink) : coordinator.readFrom(command, nodes, sink)
+  }
+
   /** Returns the error in the form that a result row stores. Throws it if no row can. */
   #failureOf(error: unknown): Buffer {
     const failure = this.#storesFailures ? storedFailure(error) : null
@@ -194,13 +196,13 @@ export class StageRows {
   async #read(source: StageSelect, request: PageRequest, tracker: ChangeTracker): Promise<SourcePage> {
     const { extent, nodes, nowMs } = request
     const bookmarks = source === this.#select ? request.bookmarks : undefined
-    const { coordinator, clock } = this.#deps
+    const { clock } = this.#deps
     const nowSeconds = secondsOf(nowMs)
     const bound = source.bind(sourceExtent(this.result, extent), this.#pageRows, nowSeconds, bookmarks?.before(extent))
     if (bound === null) return { rows: [], bytes: 0, end: null, inputRows: 0 }
     const select = new TrackedSelect(bound, tracker, nowSeconds, true)
     for (let command = select.next(), yieldedAt = 0; command !== null; command = select.next()) {
-      await coordinator.readFrom(command, nodes, select)
+      await this.#readFrom(command, nodes, select)
       if (select.rows - yieldedAt < INPUT_ROWS_PER_TURN) continue
       yieldedAt = select.rows
       await turnEnd(clock)
@@ -253,11 +255,13 @@ class StoredPage implements RowSink {
   end: PageEnd | null = null
   /** Includes the timestamps of deleted rows. */
   maxTimestamp = 0
+  readonly maxBytes: number | undefined
   readonly #columns: readonly ColumnSchema[]
   #token: Token = MIN_TOKEN
   #key: Buffer = NO_PREFIX
 
-  constructor(columns: readonly ColumnSchema[]) {
+  constructor(columns: readonly ColumnSchema[], maxBytes: number | undefined) {
+    this.maxBytes = maxBytes
     this.#columns = columns
   }
 

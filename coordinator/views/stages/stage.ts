@@ -18,7 +18,7 @@ import { allViews } from "../state/view-state.ts"
 import { DAY_MS } from "./clock-periods.ts"
 import { DirtyMarks } from "./dirty-marks.ts"
 import { ExpiryTimers } from "./expiry-timers.ts"
-import { type StageParts, runGroupBatch } from "./group-batch.ts"
+import { runGroupBatch } from "./group-batch.ts"
 import { type GroupId, groupId, rangeId } from "./group-id.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { StageClaims } from "./stage-claims.ts"
@@ -29,6 +29,10 @@ import { StagePages } from "./stage-pages.ts"
 import { StagePressure } from "./stage-pressure.ts"
 import { StageScan } from "./stage-scan.ts"
 import { reachOf } from "./window-reach.ts"
+import type { StageParts } from "./stage-parts.ts"
+import { StageVoter } from "./stage-voter.ts"
+import type { PartitionWrite } from "../../../data/table-changes.ts"
+import { resultWithin } from "../../../runtime/clock.ts"
 
 /** Batches begin at multiples of this, so that a steady stream of marks is not taken one at a time. */
 const BATCH_INTERVAL_MS = 10
@@ -39,6 +43,8 @@ const MAX_REST_MS = 10_000
 export class Stage implements StageParts {
   readonly deps: StageDeps
   readonly pages: StagePages
+  readonly claims: StageClaims
+  readonly voter: StageVoter = new StageVoter(this)
   readonly marks: DirtyMarks
   readonly depth: number
   readonly source: TableSchema
@@ -54,6 +60,7 @@ export class Stage implements StageParts {
   readonly #batches: ScheduledTask
   readonly #scans: ScheduledTask
   readonly #listeners: ((() => void) | undefined)[] = []
+  readonly #waiters = new Set<() => void>()
   readonly #failureLog: FailureLog
   readonly #pressure: StagePressure
   #scan: StageScan | null = null
@@ -72,6 +79,7 @@ export class Stage implements StageParts {
     const { clock, sizes, metadata } = deps
     const { schema } = metadata.current()
     this.deps = deps
+    this.claims = claims
     this.source = source
     this.#ranges = ranges
     this.#failureLog = new FailureLog(deps, shownFullName(source))
@@ -140,7 +148,7 @@ export class Stage implements StageParts {
     }
     if (this.phase === "building" && this.#isBuilt(pages.result)) {
       this.phase = "running"
-      this.#listen(pages.result.id, this.depth, (id) => marks.resultChanged(id))
+      this.#listen(pages.result.id, this.depth, (id, write) => marks.resultChanged(id, write.timestamp()))
       this.#markEverything()
     }
     this.#failureLog.follow(this.failure)
@@ -160,6 +168,21 @@ export class Stage implements StageParts {
     return [...this.#depths.values(), 0].some(isAt) || this.marks.hasRangeWith(token)
   }
 
+  /** Resolves as soon as the end of marks or claims makes the condition true, or after the timeout. */
+  async until(isOver: () => boolean, timeoutMs: number): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const waiter = (): void => {
+      if (isOver()) resolve()
+    }
+    this.#waiters.add(waiter)
+    await resultWithin(this.deps.clock, timeoutMs, promise, undefined)
+    this.#waiters.delete(waiter)
+  }
+
+  progressed(): void {
+    for (const waiter of this.#waiters) waiter()
+  }
+
   stop(): void {
     this.pages.isStopped = true
     this.#batches.stop()
@@ -167,12 +190,12 @@ export class Stage implements StageParts {
     for (const remove of this.#listeners) remove?.()
   }
 
-  #listen(table: TableId, depth: number, mark: (id: GroupId) => void): void {
+  #listen(table: TableId, depth: number, mark: (id: GroupId, write: PartitionWrite) => void): void {
     const remove = this.deps.store.listen?.(table, {
       written: (write) => {
         const key = write.key()
         for (const clustering of (depth === 0 ? null : write.clusterings()) ?? [NO_PREFIX])
-          mark(groupId(key, clustering, depth))
+          mark(groupId(key, clustering, depth), write)
       },
       anythingChanged: () => this.#markEverything(),
     })
@@ -182,6 +205,7 @@ export class Stage implements StageParts {
   #markEverything(): void {
     this.pages.latestSeconds = 0
     this.#nextFullScanMs = msOf(this.deps.clock.nowMicros()) + DAY_MS
+    this.marks.watches.touchAll()
     this.marks.markBuckets(ALL_BUCKETS)
   }
 
@@ -199,6 +223,7 @@ export class Stage implements StageParts {
   async #runBatch(): Promise<void> {
     if (this.isComplete) this.#pressure.batchEnded(await runGroupBatch(this), this.marks)
     else this.#batches.runAt(this.deps.clock.monotonicMs() + RETRY_MS)
+    this.progressed()
   }
 
   async #runScan(): Promise<void> {
@@ -214,6 +239,7 @@ export class Stage implements StageParts {
     this.#scan = new StageScan(this, { number, build: null, isComplete: () => this.isComplete })
     await this.#scan.run(this.#ranges.flatMap((range) => partsWithin(range, buckets)))
     marks.finishBuckets()
+    this.progressed()
     // Resting as long as the scan took leaves half of the time to other work.
     const endMs = clock.monotonicMs()
     this.#nextScanMs = endMs + Math.min(Math.max(endMs - startMs, RETRY_MS), MAX_REST_MS)

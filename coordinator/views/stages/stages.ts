@@ -32,6 +32,8 @@ export interface WaitRequest {
   readonly result: TableId
   /** By node id. A node without a valid ticket issues one for its current marks. */
   readonly tickets: Readonly<Record<number, Ticket | null>>
+  /** How long the node may wait for the marks to end before it responds. Older releases respond at once. */
+  readonly holdMs?: number
 }
 
 export interface WaitResponse {
@@ -61,7 +63,7 @@ export class Stages {
   /** Registers a request handler, so it must run before the router starts. */
   constructor(deps: StageDeps) {
     this.#deps = deps
-    this.#claims = new StageClaims(deps)
+    this.#claims = new StageClaims(deps, (result) => this.of(result)?.voter)
     deps.messages.answer(SCRUB_REQUEST.stage, async (payload) =>
       Buffer.from(JSON.stringify(this.#state(JSON.parse(payload.toString()) as TableId))),
     )
@@ -111,6 +113,15 @@ export class Stages {
   }
 
   /** Serves WAIT FOR VIEW. */
+  async wait(request: WaitRequest): Promise<WaitResponse> {
+    const { result, holdMs = 0 } = request
+    const stage = this.of(result)
+    const { ticket, obstacle } = this.poll(request)
+    if (stage === undefined || ticket === null || obstacle === null || holdMs < 1) return { ticket, obstacle }
+    await stage.until(() => !this.#isClaimed(result, ticket) && stage.marks.haveEnded(ticket.number), holdMs)
+    return this.poll({ result, tickets: { [this.#deps.self]: ticket } })
+  }
+
   poll({ result, tickets }: WaitRequest): WaitResponse {
     const running = this.#running.get(result)
     running?.stage.tick()
@@ -122,11 +133,14 @@ export class Stages {
       instance,
     } = running
     const known = tickets[this.#deps.self]
-    const { highest, allOpen } = this.#claims.of(result)
+    const { highest } = this.#claims.of(result)
     const ticket = known?.instance === instance ? known : { instance, number: marks.lastNumber, claimedUpTo: highest }
-    const isClaimed = allOpen.some(({ timestamp }) => timestamp <= (ticket.claimedUpTo ?? 0))
-    if (marks.hurry(ticket.number) && !isClaimed) return { ticket, obstacle: null }
+    if (marks.hurry(ticket.number) && !this.#isClaimed(result, ticket)) return { ticket, obstacle: null }
     return { ticket, obstacle: failing ?? "has pending updates" }
+  }
+
+  #isClaimed(result: TableId, { claimedUpTo = 0 }: Ticket): boolean {
+    return this.#claims.of(result).allOpen.some(({ timestamp }) => timestamp <= claimedUpTo)
   }
 
   #state(result: TableId): ReplicaState {

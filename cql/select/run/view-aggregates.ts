@@ -35,6 +35,8 @@ export interface GroupAggregates {
   readonly rows: number
   /** One state for each aggregate of `viewAggregates`. */
   readonly states: readonly AggregateResult[]
+  /** A hash of the visible entries. It is absent with `spans`. */
+  readonly fingerprint?: readonly number[]
   /** The next time at which a cell of the group expires. It is reliable only with `ReadCommand.wantsExpiry`. */
   readonly untilSeconds?: number
   /** The estimated memory use. */
@@ -52,7 +54,7 @@ export interface SpanAggregates {
 export interface AggregatesSink {
   /** Receives the aggregates of one group. Null means that they are unavailable, and the group's rows must be read. */
   aggregates(aggregates: GroupAggregates | null): void
-  /** Receives the next group of a scan. Returns false to end the scan. */
+  /** Receives the next group of a scan, which may have no rows. Returns false to end the scan. */
   group(group: Group, aggregates: GroupAggregates): boolean
   /** Ends a scan. If it is incomplete, the groups after the last one must be found by reading rows. */
   scanEnded(isComplete: boolean): void
