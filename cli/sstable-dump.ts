@@ -15,7 +15,7 @@ import { pipeline } from "node:stream/promises"
 import { jsonText } from "../cql/values/value-text.ts"
 import { ByteReader } from "../data/bytes.ts"
 import type { CqlType } from "../data/cql-type.ts"
-import { splitPartitionKey } from "../data/partition-key.ts"
+import { partitionKeyValues } from "../data/partition-key.ts"
 import { resolveTable } from "../data/resolve-schema.ts"
 import { MISSING_VALUE, decodeClustering, decodeRow } from "../data/row-format.ts"
 import { CELL_KIND, type Cell, type Deletion, type Marker, type RangeTombstone, type Row } from "../data/row.ts"
@@ -231,7 +231,7 @@ function clusteringText(table: TableSchema, clustering: Uint8Array): string {
 }
 
 function keyTexts(table: TableSchema, key: Buffer): string[] {
-  return splitPartitionKey(table.partitionKey.length, key).map((value, index) =>
+  return partitionKeyValues(table, key).map((value, index) =>
     plain(jsonText((table.partitionKey[index] as ColumnSchema).type, value)),
   )
 }

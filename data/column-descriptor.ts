@@ -9,7 +9,8 @@ export type ColumnKind = "partition_key" | "clustering" | "static" | "regular"
  * view entry (view-entry.ts). "source" holds an input of a view's computed column. "compact" is an implicit column of a
  * COMPACT STORAGE table. "condition" is a computed column that must be true in the rows that a view returns.
  * "rank" is an unselected result of a window, or a value that the window needs. "match" is the ON of a LEFT JOIN.
- * "failure" is the error that a result table's row stands for (docs/internals/view-errors.md).
+ * "failure" is the error that a result table's row stands for (docs/internals/view-errors.md). "interval" is a
+ * part of a null entry (null-entry.ts).
  */
 export type HiddenRole =
   | "context"
@@ -21,6 +22,7 @@ export type HiddenRole =
   | "rank"
   | "match"
   | "failure"
+  | "interval"
 
 export interface ColumnDescriptor {
   readonly id: ColumnId

@@ -7,10 +7,10 @@
 // docs/reference/glossary.md.
 //
 // This file supports the common case, in which:
-// - The view has no filter, and no computed key other than the constant key of a whole-table aggregate.
+// - The view has no filter, and no computed key other than a wrapped column or the constant of a whole-table aggregate.
 // - It has at most one new key column (a regular base column in the view's key, as in Cassandra).
 // - No other partition key column needs a key form, and the new key column needs none if it is a clustering column.
-// - The row has no non-frozen collections.
+// - The row has no non-frozen collections, and is never at a null key (`reachesNullKey`).
 //
 // The key of such a view consists of the base row's primary key, reordered, and the value of one cell. View keys of one
 // base row can therefore be compared by that value alone. A key is passed around as (row, cell): a FlatRow and the
@@ -21,12 +21,19 @@ import { FlatRow, compareStamps, compareValues } from "./flat-row.ts"
 import { HEADER_BYTES, endFlatItem } from "./flat-row-format.ts"
 import type { MutationWriter } from "./mutation.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "./murmur3.ts"
-import { MAX_KEY_SIZE } from "./partition-key.ts"
+import {
+  MAX_KEY_SIZE,
+  hasBareKey,
+  partitionKeyValues,
+  serializePartitionKey,
+  storedPartitionKey,
+} from "./partition-key.ts"
 import { CELL_KIND } from "./row.ts"
 import type { ColumnId, TableSchema } from "./schema.ts"
 import { type KeyForm, keyFormOf } from "./types/key-form.ts"
 import { WHOLE_TABLE_KEY } from "./view-groups.ts"
-import { type Projection, viewShape } from "./view-shape.ts"
+import { type Projection, viewShape, wrappedColumnOf } from "./view-shape.ts"
+import { WRAPPER_BYTES } from "./wrapped-values.ts"
 
 /** The precomputed layout of a view that this file supports. */
 export interface FlatView {
@@ -43,8 +50,11 @@ export interface FlatView {
   readonly failure: ColumnId
   /**
    * Normalizes values of the new key column, if it is in the view's partition key and needs a key form (key-forms.ts).
+   * If `isWrapped` is set, it wraps them instead (wrapped-values.ts).
    */
   readonly keyForm: KeyForm | null
+  readonly isWrapped: boolean
+  readonly isNullable: boolean
   readonly projections: readonly Projection[]
   readonly contextProjections: readonly Projection[]
   readonly witness: ColumnId
@@ -77,8 +87,12 @@ export function flatViewOf(base: TableSchema, view: TableSchema): FlatView | nul
 
 function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   const shape = viewShape(view)
-  // WHOLE_KEY is the only computed value that this file knows. A branch of a union has further constants in its key.
-  const isComputed = shape.computed.size > (view.view?.groups?.isWhole === true ? 1 : 0)
+  const wrapper = [...shape.computed.values()].find(
+    (each) => wrappedColumnOf(each) === shape.newKeys[0]?.baseColumn && keyFormOf(each.type) === null,
+  )
+  const wrap = wrapper && base.evaluatorOf?.(base, wrapper)
+  // A branch of a union has further constants in its key.
+  const isComputed = shape.computed.size > Number(view.view?.groups?.isWhole === true) + Number(wrap !== undefined)
   if (shape.filters.length > 0 || isComputed || shape.newKeys.length > 1 || shape.unnest !== null) return null
   const keyIndex = shape.newKeys[0]?.keyIndex ?? -1
   if (view.keyForms.partition?.some((form, index) => form !== null && index !== keyIndex) === true) return null
@@ -88,6 +102,7 @@ function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   const clustered = shape.keyColumns.slice(shape.partitionColumns).map((id) => base.columnById[id])
   if (clustered.some((column) => column?.kind === "regular" && keyFormOf(column.type) !== null)) return null
   const parts = shape.keyColumns.map((id) => {
+    if (id === wrapper?.id) return -1
     if (shape.computed.has(id)) return base.partitionKey.length + base.clustering.length
     const column = base.columnById[id]
     return column?.kind === "partition_key"
@@ -103,11 +118,28 @@ function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
     partitionParts: shape.partitionColumns,
     newKey: shape.newKeys[0]?.baseColumn ?? -1,
     failure: base.hidden.find(({ hidden }) => hidden === "failure")?.id ?? -1,
-    keyForm: view.keyForms.partition?.[keyIndex] ?? null,
+    keyForm: wrap === undefined ? (view.keyForms.partition?.[keyIndex] ?? null) : (value) => wrap([value]) as Buffer,
+    isWrapped: wrap !== undefined,
+    isNullable: shape.nulls !== null,
     projections: shape.projections,
     contextProjections: shape.contextProjections,
     witness: shape.witness,
   }
+}
+
+/** Whether the row outlives its cell of a nullable key column, so that it has a null entry (null-entry.ts). */
+export function reachesNullKey(view: FlatView, row: FlatRow): boolean {
+  if (!view.isNullable) return false
+  const keyEnd = endOf(row, row.find(view.newKey, 0))
+  if (keyEnd === Infinity) return false
+  for (let cell = 0; cell < row.count; cell++) if (endOf(row, cell) > keyEnd) return true
+  return row.hasMarker && (row.markerExpiresAt || Infinity) > keyEnd
+}
+
+/** Returns the second from which the cell is dead. */
+function endOf(row: FlatRow, cell: number): number {
+  if (cell < 0 || row.kinds[cell] === CELL_KIND.tombstone || row.shadows(cell)) return 0
+  return row.kinds[cell] === CELL_KIND.plain ? Infinity : (row.expiries[cell] as number) >>> 0
 }
 
 /** The location of each value of a base row's primary key. One instance is reused for row after row. */
@@ -122,6 +154,12 @@ export class KeyParts {
 
   /** Locates the values in the partition key `key[from, to)` and in the clustering of `row`. Throws CorruptionError. */
   set(base: TableSchema, key: Buffer, from: number, to: number, row: FlatRow): void {
+    if (!hasBareKey(base)) return this.#locate(base, key, from, to, row)
+    const wrapped = serializePartitionKey(partitionKeyValues(base, key.subarray(from, to)))
+    this.#locate(base, wrapped, 0, wrapped.length, row)
+  }
+
+  #locate(base: TableSchema, key: Buffer, from: number, to: number, row: FlatRow): void {
     this.partition = key
     this.clustering = row.clusteringIn
     this.#partitionParts = base.partitionKey.length
@@ -232,7 +270,9 @@ function fits(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): bool
   for (let index = 0; index < view.parts.length; index++) {
     const part = view.parts[index] as number
     const size =
-      part < 0 ? (row.ends[cell] as number) - (row.starts[cell] as number) : parts.end(part) - parts.start(part)
+      part < 0
+        ? (row.ends[cell] as number) - (row.starts[cell] as number) + (view.isWrapped ? WRAPPER_BYTES : 0)
+        : parts.end(part) - parts.start(part)
     if (index < view.partitionParts) partition += view.partitionParts === 1 ? size : size + 3
     else clustering += size + 4
   }
@@ -273,6 +313,10 @@ export class FlatEntryWriter {
     } else {
       this.#joinKey(view, parts, row, cell)
     }
+    if (!hasBareKey(view.view)) return
+    this.#keyBytes = storedPartitionKey(view.view, this.#keyBytes.subarray(this.#keyStart, this.#keyEnd))
+    this.#keyStart = 0
+    this.#keyEnd = this.#keyBytes.length
   }
 
   #joinKey(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): void {
@@ -314,7 +358,8 @@ export class FlatEntryWriter {
     for (let index = view.partitionParts; index < view.parts.length; index++)
       writeValue(writer.out, view.parts[index] as number, parts, row, cell)
     const matches = matchesViewKey(view, row, cell, merged)
-    if (matches && view.keyForm !== null) writeWrittenForm(writer.out, at + HEADER_BYTES, view, row, cell, merged)
+    if (matches && view.keyForm !== null && !view.isWrapped)
+      writeWrittenForm(writer.out, at + HEADER_BYTES, view, row, cell, merged)
     this.#project(view, matches, merged)
     endFlatItem(this.#entry, writer.out, at)
     writer.endUpdate()
@@ -350,7 +395,8 @@ function matchesViewKey(view: FlatView, row: FlatRow, cell: number, merged: Flat
   if (view.newKey < 0) return true
   const mergedCell = merged.find(view.newKey, 0)
   if (mergedCell < 0 || merged.kinds[mergedCell] === CELL_KIND.tombstone) return false
-  if ((row === merged && mergedCell === cell) || compareValues(merged, mergedCell, row, cell) === 0) return true
+  if (row === merged && mergedCell === cell) return true
+  if (!view.isWrapped && compareValues(merged, mergedCell, row, cell) === 0) return true
   return view.keyForm !== null && view.keyForm(valueOf(merged, mergedCell)).equals(valueOf(row, cell))
 }
 

@@ -14,7 +14,7 @@
 //
 // In nearly all tables, equal values have equal bytes. The key forms are then null and cost nothing.
 import type { Buffer } from "../runtime/pure.ts"
-import { MAX_KEY_SIZE, serializePartitionKey, splitPartitionKey } from "./partition-key.ts"
+import { MAX_KEY_SIZE, partitionKeyOf, partitionKeyValues } from "./partition-key.ts"
 import { MISSING_VALUE, decodeClustering, encodeClustering } from "./row-format.ts"
 import type {
   ColumnDescriptor,
@@ -114,16 +114,14 @@ export function writtenClustering(view: TableSchema, key: readonly Buffer[]): Bu
  * Returns the partition key of a view row as the client wrote it, restoring values from the clustering's extra
  * component.
  */
-export function writtenPartitionKey(
-  { keyForms, partitionKey, clustering: columns }: TableSchema,
-  key: Uint8Array,
-  clustering: Uint8Array,
-): Uint8Array {
+export function writtenPartitionKey(table: TableSchema, key: Uint8Array, clustering: Uint8Array): Uint8Array {
+  const { keyForms, clustering: columns } = table
   const written = decodeClustering(clustering)[columns.length]
   if (written === undefined || keyForms.partition === null) return key
   const joined = decodeClustering(written)
-  const values = splitPartitionKey(partitionKey.length, key)
-  return serializePartitionKey(
+  const values = partitionKeyValues(table, key)
+  return partitionKeyOf(
+    table,
     values.map((value, index) => ((keyForms.partition?.[index] ?? null) === null ? value : (joined.shift() ?? value))),
   )
 }

@@ -103,7 +103,7 @@ export interface FlatDerive {
   supports(table: TableSchema): boolean
   /**
    * Derives the view updates for one base row, whose partition key is `key[keyStart, keyEnd)`. The rows and the key are
-   * valid only during the call.
+   * valid only during the call. Returns false, with nothing written, if the row needs the general path.
    */
   row(
     table: TableSchema,
@@ -114,7 +114,7 @@ export interface FlatDerive {
     incoming: FlatRow,
     merged: FlatRow,
     out: DerivedWriter,
-  ): void
+  ): boolean
 }
 
 /**

@@ -6,6 +6,7 @@ import type { ColumnDescriptor, ColumnSchema, Schema, TableDescriptor, TableSche
 import { shownTable } from "./shown-table.ts"
 import { lookupIn, upstreamOf } from "./stages.ts"
 import { labelledKeyColumns } from "./view-elements.ts"
+import { resolveTable } from "./resolve-schema.ts"
 
 /** Returns the columns of `SELECT *`. One that the key holds in a wrapper has the wrapper's kind. */
 export function userColumns(table: TableSchema): readonly ColumnSchema[] {
@@ -16,6 +17,38 @@ export function userColumns(table: TableSchema): readonly ColumnSchema[] {
     const { kind, position } = columnByName.get(key) as ColumnSchema
     return { ...(columnByName.get(name) as ColumnSchema), kind, position }
   })
+}
+
+/** Whether the compiler made this column up for a key. */
+export function isAddedKey({ name, type }: ColumnDescriptor): boolean {
+  return name.includes("$key") && (name.endsWith("$key") || (type.kind === "tuple" && type.isWrapper === true))
+}
+
+/**
+ * Returns the table for drivers' metadata, in which a column takes the place of its wrapper in the key. Other added
+ * columns remain only in the partition key, without which a driver cannot scan the view.
+ */
+export function driversTable(table: TableSchema): TableSchema {
+  const shown = shownTable(table)
+  const { view, descriptor, columnByName } = shown
+  if (view === null || descriptor.bareKey === undefined) return shown
+  const isAdded = (column: ColumnSchema): boolean => isAddedKey(column) && view.listed?.includes(column.name) === false
+  const columns = new Map<string, ColumnDescriptor>()
+  let clusteringColumns = 0
+  for (const stored of shown.columns) {
+    const { kind, reversed, position } = stored
+    const held = columnByName.get(view.wrappedColumns?.find(({ key }) => key === stored.name)?.column ?? "")
+    const column =
+      isAdded(stored) && held !== undefined && held.kind !== "partition_key" && !columns.has(held.name) ? held : stored
+    if (columns.has(column.name) || (isAdded(column) && kind !== "partition_key")) continue
+    columns.set(column.name, {
+      ...column,
+      kind,
+      reversed,
+      position: kind === "clustering" ? clusteringColumns++ : position,
+    })
+  }
+  return resolveTable({ ...descriptor, columns: [...columns.values()].toSorted((a, b) => a.id - b.id) })
 }
 
 /** Returns the type inside a wrapper of one value, or null for any other type. */

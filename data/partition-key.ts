@@ -1,10 +1,12 @@
 // Partition keys in Cassandra's serialization. A single-column key is the value itself. A composite key has { u16 size,
 // content, u8 0 } for each column. The statement layer enforces the limit of 65,535 bytes before a key gets here.
 import { Buffer, assert } from "../runtime/pure.ts"
-import { CorruptionError } from "./bytes.ts"
+import { CorruptionError, asBuffer } from "./bytes.ts"
 import type { TableSchema } from "./schema.ts"
+import { fromBare, toBare } from "./bare-keys.ts"
 
 export const MAX_KEY_SIZE = 0xffff
+const NONE: readonly number[] = []
 
 /** Serializes the values, given in key order, as a partition key. A single value is returned without a copy. */
 export function serializePartitionKey(values: readonly Uint8Array[]): Buffer {
@@ -45,7 +47,27 @@ export function splitPartitionKey(columns: number, key: Uint8Array): Buffer[] {
   return values
 }
 
-/** Splits a partition key of the table into its values, in key order, without copying them. Throws CorruptionError. */
+/** Splits a partition key of the table into its values, in key order. They may share its bytes. Throws CorruptionError. */
 export function partitionKeyValues(table: TableSchema, key: Uint8Array): Buffer[] {
-  return splitPartitionKey(table.partitionKey.length, key)
+  const values = splitPartitionKey(table.partitionKey.length, key)
+  for (const at of table.descriptor.bareKey ?? NONE) values[at] = fromBare(values[at] as Buffer)
+  return values
+}
+
+/** The inverse of `partitionKeyValues`. */
+export function partitionKeyOf({ descriptor: { bareKey } }: TableSchema, values: readonly Uint8Array[]): Buffer {
+  return serializePartitionKey(
+    bareKey === undefined
+      ? values
+      : values.map((value, at) => (bareKey.includes(at) ? toBare(asBuffer(value)) : value)),
+  )
+}
+
+/** Like `partitionKeyOf`, for values that are already serialized. */
+export function storedPartitionKey(table: TableSchema, key: Buffer): Buffer {
+  return !hasBareKey(table) ? key : partitionKeyOf(table, splitPartitionKey(table.partitionKey.length, key))
+}
+
+export function hasBareKey({ descriptor: { bareKey } }: TableSchema): boolean {
+  return bareKey !== undefined && bareKey.length > 0
 }

@@ -13,6 +13,7 @@ import { mergeEntries } from "./view-entry.ts"
 import { type ViewShape, viewShape } from "./view-shape.ts"
 import { CELL_KIND, type Cell, type Deletion, type Marker, type Row } from "./row.ts"
 import type { TableSchema } from "./schema.ts"
+import { type Interval, dataOf, intervalOf, nullEntry } from "./null-entry.ts"
 
 export interface PurgeRules {
   /**
@@ -58,6 +59,8 @@ export function purgeEntry(view: TableSchema, entry: Row, rules: PurgeRules): Ro
   const witness = entry.cells.find((cell) => isWitness(cell, shape))
   if (witness === undefined)
     return entryShadowsNothing(entry, rules) && (rules.purgesRetractions || isWhollyDead(entry, rules)) ? null : entry
+  const interval = intervalOf(shape, entry)
+  if (interval !== null) return purgeNullEntry(shape, entry, interval, rules)
   if (hasExpiredContext(entry, shape, rules)) return entryShadowsNothing(entry, rules) ? null : entry
   const marker = canPurgeMarker(entry.marker, rules) ? null : entry.marker
   const deletion = canPurgeDeletion(entry.deletion, rules) ? null : entry.deletion
@@ -76,6 +79,24 @@ export function purgeEntry(view: TableSchema, entry: Row, rules: PurgeRules): Ro
   const purged: Row = { ...entry, marker, deletion, complexDeletions, cells }
   // The witness has the timestamp of the newest cell, which may have been purged. Merging recomputes it.
   return mergeEntries(view, [purged, purged])
+}
+
+/** A null entry is purged like a row until its interval has ended, and like a retraction afterwards. */
+function purgeNullEntry(
+  shape: ViewShape,
+  entry: Row,
+  { fromSeconds, untilSeconds }: Interval,
+  rules: PurgeRules,
+): Row | null {
+  const data = dataOf(shape, entry)
+  const left = purgeRow(data, rules)
+  if (left === data) return entry
+  const expiresAt = (seconds: number): boolean =>
+    left?.marker?.expiresAt === seconds ||
+    left?.cells.some((cell) => cell.kind === CELL_KIND.expiring && cell.expiresAt === seconds) === true
+  if (left === null || (untilSeconds < Infinity && !expiresAt(untilSeconds)))
+    return rules.purgesRetractions && entryShadowsNothing(entry, rules) ? null : entry
+  return nullEntry(shape, left, { fromSeconds: expiresAt(fromSeconds) ? fromSeconds : 0, untilSeconds })
 }
 
 function isWitness(cell: Cell, shape: ViewShape): boolean {

@@ -29,7 +29,7 @@ export interface IndexSearch {
  * What replicas leave out of a response, because a SELECT has no use for it. Such responses are never the basis of a
  * read repair.
  *
- * - `hiddenEntries`: the entries of a view that are not visible on the replica.
+ * - `hiddenEntries`: the entries of a view that are not visible on the replica, and will not become so with time.
  * - `collections`: these multi-cell columns of a table, from each row that is live without them.
  */
 export type ReadOmissions =

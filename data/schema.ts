@@ -120,6 +120,11 @@ export interface TableDescriptor {
     /** The positions of the clustering columns that can be null in the view, and are wrapped here. */
     readonly nullable?: readonly number[]
   }
+  /**
+   * The positions of the partition key's wrappers that are stored bare (bare-keys.ts). They are the same in a view, its
+   * parts and its result table. Even if there are none, drivers see the view's columns without wrappers.
+   */
+  readonly bareKey?: readonly number[]
   /** Absent for 'off'. */
   readonly transactionalMode?: "mixed_reads" | "full"
   /** Set on the hidden tables that hold the state of transactions (transactional.ts). */

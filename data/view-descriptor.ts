@@ -44,6 +44,8 @@ export interface ViewDescriptor extends Revision {
    * sources of a computed key column, in key order.
    */
   readonly newKeyColumns: readonly ColumnId[]
+  /** Those of them that a row of the view may lack. Its key then holds a null (null-entry.ts). */
+  readonly nullableKeyColumns?: readonly ColumnId[]
   /** Maps each selected regular base column to its view column. Key columns are not included. */
   readonly selected: readonly { readonly base: ColumnId; readonly view: ColumnId }[]
   /**
@@ -52,8 +54,8 @@ export interface ViewDescriptor extends Revision {
    */
   readonly context: readonly { readonly base: ColumnId; readonly view: ColumnId }[]
   /**
-   * Used if there are no new key columns. Maps each unselected regular base column to a hidden view column, which
-   * stores its cells without values so that they keep the view row alive.
+   * Used if there are no new key columns, or nullable ones. Maps each unselected regular base column to a hidden view
+   * column, which stores its cells without values so that they keep the view row alive.
    */
   readonly virtual: readonly { readonly base: ColumnId; readonly view: ColumnId }[]
   /** The hidden column that holds the witness. */

@@ -25,17 +25,16 @@
 //    of merges gives the same bytes (law L1 in views.md).
 // 3. Only readers use the clock (`entryVisible`). Projection and merging ignore expiry.
 //
-// A view with UNNEST or hop applies these rules to each element of the base row (view-elements.ts).
+// A view with UNNEST or hop applies these rules to each element of the base row (view-elements.ts). Entries at a
+// key that holds a null follow other rules (null-entry.ts).
 //
 // The witness cell's timestamp has no meaning. It is set to the entry's greatest timestamp, so that a base row in the
 // compact SIMPLE encoding (one timestamp; see row-format.ts) produces an entry in that encoding. Every merge recomputes
 // it, and the deletion never shadows it.
 import { Buffer } from "../runtime/pure.ts"
 import { pushAll } from "./arrays.ts"
-import { noteExcess } from "./excess-count.ts"
 import { normalizeViewKey, writtenClustering } from "./key-forms.ts"
 import type { KeyedRow } from "./local-store.ts"
-import { MAX_KEY_SIZE } from "./partition-key.ts"
 import { strongerDeletion } from "./range-tombstones.ts"
 import {
   compareCellPositions,
@@ -50,14 +49,29 @@ import {
   shadows,
 } from "./reconcile.ts"
 import { encodeClustering } from "./row-format.ts"
-import { CELL_KIND, type Cell, type ComplexDeletion, type Deletion, type Marker, type Row } from "./row.ts"
+import type { Cell, ComplexDeletion, Deletion, Marker, Row } from "./row.ts"
 import type { ColumnId, TableSchema } from "./schema.ts"
-import { compareInt64 } from "./timestamp.ts"
 import { RowElements, cellColumnOf, elementTable, storedElements } from "./view-elements.ts"
-import { type ViewShape, viewShape } from "./view-shape.ts"
-import { type CellValue, baseKeyValues, columnValue, findCell, keyValue } from "./view-values.ts"
-
-const NO_VALUE = Buffer.alloc(0)
+import { type ViewShape, isData, viewShape } from "./view-shape.ts"
+import { baseKeyValues, columnValue, findCell, keyValue } from "./view-values.ts"
+import {
+  hasNoCellPaths,
+  insertCell,
+  projectCells,
+  projectComplexDeletions,
+  projectPathlessCells,
+  witnessCell,
+} from "./entry-cells.ts"
+import { equalKeys, keyOf, matchesFilters } from "./view-key.ts"
+import {
+  ALWAYS,
+  compareNullEntries,
+  intervalOf,
+  isNullKey,
+  nullEntry,
+  nullKeysOf,
+  projectNullEntry,
+} from "./null-entry.ts"
 
 /**
  * Returns the view keys that a write to one base row must update. Each key is the list of the view's primary key
@@ -74,6 +88,14 @@ export function keysToNotify(
   if (merged.row.isStatic) return []
   const shape = viewShape(view)
   const primaryKey = baseKeyValues(base, merged)
+  if (shape.nulls !== null) {
+    const keys = new KeySet(view)
+    for (const key of keysOfRow(base, view, primaryKey, existing, incoming, merged))
+      if (!isNullKey(shape, key)) keys.add(key)
+    for (const row of [existing, merged])
+      for (const key of row === null ? [] : nullKeysOf(base, view, row)) keys.add(key)
+    return keys.keys
+  }
   if (shape.unnest === null) return keysOfRow(base, view, primaryKey, existing, incoming, merged)
   const table = elementTable(base, shape.unnest)
   const before = existing === null ? null : new RowElements(base, shape, existing)
@@ -140,49 +162,11 @@ class KeySet {
   constructor(view: TableSchema) {
     this.#view = view
   }
-  add(found: Buffer[] | null): void {
+  add(found: readonly Buffer[] | null): void {
     if (found === null) return
     const key = normalizeViewKey(this.#view, found)
     if (!this.keys.some((known) => equalKeys(known, key))) this.keys.push(key)
   }
-}
-
-function equalKeys(a: readonly Uint8Array[], b: readonly Uint8Array[]): boolean {
-  return a.length === b.length && a.every((value, index) => Buffer.compare(value, b[index] as Uint8Array) === 0)
-}
-
-/** Builds the view key, without normalizing it. Returns null if a key column has no value or if the key is too long. */
-function keyOf(
-  base: TableSchema,
-  shape: ViewShape,
-  primaryKey: readonly Buffer[],
-  newKeyValue: CellValue,
-): Buffer[] | null {
-  const key: Buffer[] = []
-  for (const column of shape.keyColumns) {
-    const value = columnValue(base, shape, primaryKey, column, newKeyValue)
-    if (value === null) return null
-    key.push(value)
-  }
-  if (viewKeyExcess(key, shape) === null) return key
-  noteExcess()
-  return null
-}
-
-/**
- * Returns the size of the view key's partition key or clustering if it exceeds the limit, and null otherwise. A client
- * write whose own values produce such a key is rejected. Any other row with such a key is left out of the view, and reported.
- */
-export function viewKeyExcess(key: readonly Uint8Array[], shape: ViewShape): number | null {
-  const { partitionColumns, clusteringOverheadBytes } = shape
-  let partition = 0
-  let clustering = 0
-  for (let index = 0; index < key.length; index++) {
-    const size = (key[index] as Uint8Array).length
-    if (index < partitionColumns) partition += partitionColumns === 1 ? size : size + 3
-    else clustering += size + clusteringOverheadBytes
-  }
-  return partition > MAX_KEY_SIZE ? partition : clustering > MAX_KEY_SIZE ? clustering : null
 }
 
 /**
@@ -214,6 +198,7 @@ function mayMatchFilters(
  */
 export function projectEntry(base: TableSchema, view: TableSchema, row: KeyedRow, viewKey: readonly Buffer[]): Row {
   const shape = viewShape(view)
+  if (isNullKey(shape, viewKey)) return projectNullEntry(base, view, row, viewKey)
   const { unnest } = shape
   const primaryKey = baseKeyValues(base, row)
   if (unnest === null) return projectRow(base, view, primaryKey, row.row, viewKey)
@@ -236,7 +221,7 @@ function projectRow(
   const matches =
     key !== null &&
     equalKeys(normalizeViewKey(view, key), normalizedKey) &&
-    matchesFilters(base, shape, primaryKey, source)
+    matchesFilters(base, shape, primaryKey, (column) => keyValue(source, source.deletion, column))
   const marker = matches && shape.newKeys.length === 0 ? source.marker : null
   const cells = hasNoCellPaths(source)
     ? projectPathlessCells(shape, source, matches)
@@ -254,103 +239,6 @@ function projectRow(
   }
 }
 
-/** Returns true if no cell has a path, so that each column has at most one cell. */
-function hasNoCellPaths(row: Row): boolean {
-  for (const cell of row.cells) if (cell.path !== null) return false
-  return true
-}
-
-/**
- * Projects a row without collections. Iterating in view column order avoids the sort in `projectCells` and halves the
- * cost. Nearly all rows take this path.
- */
-function projectPathlessCells(shape: ViewShape, source: Row, matches: boolean): Cell[] {
-  const cells: Cell[] = []
-  for (const { base, view, isVirtual } of matches ? shape.projections : shape.contextProjections) {
-    const cell = findCell(source, base)
-    if (cell === null || shadows(source.deletion, cell.timestampHigh, cell.timestampLow)) continue
-    cells.push(projectCell(cell, view, isVirtual))
-  }
-  return cells
-}
-
-function projectCells(shape: ViewShape, source: Row, matches: boolean): Cell[] {
-  const cells: Cell[] = []
-  for (const cell of source.cells) {
-    if (shadows(source.deletion, cell.timestampHigh, cell.timestampLow)) continue
-    const context = cell.path === null ? shape.contextOf.get(cell.column) : undefined
-    if (context !== undefined) cells.push(projectCell(cell, context, false))
-    if (!matches) continue
-    const selected = shape.selectedOf.get(cell.column)
-    if (selected !== undefined) cells.push(projectCell(cell, selected, false))
-    const virtual = shape.virtualOf.get(cell.column)
-    if (virtual !== undefined) cells.push(projectCell(cell, virtual, true))
-  }
-  return cells.sort(compareCellPositions)
-}
-
-function projectCell(cell: Cell, column: ColumnId, isVirtual: boolean): Cell {
-  const { path, kind, timestampHigh, timestampLow, ttlSeconds, expiresAt, value } = cell
-  return {
-    column,
-    path,
-    kind,
-    timestampHigh,
-    timestampLow,
-    ttlSeconds,
-    expiresAt,
-    value: isVirtual && value !== null ? NO_VALUE : value,
-  }
-}
-
-/** Inserts a cell into a list that is sorted by column. */
-function insertCell(cells: Cell[], cell: Cell): void {
-  let at = cells.length
-  while (at > 0 && (cells[at - 1] as Cell).column > cell.column) at--
-  cells.splice(at, 0, cell)
-}
-
-function matchesFilters(base: TableSchema, shape: ViewShape, primaryKey: readonly Buffer[], row: Row): boolean {
-  for (const filter of shape.filters) {
-    const value = columnValue(base, shape, primaryKey, filter.baseColumn, (column) =>
-      keyValue(row, row.deletion, column),
-    )
-    if (value === null || !filter.accepts(value)) return false
-  }
-  return true
-}
-
-function projectComplexDeletions(shape: ViewShape, complexDeletions: readonly ComplexDeletion[]): ComplexDeletion[] {
-  const projected: ComplexDeletion[] = []
-  for (const { column, deletion } of complexDeletions) {
-    for (const target of [shape.selectedOf.get(column), shape.virtualOf.get(column)]) {
-      if (target !== undefined) projected.push({ column: target, deletion })
-    }
-  }
-  return projected.sort((a, b) => a.column - b.column)
-}
-
-function witnessCell(shape: ViewShape, cells: readonly Cell[], marker: Marker | null): Cell {
-  let newest: Cell | Marker | null = marker
-  for (const cell of cells) {
-    if (
-      newest === null ||
-      compareInt64(cell.timestampHigh, cell.timestampLow, newest.timestampHigh, newest.timestampLow) > 0
-    )
-      newest = cell
-  }
-  return {
-    column: shape.witness,
-    path: null,
-    kind: CELL_KIND.plain,
-    timestampHigh: newest?.timestampHigh ?? 0,
-    timestampLow: newest?.timestampLow ?? 0,
-    ttlSeconds: 0,
-    expiresAt: 0,
-    value: NO_VALUE,
-  }
-}
-
 /**
  * Merges the versions of an entry into canonical form. A single version is returned unchanged. REQUIRES: there is at
  * least one version, all have the same view key, and each came from `projectEntry` or from a merge.
@@ -359,6 +247,8 @@ export function mergeEntries(view: TableSchema, rows: readonly Row[]): Row {
   const first = rows[0] as Row
   if (rows.length === 1) return first
   const shape = viewShape(view)
+  if (shape.nulls !== null && rows.some((row) => intervalOf(shape, row) !== null))
+    return rows.reduce((a, b) => (compareNullEntries(shape, a, b) < 0 ? b : a))
   const context = shape.contextColumns.map((column) => greatestCell(rows, column))
   let deletion: Deletion | null = null
   const witnessedVersions: Row[] = []
@@ -444,6 +334,11 @@ export function entryVisible(
 ): boolean {
   const shape = viewShape(view)
   if (findCell(entry, shape.witness) === null) return false
+  for (const column of shape.nonEmpty) {
+    if (!entry.cells.some((cell) => cell.column === column && isLiveCell(cell, nowSeconds))) return false
+  }
+  const interval = intervalOf(shape, entry)
+  if (interval !== null) return interval.fromSeconds <= nowSeconds && nowSeconds < interval.untilSeconds
   for (const { contextColumn, keyIndex } of shape.newKeys) {
     const value = liveValue(entry, contextColumn, nowSeconds)
     if (value === null || (keyIndex >= 0 && !isKeyValue(view, keyIndex, value, viewKey))) return false
@@ -457,9 +352,6 @@ export function entryVisible(
         ? liveValue(entry, filter.contextColumn, nowSeconds)
         : (viewKey[filter.keyIndex] as Uint8Array)
     if (value === null || !filter.accepts(value)) return false
-  }
-  for (const column of shape.nonEmpty) {
-    if (!entry.cells.some((cell) => cell.column === column && isLiveCell(cell, nowSeconds))) return false
   }
   if (shape.newKeys.length > 0 || isLiveMarker(entry.marker, nowSeconds)) return true
   return entry.cells.some((cell) => cell.column !== shape.witness && isLiveCell(cell, nowSeconds))
@@ -479,9 +371,11 @@ function isKeyValue(view: TableSchema, index: number, value: Uint8Array, viewKey
 export function livePartOfEntry(view: TableSchema, entry: Row, nowSeconds: number): Row {
   const shape = viewShape(view)
   const marker = isLiveMarker(entry.marker, nowSeconds) ? entry.marker : null
-  const cells = entry.cells.filter((cell) => cell.column !== shape.witness && isLiveCell(cell, nowSeconds))
+  const cells = entry.cells.filter((cell) => isData(shape, cell.column) && isLiveCell(cell, nowSeconds))
+  const live = { isStatic: false, clustering: entry.clustering, marker, deletion: null, complexDeletions: [], cells }
+  if (intervalOf(shape, entry) !== null) return nullEntry(shape, live, ALWAYS)
   insertCell(cells, witnessCell(shape, cells, marker))
-  return { isStatic: false, clustering: entry.clustering, marker, deletion: null, complexDeletions: [], cells }
+  return live
 }
 
 function liveValue(entry: Row, column: ColumnId, nowSeconds: number): Uint8Array | null {

@@ -70,6 +70,17 @@ export interface Projection {
   readonly isVirtual: boolean
 }
 
+/** Describes the entries at keys that hold a null (null-entry.ts). */
+export interface NullsShape {
+  /** The new key columns that may be null. */
+  readonly inputs: ReadonlySet<ColumnId>
+  /** The parts of the key that are computed from them: tuples with this many fields (wrapped-values.ts). */
+  readonly wrappers: readonly { readonly keyIndex: number; readonly fields: number }[]
+  /** Replaces the view's `virtualOf`, because without a key cell any other can keep the row alive. */
+  readonly virtualOf: ReadonlyMap<ColumnId, ColumnId>
+  readonly interval: ColumnId
+}
+
 export interface ViewShape {
   /** The base column for each key column of the view, in key order. */
   readonly keyColumns: readonly ColumnId[]
@@ -96,6 +107,7 @@ export interface ViewShape {
   readonly selectedColumns: ReadonlySet<ColumnId>
   readonly witness: ColumnId
   readonly unnest: UnnestShape | null
+  readonly nulls: NullsShape | null
   /**
    * The projections for a full entry and for a retraction, which has only the context. Both are sorted by view column.
    */
@@ -124,7 +136,11 @@ function buildShape(view: TableSchema): ViewShape {
   const keyIndexOf = new Map(descriptor.keyColumns.map((id, index) => [id, index] as const).toReversed())
   const computed = new Map(descriptor.computed?.map((column) => [column.id, column]))
   const selectedOf = columnMap(descriptor.selected)
-  const virtualOf = columnMap(descriptor.virtual)
+  const nulls = nullsShape(view, descriptor)
+  const virtual = descriptor.virtual.filter(
+    ({ base }) => nulls === null || descriptor.filters.some(({ column }) => column === base),
+  )
+  const virtualOf = columnMap(virtual)
   const derived = new Map([...computed.values(), ...(descriptor.unnest?.columns ?? [])].map((each) => [each.id, each]))
   const elementsOf = ({ column }: ViewFilter): ColumnId | undefined =>
     contextOf.has(column) || derived.has(column) ? undefined : (selectedOf.get(column) ?? virtualOf.get(column))
@@ -133,7 +149,7 @@ function buildShape(view: TableSchema): ViewShape {
     projections: [
       ...contextProjections,
       ...projectionsOf(descriptor.selected, false),
-      ...projectionsOf(descriptor.virtual, true),
+      ...projectionsOf(virtual, true),
     ].toSorted(byViewColumn),
     keyColumns: descriptor.keyColumns,
     partitionColumns: view.partitionKey.length,
@@ -157,7 +173,30 @@ function buildShape(view: TableSchema): ViewShape {
     selectedColumns: new Set(descriptor.selected.map((column) => column.view)),
     witness: descriptor.witness,
     unnest: unnestShape(descriptor),
+    nulls,
   }
+}
+
+function nullsShape(
+  view: TableSchema,
+  { nullableKeyColumns, keyColumns, computed, virtual, unnest }: ViewDescriptor,
+): NullsShape | null {
+  if (nullableKeyColumns === undefined) return null
+  const inputs = new Set(nullableKeyColumns)
+  assert(unnest === undefined, "the elements of a row have no null entries")
+  const wrappers = keyColumns.flatMap((id, keyIndex) => {
+    const column = computed?.find((each) => each.id === id)
+    if (column?.sources.some((source) => inputs.has(source)) !== true) return []
+    assert(column.type.kind === "tuple", "a key holds a null only in a wrapper")
+    return { keyIndex, fields: column.type.elements.length }
+  })
+  const interval = view.hidden.find(({ hidden }) => hidden === "interval")?.id ?? -1
+  return { inputs, wrappers, virtualOf: columnMap(virtual), interval }
+}
+
+/** Whether this column of an entry holds copies of base cells. */
+export function isData({ witness, nulls }: ViewShape, column: ColumnId): boolean {
+  return column !== witness && column !== nulls?.interval
 }
 
 function unnestShape({ unnest, keyColumns, newKeyColumns, computed }: ViewDescriptor): UnnestShape | null {
@@ -194,6 +233,17 @@ export function baseColumnOf(descriptor: ViewDescriptor, id: ColumnId): ColumnId
     heldColumns.set(descriptor, held)
   }
   return descriptor.keyColumns[id] ?? held.get(id) ?? null
+}
+
+/** Returns the base column that a computed column only wraps (wrapped-values.ts), or null. */
+export function wrappedColumnOf({ text, sources }: ComputedColumn): ColumnId | null {
+  return /^"key\$nulls_(first|last)"\(s0\)$/.test(text) ? (sources[0] as ColumnId) : null
+}
+
+/** Returns `keyColumns`, with each wrapped base column in place of its wrapper. */
+export function unwrappedKeyColumns({ keyColumns, computed }: ViewDescriptor): ColumnId[] {
+  const held = new Map(computed?.map((each) => [each.id, wrappedColumnOf(each)]))
+  return keyColumns.map((id) => held.get(id) ?? id)
 }
 
 const heldColumns = new WeakMap<ViewDescriptor, ReadonlyMap<ColumnId, ColumnId>>()

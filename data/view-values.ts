@@ -32,7 +32,7 @@ export type CellValue = (column: ColumnId) => Buffer | null
 
 /**
  * Returns the value of a column that the view's key or filters use. A computed column is null if any of its sources is
- * null.
+ * null, apart from the nullable key columns.
  */
 export function columnValue(
   base: TableSchema,
@@ -48,10 +48,10 @@ export function columnValue(
     return value === MISSING_VALUE ? null : value
   }
   const computed = shape.computed.get(column) as ComputedColumn
-  const values: Buffer[] = []
+  const values: (Buffer | null)[] = []
   for (const source of computed.sources) {
     const value = inputValue(base, shape, primaryKey, source, cellValue)
-    if (value === null) return null
+    if (value === null && shape.nulls?.inputs.has(source) !== true) return null
     values.push(value)
   }
   assert(base.evaluatorOf !== null, "entries are made with a schema that can compute")

@@ -6,21 +6,23 @@
 // the witness and compare the context with the key, in place. Other entries are decoded.
 import type { Buffer } from "../runtime/pure.ts"
 import { ByteReader } from "./bytes.ts"
-import { partitionKeyValues } from "./partition-key.ts"
+import { hasBareKey, partitionKeyValues } from "./partition-key.ts"
 import { FLAG, clusteringStart, decodeClustering, decodeRow, itemFlags, simpleColumnsAt } from "./row-format.ts"
 import type { TableSchema } from "./schema.ts"
 import { compareBytes } from "./types/operations.ts"
 import { entryVisible } from "./view-entry.ts"
 import { viewShape } from "./view-shape.ts"
+import { intervalOf } from "./null-entry.ts"
 
 export class ViewVisibility {
   readonly view: TableSchema
   /**
    * True if the in-place check supports this view: it has no filters and at most one new key column, which is not part
-   * of a composite partition key.
+   * of a composite or bare partition key.
    */
   readonly #checksInPlace: boolean
   readonly #witness: number
+  readonly #interval: number
   readonly #newKeys: number
   /**
    * The hidden column that holds the new key column's cell, and that column's index in the view's key. The index is -1
@@ -31,15 +33,17 @@ export class ViewVisibility {
 
   /** REQUIRES: `view` is a view. */
   constructor(view: TableSchema) {
-    const { filters, nonEmpty, newKeys, witness } = viewShape(view)
+    const { filters, nonEmpty, newKeys, witness, nulls } = viewShape(view)
     this.view = view
     this.#witness = witness
+    this.#interval = nulls?.interval ?? -1
     this.#newKeys = newKeys.length
     this.#context = newKeys[0]?.contextColumn ?? -1
     this.#keyIndex = newKeys[0]?.keyIndex ?? -1
     const inKey = this.#keyIndex >= 0 && this.#keyIndex < view.partitionKey.length
     const hasFilters = filters.length > 0 || nonEmpty.length > 0
-    this.#checksInPlace = !hasFilters && newKeys.length <= 1 && !(inKey && view.partitionKey.length > 1)
+    this.#checksInPlace =
+      !hasFilters && newKeys.length <= 1 && !(inKey && (view.partitionKey.length > 1 || hasBareKey(view)))
   }
 
   /** Returns true if readers see the merged entry at `bytes[from, ...)`, which belongs to the partition `key`. */
@@ -55,6 +59,13 @@ export class ViewVisibility {
     )
   }
 
+  /** Like `isVisible`, for any time from `seconds` on. A null entry appears when a cell of its key expires. */
+  isEverVisible(key: Buffer, bytes: Buffer, from: number, seconds: number): boolean {
+    const interval =
+      this.#interval < 0 ? null : intervalOf(viewShape(this.view), decodeRow(new ByteReader(bytes, from)))
+    return this.isVisible(key, bytes, from, Math.max(seconds, interval?.fromSeconds ?? 0))
+  }
+
   #isSimpleVisible(key: Buffer, bytes: Buffer, from: number): boolean {
     const columnsAt = simpleColumnsAt(bytes, from)
     const count = bytes.readUInt16BE(columnsAt)
@@ -65,7 +76,8 @@ export class ViewVisibility {
       const id = bytes.readUInt16BE(columnsAt + 2 + 2 * index)
       const length = bytes.readInt32BE(at)
       if (id === this.#witness) witnessed = true
-      else if (this.#newKeys === 0) isAlive = true
+      // Nothing in a simple row expires, so its interval began in the past and has no end.
+      else if (this.#newKeys === 0 || id === this.#interval) isAlive = true
       else if (id === this.#context) isAlive = this.#keyIndex < 0 || this.#equalsKey(key, bytes, from, at + 4, length)
       at += 4 + length
     }

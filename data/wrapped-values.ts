@@ -2,6 +2,9 @@
 // decides where nulls sort, and the value.
 import { packTuple, unpackTuple } from "./types/tuples.ts"
 
+/** What a wrapper adds to the size of one value. */
+export const WRAPPER_BYTES = 9
+
 const FALSE = Uint8Array.of(0)
 const TRUE = Uint8Array.of(1)
 

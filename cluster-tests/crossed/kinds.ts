@@ -53,7 +53,8 @@ export const KINDS: readonly Kind[] = [
   ),
   view("null_filter", "SELECT id FROM sales WHERE paid IS NULL", "id 1 3"),
   view("whole", "SELECT sum(amount) AS total, count(DISTINCT shop) AS shops FROM sales", "total,shops 70,2"),
-  view("staged", "SELECT shop, count(*) AS n FROM sales GROUP BY shop", "shop,n 1,2 2,1"),
+  view("null_group", "SELECT paid, count(*) AS n FROM sales GROUP BY paid", "paid,n ,2 5,1"),
+  view("staged", "SELECT nullif(coalesce(shop, 0), 0) AS shop, count(*) AS n FROM sales GROUP BY 1", "shop,n 1,2 2,1"),
   view(
     "descending",
     "SELECT id, paid FROM sales PRIMARY KEY (id, paid) WITH CLUSTERING ORDER BY (paid DESC)",

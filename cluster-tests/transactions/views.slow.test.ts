@@ -200,3 +200,23 @@ test("the unchanged cells that a transaction writes again do not cause a scrub",
   await bank.cluster.sleep(100)
   expect(scrub.lateRanges(id)).toEqual([])
 })
+
+test("rows move atomically to and from the null group of a view under 'sql'", async () => {
+  const bank = await Bank.start([
+    "sums REFRESH ON COMMIT AS SELECT a, sum(v) AS total FROM ks.t GROUP BY a WITH semantics = 'sql'",
+  ])
+  const totals = async (): Promise<string[]> => [
+    await bank.serial("SELECT total FROM ks.sums WHERE a IS NULL"),
+    await bank.serial("SELECT total FROM ks.sums WHERE a = 1"),
+  ]
+  await missedByNode3(bank, "UPDATE ks.t SET a = null WHERE k IN (0, 1)")
+  expect(await totals()).toEqual(["200", ""])
+  await bank.prepare("UPDATE ks.t SET a = 1, v = 7 WHERE k = 0", "INSERT INTO ks.t (k, v) VALUES (9, 1)")
+  expect(await totals()).toEqual(["101", "7"])
+  await bank.prepare(
+    "DELETE FROM ks.t WHERE k = 1",
+    "UPDATE ks.t SET v = null WHERE k = 9",
+    "UPDATE ks.t SET a = null WHERE k = 0",
+  )
+  expect(await totals()).toEqual(["7", ""])
+})

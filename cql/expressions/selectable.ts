@@ -159,7 +159,8 @@ export class SelectableCompiler {
   }
 
   #anyCall(node: FunctionNode<Selectable> | CountRowsNode): Expression {
-    const inherited = this.#context.functions.isViewDefinition === true ? inheritedIn(node) : null
+    const isOfView = node.kind === "function" && node.name.view === "definition"
+    const inherited = isOfView || this.#context.functions.isViewDefinition === true ? inheritedIn(node) : null
     if (inherited !== null) return this.#inherited(inherited)
     if (node.kind === "function" && needsCallCompiler(node, this.#context)) return this.#modifiedCall(node)
     if (node.filter !== undefined) {

@@ -4,8 +4,8 @@ import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnId, ColumnSchema, TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { keyFormOf } from "../../data/types/key-form.ts"
-import { typeName } from "../../data/types/type-name.ts"
-import { viewShape } from "../../data/view-shape.ts"
+import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
+import { unwrappedKeyColumns, viewShape } from "../../data/view-shape.ts"
 import type { SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import type { Selectable } from "../language/ast-terms.ts"
@@ -20,6 +20,8 @@ import {
   replaceNodes,
 } from "../terms/expression-tree.ts"
 import { overBase } from "../views/stored/source.ts"
+import { underSemantics } from "../../data/resolve-schema.ts"
+import { wrappedIn } from "../views/plan/nullable-keys.ts"
 
 type ColumnRelation = Extract<Relation, { readonly column: string }>
 
@@ -47,8 +49,6 @@ export interface QueryOnView {
  */
 export function queryOnView(query: Query, base: TableSchema, view: TableSchema): QueryOnView | null {
   const { groups, filters } = view.view as ViewDescriptor
-  // The aggregates of such a view are not those of the query, although they have the same names.
-  if (groups !== undefined && view.semantics === "sql") return null
   if (!hasAllRows(query, base, view)) return null
   const exposedColumns = viewColumnsByExpression(base, view)
   let isComplete = true
@@ -59,7 +59,7 @@ export function queryOnView(query: Query, base: TableSchema, view: TableSchema):
       const column = nodesIn(node).some(isViewFunctionCall) ? undefined : exposedColumns.get(expressionCql(node))
       if (column === undefined && node.kind === "column") isComplete = false
       if (column?.hidesFailures === true) hidesFailures = true
-      return column === undefined ? null : columnNode(column.name)
+      return column?.node ?? null
     })
   const nameInView = (column: string): string =>
     (inView(columnNode(column)) as Extract<Selectable, { kind: "column" }>).name
@@ -83,7 +83,7 @@ export function queryOnView(query: Query, base: TableSchema, view: TableSchema):
     orderBy: query.orderBy.map((ordering) => ({ ...ordering, column: nameInView(ordering.column) })),
   }
   const isNamed = ({ name }: ColumnSchema): boolean =>
-    renamed.where.some((each) => each.column === name && (each.kind === "in" || isEquality(each)))
+    renamed.where.some((each) => each.column === valueName(view, name) && (each.kind === "in" || isEquality(each)))
   if (!isComplete || (groups?.isWhole !== true && !view.partitionKey.every(isNamed))) return null
   const statement =
     groups === undefined ? forRowView(renamed) : isAggregating(query) ? forGroupedView(renamed, view) : null
@@ -102,7 +102,8 @@ function hasAllRows({ where }: Query, base: TableSchema, view: TableSchema): boo
   // The view omits rows in which a non-frozen collection or UDT is null, and no comparison rules those out.
   if (viewShape(view).nonEmpty.length > 0) return false
   // `context` lists the base columns that the view adds to its key or filters on. It omits rows where one is null.
-  const { context, keyColumns } = view.view as ViewDescriptor
+  const { context } = view.view as ViewDescriptor
+  const keyColumns = unwrappedKeyColumns(view.view as ViewDescriptor)
   const compared = where.filter(isComparison).map(({ column }) => base.columnByName.get(column) as ColumnSchema)
   const isCompared = (id: ColumnId): boolean => compared.some((column) => column.id === id)
   // A partition with only static cells yields a result row on the base table, but has no row in the view.
@@ -123,7 +124,7 @@ export function hasEqualForms(type: CqlType): boolean {
  * fails.
  */
 interface ExposedColumn {
-  readonly name: string
+  readonly node: Selectable
   readonly hidesFailures: boolean
 }
 
@@ -138,12 +139,41 @@ function viewColumnsByExpression(base: TableSchema, view: TableSchema): Readonly
     shownTable(view)
       .columns.filter(({ computed }) => computed === undefined)
       .flatMap(({ id, name }) => {
-        const expression = selectors === undefined ? columnNode(name) : parseExpression(selectors[id] as string)
+        const key = view.view?.wrappedColumns?.find(({ column }) => column === name)?.key
+        const expression =
+          selectors === undefined
+            ? columnNode(name)
+            : key === undefined
+              ? parseExpression(selectors[id] as string)
+              : columnNode(key)
         const hidesFailures = columnsIn(expression).some(isComputed)
-        const onTable = overBase(expression, view, base)
-        return isSqlExpression(onTable) ? [] : [[expressionCql(onTable), { name, hidesFailures }] as const]
+        const inherited = overBase(expression, view, underSemantics(base, view.semantics))
+        const onTable = (key === undefined ? null : wrappedIn(inherited)) ?? inherited
+        const node = view.semantics === "sql" ? asOnTable(name, onTable, base) : columnNode(name)
+        return node === null || isSqlExpression(onTable)
+          ? []
+          : [[expressionCql(onTable), { node, hidesFailures }] as const]
       }),
   )
+}
+
+/**
+ * Returns an expression over the column `name` of a view under 'sql' that has the value of its `definition` in a query on
+ * the table, or null if there is none. There a sum keeps its type, and is 0 without values.
+ */
+function asOnTable(name: string, definition: Selectable, base: TableSchema): Selectable | null {
+  if (definition.kind === "column" || definition.kind === "countRows") return columnNode(name)
+  if (definition.kind !== "function" || definition.arguments[0]?.kind !== "column") return null
+  const type = typeName((base.columnByName.get(definition.arguments[0].name) as ColumnSchema).type)
+  const [call, isExact] = [definition.name.name, /^(\w*int|decimal)$/.test(type)]
+  if (call === "sum" && isExact) return parseExpression(`CAST(coalesce(${quoteIdentifier(name)}, 0) AS ${type})`)
+  const isSortedAlike = isExact || ["text", "ascii", "date", "time", "timestamp"].includes(type)
+  return call === "count" || (["min", "max"].includes(call) && isSortedAlike) ? columnNode(name) : null
+}
+
+/** Returns the column by which queries restrict this key column, which may be its wrapper. */
+function valueName({ view }: TableSchema, name: string): string {
+  return view?.wrappedColumns?.find(({ key }) => key === name)?.column ?? name
 }
 
 /**
@@ -162,7 +192,8 @@ function forRowView(query: Query): Query | null {
  */
 function forGroupedView(query: Query, view: TableSchema): Query | null {
   const { partitionKey, clustering } = shownTable(view)
-  const key = view.view?.groups?.isWhole === true ? [] : [...partitionKey, ...clustering].map(({ name }) => name)
+  const key =
+    view.view?.groups?.isWhole === true ? [] : [...partitionKey, ...clustering].map(({ name }) => valueName(view, name))
   const grouped = query.groupBy.map((node) => (node.kind === "column" ? node.name : ""))
   const fixed = query.where.filter(isEquality).map(({ column }) => column)
   if (

@@ -9,7 +9,7 @@
 import { MAX_KEY_SIZE } from "../../data/partition-key.ts"
 import type { TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
-import { baseColumnOf } from "../../data/view-shape.ts"
+import { baseColumnOf, unwrappedKeyColumns } from "../../data/view-shape.ts"
 import { InvalidRequestError, RequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { ViewRewrite } from "../plan.ts"
@@ -26,6 +26,7 @@ import { type Comparison, compileComparisons, filterComparisons, impliesAll } fr
 import { type Query, isAggregating, queryOnView } from "./query-on-view.ts"
 import { callsLength, differsOnViews, isSafeRewrite } from "./rewrite-safety.ts"
 import { dialectOf } from "../../data/dialect.ts"
+import { WRAPPER_BYTES } from "../../data/wrapped-values.ts"
 
 /**
  * Limits the product of IN lists. A view looks up every combination of their values, whereas a filter tests each row
@@ -158,12 +159,14 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
  * Returns true if the values produce view keys that are neither too long nor too many. A filter on the base table has
  * no such limits.
  */
-function fitsKeys(comparisons: readonly Comparison[], { keyColumns }: ViewDescriptor): boolean {
+function fitsKeys(comparisons: readonly Comparison[], view: ViewDescriptor): boolean {
+  const keyColumns = unwrappedKeyColumns(view)
   let combinations = 1
   let keyBytes = 0
   for (const { column, values } of comparisons) {
     if (!keyColumns.includes(column.id)) continue
     combinations *= values.length
+    if (!view.keyColumns.includes(column.id)) keyBytes += WRAPPER_BYTES
     keyBytes += KEY_PART_OVERHEAD_BYTES + values.reduce((longest, { length }) => Math.max(longest, length), 0)
   }
   return combinations <= MAX_KEY_COMBINATIONS && keyBytes <= MAX_KEY_SIZE

@@ -14,6 +14,7 @@ import { nodesIn } from "../terms/expression-tree.ts"
 import { type Query, isEquality } from "./query-on-view.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
+import { unwrappedKeyColumns } from "../../data/view-shape.ts"
 
 /** The types whose values are always short enough for a key. */
 const SHORT_TYPES: ReadonlySet<string> = new Set([
@@ -154,7 +155,7 @@ function soughtColumns({ where }: SelectDefinition): ColumnSchema[] {
 /** Returns the view's key columns in key order, without the constant key of a view that aggregates the whole table. */
 function keyParts({ onTable, onView }: PlanPair): KeyPart[] {
   const view = onView.table
-  const { keyColumns } = view.view as ViewDescriptor
+  const keyColumns = unwrappedKeyColumns(view.view as ViewDescriptor)
   return [...view.partitionKey, ...view.clustering].flatMap((inView, index) => {
     const inTable = onTable.table.columnById[keyColumns[index] as ColumnId] ?? null
     return inTable === null ? [] : [{ inView, inTable }]

@@ -270,7 +270,11 @@ const FIXED_SIZES: Readonly<Partial<Record<NativeTypeName, number>>> = {
 function viewWithColumns(table: TableDescriptor, added: readonly ColumnDescriptor[]): TableDescriptor {
   const view = table.view as ViewDescriptor
   const { includeAllColumns } = view
-  if (added.length === 0 || (!includeAllColumns && view.newKeyColumns.length > 0)) return table
+  if (
+    added.length === 0 ||
+    (!includeAllColumns && view.newKeyColumns.length > 0 && view.nullableKeyColumns === undefined)
+  )
+    return table
   const pairs = added.map(({ id }, index) => ({ base: id, view: table.nextColumnId + index }))
   const columns = added.map(({ constraints: _ofBase, ...column }, index): ColumnDescriptor => {
     const copy = { ...column, id: table.nextColumnId + index }

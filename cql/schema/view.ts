@@ -19,7 +19,7 @@ import type { FunctionContext } from "../functions/context.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { tablesIn } from "../language/query-tree.ts"
 import type { SchemaPlan } from "../plan.ts"
-import { compileView } from "../views/compile.ts"
+import { choosePlan } from "../views/choose-plan.ts"
 import type { Target } from "../views/emit/rows.ts"
 import { withoutMaintenance } from "../views/stored/maintenance.ts"
 import { givenSemantics, withoutSemantics } from "../views/stored/semantics.ts"
@@ -84,7 +84,7 @@ export function createView(
       (hasOption ? givenSemantics(statement.properties) : undefined) ??
       (isSqlDefault && !cassandraAccepts(statement, keyspaceName, functions, schema, descriptor) ? "sql" : "cql")
     const request = { statement: hasOption ? withoutSemantics(statement) : statement, semantics }
-    const draft = compileView({ schema, keyspace, firstId, newUuid }, { ...request, nowMicros, functions, storageOf })
+    const draft = choosePlan({ schema, keyspace, firstId, newUuid }, { ...request, nowMicros, functions, storageOf })
     const next = { ...withKeyspace(descriptor, draft.stored), nextTableId: draft.nextId }
     const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, [...new Set(draft.warnings)])
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)

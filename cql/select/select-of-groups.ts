@@ -25,6 +25,7 @@ import { columnNamed } from "../expressions/select-restriction.ts"
 import { DISTINCT_WHERE, compileWhere } from "../where/select-where.ts"
 import { compileSelection } from "../expressions/selection.ts"
 import { groupsDefinition } from "./run/view-aggregates.ts"
+import { inherit } from "../terms/inherited-expressions.ts"
 
 export interface GroupsSelect {
   /** The query on the view's stored rows. Its own HAVING clause is superseded by `having`. */
@@ -74,8 +75,7 @@ export function selectOfGroups(
     const value = parseExpression(`'${WHOLE_TABLE_KEY}'`) as Term
     if (where.length === 0) where.push({ kind: "comparison", column: name, operator: "=", value })
   }
-  const computed = (selectable: Selectable): Selectable =>
-    replaceColumns(selectable, (name) => selectors.get(name) as Selectable)
+  const computed = (selectable: Selectable): Selectable => overRows(selectable, selectors, table, context)
   const having = [
     ...(table.view?.toleratesFailures === true ? [] : definition.having),
     ...havingOf(query, { ...context, table: clientSchema }).map((condition) => ({
@@ -114,6 +114,20 @@ export function selectOfGroups(
     viewNodes: isRewritten ? undefined : definition.nodes,
     filters: groupFilters(clientSchema, { ...query, distinct, where: conditions }, slotOf, context),
   }
+}
+
+/** A query that was rewritten from the base table has that table's semantics, but the view's columns keep their own. */
+function overRows(
+  node: Selectable,
+  selectors: ReadonlyMap<string, Selectable>,
+  { semantics }: TableSchema,
+  context: CompileContext,
+): Selectable {
+  return replaceColumns(node, (name) => {
+    const own = selectors.get(name) as Selectable
+    const call = inherit({ node: own, semantics }, context.semantics ?? semantics)
+    return call === own || call.kind !== "function" ? own : { ...call, name: { ...call.name, view: "definition" } }
+  })
 }
 
 /**

@@ -36,7 +36,7 @@ import { selectOfRanked } from "./sources/ranking-plan.ts"
 import { planSource } from "./sources/select-source.ts"
 import { hasSqlOrder, isExtendedView } from "./sql-reads.ts"
 import { isSliceWithGaps } from "./view-exclusions.ts"
-import { withListedColumns, withWrappedKeys } from "./wrapped-columns.ts"
+import { withListedColumns, withWrappedGroups, withWrappedKeys } from "./wrapped-columns.ts"
 
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
@@ -153,7 +153,8 @@ function withSqlConditions(written: SelectStatement, context: CompileContext): S
   const where = withWrappedKeys(table, withPredicates(table, written.where, { ...context, table }))
   const allowFiltering =
     written.allowFiltering || (dialectOf(context.functions).hasNegatedRelations && isSliceWithGaps(table, where))
-  return { ...(context.isStage === true ? written : withListedColumns(written, table)), where, allowFiltering }
+  const groupBy = withWrappedGroups(table, written.groupBy)
+  return { ...(context.isStage === true ? written : withListedColumns(written, table)), where, groupBy, allowFiltering }
 }
 
 /** Compiles the query to read its rows in the requested order if it can, and otherwise to sort them. */

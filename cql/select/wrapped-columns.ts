@@ -3,7 +3,7 @@
 import type { TableSchema } from "../../data/schema.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
-import type { Term } from "../language/ast-terms.ts"
+import type { Selectable, Term } from "../language/ast-terms.ts"
 import { columnNode, parseExpression, selectorOf } from "../terms/expression-tree.ts"
 
 const [FALSE, TRUE, NULL] = ["false", "true", "null"].map(parseExpression) as [Term, Term, Term]
@@ -28,11 +28,10 @@ export function withWrappedKeys(table: TableSchema, relations: readonly Relation
       })
       const own = all.filter((each) => "column" in each && each.column === column)
       const test = own.length > 0 ? undefined : all.find((each) => testsNull(each, column))
-      if (test !== undefined) {
-        const value: Term = { kind: "tuple", elements: [nullsFirst ? FALSE : TRUE, NULL] }
-        return all.with(all.indexOf(test), { kind: "comparison", column: key, operator: "=", value })
-      }
+      const value: Term = { kind: "tuple", elements: [nullsFirst ? FALSE : TRUE, NULL] }
       return all.flatMap((relation): Relation[] => {
+        if (relation === test) return [{ kind: "comparison", column: key, operator: "=", value }]
+        if (relation.kind === "token" && kind === "partition_key") return [tokenOfKey(relation, column, key, wrap)]
         if (!own.includes(relation)) return [relation]
         if (relation.kind === "in" && relation.values.kind === "values")
           return [{ ...relation, column: key, values: { kind: "values", values: relation.values.values.map(wrap) } }]
@@ -45,6 +44,36 @@ export function withWrappedKeys(table: TableSchema, relations: readonly Relation
     },
     [...relations],
   )
+}
+
+/** Groups by the wrapper of each column that the key holds only in that form. */
+export function withWrappedGroups({ view, columnByName }: TableSchema, groupBy: readonly Selectable[]): Selectable[] {
+  const isKey = (name: string): boolean => (columnByName.get(name)?.position ?? -1) >= 0
+  return groupBy.map((node) => {
+    if (node.kind !== "column" || isKey(node.name)) return node
+    return columnNode(
+      view?.wrappedColumns?.find(({ column, key }) => column === node.name && isKey(key))?.key ?? node.name,
+    )
+  })
+}
+
+function tokenOfKey(
+  relation: Extract<Relation, { kind: "token" }>,
+  column: string,
+  key: string,
+  wrap: (term: Term) => Term,
+): Relation {
+  const { columns, value } = relation
+  const at = columns.includes(key) ? -1 : columns.indexOf(column)
+  if (at < 0) return relation
+  const isOfValues = value.kind === "function" && value.name.name === "token"
+  return {
+    ...relation,
+    columns: columns.with(at, key),
+    value: isOfValues
+      ? { ...value, arguments: value.arguments.map((term, index) => (index === at ? wrap(term) : term)) }
+      : value,
+  }
 }
 
 function testsNull(relation: Relation, column: string): boolean {

@@ -49,7 +49,9 @@ export class BindVariables {
       if (target.table === table.name && target.keyspace === table.keyspace) lastByName.set(target.name, index)
     })
     for (const column of table.partitionKey) {
-      const index = lastByName.get(column.name) ?? -1
+      // A bare wrapper is routed by its second field, which is the value.
+      const isBare = table.descriptor.bareKey?.includes(column.position) === true
+      const index = lastByName.get(isBare ? `${column.name}[1]` : column.name) ?? -1
       if (index < 0) return []
       indexes.push(index)
     }

@@ -40,6 +40,7 @@ import { DefinitionResolver } from "./resolve/resolve.ts"
 import { isBlock } from "./rewrite/merge.ts"
 import { withNullRows } from "./rewrite/null-keys.ts"
 import { storedParts, tableWithId } from "./stored/dependencies.ts"
+import { type DriversKey, withBareKey } from "./emit/bare-key.ts"
 
 type Request = Omit<Target, "schema" | "keyspace" | "id">
 
@@ -73,6 +74,7 @@ class Compilation implements Sources, Stages {
   readonly view: string
   readonly semantics: ViewSemantics
   readonly hidesKey: boolean
+  readonly hasNullEntries: boolean
   readonly expansions = new Expansions()
   readonly storeOptional: Store | null
   hasOptionalStages = false
@@ -89,6 +91,7 @@ class Compilation implements Sources, Stages {
     this.view = request.statement.view.name
     this.semantics = request.semantics
     this.hidesKey = request.semantics === "sql" && !isGiven(request.statement)
+    this.hasNullEntries = input.stagesNullKeys !== true && (request.functions.hasNullEntries?.() ?? true)
     this.#draft = new ViewDraft(input)
     this.#request = request
     const storeOptional: Store = (plan) => {
@@ -148,7 +151,8 @@ class Compilation implements Sources, Stages {
       const binder = new Binder(this, isDirect)
       const { plan, unselected, order } = binder.view(lowering.lower(query))
       for (const [star, { ids, isJoin }] of binder.stars) resolver.text.relist(star, ids, isJoin)
-      const compiled = this.#emit(plan, key, false)
+      const shown = this.#request.functions.hasNullEntries?.() === false ? "stored" : isGiven(key) ? "tokens" : "values"
+      const compiled = this.#withBareKey(this.#emit(plan, key, false), shown)
       const { columnNames } = statement
       const selected = plan.names.filter((name) => !unselected.has(name))
       const tables = tablesIn(statement.query).map(({ name }) => this.named(name).table)
@@ -200,7 +204,7 @@ class Compilation implements Sources, Stages {
   readonly store = (plan: Operator, clock?: ClockStage): Scan => {
     // A corrected statement would be that of the stage.
     const compiled = withCorrection(
-      () => this.#emit(plan, NO_KEY, true, clock),
+      () => this.#withBareKey(this.#emit(plan, NO_KEY, true, clock), "stored"),
       (problem) => new InvalidRequestError(problem),
     )
     const result = this.#draft.addInner(clock?.attach(compiled, this.semantics) ?? compiled)
@@ -252,6 +256,10 @@ class Compilation implements Sources, Stages {
       views: wrappedColumns.length === 0 ? views : views.with(0, withFields(first, { wrappedColumns })),
       warnings: hasOwnWarnings ? warnings : [],
     }
+  }
+
+  #withBareKey(compiled: CompiledView, shown: DriversKey): CompiledView {
+    return { ...compiled, views: withBareKey(compiled.views, this.schema, shown) }
   }
 
   #noteDifferences(selects: Parameters<typeof differencesIn>[0], views: CompiledView["views"]): void {

@@ -23,6 +23,8 @@ export interface DraftInput {
   readonly keyspace: KeyspaceDescriptor
   readonly firstId: TableId
   readonly newUuid: () => string
+  /** Set to store every key that can be null in a stage. */
+  readonly stagesNullKeys?: true
 }
 
 /** A method that throws leaves the draft as it was. */

@@ -2,9 +2,9 @@
 // partition.
 import { Buffer } from "../../runtime/pure.ts"
 import { normalizePartitionKey } from "../../data/key-forms.ts"
-import { MAX_KEY_SIZE, serializePartitionKey } from "../../data/partition-key.ts"
+import { MAX_KEY_SIZE, serializePartitionKey, storedPartitionKey } from "../../data/partition-key.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
-import type { ColumnSchema, KeyForms, TableSchema } from "../../data/schema.ts"
+import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import {
   FULL_RANGE,
   MAX_TOKEN,
@@ -35,15 +35,14 @@ const MAX_COMBINATIONS = 25_000
 
 /**
  * Returns the serialized partition keys in new buffers, without duplicates. As in Cassandra, they are sorted by value,
- * column by column. `forms` normalize a view's partition key, so that equal values such as 1.5 and 1.50 give the same
- * key (data/key-forms.ts).
+ * column by column. A view's keys need its `table`, which may store them in another form (data/key-forms.ts,
+ * data/bare-keys.ts).
  */
 export function boundKeys(
   restrictions: readonly KeyRestriction[],
   token: TokenRange | null,
   values: BoundValues,
-  forms: KeyForms["partition"] = null,
-  mayBeEmpty = false,
+  table: TableSchema | null = null,
 ): Buffer[] {
   let tuples: Buffer[][] = [[]]
   for (const restriction of restrictions) {
@@ -51,7 +50,14 @@ export function boundKeys(
     checkProduct(tuples.length, options.length, "partition key")
     tuples = combinations(tuples, options, (tuple, option) => [...tuple, option])
   }
-  const keys = tuples.map((tuple) => checkedKey(normalizePartitionKey(forms, tuple), mayBeEmpty))
+  const keys = tuples.map((tuple) =>
+    table === null
+      ? checkedKey(tuple, false)
+      : storedPartitionKey(
+          table,
+          checkedKey(normalizePartitionKey(table.keyForms.partition, tuple), table.semantics === "sql"),
+        ),
+  )
   if (token === null) return keys
   return keys.filter((key) => {
     const { high, low } = tokenOf(key)

@@ -9,6 +9,8 @@ import { resolveTable } from "../resolve-schema.ts"
 import type { ColumnDescriptor, HiddenRole, TableDescriptor, TableSchema, ViewDescriptor, ViewFilter } from "../schema.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../table-options.ts"
 import { nativeType } from "../types/type-name.ts"
+import { FIRST_COMPUTED_ID } from "../view-shape.ts"
+import { wrappedValue } from "../wrapped-values.ts"
 
 const text = nativeType("text")
 const map: CqlType = { kind: "map", key: text, value: text, frozen: false }
@@ -37,6 +39,8 @@ export const BASE_DESCRIPTOR = baseDescriptor("text")
 
 export interface ViewDefinition {
   readonly keys: readonly BaseColumn[]
+  /** The keys that may be null. The view holds them wrapped. */
+  readonly nullable?: readonly BaseColumn[]
   readonly select: readonly BaseColumn[]
   readonly filters?: readonly { readonly column: BaseColumn; readonly operator: ViewFilter["operator"]; readonly value: string }[]
 }
@@ -45,9 +49,15 @@ export interface ViewDefinition {
  * Builds a view with the layout that CREATE MATERIALIZED VIEW would give it. The first key column is the partition key.
  */
 export function makeView(definition: ViewDefinition, id = 1001, name = "view", keyType: KeyType = "text"): TableSchema {
-  const { keys, select, filters = [] } = definition
+  const { keys, select, filters = [], nullable = [] } = definition
   const keyNames: BaseColumn[] = keys.length > 0 ? [...keys, "p", "q"] : ["q", "p"]
   const columns: ColumnDescriptor[] = keyNames.map((name, index) => column(keyType, index, name, index === 0 ? "partition_key" : "clustering", index === 0 ? 0 : index - 1))
+  const computed = nullable.map((name) => {
+    const held = columns[keys.indexOf(name)] as ColumnDescriptor
+    const type: CqlType = { kind: "tuple", elements: [nativeType("boolean"), held.type], isWrapper: true }
+    columns[held.id] = { ...held, type }
+    return { id: FIRST_COMPUTED_ID + BASE_ID[name], type, text: '"key$nulls_last"(s0)', sources: [BASE_ID[name]] }
+  })
   const add = (names: readonly BaseColumn[], prefix: string, role: HiddenRole | null): { base: number; view: number }[] =>
     names.map((name) => {
       const view = columns.length
@@ -57,16 +67,18 @@ export function makeView(definition: ViewDefinition, id = 1001, name = "view", k
   const filterColumns = [...new Set(filters.map((filter) => filter.column))].filter((name) => !keyNames.includes(name))
   const selected = add(select, "", null)
   const context = add([...keys, ...filterColumns], "context ", "context")
-  const virtual = keys.length > 0 ? [] : add(REGULARS.filter((name) => !select.includes(name)), "virtual ", "virtual")
+  const virtual = keys.length > 0 && nullable.length === 0 ? [] : add(REGULARS.filter((name) => ![...select, ...keys].includes(name) && (keys.length === 0 || !filterColumns.includes(name))), "virtual ", "virtual")
   const witness = columns.length
   columns.push({ ...column(keyType, witness, "witness", "regular", -1, "witness"), type: nativeType("blob") })
+  if (nullable.length > 0) columns.push({ ...column(keyType, witness + 1, "interval", "regular", -1, "interval"), type: nativeType("blob") })
   const view: ViewDescriptor = {
-    baseTable: 1000, includeAllColumns: false, whereClause: "", keyColumns: keyNames.map((name) => BASE_ID[name]), newKeyColumns: keys.map((name) => BASE_ID[name]),
+    baseTable: 1000, includeAllColumns: false, whereClause: "", keyColumns: keyNames.map((name) => BASE_ID[name] + (nullable.includes(name) ? FIRST_COMPUTED_ID : 0)), newKeyColumns: keys.map((name) => BASE_ID[name]),
     selected, context, virtual, witness,
+    ...(nullable.length === 0 ? {} : { computed, nullableKeyColumns: nullable.map((name) => BASE_ID[name]) }),
     ...viewEqualForms(columns.slice(0, keyNames.length), keyNames.map((name) => baseDescriptor(keyType).columns[BASE_ID[name]] as ColumnDescriptor)),
     filters: filters.map((filter) => ({ column: BASE_ID[filter.column], operator: filter.operator, value: Buffer.from(filter.value).toString("base64") })),
   }
   return resolveTable(table(id, name, columns, view))
 }
 
-export const BASE = resolveTable(BASE_DESCRIPTOR)
+export const BASE: TableSchema = { ...resolveTable(BASE_DESCRIPTOR), evaluatorOf: () => (values) => wrappedValue(values, false) }

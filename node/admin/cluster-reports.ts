@@ -4,7 +4,7 @@ import { unwrappedName } from "../../data/logical-columns.ts"
 import { DEFAULT_DIALECT, dialectOf } from "../../data/dialect.ts"
 import { valueOfText } from "../../cql/values/text-values.ts"
 import { InvalidRequestError } from "../../cql/errors.ts"
-import { serializePartitionKey } from "../../data/partition-key.ts"
+import { partitionKeyOf } from "../../data/partition-key.ts"
 import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import { int64Text } from "../../data/timestamp.ts"
 import { tokenOf } from "../../data/token.ts"
@@ -165,7 +165,7 @@ function tableAndTokenOf(
       const typed = values[index] as string
       return typedKeyValue(table, column, typed, "text", (type) => valueOfText(type, typed, () => clock.nowMicros()))
     })
-    return { table, token: tokenOf(serializePartitionKey(key)) }
+    return { table, token: tokenOf(partitionKeyOf(table, key)) }
   } catch (error) {
     if (error instanceof InvalidRequestError) throw new UsageError(error.message)
     throw error

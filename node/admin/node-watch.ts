@@ -5,7 +5,7 @@ import { encodeJson, parseJson } from "../../cql/values/json-values.ts"
 import { unwrappedName } from "../../data/logical-columns.ts"
 import { viewsFedBy } from "../../data/logical-schema.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "../../data/murmur3.ts"
-import { serializePartitionKey } from "../../data/partition-key.ts"
+import { partitionKeyOf } from "../../data/partition-key.ts"
 import type { LinkStats } from "../../runtime/real/ws-network.ts"
 import { type TrafficMetrics, trafficMetrics } from "../metrics/traffic-metrics.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
@@ -130,7 +130,7 @@ export function findKey({ metadata, ports }: NodeParts, table: string, keyInput:
       return bytes
     })
   })
-  const bytes = serializePartitionKey(values)
+  const bytes = partitionKeyOf(schema, values)
   murmur3Token(bytes, 0, bytes.length)
   // murmur3Token leaves its result in these module variables, to avoid an allocation.
   const [high, low] = [tokenHigh, tokenLow]

@@ -9,7 +9,7 @@ import { pushAll } from "../../data/arrays.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { isHidden, findUserTable, viewsFedBy } from "../../data/logical-schema.ts"
 import { ByteReader } from "../../data/bytes.ts"
-import { MAX_KEY_SIZE, serializePartitionKey } from "../../data/partition-key.ts"
+import { MAX_KEY_SIZE, partitionKeyOf } from "../../data/partition-key.ts"
 import { copyTombstone } from "../../data/range-tombstones.ts"
 import { decodeRow, encodeClustering } from "../../data/row-format.ts"
 import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
@@ -93,7 +93,7 @@ export async function readStoredRows(node: NodeParts, request: StoredRowsRequest
       partitions.push(null)
       continue
     }
-    const key = serializePartitionKey(place.values.slice(0, stored.partitionKey.length))
+    const key = partitionKeyOf(stored, place.values.slice(0, stored.partitionKey.length))
     const partition = await readPartition(node, snapshot, stored, key, place)
     const rows = partition.rows.map((row) => withoutMaskedValues(row, stored === table ? masked : []))
     partitions.push({ ...partition, rows, derived: await derivedEntry(node, snapshot, stored, place) })

@@ -7,7 +7,7 @@ import { OPERATION, type Operation } from "../../coordinator/requests/request-la
 import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
 import { copyReadCommand } from "../../data/read-command.ts"
 import type { KeyspaceSchema, TableId, TableSchema } from "../../data/schema.ts"
-import { shownTable } from "../../data/shown-table.ts"
+import { driversTable } from "../../data/logical-columns.ts"
 import { annotationRows } from "./annotation-tables.ts"
 import { AUTH_ROWS } from "./auth-rows.ts"
 import { EstimateTable } from "./estimate-table.ts"
@@ -186,7 +186,7 @@ function virtualTable(schema: TableSchema, source: SystemSource): VirtualTable {
       new TableDefinitions(
         schema,
         () => allKeyspaces(source).filter(({ virtual }) => virtual === isVirtual),
-        (table) => tableRows(shownTable(table), source.snapshot().schema),
+        (table) => tableRows(driversTable(table), source.snapshot().schema),
       )
     // The cached rows of views depend on the default semantics.
     const tables = { cql: create(), sql: create() }

@@ -79,7 +79,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
   }
   const timeouts = { ...(config.timeouts ?? DEFAULT_TIMEOUTS) }
   const coordinator = wireCoordinator(base, cluster, storage, system, timeouts)
-  const functions = functionContext(base)
+  const functions = functionContext(base, cluster.metadata)
   const repairing = repairingParts(base, cluster, storage, coordinator, functions)
   const mover = wireMover(base, cluster, storage, coordinator)
   const viewParts: ViewWorkParts = wireViewWork(base, cluster, storage, coordinator, functions)

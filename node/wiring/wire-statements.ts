@@ -25,6 +25,8 @@ import { DialectAdvice } from "./dialect-advice.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
 import type { ViewWorkParts } from "./wire-views.ts"
 import type { Transactions } from "../../coordinator/transactions/transactions.ts"
+import type { ClusterMetadata } from "../../coordinator/cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 
 /** The parts that the statement executor is built on. */
 interface ExecutorParts {
@@ -168,7 +170,10 @@ function withoutExplainedText(prepared: Prepared): Prepared {
  * Returns what CQL functions need from the node: time, randomness, settings and the sandbox for user-defined functions.
  * QuickJS is loaded only when the first user-defined function is called.
  */
-export function functionContext({ ports: { clock, random }, config, sizes }: Base): FunctionContext {
+export function functionContext(
+  { ports: { clock, random }, config, sizes }: Base,
+  metadata: ClusterMetadata,
+): FunctionContext {
   const { userDefinedFunctions = DEFAULT_SCRIPT_LIMITS, hasColumnMasks = false, hasViewExtensions = true } = config
   const nowMicros = (): number => clock.nowMicros()
   const context = {
@@ -176,6 +181,7 @@ export function functionContext({ ports: { clock, random }, config, sizes }: Bas
     dialect: dialectNamed(config.dialect),
     hasColumnMasks,
     hasViewExtensions,
+    hasNullEntries: () => metadata.outdatedMember(FEATURE_LEVEL.damage) === null,
     sizes,
     randomBytes: (count: number) => random.bytes(count),
   }

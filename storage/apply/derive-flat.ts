@@ -143,7 +143,7 @@ export class FlatDerivation {
       : FOUND.elsewhere
   }
 
-  #derive(existing: FlatRow | null, bytes: Buffer, table: TableStore, derive: FlatDerive, out: DerivedWriter): true {
+  #derive(existing: FlatRow | null, bytes: Buffer, table: TableStore, derive: FlatDerive, out: DerivedWriter): boolean {
     const incoming = this.#incoming
     let merged = incoming
     if (existing !== null || incoming.hasDeletion) {
@@ -152,8 +152,9 @@ export class FlatDerivation {
       else merged.merge(existing, incoming, table.schema.keyForms.clustering !== null)
     }
     // An empty row in the mutation has no effect on views.
-    if (!merged.isEmpty)
+    return (
+      merged.isEmpty ||
       derive.row(table.schema, bytes, MUTATION_KEY_AT, keyEnd(bytes, 0), existing, incoming, merged, out)
-    return true
+    )
   }
 }

@@ -13,6 +13,8 @@ import { BASE, BASE_ID, type BaseColumn, type ViewDefinition, makeView } from ".
 import { tokenOf } from "../../data/token.ts"
 import { keysToNotify, mergeEntries, projectEntry, visibleRow } from "../../data/view-entry.ts"
 import { type PurgeRules, purgeEntry, purgeRow } from "../../data/purge-row.ts"
+import { nullKeysOf } from "../../data/null-entry.ts"
+import { wrappedValue } from "../../data/wrapped-values.ts"
 
 const P = Buffer.from("p")
 const CLUSTERING = encodeClustering([Buffer.from("q")])
@@ -25,6 +27,15 @@ const VIEWS: Readonly<Record<string, ViewDefinition>> = {
   "two key columns": { keys: ["a", "c"], select: ["b"] },
   "no key column": { keys: [], select: ["b"] },
   "a key column and a filter": { keys: ["a"], select: ["b"], filters: [{ column: "f", operator: "=", value: "1" }] },
+  "a nullable key column": { keys: ["a"], nullable: ["a"], select: ["b"] },
+  "two nullable key columns": { keys: ["a", "c"], nullable: ["a", "c"], select: ["b"] },
+  "a nullable and a required key column": { keys: ["a", "c"], nullable: ["c"], select: ["b"] },
+  "a nullable key column and a filter": {
+    keys: ["a"],
+    nullable: ["a"],
+    select: ["b"],
+    filters: [{ column: "f", operator: "=", value: "1" }],
+  },
 }
 type Fence = "none" | "F2" | "F3"
 
@@ -158,13 +169,14 @@ class History {
       key: P,
       token: tokenOf(P),
     })
-    for (const key of keysToNotify(
+    const keys = keysToNotify(
       BASE,
       this.#view,
       replica.row === null ? null : view(replica.row),
       view(incoming),
       view(merged),
-    )) {
+    )
+    for (const key of [...keys, ...nullKeysOf(BASE, this.#view, view(incoming))]) {
       replica.pending.set(nameOf(key), { key, version: ++this.#version, targets: new Set([0, 1]) })
     }
     replica.row = merged
@@ -259,10 +271,13 @@ class History {
       const cell = base.cells.find(({ column }) => column === BASE_ID[name])
       return cell !== undefined && isLiveCell(cell, now) ? (cell.value as Buffer).toString() : null
     }
-    const key = this.#definition.keys.map(value)
+    const wrapped = (text: string | null) => wrappedValue([text === null ? null : Buffer.from(text)], false).toString()
+    const key = this.#definition.keys.map((name) =>
+      this.#definition.nullable?.includes(name) === true ? wrapped(value(name)) : value(name),
+    )
     if (key.includes(null) || (this.#definition.filters ?? []).some((filter) => value(filter.column) !== filter.value))
       return ""
-    if (key.length === 0 && !isLive(base, now)) return ""
+    if (!isLive(base, now)) return ""
     return `${key.join(",")}:${value("b") ?? "null"}`
   }
 }

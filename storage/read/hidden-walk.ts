@@ -82,11 +82,11 @@ export class HiddenWalk {
     return this.#outsideRanges(this.#slice)
   }
 
-  /** Reports a step of the merge, and whether it produced a visible entry. */
-  stepped(merge: PartitionMerge, step: Step, isVisible: boolean): void {
+  /** Reports a step of the merge, and whether it produced a visible entry. Returns true if the entry stays hidden. */
+  stepped(merge: PartitionMerge, step: Step, isVisible: boolean): boolean {
     if (step === STEP.end) {
       if (this.#entries > 0) this.#endRun(null)
-      return
+      return false
     }
     const sinceSeconds = isVisible ? -1 : step === STEP.row ? this.#hiddenSince(merge.bytes, merge.at) : 0
     if (sinceSeconds < 0) {
@@ -95,7 +95,7 @@ export class HiddenWalk {
         this.#endRun(this.#next)
       }
       this.#previous.take(merge)
-      return
+      return false
     }
     if (this.#entries++ === 0) {
       this.#first.take(merge)
@@ -103,6 +103,7 @@ export class HiddenWalk {
     }
     this.#last.take(merge)
     this.#sinceSeconds = Math.max(this.#sinceSeconds, sinceSeconds)
+    return true
   }
 
   /** Ends the walk, which may have stopped inside a run. */
@@ -126,7 +127,7 @@ export class HiddenWalk {
     return parts
   }
 
-  /** Returns a time from which a hidden entry has been hidden, or -1 if it has only just expired. */
+  /** Returns a time from which a hidden entry has been hidden, or -1 if it has only just expired or will appear. */
   #hiddenSince(bytes: Buffer, at: number): number {
     if ((itemFlags(bytes, at) & FLAG.simple) !== 0) return 0
     const { schema } = this.#store as TableStore
@@ -134,9 +135,9 @@ export class HiddenWalk {
       this.#visibility = new ViewVisibility(schema)
       this.#witness = viewShape(schema).witness
     }
-    if (!someCell(bytes, at, this.#isWitness) || !this.#visibility.isVisible(this.#key, bytes, at, 0)) return 0
+    if (!someCell(bytes, at, this.#isWitness) || !this.#visibility.isEverVisible(this.#key, bytes, at, 0)) return 0
     const sinceSeconds = this.#nowSeconds - CLOCK_SKEW_SECONDS
-    return this.#visibility.isVisible(this.#key, bytes, at, sinceSeconds) ? -1 : sinceSeconds
+    return this.#visibility.isEverVisible(this.#key, bytes, at, sinceSeconds) ? -1 : sinceSeconds
   }
 
   /** Nothing is visible between `#previous` and `reached`, which is null for the end of the slice. */

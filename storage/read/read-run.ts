@@ -241,10 +241,10 @@ export class ReadRun {
         return
       }
       const isLive = step === STEP.row && this.#rowIsLive(key)
-      walk?.stepped(merge, step, isLive)
+      const isOmitted = walk?.stepped(merge, step, isLive) === true
       if (step === STEP.end) break
       this.#examinedBytes += step === STEP.row ? merge.end - merge.at : itemSize(merge.placeBytes, merge.placeAt)
-      if (isLive || (step === STEP.row && walk === null)) {
+      if (step === STEP.row && !isOmitted) {
         this.#output.announce()
         if (isLive) live++
         if (!sink.row(merge.bytes, merge.at, merge.end, isLive)) this.#stopped = true

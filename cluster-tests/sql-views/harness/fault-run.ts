@@ -4,6 +4,7 @@
 // 1. After WAIT FOR VIEW, each view equals SQLite's result at ONE through every node.
 // 2. A view scrub finds nothing.
 // 3. Once the remaining cells with a TTL have expired, the nodes stop writing, and 1 holds again.
+// 4. With odd seeds, 1 and 2 also hold for rows that are written after some replicas have purged their tombstones.
 import { isDeepStrictEqual } from "node:util"
 import { CONSISTENCY, RequestError } from "../../../cql/errors.ts"
 import type { Random } from "../../../runtime/random.ts"
@@ -117,7 +118,27 @@ class ViewWorkload implements Extension {
     await set.expectWritingStops()
     await this.#operator.settle()
     await this.#compare()
+    if (this.#environment.seed % 2 === 1) await this.#writeAfterPurge()
     set.client?.stop()
+  }
+
+  async #writeAfterPurge(): Promise<void> {
+    const [random, { fleet }] = [this.#random, this.#operator.world]
+    const views = this.#set.views.filter(() => oneIn(random, 2))
+    const targets = [
+      ...this.#tables.map(({ name }) => `TABLE ${name}`),
+      ...views.map(({ name }) => `MATERIALIZED VIEW ${name}`),
+    ]
+    await this.#session.run(targets.map((target) => `ALTER ${target} WITH gc_grace_seconds = 1800`))
+    for (const operation of ["flush", "repair", "compact"]) {
+      for (const machine of this.#operator.healthy)
+        if (operation !== "compact" || !oneIn(random, 3)) await fleet.operate(machine, operation, { keyspace: "ks" })
+      if (operation === "flush") await this.#operator.passTime(HOUR_MS)
+      await this.#operator.settle()
+    }
+    const options = { nowMicros: fleet.cluster.simulation.clock.nowMicros(), tieMicros: 300_000, ttlsSeconds: [9000] }
+    await this.#session.run(Array.from({ length: 30 }, () => randomWrite(random, this.#tables, options)))
+    await this.#compare(() => this.#set.expectCleanScrub())
   }
 
   async #createLate(): Promise<void> {

@@ -30,6 +30,8 @@ export class ViewReader {
   readonly columns: readonly SchemaColumn[]
   readonly partitionKey: readonly SchemaColumn[]
   readonly clustering: readonly SchemaColumn[]
+  /** Set for a view under 'sql'. */
+  sortsNullsHigh = false
   readonly #session: Session
   readonly #hasHiddenKey: boolean
   /** Rows stay here after they have left the view, so that reads also ask for keys that must be absent. */
@@ -151,7 +153,10 @@ export class ViewReader {
 
   /** Rows with the same visible key must be in the order in which the view's SQLite query returns them. */
   #sqlOrderBy(isReversed: boolean): string {
-    const visible = this.#orderBy(isReversed)
+    const written = this.#orderBy(isReversed)
+    const visible = this.sortsNullsHigh
+      ? written.replaceAll(" ASC", " ASC NULLS LAST").replaceAll(" DESC", " DESC NULLS FIRST")
+      : written
     return this.#hasHiddenKey && visible !== "" ? `${visible}, rowid ${isReversed ? "DESC" : "ASC"}` : visible
   }
 }

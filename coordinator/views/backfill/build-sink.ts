@@ -2,7 +2,14 @@
 // obligation that a write of the row would create. For simple rows it also produces the finished entry, which saves
 // reading the row a second time.
 import { ByteReader, ByteWriter, copyOf } from "../../../data/bytes.ts"
-import { FlatEntryWriter, type FlatView, KeyParts, KeysToNotify, flatViewOf } from "../../../data/flat-entry.ts"
+import {
+  FlatEntryWriter,
+  type FlatView,
+  KeyParts,
+  KeysToNotify,
+  flatViewOf,
+  reachesNullKey,
+} from "../../../data/flat-entry.ts"
 import { FlatRow } from "../../../data/flat-row.ts"
 import { readFlatRow } from "../../../data/flat-row-format.ts"
 import type { RowSink } from "../../../data/local-store.ts"
@@ -84,7 +91,8 @@ export class BuildSink implements RowSink {
   row(bytes: Buffer, from: number): boolean {
     if ((itemFlags(bytes, from) & FLAG.static) !== 0) return true
     this.rows++
-    if (this.#flat !== null && readFlatRow(this.#row, bytes, from)) this.#addFlatRow(this.#flat)
+    if (this.#flat !== null && readFlatRow(this.#row, bytes, from) && !reachesNullKey(this.#flat, this.#row))
+      this.#addFlatRow(this.#flat)
     else this.#addDecodedRow(bytes, from)
     if (this.#unnested < MAX_UNNESTED_PER_STEP) return true
     this.#unnested = 0

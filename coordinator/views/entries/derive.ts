@@ -5,7 +5,14 @@
 // If this node is a replica of such a key, the entry goes into the same commit log record as the write. For the key's
 // other replicas the record carries an obligation, which the outbox (outbox/outbox.ts) delivers later.
 import { ByteWriter } from "../../../data/bytes.ts"
-import { FlatEntryWriter, type FlatView, KeyParts, KeysToNotify, flatViewsOf } from "../../../data/flat-entry.ts"
+import {
+  FlatEntryWriter,
+  type FlatView,
+  KeyParts,
+  KeysToNotify,
+  flatViewsOf,
+  reachesNullKey,
+} from "../../../data/flat-entry.ts"
 import type { FlatRow } from "../../../data/flat-row.ts"
 import type { Derive, DerivedWriter, FlatDerive, KeyedRow, ObligationWriter } from "../../../data/local-store.ts"
 import { MutationWriter } from "../../../data/mutation.ts"
@@ -18,6 +25,9 @@ import { viewPartitionKey, writeEntry } from "./entry-mutation.ts"
 import { FailedRows } from "./failed-rows.ts"
 import { FlatObligations, encodeObligation } from "./obligation.ts"
 import type { OmissionMarks } from "./omission-marks.ts"
+import { nullKeysOf } from "../../../data/null-entry.ts"
+import { equalKeys } from "../../../data/view-key.ts"
+import type { Token } from "../../../data/topology.ts"
 
 /** Numbers the obligations that this process creates. The numbers wrap around at 2^32. */
 export class ObligationCounter {
@@ -69,6 +79,11 @@ export function createDerive(
   return Object.assign(derive, { flat: new FlatViewUpdates(self, current, counter, failedRows.omissions) })
 }
 
+/** A replica that has missed the row puts it at the null key of the write alone, so the others must retract that key. */
+function isReplicated(snapshot: Snapshot, { keyspace }: TableSchema, { high, low }: Token): boolean {
+  return snapshot.placement(keyspace, high, low).write.length > 1
+}
+
 /** The general derivation, which handles any row and any view by working on decoded row objects. */
 class ObjectDerivation {
   readonly #self: number
@@ -106,6 +121,9 @@ class ObjectDerivation {
     for (const view of base.immediateViews) {
       const viewKeys = this.#failedRows.keysToNotify(base, view, existing, incoming, merged)
       for (const viewKey of viewKeys) this.#notify(base, view, merged, viewKey, out)
+      if (view.view?.nullableKeyColumns === undefined || !isReplicated(snapshot, base, merged.token)) continue
+      for (const viewKey of nullKeysOf(base, view, incoming))
+        if (!viewKeys.some((known) => equalKeys(known, viewKey))) this.#notify(base, view, merged, viewKey, out)
     }
   }
 
@@ -184,7 +202,7 @@ class FlatViewUpdates implements FlatDerive {
     incoming: FlatRow,
     merged: FlatRow,
     out: DerivedWriter,
-  ): void {
+  ): boolean {
     const views = flatViewsOf(base) as readonly FlatView[]
     const parts = this.#parts
     const keys = this.#keys
@@ -193,7 +211,12 @@ class FlatViewUpdates implements FlatDerive {
       !allReplicasSendUpdates(snapshot, base) &&
       !sendsViewUpdates(this.#self, snapshot, base.keyspace, tokenOf(key.subarray(keyStart, keyEnd)))
     )
-      return
+      return true
+    for (const view of views) {
+      if (reachesNullKey(view, merged) || (existing !== null && reachesNullKey(view, existing))) return false
+      if (reachesNullKey(view, incoming) && isReplicated(snapshot, base, tokenOf(key.subarray(keyStart, keyEnd))))
+        return false
+    }
     parts.set(base, key, keyStart, keyEnd, merged)
     this.#obligations.begin(base.id, key, keyStart, keyEnd, merged, parts)
     for (let index = 0; index < views.length; index++) {
@@ -216,5 +239,6 @@ class FlatViewUpdates implements FlatDerive {
         out.endObligation()
       }
     }
+    return true
   }
 }

@@ -1,7 +1,7 @@
 // Encodes a view entry (a stored view row, with its bookkeeping cells) as a mutation, which a base replica sends to a
 // view replica or applies locally.
 import { MutationWriter } from "../../../data/mutation.ts"
-import { serializePartitionKey } from "../../../data/partition-key.ts"
+import { partitionKeyOf } from "../../../data/partition-key.ts"
 import type { KeyedRow } from "../../../data/local-store.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { projectEntry } from "../../../data/view-entry.ts"
@@ -10,7 +10,7 @@ import type { Row } from "../../../data/row.ts"
 
 /** Returns the serialized partition key within a view row's full primary key. */
 export function viewPartitionKey(view: TableSchema, viewKey: readonly Uint8Array[]): Buffer {
-  return serializePartitionKey(viewKey.slice(0, view.partitionKey.length))
+  return partitionKeyOf(view, viewKey.slice(0, view.partitionKey.length))
 }
 
 /**

@@ -29,6 +29,7 @@ import {
   viewOf,
 } from "../entries/obligation.ts"
 import { readRowView } from "../entries/read-row.ts"
+import { WRAPPER_BYTES } from "../../../data/wrapped-values.ts"
 
 const FIRST_ROW_BYTES = 1024
 const NO_BYTES = Buffer.alloc(0)
@@ -73,7 +74,8 @@ export class EntryBuilder {
       "an entry is built from its obligation's tables",
     )
     const flatView = flatViewOf(base, view)
-    if (flatView !== null && this.#readRow(obligation, base)) return this.#project(obligation, flatView)
+    if (flatView !== null && !isAtNullKey(obligation, flatView) && this.#readRow(obligation, base))
+      return this.#project(obligation, flatView)
     const row = this.#decodedRow(obligation, base)
     if (isPromise(row)) {
       return row.then((read) => {
@@ -135,11 +137,22 @@ export class EntryBuilder {
    */
   #takeKey(obligation: Buffer, view: FlatView): number {
     if (view.newKey < 0) return -1
-    let at = viewAt(obligation) + 4
-    for (let index = 0; (view.parts[index] as number) >= 0; index++) at += 4 + readInt32(obligation, at)
+    const at = newKeyAt(obligation, view)
     this.#key.setOnly(view.newKey, obligation, at + 4, at + 4 + readInt32(obligation, at))
     return 0
   }
+}
+
+/** Returns the offset in the obligation of the [bytes] that hold the view's new key column. */
+function newKeyAt(obligation: Buffer, view: FlatView): number {
+  let at = viewAt(obligation) + 4
+  for (let index = 0; (view.parts[index] as number) >= 0; index++) at += 4 + readInt32(obligation, at)
+  return at
+}
+
+/** A wrapper ends in the size of its value, and then that value. */
+function isAtNullKey(obligation: Buffer, view: FlatView): boolean {
+  return view.isNullable && readInt32(obligation, newKeyAt(obligation, view) + WRAPPER_BYTES) < 0
 }
 
 /**

@@ -9,6 +9,7 @@ import { viewShape } from "../../../data/view-shape.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import { ALL_BUCKETS, BUCKET_COUNT, type Buckets, bucketIndex, partsWithin } from "../../cluster/ring-buckets.ts"
 import { baseKeyOf } from "./entry-scrub.ts"
+import { hasBareKey } from "../../../data/partition-key.ts"
 
 /** An entry is covered if the token of its base row is in `ofBase`, or its own token is in `ofView`. */
 export interface ScrubBuckets {
@@ -42,7 +43,8 @@ export class DigestScope {
     this.#ofBase = flagsOf(buckets.ofBase)
     this.#ofView = flagsOf(buckets.ofView)
     const indexes = base.partitionKey.map(({ id }) => viewShape(view).keyColumns.lastIndexOf(id))
-    this.#keyComponent = indexes.length === 1 ? (indexes[0] as number) - view.partitionKey.length : -1
+    this.#keyComponent =
+      indexes.length === 1 && !hasBareKey(base) ? (indexes[0] as number) - view.partitionKey.length : -1
   }
 
   coversBase(baseHigh: number): boolean {

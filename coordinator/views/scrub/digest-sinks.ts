@@ -1,7 +1,14 @@
 // The sinks of the two local scans of a digest comparison. One hashes the entries that this node stores, and the other
 // the entries that its base rows produce.
 import { copyOf } from "../../../data/bytes.ts"
-import { FlatEntryWriter, type FlatView, KeyParts, KeysToNotify, flatViewOf } from "../../../data/flat-entry.ts"
+import {
+  FlatEntryWriter,
+  type FlatView,
+  KeyParts,
+  KeysToNotify,
+  flatViewOf,
+  reachesNullKey,
+} from "../../../data/flat-entry.ts"
 import { readFlatRow } from "../../../data/flat-row-format.ts"
 import { FlatRow } from "../../../data/flat-row.ts"
 import type { KeyedRow, RowSink } from "../../../data/local-store.ts"
@@ -124,7 +131,13 @@ export class ExpectedEntrySink implements DigestSink {
   row(bytes: Buffer, from: number, to: number): boolean {
     if ((itemFlags(bytes, from) & FLAG.static) !== 0) return true
     this.work++
-    if (this.#flat !== null && !this.#isDecoding && readFlatRow(this.#row, bytes, from)) this.#addFlatRow(this.#flat)
+    if (
+      this.#flat !== null &&
+      !this.#isDecoding &&
+      readFlatRow(this.#row, bytes, from) &&
+      !reachesNullKey(this.#flat, this.#row)
+    )
+      this.#addFlatRow(this.#flat)
     else this.#decoding().row(bytes, from, to)
     return this.work < this.#maxWork
   }

@@ -9,7 +9,7 @@ import { CELL_KIND, type Row } from "../../../data/row.ts"
 import { clusteringEnd, clusteringStart, decodeRow, itemFlags, rowBytes } from "../../../data/row-format.ts"
 import { hasDead } from "../../../data/row-times.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import { type ViewShape, viewShape } from "../../../data/view-shape.ts"
+import { type ViewShape, isData, viewShape } from "../../../data/view-shape.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import { comparablePart } from "./scrub-verdict.ts"
 
@@ -102,7 +102,7 @@ export class EntryHasher {
     if (row.hasDeletion) this.#addTimes(row.deletionHigh, row.deletionLow, 0, row.deletionTime)
     const { columns, kinds, highs, lows, ttls, expiries } = row
     for (let cell = 0; cell < row.count; cell++) {
-      if (columns[cell] === this.#shape.witness) continue
+      if (!isData(this.#shape, columns[cell] as number)) continue
       this.#add(((columns[cell] as number) << 8) | (kinds[cell] as number))
       this.#addTimes(highs[cell] as number, lows[cell] as number, ttls[cell] as number, expiries[cell] as number)
       this.#addBytes(row.sources[cell] as Buffer, row.starts[cell] as number, row.ends[cell] as number)

@@ -15,7 +15,7 @@ import { shownFullName } from "../../../data/logical-schema.ts"
 import type { LocalStore, RowReplacement, RowSink, RowWatch, ScrubStore } from "../../../data/local-store.ts"
 import { ByteReader } from "../../../data/bytes.ts"
 import { normalizeViewKey, writtenPartitionKey } from "../../../data/key-forms.ts"
-import { partitionKeyValues, serializePartitionKey } from "../../../data/partition-key.ts"
+import { partitionKeyValues, partitionKeyOf } from "../../../data/partition-key.ts"
 import type { Row } from "../../../data/row.ts"
 import { decodeClustering, decodeRow, encodeClustering } from "../../../data/row-format.ts"
 import type { ColumnId, TableId, TableSchema } from "../../../data/schema.ts"
@@ -380,7 +380,7 @@ export function baseKeyOf(
   const keyColumns = view.view?.keyColumns ?? []
   const valueOf = ({ id }: { readonly id: ColumnId }): Buffer => values[keyColumns.lastIndexOf(id)] as Buffer
   return {
-    key: serializePartitionKey(base.partitionKey.map(valueOf)),
+    key: partitionKeyOf(base, base.partitionKey.map(valueOf)),
     clustering: encodeClustering(base.clustering.map(valueOf)),
   }
 }

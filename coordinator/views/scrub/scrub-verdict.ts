@@ -18,9 +18,10 @@ import { CELL_KIND, type Cell, type Deletion, type Row } from "../../../data/row
 import { encodeRow } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { isWitnessed, mergeEntries } from "../../../data/view-entry.ts"
-import { viewShape } from "../../../data/view-shape.ts"
+import { isData, viewShape } from "../../../data/view-shape.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import type { Mismatch } from "../../cluster/view-jobs.ts"
+import { intervalOf } from "../../../data/null-entry.ts"
 
 export type Verdict = "right" | "behind" | "ahead"
 
@@ -73,17 +74,22 @@ export function mismatchOf(
  */
 export function comparablePart(view: TableSchema, entry: Row | null, purgeableBeforeSeconds: number): Row | null {
   if (entry === null || !isWitnessed(view, entry)) return null
-  const { contextColumns, witness, newKeys } = viewShape(view)
+  const shape = viewShape(view)
+  const { contextColumns, newKeys } = shape
   const isGone = ({ kind, expiresAt }: Cell): boolean => kind !== CELL_KIND.plain && expiresAt < purgeableBeforeSeconds
-  if (entry.cells.some((cell) => cell.path === null && contextColumns.includes(cell.column) && isGone(cell)))
-    return null
+  const interval = intervalOf(shape, entry)
+  const hasEnded =
+    interval === null
+      ? entry.cells.some((cell) => cell.path === null && contextColumns.includes(cell.column) && isGone(cell))
+      : interval.untilSeconds < purgeableBeforeSeconds
+  if (hasEnded) return null
   const marker =
     entry.marker !== null && entry.marker.expiresAt !== 0 && entry.marker.expiresAt < purgeableBeforeSeconds
       ? null
       : entry.marker
   const deletion = isOld(entry.deletion, purgeableBeforeSeconds) ? null : entry.deletion
   // Leave out the witness cell. Its timestamp is the newest of all cells that the entry had, including purged ones.
-  const cells = entry.cells.filter((cell) => cell.column !== witness && !isGone(cell))
+  const cells = entry.cells.filter((cell) => isData(shape, cell.column) && !isGone(cell))
   const mayLive = newKeys.length > 0 || marker !== null || cells.some(({ kind }) => kind !== CELL_KIND.tombstone)
   return mayLive
     ? {

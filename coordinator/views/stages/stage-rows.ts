@@ -4,7 +4,7 @@ import { type Extent, StageSelect } from "../../../cql/select/stage-select.ts"
 import { ByteReader, asBuffer } from "../../../data/bytes.ts"
 import { normalizePartitionKey } from "../../../data/key-forms.ts"
 import type { RowSink } from "../../../data/local-store.ts"
-import { serializePartitionKey } from "../../../data/partition-key.ts"
+import { partitionKeyOf } from "../../../data/partition-key.ts"
 import type { Bound } from "../../../data/range-tombstones.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
 import { decodeRow } from "../../../data/row-format.ts"
@@ -236,7 +236,8 @@ export class StageRows {
     const rows: SourceRow[] = []
     while (rows.length < page.count) {
       const all = this.#select.names.map(readValue)
-      const key = serializePartitionKey(
+      const key = partitionKeyOf(
+        this.result,
         normalizePartitionKey(this.#source.keyForms.partition, all.slice(0, partitionKey.length) as Buffer[]),
       )
       const prefix = resultClustering(

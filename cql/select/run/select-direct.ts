@@ -24,6 +24,7 @@ import { omissionsOf } from "./select-omissions.ts"
 import { boundSlices } from "../../where/select-targets.ts"
 import { ViewVisibility } from "../../../data/view-visibility.ts"
 import { conditionColumn } from "../../../data/view-shape.ts"
+import { storedPartitionKey } from "../../../data/partition-key.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 const EVERY_ROW: readonly ClusteringSlice[] = [
@@ -125,7 +126,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
         : boundLimit(definition.perPartitionLimit, "per partition limit", values)
     this.slices = this.#bindSlices(values)
     if (this.slices.length === 0) return false
-    const key = this.#equalKey.key(values, this.#keys)
+    const key = storedPartitionKey(this.table, this.#equalKey.key(values, this.#keys))
     this.key = key
     this.nowSeconds = nowSeconds
     this.count = 0

@@ -12,7 +12,7 @@ import { ByteReader, type ByteWriter } from "../../../data/bytes.ts"
 import { isCounterType, sumOfShards } from "../../../data/counters.ts"
 import { isMultiCell } from "../../../data/cql-type.ts"
 import { writtenPartitionKey } from "../../../data/key-forms.ts"
-import { splitPartitionKey } from "../../../data/partition-key.ts"
+import { hasBareKey, partitionKeyValues } from "../../../data/partition-key.ts"
 import { CELL_KIND, type Cell, type Row } from "../../../data/row.ts"
 import {
   FLAG,
@@ -44,7 +44,9 @@ export class RowReader implements RowValues {
   }[]
   /** The slot of each static or regular column, by column id, or -1 if the column is not requested. */
   readonly #slotById: Int32Array
-  readonly #keyColumns: number
+  readonly #table: TableSchema
+  /** Whether the partition key is the value of its only column. */
+  readonly #isKeyValue: boolean
   /**
    * The table, if a partition key column is requested and the key is stored normalized, so that rows may carry its
    * original bytes (data/key-forms.ts). Otherwise null.
@@ -88,7 +90,8 @@ export class RowReader implements RowValues {
     this.#slotById = new Int32Array(table.columnById.length).fill(-1)
     for (const slot of [...this.#staticSlots, ...this.#regularSlots])
       this.#slotById[(columns[slot] as ColumnSchema).id] = slot
-    this.#keyColumns = table.partitionKey.length
+    this.#table = table
+    this.#isKeyValue = table.partitionKey.length === 1 && !hasBareKey(table)
     this.#normalizedKeyTable = this.#keySlots.length > 0 && table.keyForms.partition !== null ? table : null
     this.#needsCells = needsCells
     this.#sources = columns.map(() => NO_BYTES)
@@ -109,10 +112,10 @@ export class RowReader implements RowValues {
   }
 
   #takeKey(key: Uint8Array): void {
-    if (this.#keyColumns === 1) {
+    if (this.#isKeyValue) {
       for (const slot of this.#keySlots) this.#set(slot, key as Buffer, 0, key.length)
     } else if (this.#keySlots.length > 0) {
-      const values = splitPartitionKey(this.#keyColumns, key)
+      const values = partitionKeyValues(this.#table, key)
       for (const slot of this.#keySlots) {
         const value = values[(this.columns[slot] as ColumnSchema).position] as Buffer
         this.#set(slot, value, 0, value.length)

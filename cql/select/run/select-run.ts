@@ -50,6 +50,7 @@ import { ReadCondition } from "./read-condition.ts"
 import type { SortPlan } from "./sort-records.ts"
 import { SortedPage } from "./sorted-page.ts"
 import type { SourceCommand, SourceReader, SourceSink, Supplied, WholeGroup } from "./row-source.ts"
+import { storedPartitionKey } from "../../../data/partition-key.ts"
 
 /** A paging state with this limit means that everything has been read. */
 const NOTHING_LEFT = 0
@@ -220,17 +221,11 @@ export class SelectRun implements SourceReader, SourceSink {
 
   #bindTargets(values: BoundValues): Target[] {
     const { table, where, equalKey } = this.#definition
-    if (equalKey !== null) return [{ kind: "key", key: equalKey.key(values) }]
+    if (equalKey !== null) return [{ kind: "key", key: storedPartitionKey(table, equalKey.key(values)) }]
     const range = where.token === null ? FULL_RANGE : boundTokenRange(where.token, values)
     if (range === null) return []
     if (where.keys === null) return [{ kind: "range", range }]
-    return boundKeys(
-      where.keys,
-      where.token === null ? null : range,
-      values,
-      table.keyForms.partition,
-      table.semantics === "sql",
-    ).map((key) => ({
+    return boundKeys(where.keys, where.token === null ? null : range, values, table).map((key) => ({
       kind: "key",
       key,
     }))

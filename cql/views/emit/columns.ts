@@ -4,8 +4,8 @@
 // followed by hidden columns, which CQL cannot name (docs/internals/views.md, docs/reference/glossary.md):
 //
 // - a context column for each regular base column in the view's key or filters, which holds a copy of its cell;
-// - if the key has no regular base column, a virtual column for each unselected regular column, which holds its cells
-//   without values so that they keep the view row alive;
+// - if the key has no regular base column, or a nullable one, a virtual column for each unselected regular column, which
+//   holds its cells without values so that they keep the view row alive;
 // - the witness, a flag stating that a base replica had a row with exactly these context cells.
 //
 // A non-frozen column with IS NOT NULL gets no context column. Unless it is selected, it gets a virtual column. A
@@ -94,7 +94,8 @@ export class ViewColumns {
       this.#add({ name, type, hidden, computed: { ...stored, sources } })
     }
     const unselected = base.regulars.filter(
-      ({ id }) => !viewIdByBaseId.has(id) && (newKeyColumns.length === 0 || filtered.has(id)),
+      ({ id }) =>
+        !viewIdByBaseId.has(id) && (newKeyColumns.length === 0 || where.nullable.length > 0 || filtered.has(id)),
     )
     const computed = [...new Set([...source.keyInputs(keyColumns), ...filtered])].flatMap(
       (id) => source.computation(id) ?? [],
@@ -110,11 +111,18 @@ export class ViewColumns {
       virtual: unselected.map((column) => this.#addStoredColumn(column, "virtual")),
       witness: this.#add({ name: WITNESS_NAME, type: nativeType("boolean"), hidden: "witness" }),
       filters: where.filters,
+      ...this.#addNullEntries(where),
       ...viewEqualForms(this.columns.slice(0, keyColumns.length), this.#key),
       ...(computed.length === 0 ? {} : { computed }),
       ...(written === null ? {} : { written }),
       ...(source.unnest === null ? {} : { unnest: this.#withValueless(source.unnest, context, where) }),
     }
+  }
+
+  #addNullEntries({ nullable }: ViewWhere): Pick<ViewDescriptor, "nullableKeyColumns"> {
+    if (nullable.length === 0) return {}
+    this.#add({ name: `${HIDDEN_NAME_PREFIX}interval`, type: nativeType("blob"), hidden: "interval" })
+    return { nullableKeyColumns: nullable }
   }
 
   /** Lists the columns of a result table that only the argument of UNNEST reads. A parent view may have listed others. */

@@ -10,7 +10,7 @@ import { quoteIdentifier, typeName } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf, withoutParentheses } from "../../language/conditions.ts"
-import { type RowConditions, presenceIn } from "../stored/key-inputs.ts"
+import { type RowConditions, keepsNull, presenceIn } from "../stored/key-inputs.ts"
 import type { ViewSource } from "../stored/source.ts"
 import { canFail } from "../../expressions/fallible-expressions.ts"
 import { FAILURE_COLUMN, evaluationCheck, failureCheck, storesFailures } from "../stored/failures.ts"
@@ -21,6 +21,8 @@ export interface ViewConditions {
   readonly filters: readonly ViewFilter[]
   /** The computed column that must be true when a row is read, if there is one. */
   readonly readCondition: ColumnSchema | null
+  /** The base columns that the key reads, and that may be null. */
+  readonly nullable: readonly ColumnId[]
 }
 
 export interface PredicateInput extends RowConditions {
@@ -36,9 +38,12 @@ export function placePredicates(input: PredicateInput): ViewConditions {
   const { source, key, predicates } = input
   const isPresent = presenceIn(input)
   for (const { id, name } of key) {
-    const nullable = source.sourcesOf(id).filter((column) => !isPresent(column))
-    if (nullable.length > 0) throw nullableKey(name, nullable, input)
+    const replaced = source.sourcesOf(id).filter((column) => !isPresent(column) && !keepsNull(source, id, column))
+    if (replaced.length > 0) throw nullableKey(name, replaced, input)
   }
+  const nullable = [...new Set(key.flatMap(({ id }) => source.sourcesOf(id)))].flatMap((column) =>
+    isPresent(column) ? [] : column.id,
+  )
   const filters = [...input.filters]
   const deferred: Selectable[] = []
   const checks = input.isSide ? { first: [], last: [] } : failureChecks(input)
@@ -52,7 +57,7 @@ export function placePredicates(input: PredicateInput): ViewConditions {
     // A filter keeps the rows for which it fails, and the read condition then raises the error.
     if (!isFilter || (!input.isSide && canFail(node, source.base))) deferred.push(node)
   }
-  return { filters, readCondition: deferred.length === 0 ? null : source.compute(allOf(deferred)) }
+  return { filters, nullable, readCondition: deferred.length === 0 ? null : source.compute(allOf(deferred)) }
 }
 
 /** Whether a base or computed column depends on values that an earlier stage may have failed to compute. */

@@ -2,7 +2,6 @@
 // can be given. Where one base row determines each row, a view with another key provides them (a Layout). Otherwise a
 // part of the plan becomes a stage: a hidden view whose result is stored, and read like a table.
 import { canonicalJson } from "../../../data/canonical-json.ts"
-import type { Schema } from "../../../data/schema.ts"
 import { assert } from "../../../runtime/pure.ts"
 import { InvalidRequestError, UnstorableResultError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
@@ -37,11 +36,10 @@ import { rowsLayout } from "./rows.ts"
 import { argumentsToStore, withGuardedArguments } from "./sorted-arguments.ts"
 import { MAX_JOIN_SIDES, type Store, overStoredPrefix, overStoredRows } from "./split.ts"
 import { rankedGroupWarnings, splitJoinWarnings } from "./stage-warnings.ts"
-import { hasComputableKey, keyTermsOf, overStoredJoinKeys, replacesNulls } from "./stored-keys.ts"
+import { type KeyScope, hasComputableKey, keyTermsOf, overStoredJoinKeys, replacesNulls } from "./stored-keys.ts"
 import { withKeyTerms } from "./window-input.ts"
 
-export interface Stages extends Definition {
-  readonly schema: Schema
+export interface Stages extends Definition, KeyScope {
   readonly store: Store
   /** Like `store`, for a stage that only makes the view cheaper. Null if the view has to do without those. */
   readonly storeOptional: Store | null
@@ -62,8 +60,10 @@ const COMPUTED_KEY: Misfit =
 export function needsStage(input: Operator, consumer: Consumer): boolean {
   if (input instanceof Scan) {
     const views = [input.table, ...input.branches].map(({ view }) => view)
-    // The sides of a join are views of tables, and a view has only one UNNEST.
-    return views.some((view) => (consumer === "join" ? view !== null : consumer === "unnest" && view?.unnest))
+    // The sides of a join are views of tables, and a view has either one UNNEST or null entries.
+    return views.some((view) =>
+      consumer === "join" ? view !== null : consumer === "unnest" && (view?.unnest ?? view?.nullableKeyColumns),
+    )
   }
   if (input instanceof Aggregate || consumer === "join" || consumer === "unnest") return true
   if (input instanceof Union || consumer === "project") return false
@@ -89,19 +89,19 @@ export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): 
   if (source instanceof Aggregate) return place(overStoredGroups(block, source, stages), key, stages, isStage)
   if (block instanceof Aggregate)
     checkDeterministic(block, userFunctionNames(stages.schema, scanOf(block).table.keyspace))
-  const joined = overStoredJoinKeys(block, stages.store, stages.schema)
+  const joined = overStoredJoinKeys(block, stages.store, stages)
   if (joined !== null) return place(joined, key, stages, isStage)
   // A ranking derives its key, which a stage may still change. A written key is compared only with the final one.
   const layout = layoutOf(block, block instanceof Window ? NO_KEY : key, stages.view)
   if (typeof layout === "string") return inStages(plan, key, stages, layout)
-  if (!hasComputableKey(layout, whereOf(block), stages.schema)) {
+  if (!hasComputableKey(layout, whereOf(block), stages)) {
     // Only a top-N view that needs no stage for its key leaves out rows with a null there.
     if (block instanceof Window && block.ranking.nulls === undefined)
       return place(block.withRanking({ ...block.ranking, nulls: "kept" }), key, stages, isStage)
     return inStages(block, key, stages, COMPUTED_KEY)
   }
   if (block instanceof Window) return { layout: layoutOf(block, key, stages.view) as Layout, hasOwnWarnings: true }
-  if (block instanceof Aggregate && argumentsToStore(block, stages.schema).length > 0)
+  if (block instanceof Aggregate && argumentsToStore(block, stages).length > 0)
     return inStages(block, key, stages, COMPUTED_KEY)
   const cheaper = isStage && block instanceof Aggregate ? withFewerRows(block, layout, stages) : null
   return cheaper === null ? { layout, hasOwnWarnings: true } : { layout: cheaper, hasOwnWarnings: false }
@@ -178,7 +178,7 @@ function inStages(plan: Block, key: Key, stages: Stages, misfit: Misfit): Placed
     const whole = withoutBareColumns(block, stages.view)
     const rest = source instanceof Join ? aggregatedFirst(whole, stages.store) : whole
     const keys = misfit === COMPUTED_KEY && !(source instanceof Join) ? computed : []
-    return overStoredRows(rest, stages.store, keys, argumentsToStore(rest, stages.schema))
+    return overStoredRows(rest, stages.store, keys, argumentsToStore(rest, stages))
   }
   const warnings = source instanceof Join ? splitJoinWarnings(keyed.block, stages.view, stages.schema) : []
   try {

@@ -1,7 +1,6 @@
 // The argument of a sorted call (cql/expressions/sorted-calls.ts) is part of a hidden view's key. If that view cannot compute
 // it when a row is written (stored-keys.ts), a stage stores it first.
 import { isMultiCell } from "../../../data/cql-type.ts"
-import type { Schema } from "../../../data/schema.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { TRUE_NODE, allOf, sqlNode } from "../../language/conditions.ts"
@@ -16,9 +15,9 @@ import { isStrictByDefinition, propagatesNull } from "../plan/null-inputs.ts"
 import { canBeNull } from "../plan/nullable-keys.ts"
 import { nodesOf } from "../plan/operator.ts"
 import { type Source, filterOf, sourceOf, whereOf } from "../rewrite/merge.ts"
-import { isComputable } from "./stored-keys.ts"
+import { type KeyScope, isComputable } from "./stored-keys.ts"
 
-export function argumentsToStore(aggregate: Aggregate, schema: Schema): Selectable[] {
+export function argumentsToStore(aggregate: Aggregate, scope: KeyScope): Selectable[] {
   const [source, filter, keys] = [sourceOf(aggregate) as Source, filterOf(aggregate), nodesOf(aggregate.keys)]
   const needsStage = (value: Selectable): boolean => {
     if (isMultiCell(checkedType(value, source.table, []))) return true
@@ -31,7 +30,7 @@ export function argumentsToStore(aggregate: Aggregate, schema: Schema): Selectab
         !propagatesNull(value, name) && canBeNull(columnNode(name), filter) && !isAmong(columnNode(name), keys)
       return !isStrictByDefinition(value, source.table.semantics) && columnsIn(value).some(isReplaced)
     }
-    const canKey = (terms: readonly Selectable[]): boolean => isComputable(terms, source, whereOf(aggregate), schema)
+    const canKey = (terms: readonly Selectable[]): boolean => isComputable(terms, source, whereOf(aggregate), scope)
     return !canKey(canKey(keys) ? [...keys, value] : [value])
   }
   const calls = aggregate.expressions.flatMap(nodesIn).filter(isSortedCall)

@@ -1,5 +1,5 @@
-// A view computes its key when a row is written, so the key must need every cell that it reads (plan/null-inputs.ts). One
-// that replaces nulls, such as `coalesce(a, 0)` or a wrapped key, is first stored by a stage, which also follows expiry.
+// A view computes its key when a row is written, so the key must need every cell that it reads (plan/null-inputs.ts), or
+// keep its null. One that replaces nulls, such as `coalesce(a, 0)`, is first stored by a stage, which also follows expiry.
 import { isMultiCell } from "../../../data/cql-type.ts"
 import { resolveTable, underSemantics } from "../../../data/resolve-schema.ts"
 import type { ColumnSchema, Schema, ViewSemantics } from "../../../data/schema.ts"
@@ -21,10 +21,16 @@ import { Selection, scanOf } from "../plan/selection.ts"
 import { Unnest } from "../plan/unnest.ts"
 import { Window } from "../plan/window.ts"
 import { type Block, type Source, filterOf, sourceOf, whereOf } from "../rewrite/merge.ts"
-import { MAX_NEW_KEY_COLUMNS, presenceIn } from "../stored/key-inputs.ts"
+import { MAX_NEW_KEY_COLUMNS, keepsNull, presenceIn } from "../stored/key-inputs.ts"
 import { ViewSource } from "../stored/source.ts"
 import type { Layout } from "./layout.ts"
 import type { Store } from "./split.ts"
+
+export interface KeyScope {
+  readonly schema: Schema
+  /** False during a rolling upgrade, when a wrapped key needs a stage too. */
+  readonly hasNullEntries: boolean
+}
 
 /** Returns the expressions by which a block asks to be keyed. */
 export function keyTermsOf(block: Block, { primaryKey: { partitionKey, clustering } }: Key): Selectable[] {
@@ -39,30 +45,30 @@ export function replacesNulls(node: Selectable, semantics: ViewSemantics): boole
 }
 
 /** Whether each table of the layout can compute its part of the key when a row is written. Throws InvalidRequestError. */
-export function hasComputableKey(layout: Layout, where: readonly Selectable[], schema: Schema): boolean {
+export function hasComputableKey(layout: Layout, where: readonly Selectable[], scope: KeyScope): boolean {
   const { source, selectors, primaryKey } = layout
   const names = new Set([...primaryKey.partitionKey, ...primaryKey.clustering])
   const key = (selectors ?? []).flatMap(({ selectable, alias }) =>
     names.has(alias ?? (selectable.kind === "column" ? selectable.name : "")) ? [selectable] : [],
   )
-  if (!(source instanceof Join)) return isComputable(key, source, where, schema)
+  if (!(source instanceof Join)) return isComputable(key, source, where, scope)
   const joined = joinKeys(where, source).keys.map(({ expressions }) => expressions)
   return source.inputs.every((_, side) => {
     const own = key.filter((node) => isOfSide(node, side, source))
     // In an unmatched row, the table's part of the key is null.
     const isStrict = (node: Selectable): boolean => columnsIn(node).some((name) => propagatesNull(node, name))
     if (source.isOuter(side) && !own.every(isStrict)) return false
-    return isComputableIn(source, side, [...own, ...joined.map((each) => each[side] as Selectable)], where, schema)
+    return isComputableIn(source, side, [...own, ...joined.map((each) => each[side] as Selectable)], where, scope)
   })
 }
 
 /** Stores each table of the block's join that cannot compute its join keys. Returns null if there is none. */
-export function overStoredJoinKeys(block: Block, store: Store, schema: Schema): Block | null {
+export function overStoredJoinKeys(block: Block, store: Store, scope: KeyScope): Block | null {
   const [join, where] = [sourceOf(block) as Source, whereOf(block)]
   if (!(join instanceof Join)) return null
   const { keys } = joinKeys(where, join)
   const keysOf = (side: number): Selectable[] => keys.map(({ expressions }) => expressions[side] as Selectable)
-  const side = join.inputs.findIndex((_, at) => !isComputableIn(join, at, keysOf(at), where, schema))
+  const side = join.inputs.findIndex((_, at) => !isComputableIn(join, at, keysOf(at), where, scope))
   if (side < 0) return null
   const table = new Scan((join.inputs[side] as Scan).table)
   const used = [...block.expressions, ...where, ...join.expressions].flatMap(columnsIn)
@@ -94,12 +100,12 @@ function isComputableIn(
   side: number,
   key: readonly Selectable[],
   where: readonly Selectable[],
-  schema: Schema,
+  scope: KeyScope,
 ): boolean {
   const conditions = [...innerConditions(join, where), ...(join.on[side] ?? [])]
   const own = conditions.filter((node) => isOfSide(node, side, join))
   const unqualified = (nodes: readonly Selectable[]): Selectable[] => nodes.map((node) => join.unqualify(node))
-  return isComputable(unqualified(key), join.inputs[side] as Scan, unqualified(own), schema)
+  return isComputable(unqualified(key), join.inputs[side] as Scan, unqualified(own), scope)
 }
 
 function isOfSide(node: Selectable, side: number, join: Join): boolean {
@@ -111,8 +117,9 @@ export function isComputable(
   terms: readonly Selectable[],
   input: Scan | Unnest,
   where: readonly Selectable[],
-  schema: Schema,
+  scope: KeyScope,
 ): boolean {
+  const { schema } = scope
   const { table, branches } = scanOf(input)
   const isComputed = terms.some((node) => node.kind !== "column" && columnsIn(node).length > 0)
   // The columns of a view may be expressions themselves.
@@ -120,6 +127,8 @@ export function isComputable(
   return (
     branches.length === 0 ? [table] : branches.map((each) => underSemantics(resolveTable(each), table.semantics))
   ).every((from) => {
+    // A view on a view with null entries inherits their key by default.
+    const hasNullEntries = scope.hasNullEntries || from.view?.nullableKeyColumns !== undefined
     const elements = input instanceof Unnest ? unnested(input.clause, from, schema) : null
     const source = new ViewSource(elements?.table ?? from, schema, elements?.unnesting ?? null)
     const key = source.keyInputs(terms.map((node) => source.resolve(node, "").id))
@@ -130,7 +139,10 @@ export function isComputable(
     const isPresentWith = (conditions: readonly Selectable[]): boolean => {
       const predicates = [...source.inheritedPredicates(), ...conditions.map((node) => source.resolve(node, "").id)]
       const ids = key.map((id) => ({ id }))
-      return inputs.every(presenceIn({ source, key: ids, filters: source.inheritedFilters(), predicates }))
+      const isPresent = presenceIn({ source, key: ids, filters: source.inheritedFilters(), predicates })
+      return key.every((id) =>
+        source.sourcesOf(id).every((column) => isPresent(column) || (hasNullEntries && keepsNull(source, id, column))),
+      )
     }
     // A view that unnests a non-frozen collection cannot compute with it.
     return (

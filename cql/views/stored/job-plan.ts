@@ -121,8 +121,7 @@ function compileScope(
   return (given) => {
     const values = orderValues(given, context.variables.specifications())
     const range = where.token === null ? FULL_RANGE : boundTokenRange(where.token, values)
-    const tokens =
-      where.keys === null ? null : boundKeys(where.keys, range, values, table.keyForms.partition).map(tokenOf)
+    const tokens = where.keys === null ? null : boundKeys(where.keys, range, values, table).map(tokenOf)
     const ranges = range === null ? [] : (tokens?.map((end) => ({ start: tokenBefore(end), end })) ?? unwrap(range))
     const scope = viewScope(table === base ? "base" : "view", ranges, boundSlices(table, where.clustering, values))
     if (JSON.stringify(scope).length > MAX_SCOPE_BYTES)

@@ -7,7 +7,7 @@ import type { FunctionContext } from "../../functions/context.ts"
 import type { Property } from "../../language/ast-schema.ts"
 import { durationMs } from "../../values/duration-text.ts"
 import { Properties } from "../../catalog/properties.ts"
-import { conditionColumn } from "../../../data/view-shape.ts"
+import { conditionColumn, wrappedColumnOf } from "../../../data/view-shape.ts"
 import { featureWithParts, hasParts } from "../../../data/view-parts.ts"
 
 const NAMES: ReadonlySet<string> = new Set([
@@ -97,7 +97,9 @@ function checkRewritable(table: TableDescriptor): void {
       `query_rewrite is not supported for a ${ranking.limit === undefined ? "view with window functions" : "top-N view"}: name the view in the query`,
     )
   // An aggregate view without GROUP BY may have one computed column: its constant partition key.
-  const computes = computed.length > (groups?.isWhole === true ? 1 : 0) || conditionColumn(table) !== null
+  const computes =
+    computed.filter((each) => wrappedColumnOf(each) === null).length > (groups?.isWhole === true ? 1 : 0) ||
+    conditionColumn(table) !== null
   if (join === undefined && groups?.having === undefined && !computes) return
   throw new ConfigurationError(
     "query_rewrite is not supported with JOIN, HAVING, or computed keys or conditions: name the view in the query",

@@ -61,6 +61,7 @@ export function resultTable(
     options: { ...DEFAULT_TABLE_OPTIONS, allowAutoSnapshot: false, incrementalBackups: false },
     view: null,
     stage: { source: source.id, ...(nullable.length === 0 ? {} : { nullable }) },
+    ...(source.bareKey?.length ? { bareKey: source.bareKey } : {}),
     epoch: 0,
     truncationEpoch: 0,
   }

@@ -130,7 +130,12 @@ export class ViewSource {
   inheritedFilters(): ViewFilter[] {
     const { view } = this.from
     if (view === null) return []
-    return [...view.filters, ...view.keyColumns.map(notNull)]
+    const isNullable = (id: ColumnId): boolean => view.nullableKeyColumns?.includes(id) === true
+    const required = view.keyColumns.flatMap((id) => {
+      const sources = view.computed?.find((each) => each.id === id)?.sources ?? []
+      return sources.some(isNullable) ? sources.filter((each) => !isNullable(each)) : id
+    })
+    return [...view.filters, ...required.map(notNull)]
       .filter(({ column }) => column !== this.collection?.id)
       .map((filter) => ({
         ...filter,

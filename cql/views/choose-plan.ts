@@ -1,0 +1,39 @@
+// Null entries save stages, but a stage can also decide a view's default key, or make its definition possible. So the plan
+// with those stages defines what clients see, and the cheaper one is taken only if it looks the same to them.
+import { resolveTable } from "../../data/resolve-schema.ts"
+import type { TableDescriptor } from "../../data/schema.ts"
+import { shownTable } from "../../data/shown-table.ts"
+import { findTable } from "../catalog/edit.ts"
+import { RequestError } from "../errors.ts"
+import { compileView } from "./compile.ts"
+import type { DraftInput, ViewDraft } from "./draft.ts"
+
+/** Throws RequestError. */
+export function choosePlan(input: DraftInput, request: Parameters<typeof compileView>[1]): ViewDraft {
+  const staged = (): ViewDraft => compileView({ ...input, stagesNullKeys: true }, request)
+  const direct = attempt(() => compileView(input, request))
+  // During a rolling upgrade, a definition that needs null entries gets the refusal that names the old node.
+  const upgraded = { ...request, functions: { ...request.functions, hasNullEntries: () => true } }
+  if (direct === null)
+    return (
+      (request.functions.hasNullEntries?.() === false ? attempt(() => compileView(input, upgraded)) : null) ?? staged()
+    )
+  const added = direct.stored.tables.filter(({ id }) => id >= input.firstId)
+  const reference = added.some(({ view }) => view?.nullableKeyColumns !== undefined) ? attempt(staged) : null
+  const outlineOf = ({ stored }: ViewDraft): string => {
+    const { columns, view } = shownTable(
+      resolveTable(findTable(stored, request.statement.view.name) as TableDescriptor),
+    )
+    return JSON.stringify([view?.listed, columns.map(({ name, kind, reversed }) => [name, kind, reversed])])
+  }
+  return reference === null || outlineOf(direct) === outlineOf(reference) ? direct : reference
+}
+
+function attempt(compile: () => ViewDraft): ViewDraft | null {
+  try {
+    return compile()
+  } catch (error) {
+    if (error instanceof RequestError) return null
+    throw error
+  }
+}
