@@ -95,7 +95,10 @@ export class HiddenWalk {
         this.#endRun(this.#next)
       }
       this.#previous.take(merge)
-      return false
+      return (
+        !isVisible &&
+        !(this.#visibility as ViewVisibility).isEverVisible(this.#key, merge.bytes, merge.at, this.#nowSeconds)
+      )
     }
     if (this.#entries++ === 0) {
       this.#first.take(merge)
