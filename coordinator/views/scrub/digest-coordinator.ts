@@ -102,7 +102,7 @@ export class DigestCoordinator {
       ofBase: bucketsText(ofBase),
       ofView: bucketsText(ofView),
       depth: depthFor(maxOf(rows) / sizes.scrubLeafRows),
-      cutSeconds: entries.purgeableBefore(base),
+      cutSeconds: entries.purgeableBefore(view),
     }
     return { spec, wantedMs: clock.monotonicMs() }
   }

@@ -48,7 +48,7 @@ export class DigestTask {
     this.#spec = spec
     this.#deps = deps
     // A coordinator whose clock is ahead must not hide differences. Unequal cuts can only make more leaves differ.
-    const cutSeconds = Math.min(spec.cutSeconds, entries.purgeableBefore(base))
+    const cutSeconds = Math.min(spec.cutSeconds, entries.purgeableBefore(view))
     this.#scope = new DigestScope(base, view, { ofBase: BigInt(spec.ofBase), ofView: BigInt(spec.ofView) }, cutSeconds)
     this.#ranges = replicatedRanges(snapshot, view.keyspace, self)
     this.#changes = deps.changes(base)

@@ -109,10 +109,12 @@ export class EntryScrub {
     return this.#held.size > 0 && this.#held.has(nameOf(entryKey))
   }
 
-  /** Returns the time, in seconds, before which deleted or expired data may have been purged on some replica. */
-  purgeableBefore(base: TableSchema): number {
+  /** Returns the time, in seconds, before which some replica of the view or its table may have purged dead data. */
+  purgeableBefore(scrubbed: TableSchema): number {
+    const base = this.baseOf(scrubbed)
     const { rows, metadata } = this.#options
-    let before = rows.nowSeconds - base.options.gcGraceSeconds + PURGE_SLACK_SECONDS
+    let before =
+      rows.nowSeconds - Math.min(base.options.gcGraceSeconds, scrubbed.options.gcGraceSeconds) + PURGE_SLACK_SECONDS
     // A non-immediate view, which only refreshes update, will be read as of the start of its refresh, so data that was
     // live then still counts.
     for (const { view, refresh } of metadata.current().viewJobs.jobs) {
@@ -150,7 +152,7 @@ export class EntryScrub {
   async catchUp(entryKey: EntryKey, wanted: Row, mutation: Buffer): Promise<Mismatch | "right" | null> {
     const { view, key, clustering } = entryKey
     const { epoch } = this.#options.metadata.current()
-    const purgeable = this.purgeableBefore(this.baseOf(view))
+    const purgeable = this.purgeableBefore(view)
     const watch = this.#scrub.watch(view.id, key, clustering)
     try {
       const sink = new EntrySink()
@@ -178,7 +180,7 @@ export class EntryScrub {
     const base = this.baseOf(view)
     const entry = await this.readEntry(entryKey)
     const wanted = expectedEntry ?? (await this.#wanted(entryKey, base))
-    const judge = (other: Row | null): Verdict => judgeEntry(view, entry, other, this.purgeableBefore(base))
+    const judge = (other: Row | null): Verdict => judgeEntry(view, entry, other, this.purgeableBefore(view))
     const verdict = judge(wanted)
     if (verdict === "right") return { outcome: "right", entry, wanted }
     // The expected entry was derived before the local one was read, so the local one may simply be newer.
@@ -213,7 +215,7 @@ export class EntryScrub {
       const row = await rows.merged(base, key, clustering)
       const wanted = row === null ? null : projectEntry(base, view, row, viewKeyOf(entryKey))
       if (first === undefined) first = wanted
-      const judge = (other: Row | null): Verdict => judgeEntry(view, entry, other, this.purgeableBefore(base))
+      const judge = (other: Row | null): Verdict => judgeEntry(view, entry, other, this.purgeableBefore(view))
       const completed = entry === null || first === null ? (entry ?? first) : mergeEntries(view, [entry, first])
       return judge(wanted) !== "ahead" && judge(completed) === "right" && this.#isUnchangedSince(view.id, epoch)
     }
@@ -272,7 +274,7 @@ export class EntryScrub {
     try {
       const entry = await this.readEntry(entryKey)
       const wanted = await this.#wanted(entryKey, base)
-      if (judgeEntry(view, entry, wanted, this.purgeableBefore(base)) !== "ahead") return null
+      if (judgeEntry(view, entry, wanted, this.purgeableBefore(view)) !== "ahead") return null
       return { watch, key, clustering, mutation: wanted === null ? null : mutationOf(entryKey, wanted) }
     } catch (error) {
       if (error instanceof NotAgreedError) return null

@@ -237,7 +237,7 @@ export class ScrubWalk {
     const { entries } = this.#options
     const { view, entry } = found
     const wanted = row === null ? null : projectEntry(base, view, row, viewKeyOf(found))
-    const purgeable = entries.purgeableBefore(base)
+    const purgeable = entries.purgeableBefore(view)
     if (judgeEntry(view, entry, wanted, purgeable) === "right") return false
     return params.only !== "ghosts" || mismatchOf(view, entry, wanted, purgeable) === "ghost"
   }
@@ -285,12 +285,7 @@ export class ScrubWalk {
 
   #findingOf(entryKey: EntryKey, checked: CheckResult): string {
     const { entries, self, current } = this.#options
-    const mismatch = mismatchOf(
-      entryKey.view,
-      checked.entry,
-      checked.wanted,
-      entries.purgeableBefore(entries.baseOf(entryKey.view)),
-    )
+    const mismatch = mismatchOf(entryKey.view, checked.entry, checked.wanted, entries.purgeableBefore(entryKey.view))
     return findingText(entryKey, checked, mismatch, current().nodes.get(self)?.nativeAddress ?? "")
   }
 
@@ -464,7 +459,7 @@ export class ScrubWalk {
       const entry = await entries.readEntry(found)
       if (entry !== null && (flags & COMPARE.onlyAbsent) !== 0) return false
       counts.checked++
-      return judgeEntry(found.view, entry, found.entry, entries.purgeableBefore(entries.baseOf(found.view))) !== "right"
+      return judgeEntry(found.view, entry, found.entry, entries.purgeableBefore(found.view)) !== "right"
     })
     await this.#settle(
       suspects,
