@@ -4,7 +4,7 @@ import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { Buffer } from "../runtime/pure.ts"
 import { ByteReader, ByteWriter, CorruptionError } from "./bytes.ts"
-import { FlatEntryWriter, KeyParts, KeysToNotify, flatViewOf, flatViewsOf } from "./flat-entry.ts"
+import { FlatEntryWriter, KeyParts, KeysToNotify, flatViewOf, reachesNullKey, flatViewsOf } from "./flat-entry.ts"
 import { FlatRow } from "./flat-row.ts"
 import { readFlatRow, writeFlatRow } from "./flat-row-format.ts"
 import type { KeyedRow } from "./local-store.ts"
@@ -19,6 +19,7 @@ import { BASE, BASE_DESCRIPTOR, BASE_ID, type ViewDefinition, makeView } from ".
 import { tokenOf } from "./token.ts"
 import { nativeType } from "./types/type-name.ts"
 import { keysToNotify, projectEntry } from "./view-entry.ts"
+import { nullKeysOf } from "./null-entry.ts"
 
 const VARINT = nativeType("varint")
 const P = Buffer.from("p1")
@@ -319,6 +320,26 @@ const DEFINITIONS: readonly ViewDefinition[] = [
 ]
 
 describe("view entries derived from flat rows", () => {
+  test("with a wrapped key, have the same bytes unless the row reaches the null key", () => {
+    const view = makeView({ keys: ["a"], nullable: ["a"], select: ["b"] })
+    fc.assert(
+      fc.property(fc.option(row), row, (first, incoming) => {
+        const existing = first === null ? null : mergeRows([first], null)
+        const merged = mergeRows(existing === null ? [incoming] : [existing, incoming], null) as Row
+        const states = [existing ?? merged, merged]
+        const reach = states.map((each) => reachesNullKey(flatViewOf(BASE, view)!, flat(each)))
+        expect(reach).toEqual(
+          states.map((each) => nullKeysOf(BASE, view, { row: each, key: P, token: tokenOf(P) }).length > 0),
+        )
+        fc.pre(!reach[0] && !reach[1])
+        expect(entriesFromFlatRows(BASE, view, P, existing, incoming)).toEqual(
+          entriesFromObjects(BASE, view, P, existing, incoming, merged),
+        )
+      }),
+      { numRuns: 500 },
+    )
+  })
+
   test.each(DEFINITIONS)("have the same bytes as those from view-entry.ts: %o", (definition) => {
     const view = makeView(definition)
     fc.assert(

@@ -16,7 +16,7 @@
 // base row can therefore be compared by that value alone. A key is passed around as (row, cell): a FlatRow and the
 // index of that cell.
 import { Buffer } from "../runtime/pure.ts"
-import { type ByteWriter, CorruptionError } from "./bytes.ts"
+import { ByteWriter, CorruptionError } from "./bytes.ts"
 import { FlatRow, compareStamps, compareValues } from "./flat-row.ts"
 import { HEADER_BYTES, endFlatItem } from "./flat-row-format.ts"
 import type { MutationWriter } from "./mutation.ts"
@@ -29,11 +29,11 @@ import {
   storedPartitionKey,
 } from "./partition-key.ts"
 import { CELL_KIND } from "./row.ts"
-import type { ColumnId, TableSchema } from "./schema.ts"
+import type { ColumnId, ColumnSchema, ComputedColumn, TableSchema } from "./schema.ts"
 import { type KeyForm, keyFormOf } from "./types/key-form.ts"
 import { WHOLE_TABLE_KEY } from "./view-groups.ts"
 import { type Projection, viewShape, wrappedColumnOf } from "./view-shape.ts"
-import { WRAPPER_BYTES } from "./wrapped-values.ts"
+import { WRAPPER_BYTES, flagOfValues } from "./wrapped-values.ts"
 
 /** The precomputed layout of a view that this file supports. */
 export interface FlatView {
@@ -50,10 +50,10 @@ export interface FlatView {
   readonly failure: ColumnId
   /**
    * Normalizes values of the new key column, if it is in the view's partition key and needs a key form (key-forms.ts).
-   * If `isWrapped` is set, it wraps them instead (wrapped-values.ts).
    */
   readonly keyForm: KeyForm | null
-  readonly isWrapped: boolean
+  /** What precedes the size of the new key column's value, if the key holds it in a wrapper (wrapped-values.ts). */
+  readonly wrapperFlag: Buffer | null
   readonly isNullable: boolean
   readonly projections: readonly Projection[]
   readonly contextProjections: readonly Projection[]
@@ -87,12 +87,9 @@ export function flatViewOf(base: TableSchema, view: TableSchema): FlatView | nul
 
 function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   const shape = viewShape(view)
-  const wrapper = [...shape.computed.values()].find(
-    (each) => wrappedColumnOf(each) === shape.newKeys[0]?.baseColumn && keyFormOf(each.type) === null,
-  )
-  const wrap = wrapper && base.evaluatorOf?.(base, wrapper)
+  const wrapper = [...shape.computed.values()].find((each) => wrapsAsItIs(each, base, shape.newKeys[0]?.baseColumn))
   // A branch of a union has further constants in its key.
-  const isComputed = shape.computed.size > Number(view.view?.groups?.isWhole === true) + Number(wrap !== undefined)
+  const isComputed = shape.computed.size > Number(view.view?.groups?.isWhole === true) + Number(wrapper !== undefined)
   if (shape.filters.length > 0 || isComputed || shape.newKeys.length > 1 || shape.unnest !== null) return null
   const keyIndex = shape.newKeys[0]?.keyIndex ?? -1
   if (view.keyForms.partition?.some((form, index) => form !== null && index !== keyIndex) === true) return null
@@ -118,13 +115,20 @@ function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
     partitionParts: shape.partitionColumns,
     newKey: shape.newKeys[0]?.baseColumn ?? -1,
     failure: base.hidden.find(({ hidden }) => hidden === "failure")?.id ?? -1,
-    keyForm: wrap === undefined ? (view.keyForms.partition?.[keyIndex] ?? null) : (value) => wrap([value]) as Buffer,
-    isWrapped: wrap !== undefined,
+    keyForm: view.keyForms.partition?.[keyIndex] ?? null,
+    wrapperFlag: wrapper === undefined ? null : flagOfValues(wrapper.text.includes("nulls_first")),
     isNullable: shape.nulls !== null,
     projections: shape.projections,
     contextProjections: shape.contextProjections,
     witness: shape.witness,
   }
+}
+
+/** Wrapping changes some values, such as a negative zero or a duration. */
+function wrapsAsItIs(computed: ComputedColumn, base: TableSchema, column: ColumnId | undefined): boolean {
+  if (wrappedColumnOf(computed) !== column) return false
+  const { type } = base.columnById[column] as ColumnSchema
+  return type.kind === "native" && type.name !== "duration" && keyFormOf(type) === null
 }
 
 /** Whether the row outlives its cell of a nullable key column, so that it has a null entry (null-entry.ts). */
@@ -271,7 +275,7 @@ function fits(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): bool
     const part = view.parts[index] as number
     const size =
       part < 0
-        ? (row.ends[cell] as number) - (row.starts[cell] as number) + (view.isWrapped ? WRAPPER_BYTES : 0)
+        ? (row.ends[cell] as number) - (row.starts[cell] as number) + (view.wrapperFlag === null ? 0 : WRAPPER_BYTES)
         : parts.end(part) - parts.start(part)
     if (index < view.partitionParts) partition += view.partitionParts === 1 ? size : size + 3
     else clustering += size + 4
@@ -285,10 +289,10 @@ function fits(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): bool
 /** Encodes view entries as mutations. All views of a node share one instance, whose fields are scratch space. */
 export class FlatEntryWriter {
   readonly #entry = new FlatRow()
-  /** Holds the serialized partition key if it has several columns. */
-  #scratch = Buffer.allocUnsafe(256)
+  /** Holds the serialized partition key if it has several columns or a wrapper. */
+  readonly #scratch = new ByteWriter(256)
   /** The view partition key that the last `locate` found: `#keyBytes[#keyStart, #keyEnd)`. */
-  #keyBytes: Buffer = this.#scratch
+  #keyBytes: Buffer = this.#scratch.buffer
   #keyStart = 0
   #keyEnd = 0
   /** The token that the last `locateWithToken` computed. */
@@ -305,8 +309,8 @@ export class FlatEntryWriter {
 
   /** Selects the view key (row, cell) for the next `write`. */
   locate(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): void {
-    if (view.partitionParts === 1) {
-      const part = view.parts[0] as number
+    const part = view.parts[0] as number
+    if (view.partitionParts === 1 && (part >= 0 || view.wrapperFlag === null)) {
       this.#keyBytes = part < 0 ? (row.sources[cell] as Buffer) : parts.bytes(part)
       this.#keyStart = part < 0 ? (row.starts[cell] as number) : parts.start(part)
       this.#keyEnd = part < 0 ? (row.ends[cell] as number) : parts.end(part)
@@ -320,21 +324,19 @@ export class FlatEntryWriter {
   }
 
   #joinKey(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): void {
-    if (this.#scratch.length < MAX_KEY_SIZE) this.#scratch = Buffer.allocUnsafe(MAX_KEY_SIZE)
     const key = this.#scratch
-    let at = 0
+    const isComposite = view.partitionParts > 1
+    key.reset()
     for (let index = 0; index < view.partitionParts; index++) {
-      const part = view.parts[index] as number
-      const source = part < 0 ? (row.sources[cell] as Buffer) : parts.bytes(part)
-      const start = part < 0 ? (row.starts[cell] as number) : parts.start(part)
-      const end = part < 0 ? (row.ends[cell] as number) : parts.end(part)
-      at = key.writeUInt16BE(end - start, at)
-      at += source.copy(key, at, start, end)
-      key[at++] = 0
+      const at = isComposite ? key.grow(2) : 0
+      writeContent(key, view, index, parts, row, cell)
+      if (!isComposite) break
+      key.buffer.writeUInt16BE(key.length - at - 2, at)
+      key.uint8(0)
     }
-    this.#keyBytes = key
+    this.#keyBytes = key.buffer
     this.#keyStart = 0
-    this.#keyEnd = at
+    this.#keyEnd = key.length
   }
 
   /**
@@ -356,10 +358,9 @@ export class FlatEntryWriter {
     const at = writer.beginItem()
     writer.out.grow(HEADER_BYTES)
     for (let index = view.partitionParts; index < view.parts.length; index++)
-      writeValue(writer.out, view.parts[index] as number, parts, row, cell)
+      writeValue(writer.out, view, index, parts, row, cell)
     const matches = matchesViewKey(view, row, cell, merged)
-    if (matches && view.keyForm !== null && !view.isWrapped)
-      writeWrittenForm(writer.out, at + HEADER_BYTES, view, row, cell, merged)
+    if (matches && view.keyForm !== null) writeWrittenForm(writer.out, at + HEADER_BYTES, view, row, cell, merged)
     this.#project(view, matches, merged)
     endFlatItem(this.#entry, writer.out, at)
     writer.endUpdate()
@@ -395,8 +396,7 @@ function matchesViewKey(view: FlatView, row: FlatRow, cell: number, merged: Flat
   if (view.newKey < 0) return true
   const mergedCell = merged.find(view.newKey, 0)
   if (mergedCell < 0 || merged.kinds[mergedCell] === CELL_KIND.tombstone) return false
-  if (row === merged && mergedCell === cell) return true
-  if (!view.isWrapped && compareValues(merged, mergedCell, row, cell) === 0) return true
+  if ((row === merged && mergedCell === cell) || compareValues(merged, mergedCell, row, cell) === 0) return true
   return view.keyForm !== null && view.keyForm(valueOf(merged, mergedCell)).equals(valueOf(row, cell))
 }
 
@@ -442,11 +442,35 @@ function insertWitness(entry: FlatRow, column: ColumnId): void {
   entry.insertEmpty(column, high, low)
 }
 
-/** Appends one value of a view key as protocol [bytes]. `part` is an element of `FlatView.parts`. */
-export function writeValue(out: ByteWriter, part: number, parts: KeyParts, row: FlatRow, cell: number): void {
+/** Appends the value of the view's key column at `index` as protocol [bytes]. */
+export function writeValue(
+  out: ByteWriter,
+  view: FlatView,
+  index: number,
+  parts: KeyParts,
+  row: FlatRow,
+  cell: number,
+): void {
+  const at = out.grow(4)
+  writeContent(out, view, index, parts, row, cell)
+  out.patchUint32(at, out.length - at - 4)
+}
+
+function writeContent(
+  out: ByteWriter,
+  view: FlatView,
+  index: number,
+  parts: KeyParts,
+  row: FlatRow,
+  cell: number,
+): void {
+  const part = view.parts[index] as number
   const source = part < 0 ? (row.sources[cell] as Buffer) : parts.bytes(part)
   const start = part < 0 ? (row.starts[cell] as number) : parts.start(part)
   const end = part < 0 ? (row.ends[cell] as number) : parts.end(part)
-  out.uint32(end - start)
+  if (part < 0 && view.wrapperFlag !== null) {
+    out.copy(view.wrapperFlag, 0, view.wrapperFlag.length)
+    out.uint32(end - start)
+  }
   out.copy(source, start, end)
 }

@@ -15,3 +15,8 @@ export function wrappedValue(values: readonly (Uint8Array | null)[], nullsFirst:
 export function unwrappedValue(key: Buffer): Buffer | null {
   return unpackTuple(key)[1] ?? null
 }
+
+/** Returns the first field, as [bytes], of the wrappers of all values other than null. */
+export function flagOfValues(nullsFirst: boolean): Buffer {
+  return packTuple([nullsFirst ? TRUE : FALSE])
+}

@@ -156,7 +156,7 @@ export class FlatObligations {
     out.copy(clusteringIn, clusteringStart, clusteringEnd)
     out.uint32(view.view.id)
     for (let index = 0; index < view.parts.length; index++)
-      writeValue(out, view.parts[index] as number, this.#parts as KeyParts, keyRow, cell)
+      writeValue(out, view, index, this.#parts as KeyParts, keyRow, cell)
   }
 }
 

@@ -29,7 +29,6 @@ import {
   viewOf,
 } from "../entries/obligation.ts"
 import { readRowView } from "../entries/read-row.ts"
-import { WRAPPER_BYTES } from "../../../data/wrapped-values.ts"
 
 const FIRST_ROW_BYTES = 1024
 const NO_BYTES = Buffer.alloc(0)
@@ -143,16 +142,15 @@ export class EntryBuilder {
   }
 }
 
-/** Returns the offset in the obligation of the [bytes] that hold the view's new key column. */
+/** Returns the offset in the obligation of the [bytes] that hold the view's new key column, inside any wrapper. */
 function newKeyAt(obligation: Buffer, view: FlatView): number {
   let at = viewAt(obligation) + 4
   for (let index = 0; (view.parts[index] as number) >= 0; index++) at += 4 + readInt32(obligation, at)
-  return at
+  return view.wrapperFlag === null ? at : at + 4 + view.wrapperFlag.length
 }
 
-/** A wrapper ends in the size of its value, and then that value. */
 function isAtNullKey(obligation: Buffer, view: FlatView): boolean {
-  return view.isNullable && readInt32(obligation, newKeyAt(obligation, view) + WRAPPER_BYTES) < 0
+  return view.isNullable && readInt32(obligation, newKeyAt(obligation, view)) < 0
 }
 
 /**
