@@ -404,6 +404,11 @@ export interface LocalStore {
   readonly scrub?: ScrubStore | undefined
   /** Absent if the store does not support the cache of partial aggregates for aggregate views. */
   readonly entries?: EntryStore | undefined
+  /**
+   * Names the SSTables and commit log records that hold the table's rows, also after `close`. Equal stamps mean equal
+   * rows, even across restarts. Returns null if the table is unknown or damaged, or has a deferred deletion.
+   */
+  contentStamp?(table: TableId): string | null
   /** Drops all data of the table that was written before the call. Durable when the promise resolves. */
   truncate(table: TableId): Promise<void>
   /** Flushes the table's memtables to SSTables, or those of all tables if `table` is omitted. */

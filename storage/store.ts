@@ -353,6 +353,17 @@ export class Store implements LocalStore {
     if (table !== undefined) table.listeners = this.#listeners.get(id) ?? null
   }
 
+  contentStamp(id: TableId): string | null {
+    const table = this.#tables.get(id)
+    if (table === undefined || !this.damage.isSound(id) || table.deferred.all.length > 0) return null
+    const files = table.sstables.map(({ number, bytes, statistics }) => [number, bytes, statistics.maxTimestamp])
+    const memtables = [table.active, ...table.flushing].filter(({ updates }) => updates > 0)
+    // The count detects updates that the commit log has not kept.
+    const updates = memtables.reduce((sum, each) => sum + each.updates, 0)
+    const last = memtables[0]?.lastPosition
+    return JSON.stringify([files, updates, last?.segment, last?.offset])
+  }
+
   async truncate(table: TableId): Promise<void> {
     const store = this.#table(table, "a truncation")
     this.#nearestReader.forget(store)

@@ -269,6 +269,9 @@ export class TimedStore implements LocalStore {
   get listen(): LocalStore["listen"] {
     return this.#store.listen
   }
+  contentStamp(table: TableId): string | null {
+    return this.#store.contentStamp?.(table) ?? null
+  }
   get entries(): LocalStore["entries"] {
     return this.#store.entries
   }

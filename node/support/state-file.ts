@@ -93,10 +93,13 @@ export function stateFile(
   disk: Disk,
   directory: string,
   name: string,
-): { read(): unknown; write(value: unknown): Promise<void> } {
+): { read(): unknown; write(value: unknown): Promise<void>; remove(): void } {
   return {
     read: () => readStateFile(disk, `${directory}/${name}`),
     write: (value) => writeStateFile(disk, directory, name, value),
+    remove() {
+      for (const path of [`${directory}/${name}`, `${directory}/${name}.tmp`]) if (disk.exists(path)) disk.remove(path)
+    },
   }
 }
 

@@ -22,6 +22,8 @@ import { stateFile } from "../support/state-file.ts"
 import type { Base } from "./base.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
 import type { StorageParts } from "./wire-storage.ts"
+import { RestartCheckpoint, type RestartDeps } from "../../coordinator/views/restart-checkpoint.ts"
+import { ownVersion } from "../support/own-version.ts"
 
 /** The parts that maintain views in the background. */
 export interface ViewWorkParts {
@@ -29,6 +31,7 @@ export interface ViewWorkParts {
   readonly scrubber: Scrubber
   readonly dirtyWork: DirtyRangeRepair
   readonly stages: Stages
+  readonly viewCheckpoint: RestartCheckpoint
   readonly omittedRows: OmittedRows
   readonly viewJobs: ViewJobs
   readonly viewPressure: ViewPressure
@@ -92,10 +95,19 @@ export function wireViewWork(
     omittedRows,
     scrubber,
     stages,
+    viewCheckpoint: wireCheckpoint({ ...shared, store: local, stages, cache: coordinator.aggregateCache }, base),
     dirtyWork: new DirtyRangeRepair({ ...shared, scrubs: scrubber.dirty }),
     viewJobs: new ViewJobs({ ...jobDeps, isLeader: () => metadata.isLeader }),
     viewPressure: new ViewPressure({ ...shared, pending: () => views.liveBacklog, maxPending, stages }),
   }
+}
+
+function wireCheckpoint(
+  deps: Omit<RestartDeps, "writer" | "file">,
+  { ports, config, identity }: Base,
+): RestartCheckpoint {
+  const file = stateFile(ports.disk, config.dataDirectory, "view-checkpoint")
+  return new RestartCheckpoint({ ...deps, file, writer: `${identity.hostId} ${ownVersion()}` })
 }
 
 function wireRefresh(

@@ -138,6 +138,8 @@ export function putInMemtable(
 ): void {
   const memtable = table.active
   if (position.segment < memtable.firstSegment) memtable.firstSegment = position.segment
+  memtable.updates++
+  memtable.lastPosition = position
   if (table.observed === null) putUpdate(memtable, bytes, mutation, update, part)
   else table.observed.put(bytes, mutation, update, part)
   table.hiddenRanges?.written(bytes, mutation, update)

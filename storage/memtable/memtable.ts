@@ -38,6 +38,7 @@ import { PartitionIndex } from "./partition-index.ts"
 import { Fragments, mayShadowItself, mergeToBytes, replaces } from "../merge/row-merge.ts"
 import { RowVector } from "./row-vector.ts"
 import { SlabArena, byteOf, intOf, slabOf } from "./slab.ts"
+import type { LogPosition } from "../../data/local-store.ts"
 
 /** The number of range tombstones in one partition at which they are first rewritten as disjoint ranges. */
 const TOMBSTONES_BEFORE_REWRITE = 64
@@ -52,6 +53,9 @@ export class Memtable {
   rowCount = 0
   /** The commit log segment of the first write, or Infinity while the memtable is empty. */
   firstSegment = Number.POSITIVE_INFINITY
+  /** The number of logged updates that it has received, and the position of the last. */
+  updates = 0
+  lastPosition: LogPosition | null = null
   frozen = false
   readonly lowest = new LowestTimestamp()
   readonly #fragments = new Fragments()

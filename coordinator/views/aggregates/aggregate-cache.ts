@@ -31,6 +31,7 @@ import { EntryAggregator, type PartialAggregate } from "./partial-aggregate.ts"
 import { SpanWalk } from "./span-walk.ts"
 import { DEFAULT_AGGREGATE_SIZES, GroupSpans, type Span, rankOf } from "./spans.ts"
 import type { GroupPosition } from "./group-position.ts"
+import { type SavedAggregates, loadBlock, loadGroup, saveBlock, saveGroup } from "./saved-aggregates.ts"
 
 /**
  * After a write of an entry larger than this, the memory use of its spans is estimated again. Smaller entries cannot
@@ -39,6 +40,8 @@ import type { GroupPosition } from "./group-position.ts"
 const LARGE_ENTRY_BYTES = 256
 /** Recounting fewer entries costs no more than updating their total. */
 const MIN_TOTAL_ENTRIES = 6
+/** What comes from a checkpoint is discarded after this time, so that restarts cannot preserve a wrong sum. */
+const RESTORED_LIFETIME_MS = 86_400_000
 
 interface CachedView {
   readonly aggregator: EntryAggregator
@@ -46,6 +49,7 @@ interface CachedView {
   readonly groups: Map<string, CachedGroup>
   /** The newest schema of the view that is known to have the same columns as the aggregator's. */
   checked: TableSchema
+  recountAtMs: number | null
 }
 
 interface CachedGroup {
@@ -101,6 +105,33 @@ export class AggregateCache {
     this.entriesCounted += counted
     const { end, aggregate } = spans[0] as Span
     return end === null && aggregate.failures === 0 ? view.aggregator.copy(aggregate) : null
+  }
+
+  /** Returns the blocks and groups that `fits` accepts. Views with fewer groups come first. */
+  saved(fits: (part: unknown) => boolean): Map<TableId, SavedAggregates> {
+    const { schema } = this.#deps.metadata.current()
+    const saved = new Map<TableId, SavedAggregates>()
+    const sizeOf = ({ checked, groups }: CachedView): number =>
+      this.blocks.of(checked.id).reduce((sum, { count }) => sum + count, groups.size)
+    for (const view of [...this.#views.values()].sort((a, b) => sizeOf(a) - sizeOf(b))) {
+      const table = schema.tableById(view.checked.id)
+      if (table === null || !this.#isCurrent(view, table)) continue
+      const blocks = this.blocks.of(table.id).flatMap((block) => [saveBlock(block)].filter(fits))
+      const groups = [...view.groups].flatMap(([name, { spans }]) => [saveGroup(name, spans)].filter(fits))
+      saved.set(table.id, { recountAtMs: view.recountAtMs, blocks, groups })
+    }
+    return saved
+  }
+
+  /** REQUIRES: the view has the same columns and entries as when it was saved. */
+  restore(table: TableSchema, { recountAtMs, blocks, groups }: SavedAggregates): void {
+    this.#forgetView(table.id)
+    const view = this.#viewOf(table)
+    const latestMs = Math.floor(this.#deps.clock.nowMicros() / 1000) + RESTORED_LIFETIME_MS
+    view.recountAtMs = Math.min(recountAtMs ?? Infinity, latestMs)
+    for (const block of blocks) this.blocks.keep(table, loadBlock(block))
+    for (const group of groups)
+      this.#keep({ view, name: group.name, spans: loadGroup(view.aggregator, group), bytes: 0 })
   }
 
   #readPage(store: EntryStore, view: CachedView, command: ReadCommand, sink: RowSink): void {
@@ -169,13 +200,19 @@ export class AggregateCache {
 
   #viewOf(table: TableSchema): CachedView {
     const known = this.#views.get(table.id)
-    if (known !== undefined && (known.checked === table || columnsText(known.checked) === columnsText(table))) {
+    if (known !== undefined && this.#isCurrent(known, table)) {
       known.checked = table
       return known
     }
     this.#forgetView(table.id)
     const aggregator = EntryAggregator.of(table, this.#deps.metadata.current().schema)
-    const view: CachedView = { aggregator, depth: groupDepth(table), groups: new Map(), checked: table }
+    const view: CachedView = {
+      aggregator,
+      depth: groupDepth(table),
+      groups: new Map(),
+      checked: table,
+      recountAtMs: null,
+    }
     this.#deps.store.entries?.observe(table.id, {
       changing: (key, clustering) => this.#changing(view, key, clustering),
       purged: () => this.#dropExpired(view),
@@ -183,6 +220,11 @@ export class AggregateCache {
     })
     this.#views.set(table.id, view)
     return view
+  }
+
+  #isCurrent({ checked, recountAtMs }: CachedView, table: TableSchema): boolean {
+    if (recountAtMs !== null && this.#deps.clock.nowMicros() >= 1000 * recountAtMs) return false
+    return checked === table || columnsText(checked) === columnsText(table)
   }
 
   #changing(view: CachedView, key: Buffer, clustering: Buffer): EntryChange | null {

@@ -41,7 +41,12 @@ interface ViewBlocks {
   bytes: number
 }
 
-export function blockOf({ start, end }: Interval, { out, count, fromSeconds, untilSeconds }: RecordWriter): Block {
+export function blockOf(
+  { start, end }: Interval,
+  { out, count, fromSeconds, untilSeconds }: RecordWriter,
+  written: readonly string[] = [],
+): Block {
+  const writtenBytes = written.reduce((sum, name) => sum + WRITTEN_OVERHEAD_BYTES + name.length, 0)
   const keyBytes = (start.key?.length ?? 0) + start.prefix.length + (end.key?.length ?? 0) + end.prefix.length
   return {
     start: copyPosition(start),
@@ -50,8 +55,8 @@ export function blockOf({ start, end }: Interval, { out, count, fromSeconds, unt
     count,
     fromSeconds,
     untilSeconds,
-    written: null,
-    bytes: BLOCK_OVERHEAD_BYTES + keyBytes + out.length,
+    written: written.length === 0 ? null : new Set(written),
+    bytes: BLOCK_OVERHEAD_BYTES + keyBytes + out.length + writtenBytes,
   }
 }
 
@@ -76,6 +81,10 @@ export class GroupBlocks {
   constructor(maxBytes: number, random: Random) {
     this.#maxBytes = maxBytes
     this.#random = random
+  }
+
+  of(view: TableId): readonly Block[] {
+    return this.#views.get(view)?.blocks ?? []
   }
 
   /** Returns the first block that ends after the position. */

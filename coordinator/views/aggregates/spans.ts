@@ -70,6 +70,10 @@ export class GroupSpans {
     this.#view = view
   }
 
+  get levels(): readonly (readonly Span[])[] {
+    return this.#levels
+  }
+
   startingAt(level: number, start: Boundary): Span | null {
     const spans = this.#levels[level] as Span[]
     const span = spans[this.#firstEnding(spans, start, false)]

@@ -83,6 +83,9 @@ export class DirtyMarks {
   get groups(): number {
     return this.#waiting.size + this.#taken.size
   }
+  get ids(): GroupId[] {
+    return this.#all().map(({ id }) => id)
+  }
   get buckets(): Buckets {
     return this.#waitingBuckets.buckets | this.#takenBuckets.buckets
   }

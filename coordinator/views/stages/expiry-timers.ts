@@ -7,6 +7,7 @@ import { MIN_TOKEN, tokenOf } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import { BUCKET_COUNT } from "../../cluster/ring-buckets.ts"
 import { ENTRY_BYTES, type GroupId, keyIn } from "./group-id.ts"
+import { Buffer } from "../../../runtime/pure.ts"
 
 const NEVER_SECONDS = 0xffffffff
 
@@ -14,6 +15,13 @@ export interface DueTimers {
   readonly groups: readonly GroupId[]
   /** Each lies within one ring bucket. */
   readonly ranges: readonly TokenRange[]
+}
+
+/** Serialized as JSON in the restart checkpoint. */
+export interface SavedTimers {
+  readonly groups: readonly (readonly [id: GroupId, atMs: number])[]
+  /** Base64 of a big-endian u32 for each range: its second. Empty if no timers were merged. */
+  readonly ranges: string
 }
 
 export class ExpiryTimers {
@@ -30,6 +38,20 @@ export class ExpiryTimers {
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes
     this.#rangeBits = Math.floor(Math.log2(Math.max(maxBytes / 8, BUCKET_COUNT)))
+  }
+
+  get saved(): SavedTimers {
+    const ranges = Buffer.alloc(this.#nextRangeSeconds === NEVER_SECONDS ? 0 : this.#rangeSeconds.byteLength)
+    for (let at = 0; at < ranges.length; at += 4) ranges.writeUInt32BE(this.#rangeSeconds[at / 4] as number, at)
+    return { groups: [...this.#timers], ranges: ranges.toString("base64") }
+  }
+
+  /** REQUIRES: no timer is set, and these were saved with the same `maxBytes`. */
+  restore({ groups, ranges }: SavedTimers): void {
+    const bytes = Buffer.from(ranges, "base64")
+    this.#rangeSeconds = new Uint32Array(bytes.length / 4).map((_, at) => bytes.readUInt32BE(4 * at))
+    this.#nextRangeSeconds = this.#rangeSeconds.reduce((a, b) => Math.min(a, b), NEVER_SECONDS)
+    for (const [id, atMs] of groups) this.set(id, atMs)
   }
 
   set(id: GroupId, atMs: number): void {

@@ -114,6 +114,26 @@ export class StageClaims {
     this.#isChecking = false
   }
 
+  /** Resolves with whether the current claims are durable. One write serves all callers that were waiting for it. */
+  save(): Promise<boolean> {
+    const write = async (): Promise<boolean> => {
+      this.#nextSave = null
+      const { metadata, claimsFile } = this.#deps
+      for (const result of this.#byResult.keys())
+        if (metadata.current().schema.tableById(result) === null) this.#byResult.delete(result)
+      try {
+        await claimsFile.write(Object.fromEntries([...this.#byResult].map(([result, { saved }]) => [result, saved])))
+        return true
+      } catch (error) {
+        this.#failed(error)
+        return false
+      }
+    }
+    this.#nextSave ??= this.#saving.then(write)
+    this.#saving = this.#nextSave
+    return this.#nextSave
+  }
+
   async #ask(node: number, request: ClaimRequest): Promise<unknown> {
     const { self, messages, metadata } = this.#deps
     if (node === self) return this.#answer(request)
@@ -133,11 +153,11 @@ export class StageClaims {
     switch (request.action) {
       case "open":
         claims.open(request.claim)
-        return this.#save()
+        return this.save()
       case "propose": {
         claims.open(request.claim)
         const voting = this.#voterOf(request.result)?.vote(request.claim.timestamp, request.proposal)
-        const [isSaved, vote = []] = await Promise.all([this.#save(), voting])
+        const [isSaved, vote = []] = await Promise.all([this.save(), voting])
         return isSaved ? vote : []
       }
       case "release":
@@ -147,26 +167,6 @@ export class StageClaims {
       case "list":
         return claims.allOpen.map(({ timestamp }) => timestamp)
     }
-  }
-
-  /** Resolves with whether the current claims are durable. One write serves all callers that were waiting for it. */
-  #save(): Promise<boolean> {
-    const write = async (): Promise<boolean> => {
-      this.#nextSave = null
-      const { metadata, claimsFile } = this.#deps
-      for (const result of this.#byResult.keys())
-        if (metadata.current().schema.tableById(result) === null) this.#byResult.delete(result)
-      try {
-        await claimsFile.write(Object.fromEntries([...this.#byResult].map(([result, { saved }]) => [result, saved])))
-        return true
-      } catch (error) {
-        this.#failed(error)
-        return false
-      }
-    }
-    this.#nextSave ??= this.#saving.then(write)
-    this.#saving = this.#nextSave
-    return this.#nextSave
   }
 
   #failed(error: unknown): void {

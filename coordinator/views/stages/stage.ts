@@ -6,7 +6,7 @@
 import { isHidden, shownFullName } from "../../../data/logical-schema.ts"
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
-import { commonRange } from "../../../data/token.ts"
+import { FULL_RANGE, commonRange } from "../../../data/token.ts"
 import type { TokenRange } from "../../../data/topology.ts"
 import { buildStatus } from "../../cluster/build-status.ts"
 import { ALL_BUCKETS, partsWithin } from "../../cluster/ring-buckets.ts"
@@ -17,7 +17,7 @@ import { type JobProgress, JobThrottle } from "../state/job-throttle.ts"
 import { allViews } from "../state/view-state.ts"
 import { DAY_MS } from "./clock-periods.ts"
 import { DirtyMarks } from "./dirty-marks.ts"
-import { ExpiryTimers } from "./expiry-timers.ts"
+import { ExpiryTimers, type SavedTimers } from "./expiry-timers.ts"
 import { runGroupBatch } from "./group-batch.ts"
 import { type GroupId, groupId, rangeId } from "./group-id.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
@@ -27,7 +27,7 @@ import { type Failure, FailureLog, RETRY_MS } from "./stage-failures.ts"
 import { inputDepths } from "./stage-inputs.ts"
 import { StagePages } from "./stage-pages.ts"
 import { StagePressure } from "./stage-pressure.ts"
-import { StageScan } from "./stage-scan.ts"
+import { StageScan, extentOfRange } from "./stage-scan.ts"
 import { reachOf } from "./window-reach.ts"
 import type { StageParts } from "./stage-parts.ts"
 import { StageVoter } from "./stage-voter.ts"
@@ -39,6 +39,16 @@ const BATCH_INTERVAL_MS = 10
 /** A build waits this long for its last rows to reach the views on the result. */
 const DELIVERY_MS = 500
 const MAX_REST_MS = 10_000
+
+/** All that a running stage has yet to compare. Serialized as JSON in the restart checkpoint. */
+export interface PendingWork {
+  readonly groups: readonly GroupId[]
+  /** A bit for each marked ring bucket, in hexadecimal. */
+  readonly buckets: string
+  readonly timers: SavedTimers
+  readonly latestSeconds: number
+  readonly nextFullScanMs: number
+}
 
 export class Stage implements StageParts {
   readonly deps: StageDeps
@@ -105,7 +115,7 @@ export class Stage implements StageParts {
         ),
       onBuckets: () => this.#scans.runAt(0),
     })
-    // The first full scan finds the rows that are abandoned before the stage is running.
+    // The first full scan, or `#resume`, finds the rows that are abandoned before the stage is running.
     const own = claims.of(result.id)
     own.keepOnly(({ token }) => this.pages.rankAt(token) >= 0)
     own.onAbandoned = ({ key, prefix }) => {
@@ -134,8 +144,18 @@ export class Stage implements StageParts {
     return this.#build === null ? [] : [[this.#build.id, this.#build.throttle.progress]]
   }
 
-  /** Follows the builds and the clock. */
-  tick(): void {
+  get pendingWork(): PendingWork {
+    return {
+      groups: this.marks.ids,
+      buckets: this.marks.buckets.toString(16),
+      timers: this.#expiries.saved,
+      latestSeconds: this.pages.latestSeconds,
+      nextFullScanMs: this.#nextFullScanMs,
+    }
+  }
+
+  /** Follows the builds and the clock. The first call may pass the work that was pending with the same stored rows. */
+  tick(resumed?: PendingWork): void {
     const {
       pages,
       marks,
@@ -149,7 +169,8 @@ export class Stage implements StageParts {
     if (this.phase === "building" && this.#isBuilt(pages.result)) {
       this.phase = "running"
       this.#listen(pages.result.id, this.depth, (id, write) => marks.resultChanged(id, write.timestamp()))
-      this.#markEverything()
+      if (resumed === undefined) this.#markEverything()
+      else this.#resume(resumed)
     }
     this.#failureLog.follow(this.failure)
     const nowMs = msOf(clock.nowMicros())
@@ -183,10 +204,15 @@ export class Stage implements StageParts {
     for (const waiter of this.#waiters) waiter()
   }
 
-  stop(): void {
+  /** Ends all work, but continues to mark changes. */
+  halt(): void {
     this.pages.isStopped = true
     this.#batches.stop()
     this.#scans.stop()
+  }
+
+  stop(): void {
+    this.halt()
     for (const remove of this.#listeners) remove?.()
   }
 
@@ -200,6 +226,17 @@ export class Stage implements StageParts {
       anythingChanged: () => this.#markEverything(),
     })
     this.#listeners.push(remove)
+  }
+
+  #resume({ groups, buckets, timers, latestSeconds, nextFullScanMs }: PendingWork): void {
+    const { pages, marks, claims, depth } = this
+    pages.latestSeconds = latestSeconds
+    this.#nextFullScanMs = nextFullScanMs
+    this.#expiries.restore(timers)
+    if (buckets !== "0") marks.markBuckets(BigInt(`0x${buckets}`))
+    for (const id of groups) marks.inputChanged(id)
+    for (const { key, prefix } of claims.of(pages.result.id).abandonedIn(pages.result, extentOfRange(FULL_RANGE)))
+      marks.resultChanged(groupId(key, prefix, depth))
   }
 
   #markEverything(): void {
@@ -238,6 +275,7 @@ export class Stage implements StageParts {
     const { buckets, number } = marks.takeBuckets()
     this.#scan = new StageScan(this, { number, build: null, isComplete: () => this.isComplete })
     await this.#scan.run(this.#ranges.flatMap((range) => partsWithin(range, buckets)))
+    if (this.pages.isStopped) return
     marks.finishBuckets()
     this.progressed()
     // Resting as long as the scan took leaves half of the time to other work.

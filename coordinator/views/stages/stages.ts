@@ -2,12 +2,13 @@
 // so that other views can be defined on it (docs/internals/stages.md).
 //
 // A stage begins by comparing everything. It is therefore simply replaced when its tables are altered or truncated, or
-// this node's token ranges change. Only its claims (stage-claims.ts) outlast it.
+// this node's token ranges change. Only its claims (stage-claims.ts) outlast it. After a clean restart, it resumes
+// from a checkpoint instead (../restart-checkpoint.ts).
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { collectFromTables } from "../../../data/schema-changes.ts"
 import { rootsOf } from "../../../data/stages.ts"
 import { CLOCK_TICK_MS, type Timer } from "../../../runtime/clock.ts"
-import { Buffer } from "../../../runtime/pure.ts"
+import { Buffer, md5 } from "../../../runtime/pure.ts"
 import type { Snapshot, Unsubscribe } from "../../cluster/cluster-metadata.ts"
 import { isResult } from "../../cluster/view-chain.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
@@ -17,7 +18,7 @@ import { StageClaims } from "./stage-claims.ts"
 import type { StageDeps } from "./stage-deps.ts"
 import { inputDepths, sourceOf } from "./stage-inputs.ts"
 import type { ReplicaState } from "./stage-replicas.ts"
-import { Stage } from "./stage.ts"
+import { type PendingWork, Stage } from "./stage.ts"
 
 /** Names the marks and claims that a node had at some time. This and the next three types are serialized as JSON. */
 export interface Ticket {
@@ -50,13 +51,22 @@ export interface StageReport {
   readonly failure?: { readonly text: string; readonly ageMs: number }
 }
 
+export interface SavedStage extends PendingWork {
+  readonly signature: string
+}
+
+interface RunningStage {
+  readonly stage: Stage
+  /** A hash of what must stay the same while the stage runs. */
+  readonly signature: string
+  readonly instance: string
+}
+
 export class Stages {
   readonly #deps: StageDeps
   readonly #claims: StageClaims
-  readonly #running = new Map<
-    TableId,
-    { readonly stage: Stage; readonly signature: string; readonly instance: string }
-  >()
+  readonly #running = new Map<TableId, RunningStage>()
+  #halted: RunningStage[] = []
   #unsubscribe: Unsubscribe | null = null
   #timer: Timer | null = null
 
@@ -69,15 +79,33 @@ export class Stages {
     )
   }
 
-  start(): void {
+  start(saved?: ReadonlyMap<TableId, SavedStage>): void {
     const { metadata } = this.#deps
     this.#unsubscribe = metadata.subscribe(() => this.#follow(metadata.current()))
-    this.#follow(metadata.current())
+    this.#follow(metadata.current(), saved)
   }
 
   stop(): void {
     this.#unsubscribe?.()
+    this.#halted = [...this.#halted, ...this.#running.values()]
+    for (const { stage } of this.#halted) stage.halt()
+    this.#running.clear()
     this.#keepOnly([])
+  }
+
+  /** Returns the states that `fits` accepts, by result table. They include the changes since `stop`. */
+  saved(fits: (state: SavedStage) => boolean): Map<TableId, SavedStage> {
+    const saved = new Map<TableId, SavedStage>()
+    for (const { stage, signature } of this.#halted) {
+      const state = { signature, ...stage.pendingWork }
+      if (stage.phase === "running" && fits(state)) saved.set(stage.pages.result.id, state)
+    }
+    return saved
+  }
+
+  /** Records the latest releases, so that the next start does not rewrite their rows. */
+  async saveClaims(): Promise<void> {
+    await this.#claims.save()
   }
 
   of(result: TableId): Stage | undefined {
@@ -155,10 +183,10 @@ export class Stages {
     }
   }
 
-  #follow(snapshot: Snapshot): void {
+  #follow(snapshot: Snapshot, saved?: ReadonlyMap<TableId, SavedStage>): void {
     const results = resultsOf(snapshot.schema)
     this.#keepOnly(results)
-    for (const result of results) this.#startStage(snapshot, result)
+    for (const result of results) this.#startStage(snapshot, result, saved?.get(result.id))
     if (results.length > 0)
       this.#timer ??= this.#deps.clock.every(CLOCK_TICK_MS, () => {
         this.#tick()
@@ -167,8 +195,8 @@ export class Stages {
     this.#tick()
   }
 
-  #startStage(snapshot: Snapshot, result: TableSchema): void {
-    const { self, incarnation } = this.#deps
+  #startStage(snapshot: Snapshot, result: TableSchema, saved: SavedStage | undefined): void {
+    const { self, incarnation, sizes } = this.#deps
     const { schema } = snapshot
     const source = sourceOf(schema, result) as TableSchema
     const ranges = rangesOf(snapshot, result.keyspace, (owners) => owners.includes(self))
@@ -176,11 +204,12 @@ export class Stages {
       const { columns, droppedColumns, view } = (schema.tableById(id) as TableSchema).descriptor
       return [id, columns, droppedColumns, view, snapshot.truncationEpoch(id)]
     })
-    const signature = JSON.stringify([ranges, tables])
+    const signature = md5(JSON.stringify([ranges, tables, sizes.stageMarkBytes])).toString("hex")
     if (this.#running.get(result.id)?.signature === signature) return
     this.of(result.id)?.stop()
     const stage = new Stage(this.#deps, this.#claims, result, source, ranges)
     this.#running.set(result.id, { stage, signature, instance: `${incarnation} ${snapshot.epoch}` })
+    if (saved?.signature === signature) stage.tick(saved)
   }
 
   #keepOnly(results: readonly TableSchema[]): void {
