@@ -105,3 +105,22 @@ test("no replica is asked to vote while a node has an older release", async () =
   await expectTotals(session)
   expect(vote).not.toHaveBeenCalled()
 })
+
+test.for([false, true])(
+  "a sole replica evaluates a page again only if it changed before the claim (%s)",
+  async (changes) => {
+    const session = await startTotals(1, 1, { nodes: 1 })
+    const { cluster } = session
+    const { pages } = stagesOf(session)[0]!
+    const replicasAt = pages.replicasAt.bind(pages)
+    vi.spyOn(pages, "replicasAt").mockImplementationOnce(async (...request) => {
+      if (changes) await session.send(setTwo(0))
+      return replicasAt(...request)
+    })
+    const compare = vi.spyOn(pages, "compare")
+    const work = countWork(session)
+    await cluster.wait(cluster.node(1).store.truncate(pages.result.id))
+    await cluster.sleep(SETTLE_MS)
+    expect(work().evaluations > compare.mock.calls.length).toBe(changes)
+  },
+)

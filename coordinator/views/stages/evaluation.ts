@@ -31,7 +31,7 @@ export async function runEvaluations(
 export class Evaluation {
   readonly groups: readonly GroupId[]
   /** Null if the groups cannot take an agreed update: they fail, exceed a page, or have abandoned rows. */
-  comparison: LocalComparison | null = null
+  comparison: Omit<LocalComparison, "source"> | null = null
   readonly #parts: StageParts
   readonly #watch: Watch
   /** The number of the last mark from before the comparison. */
@@ -78,7 +78,8 @@ export class Evaluation {
     const input = (text: string): void => void (this.#inputsHash = md5Text(this.#inputsHash + text))
     try {
       const extent = await pages.rows.affected(extentOf(pages.result, this.groups))
-      const local = await pages.compare(extent, needsFingerprint ? input : undefined)
+      // A batch must not retain the rows that do not differ.
+      const { source: _source, ...local } = await pages.compare(extent, needsFingerprint ? input : undefined)
       if (local.end === null && !local.differences.some(({ isAbandoned }) => isAbandoned)) this.comparison = local
     } catch (error) {
       pages.failed(error)

@@ -22,7 +22,7 @@ import type { StageClaims } from "./stage-claims.ts"
 import { type StageDeps, isLive, msOf, secondsOf } from "./stage-deps.ts"
 import { type StageQuorum, quorumAmong } from "./stage-quorum.ts"
 import type { Participants, StageReplicas } from "./stage-replicas.ts"
-import { type ChangeTracker, type PageEnd, StageRows } from "./stage-rows.ts"
+import { type ChangeTracker, type PageEnd, type RowPage, StageRows } from "./stage-rows.ts"
 
 const MUTATION_BYTES = 64 << 10
 /** Yielding only saves work, so an update that has stalled holds up the others for no longer than this. */
@@ -38,6 +38,9 @@ export interface LocalComparison extends Comparison {
   readonly inputRows: number
   /** The highest timestamp in the page of the result. */
   readonly maxTimestamp: number
+  /** The page of the source, and the value of `StagePages.inputChanges` as of which it is exact. */
+  readonly source: RowPage
+  readonly inputChanges: number | null
 }
 
 export interface UpdateReplicas extends Participants {
@@ -49,6 +52,8 @@ export class StagePages {
   isStopped = false
   /** The number of updates that have written rows. */
   writes = 0
+  /** Increases whenever an input may have changed, by a write or with time. */
+  inputChanges = 0
   /** The latest second as of which inputs were read. */
   latestSeconds = 0
   readonly #deps: StageDeps
@@ -112,6 +117,8 @@ export class StagePages {
     this.latestSeconds = Math.max(this.latestSeconds, secondsOf(request.nowMs))
     const stored = await this.rows.stored(request)
     const { bookmarks } = this.rows
+    // A bookmark may come from older inputs.
+    const inputChanges = bookmarks === null ? this.inputChanges : null
     // A shortened extent could end before the page is full, which leaves no bookmark.
     const part =
       bookmarks !== null && extent.target.kind === "partition"
@@ -120,7 +127,8 @@ export class StagePages {
     const computed = await this.rows.computed({ ...request, ...part }, { ...this.#expiries, input })
     const abandoned = this.#claims.of(this.result.id).abandonedIn(this.result, extent)
     const { differences, rows, end } = comparePages(this.result, stored, computed, abandoned)
-    return { differences, rows, end, inputRows: computed.inputRows, maxTimestamp: stored.maxTimestamp }
+    const { maxTimestamp } = stored
+    return { differences, rows, end, inputRows: computed.inputRows, maxTimestamp, source: computed, inputChanges }
   }
 
   /**
@@ -129,7 +137,7 @@ export class StagePages {
    * All replicas find the same differences. Instead of repeating a large update that has claimed them first, this one
    * waits for it and compares again, for as long as that leaves fewer rows.
    */
-  async update(whole: Extent, first: Comparison, replicas: StageReplicas): Promise<Update> {
+  async update(whole: Extent, first: LocalComparison, replicas: StageReplicas): Promise<Update> {
     const { result } = this
     const { sizes } = this.#deps
     let local = first
@@ -199,7 +207,7 @@ export class StagePages {
   /** `yields` tells whether to give way to an update with a lower timestamp. */
   async #tryUpdate(
     whole: Extent,
-    local: Comparison,
+    local: LocalComparison,
     replicas: StageReplicas,
     yields: (timestamp: number) => boolean,
   ): Promise<PageEnd | null | "yielded"> {
@@ -221,7 +229,10 @@ export class StagePages {
       // Of two claims that crossed, the later one has seen the other by now.
       if (yields(timestamp)) return "yielded"
       const nowMs = msOf(nowMicros())
-      const computed = await this.rows.computed({ extent: this.#upTo(extent, stored.end), nodes, nowMs }, {})
+      const hasSameInputs = nodes.length === 1 && local.inputChanges === this.inputChanges
+      const computed = hasSameInputs
+        ? local.source
+        : await this.rows.computed({ extent: this.#upTo(extent, stored.end), nodes, nowMs }, {})
       const merged = comparePages(result, stored, computed, abandonedAmong(local.differences))
       const differences = differencesAt(result, merged.differences, local.differences)
       if (differences.length > 0) {

@@ -6,9 +6,8 @@ import { turnEnd } from "../../../runtime/clock.ts"
 import type { JobThrottle } from "../state/job-throttle.ts"
 import { RangeJob } from "../state/range-job.ts"
 import { type StageParts, differingGroups } from "./stage-parts.ts"
-import type { Comparison } from "./row-differences.ts"
 import { type Failure, RETRY_MS, nextFailure, retryAtMs } from "./stage-failures.ts"
-import { tokenIn } from "./stage-pages.ts"
+import { type LocalComparison, tokenIn } from "./stage-pages.ts"
 import { StageReplicas } from "./stage-replicas.ts"
 
 /** Each pending view update beyond this many delays the next page, so that a scan does not throttle clients. */
@@ -96,7 +95,7 @@ export class StageScan {
   }
 
   /** The replicas often scan at the same time. The later ones stay behind the first, instead of repeating its writes. */
-  async #compare(extent: Extent): Promise<Comparison> {
+  async #compare(extent: Extent): Promise<LocalComparison> {
     const {
       deps: { clock },
       pages,

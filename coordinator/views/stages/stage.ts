@@ -163,7 +163,11 @@ export class Stage implements StageParts {
     } = this
     if (this.phase === "waiting" && this.#isBuilt(this.source)) {
       this.phase = "building"
-      for (const [table, depth] of this.#depths) this.#listen(table, depth, (id) => marks.inputWritten(id))
+      for (const [table, depth] of this.#depths)
+        this.#listen(table, depth, (id) => {
+          pages.inputChanges++
+          marks.inputWritten(id)
+        })
       this.#scans.runAt(0)
     }
     if (this.phase === "building" && this.#isBuilt(pages.result)) {
@@ -178,6 +182,7 @@ export class Stage implements StageParts {
     // A clock that steps back makes expired cells live again, and returns rows to their windows.
     if (due === "all" || secondsOf(nowMs) < pages.latestSeconds || nowMs >= this.#nextFullScanMs) this.#markEverything()
     if (due === "all") return
+    pages.inputChanges += due.groups.length + due.ranges.length
     for (const id of due.groups) marks.inputChanged(id)
     for (const range of due.ranges)
       for (const part of this.#ranges.flatMap((own) => commonRange(own, range) ?? [])) marks.inputChanged(rangeId(part))
@@ -240,6 +245,7 @@ export class Stage implements StageParts {
   }
 
   #markEverything(): void {
+    this.pages.inputChanges++
     this.pages.latestSeconds = 0
     this.#nextFullScanMs = msOf(this.deps.clock.nowMicros()) + DAY_MS
     this.marks.watches.touchAll()
