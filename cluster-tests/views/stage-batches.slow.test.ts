@@ -124,3 +124,16 @@ test.for([false, true])(
     expect(work().evaluations > compare.mock.calls.length).toBe(changes)
   },
 )
+
+test("a proposal and a release that arrive again do not clear a newer mark", async () => {
+  const session = await startTotals(1, 1, { nodes: 1 })
+  const { cluster } = session
+  const { voter, marks } = stagesOf(session)[0]!
+  vi.spyOn(marks, "takeGroups").mockReturnValue([])
+  await session.run(setTwo(0))
+  const timestamp = cluster.simulation.clock.nowMicros()
+  const proposal = { epoch: cluster.node(1).metadata.current().epoch, reads: [marks.ids] }
+  expect(await cluster.wait(voter.vote(timestamp, proposal))).toEqual([expect.any(String)])
+  voter.end(timestamp, [0])
+  expect(marks.groups).toBe(1)
+})

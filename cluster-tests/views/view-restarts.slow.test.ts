@@ -61,6 +61,18 @@ test.for([DEFAULT_SIZES.stageMarkBytes, 500])(
   },
 )
 
+test.for([false, true])("a row enters the null group by expiry after a restart (clean: %s)", async (isClean) => {
+  const session = await startTotals(1, 10, ONE_NODE)
+  const counts = "SELECT a, count(*) AS n FROM k.t GROUP BY a"
+  await session.run("UPDATE k.t USING TTL 30 SET a = 0 WHERE p = 0")
+  await session.run(`CREATE MATERIALIZED VIEW k.top AS ${counts} ORDER BY n LIMIT 1 WITH semantics = 'sql'`)
+  await session.run("WAIT FOR VIEW k.top")
+  await (isClean ? stopCleanly(session) : session.cluster.kill(1))
+  await session.cluster.restart(1)
+  await session.cluster.sleep(30_000 + SETTLE_MS)
+  expect(await session.rows("SELECT a, n FROM k.top")).toEqual([{ a: null, n: 1 }])
+})
+
 test("a scan that the stop interrupts is repeated", async () => {
   const session = await startTotals(5, ROWS, ONE_NODE)
   const { cluster } = session

@@ -96,6 +96,8 @@ export class Evaluation {
   settle(): void {
     const { marks, depth } = this.#parts
     if (this.isTouched || this.comparison === null) return
+    // A proposal and its release may be duplicates, whose write preceded this comparison.
+    if (this.comparison.differences.length > 0 && !this.#watch.hasExpectedArrived) return
     for (const id of this.groups) marks.clear(id, 0)
     // An older mark on a written row may stand for neighbours that were not compared (window-reach.ts).
     for (const id of differingGroups(this.comparison, depth)) marks.clear(id, this.#lastNumber)

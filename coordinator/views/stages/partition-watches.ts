@@ -8,6 +8,7 @@ export interface Watch {
   isTouched: boolean
   /** The timestamp of the update that is about to remove the differences, or null. */
   expected: number | null
+  hasExpectedArrived: boolean
 }
 
 export class PartitionWatches {
@@ -15,7 +16,7 @@ export class PartitionWatches {
 
   open(group: GroupId): Watch {
     const partition = partitionOf(group)
-    const watch: Watch = { partition, isTouched: false, expected: null }
+    const watch: Watch = { partition, isTouched: false, expected: null, hasExpectedArrived: false }
     this.#byPartition.set(partition, [...(this.#byPartition.get(partition) ?? []), watch])
     return watch
   }
@@ -31,6 +32,7 @@ export class PartitionWatches {
     if (this.#byPartition.size === 0) return
     for (const watch of this.#byPartition.get(partitionOf(group)) ?? [])
       if (timestamp === null || timestamp !== watch.expected) watch.isTouched = true
+      else watch.hasExpectedArrived = true
   }
 
   touchAll(): void {
