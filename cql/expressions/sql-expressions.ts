@@ -16,7 +16,7 @@ import {
   isSymbolOperator,
   ARRAY_CONCAT,
 } from "../language/sql-symbols.ts"
-import { expressionCql, isSqlCall } from "../terms/expression-tree.ts"
+import { expressionCql, replaceNodes, isSqlCall } from "../terms/expression-tree.ts"
 import { constantType } from "../terms/operators.ts"
 import { caseParts } from "../terms/sql-text.ts"
 import type { TermContext } from "../terms/term.ts"
@@ -36,12 +36,14 @@ import {
 } from "./sql-predicates.ts"
 import { quantifiedTest } from "./sql-quantifiers.ts"
 import { concatenation, symbolExpression } from "./sql-symbols.ts"
+import { asContains } from "../language/parse-sql-operators.ts"
 
 type Unnamed = Omit<Expression, "name">
 
 /** Compiles a SQL operator, or a call of coalesce() or nullif(). Throws InvalidRequestError. */
 export function sqlExpression(node: SqlNode | FunctionNode<Selectable>, compiler: OperandCompiler): Expression {
-  const name = expressionCql(node)
+  const text = expressionCql(node)
+  const name = /@>|&&/.test(text) ? expressionCql(replaceNodes(node, asContains)) : text
   if (node.kind === "function" && node.name.name === ARRAY_CONCAT) {
     compiler.context.revisions?.add(ARRAY_CONCAT)
     return { ...concatenation(node.arguments, compiler), name }

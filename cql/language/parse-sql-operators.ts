@@ -99,6 +99,14 @@ export function parseTimeZones(stream: TokenStream, operand: Selectable, zone: O
   return time
 }
 
+/** Returns the CONTAINS tests after which a query names the column `l @> [a]` or `l && [a]`, or null for any other node. */
+export function asContains(node: Selectable): Selectable | null {
+  if (node.kind !== "sql" || (node.operator !== "@>" && node.operator !== "&&")) return null
+  const [left, right] = node.operands as [Selectable, Selectable]
+  if (right.kind !== "list" || JSON.stringify(left).length * right.elements.length > MAX_REPEATED_LENGTH) return null
+  return forEach(left, right.elements, node.operator === "@>", (each) => sqlNode("contains", [left, each]))
+}
+
 function forEach(
   repeated: Selectable,
   elements: readonly Selectable[],
