@@ -59,3 +59,13 @@ test("every value has a partition of its own, which a statement can still name b
       expect(await session.rows(`SELECT id, "g$key" AS key FROM k.v WHERE ${where}`)).toEqual([row])
   }
 })
+
+test("a list of keys in one marker, as mappers send it, selects partitions", async () => {
+  const session = await start("g, id")
+  const query = "SELECT id FROM k.v WHERE g IN ?"
+  const values = [Buffer.from("00000002" + "000000020203" + "0000000101", "hex")]
+  const { prepared } = await session.cluster.wait(session.cluster.client(1).prepare(query))
+  expect(prepared!.bindVariables).toMatchObject([{ name: "in(g)", type: { element: { name: "blob" } } }])
+  expect(await session.rows(query, { values })).toEqual([{ id: 0 }, { id: 1 }])
+  expect(JSON.stringify(await session.rows(`EXPLAIN ${query}`, { values }))).toContain("view key: 2 partitions")
+})

@@ -7,7 +7,8 @@ export type { ComparisonOperator }
 /** The right-hand side of IN: a list of terms, or one bind marker for the whole list. */
 export type InValues =
   | { readonly kind: "values"; readonly values: readonly Term[] }
-  | { readonly kind: "marker"; readonly marker: Term }
+  /** With `valuesOf`, the list has values of that column, and the operand is its wrapper (select/wrapped-columns.ts). */
+  | { readonly kind: "marker"; readonly marker: Term; readonly valuesOf?: string }
 
 /** BETWEEN is represented by a `>=` followed by a `<=`, both with `isBetween`. */
 export type Relation =

@@ -5,6 +5,7 @@ import type { SelectStatement } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import type { Selectable, Term } from "../language/ast-terms.ts"
 import { columnNode, parseExpression, selectorOf } from "../terms/expression-tree.ts"
+import { hasBareKey } from "../../data/partition-key.ts"
 
 const [FALSE, TRUE, NULL] = ["false", "true", "null"].map(parseExpression) as [Term, Term, Term]
 
@@ -35,6 +36,9 @@ export function withWrappedKeys(table: TableSchema, relations: readonly Relation
         if (!own.includes(relation)) return [relation]
         if (relation.kind === "in" && relation.values.kind === "values")
           return [{ ...relation, column: key, values: { kind: "values", values: relation.values.values.map(wrap) } }]
+        // On other views `IN ?` is a filter, whose rows keep the order of a scan.
+        if (relation.kind === "in" && relation.values.kind === "marker" && hasBareKey(table) && !nullsFirst)
+          return [{ ...relation, column: key, values: { ...relation.values, valuesOf: column } }]
         if (relation.kind !== "comparison") return [relation]
         const onKey = { ...relation, column: key, value: wrap(relation.value) }
         if (relation.operator === "=") return [onKey]

@@ -25,6 +25,9 @@ import type {
   TupleSource,
   TuplesSource,
 } from "../expressions/select-restriction.ts"
+import { unwrappedType } from "../../data/logical-columns.ts"
+import { wrappedValue } from "../../data/wrapped-values.ts"
+import type { CqlType } from "../../data/cql-type.ts"
 
 export function columnOperand(table: TableSchema, column: ColumnSchema, rules: RelationRules): RelationOperand {
   return { kind: "value", columns: [column], receiver: columnReceiver(table, column), rules }
@@ -74,6 +77,16 @@ export function compileTuple(operand: RelationOperand, term: Term, use: TupleUse
 /** Compiles the list after IN or NOT IN. */
 export function compileList(operand: RelationOperand, list: InValues, context: TermContext): TuplesSource {
   const { kind, receiver, rules } = operand
+  if (list.kind === "marker" && list.valuesOf !== undefined) {
+    const held = { name: list.valuesOf, type: unwrappedType(receiver.type) as CqlType }
+    const columns = operand.columns.map((column) => ({ ...column, ...held }))
+    const tuples = compileList(
+      { ...operand, columns, receiver: { ...receiver, ...held } },
+      { kind: "marker", marker: list.marker },
+      context,
+    )
+    return (values, isFilter) => tuples(values, isFilter).map((tuple) => [wrappedValue(tuple, false)])
+  }
   if (list.kind === "marker") {
     const type = { kind: "list", element: receiver.type, frozen: false } as const
     const marker = compileTerm(list.marker, pseudoReceiver(receiver, rules.listName(operand), type), context)
