@@ -4,7 +4,7 @@ import { pushAll } from "../../data/arrays.ts"
 import { resolveTable, underSemantics } from "../../data/resolve-schema.ts"
 import type { Schema, TableDescriptor, ViewDescriptor, ViewSemantics } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
-import { InvalidRequestError, problemOf } from "../errors.ts"
+import { InvalidRequestError, RequestError, problemOf } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import type { SelectQuery } from "../language/ast-view-query.ts"
 import { readsClock } from "../language/clock-calls.ts"
@@ -19,17 +19,22 @@ import { checkNamedZones } from "./clock/zone-limit.ts"
 import { type DraftInput, ViewDraft, withFields } from "./draft.ts"
 import { differenceWarnings, differencesIn } from "./emit/differences.ts"
 import type { Target } from "./emit/rows.ts"
-import { listedColumnsOf, wrappedColumnsOf } from "./emit/shown-columns.ts"
+import { interfaceOf, listedColumnsOf, wrappedColumnsOf } from "./emit/shown-columns.ts"
 import { emitOnUnion, emitUnion, unstoredUnion } from "./emit/union.ts"
 import { type CompiledView, emitView, withCorrection } from "./emit/view.ts"
 import { zoneWarnings } from "./emit/zone-warnings.ts"
 import { Expansions } from "./limits.ts"
 import { Lowering } from "./lower/lower.ts"
 import { constantKeyWarning, hasConstantKey } from "./place/constant-key.ts"
-import { type Stages, needsStage, place } from "./place/place.ts"
+import { inPlannedOrder } from "./place/join-order.ts"
+import { isWorthStoring } from "./place/last-join.ts"
+import type { Layout } from "./place/layout.ts"
+import { type Placed, type Stages, needsStage, place } from "./place/place.ts"
 import type { Store } from "./place/split.ts"
+import { splitJoinWarnings } from "./place/stage-warnings.ts"
 import { branchesOf } from "./place/union-branches.ts"
 import { Filter } from "./plan/filter.ts"
+import { Join } from "./plan/join.ts"
 import type { Operator } from "./plan/operator.ts"
 import { Project } from "./plan/project.ts"
 import { Scan } from "./plan/scan.ts"
@@ -37,12 +42,18 @@ import { scanOf } from "./plan/selection.ts"
 import { Union } from "./plan/union.ts"
 import { explainingRefusals } from "./refusals.ts"
 import { DefinitionResolver } from "./resolve/resolve.ts"
-import { isBlock } from "./rewrite/merge.ts"
+import { isBlock, merged, sourceOf } from "./rewrite/merge.ts"
 import { withNullRows } from "./rewrite/null-keys.ts"
 import { storedParts, tableWithId } from "./stored/dependencies.ts"
 import { type DriversKey, withBareKey } from "./emit/bare-key.ts"
 
 type Request = Omit<Target, "schema" | "keyspace" | "id">
+
+/**
+ * "fewest" stores only the stages that the query needs. "written" adds optional ones, which count toward the limits on
+ * stages. "planned" also chooses the order of joins, and may store the last one.
+ */
+type Strategy = "fewest" | "written" | "planned"
 
 /** Each stage adds a table, several writes for each change, and a delay. */
 const MAX_HIDDEN_VIEWS = 80
@@ -52,14 +63,19 @@ export function compileView(input: DraftInput, written: Request): ViewDraft {
   if (written.semantics === "sql") checkNamedZones(written.statement)
   const request =
     written.semantics === "sql" ? { ...written, statement: withExplicitClock(written.statement) } : written
-  const cheapest = new Compilation(input, request, true)
-  try {
-    return cheapest.run()
-  } catch (error) {
-    // Optional stages count toward the limits on stages, but must not get a definition refused.
-    if (!(error instanceof InvalidRequestError) || !cheapest.hasOptionalStages) throw error
-    return new Compilation(input, request, false).run()
-  }
+  const planned = new Compilation(input, request, "planned")
+  const draft = planned.attempt()
+  if (draft !== null && !planned.isReplanned) return draft
+  // The query as written decides whether a definition is accepted, and what clients see of it.
+  const reference =
+    new Compilation(input, request, "written").attempt() ?? new Compilation(input, request, "fewest").run()
+  const { name } = request.statement.view
+  return draft !== null && interfaceOf(draft.stored, name) === interfaceOf(reference.stored, name) ? draft : reference
+}
+
+function selectAll(scan: Scan, isStar: boolean): Project {
+  const outputs = scan.names.map((name) => ({ name, node: columnNode(name) }))
+  return new Project(new Filter(scan, []), outputs, isStar)
 }
 
 /** Returns a clause that Cassandra lacks. REQUIRES: the statement is in the CQL grammar. */
@@ -77,7 +93,10 @@ class Compilation implements Sources, Stages {
   readonly hasNullEntries: boolean
   readonly expansions = new Expansions()
   readonly storeOptional: Store | null
-  hasOptionalStages = false
+  /** Whether the plan may differ from that of the strategy "written". */
+  isReplanned = false
+  #hasOptionalStages = false
+  readonly #strategy: Strategy
   readonly #draft: ViewDraft
   readonly #request: Request
   /** The names of the hidden views. */
@@ -87,7 +106,8 @@ class Compilation implements Sources, Stages {
   /** The constructs that would mean something else under the semantics 'sql'. */
   readonly #differences: string[] = []
 
-  constructor(input: DraftInput, request: Request, allowsOptionalStages: boolean) {
+  constructor(input: DraftInput, request: Request, strategy: Strategy) {
+    this.#strategy = strategy
     this.view = request.statement.view.name
     this.semantics = request.semantics
     this.hidesKey = request.semantics === "sql" && !isGiven(request.statement)
@@ -95,10 +115,20 @@ class Compilation implements Sources, Stages {
     this.#draft = new ViewDraft(input)
     this.#request = request
     const storeOptional: Store = (plan) => {
-      this.hasOptionalStages = true
+      this.#hasOptionalStages = true
       return this.store(plan)
     }
-    this.storeOptional = allowsOptionalStages ? storeOptional : null
+    this.storeOptional = strategy === "fewest" ? null : storeOptional
+  }
+
+  /** Like `run`, but returns null for an error that a simpler strategy may avoid. */
+  attempt(): ViewDraft | null {
+    try {
+      return this.run()
+    } catch (error) {
+      if (error instanceof RequestError && (this.isReplanned || this.#hasOptionalStages)) return null
+      throw error
+    }
   }
 
   run(): ViewDraft {
@@ -191,14 +221,27 @@ class Compilation implements Sources, Stages {
       : tableWithId(this.#draft.stored, descriptor.stage.source).view
   }
 
-  readable(plan: Operator, consumer: Consumer): Operator {
+  readable(plan: Operator, consumer: Consumer, ignoresKey: boolean): Operator {
     if (!needsStage(plan, consumer))
       return plan instanceof Union
         ? unstoredUnion(branchesOf(plan, this.store, this.expansions), this.#innerTarget())
         : plan
-    if (!(plan instanceof Scan)) return this.store(plan)
-    const all = plan.names.map((name) => ({ name, node: columnNode(name) }))
-    return this.store(new Project(new Filter(plan, []), all, true))
+    if (!(plan instanceof Scan)) return ignoresKey ? this.storeUnordered(plan) : this.store(plan)
+    return this.store(selectAll(plan, true))
+  }
+
+  mayReorder(plan: Operator): plan is Project {
+    if (this.#strategy !== "planned" || !(plan instanceof Project)) return false
+    return sourceOf(plan) instanceof Join || this.mayReorder(sourceOf(plan))
+  }
+
+  readonly storeUnordered: Store = (plan) => {
+    if (!this.mayReorder(plan)) return this.store(plan)
+    this.isReplanned = true
+    const rows = merged(plan, this.expansions) as Project
+    const last = this.warning([], () => inPlannedOrder(rows, this.store))
+    if (last === rows) return this.store(plan)
+    return this.warning(splitJoinWarnings(rows, this.view, this.schema), () => this.store(last))
   }
 
   readonly store = (plan: Operator, clock?: ClockStage): Scan => {
@@ -207,7 +250,11 @@ class Compilation implements Sources, Stages {
       () => this.#withBareKey(this.#emit(plan, NO_KEY, true, clock), "stored"),
       (problem) => new InvalidRequestError(problem),
     )
-    const result = this.#draft.addInner(clock?.attach(compiled, this.semantics) ?? compiled)
+    return this.#addStage(plan, clock?.attach(compiled, this.semantics) ?? compiled)
+  }
+
+  #addStage(plan: Operator, compiled: CompiledView): Scan {
+    const result = this.#draft.addInner(compiled)
     if (this.#stored.push(result.name) > MAX_HIDDEN_VIEWS)
       throw new InvalidRequestError(
         `A materialized view can have at most ${MAX_HIDDEN_VIEWS} stages: make a subquery a view of its own`,
@@ -244,10 +291,23 @@ class Compilation implements Sources, Stages {
     }
     assert(isBlock(plan), "a query is a union or one SELECT")
     const keyed = plan instanceof Project && this.semantics === "sql" ? withNullRows(plan, key) : { plan, key }
-    const { layout, hasOwnWarnings } = place(keyed.plan, keyed.key, this, isStage)
+    const placed = place(keyed.plan, keyed.key, this, isStage)
+    if (isStage || !this.#storesLast(placed.layout)) return this.#emitPlaced(placed, target(), clock)
+    this.isReplanned = true
+    const result = this.#addStage(plan, this.#emitPlaced(placed, this.#innerTarget()))
+    return this.#emit(selectAll(result, false), NO_KEY, false)
+  }
+
+  /** A first stage would cost the view its synchronous updates and write times, so only a view with stages gets another. */
+  #storesLast(layout: Layout): boolean {
+    const isTotal = (scan: Scan): boolean => this.viewOf(scan)?.groups?.isWhole === true
+    return this.#strategy === "planned" && this.#stored.length > 0 && isWorthStoring(layout, isTotal)
+  }
+
+  #emitPlaced({ layout, hasOwnWarnings }: Placed, target: Target, clock?: ClockStage): CompiledView {
     if (hasConstantKey(layout)) this.#costs.add(constantKeyWarning(this.view))
     const emit = scanOf(layout.source).branches.length > 0 ? emitOnUnion : emitView
-    const { views, warnings } = emit(clock?.spread(layout) ?? layout, target())
+    const { views, warnings } = emit(clock?.spread(layout) ?? layout, target)
     this.#noteDifferences([layout], views)
     for (const warning of zoneWarnings(views[0] as TableDescriptor, this.schema)) this.#costs.add(warning)
     const wrappedColumns = wrappedColumnsOf(layout, (scan) => this.viewOf(scan)?.wrappedColumns ?? [])

@@ -5,7 +5,8 @@
 import type { Schema, ViewDescriptor } from "../../../data/schema.ts"
 import type { Star } from "../../language/ast-view-query.ts"
 import { conjunctsOf } from "../../language/conditions.ts"
-import { columnNode, columnsIn, expressionCql } from "../../terms/expression-tree.ts"
+import { isListCall } from "../../language/parse-aggregate-calls.ts"
+import { columnNode, columnsIn, expressionCql, nodesIn } from "../../terms/expression-tree.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
 import { Join, fullNameOf } from "../plan/join.ts"
@@ -15,7 +16,7 @@ import type { Scan } from "../plan/scan.ts"
 import { Union } from "../plan/union.ts"
 import { Unnest } from "../plan/unnest.ts"
 import { Window } from "../plan/window.ts"
-import { type Query, type Select, type Source, keyOf, withoutTables } from "../query/query.ts"
+import { type Query, type Select, type Source, keyOf, mapResults, withoutTables } from "../query/query.ts"
 import { type Bound, binderOver } from "./columns.ts"
 import { type Definition, type Role, aggregates, bindSelect, passedOn, ranks } from "./select.ts"
 import { unnested } from "./unnest.ts"
@@ -28,10 +29,12 @@ export interface Sources extends Definition {
   readonly schema: Schema
   /** Whether the key is derived, and `SELECT *` from the view omits the columns that it adds. */
   readonly hidesKey: boolean
+  /** Whether the plan is a join that `readable` may store under another key, if its consumer `ignoresKey`. */
+  mayReorder(plan: Operator): boolean
   named(name: string): Scan
   viewOf(scan: Scan): ViewDescriptor | null
   /** Returns the plan itself if the consumer can read it, and otherwise a Scan that has at least its columns. */
-  readable(plan: Operator, consumer: Consumer): Operator
+  readable(plan: Operator, consumer: Consumer, ignoresKey: boolean): Operator
 }
 
 /** Methods throw InvalidRequestError. */
@@ -42,6 +45,7 @@ export class Binder {
   readonly #isDirect: boolean
   /** A subquery that is read several times is stored once. */
   readonly #stored = new Map<string, Bound>()
+  readonly #storedUnordered = new Map<string, Bound>()
   readonly #copies = new Map<string, Bound>()
 
   constructor(sources: Sources, isDirect: boolean) {
@@ -104,13 +108,15 @@ export class Binder {
       ("table" in rows ? this.#named(rows.table.name) : this.#bind(rows, role))
     if (isShared) this.#copies.set(key, bound)
     const limited = consumer === "project" || outer === undefined ? bound.plan : this.#withLimit(bound, outer)
+    const isFree = consumer === "aggregate" && this.#sources.mayReorder(limited) && ignoresKey(outer as Select, bound)
     const isReusable =
       isShared && limited === bound.plan && role === "whole" && (consumer === "join" || !(limited instanceof Union))
-    if (isReusable && this.#stored.has(key)) return this.#stored.get(key) as Bound
-    const plan = this.#sources.readable(limited, consumer)
+    const known = this.#stored.get(key) ?? (isFree ? this.#storedUnordered.get(key) : undefined)
+    if (isReusable && known !== undefined) return known
+    const plan = this.#sources.readable(limited, consumer, isFree)
     const selected = new Set(bound.plan.names.filter((name) => !bound.unselected.has(name)))
     const input = { plan, unselected: new Set(plan.names.filter((name) => !selected.has(name))) }
-    if (isReusable) this.#stored.set(key, input)
+    if (isReusable) (isFree ? this.#storedUnordered : this.#stored).set(key, input)
     return input
   }
 
@@ -154,4 +160,19 @@ export class Binder {
     })
     return { plan: new Union(branches.map(({ plan }) => plan)), unselected: (branches[0] as Bound).unselected }
   }
+}
+
+/** Whether the groups are the same under any key of their subquery: they name no unselected column, and list no rows. */
+function ignoresKey(groups: Select, { plan, unselected }: Bound): boolean {
+  const expressions = [...groups.where, ...groups.groupBy]
+  mapResults(groups, (node) => {
+    expressions.push(node)
+    return node
+  })
+  const names = expressions.map(withoutTables).flatMap(columnsIn)
+  return (
+    groups.cqlStar === undefined &&
+    names.every((name) => plan.names.includes(name) && !unselected.has(name)) &&
+    !expressions.flatMap(nodesIn).some(isListCall)
+  )
 }

@@ -1,7 +1,15 @@
 // Records what readers see of a view whose key has columns that its query does not select.
+import { canonicalJson } from "../../../data/canonical-json.ts"
 import { resolveTable } from "../../../data/resolve-schema.ts"
-import type { ColumnSchema, TableDescriptor, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
+import type {
+  ColumnSchema,
+  KeyspaceDescriptor,
+  TableDescriptor,
+  TableSchema,
+  ViewDescriptor,
+} from "../../../data/schema.ts"
 import { shownTable } from "../../../data/shown-table.ts"
+import { findTable } from "../../catalog/edit.ts"
 import { isWrapperType } from "../../functions/key-functions.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { columnNode, selectorName } from "../../terms/expression-tree.ts"
@@ -34,6 +42,21 @@ export function listedColumnsOf(
     )
   const listed = columns.map(({ name }) => name).filter((name) => !name.includes("$") || isOfUser(name))
   return listed.length === columns.length && !isRewritten ? {} : { listed }
+}
+
+/** Returns a text that is equal for two plans of a view if clients see the same columns, key, masks and options. */
+export function interfaceOf(keyspace: KeyspaceDescriptor, view: string): string {
+  const table = shownTable(resolveTable(findTable(keyspace, view) as TableDescriptor))
+  const { listed, order, isStaged, wrappedColumns = [] } = table.view as ViewDescriptor
+  const columns = table.columns.map(({ name, type, kind, position, reversed, mask }) => ({
+    name,
+    type,
+    kind,
+    position,
+    reversed,
+    mask,
+  }))
+  return canonicalJson({ columns, listed, order, isStaged, wrapped: wrappedColumns.map(canonicalJson).toSorted() })
 }
 
 /** Pairs each wrapped column of the layout with the column that has its value. `inherited` does so for a table in FROM. */

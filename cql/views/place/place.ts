@@ -6,8 +6,9 @@ import { assert } from "../../../runtime/pure.ts"
 import { InvalidRequestError, UnstorableResultError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
-import { asOperand, columnNode, replaceColumns, replaceNodes } from "../../terms/expression-tree.ts"
-import { checkJoinable, joinKeys } from "../bind/join-keys.ts"
+import { isListCall } from "../../language/parse-aggregate-calls.ts"
+import { asOperand, columnNode, nodesIn, replaceColumns, replaceNodes } from "../../terms/expression-tree.ts"
+import { checkJoinable, equalities, joinKeys } from "../bind/join-keys.ts"
 import { type Key, NO_KEY, isGiven } from "../bind/key.ts"
 import type { Consumer } from "../bind/query.ts"
 import type { Definition } from "../bind/select.ts"
@@ -43,6 +44,8 @@ export interface Stages extends Definition, KeyScope {
   readonly store: Store
   /** Like `store`, for a stage that only makes the view cheaper. Null if the view has to do without those. */
   readonly storeOptional: Store | null
+  /** Like `store`, for a consumer that depends on neither the key nor the order of the rows. */
+  readonly storeUnordered: Store
   /** Reports `warnings` instead of those of the stages that `work` stores, which would name generated columns. */
   warning<T>(warnings: readonly string[], work: () => T): T
 }
@@ -161,6 +164,18 @@ function overStoredGroups(block: Block, groups: Aggregate, stages: Stages): Bloc
   )
 }
 
+/** For a join without an equality the stage is optional, because it saves work only where compared values repeat. */
+function withFactsAggregated(aggregate: Aggregate, join: Join, stages: Stages): Aggregate {
+  const hasEquality = equalities([...join.expressions, ...whereOf(aggregate)], join).length > 0
+  const store = hasEquality ? stages.store : stages.storeOptional
+  return store === null ? aggregate : aggregatedFirst(aggregate, store)
+}
+
+/** A ranking breaks ties by the key of its input, and a list has its elements in that order. */
+function ignoresOrder(block: Block): boolean {
+  return !(block instanceof Window) && !block.expressions.flatMap(nodesIn).some(isListCall)
+}
+
 /** Splits the lowest SELECT of the plan, which is the one that reads the source, and places the rest. */
 function inStages(plan: Block, key: Key, stages: Stages, misfit: Misfit): Placed {
   const levels = operatorsIn(plan).filter(isBlock)
@@ -174,11 +189,12 @@ function inStages(plan: Block, key: Key, stages: Stages, misfit: Misfit): Placed
     const computed = keyTermsOf(block, keyed.key).filter(
       (node) => misfit === COMPUTED_KEY || replacesNulls(node, stages.semantics),
     )
-    if (!(block instanceof Aggregate)) return overStoredRows(block, stages.store, computed)
+    const store = levels.every(ignoresOrder) ? stages.storeUnordered : stages.store
+    if (!(block instanceof Aggregate)) return overStoredRows(block, store, computed)
     const whole = withoutBareColumns(block, stages.view)
-    const rest = source instanceof Join ? aggregatedFirst(whole, stages.store) : whole
+    const rest = source instanceof Join ? withFactsAggregated(whole, source, stages) : whole
     const keys = misfit === COMPUTED_KEY && !(source instanceof Join) ? computed : []
-    return overStoredRows(rest, stages.store, keys, argumentsToStore(rest, stages))
+    return overStoredRows(rest, store, keys, argumentsToStore(rest, stages))
   }
   const warnings = source instanceof Join ? splitJoinWarnings(keyed.block, stages.view, stages.schema) : []
   try {

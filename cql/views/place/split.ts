@@ -4,7 +4,7 @@ import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { sqlNode } from "../../language/conditions.ts"
 import { columnNode, replaceNodes } from "../../terms/expression-tree.ts"
-import { isAmong, isKeyedByConstant, joinKeys } from "../bind/join-keys.ts"
+import { CONSTANT_KEY, type JoinKey, isAmong, joinKeys } from "../bind/join-keys.ts"
 import { withNullReferences } from "../bind/null-joins.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
@@ -62,12 +62,15 @@ export function overStoredPrefix(project: Block, store: Store): Project {
   assert(project instanceof Project && written instanceof Join, "only the rows of a join are joined in stages")
   const where = whereOf(project)
   const count = prefixLength(written, where)
-  const isProduct = isKeyedByConstant(
-    prefixOf(written, where, count).expressions,
-    prefixOf(written, where, count).inputs[0] as Join,
-  )
+  const isProduct = keysOfPrefix(written, where, count)[0]?.expressions[0] === CONSTANT_KEY
   const reordered = isProduct ? inJoinableOrder(written, where) : null
   if (reordered !== null) return new Project(reordered, project.outputs)
+  return overStoredTables(project, count, store)
+}
+
+/** Stores the join of the first `count` tables, and joins the others to it. Throws InvalidRequestError. */
+export function overStoredTables(project: Project, count: number, store: Store): Project {
+  const [written, where] = [sourceOf(project) as Join, whereOf(project)]
   // Leaving out the rows with a null key would undo an earlier LEFT JOIN.
   const isOptional = (key: Selectable): boolean =>
     written.sidesOf(key).some((side) => side < count && written.isOuter(side))
@@ -99,11 +102,14 @@ function prefixOf(join: Join, where: readonly Selectable[], count: number): Filt
   )
 }
 
+export function keysOfPrefix(join: Join, where: readonly Selectable[], count: number): readonly JoinKey[] {
+  const { inputs, expressions } = prefixOf(join, where, count)
+  return joinKeys(expressions, inputs[0] as Join).keys
+}
+
 function prefixLength(join: Join, where: readonly Selectable[]): number {
-  for (let count = Math.min(join.tables.length - 1, MAX_JOIN_SIDES); count >= 2; count--) {
-    const { inputs, expressions } = prefixOf(join, where, count)
-    if (joinKeys(expressions, inputs[0] as Join).keys.length > 0) return count
-  }
+  for (let count = Math.min(join.tables.length - 1, MAX_JOIN_SIDES); count >= 2; count--)
+    if (keysOfPrefix(join, where, count).length > 0) return count
   throw new InvalidRequestError(
     `The join of ${join.aliases[1]} needs an equality with an earlier table: change the order of the tables in FROM`,
   )

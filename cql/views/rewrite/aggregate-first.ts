@@ -8,7 +8,7 @@ import { keyFormOf } from "../../../data/types/key-form.ts"
 import { typeName } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { allOf, conjunctsOf, sqlNode, withoutParentheses } from "../../language/conditions.ts"
+import { allOf, conjunctsOf, isComparison, sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { isListCall } from "../../language/parse-aggregate-calls.ts"
 import { checkedType } from "../../expressions/computation.ts"
 import { isNativeAggregate } from "../../select/run/select-having.ts"
@@ -24,7 +24,7 @@ import {
 import { coversKey, equalities, isAmong } from "../bind/join-keys.ts"
 import { Aggregate } from "../plan/aggregate.ts"
 import { Filter } from "../plan/filter.ts"
-import { Join, fullNameOf } from "../plan/join.ts"
+import { Join, fullNameOf, innerConditions } from "../plan/join.ts"
 import { propagatesNull, rejectsNull } from "../plan/null-inputs.ts"
 import { isNullableKey } from "../plan/nullable-keys.ts"
 import { type Output, nodesOf, replacedOutputs } from "../plan/operator.ts"
@@ -74,7 +74,9 @@ class Facts {
       const found = equalities(conjuncts, join)
       return join.isOuter(at) && at !== side && found.length > 1 ? [] : found
     })
-    this.#joinKeys = pairs.flat().filter((node) => this.#isOwn(node))
+    this.#joinKeys = (pairs.length > 0 ? pairs.flat() : comparedColumns(join, whereOf(aggregate))).filter((node) =>
+      this.#isOwn(node),
+    )
   }
 
   aggregated(store: Store): Aggregate {
@@ -198,6 +200,15 @@ class Facts {
     const sides = this.#join.sidesOf(node)
     return sides.length === 1 && sides[0] === this.#side
   }
+}
+
+/** Without an equality, the facts are grouped by what is compared. A moving average then meets each value only once. */
+function comparedColumns(join: Join, where: readonly Selectable[]): Selectable[] {
+  if (equalities(join.expressions, join).length > 0) return []
+  return innerConditions(join, where)
+    .filter((node) => node.kind === "sql" && isComparison(node.operator) && join.sidesOf(node).length > 1)
+    .flatMap((node) => columnsIn(node).filter((name) => join.named(name).side === 0 && rejectsNull(node, name)))
+    .map(columnNode)
 }
 
 function onlyIf(condition: boolean): void {
