@@ -24,6 +24,7 @@ import { mutationTokenHigh, mutationTokenLow } from "../data/mutation.ts"
 import type { CoordinatorDeps } from "./requests/coordinator-deps.ts"
 import { reportUnexpected } from "./requests/failure.ts"
 import type { ClusterMetadata } from "./cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "./cluster/features.ts"
 import { ClusterView } from "./cluster/cluster-view.ts"
 import { isSerial } from "./cluster/consistency.ts"
 import type { TruncationBarrier } from "./cluster/truncation-barrier.ts"
@@ -203,10 +204,8 @@ export class NodeCoordinator implements Coordinator {
   #read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     const { nearest } = command
     if (command.index !== undefined) this.#indexReads.read(command, consistency, sink, completion)
-    else if (command.aggregateLevel === SCAN_LEVEL)
-      new GroupScan(this.#groupReads, command, consistency).start(sink as RowSink & AggregatesSink, completion)
     else if (command.aggregateLevel !== undefined)
-      new GroupRead(this.#groupReads, command, consistency).start(sink as RowSink & AggregatesSink, completion)
+      this.#readGroups(this.#groupReads, command, consistency, sink, completion)
     else if (nearest !== undefined && command.target.kind === "range")
       this.#nearestReads.read(command, nearest, consistency, sink, completion)
     else if (isSerial(consistency) && command.target.kind === "partition" && command.table.kind === "table")
@@ -241,11 +240,7 @@ export class NodeCoordinator implements Coordinator {
     return new Promise((resolve, reject) => {
       const completion: Completion = { done: (error) => (error === null ? resolve() : reject(error)) }
       if (command.aggregateLevel === undefined) return this.#reads.readFrom(command, nodes, sink, completion)
-      const Read = command.aggregateLevel === SCAN_LEVEL ? GroupScan : GroupRead
-      new Read({ ...this.#groupReads, nodes }, command, CONSISTENCY.all).start(
-        sink as RowSink & AggregatesSink,
-        completion,
-      )
+      this.#readGroups({ ...this.#groupReads, nodes }, command, CONSISTENCY.all, sink, completion)
     })
   }
 
@@ -258,6 +253,23 @@ export class NodeCoordinator implements Coordinator {
       if (whole !== null) return (sink as RowSink & AggregatesSink).aggregates(whole)
     }
     return this.readFrom(command, [this.#view.self], sink)
+  }
+
+  #readGroups(
+    parts: GroupReadParts,
+    command: ReadCommand,
+    level: Consistency,
+    rows: RowSink,
+    completion: Completion,
+  ): void {
+    const sink = rows as RowSink & AggregatesSink
+    const isScan = command.aggregateLevel === SCAN_LEVEL
+    const isSide = command.table.view?.join !== undefined || command.table.view?.groups === undefined
+    if (!isSide || this.#metadata.outdatedMember(FEATURE_LEVEL.sideAggregates) === null)
+      return new (isScan ? GroupScan : GroupRead)(parts, command, level).start(sink, completion)
+    if (isScan) sink.scanEnded(false)
+    else sink.aggregates(null)
+    completion.done(null)
   }
 
   isIncompleteHere(table: TableSchema): boolean {

@@ -3,19 +3,18 @@
 // group. This file defines the groups, and the storage interface that keeps that cache in step with the entries.
 import type { Buffer } from "../runtime/pure.ts"
 import type { ClusteringSlice } from "./read-command.ts"
-import type { ColumnSchema, TableId, TableSchema, ViewGroups } from "./schema.ts"
+import type { ColumnSchema, TableId, TableSchema } from "./schema.ts"
 import type { Token } from "./topology.ts"
 import { keyFormOf } from "./types/key-form.ts"
 
 const INDISTINCT: ReadonlySet<string> = new Set(["boolean", "float", "double"])
 
 /**
- * Returns the number of clustering columns that, with the partition key, identify a group. REQUIRES: the view has
- * aggregates.
+ * Returns the number of clustering columns that, with the partition key, identify a group. The groups of the
+ * hidden side of a join are its partitions.
  */
 export function groupDepth({ view }: TableSchema): number {
-  const groups = view?.groups as ViewGroups
-  return groups.columns.filter(({ kind }) => kind === "clustering").length
+  return view?.groups?.columns.filter(({ kind }) => kind === "clustering").length ?? 0
 }
 
 /**

@@ -27,6 +27,8 @@ export const FEATURE_LEVEL = {
   transactions: 8,
   /** Reports of incomplete replicas, refills, and the checks that every change of owners passes. */
   damage: 9,
+  /** Replicas cache the aggregates of one side of a join. */
+  sideAggregates: 9,
 } as const
 
 /** The level of this release. */

@@ -3,7 +3,7 @@ import { columnList, explainRow, qualifiedName } from "../../cql/explain/explain
 import { operatorsOf } from "../../cql/explain/view-plan.ts"
 import { viewEffect } from "../../cql/explain/write-effects.ts"
 import type { ExplainRow } from "../../cql/plan.ts"
-import { aggregateIndexes, collectsRows, viewAggregates } from "../../cql/select/run/view-aggregates.ts"
+import { aggregateIndexes, collectsRows, summarizedSide, viewAggregates } from "../../cql/select/run/view-aggregates.ts"
 import { BindVariables } from "../../cql/terms/bind-variables.ts"
 import { nodesIn } from "../../cql/terms/expression-tree.ts"
 import { Aggregate } from "../../cql/views/plan/aggregate.ts"
@@ -78,7 +78,10 @@ function stageWork(source: TableSchema, depth: number, schema: Schema): string {
     !top.expressions.flatMap(nodesIn).some(collectsRows) &&
     !operators.some((each) => each instanceof Join || each instanceof Union) &&
     aggregateIndexes(source, viewAggregates(source, schema), context) !== null
-  const from = isCached ? "cached partial aggregates" : `all ${isOne ? "its" : "their"} ${rows}s`
+  const from =
+    isCached || summarizedSide(source, schema) !== null
+      ? "cached partial aggregates"
+      : `all ${isOne ? "its" : "their"} ${rows}s`
   return isOne
     ? `Computes one group from ${from}, and rewrites its row`
     : `Computes all groups ${same} from ${from}, and rewrites those that changed`

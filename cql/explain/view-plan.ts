@@ -7,10 +7,11 @@ import { conditionColumn } from "../../data/view-shape.ts"
 import { conjunctsOf } from "../language/conditions.ts"
 import type { ExplainRow } from "../plan.ts"
 import { type SortedCall, isSortedCall } from "../expressions/sorted-calls.ts"
-import { collectsRows } from "../select/run/view-aggregates.ts"
+import { collectsRows, summarizedSide } from "../select/run/view-aggregates.ts"
 import { columnNode, expressionCql, nodesIn, parseExpression, replaceColumns } from "../terms/expression-tree.ts"
 import { isKeyedByConstant } from "../views/bind/join-keys.ts"
 import { Aggregate } from "../views/plan/aggregate.ts"
+import { antiJoinedSides } from "../views/plan/anti-joins.ts"
 import { decodeView } from "../views/plan/decode.ts"
 import { Filter } from "../views/plan/filter.ts"
 import { Join } from "../views/plan/join.ts"
@@ -29,7 +30,7 @@ export function viewPlan(created: readonly TableSchema[], schema: Schema): Expla
     ...views.flatMap((view) =>
       planLines(decodeView(view.descriptor, byId)).map((line) => explainRow("plan", view, line)),
     ),
-    ...created.map((table) => explainRow("stored", table, `${keyText(table)}: ${contentOf(table, byId)}`)),
+    ...created.map((table) => explainRow("stored", table, `${keyText(table)}: ${contentOf(table, schema)}`)),
   ]
 }
 
@@ -78,7 +79,8 @@ function clockText({ view }: TableDescriptor): string {
   ].join("")
 }
 
-function contentOf({ descriptor }: TableSchema, byId: TableLookup): string {
+function contentOf(stored: TableSchema, schema: Schema): string {
+  const [{ descriptor }, byId] = [stored, lookupIn(schema)]
   if (descriptor.stage !== undefined) {
     const source = byId(descriptor.stage.source)
     const row = decodeView(source, byId) instanceof Aggregate ? "group" : "row"
@@ -101,7 +103,26 @@ function contentOf({ descriptor }: TableSchema, byId: TableLookup): string {
   if (groups?.isSorted === true) parts.push(`sorted for ${sortedFor(groups.selectors)}`)
   else if (operators[0] instanceof Aggregate) parts.push("aggregated when reading")
   else if (operators[0] instanceof Window) parts.push("ranked when reading")
-  return [...parts, ...readCosts(descriptor, operators)].join("; ")
+  const costs = summarizedSide(stored, schema) === null ? readCosts(descriptor, operators) : []
+  return [...parts, ...costs, ...discardedRows(descriptor, operators)].join("; ")
+}
+
+/** Says why readers of the visible view go through rows or groups that it does not return. */
+function discardedRows(table: TableDescriptor, operators: readonly Operator[]): string[] {
+  const { innerOf, partOf, isStaged, join, groups } = table.view as ViewDescriptor
+  if ((innerOf ?? partOf) !== undefined) return []
+  if (groups?.having !== undefined)
+    return ["a read also computes the groups that fail HAVING: a view on this one stores the others"]
+  if (join === undefined || conditionColumn(table) === null) return []
+  if (isStaged === true)
+    return [
+      "the joined rows are not stored, because that could make a write reread unchanged rows, or change the view's columns or errors",
+    ]
+  const advice =
+    antiJoinedSides(operators[0] as Operator).length > 0 ? "a read looks for one match of every row, and " : ""
+  return [
+    `${advice}the joined rows are not stored, because a stage would rule out synchronous_updates and writetime(): a view on this one stores them`,
+  ]
 }
 
 /** Describes the work of a read that grows with the group or partition, however few rows it returns. */
@@ -113,8 +134,9 @@ function readCosts({ view }: TableDescriptor, operators: readonly Operator[]): s
     return top.ranking.limit === undefined ? ["a read of later rows also reads the earlier rows of the partition"] : []
   }
   if (!(top instanceof Aggregate)) return []
-  if (operators.some((each) => each instanceof Join || each instanceof Union))
-    return ["a read scans all rows of the group"]
+  if (operators.some((each) => each instanceof Join))
+    return ["a read scans all rows of the group, because the cached aggregates of no single side give its result"]
+  if (operators.some((each) => each instanceof Union)) return ["a read scans all rows of the group"]
   const hasLists = top.expressions.flatMap(nodesIn).some(collectsRows)
   return hasLists ? ["a read of array_agg or string_agg collects all rows of the group"] : []
 }

@@ -1,7 +1,14 @@
 // The aggregates in a view's definition, in an order that all nodes agree on. Such a view stores one row for each base
 // row. Replicas cache partial aggregates, the aggregates' states over parts of a group (coordinator/views/aggregates).
 import { type ClusteringSlice, NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
-import type { ColumnDescriptor, Schema, TableSchema, ViewDescriptor, ViewGroups } from "../../../data/schema.ts"
+import type {
+  ColumnDescriptor,
+  Schema,
+  TableId,
+  TableSchema,
+  ViewDescriptor,
+  ViewGroups,
+} from "../../../data/schema.ts"
 import type { Token } from "../../../data/topology.ts"
 import { GROUP_LEVEL, groupDepth, showsWrittenKey } from "../../../data/view-groups.ts"
 import { conditionColumn, viewShape } from "../../../data/view-shape.ts"
@@ -20,6 +27,7 @@ import { BindVariables } from "../../terms/bind-variables.ts"
 import { columnsIn, expressionCql, nodesIn } from "../../terms/expression-tree.ts"
 import type { CompileContext } from "../../terms/term.ts"
 import { bareColumns, hasAggregate, havingOf, isViewFunctionCall } from "./select-having.ts"
+import { type SummarizedSide, findSummarizedSide } from "./summarized-side.ts"
 
 export interface Group {
   readonly token: Token
@@ -137,9 +145,11 @@ function markCall(node: Selectable, { needsSqlViews, groups }: ViewDescriptor): 
 
 /**
  * Compiles the view's selection for its stored rows. All its aggregates are native, so their states are
- * Accumulators. Sorted calls are left to their parts, and `collectsRows` calls to the coordinator. REQUIRES: the view has groups.
+ * Accumulators. Sorted calls are left to their parts, and `collectsRows` calls to the coordinator. REQUIRES: the view has
+ * groups and no join, or is a summarized side.
  */
 export function viewAggregates(view: TableSchema, schema: Schema): Selection {
+  const owner = view.view?.groups === undefined ? (schema.tableById(view.view?.partOf as TableId) as TableSchema) : view
   const context = {
     schema,
     keyspace: null,
@@ -148,9 +158,14 @@ export function viewAggregates(view: TableSchema, schema: Schema): Selection {
     functions: DETERMINISTIC_CONTEXT,
     allowsSql: true,
     semantics: view.semantics,
-    ...storedRules(view.view ?? {}),
+    ...storedRules(owner.view ?? {}),
   }
-  const { statement, having, nodes } = groupsDefinition(view)
+  const { statement, having, nodes } = groupsDefinition(owner)
+  if (owner.view?.join !== undefined) {
+    const { calls } = summarizedSide(owner, schema) as SummarizedSide
+    const selectors = calls.map((selectable) => ({ selectable, alias: null, text: "" }))
+    return compileSelection(view, { ...statement, selectors }, context)
+  }
   const operands = having.map(({ operand }) => operand)
   // This counts the rows that meet the read condition (`CachePlan.hasCondition`).
   if (conditionColumn(view.descriptor) !== null) operands.push({ kind: "countRows" })
@@ -167,7 +182,7 @@ export function collectsRows(node: Selectable): boolean {
   return isListCall(node) && !("isDistinct" in node)
 }
 
-/** Returns false if partial aggregates would be wrong, or no faster than reading rows. REQUIRES: the view has groups. */
+/** Returns false if partial aggregates would be wrong, or no faster than reading rows. */
 export function hasPartialAggregates(view: TableSchema): boolean {
   // The replicas cache no placeholders.
   if (view.view?.toleratesFailures === true) return false
@@ -177,7 +192,8 @@ export function hasPartialAggregates(view: TableSchema): boolean {
   // fingerprints would not reveal.
   if (viewShape(view).nonEmpty.length > 1) return false
   // ttl() changes every second, so it cannot be cached.
-  return ![...groupsDefinition(view).nodes].some((node) => node.kind === "cellAttribute" && node.attribute === "ttl")
+  const nodes = view.view?.groups === undefined ? [] : [...groupsDefinition(view).nodes]
+  return !nodes.some((node) => node.kind === "cellAttribute" && node.attribute === "ttl")
 }
 
 /**
@@ -205,4 +221,25 @@ export function aggregateIndexes(
   if ([...groupsDefinition(view).selectors.values()].flatMap(bareColumns).some((name) => !key.has(name))) return null
   const indexes = querySelection.aggregates.map(({ node }) => cached.map(expressionCql).indexOf(expressionCql(node)))
   return querySelection.aggregates.some(({ node }, at) => indexes[at] === -1 && !isSortedCall(node)) ? null : indexes
+}
+
+/** Returns null unless the view has groups of a join, which the cached aggregates of one side can supply. */
+export function summarizedSide(view: TableSchema, schema: Schema): SummarizedSide | null {
+  if (view.view?.groups === undefined || view.view.join === undefined || view.view.toleratesFailures === true)
+    return null
+  const { selectors, having } = groupsDefinition(view)
+  const found = findSummarizedSide(view, [...selectors.values(), ...having.map(({ operand }) => operand)], schema)
+  return found !== null && hasPartialAggregates(found.table) ? found : null
+}
+
+/** Like `aggregateIndexes`, for the groups of a join. An aggregate with -1 is computed from one joined row. */
+export function sideAggregateIndexes(
+  view: TableSchema,
+  { aggregates, fetched }: Selection,
+  { schema, hidesMasked }: CompileContext,
+): { readonly side: number; readonly indexes: readonly number[] } | null {
+  const found = summarizedSide(view, schema)
+  if (found === null || (hidesMasked === true && fetched.some(({ mask }) => mask !== undefined))) return null
+  const cached = viewAggregates(found.table, schema).aggregates.map(({ node }) => expressionCql(node))
+  return { side: found.side, indexes: aggregates.map(({ node }) => cached.indexOf(expressionCql(node))) }
 }

@@ -3,7 +3,7 @@
 //
 // INVARIANT: rows are returned only for a partition that the command read completely. The caller reads any other
 // partition with commands of its own.
-import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
+import type { ReadCommand } from "../../../data/read-command.ts"
 import { MIN_TOKEN, compareTokens, equalTokens, tokenBefore } from "../../../data/token.ts"
 import type { Token } from "../../../data/topology.ts"
 import type { SidePage, SideRow } from "./join-sides.ts"
@@ -24,7 +24,7 @@ export class RightReadAhead {
   #end = 0
   #isWorthwhile = true
 
-  /** `command` is the read on the right side's table, and `left` a page of left rows. */
+  /** `command` is the read on the right side's table, with its limit for each partition, and `left` a page of left rows. */
   constructor(command: ReadCommand, left: readonly SideRow[], maxRows: number) {
     this.#command = command
     this.#left = left
@@ -44,7 +44,7 @@ export class RightReadAhead {
     if (compareTokens(first, last) >= 0 || equalTokens(first, MIN_TOKEN)) return
     const limit = Math.min(this.#maxRows, ROWS_PER_COMMAND * (this.#left.length - index))
     const target = { kind: "range", range: { start: tokenBefore(first), end: last } } as const
-    const command = { ...this.#command, target, slices: null, after: null, limit, perPartitionLimit: NO_LIMIT }
+    const command = { ...this.#command, target, slices: null, after: null, limit }
     const { rows, hasMore } = yield command
     // A read that reached a limit may have ended inside its last partition.
     const complete = hasMore ? tokenBefore((rows.at(-1) as SideRow).partition.token) : last

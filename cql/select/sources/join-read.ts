@@ -9,7 +9,6 @@ import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { RowSink } from "../../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
-import type { Row } from "../../../data/row.ts"
 import { MISSING_VALUE, decodeClustering, decodeRow, encodeClustering, encodeRow } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
@@ -46,25 +45,28 @@ export class JoinedRows implements RowSource {
     for (let step = loop.next(); step.done !== true;) {
       const read = step.value
       const input = this.#inputs[this.#tables.sides.findIndex(({ table }) => table === read.table)] as RowSource
-      const { rows, hasMore } = yield* readPage(input, read, this.#sizes.joinCommandBytes)
-      const decoded = rows.map(({ partition, bytes }) => ({ partition, row: decodeRow(new ByteReader(bytes)) }))
-      step = loop.next({ rows: decoded, hasMore })
+      step = loop.next(yield* readSide(input, read, this.#sizes))
     }
   }
+}
+
+export function* readSide(input: RowSource, command: ReadCommand, sizes: InternalSizes): Reads<SidePage> {
+  const { rows, hasMore } = yield* readPage(input, command, sizes.joinCommandBytes)
+  return { rows: rows.map(({ partition, bytes }) => ({ partition, row: decodeRow(new ByteReader(bytes)) })), hasMore }
 }
 
 /**
  * Serves one read command on the joined view. It passes joined rows to the sink until the command's limit is reached or
  * there are no more.
  */
-class NestedLoop {
+export class NestedLoop {
   readonly #tables: JoinTables
   readonly #command: ReadCommand
   readonly #output: LimitedOutput
   readonly #maxRows: number
   readonly #out = new ByteWriter(256)
   /** The current row of each side. */
-  readonly #rows: (Row | null)[] = []
+  readonly #rows: (SideRow | null)[] = []
   /** For each side, all its rows in the current partition, if they fit in one page. */
   #cached: (readonly SideRow[] | null)[] = []
   /** For each side after the first, the reader for the current page of left rows. */
@@ -121,13 +123,13 @@ class NestedLoop {
 
   *#joinPage(rows: readonly SideRow[]): SideReads {
     const { left, sides } = this.#tables
-    this.#ahead = sides
-      .slice(1)
-      .map(({ table }) => new RightReadAhead({ ...this.#command, table }, rows, this.#maxRows))
+    this.#ahead = sides.slice(1).map(({ table, isAnti, match }) => {
+      const perPartitionLimit = isAnti && match === null ? 1 : NO_LIMIT
+      return new RightReadAhead({ ...this.#command, table, perPartitionLimit }, rows, this.#maxRows)
+    })
     for (this.#leftIndex = 0; this.#leftIndex < rows.length && this.#output.wanted > 0; this.#leftIndex++) {
-      const { partition, row } = rows[this.#leftIndex] as SideRow
+      const { partition, row } = (this.#rows[0] = rows[this.#leftIndex] as SideRow)
       this.#enter(partition)
-      this.#rows[0] = row
       yield* this.#join(partition, 1, rightSlices(left, this.#command.slices, row.clustering), null)
     }
   }
@@ -149,7 +151,7 @@ class NestedLoop {
     } else {
       const exact = own.length === 0 ? null : [{ start: own, startInclusive: true, end: own, endInclusive: true }]
       const { rows } = yield { ...this.#readOf(partition), table, slices: exact, after: null, limit: 1 }
-      if (rows[0] === undefined || !this.#take(partition, side, rows[0].row)) {
+      if (rows[0] === undefined || !this.#take(partition, side, rows[0])) {
         if (!isOuter || own.length > 0) return
         this.#rows[side] = null
       }
@@ -167,28 +169,28 @@ class NestedLoop {
    */
   *#join(partition: Partition, side: number, slices: Slices, from: Uint8Array | null): SideReads {
     if (slices?.length === 0 || this.#output.room === 0) return
-    const { table, isOuter, match } = this.#tables.sides[side] as SideTable
+    const { table, isOuter, isAnti, match } = this.#tables.sides[side] as SideTable
     const isLast = side === this.#tables.sides.length - 1
     const own = leftSlices(table, slices)
     const ofNulls = own === null ? slices : this.#tables.sortsNulls ? rightSlices(table, slices, nullsOf(table)) : []
     // A resumed side has had a match.
     let needsNulls = isOuter && ofNulls?.length !== 0 && from === null
     let limit = match === null ? Math.min(this.#output.room, this.#maxRows) : this.#maxRows
-    for (let clustering = from; this.#output.room > 0; limit = Math.min(4 * limit, this.#maxRows)) {
+    for (let clustering = from; !isAnti && this.#output.room > 0; limit = Math.min(4 * limit, this.#maxRows)) {
       const { rows, hasMore } = yield* this.#read(partition, side, own, clustering, limit)
-      for (const { row } of rows) {
+      for (const each of rows) {
         if (this.#output.room === 0) return
-        if (!this.#take(partition, side, row)) continue
+        if (!this.#take(partition, side, each)) continue
         needsNulls = false
         if (isLast) this.#emit(partition)
-        else yield* this.#join(partition, side + 1, rightSlices(table, slices, row.clustering), null)
+        else yield* this.#join(partition, side + 1, rightSlices(table, slices, each.row.clustering), null)
       }
       if (!hasMore) break
       clustering = (rows.at(-1) as SideRow).row.clustering
     }
     // In an inner join, a partition without rows of this side yields nothing, so skip its other left rows.
     if (!isOuter && this.#cached[side]?.length === 0) this.#output.skipPartition()
-    if (!needsNulls || (own !== null && (yield* this.#hasMatch(partition, side)))) return
+    if (!needsNulls || ((isAnti || own !== null) && (yield* this.#hasMatch(partition, side)))) return
     this.#rows[side] = null
     if (isLast) this.#emit(partition)
     else yield* this.#join(partition, side + 1, ofNulls, null)
@@ -198,7 +200,7 @@ class NestedLoop {
   *#hasMatch(partition: Partition, side: number): Generator<ReadCommand, boolean, SidePage> {
     for (let clustering: Uint8Array | null = null, limit = 1; ; limit = Math.min(4 * limit, this.#maxRows)) {
       const { rows, hasMore }: SidePage = yield* this.#read(partition, side, null, clustering, limit)
-      if (rows.some(({ row }) => this.#take(partition, side, row))) return true
+      if (rows.some((row) => this.#take(partition, side, row))) return true
       if (!hasMore) return false
       clustering = (rows.at(-1) as SideRow).row.clustering
     }
@@ -228,7 +230,7 @@ class NestedLoop {
   }
 
   /** Makes this the side's current row, and returns whether it matches those of the earlier sides. */
-  #take({ key }: Partition, side: number, row: Row): boolean {
+  #take({ key }: Partition, side: number, row: SideRow): boolean {
     const { match } = this.#tables.sides[side] as SideTable
     this.#rows[side] = row
     if (match === null) return true
@@ -248,7 +250,7 @@ class NestedLoop {
 
   #emit({ key }: Partition): void {
     const { buffer, length } = this.#encode(key)
-    this.#output.row(buffer, length)
+    this.#output.row(buffer, length, this.#rows.find((each) => each?.supplied !== undefined)?.supplied)
   }
 
   #encode(key: Buffer): ByteWriter {

@@ -6,9 +6,13 @@ import { CELL_KIND, type Cell, type Row } from "../../../data/row.ts"
 import { MISSING_VALUE, decodeClustering, encodeClustering } from "../../../data/row-format.ts"
 import type { ColumnSchema, Schema, TableSchema, ViewJoin } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
+import type { SideRow } from "./join-sides.ts"
 import { splitClustering } from "./join-slices.ts"
 import { joinSides, sideIndex } from "../../../data/join-sides.ts"
 import { resolveTable } from "../../../data/resolve-schema.ts"
+import { lookupIn } from "../../../data/stages.ts"
+import { antiJoinedSides } from "../../views/plan/anti-joins.ts"
+import { decodeView } from "../../views/plan/decode.ts"
 import { ReadCondition } from "../run/read-condition.ts"
 
 /** A join definition and the tables that store its sides. */
@@ -24,6 +28,8 @@ export interface JoinTables {
 export interface SideTable {
   readonly table: TableSchema
   readonly isOuter: boolean
+  /** True if the view has only the rows without a match on this side. */
+  readonly isAnti: boolean
   /** Tests a row that is joined up to this side. Null if all rows of the partition match. */
   readonly match: ReadCondition | null
 }
@@ -42,9 +48,11 @@ export function joinTables(left: TableSchema, schema: Schema): JoinTables {
     })
     return new ReadCondition(rows, rows.columnById[column] as ColumnSchema)
   }
+  const anti = antiJoinedSides(decodeView(left.descriptor, lookupIn(schema)))
   const sides = joinSides(left).map(({ table, isOuter }, index) => ({
     table: index === 0 ? left : (schema.tableById(table) as TableSchema),
     isOuter,
+    isAnti: anti.includes(index),
     match: matchOf(index),
   }))
   return { join, left, sides }
@@ -56,12 +64,12 @@ const NO_TIMESTAMP = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expires
  * Builds the joined row. A side's row is null if a LEFT JOIN found no match. REQUIRES: the rows are merged, live and from
  * the partition `key`.
  */
-export function joinedRow(tables: JoinTables, key: Buffer, rows: readonly (Row | null)[]): Row {
+export function joinedRow(tables: JoinTables, key: Buffer, rows: readonly (SideRow | null)[]): Row {
   const { columns, origins } = tables.join
   const cells: Cell[] = []
   // `shown` is a column's id in the joined row, and `stored` its id in the table of its side.
   for (const { shown, side, stored } of origins) {
-    const row = rows[sideIndex(side)] ?? null
+    const row = rows[sideIndex(side)]?.row ?? null
     if (row === null || columns[shown]?.kind !== "regular") continue
     const { table } = tables.sides[sideIndex(side)] as SideTable
     const { kind, position } = table.columnById[stored] as ColumnSchema
@@ -90,12 +98,12 @@ export function joinedRow(tables: JoinTables, key: Buffer, rows: readonly (Row |
  * may end with an extra component that holds the key's original bytes. That component moves to the very end. The
  * components of an unmatched side are missing, and so read as null.
  */
-function joinedClustering({ left, sides }: JoinTables, rows: readonly (Row | null)[]): Uint8Array {
+function joinedClustering({ left, sides }: JoinTables, rows: readonly (SideRow | null)[]): Uint8Array {
   const isNormalized = left.keyForms.partition !== null
   const parts = sides.map(({ table }, side) => {
-    const clustering = rows[side]?.clustering ?? encodeClustering(table.clustering.map(() => MISSING_VALUE))
+    const clustering = rows[side]?.row.clustering ?? encodeClustering(table.clustering.map(() => MISSING_VALUE))
     return isNormalized ? splitClustering(table, clustering)[0] : clustering
   })
-  if (isNormalized) parts.push(splitClustering(left, (rows[0] as Row).clustering)[1])
+  if (isNormalized) parts.push(splitClustering(left, (rows[0] as SideRow).row.clustering)[1])
   return Buffer.concat(parts)
 }

@@ -15,6 +15,7 @@ import { CachedGroups } from "./cached-groups.ts"
 import { SortedResults } from "./sorted-results.ts"
 import { sortedParts } from "./sorted-plan.ts"
 import { JoinedRows } from "./join-read.ts"
+import { JoinedGroups, overGroups } from "./joined-groups.ts"
 import { joinTables } from "./joined-row.ts"
 import { RankedRows } from "./ranked-rows.ts"
 import { rankingPlan } from "./ranking-plan.ts"
@@ -22,7 +23,7 @@ import { type RowSource, STORED_ROWS, type SourcePlan } from "../run/row-source.
 import type { SourceQuery } from "../run/select-definition.ts"
 import { UnionBranch, branchTables } from "./union-branch.ts"
 import { UnionRows } from "./union-rows.ts"
-import { aggregateIndexes } from "../run/view-aggregates.ts"
+import { aggregateIndexes, sideAggregateIndexes } from "../run/view-aggregates.ts"
 
 /** Plans the source of a SELECT on `stored`, which may be a table. */
 export function planSource(stored: TableSchema, query: SourceQuery, context: CompileContext): SourcePlan {
@@ -35,7 +36,7 @@ function sourceOf(operator: Operator, stored: TableSchema, query: SourceQuery, c
   const input = (at: number, table = stored): SourcePlan =>
     operator instanceof Scan ? storedRows(table) : sourceOf(operator.inputs[at] as Operator, table, query, context)
   if (operator instanceof Aggregate)
-    return withSortedResults(aggregated(input(0), query, context), query, context.schema)
+    return withSortedResults(aggregated(input(0), stored, query, context), query, context.schema)
   if (operator instanceof Window) return ranked(input(0), query, context)
   if (operator instanceof Join) return joined(stored, input, query, context)
   // A view on a union stores each branch separately, as the union does.
@@ -82,10 +83,16 @@ function ranked(input: SourcePlan, query: SourceQuery, context: CompileContext):
   return { ...over([input], [], () => new RankedRows(plan, opened(input))), appliesCondition: true }
 }
 
-function aggregated(input: SourcePlan, query: SourceQuery, context: CompileContext): SourcePlan {
+function aggregated(input: SourcePlan, stored: TableSchema, query: SourceQuery, context: CompileContext): SourcePlan {
   const { table, selection, distinct, sizes } = query
   // SELECT DISTINCT returns only partition keys.
   if (distinct) return input
+  const ofSide = stored.view?.join === undefined ? null : sideAggregateIndexes(stored, selection, context)
+  if (ofSide !== null) {
+    const plan = { ...overGroups(joinTables(stored, context.schema), ofSide.side), indexes: ofSide.indexes, sizes }
+    const step = "Joins the groups of one side, from cached partial aggregates where possible"
+    return over([input], [step], () => new JoinedGroups(plan, opened(input)))
+  }
   // Replicas can aggregate only the rows that they store.
   const indexes = input.open === null ? aggregateIndexes(table, selection, context) : null
   if (indexes === null) return { ...input, steps: [...input.steps, "Aggregates the rows on the coordinator"] }

@@ -1,0 +1,112 @@
+// The row source of the groups of a join that has a summarized side (../run/summarized-side.ts). Each group of that side
+// is joined as one row, and its cached aggregates are those of the joined group.
+//
+// If the replicas cannot supply them, the rest of the page joins single rows.
+import type { InternalSizes } from "../../../data/internal-sizes.ts"
+import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { groupDepth } from "../../../data/view-groups.ts"
+import { sideIndex } from "../../../data/join-sides.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import { type Reads, type RowSource, STORED_ROWS, type SourceCommand, type SourceSink } from "../run/row-source.ts"
+import { prefixOf } from "../run/select-groups.ts"
+import { aggregateCommand } from "../run/view-aggregates.ts"
+import { CachedGroups, NO_ROWS } from "./cached-groups.ts"
+import { NestedLoop, readSide } from "./join-read.ts"
+import type { SidePage } from "./join-sides.ts"
+import type { JoinTables, SideTable } from "./joined-row.ts"
+import { type Partition, type SourcePage, clusteringOf, readPage } from "./source-pages.ts"
+import { clusteringStart } from "../../../data/row-format.ts"
+
+export interface JoinedGroupsPlan {
+  /** The summarized side. */
+  readonly stored: TableSchema
+  /** The same as a table with one row for each group, and the join of that table. */
+  readonly grouped: TableSchema
+  readonly tables: JoinTables
+  /** As in `CachePlan`. */
+  readonly indexes: readonly number[]
+  readonly sizes: InternalSizes
+}
+
+/** Returns the join with the groups of one side in place of its rows. */
+export function overGroups(tables: JoinTables, side: number): Pick<JoinedGroupsPlan, "stored" | "grouped" | "tables"> {
+  const summarized = tables.sides[side] as SideTable
+  const stored = summarized.table
+  const grouped = { ...stored, clustering: stored.clustering.slice(0, groupDepth(stored)) }
+  const key = [...grouped.partitionKey, ...grouped.clustering].map(({ id }) => id)
+  const origins = tables.join.origins.filter((each) => sideIndex(each.side) !== side || key.includes(each.stored))
+  const sides = tables.sides.with(side, { ...summarized, table: grouped })
+  return { stored, grouped, tables: { join: { ...tables.join, origins }, left: (sides[0] as SideTable).table, sides } }
+}
+
+export class JoinedGroups implements RowSource {
+  readonly #plan: JoinedGroupsPlan
+  readonly #joinedRows: RowSource
+  #isAvailable = true
+
+  constructor(plan: JoinedGroupsPlan, joinedRows: RowSource) {
+    this.#plan = plan
+    this.#joinedRows = joinedRows
+  }
+
+  *read(command: SourceCommand, sink: SourceSink): Reads<boolean | void> {
+    if (!this.#isAvailable || command.groups === undefined) return yield* this.#joinedRows.read(command, sink)
+    const { grouped, tables, sizes } = this.#plan
+    const depth = grouped.clustering.length
+    // A page ends between groups, but its position may be the last row of one.
+    const position = depth === 0 ? null : (command.after?.clustering ?? null)
+    const after = command.after && {
+      ...command.after,
+      clustering: position && prefixOf(Buffer.from(position), 0, depth),
+    }
+    const limit = Math.min(command.groups, NO_LIMIT)
+    let [current, count]: [Partition | null, number] = [null, 0]
+    const groups: Omit<SourceSink, "wholeGroup"> = {
+      ...NO_ROWS,
+      partition: (token, key) => void (current = { token, key: key as Buffer }),
+      row: (bytes, from, to, _live, supplied) => {
+        count++
+        const { token, key } = current as Partition
+        const firstRow = Buffer.from(bytes.subarray(from, to))
+        const prefix = prefixOf(firstRow, clusteringStart(0), depth)
+        // Without a match there are no results, and the sink aggregates the row of nulls.
+        return sink.wholeGroup({ token, key, prefix, firstRow, results: supplied?.results ?? [], bytes: to - from })
+      },
+    }
+    const loop = new NestedLoop(tables, { ...command, after, limit }, groups, sizes.joinCommandRows).run()
+    for (let step = loop.next(); step.done !== true;) {
+      const read = step.value
+      const page = yield* read.table === grouped ? this.#readGroups(read) : readSide(STORED_ROWS, read, sizes)
+      if (page === null) {
+        this.#isAvailable = false
+        return count > 0 || (yield* this.#joinedRows.read(command, sink))
+      }
+      step = loop.next(page)
+    }
+    return count >= limit
+  }
+
+  /** Returns null if the aggregates are unavailable. */
+  *#readGroups(read: ReadCommand): Reads<SidePage | null> {
+    const { stored: table, grouped, indexes, sizes } = this.#plan
+    const pageOf = (command: ReadCommand): Reads<SourcePage> => {
+      const source = new CachedGroups({ indexes, firstRows: 1, needsFirstRow: false, hasCondition: false })
+      return readPage(source, { ...command, table, limit: 1, groups: read.limit }, sizes.joinCommandBytes)
+    }
+    const { rows, hasMore, ...page } = yield* pageOf(read)
+    let { groups } = page
+    // Where the replicas cannot scan the groups, a row names the next one.
+    if (rows[0] !== undefined) {
+      const group = { ...rows[0].partition, prefix: prefixOf(clusteringOf(rows[0]), 0, grouped.clustering.length) }
+      groups = (yield* pageOf({ ...aggregateCommand(table, group, read.nowSeconds), aggregateLevel: undefined })).groups
+      if (groups.length === 0) return null
+    }
+    const asRows = groups.map((group) => ({
+      partition: { token: group.token, key: group.key },
+      row: { isStatic: false, clustering: group.prefix, marker: null, deletion: null, complexDeletions: [], cells: [] },
+      supplied: group,
+    }))
+    return { rows: asRows, hasMore }
+  }
+}
