@@ -30,6 +30,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   subscriptions: async (args) => (await import("./subscriptions.ts")).benchSubscriptions(args),
   transactions: async (args) => (await import("./transactions.ts")).benchTransactions(args),
   vectors: async (args) => (await import("./vectors.ts")).benchVectors(args),
+  "view-costs": async (args) => (await import("./view-costs.ts")).benchViewCosts(args),
   views: async (args) => (await import("./views.ts")).benchViews(args),
 }
 

@@ -11,11 +11,30 @@ export interface CpuTime {
 /** /proc counts CPU time in clock ticks of 10 ms, so a measurement must last seconds to be accurate. */
 const US_PER_TICK = 10_000
 
+const exitedUsByProcess = new Map<number, number>()
+
 export function cpuTime(pid: number): CpuTime {
   return {
     mainUs: ticks(`/proc/${pid}/task/${pid}/stat`) * US_PER_TICK,
     allUs: ticks(`/proc/${pid}/stat`) * US_PER_TICK,
   }
+}
+
+/** Returns the CPU time of all threads, precisely enough for a single request. */
+export function scheduledUs(pid: number): number {
+  const { allUs } = cpuTime(pid)
+  let liveUs = 0
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    try {
+      liveUs += Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8")) / 1000
+    } catch {
+      // The thread exited after the list was read.
+    }
+  }
+  // Only the count of ticks includes exited threads. It is rounded down, so the largest difference is the best estimate.
+  const exitedUs = Math.max(exitedUsByProcess.get(pid) ?? 0, allUs - liveUs)
+  exitedUsByProcess.set(pid, exitedUs)
+  return liveUs + exitedUs
 }
 
 /**
