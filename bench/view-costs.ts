@@ -1,7 +1,7 @@
 // Measures what SQL views cost, one at a time, beside Turso's incremental views and PostgreSQL's REFRESH. Every result is
 // compared with SQLite's. Linux only.
 //
-//   npm install --no-save @tursodatabase/database@0.8.4
+//   npm install --no-save @tursodatabase/database@0.7.2    # 0.8.4 aborts when it builds a join
 //   npm run bench -- view-costs [--engines belvedere,postgres,turso] [--nodes 1,3] [--views summary,owed]
 //     [--rows 20000,200000] [--cluster-rows 2000,20000] [--restart none,summary,category] [--profile DIRECTORY]
 //

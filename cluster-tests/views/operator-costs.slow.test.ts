@@ -32,6 +32,7 @@ interface Case {
 const CASES: Readonly<Record<string, string | Case>> = {
   project: "SELECT shop, id, amount * 2 AS twice FROM sales PRIMARY KEY (shop, id)",
   filter: "SELECT id, amount FROM sales WHERE amount < 5",
+  "is null": "SELECT id, amount FROM sales WHERE stars IS NULL",
   unnest: "SELECT tag, id, amount FROM sales, UNNEST(tags) AS tag",
   "union all": "SELECT id, amount FROM sales UNION ALL SELECT id, city FROM shops",
   total: "SELECT count(*) AS n, sum(amount) AS total FROM sales",
@@ -136,14 +137,21 @@ class Shop {
     return valuesOf(await this.#session.cluster.wait(this.#client.query(text)))
   }
 
+  /** The costs come first. A sale that NOT EXISTS showed for a moment would leave a tombstone, as in any table. */
   async growTo(size: number): Promise<void> {
-    for (; this.#sales < size; this.#sales += 10) {
-      const inserts = Array.from({ length: 10 }, (_, at) => this.#sales + at).flatMap((id) => [
+    const inserts = [
+      (id: number) => `INSERT INTO costs (shop, sale, cost) VALUES (${id % 4}, ${id}, 0);`,
+      (id: number) =>
         `INSERT INTO sales (id, shop, amount, stars, tags) VALUES (${id}, ${id % 4}, ${id}, ${id % 3}, {${id % 2}});`,
-        `INSERT INTO costs (shop, sale, cost) VALUES (${id % 4}, ${id}, 0);`,
-      ])
-      await this.run(`BEGIN UNLOGGED BATCH ${inserts.join(" ")} APPLY BATCH`)
+    ]
+    for (const insert of inserts) {
+      for (let first = this.#sales; first < size; first += 50) {
+        const statements = Array.from({ length: 50 }, (_, at) => insert(first + at))
+        await this.run(`BEGIN UNLOGGED BATCH ${statements.join(" ")} APPLY BATCH`)
+      }
+      await this.run("WAIT FOR VIEW v")
     }
+    this.#sales = size
   }
 
   /** Includes the entries that the aggregate cache counts, and the work that stages do after the statements. */
