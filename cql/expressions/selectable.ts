@@ -34,6 +34,7 @@ import { numericName } from "../values/numbers.ts"
 import { testType } from "../values/value-compatibility.ts"
 import { compileCall, needsCallCompiler } from "./aggregate-calls.ts"
 import { nullOnFailure, ofDefinition } from "./failing-expressions.ts"
+import { decimalEvaluator } from "./decimal-expressions.ts"
 import type { AggregateCall, Expression, Scope } from "./select-expression.ts"
 import { columnNamed } from "./select-restriction.ts"
 import { cellAttributeExpression } from "./selectable-cells.ts"
@@ -392,13 +393,11 @@ export class SelectableCompiler {
     const folded = this.#folded(operation.type, name, [left, right], ([a, b]) =>
       applyOperation(operation, a ?? null, b ?? null),
     )
-    return (
-      folded ?? {
-        type: operation.type,
-        name,
-        evaluate: (scope) => applyOperation(operation, left.evaluate(scope), right.evaluate(scope)),
-      }
-    )
+    const evaluate: Expression["evaluate"] =
+      operation.onDecimals === undefined
+        ? (scope) => applyOperation(operation, left.evaluate(scope), right.evaluate(scope))
+        : decimalEvaluator(operation.onDecimals, left, right)
+    return folded ?? { type: operation.type, name, evaluate }
   }
 
   #function(node: FunctionNode<Selectable>): Expression {

@@ -189,7 +189,7 @@ export class IntegerSum extends Sum {
     this.#name = name
   }
   protected addValue(value: Uint8Array): void {
-    // Fast path for int and bigint: `decodeInteger` is slower, because it goes through a hexadecimal string.
+    // Fast path for int and bigint: `decodeInteger` converts large values through a hexadecimal string.
     if (value.length === 4) this.#sum += BigInt(readInt32(value, 0))
     else if (value.length === 8) this.#sum += (BigInt(readInt32(value, 0)) << 32n) + BigInt(readInt32(value, 4) >>> 0)
     else this.#sum += decodeInteger(value)

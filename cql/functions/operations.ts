@@ -7,7 +7,7 @@ import { nativeType } from "../../data/types/type-name.ts"
 import type { FunctionFailureError } from "../errors.ts"
 import { type ArithmeticOperator, arithmeticType, calculate, operationFailure } from "./arithmetic.ts"
 import { addDuration } from "./duration-arithmetic.ts"
-import { numericName } from "../values/numbers.ts"
+import { type Decimal, numericName } from "../values/numbers.ts"
 import { decodeDateMs, decodeDuration, decodeMs, encodeDate, encodeMs } from "./time-functions.ts"
 import { durationText } from "../values/value-text.ts"
 
@@ -22,6 +22,8 @@ export interface Operation {
    * RequestError.
    */
   calculate(left: Buffer, right: Buffer): Buffer
+  /** The same for decoded operands. It may be set if they are integers or decimals, and the result is a decimal. */
+  readonly onDecimals?: (left: Decimal, right: Decimal) => Decimal
 }
 
 /** Returns the operation for these operand types, or null if there is none. */

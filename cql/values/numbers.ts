@@ -3,7 +3,7 @@
 // the hot path of plain reads and writes.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
-import { decodeVarint, encodeInt32, encodeVarint } from "../../data/types/integers.ts"
+import { decodeVarint, encodeVarint } from "../../data/types/integers.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
@@ -81,12 +81,16 @@ export function encodeInteger(name: IntegerName, value: bigint): Buffer {
 
 export function decodeDecimal(bytes: Uint8Array): Decimal {
   const source = asBuffer(bytes)
-  return { scale: source.readInt32BE(0), unscaled: decodeInteger(source.subarray(4)) }
+  if (source.length > MAX_BYTES) checkNumberSize(source.subarray(4))
+  return { scale: source.readInt32BE(0), unscaled: decodeVarint(source, 4) }
 }
 /** Throws InvalidRequestError if the scale does not fit in 32 bits, which can happen after a multiplication. */
 export function encodeDecimal(value: Decimal): Buffer {
   if (value.scale !== (value.scale | 0)) throw new InvalidRequestError(`A decimal's scale cannot be ${value.scale}`)
-  return Buffer.concat([encodeInt32(value.scale), encodeVarint(value.unscaled)])
+  const digits = encodeVarint(value.unscaled)
+  const out = Buffer.allocUnsafe(4 + digits.length)
+  out.set(digits, out.writeInt32BE(value.scale))
+  return out
 }
 
 /** REQUIRES: a float or double. */
@@ -131,12 +135,13 @@ export function parseDecimal(text: string): Decimal {
  * otherwise expand to gigabytes.
  */
 const MAX_SHIFT = 10_000
+const SMALL_POWERS = Array.from({ length: 40 }, (_, exponent) => 10n ** BigInt(exponent))
 
 /** 10^exponent. Throws InvalidRequestError when it is too large to calculate with. */
 export function powerOfTen(exponent: number): bigint {
   if (exponent > MAX_SHIFT)
     throw new InvalidRequestError(`Decimals that differ by more than ${MAX_SHIFT} digits cannot be calculated with`)
-  return 10n ** BigInt(exponent)
+  return SMALL_POWERS[exponent] ?? 10n ** BigInt(exponent)
 }
 
 /** Returns the integer part, rounded towards zero. */

@@ -98,8 +98,19 @@ export const BIGINT: TypeOperations = {
 /** A counter's value as clients see it. counters.ts describes the stored shards. */
 export const COUNTER: TypeOperations = { ...BIGINT, vectorElementSize: null }
 
+/** Up to this size a varint fits in a double, which is several times faster than converting it through text. */
+const SHORT_BYTES = 6
+
 /** The shortest two's complement form, at least one byte, as Java's BigInteger.toByteArray. */
 export function encodeVarint(value: bigint): Buffer {
+  const number = Number(value)
+  if (Math.abs(number) < 2 ** (8 * SHORT_BYTES - 1)) {
+    let size = 1
+    for (let bound = 0x80; number >= bound || number < -bound; bound *= 0x100) size++
+    const out = Buffer.allocUnsafe(size)
+    out.writeIntBE(number, 0, size)
+    return out
+  }
   // Bits of the magnitude plus one for the sign, rounded up to bytes.
   const magnitude = value < 0n ? -value - 1n : value
   const hexDigits = magnitude.toString(16)
@@ -113,9 +124,17 @@ export function encodeVarint(value: bigint): Buffer {
   )
 }
 
-export function decodeVarint(bytes: Uint8Array): bigint {
-  const hex = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("hex")
-  return hex === "" ? 0n : BigInt.asIntN(bytes.length * 8, BigInt("0x" + hex))
+/** Decodes the bytes from the offset `from` to the end. */
+export function decodeVarint(bytes: Uint8Array, from = 0): bigint {
+  const size = bytes.length - from
+  if (size === 0) return 0n
+  if (size <= 8) {
+    let number = ((bytes[from] as number) << 24) >> 24
+    for (let at = from + 1; at < bytes.length; at++) number = number * 0x100 + (bytes[at] as number)
+    if (Math.abs(number) < 2 ** (8 * SHORT_BYTES)) return BigInt(number)
+  }
+  const hex = Buffer.from(bytes.buffer, bytes.byteOffset + from, size).toString("hex")
+  return BigInt.asIntN(size * 8, BigInt("0x" + hex))
 }
 
 /** Returns the offset at which the number starts after any redundant sign-extension bytes. */

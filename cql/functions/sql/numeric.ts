@@ -38,7 +38,10 @@ export function commonNumber(a: NumericName, b: NumericName, rules: SemanticRule
 
 /** Converts a number to a numeric, whose scale is never negative. A float keeps 6 digits, and a double 15. */
 export function numericOf(name: NumericName, bytes: Uint8Array): Decimal {
-  const value = isFloating(name) ? printedDecimal(name, decodeFloating(name, bytes)) : decodeAsDecimal(name, bytes)
+  return asNumeric(isFloating(name) ? printedDecimal(name, decodeFloating(name, bytes)) : decodeAsDecimal(name, bytes))
+}
+
+export function asNumeric(value: Decimal): Decimal {
   return value.scale >= 0 ? value : { unscaled: rescale(value, 0), scale: 0 }
 }
 

@@ -18,6 +18,7 @@ import type { Operation } from "../operations.ts"
 import { divisionByZero } from "./errors.ts"
 import {
   type FloatingName,
+  asNumeric,
   checkedFloating,
   checkedInteger,
   divideNumeric,
@@ -53,7 +54,8 @@ export function numberOperation(operator: ArithmeticOperator, left: NumericName,
   const calculate: Operation["calculate"] = isInteger(name)
     ? (a, b) => checkedInteger(name, integer(operator, decodeInteger(a), decodeInteger(b), failOnZero))
     : (a, b) => encodeDecimal(numericResult(operator, numericOf(left, a), numericOf(right, b)))
-  return { type: nativeType(name), calculate }
+  const onDecimals: Operation["onDecimals"] = (a, b) => numericResult(operator, asNumeric(a), asNumeric(b))
+  return { type: nativeType(name), calculate, ...(name === "decimal" && { onDecimals }) }
 }
 
 function floatingResult(name: FloatingName, operator: ArithmeticOperator, a: number, b: number): Buffer {

@@ -6,7 +6,7 @@ import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { groupDepth } from "../../../data/view-groups.ts"
-import { sideIndex } from "../../../data/join-sides.ts"
+import { copyOf } from "../../../data/bytes.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { type Reads, type RowSource, STORED_ROWS, type SourceCommand, type SourceSink } from "../run/row-source.ts"
 import { prefixOf } from "../run/select-groups.ts"
@@ -34,10 +34,10 @@ export function overGroups(tables: JoinTables, side: number): Pick<JoinedGroupsP
   const summarized = tables.sides[side] as SideTable
   const stored = summarized.table
   const grouped = { ...stored, clustering: stored.clustering.slice(0, groupDepth(stored)) }
-  const key = [...grouped.partitionKey, ...grouped.clustering].map(({ id }) => id)
-  const origins = tables.join.origins.filter((each) => sideIndex(each.side) !== side || key.includes(each.stored))
+  const key = [...grouped.partitionKey, ...grouped.clustering]
+  const values = tables.values.filter((each) => each.side !== side || key.some(({ id }) => id === each.stored.id))
   const sides = tables.sides.with(side, { ...summarized, table: grouped })
-  return { stored, grouped, tables: { join: { ...tables.join, origins }, left: (sides[0] as SideTable).table, sides } }
+  return { stored, grouped, tables: { ...tables, values, left: (sides[0] as SideTable).table, sides } }
 }
 
 export class JoinedGroups implements RowSource {
@@ -68,7 +68,7 @@ export class JoinedGroups implements RowSource {
       row: (bytes, from, to, _live, supplied) => {
         count++
         const { token, key } = current as Partition
-        const firstRow = Buffer.from(bytes.subarray(from, to))
+        const firstRow = copyOf(bytes, from, to)
         const prefix = prefixOf(firstRow, clusteringStart(0), depth)
         // Without a match there are no results, and the sink aggregates the row of nulls.
         return sink.wholeGroup({ token, key, prefix, firstRow, results: supplied?.results ?? [], bytes: to - from })

@@ -4,7 +4,7 @@ import { writtenPartitionKey } from "../../../data/key-forms.ts"
 import { partitionKeyValues } from "../../../data/partition-key.ts"
 import { CELL_KIND, type Cell, type Row } from "../../../data/row.ts"
 import { MISSING_VALUE, decodeClustering, encodeClustering } from "../../../data/row-format.ts"
-import type { ColumnSchema, Schema, TableSchema, ViewJoin } from "../../../data/schema.ts"
+import type { ColumnId, ColumnSchema, Schema, TableSchema, ViewJoin } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { SideRow } from "./join-sides.ts"
 import { splitClustering } from "./join-slices.ts"
@@ -13,11 +13,17 @@ import { resolveTable } from "../../../data/resolve-schema.ts"
 import { lookupIn } from "../../../data/stages.ts"
 import { antiJoinedSides } from "../../views/plan/anti-joins.ts"
 import { decodeView } from "../../views/plan/decode.ts"
+import { operatorsIn } from "../../views/plan/operator.ts"
+import { nodesIn } from "../../terms/expression-tree.ts"
+import type { SourceQuery } from "../run/select-definition.ts"
 import { ReadCondition } from "../run/read-condition.ts"
 
 /** A join definition and the tables that store its sides. */
 export interface JoinTables {
-  readonly join: ViewJoin
+  /** The regular columns of a joined row, by their ascending ids, and the columns of the sides that have them. */
+  readonly values: readonly { readonly shown: ColumnId; readonly side: number; readonly stored: ColumnSchema }[]
+  /** False if nothing reads the write times of the joined cells. */
+  readonly keepsTimes: boolean
   readonly left: TableSchema
   /** In the order of FROM, starting with `left`. */
   readonly sides: readonly SideTable[]
@@ -35,7 +41,7 @@ export interface SideTable {
 }
 
 /** Returns the tables of a joined view, whose own table stores the left side. */
-export function joinTables(left: TableSchema, schema: Schema): JoinTables {
+export function joinTables(left: TableSchema, schema: Schema, query: SourceQuery): JoinTables {
   const join = left.view?.join as ViewJoin
   const matchOf = (index: number): ReadCondition | null => {
     const column = join.matches?.find(({ side }) => side === index)?.column
@@ -48,14 +54,24 @@ export function joinTables(left: TableSchema, schema: Schema): JoinTables {
     })
     return new ReadCondition(rows, rows.columnById[column] as ColumnSchema)
   }
-  const anti = antiJoinedSides(decodeView(left.descriptor, lookupIn(schema)))
+  const plan = decodeView(left.descriptor, lookupIn(schema))
+  const anti = antiJoinedSides(plan)
   const sides = joinSides(left).map(({ table, isOuter }, index) => ({
     table: index === 0 ? left : (schema.tableById(table) as TableSchema),
     isOuter,
     isAnti: anti.includes(index),
     match: matchOf(index),
   }))
-  return { join, left, sides }
+  const values = join.origins.flatMap(({ shown, side: name, stored }) => {
+    const side = sideIndex(name)
+    return join.columns[shown]?.kind === "regular"
+      ? { shown, side, stored: sides[side]?.table.columnById[stored] as ColumnSchema }
+      : []
+  })
+  const readsCells = operatorsIn(plan)
+    .flatMap(({ expressions }) => expressions.flatMap(nodesIn))
+    .some(({ kind }) => kind === "cellAttribute")
+  return { values, left, sides, keepsTimes: readsCells || query.selection.needsCells || query.filterColumns.length > 0 }
 }
 
 const NO_TIMESTAMP = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expiresAt: 0 }
@@ -65,32 +81,41 @@ const NO_TIMESTAMP = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expires
  * the partition `key`.
  */
 export function joinedRow(tables: JoinTables, key: Buffer, rows: readonly (SideRow | null)[]): Row {
-  const { columns, origins } = tables.join
   const cells: Cell[] = []
-  // `shown` is a column's id in the joined row, and `stored` its id in the table of its side.
-  for (const { shown, side, stored } of origins) {
-    const row = rows[sideIndex(side)]?.row ?? null
-    if (row === null || columns[shown]?.kind !== "regular") continue
-    const { table } = tables.sides[sideIndex(side)] as SideTable
-    const { kind, position } = table.columnById[stored] as ColumnSchema
-    if (kind === "regular") {
-      for (const cell of row.cells) if (cell.column === stored) cells.push({ ...cell, column: shown })
-    } else {
+  for (const { shown, side, stored } of tables.values) {
+    const row = rows[side]?.row
+    if (row === undefined) continue
+    if (stored.kind !== "regular") {
+      const { table } = tables.sides[side] as SideTable
       const values =
-        kind === "clustering"
+        stored.kind === "clustering"
           ? decodeClustering(row.clustering)
           : partitionKeyValues(table, writtenPartitionKey(table, key, row.clustering))
-      cells.push({
-        column: shown,
-        path: null,
-        kind: CELL_KIND.plain,
-        ...NO_TIMESTAMP,
-        value: values[position] as Buffer,
-      })
+      cells.push(timelessCell(shown, values[stored.position] as Buffer))
+      continue
+    }
+    for (const cell of row.cells) {
+      if (cell.column !== stored.id) continue
+      const isTimeless = !tables.keepsTimes && cell.kind === CELL_KIND.plain && cell.path === null
+      cells.push(isTimeless ? timelessCell(shown, cell.value) : { ...cell, column: shown })
     }
   }
   const clustering = joinedClustering(tables, rows)
   return { isStatic: false, clustering, marker: NO_TIMESTAMP, deletion: null, complexDeletions: [], cells }
+}
+
+/** A row of such cells is SIMPLE (data/row-format.ts), so readers take its values without decoding it. */
+function timelessCell(column: ColumnId, value: Cell["value"]): Cell {
+  return {
+    column,
+    path: null,
+    kind: CELL_KIND.plain,
+    timestampHigh: 0,
+    timestampLow: 0,
+    ttlSeconds: 0,
+    expiresAt: 0,
+    value,
+  }
 }
 
 /**
@@ -105,5 +130,5 @@ function joinedClustering({ left, sides }: JoinTables, rows: readonly (SideRow |
     return isNormalized ? splitClustering(table, clustering)[0] : clustering
   })
   if (isNormalized) parts.push(splitClustering(left, (rows[0] as SideRow).row.clustering)[1])
-  return Buffer.concat(parts)
+  return parts.reduce((all, part) => (all.length === 0 ? part : part.length === 0 ? all : Buffer.concat([all, part])))
 }

@@ -64,11 +64,11 @@ function over(inputs: readonly SourcePlan[], steps: readonly string[], open: () 
   }
 }
 
-function joined(left: TableSchema, inputOf: Inputs, { sizes }: SourceQuery, context: CompileContext): SourcePlan {
-  const tables = { ...joinTables(left, context.schema), sortsNulls: context.isStage === true }
+function joined(left: TableSchema, inputOf: Inputs, query: SourceQuery, context: CompileContext): SourcePlan {
+  const tables = { ...joinTables(left, context.schema, query), sortsNulls: context.isStage === true }
   const inputs = tables.sides.map(({ table }, at) => inputOf(at, table))
   const step = "Reads each side of the join separately, and joins them on the coordinator"
-  return over(inputs, [step], () => new JoinedRows(tables, inputs.map(opened), sizes))
+  return over(inputs, [step], () => new JoinedRows(tables, inputs.map(opened), query.sizes))
 }
 
 function merged(tables: readonly TableSchema[], inputOf: Inputs, query: SourceQuery): SourcePlan {
@@ -89,7 +89,11 @@ function aggregated(input: SourcePlan, stored: TableSchema, query: SourceQuery, 
   if (distinct) return input
   const ofSide = stored.view?.join === undefined ? null : sideAggregateIndexes(stored, selection, context)
   if (ofSide !== null) {
-    const plan = { ...overGroups(joinTables(stored, context.schema), ofSide.side), indexes: ofSide.indexes, sizes }
+    const plan = {
+      ...overGroups(joinTables(stored, context.schema, query), ofSide.side),
+      indexes: ofSide.indexes,
+      sizes,
+    }
     const step = "Joins the groups of one side, from cached partial aggregates where possible"
     return over([input], [step], () => new JoinedGroups(plan, opened(input)))
   }
