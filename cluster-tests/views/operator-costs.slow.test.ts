@@ -25,6 +25,8 @@ interface Case {
   readonly query: string
   /** Defaults to an update of one sale. `$` stands for a new number. */
   readonly write?: string
+  /** The clause of the read. */
+  readonly where?: string
   /** The cost that EXPLAIN has to admit, in these words. */
   readonly grows?: { readonly in: "write" | "read"; readonly explained: string }
 }
@@ -32,7 +34,11 @@ interface Case {
 const CASES: Readonly<Record<string, string | Case>> = {
   project: "SELECT shop, id, amount * 2 AS twice FROM sales PRIMARY KEY (shop, id)",
   filter: "SELECT id, amount FROM sales WHERE amount < 5",
-  "is null": "SELECT id, amount FROM sales WHERE stars IS NULL",
+  "is null": {
+    query: "SELECT id, amount FROM sales WHERE stars IS NULL",
+    grows: { in: "read", explained: "reads step over the rows that fail IS NULL" },
+  },
+  "a null key": { query: "SELECT stars, id, amount FROM sales PRIMARY KEY (stars, id)", where: "WHERE stars IS NULL" },
   unnest: "SELECT tag, id, amount FROM sales, UNNEST(tags) AS tag",
   "union all": "SELECT id, amount FROM sales UNION ALL SELECT id, city FROM shops",
   total: "SELECT count(*) AS n, sum(amount) AS total FROM sales",
@@ -50,6 +56,13 @@ const CASES: Readonly<Record<string, string | Case>> = {
   "groups within the join key": `SELECT h.id, s.stars, sum(s.amount) AS total FROM ${SHOPS} WHERE s.stars >= 0 GROUP BY 1, 2`,
   "groups of a left join":
     "SELECT h.id, sum(s.amount) AS total FROM shops h LEFT JOIN sales s ON s.shop = h.id GROUP BY h.id",
+  "null groups within the join key":
+    "SELECT h.id, s.stars, count(*) AS n FROM shops h JOIN sales s ON s.shop = h.id GROUP BY 1, 2",
+  "groups of a union": {
+    query:
+      "SELECT shop, count(*) AS n FROM (SELECT shop FROM costs UNION ALL SELECT id FROM shops) u WHERE shop >= 0 GROUP BY shop",
+    grows: { in: "read", explained: "a read scans all rows of the group" },
+  },
   "groups of a join": `SELECT h.city, sum(s.amount) AS total FROM ${SHOPS} GROUP BY h.city`,
   "lookups that FROM names first":
     "SELECT y.name, max(s.amount + h.city) AS most FROM cities y, shops h, sales s WHERE y.id = h.city AND h.id = s.shop GROUP BY y.name",
@@ -83,6 +96,7 @@ test.for(Object.keys(CASES))("the rows read for a write and for a read: %s", asy
   const {
     query,
     write = "UPDATE sales SET amount = $ WHERE id = 1",
+    where = "",
     grows,
   }: Case = typeof given === "string" ? { query: given } : given
   const shop = await Shop.start()
@@ -94,7 +108,7 @@ test.for(Object.keys(CASES))("the rows read for a write and for a read: %s", asy
     await shop.growTo(size)
     const round = async (value: number): Promise<(typeof costs)[number]> => ({
       write: await shop.rowsReadBy(write.replace("$", `${value}`), "WAIT FOR VIEW v"),
-      read: await shop.rowsReadBy("SELECT * FROM v LIMIT 20"),
+      read: await shop.rowsReadBy(`SELECT * FROM v ${where} LIMIT 20`),
     })
     // The first rounds fill the caches.
     for (const value of [2, 3]) await round(value)

@@ -113,7 +113,16 @@ function discardedRows(table: TableDescriptor, operators: readonly Operator[]): 
   if ((innerOf ?? partOf) !== undefined) return []
   if (groups?.having !== undefined)
     return ["a read also computes the groups that fail HAVING: a view on this one stores the others"]
-  if (join === undefined || conditionColumn(table) === null) return []
+  const where = operators.flatMap((each) => (each instanceof Filter ? each.expressions.flatMap(conjunctsOf) : []))
+  if (conditionColumn(table) === null) return []
+  if (join === undefined) {
+    const seeksNull = where.some((node) => node.kind === "sql" && node.operator === "isNull" && node.isNegated !== true)
+    return seeksNull && groups === undefined
+      ? [
+          "reads step over the rows that fail IS NULL, because a value can expire without a write: under 'sql', key the view by that column, and test it in the read",
+        ]
+      : []
+  }
   if (isStaged === true)
     return [
       "the joined rows are not stored, because that could make a write reread unchanged rows, or change the view's columns or errors",

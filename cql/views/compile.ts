@@ -294,7 +294,7 @@ class Compilation implements Sources, Stages {
     const placed = place(keyed.plan, keyed.key, this, isStage)
     if (isStage || !this.#storesLast(placed.layout)) return this.#emitPlaced(placed, target(), clock)
     this.isReplanned = true
-    const result = this.#addStage(plan, this.#emitPlaced(placed, this.#innerTarget()))
+    const result = this.#addStage(plan, this.#withBareKey(this.#emitPlaced(placed, this.#innerTarget()), "stored"))
     return this.#emit(selectAll(result, false), NO_KEY, false)
   }
 

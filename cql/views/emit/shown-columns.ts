@@ -56,7 +56,14 @@ export function interfaceOf(keyspace: KeyspaceDescriptor, view: string): string 
     reversed,
     mask,
   }))
-  return canonicalJson({ columns, listed, order, isStaged, wrapped: wrappedColumns.map(canonicalJson).toSorted() })
+  return canonicalJson({
+    columns,
+    bareKey: table.descriptor.bareKey,
+    listed,
+    order,
+    isStaged,
+    wrapped: wrappedColumns.map(canonicalJson).toSorted(),
+  })
 }
 
 /** Pairs each wrapped column of the layout with the column that has its value. `inherited` does so for a table in FROM. */

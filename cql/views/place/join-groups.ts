@@ -1,6 +1,5 @@
-// Lays out an Aggregate over a join whose key can start with the terms of GROUP BY (join-prefix.ts). Replicas cache no
-// partial aggregates, because only the coordinator sees joined rows. A column that the key determines takes its value
-// from the group's first row.
+// Lays out an Aggregate over a join whose key can start with the terms of GROUP BY (join-prefix.ts). A column that the
+// key determines takes its value from the group's first row.
 import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"

@@ -92,12 +92,15 @@ export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): 
   if (source instanceof Aggregate) return place(overStoredGroups(block, source, stages), key, stages, isStage)
   if (block instanceof Aggregate)
     checkDeterministic(block, userFunctionNames(stages.schema, scanOf(block).table.keyspace))
-  const joined = overStoredJoinKeys(block, stages.store, stages)
+  // Reading a group of a join or union can take all its rows. A stage for null keys gives the groups cached totals.
+  const scansGroups = block instanceof Aggregate && (source instanceof Join || scanOf(block).branches.length > 0)
+  const scope = { schema: stages.schema, hasNullEntries: stages.hasNullEntries && !scansGroups }
+  const joined = overStoredJoinKeys(block, stages.store, scope)
   if (joined !== null) return place(joined, key, stages, isStage)
   // A ranking derives its key, which a stage may still change. A written key is compared only with the final one.
   const layout = layoutOf(block, block instanceof Window ? NO_KEY : key, stages.view)
   if (typeof layout === "string") return inStages(plan, key, stages, layout)
-  if (!hasComputableKey(layout, whereOf(block), stages)) {
+  if (!hasComputableKey(layout, whereOf(block), scope)) {
     // Only a top-N view that needs no stage for its key leaves out rows with a null there.
     if (block instanceof Window && block.ranking.nulls === undefined)
       return place(block.withRanking({ ...block.ranking, nulls: "kept" }), key, stages, isStage)
@@ -128,7 +131,7 @@ function layoutOf(block: Block, key: Key, view: string): Layout | Misfit {
 }
 
 /**
- * A stage computes a group again when one of its rows changes, and the groups of a join have no cached totals. So one
+ * A stage computes a group again when one of its rows changes, and the groups of a join may lack cached totals. So one
  * table is aggregated before the join, if the groups keep their key. Returns null otherwise.
  */
 function withFewerRows(aggregate: Aggregate, layout: Layout, stages: Stages): Layout | null {
