@@ -2,10 +2,10 @@
 // compared with SQLite's. Linux only.
 //
 //   npm install --no-save @tursodatabase/database@0.7.2    # 0.8.4 aborts when it builds a join
-//   npm run bench -- view-costs [--engines belvedere,postgres,turso] [--nodes 1,3] [--views summary,owed]
+//   npm run bench -- view-costs [--engines belvedere,postgres,turso] [--nodes 1,3] [--views summary,unpaid]
 //     [--rows 20000,200000] [--cluster-rows 2000,20000] [--restart none,summary,category] [--profile DIRECTORY]
 //
-// --cluster-rows replaces --rows on several nodes. The view "none" stands for the tables alone. All figures but the delay
+// --cluster-rows replaces --rows on several nodes. The view "none" stands for the tables alone. All costs but the delay
 // are the CPU time of all nodes, until they are idle again:
 //
 //   build s         creating the view on the loaded tables
@@ -47,7 +47,7 @@ const COLUMNS = [
   "result",
 ] as const
 
-type Figures = Partial<Record<(typeof COLUMNS)[number], string | number>>
+type Costs = Partial<Record<(typeof COLUMNS)[number], string | number>>
 
 export async function benchViewCosts(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
@@ -67,14 +67,14 @@ export async function benchViewCosts(args: readonly string[]): Promise<void> {
         const names = Object.keys(workload.views).filter((name) => values.views?.split(",").includes(name) ?? true)
         if (names.length === 0) continue
         const engine = startEngine(setup.engine, Number(setup.nodes), values.profile ?? null)
-        await new Run(engine, workload, values.restart.split(",")).measure(["none", ...names], (view, figures) => {
+        await new Run(engine, workload, values.restart.split(",")).measure(["none", ...names], (view, costs) => {
           console.log(
-            JSON.stringify({ view, ...setup, ...figures }, (_, each) =>
+            JSON.stringify({ view, ...setup, ...costs }, (_, each) =>
               typeof each === "number" ? Number(each.toPrecision(3)) : each,
             ),
           )
-          table.push({ view, ...setup, ...Object.fromEntries(COLUMNS.map((name) => [name, figures[name] ?? null])) })
-          if (engine instanceof Nodes && figures.result === "wrong") process.exitCode = 1
+          table.push({ view, ...setup, ...Object.fromEntries(COLUMNS.map((name) => [name, costs[name] ?? null])) })
+          if (engine instanceof Nodes && costs.result === "wrong") process.exitCode = 1
         })
       }
     }
@@ -103,7 +103,7 @@ class Run {
     this.#restarted = restarted
   }
 
-  async measure(names: readonly string[], report: (view: string, figures: Figures) => void): Promise<void> {
+  async measure(names: readonly string[], report: (view: string, costs: Costs) => void): Promise<void> {
     const [engine, workload] = [this.#engine, this.#workload]
     try {
       const rows = workload.initialRows()
@@ -111,15 +111,14 @@ class Run {
       applyTo(this.#oracle, rows)
       await engine.load(workload, rows)
       for (const name of names) {
-        const [view, figures]: [View | undefined, Figures] = [workload.views[name], {}]
-        if (view === undefined)
-          figures["change us"] = Math.min(await this.#changeUs(BURST), await this.#changeUs(BURST))
-        else await this.#measureView(view, figures).catch((error: unknown) => this.#failed(error, figures))
+        const [view, costs]: [View | undefined, Costs] = [workload.views[name], {}]
+        if (view === undefined) costs["change us"] = Math.min(await this.#changeUs(BURST), await this.#changeUs(BURST))
+        else await this.#measureView(view, costs).catch((error: unknown) => this.#failed(error, costs))
         if (engine instanceof Nodes && this.#restarted.includes(name)) {
-          figures["restart s"] = (await engine.restart()) / 1e6
-          if (view !== undefined) figures["cold read ms"] = await this.#checkedReadMs(view, figures)
+          costs["restart s"] = (await engine.restart()) / 1e6
+          if (view !== undefined) costs["cold read ms"] = await this.#checkedReadMs(view, costs)
         }
-        report(name, figures)
+        report(name, costs)
         await engine.dropView()
       }
     } finally {
@@ -128,26 +127,26 @@ class Run {
     }
   }
 
-  async #measureView(view: View, figures: Figures): Promise<void> {
+  async #measureView(view: View, costs: Costs): Promise<void> {
     const engine = this.#engine
-    figures["build s"] = (await engine.createView(view.query)) / 1e6
+    costs["build s"] = (await engine.createView(view.query)) / 1e6
     const firstUs = await this.#changeUs(BURST)
-    figures["read ms"] = await typicalMs(() => engine.read())
-    figures["change us"] = Math.min(firstUs, await this.#changeUs(BURST))
-    figures["next read ms"] = await this.#checkedReadMs(view, figures)
+    costs["read ms"] = await typicalMs(() => engine.read())
+    costs["change us"] = Math.min(firstUs, await this.#changeUs(BURST))
+    costs["next read ms"] = await this.#checkedReadMs(view, costs)
     if (!(engine instanceof Nodes)) return
     await this.#changeUs(BURST / 10)
-    figures["after 150"] = (await engine.read()).cpuUs / 1000
-    figures["delay ms"] = await engine.delayMs(this.#workload, view)
-    figures["table ms"] = await engine.withCopy(() => typicalMs(() => engine.read("copied")))
-    figures.stages = String(await engine.stages(view.query))
+    costs["after 150"] = (await engine.read()).cpuUs / 1000
+    costs["delay ms"] = await engine.delayMs(this.#workload, view)
+    costs["table ms"] = await engine.withCopy(() => typicalMs(() => engine.read("copied")))
+    costs.stages = String(await engine.stages(view.query))
   }
 
   /** The peers support only some of the views. */
-  #failed(error: unknown, figures: Figures): void {
+  #failed(error: unknown, costs: Costs): void {
     if (this.#engine instanceof Nodes) throw error
     console.error(String(error).slice(0, 200))
-    figures.result = String(error).includes("Parse error") ? "refused" : "failed"
+    costs.result = String(error).includes("Parse error") ? "refused" : "failed"
   }
 
   async #changeUs(count: number): Promise<number> {
@@ -156,7 +155,7 @@ class Run {
     return (await this.#engine.change(changes)) / changes.length
   }
 
-  async #checkedReadMs({ query }: View, figures: Figures): Promise<number> {
+  async #checkedReadMs({ query }: View, costs: Costs): Promise<number> {
     const { rows, cpuUs } = await this.#engine.read()
     const textOf = (all: Rows): string =>
       all
@@ -164,7 +163,7 @@ class Run {
         .toSorted()
         .join("\n")
     const isRight = textOf(rows) === textOf(this.#oracle.prepare(query).all().map(Object.values))
-    figures.result = isRight ? (figures.result ?? "right") : "wrong"
+    costs.result = isRight ? (costs.result ?? "right") : "wrong"
     return cpuUs / 1000
   }
 }

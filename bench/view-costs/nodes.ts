@@ -23,7 +23,7 @@ const OPTIONS = `--seeds ${FIRST}:7000 --view-semantics sql --no-auto-snapshot -
 const OUTSTANDING = 64
 /** Later replicas of a stage compare their rows after a delay, so the quiet period is this long for each node. */
 const QUIET_MS = 250
-const IDLE_SHARE_OF_CORE = 0.04
+const IDLE_FRACTION_OF_CORE = 0.04
 
 export class Nodes implements Engine {
   readonly #count: number
@@ -155,8 +155,8 @@ export class Nodes implements Engine {
     for (let left = 1000; left > 0; left--) {
       const beforeUs = this.#cpuUs()
       await sleep(quietMs)
-      const share = (this.#cpuUs() - beforeUs) / (1000 * quietMs * this.#count)
-      if (share < IDLE_SHARE_OF_CORE && !this.#nodes.some(({ pid }) => isRunnable(pid))) return beforeUs
+      const fraction = (this.#cpuUs() - beforeUs) / (1000 * quietMs * this.#count)
+      if (fraction < IDLE_FRACTION_OF_CORE && !this.#nodes.some(({ pid }) => isRunnable(pid))) return beforeUs
     }
     throw new Error("the nodes did not become idle")
   }

@@ -19,8 +19,8 @@ export class OrderProcessing implements Workload {
   ]
   readonly references = ["orders (buyer)", "lines (item)"]
   readonly views = {
-    owed: {
-      query: `SELECT o.buyer, sum(l.units * l.cents) AS owed FROM ${OPEN_LINES} WHERE o.state = 'open' GROUP BY o.buyer`,
+    unpaid: {
+      query: `SELECT o.buyer, sum(l.units * l.cents) AS unpaid FROM ${OPEN_LINES} WHERE o.state = 'open' GROUP BY o.buyer`,
       probed: "WHERE buyer = 0",
     },
     shortages: {
