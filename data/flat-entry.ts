@@ -140,6 +140,11 @@ export function reachesNullKey(view: FlatView, row: FlatRow): boolean {
   return row.hasMarker && (row.markerExpiresAt || Infinity) > keyEnd
 }
 
+/** Whether the write can leave a replica that has missed others at a null key (`staleNullKeys` in null-entry.ts). */
+export function omitsNullableKey(view: FlatView, write: FlatRow): boolean {
+  return view.isNullable && (write.hasMarker || write.count > 0) && !hasValue(write, view.newKey)
+}
+
 /** Returns the second from which the cell is dead. */
 function endOf(row: FlatRow, cell: number): number {
   if (cell < 0 || row.kinds[cell] === CELL_KIND.tombstone || row.shadows(cell)) return 0

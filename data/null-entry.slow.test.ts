@@ -2,12 +2,12 @@
 // WRITES, with every assignment of timestamps in STAMPS, in opposite orders. Then any subset of the base replicas and the
 // view purges, and one more write follows. storage/compaction/purge-views.slow.test.ts adds delayed messages.
 import { expect, test } from "vitest"
-import { nullKeysOf } from "./null-entry.ts"
+import { nullKeysOf, staleNullKeys } from "./null-entry.ts"
 import { type PurgeRules, purgeEntry, purgeRow } from "./purge-row.ts"
 import { isLive, isLiveCell, mergeRows } from "./reconcile.ts"
 import { encodeClustering, rowBytes } from "./row-format.ts"
 import type { Row } from "./row.ts"
-import { BASE, BASE_ID, type BaseColumn, makeView } from "./testdata/view-tables.ts"
+import { BASE, BASE_ID, type BaseColumn, type ViewDefinition, makeView } from "./testdata/view-tables.ts"
 import { type VectorMutation, vectorRow } from "./testdata/view-vectors.ts"
 import { tokenOf } from "./token.ts"
 import { entryVisible, keysToNotify, livePartOfEntry, mergeEntries, projectEntry, visibleRow } from "./view-entry.ts"
@@ -43,13 +43,13 @@ const rowOf = (write: Omit<VectorMutation, "ts">, ts: number) => vectorRow({ ...
 
 type Entries = Map<string, { key: readonly Buffer[]; entry: Row }>
 
-function modelOf(keys: readonly BaseColumn[]) {
-  const view = makeView({ keys, nullable: keys, select: ["b"] })
+function modelOf(keys: readonly BaseColumn[], filters: ViewDefinition["filters"] = []) {
+  const view = makeView({ keys, filters, nullable: keys, select: ["b"] })
   /** Returns the replica's next version of the row. */
   const apply = (entries: Entries, row: Row | null, write: Row): Row => {
     const merged = mergeRows(row === null ? [write] : [row, write], null)!
     const notified = keysToNotify(BASE, view, row && keyed(row), keyed(write), keyed(merged))
-    for (const key of [...notified, ...nullKeysOf(BASE, view, keyed(write))]) {
+    for (const key of [...notified, ...staleNullKeys(BASE, view, keyed(write), keyed(merged))]) {
       const [name, sent] = [Buffer.concat(key).toString("latin1"), projectEntry(BASE, view, keyed(merged), key)]
       entries.set(name, { key, entry: mergeEntries(view, [entries.get(name)?.entry ?? sent, sent]) })
     }
@@ -129,14 +129,32 @@ test("L1 and L8: a merge of null entries picks the same version in any order, an
   expect(sorted.every(isMaximum)).toBe(true)
 })
 
-test("rule L: a replica that has missed a row's insertion does not show it at the null key", () => {
-  const { apply, shown } = modelOf(["a"])
-  const entries: Entries = new Map()
-  const update = rowOf({ set: { b: 2 } }, 2)
-  apply(entries, apply(entries, null, rowOf({ insert: true, set: { a: "x", b: 1 } }, 1)), update)
-  apply(entries, null, update)
-  expect(shown(entries, 0)).toBe("x,2")
-})
+test.for([
+  ["one column", ["a"], []],
+  ["a filter", ["a"], [{ column: "c", operator: "=", value: "x" }]],
+  ["two columns", ["a", "c"], []],
+] as const)(
+  "rule L with %s: a replica that has missed one write changes nothing at a null key",
+  ([, keys, filters]) => {
+    const { apply, shown } = modelOf(keys, filters)
+    const atNulls = (entries: Entries) =>
+      shown(
+        new Map([...entries].filter(([, { key }]) => key.slice(0, keys.length).map(unwrappedValue).includes(null))),
+        0,
+      )
+    const first = [{ insert: true, set: { c: "x" } }, ...WRITES]
+    // As in any view, separate writes of two context columns can combine into a key that only the stale replica has had.
+    const last = WRITES.filter(({ set = {} }) => keys.length + filters.length === 1 || !("a" in set || "c" in set))
+    for (const writes of first.flatMap((a) => WRITES.flatMap((b) => last.map((c) => [a, b, c])))) {
+      const entries: Entries = new Map()
+      const rows = writes.map((write, at) => rowOf(write, at + 1))
+      rows.reduce<Row | null>((held, write) => apply(entries, held, write), null)
+      const wanted = atNulls(entries)
+      apply(entries, apply(entries, null, rows[0]!), rows[2]!)
+      expect(atNulls(entries), JSON.stringify(writes)).toBe(wanted)
+    }
+  },
+)
 
 test("a row that expires together with its key has no null entry", () => {
   const entries: Entries = new Map()

@@ -2,11 +2,12 @@
 //
 // Other entries are ordered by the cells of their key. A null has no such cell, or loses it in a purge. So a null entry
 // holds one replica's whole version of the row, also as a retraction, and a merge keeps the greatest version
-// (row-order.ts). Versions are never combined, so the base replica can state when its version is at the key.
+// (`compareNullEntries`). Versions are never combined, so the base replica can state when its version is at the key.
 //
-// That interval is the value of a hidden cell, which also marks the entry as a null entry. Big-endian:
-//   u32 the first second, u32 the second at which it ends or 0 for never
-// The value is empty in a retraction, and if the row is always at the key. The cell's timestamp has no meaning.
+// That interval is in a hidden cell, which also marks the entry as a null entry. Its timestamp has no meaning. Big-endian:
+//   u8        a bit for each of `nullableKeyColumns`, set if this key needs a value of that column
+//   [u32 u32] the first second, and the second at which it ends or 0 for never
+// The seconds are absent in a retraction, and if the row is always at the key.
 import { Buffer } from "../runtime/pure.ts"
 import { asBuffer } from "./bytes.ts"
 import { insertCell, projectCells, projectComplexDeletions, witnessCell } from "./entry-cells.ts"
@@ -15,12 +16,12 @@ import type { KeyedRow } from "./local-store.ts"
 import { isLiveCell, mergeRows } from "./reconcile.ts"
 import { encodeClustering, rowBytes } from "./row-format.ts"
 import { compareVersions } from "./row-order.ts"
-import { CELL_KIND, type Cell, type Row } from "./row.ts"
-import type { TableSchema } from "./schema.ts"
+import { CELL_KIND, type Cell, type Marker, type Row } from "./row.ts"
+import type { ColumnId, TableSchema } from "./schema.ts"
 import { unpackTuple } from "./types/tuples.ts"
 import { equalKeys, keyOf, matchesFilters } from "./view-key.ts"
 import { type NullsShape, type ViewShape, isData, viewShape } from "./view-shape.ts"
-import { type CellValue, baseKeyValues, findCell } from "./view-values.ts"
+import { type CellValue, baseKeyValues, findCell, keyValue } from "./view-values.ts"
 
 export interface Interval {
   readonly fromSeconds: number
@@ -35,18 +36,41 @@ interface Stay extends Interval {
 }
 
 export const ALWAYS: Interval = { fromSeconds: 0, untilSeconds: Infinity }
+const LASTING_MARKER: Marker = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expiresAt: 0 }
 
 export function isNullKey({ nulls }: ViewShape, key: readonly Buffer[]): boolean {
-  if (nulls === null) return false
-  return nulls.wrappers.some(({ keyIndex, fields }) => {
-    const values = unpackTuple(key[keyIndex] as Buffer)
-    return values.length < fields || values.includes(null)
-  })
+  return nulls !== null && nulls.wrappers.some((wrapper) => holdsNull(key, wrapper))
 }
 
 /** Returns the null keys at which this version of a row is at any time. */
 export function nullKeysOf(base: TableSchema, view: TableSchema, row: KeyedRow): (readonly Buffer[])[] {
   return staysOf(base, view, row).map(({ key }) => key)
+}
+
+/**
+ * Returns the null keys at which another replica has the row after this write, if it has missed earlier ones. Its version
+ * would outrank the retractions that those sent. Cells with one timestamp are taken to be missed together.
+ */
+export function staleNullKeys(
+  base: TableSchema,
+  view: TableSchema,
+  { row: write }: KeyedRow,
+  merged: KeyedRow,
+): (readonly Buffer[])[] {
+  const { contextOf, nulls } = viewShape(view)
+  if (nulls === null || (write.marker === null && write.cells.length + write.complexDeletions.length === 0)) return []
+  const context = merged.row.cells.filter(({ column, value }) => contextOf.has(column) && value !== null)
+  const earlier = context.filter(({ column }) => keyValue(write, null, column) === null)
+  let contexts = [context]
+  for (const missed of Map.groupBy(earlier, (cell) => `${cell.timestampHigh} ${cell.timestampLow}`).values())
+    if (missed.some(({ column }) => nulls.inputs.has(column)))
+      contexts = contexts.flatMap((cells) => [cells, cells.filter((cell) => !missed.includes(cell))])
+  return contexts
+    .flatMap((cells) =>
+      staysOf(base, view, { ...merged, row: { ...merged.row, deletion: null, marker: LASTING_MARKER, cells } }),
+    )
+    .filter(({ fromSeconds }) => fromSeconds === 0)
+    .map(({ key }) => key)
 }
 
 /** Like `projectEntry`. REQUIRES: `viewKey` is a null key. */
@@ -67,23 +91,34 @@ export function projectNullEntry(
     complexDeletions: projectComplexDeletions(columns, row.complexDeletions),
     cells: projectCells(columns, row, true),
   }
-  return nullEntry(shape, data, stay)
+  const { wrappers } = shape.nulls as NullsShape
+  return nullEntry(
+    shape,
+    data,
+    stay,
+    wrappers.reduce((bits, each) => (holdsNull(key, each) ? bits : bits | each.inputBits), 0),
+  )
 }
 
-/** Makes a null entry of the projected data. Without an interval, it is a retraction. */
-export function nullEntry(shape: ViewShape, data: Row, interval: Interval | null): Row {
+/** Returns the null entry with other data and another interval. */
+export function withData(shape: ViewShape, entry: Row, data: Row, interval: Interval): Row {
+  return nullEntry(shape, data, interval, neededBitsOf(shape, entry))
+}
+
+/** Without an interval, the entry is a retraction. */
+function nullEntry(shape: ViewShape, data: Row, interval: Interval | null, neededBits: number): Row {
   const cells = [...data.cells]
   const witness = witnessCell(shape, cells, data.marker ?? data.deletion)
   if (interval !== null) insertCell(cells, witness)
   insertCell(cells, {
     ...witness,
     column: (shape.nulls as NullsShape).interval,
-    value: encodeInterval(interval ?? ALWAYS),
+    value: encodeInterval(interval ?? ALWAYS, neededBits),
   })
   return { ...data, cells }
 }
 
-/** The inverse of `nullEntry`. */
+/** Returns what a null entry has copied from its row. */
 export function dataOf(shape: ViewShape, entry: Row): Row {
   return { ...entry, cells: entry.cells.filter(({ column }) => isData(shape, column)) }
 }
@@ -92,20 +127,45 @@ export function dataOf(shape: ViewShape, entry: Row): Row {
 export function intervalOf({ nulls }: ViewShape, entry: Row): Interval | null {
   const value = nulls === null ? null : (findCell(entry, nulls.interval)?.value ?? null)
   if (value === null) return null
-  if (value.length === 0) return ALWAYS
-  return { fromSeconds: asBuffer(value).readUInt32BE(0), untilSeconds: asBuffer(value).readUInt32BE(4) || Infinity }
+  if (value.length === 1) return ALWAYS
+  return { fromSeconds: asBuffer(value).readUInt32BE(1), untilSeconds: asBuffer(value).readUInt32BE(5) || Infinity }
 }
 
-/** Entries with the same data differ at most in the past, or in the spelling of their key. */
+/**
+ * Compares the context cells that the key and the filters need, as for other entries, and then the whole versions
+ * (row-order.ts). Entries with the same data differ at most in the past, or in the spelling of their key.
+ */
 export function compareNullEntries(shape: ViewShape, a: Row, b: Row): number {
+  const neededBits = neededBitsOf(shape, a) | neededBitsOf(shape, b)
+  const optional = [...(shape.nulls as NullsShape).inputs].filter((_, bit) => (neededBits & (1 << bit)) === 0)
+  for (const [base, column] of shape.contextOf) {
+    const order = optional.includes(base) ? 0 : compareVersions(stateOf(a, column), stateOf(b, column))
+    if (order !== 0) return order
+  }
   return compareVersions(dataOf(shape, a), dataOf(shape, b)) || Buffer.compare(rowBytes(a), rowBytes(b))
 }
 
-function encodeInterval({ fromSeconds, untilSeconds }: Interval): Buffer {
-  if (fromSeconds === 0 && untilSeconds === Infinity) return Buffer.alloc(0)
-  const value = Buffer.alloc(8)
-  value.writeUInt32BE(fromSeconds, 0)
-  value.writeUInt32BE(untilSeconds === Infinity ? 0 : untilSeconds, 4)
+/** Returns a row with only the column's cell, or else the deletion that may have removed it. */
+function stateOf(entry: Row, column: ColumnId): Row {
+  const cells = entry.cells.filter((cell) => cell.column === column)
+  return { ...entry, marker: null, complexDeletions: [], deletion: cells.length === 0 ? entry.deletion : null, cells }
+}
+
+function neededBitsOf({ nulls }: ViewShape, entry: Row): number {
+  return findCell(entry, (nulls as NullsShape).interval)?.value?.[0] ?? 0
+}
+
+/** The key form of a tuple omits its trailing nulls. */
+function holdsNull(key: readonly Buffer[], { keyIndex, fields }: NullsShape["wrappers"][number]): boolean {
+  const values = unpackTuple(key[keyIndex] as Buffer)
+  return values.length < fields || values.includes(null)
+}
+
+function encodeInterval({ fromSeconds, untilSeconds }: Interval, neededBits: number): Buffer {
+  if (fromSeconds === 0 && untilSeconds === Infinity) return Buffer.alloc(1, neededBits)
+  const value = Buffer.alloc(9, neededBits)
+  value.writeUInt32BE(fromSeconds, 1)
+  value.writeUInt32BE(untilSeconds === Infinity ? 0 : untilSeconds, 5)
   return value
 }
 

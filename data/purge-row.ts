@@ -13,7 +13,7 @@ import { mergeEntries } from "./view-entry.ts"
 import { type ViewShape, viewShape } from "./view-shape.ts"
 import { CELL_KIND, type Cell, type Deletion, type Marker, type Row } from "./row.ts"
 import type { TableSchema } from "./schema.ts"
-import { type Interval, dataOf, intervalOf, nullEntry } from "./null-entry.ts"
+import { type Interval, dataOf, intervalOf, withData } from "./null-entry.ts"
 
 export interface PurgeRules {
   /**
@@ -96,7 +96,7 @@ function purgeNullEntry(
     left?.cells.some((cell) => cell.kind === CELL_KIND.expiring && cell.expiresAt === seconds) === true
   if (left === null || (untilSeconds < Infinity && !expiresAt(untilSeconds)))
     return rules.purgesRetractions && entryShadowsNothing(entry, rules) ? null : entry
-  return nullEntry(shape, left, { fromSeconds: expiresAt(fromSeconds) ? fromSeconds : 0, untilSeconds })
+  return withData(shape, entry, left, { fromSeconds: expiresAt(fromSeconds) ? fromSeconds : 0, untilSeconds })
 }
 
 function isWitness(cell: Cell, shape: ViewShape): boolean {

@@ -68,7 +68,7 @@ import {
   compareNullEntries,
   intervalOf,
   isNullKey,
-  nullEntry,
+  withData,
   nullKeysOf,
   projectNullEntry,
 } from "./null-entry.ts"
@@ -373,7 +373,7 @@ export function livePartOfEntry(view: TableSchema, entry: Row, nowSeconds: numbe
   const marker = isLiveMarker(entry.marker, nowSeconds) ? entry.marker : null
   const cells = entry.cells.filter((cell) => isData(shape, cell.column) && isLiveCell(cell, nowSeconds))
   const live = { isStatic: false, clustering: entry.clustering, marker, deletion: null, complexDeletions: [], cells }
-  if (intervalOf(shape, entry) !== null) return nullEntry(shape, live, ALWAYS)
+  if (intervalOf(shape, entry) !== null) return withData(shape, entry, live, ALWAYS)
   insertCell(cells, witnessCell(shape, cells, marker))
   return live
 }

@@ -74,8 +74,8 @@ export interface Projection {
 export interface NullsShape {
   /** The new key columns that may be null. */
   readonly inputs: ReadonlySet<ColumnId>
-  /** The parts of the key that are computed from them: tuples with this many fields (wrapped-values.ts). */
-  readonly wrappers: readonly { readonly keyIndex: number; readonly fields: number }[]
+  /** The parts of the key that are computed from them: tuples (wrapped-values.ts), with a bit for each input used. */
+  readonly wrappers: readonly { readonly keyIndex: number; readonly fields: number; readonly inputBits: number }[]
   /** Replaces the view's `virtualOf`, because without a key cell any other can keep the row alive. */
   readonly virtualOf: ReadonlyMap<ColumnId, ColumnId>
   readonly interval: ColumnId
@@ -188,7 +188,11 @@ function nullsShape(
     const column = computed?.find((each) => each.id === id)
     if (column?.sources.some((source) => inputs.has(source)) !== true) return []
     assert(column.type.kind === "tuple", "a key holds a null only in a wrapper")
-    return { keyIndex, fields: column.type.elements.length }
+    const inputBits = nullableKeyColumns.reduce(
+      (bits, input, bit) => bits | (Number(column.sources.includes(input)) << bit),
+      0,
+    )
+    return { keyIndex, fields: column.type.elements.length, inputBits }
   })
   const interval = view.hidden.find(({ hidden }) => hidden === "interval")?.id ?? -1
   return { inputs, wrappers, virtualOf: columnMap(virtual), interval }

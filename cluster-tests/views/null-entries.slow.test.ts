@@ -34,6 +34,8 @@ test("a replica that has missed a row does not put its next update into the null
     { a: null },
   ])
   expect(await session.rows(NULLS)).toEqual([])
+  await run(session, "INSERT INTO k.t (p) VALUES (7)", "DELETE b FROM k.t WHERE p = 7")
+  expect(await session.rows(NULLS)).toEqual([])
 })
 
 test.for([GROUPS, ROWS])("readers and subscribers see rows arrive when their key expires: %s", async (query) => {

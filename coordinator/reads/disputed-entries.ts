@@ -33,7 +33,7 @@ export async function readSettled(command: ReadCommand, read: MergingRead): Prom
     const visible = await lookUpVisible(command, disputed, read)
     if (visible === null) return null
     if (visible.length === disputed.length) {
-      const rows = partition.rows.filter(({ isFromAll }) => isFromAll).concat(visible)
+      const rows = partition.rows.filter(({ isFromAll, live }) => isFromAll || !live).concat(visible)
       return { ...merged, partitions: [{ ...partition, rows: rows.sort(order) }] }
     }
     let next = 0

@@ -135,6 +135,9 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
   if (!(plan instanceof SelectPlan) || !(onView({ ...statement, where: others }) instanceof SelectPlan)) return null
   // The query is about base rows, so a remaining aggregate must not be applied across the view's groups.
   if (plan.definition.across !== null) return null
+  // A condition that did not reach the wrapper of its column would test a total only after it has been computed.
+  if (plan.definition.where.keys === null || (statement.isTotal === true && plan.definition.groupFilter !== null))
+    return null
   const pair = { query, onTable: described.definition, onView: plan.definition }
   const comparisonsOf = compileComparisons(base, query.where, scratchContext(context))
   const covers = (values: BoundValues): boolean => {

@@ -10,7 +10,7 @@
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, readUint32 } from "../../data/bytes.ts"
 import type { RowWatch } from "../../data/local-store.ts"
-import { CELL_KIND, type Marker, type Row } from "../../data/row.ts"
+import { CELL_KIND, type Row } from "../../data/row.ts"
 import { FLAG, decodeRow, itemFlags, rowBytes, someCell } from "../../data/row-format.ts"
 import type { ColumnId, TableSchema } from "../../data/schema.ts"
 import { compareInt64 } from "../../data/timestamp.ts"
@@ -18,12 +18,10 @@ import type { Token } from "../../data/topology.ts"
 import { viewShape } from "../../data/view-shape.ts"
 import { MUTATION_UPDATES_AT, hasPartitionDeletion, itemsAt, keyEnd, updateEnd } from "../merge/mutation-layout.ts"
 import type { TableStore } from "../tables/table-store.ts"
-import { nullKeysOf } from "../../data/null-entry.ts"
 
 const MAX_BYTES = 4 << 20
 /** The memory that a cached row takes in addition to its keys and cells. */
 const ROW_OVERHEAD_BYTES = 1000
-const LASTING_MARKER: Marker = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expiresAt: 0 }
 
 interface Stamp {
   readonly timestampHigh: number
@@ -106,19 +104,11 @@ export class RowContexts {
   learn(mutation: Buffer, location: RowLocation, existing: Row, size: number, written: Row): void {
     const { table, token } = location
     if (size < this.#largeRowBytes || !this.#addsOnly(mutation, table)) return
-    // A view with UNNEST ignores some writes, so this one might not send its whole rows.
-    if (table.schema.immediateViews.some(({ view }) => view?.unnest !== undefined)) return
+    // A view with UNNEST ignores some writes, so this one might not send its whole rows. A null entry needs them.
+    if (table.schema.immediateViews.some(({ view }) => (view?.unnest ?? view?.nullableKeyColumns) !== undefined)) return
     const name = nameOf(location)
     this.#forget(name)
     const cells = existing.cells.filter(({ column }) => isContext(table.schema, column))
-    // A null entry holds the whole row. An addition can keep the row alive for ever, for which the marker stands.
-    const lasting = { row: { ...existing, deletion: null, marker: LASTING_MARKER, cells }, key: location.key, token }
-    if (
-      table.schema.immediateViews.some(
-        (view) => view.view !== null && nullKeysOf(table.schema, view, lasting).length > 0,
-      )
-    )
-      return
     // Copy the context, because the row's cells point into buffers that are reused.
     const contextBytes = rowBytes({ ...existing, marker: null, complexDeletions: [], cells })
     const context = decodeRow(new ByteReader(Buffer.from(contextBytes)))

@@ -13,7 +13,7 @@ import { BASE, BASE_ID, type BaseColumn, type ViewDefinition, makeView } from ".
 import { tokenOf } from "../../data/token.ts"
 import { keysToNotify, mergeEntries, projectEntry, visibleRow } from "../../data/view-entry.ts"
 import { type PurgeRules, purgeEntry, purgeRow } from "../../data/purge-row.ts"
-import { nullKeysOf } from "../../data/null-entry.ts"
+import { staleNullKeys } from "../../data/null-entry.ts"
 import { wrappedValue } from "../../data/wrapped-values.ts"
 
 const P = Buffer.from("p")
@@ -176,7 +176,7 @@ class History {
       view(incoming),
       view(merged),
     )
-    for (const key of [...keys, ...nullKeysOf(BASE, this.#view, view(incoming))]) {
+    for (const key of [...keys, ...staleNullKeys(BASE, this.#view, view(incoming), view(merged))]) {
       replica.pending.set(nameOf(key), { key, version: ++this.#version, targets: new Set([0, 1]) })
     }
     replica.row = merged

@@ -35,10 +35,11 @@ import { caughtUpOr } from "../../requests/catch-up.ts"
 import type { Completion } from "../../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../../requests/coordinator-deps.ts"
 import type { Trace } from "../../requests/trace.ts"
-import { type SentSpan, type EntryRange, liveRows, receivedSpans, sliceOf, entryRangeOf } from "./aggregate-messages.ts"
+import { type SentSpan, type EntryRange, receivedSpans, sliceOf, entryRangeOf } from "./aggregate-messages.ts"
 import { EntryAggregator, FINGERPRINT_BYTES } from "./partial-aggregate.ts"
 import { SpanTotal } from "./span-total.ts"
 import { type Boundary, type Span, compareEnds } from "./spans.ts"
+import { NO_ROWS } from "../../../cql/select/sources/cached-groups.ts"
 
 /** The pseudo-level below level 0, at which entries are read instead of spans. */
 const ENTRIES = -1
@@ -178,12 +179,15 @@ export class GroupRead {
     const aggregate = this.#aggregator.empty()
     let { end } = request
     let rows = 0
-    const sink = liveRows((bytes, from) => {
-      if (rows === deps.sizes.groupCommandEntries) return
+    // A hidden entry adds only the time at which it may appear.
+    const row = (bytes: Buffer, from: number, _to: number, live: boolean): boolean => {
+      if (rows === deps.sizes.groupCommandEntries) return true
       this.#aggregator.add(aggregate, request.key, bytes, from, this.#command.nowSeconds)
-      if (++rows < deps.sizes.groupCommandEntries) return
-      end = Buffer.from(bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from)))
-    })
+      if (live && ++rows === deps.sizes.groupCommandEntries)
+        end = Buffer.from(bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from)))
+      return true
+    }
+    const sink = { ...NO_ROWS, ignoresRangeTombstones: true, row }
     await new Promise<void>((resolve, reject) => {
       const completion: Completion = { done: (error) => (error === null ? resolve() : reject(error)), holdsPart: true }
       deps.router.tracing.run(this.#trace, () =>

@@ -11,6 +11,7 @@ import {
   KeyParts,
   KeysToNotify,
   flatViewsOf,
+  omitsNullableKey,
   reachesNullKey,
 } from "../../../data/flat-entry.ts"
 import type { FlatRow } from "../../../data/flat-row.ts"
@@ -25,7 +26,7 @@ import { viewPartitionKey, writeEntry } from "./entry-mutation.ts"
 import { FailedRows } from "./failed-rows.ts"
 import { FlatObligations, encodeObligation } from "./obligation.ts"
 import type { OmissionMarks } from "./omission-marks.ts"
-import { nullKeysOf } from "../../../data/null-entry.ts"
+import { staleNullKeys } from "../../../data/null-entry.ts"
 import { equalKeys } from "../../../data/view-key.ts"
 import type { Token } from "../../../data/topology.ts"
 
@@ -79,7 +80,7 @@ export function createDerive(
   return Object.assign(derive, { flat: new FlatViewUpdates(self, current, counter, failedRows.omissions) })
 }
 
-/** A replica that has missed the row puts it at the null key of the write alone, so the others must retract that key. */
+/** Whether the row has another replica, which may have missed writes. */
 function isReplicated(snapshot: Snapshot, { keyspace }: TableSchema, { high, low }: Token): boolean {
   return snapshot.placement(keyspace, high, low).write.length > 1
 }
@@ -122,8 +123,11 @@ class ObjectDerivation {
       const viewKeys = this.#failedRows.keysToNotify(base, view, existing, incoming, merged)
       for (const viewKey of viewKeys) this.#notify(base, view, merged, viewKey, out)
       if (view.view?.nullableKeyColumns === undefined || !isReplicated(snapshot, base, merged.token)) continue
-      for (const viewKey of nullKeysOf(base, view, incoming))
-        if (!viewKeys.some((known) => equalKeys(known, viewKey))) this.#notify(base, view, merged, viewKey, out)
+      const notified = [...viewKeys]
+      for (const viewKey of staleNullKeys(base, view, incoming, merged)) {
+        if (!notified.some((known) => equalKeys(known, viewKey))) this.#notify(base, view, merged, viewKey, out)
+        notified.push(viewKey)
+      }
     }
   }
 
@@ -214,7 +218,7 @@ class FlatViewUpdates implements FlatDerive {
       return true
     for (const view of views) {
       if (reachesNullKey(view, merged) || (existing !== null && reachesNullKey(view, existing))) return false
-      if (reachesNullKey(view, incoming) && isReplicated(snapshot, base, tokenOf(key.subarray(keyStart, keyEnd))))
+      if (omitsNullableKey(view, incoming) && isReplicated(snapshot, base, tokenOf(key.subarray(keyStart, keyEnd))))
         return false
     }
     parts.set(base, key, keyStart, keyEnd, merged)
