@@ -131,14 +131,14 @@ class Run {
     const engine = this.#engine
     costs["build s"] = (await engine.createView(view.query)) / 1e6
     const firstUs = await this.#changeUs(BURST)
-    costs["read ms"] = await typicalMs(() => engine.read())
+    costs["read ms"] = await typicalMs(engine, () => engine.read())
     costs["change us"] = Math.min(firstUs, await this.#changeUs(BURST))
     costs["next read ms"] = await this.#checkedReadMs(view, costs)
     if (!(engine instanceof Nodes)) return
     await this.#changeUs(BURST / 10)
     costs["after 150"] = (await engine.read()).cpuUs / 1000
     costs["delay ms"] = await engine.delayMs(this.#workload, view)
-    costs["table ms"] = await engine.withCopy(() => typicalMs(() => engine.read("copied")))
+    costs["table ms"] = await engine.withCopy(() => typicalMs(engine, () => engine.read("copied")))
     costs.stages = String(await engine.stages(view.query))
   }
 
@@ -168,10 +168,13 @@ class Run {
   }
 }
 
-/** Returns the median of up to 25 reads, or of as many as take a second. */
-async function typicalMs(read: Engine["read"]): Promise<number> {
+/** Reads up to 100 times or for two seconds, and returns the median of the last quarter, when the code is compiled. */
+async function typicalMs(engine: Engine, read: Engine["read"]): Promise<number> {
   const costsMs: number[] = []
-  while (costsMs.length < 3 || (costsMs.length < 25 && costsMs.length * median(costsMs) < 1000))
+  while (
+    costsMs.length < 3 ||
+    (costsMs.length < (engine instanceof Nodes ? 100 : 8) && costsMs.length * median(costsMs) < 2000)
+  )
     costsMs.push((await read()).cpuUs / 1000)
-  return median(costsMs)
+  return median(costsMs.slice(Math.floor(0.75 * costsMs.length)))
 }
