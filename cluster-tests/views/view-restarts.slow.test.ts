@@ -73,6 +73,19 @@ test.for([false, true])("a row enters the null group by expiry after a restart (
   expect(await session.rows("SELECT a, n FROM k.top")).toEqual([{ a: null, n: 1 }])
 })
 
+test("a group whose only read took several requests is not counted again", async () => {
+  const session = await startTotals(1, 12_000, ONE_NODE)
+  await session.run("DROP MATERIALIZED VIEW k.v")
+  session.cluster.kill(1)
+  await session.cluster.restart(1)
+  await session.run("SELECT total FROM k.totals")
+  await stopCleanly(session)
+  const work = countWork(session)
+  await session.cluster.restart(1)
+  expect(await session.rows("SELECT total FROM k.totals")).toEqual([{ total: 12_000 }])
+  expect(work().entries).toBe(0)
+})
+
 test("a scan that the stop interrupts is repeated", async () => {
   const session = await startTotals(5, ROWS, ONE_NODE)
   const { cluster } = session

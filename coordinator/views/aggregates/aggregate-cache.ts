@@ -31,7 +31,7 @@ import { EntryAggregator, type PartialAggregate } from "./partial-aggregate.ts"
 import { SpanWalk } from "./span-walk.ts"
 import { DEFAULT_AGGREGATE_SIZES, GroupSpans, type Span, rankOf } from "./spans.ts"
 import type { GroupPosition } from "./group-position.ts"
-import { type SavedAggregates, loadBlock, loadGroup, saveBlock, saveGroup } from "./saved-aggregates.ts"
+import { type SavedAggregates, loadBlock, loadGroup, saveBlock, saveGroup, sumUpperSpans } from "./saved-aggregates.ts"
 
 /**
  * After a write of an entry larger than this, the memory use of its spans is estimated again. Smaller entries cannot
@@ -116,6 +116,7 @@ export class AggregateCache {
     for (const view of [...this.#views.values()].sort((a, b) => sizeOf(a) - sizeOf(b))) {
       const table = schema.tableById(view.checked.id)
       if (table === null || !this.#isCurrent(view, table)) continue
+      for (const { spans } of view.groups.values()) sumUpperSpans(spans, view.aggregator, this.#sizes)
       const blocks = this.blocks.of(table.id).flatMap((block) => [saveBlock(block)].filter(fits))
       const groups = [...view.groups].flatMap(([name, { spans }]) => [saveGroup(name, spans)].filter(fits))
       saved.set(table.id, { recountAtMs: view.recountAtMs, blocks, groups })

@@ -1,12 +1,12 @@
 // The cached aggregates of one view, as the restart checkpoint holds them (../restart-checkpoint.ts). These types are
 // serialized as JSON; property names and the order within tuples are part of the format.
 import { ByteWriter, asBuffer, unpooledCopy } from "../../../data/bytes.ts"
-import type { ScanPosition } from "../../../data/view-groups.ts"
+import { type AggregateSizes, GROUP_LEVEL, type ScanPosition } from "../../../data/view-groups.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { type Block, blockOf } from "./group-blocks.ts"
 import { RecordWriter, readRecords } from "./group-records.ts"
 import type { EntryAggregator } from "./partial-aggregate.ts"
-import { type Boundary, GroupSpans } from "./spans.ts"
+import { type Boundary, GroupSpans, rankOf } from "./spans.ts"
 
 type Base64 = string
 type SavedPosition = readonly [high: number, low: number, key: Base64 | null, prefix: Base64, side: -1 | 1]
@@ -41,7 +41,24 @@ export interface SavedAggregates {
   readonly groups: readonly SavedGroup[]
 }
 
-/** Leaves out the spans that cost one request to recount, and those that repeat the group's total. */
+/** Adds the missing spans whose parts are all cached. A read that takes several requests leaves those to the next read. */
+export function sumUpperSpans(group: GroupSpans, aggregator: EntryAggregator, sizes: AggregateSizes): void {
+  for (let level = 1; level <= GROUP_LEVEL; level++) {
+    const isBoundary = (position: Boundary): boolean => position === null || rankOf(position, sizes) > level
+    for (const { start } of group.levels[level - 1] ?? []) {
+      if (!isBoundary(start) || group.startingAt(level, start) !== null) continue
+      const aggregate = aggregator.empty()
+      for (let part = group.startingAt(level - 1, start); part !== null; part = group.startingAt(level - 1, part.end)) {
+        aggregate.merge(part.aggregate, 1)
+        if (!isBoundary(part.end)) continue
+        group.keep(level, { start, end: part.end, aggregate })
+        break
+      }
+    }
+  }
+}
+
+/** Leaves out level 0, which has most of the spans, and those that repeat the group's total. */
 export function saveGroup(name: string, group: GroupSpans): SavedGroup {
   const out = new ByteWriter(128)
   const spans: SavedSpan[] = []
