@@ -376,7 +376,11 @@ function expectPages(
   groups: ReadonlyMap<string, { readonly recount: PartialAggregate }>,
 ): void {
   const target = { kind: "range", range: { start: MIN_TOKEN, end: MAX_TOKEN } } as const
-  const hasRows = (name: string): boolean => (groups.get(name)?.recount.rows ?? 0) > 0
+  // An empty group needs a record too while an expiry may make one of its entries visible.
+  const needsRecord = (name: string): boolean => {
+    const recount = groups.get(name)?.recount
+    return recount !== undefined && (recount.rows > 0 || recount.untilSeconds < Infinity)
+  }
   const listed: string[] = []
   let after: ReadCommand["after"] = null
   do {
@@ -386,8 +390,14 @@ function expectPages(
     for (const record of readRecords(records)) {
       const name = `${record.group.key.toString("hex")} ${record.group.prefix.toString("hex")}`
       const results = resultsOf(record)
-      if (results !== null || hasRows(name)) listed.push(name)
+      if (needsRecord(name)) listed.push(name)
       if (results === null) continue
+      expect(results.rows, name).toBe(groups.get(name)?.recount.rows ?? 0)
+      expect(results.untilSeconds, name).toBeLessThanOrEqual(groups.get(name)?.recount.untilSeconds ?? Infinity)
+      if (results.rows === 0) {
+        expect(results.untilSeconds, name).toBeLessThan(Infinity)
+        continue
+      }
       expect(
         results.states.map((state) => state.compute()?.join()),
         `node ${node.node}, ${view.name}, record of ${name}`,
@@ -395,7 +405,7 @@ function expectPages(
     }
     after = last === null ? null : { ...last, clustering: last.prefix }
   } while (after !== null)
-  expect(listed, `node ${node.node}, groups of ${view.name}`).toEqual([...groups.keys()].filter(hasRows))
+  expect(listed, `node ${node.node}, groups of ${view.name}`).toEqual([...groups.keys()].filter(needsRecord))
 }
 
 function textOf({ rows, fingerprint, states }: PartialAggregate): string {

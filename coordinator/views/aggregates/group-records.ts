@@ -12,7 +12,7 @@
 //   u32 size of the row, u32 size of the records, records, [position]
 //
 // The position is the last group that the page covers. Without it, the page covers the rest of the requested interval.
-// A covered group without a record has no visible entries.
+// A covered group without a record has no visible entries. An empty group has a record while an expiry is pending.
 //
 // Versions: requested only when all members have FEATURE_LEVEL.readShortcuts.
 //
