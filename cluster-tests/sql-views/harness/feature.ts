@@ -67,7 +67,7 @@ export function createStatement({ name, clauses = "", cql }: View): string {
 }
 
 export function mentions({ cql }: View, name: string): boolean {
-  return new RegExp(`(FROM|JOIN|hop\\(|tumble\\()\\s*(ks\\.)?${name}\\b`, "i").test(cql)
+  return new RegExp(`(FROM(\\s+\\w+\\s+\\w+,)*|JOIN|hop\\(|tumble\\()\\s*(ks\\.)?${name}\\b`, "i").test(cql)
 }
 
 /** The tables that `views` depend on, directly or through others among `all`. */
