@@ -42,6 +42,11 @@ export function canFail(node: Selectable, table: TableSchema): boolean {
   return isFound
 }
 
+/** Like `canFail`, but ignores constant parts such as `1 + 10`, which fail for all rows alike. */
+export function canFailForSomeRows(node: Selectable, table: TableSchema): boolean {
+  return canFail(node, table) && nodesIn(node).some((each) => isVariable(each) && failsItself(each, table))
+}
+
 function failsItself(node: Selectable, table: TableSchema): boolean {
   switch (node.kind) {
     case "arithmetic":

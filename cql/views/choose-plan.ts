@@ -7,6 +7,7 @@ import { findTable } from "../catalog/edit.ts"
 import { RequestError } from "../errors.ts"
 import { compileView } from "./compile.ts"
 import type { DraftInput, ViewDraft } from "./draft.ts"
+import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 
 /** Throws RequestError. */
 export function choosePlan(input: DraftInput, request: Parameters<typeof compileView>[1]): ViewDraft {
@@ -24,7 +25,12 @@ export function choosePlan(input: DraftInput, request: Parameters<typeof compile
     const { columns, view } = shownTable(
       resolveTable(findTable(stored, request.statement.view.name) as TableDescriptor),
     )
-    return JSON.stringify([view?.listed, columns.map(({ name, kind, reversed }) => [name, kind, reversed])])
+    // A stage freezes collections, and under 'cql' a read can compare only those.
+    const isFrozen = (type: CqlType): boolean => view?.semantics === "sql" || !isMultiCell(type)
+    return JSON.stringify([
+      view?.listed,
+      columns.map(({ name, kind, reversed, type }) => [name, kind, reversed, isFrozen(type)]),
+    ])
   }
   return reference === null || outlineOf(direct) === outlineOf(reference) ? direct : reference
 }

@@ -2,7 +2,7 @@
 // only where the consumer gives the rows a key of its own.
 import { keyFormOf } from "../../../data/types/key-form.ts"
 import { checkedType } from "../../expressions/computation.ts"
-import { canFail } from "../../expressions/fallible-expressions.ts"
+import { canFail, canFailForSomeRows } from "../../expressions/fallible-expressions.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { sqlNode } from "../../language/conditions.ts"
 import { asOperand } from "../../terms/expression-tree.ts"
@@ -51,13 +51,16 @@ export function inPlannedOrder(written: Project, store: Store): Project {
 
 /**
  * Whether the result depends on which equalities become keys. A key may compare 1.5 and 1.50 by their bytes, omits the
- * rows for which it fails, and under 'cql' omits the rows of a LEFT JOIN in which it is null.
+ * rows for which it fails, and under 'cql' omits the rows of a LEFT JOIN in which it is null. Masks spread across
+ * keys, and an earlier join may exclude the rows for which a condition fails.
  */
 function dependsOnOrder(project: Project, join: Join, conditions: readonly Selectable[]): boolean {
   const outer = join.sides.flatMap(({ isOuter, on }) => (isOuter ? on.flatMap((node) => factored(node, join)) : []))
   const all = [...conditions, ...outer]
   const hasForms = (node: Selectable): boolean => keyFormOf(checkedType(node, join.table, [])) !== null
   return (
+    join.hasMasks ||
+    all.some((node) => canFailForSomeRows(node, join.table)) ||
     equalities(all, join)
       .flat()
       .some((key) => hasForms(key) || canFail(key, join.table)) ||

@@ -74,6 +74,10 @@ export class Join implements Operator {
     return `Join ${texts.join(" ")}`
   }
 
+  get hasMasks(): boolean {
+    return this.columns.some(({ column }) => column.mask !== undefined)
+  }
+
   isOuter(side: number): boolean {
     return this.sides[side]?.isOuter === true
   }

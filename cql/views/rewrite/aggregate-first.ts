@@ -31,6 +31,7 @@ import { type Output, nodesOf, replacedOutputs } from "../plan/operator.ts"
 import { Scan } from "../plan/scan.ts"
 import { takeName } from "../plan/selection.ts"
 import { sourceOf, whereOf } from "./merge.ts"
+import { canFailForSomeRows } from "../../expressions/fallible-expressions.ts"
 
 type Call = Extract<Selectable, { kind: "function" | "countRows" }>
 /** Stores an aggregate, and returns the Scan of its result. Throws InvalidRequestError. */
@@ -74,7 +75,7 @@ class Facts {
       const found = equalities(conjuncts, join)
       return join.isOuter(at) && at !== side && found.length > 1 ? [] : found
     })
-    this.#joinKeys = (pairs.length > 0 ? pairs.flat() : comparedColumns(join, whereOf(aggregate))).filter((node) =>
+    this.#joinKeys = (pairs.length > 0 ? pairs.flat() : comparedColumns(join, aggregate)).filter((node) =>
       this.#isOwn(node),
     )
   }
@@ -203,8 +204,12 @@ class Facts {
 }
 
 /** Without an equality, the facts are grouped by what is compared. A moving average then meets each value only once. */
-function comparedColumns(join: Join, where: readonly Selectable[]): Selectable[] {
-  if (equalities(join.expressions, join).length > 0) return []
+function comparedColumns(join: Join, aggregate: Aggregate): Selectable[] {
+  const where = whereOf(aggregate)
+  if (equalities(join.expressions, join).length > 0 || join.hasMasks) return []
+  // The comparison may be what excludes the facts for which an expression fails.
+  if ([...aggregate.expressions, ...where, ...join.expressions].some((node) => canFailForSomeRows(node, join.table)))
+    return []
   return innerConditions(join, where)
     .filter((node) => node.kind === "sql" && isComparison(node.operator) && join.sidesOf(node).length > 1)
     .flatMap((node) => columnsIn(node).filter((name) => join.named(name).side === 0 && rejectsNull(node, name)))
