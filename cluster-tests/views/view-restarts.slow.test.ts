@@ -209,3 +209,10 @@ test.for(SEEDS)("restarts amid writes, expiry and flushes keep the views right (
     await expectTotals(session)
   }
 })
+
+test("a repair counts the cached sums again", async () => {
+  const session = await startTotals(5, ROWS, ONE_NODE)
+  const work = countWork(session)
+  await session.run("REPAIR MATERIALIZED VIEW k.v")
+  expect(work().entries).toBe(ROWS)
+})

@@ -97,7 +97,7 @@ export function wireViewWork(
     stages,
     viewCheckpoint: wireCheckpoint({ ...shared, store: local, stages, cache: coordinator.aggregateCache }, base),
     dirtyWork: new DirtyRangeRepair({ ...shared, scrubs: scrubber.dirty }),
-    viewJobs: new ViewJobs({ ...jobDeps, isLeader: () => metadata.isLeader }),
+    viewJobs: new ViewJobs({ ...jobDeps, cache: coordinator.aggregateCache, isLeader: () => metadata.isLeader }),
     viewPressure: new ViewPressure({ ...shared, pending: () => views.liveBacklog, maxPending, stages }),
   }
 }
@@ -107,7 +107,8 @@ function wireCheckpoint(
   { ports, config, identity }: Base,
 ): RestartCheckpoint {
   const file = stateFile(ports.disk, config.dataDirectory, "view-checkpoint")
-  return new RestartCheckpoint({ ...deps, file, writer: `${identity.hostId} ${ownVersion()}` })
+  // Time zones and the case of letters come from Node.js.
+  return new RestartCheckpoint({ ...deps, file, writer: `${identity.hostId} ${ownVersion()} ${process.version}` })
 }
 
 function wireRefresh(

@@ -126,7 +126,7 @@ export class AggregateCache {
 
   /** REQUIRES: the view has the same columns and entries as when it was saved. */
   restore(table: TableSchema, { recountAtMs, blocks, groups }: SavedAggregates): void {
-    this.#forgetView(table.id)
+    this.forgetView(table.id)
     const view = this.#viewOf(table)
     const latestMs = Math.floor(this.#deps.clock.nowMicros() / 1000) + RESTORED_LIFETIME_MS
     view.recountAtMs = Math.min(recountAtMs ?? Infinity, latestMs)
@@ -178,7 +178,7 @@ export class AggregateCache {
     return result
   }
 
-  /** A total alone spares recounting its group after each write. It must not displace the spans of large groups. */
+  /** A total alone spares recounting its group after each write. Such totals take at most half of the cache. */
   #hasRoomForTotal(entries: number): boolean {
     return entries >= MIN_TOTAL_ENTRIES && this.bytes < this.#sizes.maxBytes / 2
   }
@@ -205,7 +205,7 @@ export class AggregateCache {
       known.checked = table
       return known
     }
-    this.#forgetView(table.id)
+    this.forgetView(table.id)
     const aggregator = EntryAggregator.of(table, this.#deps.metadata.current().schema)
     const view: CachedView = {
       aggregator,
@@ -217,7 +217,7 @@ export class AggregateCache {
     this.#deps.store.entries?.observe(table.id, {
       changing: (key, clustering) => this.#changing(view, key, clustering),
       purged: () => this.#dropExpired(view),
-      lost: () => this.#forgetView(table.id),
+      lost: () => this.forgetView(table.id),
     })
     this.#views.set(table.id, view)
     return view
@@ -327,7 +327,7 @@ export class AggregateCache {
     return this.#groups.delete(group)
   }
 
-  #forgetView(id: TableId): void {
+  forgetView(id: TableId): void {
     for (const group of this.#views.get(id)?.groups.values() ?? []) this.#forget(group)
     this.blocks.drop(id, () => true)
     this.#views.delete(id)

@@ -44,6 +44,7 @@ import type { Checkpoints } from "../state/checkpoints.ts"
 import { type JobProgress, JobThrottle } from "../state/job-throttle.ts"
 import { RangeJob, type RangePosition, primaryRanges, replicatedRanges } from "../state/range-job.ts"
 import { baseTableOf, isUnchanged, storedChain, storedViews } from "../state/view-state.ts"
+import type { AggregateCache } from "../aggregates/aggregate-cache.ts"
 
 const POLL_MS = 250
 const UNSETTLED_PAUSE_MS = 1000
@@ -63,6 +64,7 @@ export interface TaskDeps {
   readonly scrubber: Scrubber
   readonly refresh: RowRefresh
   readonly stages: Stages
+  readonly cache: AggregateCache
   readonly omittedRows: OmittedRows
   readonly reportBug: ReportBug
 }
@@ -190,6 +192,9 @@ export class JobTask {
     if (this.#position.ringEpoch !== snapshot.ringEpoch) {
       this.#position = beginning(snapshot.ringEpoch, steps)
       this.#clearFindings()
+      // Cached sums outlast restarts, so a repair has them counted again.
+      if (this.#job.kind === "repair" && !this.#job.isDryRun)
+        for (const { id } of views) this.#deps.cache.forgetView(id)
     }
     const shouldContinue = (): boolean =>
       !this.#task.isStopped &&

@@ -20,6 +20,8 @@ import type { StageReplicas } from "./stage-replicas.ts"
 
 /** The other replicas must repeat the evaluations well within the timeout of a claim. */
 const MAX_EVALUATION_MS = 50
+/** A few large partitions can overrun that limit. Beyond this time their votes would come too late. */
+const MAX_VOTE_MS = 1000
 
 /** Marks of one partition that are compared together. */
 export type Read = readonly Mark[]
@@ -47,12 +49,14 @@ export class AgreedUpdate {
    * REQUIRES: the reads have the same replicas.
    */
   async run(queue: Read[]): Promise<Read[]> {
-    const { pages, marks } = this.#parts
+    const { deps, pages, marks } = this.#parts
     try {
       const { token } = (queue[0] as Read)[0] as Mark
-      await this.#evaluate(queue, pages.placementAt(token).read.length > 1)
+      const [hasVoters, startMs] = [pages.placementAt(token).read.length > 1, deps.clock.monotonicMs()]
+      await this.#evaluate(queue, hasVoters)
+      const isTooSlow = hasVoters && deps.clock.monotonicMs() - startMs > MAX_VOTE_MS
       const rows = new Set(this.#members.flatMap(differencesOf).map(({ position }) => rowId(position)))
-      if (rows.size > 0) await this.#update(rows, await pages.replicasAt(token, this.#replicas))
+      if (rows.size > 0 && !isTooSlow) await this.#update(rows, await pages.replicasAt(token, this.#replicas))
     } catch (error) {
       // The reads that remain are updated one by one, which isolates the cause.
       pages.failed(error)

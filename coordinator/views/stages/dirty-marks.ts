@@ -245,7 +245,9 @@ export class DirtyMarks {
   }
 
   haveEnded(upTo: number): boolean {
-    return [this.#waitingBuckets, this.#takenBuckets, ...this.#all()].every(({ number }) => number > upTo)
+    for (const marks of [[this.#waitingBuckets, this.#takenBuckets], this.#taken.values(), this.#waiting.values()])
+      for (const { number } of marks) if (number <= upTo) return false
+    return true
   }
 
   /** Returns whether all marks up to this number have ended. If not, it shortens their delays. */

@@ -11,6 +11,9 @@ import { StageReplicas } from "./stage-replicas.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
 import { AgreedUpdate, type Read } from "./agreed-update.ts"
 import { type StageParts, differingGroups, extentOf } from "./stage-parts.ts"
+import { sourceOf } from "./stage-inputs.ts"
+import { hiddenPartIds } from "../../../data/view-parts.ts"
+import { viewShape } from "../../../data/view-shape.ts"
 
 const CONCURRENT_READS = 64
 const CONCURRENT_REPLICA_SETS = 16
@@ -44,7 +47,12 @@ export async function runGroupBatch(parts: StageParts): Promise<BatchOutcome> {
 async function updateAgreed(parts: StageParts, reads: Read[], replicas: StageReplicas): Promise<Read[]> {
   const { deps, pages, marks } = parts
   if (pages.isStopped || deps.metadata.outdatedMember(FEATURE_LEVEL.damage) !== null) return reads
-  const { epoch } = deps.metadata.current()
+  const { epoch, schema } = deps.metadata.current()
+  // With conditions on two collections, hidden entries can merge into a visible one, which no fingerprint shows.
+  const source = sourceOf(schema, pages.result)
+  const inputs =
+    source === null ? [] : [source.id, ...hiddenPartIds(source.view)].flatMap((id) => schema.tableById(id) ?? [])
+  if (inputs.some((input) => viewShape(input).nonEmpty.length > 1)) return reads
   const byReplicas = Map.groupBy(reads, (read) => {
     const { id, token, range } = read[0] as Mark
     if (range !== null || marks.failedAttempts(id) > 0) return null
