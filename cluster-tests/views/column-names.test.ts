@@ -12,3 +12,11 @@ test("tests of arrays have the column names of release 0.4.0", async () => {
     "NOT l CONTAINS 1",
   ])
 })
+
+test("DESCRIBE quotes a column that is named like a boolean", async () => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  await session.run('CREATE MATERIALIZED VIEW k.v AS SELECT a, p AS "false" FROM k.t PRIMARY KEY (a, "false")')
+  const { create_statement: text } = await session.one("DESCRIBE MATERIALIZED VIEW k.v")
+  await session.run("DROP MATERIALIZED VIEW k.v")
+  expect((await session.run(text as string)).kind).toBe("schema")
+})

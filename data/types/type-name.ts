@@ -42,9 +42,11 @@ export function nativeType(name: NativeTypeName): CqlType {
   return natives.get(name) as CqlType
 }
 
-/** Formats an identifier as CQL text. It is double-quoted unless it is plain lower case and not a reserved word. */
+/** Formats an identifier as CQL text. It is double-quoted unless it is plain lower case, and no reserved word or boolean. */
 export function quoteIdentifier(name: string): string {
-  return /^[a-z][a-z0-9_]*$/.test(name) && !isReservedWord(name) ? name : `"${name.replaceAll('"', '""')}"`
+  return /^(?!true$|false$)[a-z][a-z0-9_]*$/.test(name) && !isReservedWord(name)
+    ? name
+    : `"${name.replaceAll('"', '""')}"`
 }
 
 export function typeName(type: CqlType): string {
