@@ -17,8 +17,8 @@ import { intervalOf } from "./null-entry.ts"
 export class ViewVisibility {
   readonly view: TableSchema
   /**
-   * True if the in-place check supports this view: it has no filters and at most one new key column, which is not part
-   * of a composite or bare partition key.
+   * True if the in-place check supports this view: it has no filters, and only its first new key column is in the key
+   * itself, though not in a composite or bare partition key. For computed keys, the witness suffices.
    */
   readonly #checksInPlace: boolean
   readonly #witness: number
@@ -43,7 +43,9 @@ export class ViewVisibility {
     const inKey = this.#keyIndex >= 0 && this.#keyIndex < view.partitionKey.length
     const hasFilters = filters.length > 0 || nonEmpty.length > 0
     this.#checksInPlace =
-      !hasFilters && newKeys.length <= 1 && !(inKey && (view.partitionKey.length > 1 || hasBareKey(view)))
+      !hasFilters &&
+      newKeys.slice(1).every(({ keyIndex }) => keyIndex < 0) &&
+      !(inKey && (view.partitionKey.length > 1 || hasBareKey(view)))
   }
 
   /** Returns true if readers see the merged entry at `bytes[from, ...)`, which belongs to the partition `key`. */
