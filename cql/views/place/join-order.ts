@@ -60,7 +60,7 @@ function dependsOnOrder(project: Project, join: Join, conditions: readonly Selec
   const hasForms = (node: Selectable): boolean => keyFormOf(checkedType(node, join.table, [])) !== null
   return (
     join.hasMasks ||
-    all.some((node) => canFailForSomeRows(node, join.table)) ||
+    (join.sides.length > 2 && all.some((node) => canFailForSomeRows(node, join.table))) ||
     equalities(all, join)
       .flat()
       .some((key) => hasForms(key) || canFail(key, join.table)) ||
