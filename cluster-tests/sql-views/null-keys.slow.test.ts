@@ -84,6 +84,7 @@ const QUERIES = [
   "SELECT o.id, n.id AS n FROM orders o LEFT JOIN notes n ON n.user_id = o.user_id",
   "SELECT o.id, n.id AS n FROM orders o JOIN notes n ON n.user_id IS NOT DISTINCT FROM o.user_id",
   "SELECT o.id, u.country FROM orders o JOIN users u ON u.id = coalesce(o.user_id, 1)",
+  "SELECT o.id, u.country FROM orders o JOIN users u ON u.id = coalesce(o.a, 3) WHERE coalesce(o.b, 0) <= o.a",
   "SELECT id, spent FROM users u JOIN (SELECT user_id, total AS spent FROM orders) s ON s.user_id = u.id",
   "SELECT u.id, s.n FROM users u LEFT JOIN (SELECT user_id, count(*) AS n FROM orders GROUP BY user_id) s ON s.user_id = u.id",
   "SELECT * FROM (SELECT country, count(*) AS n FROM users GROUP BY country) x WHERE n > 0",

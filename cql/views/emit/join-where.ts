@@ -19,6 +19,7 @@ import type { JoinKey, JoinKeys } from "../bind/join-keys.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { canFail } from "../../expressions/fallible-expressions.ts"
 import { storesFailures } from "../stored/failures.ts"
+import { wrappedIn } from "../plan/nullable-keys.ts"
 
 /** The lists are indexed by side. Expressions refer to columns by their full names. */
 export interface JoinWhere {
@@ -79,7 +80,7 @@ export function joinWhere(view: string, { keys, on, where }: JoinKeys, join: Joi
     }
   }
   const place = (conditions: readonly Selectable[], mayFilter: (side: number) => boolean): Selectable | null =>
-    placeConditions(conditions, mayFilter, { join, sides, restricted, restrict })
+    placeConditions(conditions, mayFilter, { join, sides, restricted, restrict, keys })
   return {
     text: texts.join(" AND "),
     onTexts: normalized.map((conjuncts) => qualifiedCql(allOf(conjuncts))),
@@ -96,6 +97,7 @@ export function joinWhere(view: string, { keys, on, where }: JoinKeys, join: Joi
 
 interface SideFilters {
   readonly join: Join
+  readonly keys: readonly JoinKey[]
   readonly sides: Relation[][]
   /** The columns that a filter already requires to be non-null. */
   readonly restricted: ReadonlySet<JoinColumn>
@@ -106,7 +108,7 @@ interface SideFilters {
 function placeConditions(
   conditions: readonly Selectable[],
   mayFilter: (side: number) => boolean,
-  { join, sides, restricted, restrict }: SideFilters,
+  { join, keys, sides, restricted, restrict }: SideFilters,
 ): Selectable | null {
   const deferred: Selectable[] = []
   for (const condition of conditions) {
@@ -121,6 +123,16 @@ function placeConditions(
     else if (isFilter) for (const each of inputs) restrict(each, { kind: "isNotNull", column: each.fullName })
     // A filter keeps the rows for which it fails, and the condition on joined rows then raises the error.
     if (!isFilter || !isSound || canFail(condition, join.table)) deferred.push(condition)
+  }
+  // A key that replaces nulls may rely on a condition to exclude them, although that is tested only on joined rows.
+  for (const key of keys.flatMap(({ expressions }) => expressions.map((each) => wrappedIn(each) ?? each))) {
+    for (const found of columnsIn(key).map((name) => join.named(name))) {
+      const { side, column, fullName } = found
+      if (!mayFilter(side) || column.position >= 0 || restricted.has(found) || propagatesNull(key, fullName)) continue
+      const excluding = conditions.filter((node) => rejectsNull(node, fullName))
+      if (excluding.length > 0 && excluding.every((node) => deferred.includes(node)))
+        restrict(found, { kind: "isNotNull", column: fullName })
+    }
   }
   return deferred.length === 0 ? null : allOf(deferred)
 }
