@@ -172,7 +172,8 @@ describe("the Replicas panel", () => {
   test("follows a row through the stages of a view, on a replica that is cut off", async () => {
     const { page } = ui
     const script = `USE shop; CREATE TABLE visits (id int PRIMARY KEY, city text); INSERT INTO visits (id) VALUES (1);
-      CREATE MATERIALIZED VIEW per_city AS SELECT city, count(*) AS n FROM visits GROUP BY city WITH semantics = 'sql';
+      CREATE MATERIALIZED VIEW per_city AS SELECT city, count(*) AS n
+        FROM (SELECT id, max(city) AS city FROM visits GROUP BY id) AS v GROUP BY city WITH semantics = 'sql';
       WAIT FOR VIEW per_city`
     expect(await run(page, script, { Consistency: "ALL" })).not.toMatch(/Exception|Invalid/)
     await ui.control("POST", "/faults", ["partition", "node3"])
