@@ -340,6 +340,7 @@ export interface ExplainRow {
     | "warning"
     | "rejected"
     | "suggestion"
+    | "guarantee"
     | "advice"
     | "plan"
     | "stored"

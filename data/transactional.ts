@@ -1,11 +1,11 @@
 // Which tables and views take part in transactions, and the hidden tables that hold the state of a keyspace's
 // transactions (docs/internals/transactions.md). Their names and column ids are part of the stored format.
 import type { NativeTypeName } from "./cql-type.ts"
-import type { ColumnKind, Schema, TableDescriptor, TableId, TableSchema } from "./schema.ts"
+import type { ColumnKind, Schema, TableDescriptor, TableId, TableSchema, ViewDescriptor } from "./schema.ts"
 import { DEFAULT_TABLE_OPTIONS } from "./table-options.ts"
 import { nativeType } from "./types/type-name.ts"
 import { isSynchronous } from "./view-maintenance.ts"
-import { hasParts } from "./view-parts.ts"
+import { featureWithParts, hasParts } from "./view-parts.ts"
 
 /** The grace of the state tables, and the least for transactional tables. */
 export const MIN_GRACE_SECONDS = 3 * 3600
@@ -64,16 +64,22 @@ export function isTransactional({ descriptor }: TableSchema): boolean {
 
 /** Whether the view changes atomically with its base table, provided that this table is transactional. */
 export function canBeAtomic(table: Pick<TableSchema, "view">): boolean {
-  const { view } = table
-  if (view === null || !isSynchronous(table) || hasParts(view)) return false
-  return (view.union ?? view.ranking ?? view.unnest ?? view.isStaged ?? view.innerOf ?? view.partOf) === undefined
+  return table.view !== null && isSynchronous(table) && nonAtomicFeature(table.view) === null
 }
 
-export function hasTransactionalBase({ view }: TableSchema, schema: Schema): boolean {
+/** Names what keeps a synchronous view from being atomic, or returns null. */
+export function nonAtomicFeature(view: ViewDescriptor): string | null {
+  if (hasParts(view) || view.union !== undefined) return featureWithParts(view)
+  if (view.ranking !== undefined) return "a ranking or window"
+  if (view.unnest !== undefined) return "UNNEST or hop"
+  return (view.isStaged ?? view.innerOf ?? view.partOf) === undefined ? null : "hidden views"
+}
+
+export function hasTransactionalBase({ view }: Pick<TableSchema, "view">, schema: Schema): boolean {
   return view !== null && schema.tableById(view.baseTable)?.descriptor.transactionalMode !== undefined
 }
 
 /** Whether transactions may read the view. */
-export function isAtomicView(table: TableSchema, schema: Schema): boolean {
+export function isAtomicView(table: Pick<TableSchema, "view">, schema: Schema): boolean {
   return hasTransactionalBase(table, schema) && canBeAtomic(table)
 }

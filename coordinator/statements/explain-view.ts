@@ -12,6 +12,14 @@ import { Explanation } from "../explain/explanation.ts"
 import { viewCosts } from "../explain/view-costs.ts"
 import type { ExplainParts } from "./explain-execution.ts"
 import { evaluateSchema } from "./schema-execution.ts"
+import { type ViewGuarantee, guaranteeOf } from "../../data/view-guarantee.ts"
+
+const PROMISES: Readonly<Record<ViewGuarantee, string>> = {
+  asynchronous: "a read may miss recent writes, unless it follows WAIT FOR VIEW",
+  synchronous: "a write is acknowledged once the view has it",
+  refreshed: "writes reach the view only through a refresh",
+  atomic: "transactions and SERIAL reads see the view change together with its table",
+}
 
 export async function explainView(
   { deps, access, guardrails }: ExplainParts,
@@ -38,7 +46,10 @@ export async function explainView(
         schema,
       ),
     )
-    out.addAll(viewCosts(tables.get(event.name as string) as TableSchema, schema))
+    const view = tables.get(event.name as string) as TableSchema
+    out.addAll(viewCosts(view, schema))
+    const guarantee = guaranteeOf(view, schema)
+    out.add("guarantee", view, `${guarantee}: ${PROMISES[guarantee]}`)
   }
   for (const warning of warnings) out.add("warning", null, warning)
   out.check(null, (checked) => guardrails?.statement(prepared, options, checked))

@@ -2,8 +2,8 @@
 import { shownName } from "../../data/logical-schema.ts"
 import { isCounterType } from "../../data/counters.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
-import { MIN_GRACE_SECONDS, STATE_TABLES, canBeAtomic, stateTable } from "../../data/transactional.ts"
-import { isSynchronous } from "../../data/view-maintenance.ts"
+import { MIN_GRACE_SECONDS, STATE_TABLES, canBeAtomic, nonAtomicFeature, stateTable } from "../../data/transactional.ts"
+import { isSynchronous, maintenanceOf } from "../../data/view-maintenance.ts"
 import { findKeyspace, findVisibleTable, withKeyspace, withTables } from "../catalog/edit.ts"
 import { Properties } from "../catalog/properties.ts"
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"
@@ -13,6 +13,7 @@ import { modeOption } from "./cassandra-6-table-options.ts"
 import { tablePropertiesOf } from "./table-properties.ts"
 import { assert } from "../../runtime/pure.ts"
 import { type Dialect, transactionsName } from "../../data/dialect.ts"
+import { baseTablesOf } from "../../data/view-shape.ts"
 
 type Transform = SchemaPlan["transform"]
 type Mode = NonNullable<TableDescriptor["transactionalMode"]> | "off"
@@ -39,7 +40,8 @@ export function withTransactionalTables(
     const usesTransactions = keyspace.tables.some((each) => each.transactionalMode ?? each.isTransactionState)
     if (keyspace === found && !usesTransactions) return outcome
     checkRules(keyspace, findKeyspace(before, keyspace.name), dialect)
-    return { ...outcome, next: withStateTables(outcome.next, keyspace, newUuid) }
+    const warnings = [...outcome.warnings, ...atomicityWarnings(keyspace, findKeyspace(before, keyspace.name))]
+    return { ...outcome, warnings, next: withStateTables(outcome.next, keyspace, newUuid) }
   }
 }
 
@@ -93,6 +95,22 @@ function checkRules({ tables }: KeyspaceDescriptor, before: KeyspaceDescriptor |
         `Materialized view ${name} must stay synchronous, because transactions may read it: drop it instead`,
       )
   }
+}
+
+/** Warns of the views of transactional tables that have become synchronous, but not atomic. */
+function atomicityWarnings({ tables }: KeyspaceDescriptor, before: KeyspaceDescriptor | null): string[] {
+  const known = new Set(before?.tables.filter((table) => maintenanceOf(table).isSynchronous).map(({ id }) => id))
+  return tables.flatMap((table) => {
+    const { id, keyspace, view } = table
+    if (view === null || view.partOf !== undefined || !maintenanceOf(table).isSynchronous || known.has(id)) return []
+    const [feature, bases] = [nonAtomicFeature(view), baseTablesOf(view)]
+    if (feature === null || !tables.some((each) => bases.includes(each.id) && each.transactionalMode !== undefined))
+      return []
+    return (
+      `Materialized view ${keyspace}.${shownName(table)} is synchronous but not atomic, because it has ${feature}: ` +
+      "transactions and SERIAL reads cannot use it, and other reads may see part of a transaction"
+    )
+  })
 }
 
 /** Stores the keyspace. It has the state tables exactly while it has a transactional table. */

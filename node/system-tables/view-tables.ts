@@ -20,6 +20,7 @@ export const VIEW_TABLES: readonly SystemTableDefinition[] = [
       backlog_rows_in_log: BIGINT,
       base_table_name: TEXT,
       dirty_ranges: INT,
+      guarantee: TEXT,
       held_entries: BIGINT,
       last_full_scrub: TIMESTAMP,
       last_refresh: TIMESTAMP,

@@ -11,6 +11,7 @@ import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedChain } from 
 import type { Responses, NodeReport } from "./node-reports.ts"
 import { isResult } from "../../cluster/view-chain.ts"
 import { semanticsOf } from "../../../data/view-semantics.ts"
+import { guaranteeOf } from "../../../data/view-guarantee.ts"
 
 /**
  * Returns a row of system_views.view_status (docs/views/monitoring.md). Times are milliseconds since the Unix
@@ -72,6 +73,7 @@ export function viewStatus(
     mismatches_stale: stale,
     mismatches_hiding: hiding,
     held_entries: sum("held"),
+    guarantee: guaranteeOf(view, snapshot.schema),
     semantics: semanticsOf(view.view),
     stage_error: stageError(snapshot, chain, answers),
     staleness_bound_ms: refreshed !== null ? sinceRefreshMs : isBounded ? oldestMs : null,

@@ -65,7 +65,8 @@ export function withMaintenance(
   if (refresh !== "immediate" && maintenance.isSynchronous)
     throw new ConfigurationError("synchronous_updates needs refresh = 'immediate'")
   if (refresh === "immediate" && maintenance.maxStalenessSeconds > 0) {
-    throw new ConfigurationError("max_staleness needs refresh = 'on_demand' or refresh = {'every': ...}")
+    const instead = maintenance.isSynchronous ? ", instead of REFRESH ON COMMIT or synchronous_updates" : ""
+    throw new ConfigurationError(`max_staleness needs refresh = 'on_demand' or refresh = {'every': ...}${instead}`)
   }
   return { ...table, view: { ...table.view, maintenance } }
 }

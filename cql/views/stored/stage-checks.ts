@@ -36,6 +36,7 @@ export function checkStageOptions(keyspace: KeyspaceDescriptor, table: TableDesc
   }
   const { isSynchronous, rewritesQueries } = maintenanceOf(table)
   if (!isImmediate(table)) refuse("it needs refresh = 'immediate' and build = 'immediate'")
-  if (isSynchronous) refuse("synchronous_updates is not supported: use WAIT FOR VIEW after writing")
+  if (isSynchronous)
+    refuse("it cannot have REFRESH ON COMMIT or synchronous_updates: omit that, and use WAIT FOR VIEW after writing")
   if (rewritesQueries === true) refuse("query_rewrite is not supported: name the view in the query")
 }

@@ -1,0 +1,58 @@
+import { expect, test } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { ViewSession } from "../simulated/view-session.ts"
+
+const SUMS = "SELECT a, sum(b) AS n FROM k.w GROUP BY a"
+const DISTINCT = "SELECT a, count(DISTINCT b) AS n FROM k.w GROUP BY a"
+
+async function start(): Promise<ViewSession> {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  await session.run("CREATE TABLE k.w (p int PRIMARY KEY, a int, b int, s set<int>) WITH transactional_mode = 'full'")
+  return session
+}
+
+function reasonsIn({ warnings }: { readonly warnings: readonly string[] }): string[] {
+  return warnings.flatMap((text) => /not atomic, because it has (.*?):/.exec(text)?.[1] ?? [])
+}
+
+test.for<[string, string, ...string[]]>([
+  [`AS ${SUMS}`, "asynchronous"],
+  [`REFRESH ON DEMAND AS ${SUMS}`, "refreshed"],
+  [`REFRESH ON COMMIT AS ${SUMS}`, "atomic"],
+  [`BUILD DEFERRED REFRESH ON COMMIT AS ${SUMS}`, "atomic"],
+  [`REFRESH ON COMMIT AS ${DISTINCT.replace("k.w", "k.t")}`, "synchronous"],
+  [`REFRESH ON COMMIT AS ${DISTINCT}`, "synchronous", "count(DISTINCT)"],
+  ["REFRESH ON COMMIT AS SELECT t.a, w.b FROM k.t JOIN k.w ON t.a = w.p", "synchronous", "JOIN"],
+  [
+    "REFRESH ON COMMIT AS SELECT a, p, a2 FROM k.w, unnest(s) AS a2 PRIMARY KEY (a, p, a2)",
+    "synchronous",
+    "UNNEST or hop",
+  ],
+  ["REFRESH ON COMMIT AS SELECT DISTINCT ON (a) a, b FROM k.w ORDER BY a, b", "synchronous", "a ranking or window"],
+])("%s is %s", async ([definition, guarantee, ...reasons]) => {
+  const session = await start()
+  const create = `CREATE MATERIALIZED VIEW k.v ${definition}`
+  const explained = (await session.rows(`EXPLAIN ${create}`)).filter(({ item }) => item === "guarantee")
+  expect(explained).toMatchObject([{ target: "k.v", detail: expect.stringMatching(`^${guarantee}: `) }])
+  expect(reasonsIn(await session.run(create))).toEqual(reasons)
+  expect(await session.status()).toMatchObject({ guarantee })
+  if (definition.includes("DEFERRED")) await session.run("REFRESH MATERIALIZED VIEW k.v")
+  await session.run("WAIT FOR VIEW k.v")
+  const read = session.run("SELECT * FROM k.v WHERE a = 1", { consistency: CONSISTENCY.serial })
+  await (guarantee === "atomic" ? read : expect(read).rejects.toThrow("SERIAL"))
+})
+
+test("ALTER warns when it makes a view synchronous but not atomic", async () => {
+  const session = await start()
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${DISTINCT}`)
+  expect(reasonsIn(await session.run("ALTER MATERIALIZED VIEW k.v WITH synchronous_updates = true"))).toHaveLength(1)
+  expect(reasonsIn(await session.run("ALTER MATERIALIZED VIEW k.v WITH comment = 'x'"))).toEqual([])
+})
+
+test.for([`${SUMS} ORDER BY n LIMIT 1`, `${SUMS} WITH max_staleness = '1h'`])(
+  "the error names ON COMMIT: %s",
+  async (query) => {
+    const session = await start()
+    await expect(session.run(`CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT AS ${query}`)).rejects.toThrow("ON COMMIT")
+  },
+)
