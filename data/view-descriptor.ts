@@ -92,6 +92,11 @@ export interface ViewDescriptor extends Revision {
   readonly wrappedColumns?: readonly { readonly column: string; readonly key: string; readonly nullsFirst?: true }[]
   /** Set on a view with inner views or `listed`: its query and any PRIMARY KEY as they were written, for DESCRIBE. */
   readonly queryText?: string
+  /**
+   * Set if the PRIMARY KEY in `queryText` is valid only because it is provably unique, to the number of its clustering
+   * columns. Any further ones come from the key of a stage.
+   */
+  readonly provenClustering?: number
   /** The column list that was written before `queryText`. */
   readonly columnNames?: readonly string[]
   /** Set on a view and its parts if one of its base tables is a result table (stages.ts). */

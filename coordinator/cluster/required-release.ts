@@ -50,6 +50,7 @@ function levelOf(table: TableDescriptor): number {
   if (table.transactionalMode !== undefined) return FEATURE_LEVEL.transactions
   if ((table.view?.isRevised ?? table.view?.unnest?.isWrapped) === true) return FEATURE_LEVEL.damage
   if ((table.view?.nullableKeyColumns ?? table.bareKey) !== undefined) return FEATURE_LEVEL.damage
+  if (table.view?.provenClustering !== undefined) return FEATURE_LEVEL.damage
   if (!levels.has(table)) levels.set(table, levelOfContents(table))
   return levels.get(table) as number
 }

@@ -53,7 +53,8 @@ export function viewQueryText(view: TableSchema, byId: TableLookup, indent = "")
 }
 
 /** Returns the columns of CLUSTERING ORDER BY. A wrapper that the query's own key causes gets its column's name. */
-function writtenClustering({ clustering, columnByName, view }: TableSchema): readonly ColumnSchema[] {
+function writtenClustering({ clustering: stored, columnByName, view }: TableSchema): readonly ColumnSchema[] {
+  const clustering = stored.slice(0, view?.provenClustering)
   const { queryText, ranking, groups, wrappedColumns = [] } = view as ViewDescriptor
   // Generated key columns such as `position$5` are ascending by default, so the clause need not name them.
   if (

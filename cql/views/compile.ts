@@ -46,6 +46,7 @@ import { isBlock, merged, sourceOf } from "./rewrite/merge.ts"
 import { withNullRows } from "./rewrite/null-keys.ts"
 import { storedParts, tableWithId } from "./stored/dependencies.ts"
 import { type DriversKey, withBareKey } from "./emit/bare-key.ts"
+import { isUniqueIn } from "./unique-keys.ts"
 
 type Request = Omit<Target, "schema" | "keyspace" | "id">
 
@@ -96,6 +97,7 @@ class Compilation implements Sources, Stages {
   /** Whether the plan may differ from that of the strategy "written". */
   isReplanned = false
   #hasOptionalStages = false
+  #hasProvenKey = false
   readonly #strategy: Strategy
   readonly #draft: ViewDraft
   readonly #request: Request
@@ -196,7 +198,13 @@ class Compilation implements Sources, Stages {
       this.#draft.add(
         compiled,
         keepsText
-          ? { ...listed, ...(order && { order }), ...(columnNames && { columnNames }), queryText: resolver.queryText() }
+          ? {
+              ...listed,
+              ...(this.#hasProvenKey && { provenClustering: key.primaryKey.clustering.length }),
+              ...(order && { order }),
+              ...(columnNames && { columnNames }),
+              queryText: resolver.queryText(),
+            }
           : {},
       )
       pushAll(this.#draft.warnings, [...warnings, ...this.#costs])
@@ -228,6 +236,12 @@ class Compilation implements Sources, Stages {
         : plan
     if (!(plan instanceof Scan)) return ignoresKey ? this.storeUnordered(plan) : this.store(plan)
     return this.store(selectAll(plan, true))
+  }
+
+  readonly provesKey = (plan: Project, columns: readonly string[]): boolean => {
+    const isUnique = isUniqueIn(this.#draft.stored, plan, columns)
+    this.#hasProvenKey ||= isUnique
+    return isUnique
   }
 
   mayReorder(plan: Operator): plan is Project {

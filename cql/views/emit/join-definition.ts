@@ -1,8 +1,4 @@
-// Validates the key of a view with JOIN, and finds the side that provides each of its columns.
-//
-// The view's partition key consists of keys of the join (bind/join-keys.ts). Its clustering has the columns of each table in
-// the order of FROM. As a result, matching rows of all sides are on the same replicas, and a nested loop over them
-// produces the joined rows in the view's order.
+// Validates the key and conditions of a view with JOIN.
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { checkColumnName } from "../../catalog/columns.ts"
 import { InvalidRequestError } from "../../errors.ts"
@@ -17,13 +13,11 @@ import { type JoinWhere, joinWhere } from "./join-where.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { canFail } from "../../expressions/fallible-expressions.ts"
 import { FAILURE_COLUMN, evaluationCheck, failureCheck } from "../stored/failures.ts"
+import { type JoinedKey, joinedKeyOf } from "../place/joined-key.ts"
 
-export interface JoinDefinition {
+export interface JoinDefinition extends JoinedKey {
   readonly outputs: readonly Output[]
   readonly where: JoinWhere
-  readonly partitionKey: readonly (Output & JoinKey)[]
-  /** The clustering columns. If `descending` is undefined, the column keeps the order that it has in its table. */
-  readonly clustering: readonly (Output & { readonly side: number; readonly descending: boolean | undefined })[]
 }
 
 /** Throws InvalidRequestError. */
@@ -31,36 +25,12 @@ export function joinDefinition(view: string, rows: Rows, join: Join): JoinDefini
   const conditions = joinKeys(rows.where.map(conditionOf), join)
   const outputs = (rows.selectors ?? []).map((each) => ({ name: selectorName(each), node: each.selectable }))
   for (const { name } of outputs) checkColumnName(name)
-  const outputOf = (name: string): Output => outputs.find((each) => each.name === name) as Output
-  const refuse = (rule: string): never => {
-    const advice = suggestedKey(conditions.keys, outputs, join)
-    throw new InvalidRequestError(`The PRIMARY KEY of materialized view '${view}' ${rule}. ${advice}`)
-  }
-  const partitionKey = rows.primaryKey.partitionKey.map((name) => {
-    const output = outputOf(name)
-    const key = conditions.keys.find(({ expressions }) =>
-      expressions.some((node) => isSameExpression(node, output.node)),
+  const key = joinedKeyOf(rows, join)
+  if (typeof key === "string")
+    throw new InvalidRequestError(
+      `The PRIMARY KEY of materialized view '${view}' ${key}. ${suggestedKey(conditions.keys, outputs, join)}`,
     )
-    return { ...output, ...(key ?? refuse("must have the joined columns as its partition key")) }
-  })
-  if (new Set(partitionKey.map(({ expressions }) => expressions)).size < Math.max(partitionKey.length, 1))
-    refuse("must have each joined column once in its partition key")
-  const clustering = rows.primaryKey.clustering.map((name, index) => {
-    const output = outputOf(name)
-    const [side = 0, other] = join.sidesOf(output.node)
-    if (other !== undefined) refuse(`cannot have ${output.name}, which is computed from both tables`)
-    return { ...output, side, descending: rows.clusteringOrder[index]?.descending }
-  })
-  const key = [...partitionKey, ...clustering]
-  if (new Set(key.map(({ name }) => name)).size < key.length) refuse("has a column twice")
-  if (partitionKey.some(({ node }) => join.sidesOf(node).some((side) => join.isOuter(side))))
-    refuse("cannot be partitioned by the right table of a LEFT JOIN, whose columns may be null")
-  const clustered = new Set(clustering.map(({ node }) => (node.kind === "column" ? node.name : "")))
-  if (!unjoinedKeyColumns(join, partitionKey).every(({ fullName }) => clustered.has(fullName)))
-    refuse(`must have the primary keys of ${join.tables.length === 2 ? "both" : "all"} tables`)
-  if (clustering.some(({ side }, index) => side < (clustering[index - 1]?.side ?? 0))) {
-    refuse("must have the columns of the left table before those of the right one; swap the tables for the other order")
-  }
+  const { partitionKey, clustering } = key
   const ordered = rows.clusteringOrder.map(({ column }) => column)
   if (ordered.length > 0 && JSON.stringify(ordered) !== JSON.stringify(clustering.map(({ name }) => name))) {
     throw new InvalidRequestError("Clustering key columns must exactly match columns in CLUSTERING ORDER BY directive")

@@ -39,9 +39,11 @@ import { MAX_JOIN_SIDES, type Store, overStoredPrefix, overStoredRows } from "./
 import { rankedGroupWarnings, splitJoinWarnings } from "./stage-warnings.ts"
 import { type KeyScope, hasComputableKey, keyTermsOf, overStoredJoinKeys, replacesNulls } from "./stored-keys.ts"
 import { withKeyTerms } from "./window-input.ts"
+import { type ProveKey, underUniqueKey } from "./unique-key.ts"
 
 export interface Stages extends Definition, KeyScope {
   readonly store: Store
+  readonly provesKey: ProveKey
   /** Like `store`, for a stage that only makes the view cheaper. Null if the view has to do without those. */
   readonly storeOptional: Store | null
   /** Like `store`, for a consumer that depends on neither the key nor the order of the rows. */
@@ -105,6 +107,10 @@ export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): 
     if (block instanceof Window && block.ranking.nulls === undefined)
       return place(block.withRanking({ ...block.ranking, nulls: "kept" }), key, stages, isStage)
     return inStages(block, key, stages, COMPUTED_KEY)
+  }
+  if (block instanceof Project && isGiven(key)) {
+    const unique = underUniqueKey(block, layout, stages.provesKey)
+    return typeof unique === "string" ? inStages(plan, key, stages, unique) : { layout: unique, hasOwnWarnings: true }
   }
   if (block instanceof Window) return { layout: layoutOf(block, key, stages.view) as Layout, hasOwnWarnings: true }
   if (block instanceof Aggregate && argumentsToStore(block, stages).length > 0)

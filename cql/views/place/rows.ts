@@ -43,13 +43,20 @@ export function rowsLayout(project: Project, source: Source, given: Key): Layout
 function withWrappedKeys(key: Key, source: Source, rows: Selection): Key {
   const { partitionKey, clustering } = key.primaryKey
   const isWrapped = (name: string): boolean => [...partitionKey, ...clustering].includes(keyNameOf(name))
-  const missing = source.table.columns
-    .filter(
-      ({ name, position, type }) =>
-        position >= 0 && (isWrapperType(type) || isWrapped(name)) && !(source instanceof Join),
-    )
-    .map(({ name }) => rows.select(columnNode(name)))
-    .filter((name) => !partitionKey.includes(name) && !clustering.includes(name))
+  const wrapped = source.table.columns.filter(
+    ({ name, position, type }) =>
+      position >= 0 && (isWrapperType(type) || isWrapped(name)) && !(source instanceof Join),
+  )
+  return withClustering(
+    key,
+    wrapped.map(({ name }) => rows.select(columnNode(name))),
+  )
+}
+
+/** Appends those of the columns that the key lacks. */
+export function withClustering(key: Key, names: readonly string[]): Key {
+  const { partitionKey, clustering } = key.primaryKey
+  const missing = names.filter((name) => !partitionKey.includes(name) && !clustering.includes(name))
   const unordered = missing.filter(
     (name) => key.clusteringOrder.length > 0 && !key.clusteringOrder.some(({ column }) => column === name),
   )
