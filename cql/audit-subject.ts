@@ -1,6 +1,7 @@
 // Describes a statement for the audit log. The names come from the syntax tree, so they are those that the user wrote,
 // even if the plan reads another table or the object does not exist.
 import type { Statement } from "./language/ast.ts"
+import { tablesIn } from "./language/query-tree.ts"
 
 export const AUDIT_CATEGORIES = ["AUTH", "DCL", "DDL", "DML", "QUERY", "OTHER", "ERROR", "PREPARE"] as const
 export type AuditCategory = (typeof AUDIT_CATEGORIES)[number]
@@ -65,6 +66,7 @@ const TYPES: Readonly<Record<Statement["kind"], readonly [string, AuditCategory]
   use: ["USE_KEYSPACE", "OTHER"],
   describe: ["DESCRIBE", "OTHER"],
   explain: ["EXPLAIN", "OTHER"],
+  preview: ["PREVIEW", "QUERY"],
   viewJob: ["VIEW_JOB", "OTHER"],
 }
 
@@ -93,6 +95,10 @@ function targetsOf(statement: Statement): readonly AuditTarget[] {
       return [...statement.lets, statement.select, ...statement.writes].flatMap((part) => part?.statement.table ?? [])
     case "explain":
       return targetsOf(statement.explained)
+    case "preview": {
+      const { query, view } = statement.definition
+      return tablesIn(query).map(({ keyspace, name }) => ({ keyspace: keyspace ?? view.keyspace, name }))
+    }
     case "describe":
       return "keyspace" in statement.target ? [statement.target] : []
     case "annotate":

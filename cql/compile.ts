@@ -30,6 +30,7 @@ import { compileRequestClauses } from "./terms/request-clauses.ts"
 import type { AcceptsSql } from "./language/sql-fallback.ts"
 import { qualifiesColumns } from "./select/sql-reads.ts"
 import { compileTransaction } from "./transactions/compile-transaction.ts"
+import { compilePreview } from "./preview/compile-preview.ts"
 
 /**
  * Compiles one statement against a schema. Throws SyntaxError, InvalidRequestError or another RequestError.
@@ -74,7 +75,7 @@ export function compileStatement(
         ? (plan.subscription?.metadata ?? plan.resultMetadata)
         : plan.kind === "explain"
           ? EXPLAIN_METADATA
-          : plan.kind === "transaction"
+          : plan.kind === "transaction" || plan.kind === "preview"
             ? plan.resultMetadata
             : null,
   }
@@ -96,6 +97,8 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
       return compileTransaction(statement, context)
     case "explain":
       return compileExplain(statement, context, (explained) => compilePlan(explained, context))
+    case "preview":
+      return compilePreview(statement, context)
     case "truncate":
       return compileTruncate(statement, context)
     case "viewJob":

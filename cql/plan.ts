@@ -59,6 +59,7 @@ export type Plan =
   | TruncatePlan
   | DescribePlan
   | ExplainPlan
+  | PreviewPlan
   | RolePlan
   | ViewJobPlan
 
@@ -365,6 +366,21 @@ export interface Filtering {
   readonly onTable: ReadPlan | null
   /** Returns the ways to avoid filtering. REQUIRES: the descriptor is that of the plan's schema. */
   remedies(descriptor: SchemaDescriptor, options: QueryOptions): ExplainRow[]
+}
+
+/** PREVIEW: a view that exists only in the plan's own schema. */
+export interface PreviewPlan {
+  readonly kind: "preview"
+  /** The tables and views that the query names. */
+  readonly sources: readonly TableSchema[]
+  readonly schema: Schema
+  /** The views and result tables that CREATE would add, each after those that it reads. */
+  readonly tables: readonly TableSchema[]
+  /** Reads the whole view. */
+  readonly select: ReadPlan
+  readonly resultMetadata: ResultMetadata
+  /** True if masked values affect more than the columns that show them. */
+  readonly dependsOnMasked: boolean
 }
 
 export interface UsePlan {

@@ -49,7 +49,16 @@ export async function expectView(
   expected: Expected,
   options: SendOptions,
 ): Promise<void> {
-  const result = await session.allPages(`SELECT * FROM ${view}`, options)
+  await expectResult(session, `SELECT * FROM ${view}`, expected, options)
+}
+
+export async function expectResult(
+  session: Session,
+  statement: string,
+  expected: Expected,
+  options: SendOptions,
+): Promise<void> {
+  const result = await session.allPages(statement, options)
   const columns = result.metadata!.columns.map(({ name, type }) => `${name}|${postgresType(typeName(type))}`)
   if (columns.join() !== expected.columns.join())
     throw new Error(`has the columns ${columns.join(", ")} instead of ${expected.columns.join(", ")}`)

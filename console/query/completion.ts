@@ -15,7 +15,7 @@ export const KEYWORDS = [
   ...new Set([
     ...RESERVED_WORDS,
     ...UNRESERVED_KEYWORDS,
-    ..."explain for having join left prune refresh repair subscribe wait".split(" "),
+    ..."explain for having join left preview prune refresh repair subscribe wait".split(" "),
   ]),
 ]
 export const TYPES =

@@ -7,7 +7,7 @@ const COMMENT = String.raw`(?:--|//)[^\n]*|/\*[^]*?(?:\*/|$)`
 const PIECES = new RegExp(String.raw`${COMMENT}|'[^']*'?|"[^"]*"?|\$\$[^]*?(?:\$\$|$)|;`, "g")
 const COMMENTS = new RegExp(COMMENT, "g")
 const KEYWORDS =
-  "select|insert|update|delete|create|alter|drop|truncate|use|begin|grant|revoke|list|desc|describe|explain|subscribe|wait|refresh|repair|prune"
+  "select|insert|update|delete|create|alter|drop|truncate|use|begin|grant|revoke|list|desc|describe|explain|preview|subscribe|wait|refresh|repair|prune"
 /** A semicolon that is followed by anything else may be part of a password with a stray quote. */
 const NEXT_STATEMENT = new RegExp(String.raw`[ \t]*(?:(?:--|//).*)?(?=\n)|(?=\s+(?:${KEYWORDS})\s)`, "iy")
 const BLOCK_START = /^\s*begin\s/i

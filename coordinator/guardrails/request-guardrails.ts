@@ -90,6 +90,10 @@ export class RequestGuardrails {
       for (const read of plan.reads)
         guardIn(guard, read as SelectPlan, orderValues(options.values, prepared.bindVariables))
     }
+    if (plan.kind === "preview") {
+      guard.values("read_consistency_levels", [level])
+      guard.threshold("page_size", plan.select.table.name, options.pageSize)
+    }
     if (plan.kind !== "read") return
     guard.values("read_consistency_levels", [level])
     if (usage.filtersSeveral && level !== "ONE" && level !== "LOCAL_ONE") {
@@ -213,6 +217,7 @@ function usageOf(statement: Statement, plan: Plan): Usage {
   const members = kind === "batch" ? [statement, ...statement.statements] : [statement]
   const uses: Partial<Record<Feature, boolean>> = {
     allow_filtering_enabled:
+      kind === "preview" ||
       (kind === "select" && statement.allowFiltering) ||
       (kind === "transaction" && statement.select?.statement.allowFiltering === true) ||
       (plan instanceof SelectPlan && plan.definition.filtersImplicitly),

@@ -41,6 +41,7 @@ import { ReadExecution } from "./read-execution.ts"
 import { withClauses } from "./clause-options.ts"
 import { TransactionExecution } from "./transaction-execution.ts"
 import { isTransactional } from "../../data/transactional.ts"
+import { PreviewExecution } from "./preview-execution.ts"
 
 /** Statement statistics since the node started. */
 export interface StatementStats {
@@ -64,7 +65,7 @@ const MAX_MARKERS = 0xffff
 /** Longer QUERY texts are not cached, since they consist mostly of literal data. */
 const MAX_CACHED_TEXT = 2_000
 /** The plans whose execution checks further permissions. */
-const AUTHORIZED_LATER: ReadonlySet<Plan["kind"]> = new Set(["read", "explain", "schema", "role"])
+const AUTHORIZED_LATER: ReadonlySet<Plan["kind"]> = new Set(["read", "preview", "explain", "schema", "role"])
 
 export class StatementExecutor implements Executor {
   readonly #deps: ExecutorDeps
@@ -80,6 +81,7 @@ export class StatementExecutor implements Executor {
   readonly #guardrails: RequestGuardrails | null
   readonly #requestClock: RequestClock
   readonly #reads: ReadExecution
+  readonly #previews: PreviewExecution
   readonly #writes: WriteExecution
   readonly #conditionals: ConditionalExecution
   readonly #transactions: TransactionExecution
@@ -105,6 +107,7 @@ export class StatementExecutor implements Executor {
     const isGuarded = (client: ClientState): boolean => this.#access?.roleOf(client).isSuper === false
     this.#guardrails =
       deps.guardrails === undefined ? null : new RequestGuardrails(deps.guardrails, { ...deps, isGuarded })
+    this.#previews = new PreviewExecution(deps, this.#access, this.#viewReads)
     this.#writes = new WriteExecution(deps, this.#requestClock, this.latencies, this.#guardrails, this.#batches)
     this.#transactions = new TransactionExecution({
       deps,
@@ -181,6 +184,7 @@ export class StatementExecutor implements Executor {
 
   stop(): void {
     this.#reads.liveQueries?.stop()
+    this.#previews.stop()
   }
 
   /** The probability, from 0 to 1, of tracing a request whose client did not ask for a trace. */
@@ -345,6 +349,7 @@ export class StatementExecutor implements Executor {
     if (reply.audit !== undefined && !AUTHORIZED_LATER.has(plan.kind)) reply.audit.authorized()
     const options =
       clauses === undefined ? requested : withClauses(requested, clauses, requested.values, this.#deps.clock)
+    const isChanged = resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId
     switch (plan.kind) {
       case "write":
         if (!isTransactional(plan.table)) return this.#writes.write(plan, options, reply, session)
@@ -353,10 +358,10 @@ export class StatementExecutor implements Executor {
           reply,
           session,
         )
-      case "transaction": {
-        const isChanged = resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId
+      case "transaction":
         return finishAsync(this.#transactions.statement(plan, options, reply, isChanged), reply, session)
-      }
+      case "preview":
+        return finishAsync(this.#previews.page(prepared, options, reply, isChanged), reply, session)
       case "read":
         if (plan.subscription === undefined)
           return this.#reads.select(statement, plan, options, reply, resultMetadataId, session)
@@ -471,7 +476,9 @@ export class StatementExecutor implements Executor {
     if (statement !== null && statement.prepared.schemaVersion === this.#deps.metadata.current().schema.version)
       return statement
     const prepared = this.#compile(text, keyspace)
-    if (text.length <= MAX_CACHED_TEXT && !prepared.usesCompileTime) return this.#queries.set(name, prepared)
+    // A preview depends on the default semantics, which the schema version does not cover.
+    const isReusable = !prepared.usesCompileTime && prepared.plan.kind !== "preview"
+    if (text.length <= MAX_CACHED_TEXT && isReusable) return this.#queries.set(name, prepared)
     return { prepared, resultMetadataId: null, definition: null, used: false, bytes: 0 }
   }
 

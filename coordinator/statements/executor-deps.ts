@@ -17,6 +17,7 @@ import type { OmittedRows } from "../views/omissions/omitted-rows.ts"
 import type { ViewPressure } from "../views/outbox/pressure.ts"
 import type { AccessDeps } from "./access.ts"
 import type { RoleExecutionDeps } from "./role-execution.ts"
+import type { FunctionContext } from "../../cql/functions/context.ts"
 
 export interface ExecutorDeps {
   readonly self: NodeId
@@ -25,6 +26,7 @@ export interface ExecutorDeps {
   readonly metadata: ClusterMetadata
   readonly dialect: Dialect
   readonly clock: Clock
+  readonly functions: FunctionContext
   readonly random: Random
   readonly viewJobs: ViewJobs
   readonly viewPressure: ViewPressure

@@ -34,11 +34,19 @@ export interface CachedStatement {
 const BYTES_PER_STATEMENT = 4_000
 const BYTES_PER_TOKEN = 200
 const BYTES_PER_COLUMN = 300
+const BYTES_PER_TABLE = 50_000
 
 /** Estimates the memory that a compiled statement takes. */
-export function sizeOf({ text, tokenCount, resultMetadata }: Prepared): number {
+export function sizeOf({ text, tokenCount, resultMetadata, plan }: Prepared): number {
   const columns = resultMetadata === null ? 0 : resultMetadata.columns.length
-  return BYTES_PER_STATEMENT + text.length + tokenCount * BYTES_PER_TOKEN + columns * BYTES_PER_COLUMN
+  const tables = plan.kind === "preview" ? plan.tables.length : 0
+  return (
+    BYTES_PER_STATEMENT +
+    text.length +
+    tokenCount * BYTES_PER_TOKEN +
+    columns * BYTES_PER_COLUMN +
+    tables * BYTES_PER_TABLE
+  )
 }
 
 export class PreparedCache {

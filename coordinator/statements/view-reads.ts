@@ -97,7 +97,7 @@ function warn(reply: Pick<Reply, "warnings">, { keyspace, name }: TableSchema, w
   reply.warnings = [...(reply.warnings ?? []), `Materialized view ${keyspace}.${name} ${warning}`]
 }
 
-function omissionWarning(rows: number): string {
+export function omissionWarning(rows: number): string {
   return (
     `omits ${rows} ${rows === 1 ? "row" : "rows"} of its input: a key is longer than ${MAX_KEY_SIZE} bytes, a collection is too ` +
     "large for UNNEST, or a value fails that it joins by or unnests. Change or exclude such rows"

@@ -18,6 +18,7 @@ export type Statement =
   | BatchStatement
   | TransactionStatement
   | ExplainStatement
+  | PreviewStatement
   | TruncateStatement
   | UseStatement
   | ViewJobStatement
@@ -26,6 +27,12 @@ export type Statement =
   | RoleStatement
 
 export type DataStatement = SelectStatement | ModificationStatement | BatchStatement
+
+/** PREVIEW, which Cassandra does not have. */
+export interface PreviewStatement {
+  readonly kind: "preview"
+  readonly definition: CreateViewStatement
+}
 
 /** EXPLAIN, which Cassandra does not have. */
 export interface ExplainStatement {

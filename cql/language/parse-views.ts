@@ -1,7 +1,7 @@
 // Parses CREATE and ALTER MATERIALIZED VIEW.
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { SyntaxError } from "../errors.ts"
-import type { AlterViewStatement, CreateViewStatement } from "./ast-schema.ts"
+import type { AlterViewStatement, CreateViewStatement, Property } from "./ast-schema.ts"
 import type { SelectQuery } from "./ast-view-query.ts"
 import { parseCqlQuery } from "./parse-cql-query.ts"
 import { takeColumnNames } from "./parse-from.ts"
@@ -18,9 +18,22 @@ import { spanned } from "./source-spans.ts"
 
 /** Parses the rest of a statement after CREATE MATERIALIZED VIEW. */
 export function parseCreateView(stream: TokenStream): CreateViewStatement {
+  return parseWithAdvice(stream, parseViewDefinition)
+}
+
+/** Parses the query after PREVIEW as the definition of a view. */
+export function parsePreviewQuery(stream: TokenStream): CreateViewStatement {
+  const view = { keyspace: null, name: "preview" }
+  const definition = parseWithAdvice(stream, () => parseViewBody(stream, { view, ifNotExists: false }, []))
+  if (definition.properties.some(({ name }) => name !== "semantics"))
+    throw new SyntaxError("PREVIEW stores nothing, so its only options are semantics and CLUSTERING ORDER BY")
+  return { ...definition, view: { ...view, keyspace: definition.baseTable.keyspace } }
+}
+
+function parseWithAdvice(stream: TokenStream, parse: typeof parseViewDefinition): CreateViewStatement {
   const start = stream.at
   try {
-    return parseViewDefinition(stream)
+    return parse(stream)
   } catch (error) {
     throw error instanceof SyntaxError ? withAdvice(error, stream, start) : error
   }
@@ -41,6 +54,14 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const names = stream.isSql ? takeColumnNames(stream) : {}
   const properties = stream.isSql ? parseRefreshClauses(stream) : []
   stream.expectWord("as")
+  return parseViewBody(stream, { view, ifNotExists, ...names }, properties)
+}
+
+function parseViewBody(
+  stream: TokenStream,
+  head: Pick<CreateViewStatement, "view" | "ifNotExists" | "columnNames">,
+  properties: Property[],
+): CreateViewStatement {
   const start = stream.at
   stream.isInView = true
   const query = spanned(stream, start, stream.isSql ? parseViewQuery(stream) : parseCqlQuery(stream))
@@ -72,10 +93,8 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const grammar = stream.isSql ? { isSql: true as const } : {}
   return {
     kind: "createView",
-    view,
-    ifNotExists,
+    ...head,
     ...grammar,
-    ...names,
     query,
     baseTable,
     ...text,

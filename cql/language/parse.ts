@@ -2,7 +2,7 @@
 // needs only a few tokens of look-ahead.
 import { type Dialect, withoutAddedRelations } from "../../data/dialect.ts"
 import { SyntaxError } from "../errors.ts"
-import type { DataStatement, ExplainStatement, Statement } from "./ast.ts"
+import type { DataStatement, ExplainStatement, PreviewStatement, Statement } from "./ast.ts"
 import { parseAnnotate } from "./parse-annotations.ts"
 import { parseDescribe } from "./parse-describe.ts"
 import {
@@ -42,7 +42,7 @@ import {
   parseDropTrigger,
   parseUserTypeName,
 } from "./parse-types-and-functions.ts"
-import { parseAlterView, parseCreateView } from "./parse-views.ts"
+import { parseAlterView, parseCreateView, parsePreviewQuery } from "./parse-views.ts"
 import { parseViewJob } from "./parse-view-jobs.ts"
 import { TokenStream } from "./token-stream.ts"
 import { checkTreeDepth } from "./tree-depth.ts"
@@ -67,7 +67,7 @@ export function parseStatement(text: string, acceptsSql?: AcceptsSql, dialect?: 
 /** Like `parseStatement`, but also returns the number of tokens. */
 export function parseCounted(text: string, acceptsSql?: AcceptsSql, dialect?: Dialect): Counted {
   const parsed = parseEitherGrammar(text, acceptsSql, dialect)
-  const statement = withoutExplain(parsed.statement)
+  const statement = innerStatement(parsed.statement)
   if (dialect === undefined || (statement.kind !== "select" && statement.kind !== "createView")) return parsed
   // A view's conditions mean the same in every dialect, so relations such as BETWEEN are left to the SQL grammar.
   const plain = withoutAddedRelations(dialect)
@@ -76,14 +76,15 @@ export function parseCounted(text: string, acceptsSql?: AcceptsSql, dialect?: Di
   return again instanceof SyntaxError ? parsed : again
 }
 
-function withoutExplain(statement: Statement): Statement {
+function innerStatement(statement: Statement): Statement {
+  if (statement.kind === "preview") return statement.definition
   return statement.kind === "explain" ? statement.explained : statement
 }
 
 function parseEitherGrammar(text: string, acceptsSql?: AcceptsSql, dialect?: Dialect): Counted {
   try {
     const parsed = parseChecked(new TokenStream(text, false, dialect))
-    const statement = withoutExplain(parsed.statement)
+    const statement = innerStatement(parsed.statement)
     if (statement.kind === "select" && acceptsSql?.(statement.table) === true) {
       const qualified = attempt(() => parseQualified(new TokenStream(text, true, dialect), statement.table, acceptsSql))
       return qualified === null || qualified instanceof SyntaxError ? parsed : qualified
@@ -148,6 +149,7 @@ function parseAny(stream: TokenStream): Statement {
   if (stream.takeWord("list")) return parseList(stream)
   if (stream.takeWords("add", "identity")) return parseAddIdentity(stream)
   if (stream.takeWord("explain")) return parseExplain(stream)
+  if (stream.takeWord("preview")) return parsePreview(stream)
   const other = parseAnnotate(stream) ?? parseViewJob(stream)
   if (other === null) throw stream.noAlternative()
   return other
@@ -164,7 +166,15 @@ function parseExplain(stream: TokenStream): ExplainStatement {
   return { kind: "explain", explained }
 }
 
-/** Consumes an optional WITH CHECK, an extension that compares the selected rows of a view with its base table. */
+/** Like EXPLAIN, it does not quote other statements. */
+function parsePreview(stream: TokenStream): PreviewStatement {
+  if (stream.takeWord("create")) {
+    stream.takeWords("or", "replace")
+    if (takeView(stream)) return { kind: "preview", definition: parseCreateView(stream) }
+  } else if (["select", "with", "table", "values"].some((word) => stream.isWord(word)) || stream.isSymbol("("))
+    return { kind: "preview", definition: parsePreviewQuery(stream) }
+  throw new SyntaxError("PREVIEW must be followed by a query or CREATE MATERIALIZED VIEW")
+}
 
 function takeTable(stream: TokenStream): boolean {
   return stream.takeWord("table") || stream.takeWord("columnfamily")

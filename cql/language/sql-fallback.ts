@@ -55,7 +55,8 @@ export function parseAsSql<T>(
   if (stream instanceof SyntaxError) throw accepts(null) ? (withCharacterAdvice(text, stream) ?? cqlError) : cqlError
   if (accepts(null)) refuseOtherViews(stream)
   const verb = stream.isWord("explain") ? 1 : 0
-  const isDefinition = stream.isWord("create", verb) && stream.isWord("materialized", verb + 1)
+  const isDefinition =
+    stream.isWord("preview") || (stream.isWord("create", verb) && stream.isWord("materialized", verb + 1))
   const table = isDefinition ? null : queriedTable(stream, verb)
   if ((!isDefinition && table === null) || !accepts(table)) throw cqlError
   if (table !== null && qualifiesByName(stream, table, accepts)) stream.tableQualifier = table.name

@@ -87,6 +87,8 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
       const isReadable = READABLE_KEYSPACES.has(keyspace) || (keyspace === "system" && READABLE_TABLES.has(name))
       return isReadable ? [] : rootsOf(plan.table, schema).map((table) => ({ permission: "SELECT", table }))
     }
+    case "preview":
+      return plan.sources.flatMap((source) => rootsOf(source, schema)).map((table) => ({ permission: "SELECT", table }))
     case "viewJob":
       return rootsOf(plan.view, schema).flatMap((table) => {
         const isReading = plan.action === "wait" || plan.settings.isDryRun

@@ -87,6 +87,7 @@ export class RequestSummary {
 }
 
 function kindOf(plan: Plan): Plan["kind"] {
+  if (plan.kind === "preview") return "read"
   if (plan.kind === "transaction") return plan.writes.length > 0 ? "cas" : "read"
   if (plan.kind !== "write" && plan.kind !== "batch") return plan.kind
   return tablesOf(plan).some(isTransactional) ? "cas" : "write"

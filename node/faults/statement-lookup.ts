@@ -36,6 +36,8 @@ export function tablesOf(plan: Plan): readonly TableSchema[] {
     case "cas":
     case "truncate":
       return [plan.table]
+    case "preview":
+      return plan.sources
     case "viewJob":
       return [plan.view]
     case "batch":

@@ -84,6 +84,7 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
     metadata,
     clock,
     random,
+    functions,
     reportBug: bugs.report,
     compile: (text, schema, keyspace, hidesMasked) => compileStatement(text, schema, keyspace, functions, hidesMasked),
     ...(functions.scripts === undefined ? {} : { scripts: functions.scripts }),

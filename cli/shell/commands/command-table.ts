@@ -57,6 +57,13 @@ const EXPLAIN: Command = {
   run: runQuery,
 }
 
+const PREVIEW: Command = {
+  syntax: /^/,
+  usage: "PREVIEW <SELECT or CREATE MATERIALIZED VIEW>;",
+  help: "Runs any query that a materialized view can have, such as a join, and stores nothing.",
+  run: runQuery,
+}
+
 const TRANSACTION: Pick<Command, "usage" | "help"> = {
   usage: `BEGIN TRANSACTION
   [LET <name> = (SELECT <columns> FROM <table> WHERE <primary key>); ...]
@@ -112,6 +119,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map([
   ["history", HISTORY],
   ["login", LOGIN],
   ["paging", PAGING],
+  ["preview", PREVIEW],
   ["serial", SERIAL],
   ["show", SHOW],
   ["source", SOURCE],

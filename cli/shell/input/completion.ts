@@ -9,7 +9,7 @@ type Schema = Pick<Session, "keyspace" | "query" | "connection">
 
 const OBJECTS = "AGGREGATE FUNCTION INDEX KEYSPACE MATERIALIZED ROLE TABLE TYPE USER"
 const COMMANDS = `ALTER BEGIN CAPTURE CLEAR CONSISTENCY COPY CREATE DELETE DESCRIBE DROP ELAPSED EXIT EXPAND EXPLAIN
-  GRANT HELP HISTORY INSERT LIST LOGIN PAGING PRUNE QUIT REFRESH REPAIR
+  GRANT HELP HISTORY INSERT LIST LOGIN PAGING PREVIEW PRUNE QUIT REFRESH REPAIR
   REVOKE SELECT SERIAL SHOW SOURCE SUBSCRIBE TRACING TRUNCATE UPDATE USE WAIT`
 const DESCRIBED = `AGGREGATE AGGREGATES CLUSTER FULL FUNCTION FUNCTIONS INDEX KEYSPACE KEYSPACES MATERIALIZED SCHEMA TABLE
   TABLES TYPE TYPES`
@@ -27,6 +27,7 @@ const FOLLOWERS: readonly (readonly [RegExp, string])[] = [
   [/^drop $/, OBJECTS],
   [/^alter $/, "KEYSPACE MATERIALIZED ROLE TABLE TYPE USER"],
   [/^explain $/, "BEGIN CREATE DELETE INSERT SELECT UPDATE"],
+  [/^preview $/, "CREATE SELECT WITH"],
   [/^begin $/, "BATCH COUNTER TRANSACTION UNLOGGED"],
   [/^explain begin $/, "BATCH COUNTER UNLOGGED"],
   [/^list $/, "ALL PERMISSIONS ROLES USERS"],
@@ -39,14 +40,14 @@ const FOLLOWERS: readonly (readonly [RegExp, string])[] = [
   [/^subscribe to $/, "(SELECT"],
   [/^subscribe to ?\( ?$/, "SELECT"],
   [/^wait $/, "FOR"],
-  [/^(explain create|prune|refresh|repair) $/, "MATERIALIZED"],
+  [/^(explain create|preview create|prune|refresh|repair) $/, "MATERIALIZED"],
   [/(\bmaterialized|^wait for) $/, "VIEW"],
   [/\binsert $/, "INTO"],
   [/\b(order|group) $/, "BY"],
   [/\bprimary $/, "KEY"],
   [/\ballow $/, "FILTERING"],
   [/\b(apply|unlogged) $/, "BATCH"],
-  [/^(explain |subscribe to ?\( ?)?select \* $/, "FROM"],
+  [/^(explain |preview |subscribe to ?\( ?)?select \* $/, "FROM"],
 ]
 const BEFORE_KEYSPACE = /(^use|\bkeyspace( if exists)?) $/
 const BEFORE_TABLE = /(^(?!copy).*\bfrom|\b(into|update|on|(table|view)( if exists)?)|^(truncate|copy|desc|describe)) $/

@@ -1,0 +1,63 @@
+// POSTGRESQL_PREVIEWS sets the number of random queries, and POSTGRESQL_SEED the first seed. Each seed has ten queries.
+import { readFileSync } from "node:fs"
+import { afterAll, beforeAll, expect, test } from "vitest"
+import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
+import { pick } from "../../simulation/operator/draws.ts"
+import { HOUR_MS } from "../../simulation/operator/world.ts"
+import { Session } from "../sql-views/harness/session.ts"
+import { readBase } from "../sql-views/harness/sqlite.ts"
+import { TABLES, createTable } from "../sql-views/harness/tables.ts"
+import { exampleWrites, randomWrite } from "../sql-views/harness/writes.ts"
+import { sampled } from "../tiers/sample.ts"
+import { CREATE_KEYSPACE } from "../view-compiler/sample-schema.ts"
+import { expectResult, expectedResults, inCqlOrder } from "./compare.ts"
+import { randomQuery } from "./random-query.ts"
+import { PostgresServer } from "./server.ts"
+
+const QUERIES = Number(process.env["POSTGRESQL_PREVIEWS"] ?? sampled(40, 500))
+const FIRST_SEED = Number(process.env["POSTGRESQL_SEED"] ?? 0)
+const PER_SEED = 10
+const SEEDS = Array.from({ length: QUERIES / PER_SEED }, (_, at) => FIRST_SEED + at)
+
+let server: PostgresServer
+beforeAll(() => void (server = new PostgresServer()))
+afterAll(() => server.stop())
+
+/** Returns the problems of the queries, over tables with deleted, expired and expiring cells. */
+async function previewAll(seed: number, queriesAt: (nowMs: number) => readonly string[]): Promise<string[]> {
+  const sizes = drawSizes(seed, seed % 2 === 0 ? "production" : "mixed")
+  const cluster = await SimulatedCluster.start({
+    seed,
+    nodes: 1,
+    configure: () => ({ hasViewExtensions: true, sizes }),
+  })
+  const { clock, scheduler } = cluster.simulation
+  const random = cluster.simulation.random.child("writes")
+  const session = new Session(cluster)
+  const queries = queriesAt(clock.nowMicros() / 1000)
+  const options = { nowMicros: clock.nowMicros(), tieMicros: 1000, ttlsSeconds: [1800, 5400] }
+  const writes = [...exampleWrites(seed), ...Array.from({ length: 30 }, () => randomWrite(random, TABLES, options))]
+  await cluster.wait(session.run([CREATE_KEYSPACE, ...TABLES.map(inCqlOrder).map(createTable), ...writes]))
+  scheduler.jump(HOUR_MS * 1000)
+  const base = await cluster.wait(readBase(TABLES, (text) => session.rows(text)))
+  const problems: string[] = []
+  for (const expected of expectedResults(server, base, queries, clock.nowMicros() / 1000)) {
+    const pageSize = pick(random, [5000, 1 + (expected.rows.length >> 3)])
+    const compared = expectResult(session, `PREVIEW ${expected.query} WITH semantics = 'sql'`, expected, { pageSize })
+    await cluster.wait(compared.catch((error: unknown) => problems.push(String(error))))
+  }
+  return problems
+}
+
+test.for(SEEDS)("random previews equal PostgreSQL's results, seed %i", async (seed) => {
+  const draw = (nowMs: number): string[] =>
+    Array.from({ length: PER_SEED }, (_, at) => randomQuery(new SimulatedRandom(`preview ${seed} ${at}`), nowMs, true))
+  expect(await previewAll(seed, draw)).toEqual([])
+})
+
+test.for(["examples", "clauses"])("previews of %s.sql equal PostgreSQL's results", async (name) => {
+  const queries = readFileSync(new URL(`testdata/${name}.sql`, import.meta.url), "utf8").match(/^[^-\n].*/gm)!
+  expect(await previewAll(1, () => queries)).toEqual([])
+})
