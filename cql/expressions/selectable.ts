@@ -62,6 +62,7 @@ import {
   withoutFilter,
 } from "./sql-expressions.ts"
 import { type OperandCompiler, bareLiteral, functionArgument, peerOperands } from "./sql-operands.ts"
+import { isClockFunction } from "../functions/time-functions.ts"
 
 export { isTerm }
 
@@ -420,6 +421,9 @@ export class SelectableCompiler {
     })
     const name = `${qualifiedName(found)}(${operands.map((operand) => operand.name).join(", ")})`
     const { shownType } = found
+    // In SQL, all rows see the same time.
+    if (this.#context.allowsSql === true && isClockFunction(found))
+      return { ...this.#termExpression(node as Term, found.returnType, "[selection]"), name }
     if (found.kind === "scalar") return { ...this.#call(found, operands, name), shownType }
     return { ...this.#aggregate({ node, function: found, arguments: operands }), name, shownType }
   }

@@ -210,3 +210,7 @@ export function timeFunctions(): [string, readonly Overload[]][] {
     ...both("to_unix_timestamp", toUnixTimestamp),
   ]
 }
+
+export function isClockFunction({ keyspace, name }: Pick<ScalarFunction, "keyspace" | "name">): boolean {
+  return keyspace === undefined && /^current_?(timestamp|date)$/.test(name)
+}

@@ -37,6 +37,7 @@ import { planSource } from "./sources/select-source.ts"
 import { hasSqlOrder, isExtendedView } from "./sql-reads.ts"
 import { isSliceWithGaps } from "./view-exclusions.ts"
 import { withListedColumns, withWrappedGroups, withWrappedKeys } from "./wrapped-columns.ts"
+import { withSqlClock } from "./sql-clock.ts"
 
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
@@ -71,7 +72,16 @@ interface Extensions {
 }
 
 /** Compiles a SELECT on the table or view that it names, without query rewrite. Throws InvalidRequestError. */
-export function compileSelect(select: SelectStatement, given: CompileContext): SelectPlan {
+export function compileSelect(select: SelectStatement, context: CompileContext): SelectPlan {
+  const table = findTable(select.table, context)
+  const isSql =
+    context.tokenTable === undefined && acceptsSql(select.table, context) && isExtendedView(table, context.schema)
+  const timed = isSql ? withSqlClock(select, shownTable(table)) : select
+  // In CQL, now() is a timeuuid. A query that is valid with that meaning keeps it.
+  return (timed === select ? null : unlessInvalid(() => planOf(select, context))) ?? planOf(timed, context)
+}
+
+function planOf(select: SelectStatement, given: CompileContext): SelectPlan {
   const isOfView = given.isStage !== true && given.tokenTable === undefined
   const written = isOfView ? withDefaultOrder(select, findTable(select.table, given)) : select
   // A query that was rewritten from a table keeps the semantics of that table.

@@ -24,6 +24,7 @@ import { termText } from "./term-text.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoReceiver } from "./term.ts"
 import { functionArguments, functionSite, resolveTypeNode, testAssignment } from "./test-assignment.ts"
 import { boundValueError } from "./value-errors.ts"
+import { isClockFunction } from "../functions/time-functions.ts"
 
 /** Throws InvalidRequestError when the term cannot be a value of the receiver's type. */
 export function compileTerm(term: Term, receiver: ColumnSpecification, context: TermContext): CompiledTerm {
@@ -150,8 +151,9 @@ function compileFunction(term: FunctionNode<Term>, receiver: ColumnSpecification
     return found.execute(args, context.functions) as Buffer | null
   }
   if (!found.deterministic) context.variables.isVolatile = true
+  const shared = context.allowsSql === true && isClockFunction(found) ? found : call
   const value = found.deterministic
     ? call
-    : (values: BoundValues): TermValue => evaluateOnce(values, call, () => call(values))
+    : (values: BoundValues): TermValue => evaluateOnce(values, shared, () => call(values))
   return { receiver, marker: -1, constant: undefined, value }
 }
