@@ -96,3 +96,4 @@ SELECT o.id, c.name FROM orders o JOIN customers c ON (ARRAY[o.shop, o.product])
 SELECT a.id, b.shop FROM orders a JOIN orders b ON ARRAY[a.quantity, a.product] = ARRAY[b.quantity, b.product]
 SELECT (ARRAY[id, product])[1] AS k, count(*) AS n FROM orders WHERE (ARRAY[id, product])[1] >= 0 GROUP BY 1
 SELECT DISTINCT ON (rank() OVER (ORDER BY shop)) shop, id FROM orders ORDER BY rank() OVER (ORDER BY shop), id
+SELECT name FROM (SELECT name, rank() OVER (ORDER BY rate) AS r FROM customers) q WHERE r < 1

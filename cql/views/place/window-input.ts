@@ -24,7 +24,7 @@ interface Stages extends Pick<Definition, "semantics"> {
 /** Returns the window itself if it is ready to be laid out. Throws InvalidRequestError. */
 export function withKeyTerms(written: Window, { semantics, store }: Stages): Block {
   const { ranking, qualify } = written
-  const isPlain = ranking.nulls === undefined && rankLimit(qualify, ranking.function).limit !== undefined
+  const isPlain = ranking.nulls === undefined && rankLimit(qualify, ranking.function, semantics).limit !== undefined
   if (ranking.nulls === "wrapped" || (isPlain && semantics === "cql")) return written
   const window = written.withRanking(wrapped(ranking, filterOf(written)))
   const source = sourceOf(window)
