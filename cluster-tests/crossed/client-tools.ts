@@ -30,6 +30,16 @@ export const CLIENT_TOOLS: readonly Tool[] = [
   },
   { name: "cqlsh", run: async ({ address }) => hasPrintedRows((await cqlsh(address, 9042, SELECTS)).stdout) },
   {
+    name: "PREVIEW in cqlsh",
+    kinds: VIEWS,
+    async run({ address }) {
+      const statements = KINDS.map(({ name, type, create }) =>
+        type === "TABLE" ? `SELECT * FROM ${name}` : `PREVIEW ${create[0]}`,
+      )
+      return hasPrintedRows((await cqlsh(address, 9042, script([`USE ${KEYSPACE}`, ...statements]))).stdout)
+    },
+  },
+  {
     name: "COPY TO",
     async run(cluster) {
       const options = "HEADER = true AND BEGINTOKEN = '-9223372036854775807'"

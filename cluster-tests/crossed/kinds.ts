@@ -62,6 +62,11 @@ export const KINDS: readonly Kind[] = [
   ),
   view("joined", "SELECT s.id, h.region FROM sales s JOIN shops h ON s.shop = h.id", "id,region 1,7 2,7 3,7"),
   view(
+    "rekeyed",
+    "SELECT s.id, h.region FROM sales s JOIN shops h ON s.shop = h.id PRIMARY KEY (id)",
+    "id,region 1,7 2,7 3,7",
+  ),
+  view(
     "regrouped",
     "SELECT h.region, avg(s.amount)::int AS mean FROM shops h JOIN sales s ON s.shop = h.id GROUP BY h.region",
     "region,mean 7,23",

@@ -1,4 +1,5 @@
 // POSTGRESQL_PREVIEWS sets the number of random queries, and POSTGRESQL_SEED the first seed. Each seed has ten queries.
+import { randomUUID } from "node:crypto"
 import { readFileSync } from "node:fs"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
@@ -12,9 +13,17 @@ import { TABLES, createTable } from "../sql-views/harness/tables.ts"
 import { exampleWrites, randomWrite } from "../sql-views/harness/writes.ts"
 import { sampled } from "../tiers/sample.ts"
 import { CREATE_KEYSPACE } from "../view-compiler/sample-schema.ts"
-import { expectResult, expectedResults, inCqlOrder } from "./compare.ts"
+import { type Expected, expectResult, expectedResults, inCqlOrder } from "./compare.ts"
 import { randomQuery } from "./random-query.ts"
 import { PostgresServer } from "./server.ts"
+import { findKeyspace, findTable } from "../../cql/catalog/edit.ts"
+import { compileStatement } from "../../cql/compile.ts"
+import { evaluatorOf } from "../../cql/expressions/computation.ts"
+import { DETERMINISTIC_CONTEXT } from "../../cql/functions/context.ts"
+import type { SchemaPlan } from "../../cql/plan.ts"
+import { isProvablyUnique } from "../../cql/views/unique-keys.ts"
+import { resolveSchema } from "../../data/resolve-schema.ts"
+import type { SchemaDescriptor } from "../../data/schema.ts"
 
 const QUERIES = Number(process.env["POSTGRESQL_PREVIEWS"] ?? sampled(40, 500))
 const FIRST_SEED = Number(process.env["POSTGRESQL_SEED"] ?? 0)
@@ -47,8 +56,28 @@ async function previewAll(seed: number, queriesAt: (nowMs: number) => readonly s
     const pageSize = pick(random, [5000, 1 + (expected.rows.length >> 3)])
     const compared = expectResult(session, `PREVIEW ${expected.query} WITH semantics = 'sql'`, expected, { pageSize })
     await cluster.wait(compared.catch((error: unknown) => problems.push(String(error))))
+    if (problems.length === 0) problems.push(...falseKeys(cluster.state.schema, expected))
   }
   return problems
+}
+
+/** Tries each column, each pair and all columns. Returns those that are proven unique, but repeat in PostgreSQL's rows. */
+function falseKeys(schema: SchemaDescriptor, { query, rows }: Expected): string[] {
+  const functions = { ...DETERMINISTIC_CONTEXT, nowMicros: () => 0, isViewDefinition: false, hasViewExtensions: true }
+  const resolved = resolveSchema(schema, [], evaluatorOf)
+  const { plan } = compileStatement(
+    `CREATE MATERIALIZED VIEW v AS ${query} WITH semantics = 'sql'`,
+    resolved,
+    "ks",
+    functions,
+  )
+  const keyspace = findKeyspace((plan as SchemaPlan).transform(resolved, schema, 0, randomUUID).next, "ks")!
+  const names = Object.keys(rows[0] ?? {})
+  return [names, ...names.flatMap((a, at) => names.slice(at).map((b) => [a, b]))].flatMap((key) => {
+    const values = rows.map((row) => key.map((name) => row[name])).filter((each) => !each.includes(null))
+    const repeats = new Set(values.map((each) => JSON.stringify(each))).size < values.length
+    return repeats && isProvablyUnique(keyspace, findTable(keyspace, "v")!, key) ? `${key} repeats in ${query}` : []
+  })
 }
 
 test.for(SEEDS)("random previews equal PostgreSQL's results, seed %i", async (seed) => {

@@ -65,6 +65,7 @@ test.each([
   ["ALTER KEYSPACE pay WITH durable_writes = true", "ALTER_KEYSPACE DDL", " pay"],
   ["CREATE TYPE pay.u (a int)", "CREATE_TYPE DDL", " pay u"],
   ["CREATE INDEX i ON pay.t (v)", "CREATE_INDEX DDL", " pay i"],
+  ["PREVIEW SELECT count(*) FROM pay.t", "PREVIEW QUERY", " pay t"],
   ["EXPLAIN DELETE FROM pay.t WHERE k = 1", "EXPLAIN OTHER", " pay t"],
   ["EXPLAIN CREATE MATERIALIZED VIEW pay.v AS SELECT k FROM pay.t", "EXPLAIN OTHER", " pay v"],
   ["CREATE MATERIALIZED VIEW pay.v AS SELECT k FROM pay.t", "CREATE_VIEW DDL", " pay v"],

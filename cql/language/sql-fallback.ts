@@ -14,6 +14,9 @@ import { refuseOtherViews, withCharacterAdvice } from "./view-advice.ts"
  */
 export type AcceptsSql = (table: TableName | null, asQualifier?: true) => boolean
 
+const NO_JOINS =
+  "SELECT cannot have a JOIN: run the query once with PREVIEW SELECT, or store it with CREATE MATERIALIZED VIEW"
+
 /** Parses text that is known to be allowed to contain SQL, such as part of a stored view definition. */
 export function parseCqlOrSql<T>(text: string, parse: (stream: TokenStream) => T): T {
   if (isMisreadAsCql(text)) return parse(new TokenStream(text, true))
@@ -58,9 +61,23 @@ export function parseAsSql<T>(
   const isDefinition =
     stream.isWord("preview") || (stream.isWord("create", verb) && stream.isWord("materialized", verb + 1))
   const table = isDefinition ? null : queriedTable(stream, verb)
-  if ((!isDefinition && table === null) || !accepts(table)) throw cqlError
+  const isJoin = table !== null && accepts(null) && hasJoin(stream)
+  if ((!isDefinition && table === null) || !accepts(table)) throw isJoin ? new SyntaxError(NO_JOINS) : cqlError
   if (table !== null && qualifiesByName(stream, table, accepts)) stream.tableQualifier = table.name
-  return parse(stream)
+  const parsed = attempt(() => parse(stream))
+  if (parsed instanceof SyntaxError) throw isJoin ? new SyntaxError(NO_JOINS) : parsed
+  return parsed
+}
+
+/** JOIN is not reserved, so it counts only between two items of FROM. */
+function hasJoin(stream: TokenStream): boolean {
+  for (let at = 0, from = Infinity; stream.kind(at) !== TOKEN.end; at++) {
+    if (stream.isWord("from", at)) from = at
+    else if (["where", "by"].some((word) => stream.isWord(word, at))) from = Infinity
+    if (at <= from + 1 || !stream.isWord("join", at) || stream.isSymbol(".", at - 1)) continue
+    if (stream.isIdentifier(at + 1) || stream.isSymbol("(", at + 1)) return true
+  }
+  return false
 }
 
 /** Whether a query on `v` has `v.a` for a column. REQUIRES: the stream is at its start. */

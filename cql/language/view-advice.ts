@@ -85,7 +85,7 @@ export function withAdvice(error: SyntaxError, stream: TokenStream, start: numbe
 /** Explains an error of the lexer. Returns null if the text defines no view. */
 export function withCharacterAdvice(text: string, error: SyntaxError): SyntaxError | null {
   const [, place, character] = /^(line \S+) .* character '(.+?)'/su.exec(error.message) ?? []
-  if (character === undefined || !/^\s*(explain\s+)?create\s+materialized\s/i.test(text)) return null
+  if (character === undefined || !/^\s*preview\b|^\s*(explain\s+)?create\s+materialized\s/i.test(text)) return null
   if (character === "<EOF>")
     return new SyntaxError(`The definition ends at ${place} within a string, a quoted name or a comment`)
   const refusal = UNSUPPORTED_EXPRESSIONS.find(({ pattern }) => pattern.test(` ${character} `))

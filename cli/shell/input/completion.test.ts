@@ -5,6 +5,8 @@ const refuse = (): Promise<never> => Promise.reject(new Error("keywords need no 
 const NO_SCHEMA = { keyspace: null, query: refuse, connection: refuse }
 
 test.each([
+  ["prev", ["PREVIEW "]],
+  ["PREVIEW ", ["CREATE", "SELECT", "WITH"]],
   ["expl", ["EXPLAIN "]],
   ["HELP expl", ["EXPLAIN "]],
   ["EXPLAIN ", ["BEGIN", "CREATE", "DELETE", "INSERT", "SELECT", "UPDATE"]],

@@ -84,8 +84,11 @@ async function fillResult(run: PreviewRun, result: TableSchema, add: Add): Promi
     if (end === null) continue
     const command = stage.commandFor(extent, run.nowSeconds)
     const position = { token: end.token, key: end.key, bound: boundAfterRow(end.prefix, false) }
-    for (const rest of [laterPartitions(command, position), restOfPartition(command, position)])
-      if (rest !== null) extents.push(rest)
+    const [later, rest] = [laterPartitions(command, position), restOfPartition(command, position)]
+    if (later !== null) extents.push(later)
+    if (rest === null) continue
+    bookmarks?.passOn(extent, end, rest)
+    extents.push(rest)
   }
 }
 
