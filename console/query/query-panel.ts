@@ -11,10 +11,12 @@ import { SavedQueries } from "./saved-queries.ts"
 import { SchemaSource } from "./schema-source.ts"
 import { makeSchemaTree } from "./schema-tree.ts"
 import { makeToolbar } from "./toolbar.ts"
+import { NOT_ONE_QUERY, type Step, makeViewSteps } from "./view-steps.ts"
 
 export function mount(element: HTMLElement, context: PanelContext): void {
   const runButton = makeRunButton(element, () => void run())
   const toolbar = makeToolbar(context, runButton)
+  const steps = makeViewSteps((step) => void run(step))
   const result = new ResultView(context, toolbar.settings)
   const names = (): Names => ({ keyspaces: schema.keyspaces, current: toolbar.settings().keyspace ?? "" })
   const draft = new Draft()
@@ -42,10 +44,13 @@ export function mount(element: HTMLElement, context: PanelContext): void {
     toolbar.showKeyspaces(schema.keyspaces)
   })
 
-  async function run(): Promise<void> {
+  async function run(step?: Step): Promise<void> {
     if (runButton.ariaDisabled === "true") return
-    const script = statementsOf(editor.script())
-    if (script === null) return result.refuse("Nothing was run: a string, name, comment or batch is not closed.")
+    const written = statementsOf(editor.script())
+    if (written === null) return result.refuse("Nothing was run: a string, name, comment or batch is not closed.")
+    const only = step && (written.length === 1 ? step(written[0] as string) : new Error(NOT_ONE_QUERY))
+    if (only instanceof Error) return result.refuse(only.message)
+    const script = only === undefined ? written : [only]
     if (script.slice(0, -1).some(isSubscription))
       return result.refuse("Nothing was run: SUBSCRIBE never ends, so it must be the last statement.")
     let settings = toolbar.settings()
@@ -72,7 +77,7 @@ export function mount(element: HTMLElement, context: PanelContext): void {
     { capture: true },
   )
   element.append(
-    make("section", { id: "statements" }, editor.element, toolbar.element, draft.note),
+    make("section", { id: "statements" }, editor.element, toolbar.element, steps, draft.note),
     result.element,
     make("div", { id: "query-sidebar" }, saved.element, tree.element),
   )
