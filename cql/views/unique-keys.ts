@@ -1,6 +1,6 @@
 // Proves that columns are unique: no two rows have equal values in all of them, unless one of those is null.
 //
-// Each operator contributes its functional dependencies, as rules about two of its rows (plan/row-pair.ts). Views and
+// Each operator contributes its functional dependencies, as rules about two of its rows (unique/row-pair.ts). Views and
 // stages are expanded into their plans. The proof is sound but incomplete, and is about the query's result: a view that
 // lags can briefly have a row under both its old and its new key.
 import { resolveTable } from "../../data/resolve-schema.ts"
@@ -16,11 +16,11 @@ import { callNode, columnsIn, expressionCql } from "../terms/expression-tree.ts"
 import { Aggregate } from "./plan/aggregate.ts"
 import { decodeView } from "./plan/decode.ts"
 import { Filter } from "./plan/filter.ts"
-import { type Fact, Implications } from "./plan/implications.ts"
+import { type Fact, Implications } from "./unique/implications.ts"
 import { Join } from "./plan/join.ts"
 import type { Operator } from "./plan/operator.ts"
 import { Project } from "./plan/project.ts"
-import { EXACT_NUMBERS, RowPair, hasLooseEquality } from "./plan/row-pair.ts"
+import { EXACT_NUMBERS, RowPair, hasLooseEquality } from "./unique/row-pair.ts"
 import { Scan } from "./plan/scan.ts"
 import { Union } from "./plan/union.ts"
 import { Unnest } from "./plan/unnest.ts"

@@ -9,9 +9,9 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
 import { columnNode, columnsIn, expressionCql } from "../../terms/expression-tree.ts"
 import type { Fact, Implications } from "./implications.ts"
-import { rejectsNull } from "./null-inputs.ts"
-import { isNullableKey } from "./nullable-keys.ts"
-import { usesWindow } from "./window.ts"
+import { rejectsNull } from "../plan/null-inputs.ts"
+import { isNullableKey } from "../plan/nullable-keys.ts"
+import { usesWindow } from "../plan/window.ts"
 
 /** The values of one expression in the two rows. */
 export interface ValuePair {
