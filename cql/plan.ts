@@ -403,6 +403,8 @@ export interface ViewJobPlan {
   readonly view: TableSchema
   /** True for WAIT FOR VIEW ... USING CONSISTENCY QUORUM. */
   readonly isQuorum: boolean
+  /** True for WAIT FOR VIEW ... WITH REPAIR. */
+  readonly repairsBase: boolean
   /** How long the statement waits for the job. The job keeps running after the timeout. */
   readonly timeoutMs: number
   readonly settings: {

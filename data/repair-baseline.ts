@@ -15,6 +15,8 @@ export interface BaselineStore {
    * it has none. The comparison must begin afterwards. REQUIRES: the range does not wrap around.
    */
   open(table: TableId, range: TokenRange, id: number): Promise<Baseline | null>
+  /** Like `open`, but tracks nothing. */
+  current(table: TableId, range: TokenRange): Promise<Baseline | null>
   /** Whether the range still has a baseline. Writes since `open` do not matter, because the next repair compares them. */
   holds(table: TableId, range: TokenRange): boolean
   /** Makes the repair its range's baseline, unless data was lost since `open`. REQUIRES: all replicas were repaired. */

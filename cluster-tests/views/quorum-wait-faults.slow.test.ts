@@ -1,9 +1,10 @@
 // Read-your-writes through WAIT FOR VIEW at QUORUM, compared with a model. One node is faulty at any time, and the fault
-// moves on without a pause, so a quorum often includes a node that is still behind.
+// moves on without a pause, so a quorum often includes a node that is still behind. For WITH REPAIR, the cells of a
+// row are written under different faults, and no hints bring them together.
 import { expect } from "vitest"
 import { CONSISTENCY, ERROR_CODE, RequestError } from "../../cql/errors.ts"
 import type { Environment } from "../../simulation/cluster/environment.ts"
-import { pick } from "../../simulation/operator/draws.ts"
+import { pick, shuffled } from "../../simulation/operator/draws.ts"
 import { JOBS } from "../simulated/members.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { type Values, ViewSession, valuesOf } from "../simulated/view-session.ts"
@@ -26,6 +27,7 @@ interface View {
 }
 
 const ROUNDS = 10
+const DETECTION_MS = 15_000
 const MAX_ATTEMPTS = 100
 const TRANSIENT: readonly number[] = [ERROR_CODE.unavailable, ERROR_CODE.readTimeout, ERROR_CODE.writeTimeout]
 const JOIN = "FROM k.t t JOIN k.kinds s ON t.a = s.a"
@@ -50,6 +52,21 @@ const VIEWS: Readonly<Record<string, View>> = {
   },
 }
 
+const REPAIRED_VIEWS: Readonly<Record<string, View>> = {
+  ...VIEWS,
+  with_nulls: {
+    query: "SELECT a, sum(b) AS total FROM k.t GROUP BY a WITH semantics = 'sql'",
+    expected: ({ rows }) => totalsBy("a", [...rows.values()]),
+  },
+  united: {
+    query: "SELECT a, b FROM k.t WHERE a >= 0 UNION ALL SELECT a, kind FROM k.kinds WITH semantics = 'sql'",
+    expected: ({ rows, kinds }) => [
+      ...[...rows.values()].map(({ a, b }) => ({ a, b })),
+      ...[...kinds].map(([a, b]) => ({ a, b })),
+    ],
+  },
+}
+
 function joined({ rows, kinds }: Model): (Row & { kind: number })[] {
   return [...rows.values()].flatMap((row) => (kinds.has(row.a) ? { ...row, kind: kinds.get(row.a) as number } : []))
 }
@@ -66,6 +83,8 @@ function lines(rows: readonly object[]): string[] {
 }
 
 class Run {
+  readonly views: Readonly<Record<string, View>>
+  readonly #repairs: boolean
   readonly #session: ViewSession
   readonly #nodes: readonly number[]
   readonly #faults: readonly Fault[]
@@ -74,7 +93,9 @@ class Run {
   #recover: () => unknown = () => {}
   #writes = 0
 
-  constructor(session: ViewSession, { nodes }: Environment, faults: readonly Fault[]) {
+  constructor(session: ViewSession, { nodes }: Environment, faults: readonly Fault[], repairs: boolean) {
+    this.views = repairs ? REPAIRED_VIEWS : VIEWS
+    this.#repairs = repairs
     this.#faults = faults
     this.#session = session
     this.#nodes = nodes
@@ -90,10 +111,11 @@ class Run {
       await clock.sleep(pick(random, [0, 0, 100, 500]))
     }
     for (const restore of restores) restore()
-    if (random.below(2) === 0) await this.#moveFault()
+    if (this.#repairs) await this.#writeInParts()
+    else if (random.below(2) === 0) await this.#moveFault()
     await Promise.all(
-      Object.keys(VIEWS).map(async (name) => {
-        const wait = `WAIT FOR VIEW k.${name} USING CONSISTENCY QUORUM AND TIMEOUT 2m`
+      Object.keys(this.views).map(async (name) => {
+        const wait = `WAIT FOR VIEW k.${name}${this.#repairs ? " WITH REPAIR" : ""} USING CONSISTENCY QUORUM AND TIMEOUT 2m`
         await this.#send(wait, [ERROR_CODE.unavailable])
         await this.#expect(name)
       }),
@@ -102,19 +124,20 @@ class Run {
     await this.#moveFault()
     for (const pauseMs of [0, 20, 50, 100, 200, 400]) {
       await clock.sleep(pauseMs)
-      await Promise.all(Object.keys(VIEWS).map((name) => this.#expect(name)))
+      await Promise.all(Object.keys(this.views).map((name) => this.#expect(name)))
     }
   }
 
-  async #moveFault(): Promise<void> {
+  async #moveFault(node?: number, faults = this.#faults): Promise<void> {
     const { cluster } = this.#session
     const { random, hub } = cluster.simulation
     await this.#recover()
-    const victim = (this.#victim = pick(random, this.#nodes))
+    if (this.#repairs) for (const { parts } of cluster.running) parts.hints.isEnabled = false
+    const victim = (this.#victim = node ?? pick(random, this.#nodes))
     const others = this.#nodes.filter((node) => node !== victim)
     const { clock } = cluster.node(victim).process
     this.#recover = () => cluster.heal()
-    switch (pick(random, this.#faults)) {
+    switch (pick(random, faults)) {
       case "kill":
         this.#recover = () => cluster.startNode(victim)
         return cluster.kill(victim)
@@ -150,9 +173,26 @@ class Run {
     }
   }
 
+  /** Two nodes each miss a cell of a row. A third then fails, before it has delivered its view updates. */
+  async #writeInParts(): Promise<void> {
+    const { random, clock } = this.#session.cluster.simulation
+    const [p, a, b] = [random.below(5), random.below(3), 1 + random.below(3)]
+    const victims = shuffled(random, this.#nodes)
+    const restores: (() => void)[] = []
+    this.#model.rows.set(p, { p, a, b })
+    for (const change of shuffled(random, [`a = ${a}`, `b = ${b}`])) {
+      await this.#moveFault(victims.pop(), ["kill", "isolate"])
+      await clock.sleep(pick(random, [0, DETECTION_MS, DETECTION_MS]))
+      restores.push(...this.#nodes.map((node) => this.#session.starve(node)))
+      await this.#send(`UPDATE k.t USING TIMESTAMP ${2e15 + ++this.#writes} SET ${change} WHERE p = ${p}`)
+    }
+    await this.#moveFault(victims.pop())
+    for (const restore of restores) restore()
+  }
+
   async #expect(name: string): Promise<void> {
     const found = lines(await this.#send(`SELECT * FROM k.${name}`))
-    expect(found, name).toEqual(lines((VIEWS[name] as View).expected(this.#model)))
+    expect(found, name).toEqual(lines((this.views[name] as View).expected(this.#model)))
   }
 
   /** Sends the statement at QUORUM through healthy nodes, until it does not fail with one of the given errors. */
@@ -171,9 +211,9 @@ class Run {
   }
 }
 
-for (const nodes of [3, 5]) {
+for (const { nodes, repairs } of [false, true].flatMap((repairs) => [3, 5].map((nodes) => ({ nodes, repairs })))) {
   forSeeds(
-    `a read at QUORUM after a wait has every write, on ${nodes} nodes`,
+    `a read at QUORUM after a wait${repairs ? " with repair" : ""} has every write, on ${nodes} nodes`,
     { all: 2, sample: [1, 2] },
     async (seed, environment) => {
       const isOutboxSmall = seed % 2 === 0
@@ -184,18 +224,23 @@ for (const nodes of [3, 5]) {
         simulation: JOBS,
         warned: () => undefined,
         onError: (line) => expect.fail(line),
-        configure: () => ({ hasViewExtensions: true, tokensPerNode: 2, tuning }),
+        configure: () => ({
+          hasViewExtensions: true,
+          tokensPerNode: 2,
+          tuning,
+          ...(repairs ? { autoRepair: false } : {}),
+        }),
       })
       const session = new ViewSession(cluster)
       await session.run(`CREATE KEYSPACE k WITH replication = ${environment.replicationText}`)
       await session.run("CREATE TABLE k.t (p int PRIMARY KEY, a int, b int)")
       await session.run("CREATE TABLE k.kinds (a int PRIMARY KEY, kind int)")
-      for (const [name, { query }] of Object.entries(VIEWS)) {
+      const run = new Run(session, environment, faults, repairs)
+      for (const [name, { query }] of Object.entries(run.views)) {
         await session.run(`CREATE MATERIALIZED VIEW k.${name} AS ${query}`)
         await session.run(`WAIT FOR VIEW k.${name}`)
       }
       environment.startBackgroundFaults(cluster)
-      const run = new Run(session, environment, faults)
       for (let round = 0; round < ROUNDS; round++) await cluster.wait(run.round())
     },
     { nodes, copies: 3, dataCenters: 1, linkDelayMs: 5, diskStallMs: 500, linkStallMs: 500 },

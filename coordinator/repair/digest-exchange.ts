@@ -78,6 +78,8 @@ export interface DigestRequest {
   readonly isSlow: boolean
   /** The latest cut, for tombstones that are older than gc_grace_seconds but may not be on every replica. */
   readonly unprovenFrom?: number
+  /** Shortens the time that a scan and its messages may take. */
+  readonly timeoutMs?: number
   readonly proof?: ProofStep | undefined
   readonly hashing?: Omit<RowHashing, "maxBytes"> | undefined
 }
@@ -155,19 +157,16 @@ export class DigestExchange {
     return Promise.all(
       replicas.map((node) =>
         node === this.#options.self
-          ? this.#digest(node, question, times, TIMEOUT_MS)
+          ? this.#digest(node, question, times, timeoutOf(question))
           : this.#ask(node, question, times),
       ),
     )
   }
 
-  async #ask(
-    node: NodeId,
-    { table, range, leaves, isSlow, proof, hashing }: DigestRequest,
-    { now, cut }: Times,
-  ): Promise<DigestResponse> {
+  async #ask(node: NodeId, question: DigestRequest, { now, cut }: Times): Promise<DigestResponse> {
     const { router, metadata, liveness } = this.#options
-    const timeoutMs = leaves === 0 ? SHORT_TIMEOUT_MS : TIMEOUT_MS
+    const { table, range, leaves, isSlow, proof, hashing } = question
+    const timeoutMs = timeoutOf(question)
     const write = (requestId: number): void => {
       const snapshot = metadata.current()
       const from = hashing?.writtenFrom
@@ -303,6 +302,10 @@ export class DigestExchange {
     }
     router.send(to, LANE.bulk)
   }
+}
+
+function timeoutOf({ leaves, timeoutMs = Infinity }: DigestRequest): number {
+  return Math.min(timeoutMs, leaves === 0 ? SHORT_TIMEOUT_MS : TIMEOUT_MS)
 }
 
 function readHashing(flags: number, reader: ByteReader): DigestRequest["hashing"] {

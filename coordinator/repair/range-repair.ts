@@ -73,8 +73,12 @@ export interface RepairSession {
   readonly table: TableSchema
   readonly range: TokenRange
   readonly replicas: readonly NodeId[]
-  /** Whether some replicas were left out, in which case the range is not recorded as repaired. */
+  /** Whether replicas may have been left out, in which case the range is not recorded as repaired. */
   readonly isPartial?: boolean
+  /** The session stops once this returns false. */
+  readonly isWanted?: () => boolean
+  /** A short timeout for digests, so that a lost message delays a client less. It doubles whenever a request fails. */
+  readonly firstTimeoutMs?: number
 }
 
 export interface RangeTask extends RepairSession {
@@ -111,12 +115,14 @@ class RangeRepair {
   readonly #task: RangeTask
   readonly #batches: ReadBatches
   #writtenFrom: bigint | undefined
+  #timeoutMs: number
 
   constructor(options: RangeRepairOptions, task: RangeTask) {
     this.#options = options
     this.#task = task
     this.#batches = new ReadBatches(options.sizes.repairPageBytes)
     this.#writtenFrom = task.writtenFrom
+    this.#timeoutMs = task.firstTimeoutMs ?? Infinity
   }
 
   /**
@@ -154,10 +160,11 @@ class RangeRepair {
       this.#check()
       const hasRowHashes = metadata.outdatedMember(FEATURE_LEVEL.largeClusters) === null
       const hashing = hasRowHashes ? { seed: random.uint32(), writtenFrom: this.#writtenFrom } : undefined
-      const request = { table, range, leaves: FANOUT, isSlow, unprovenFrom, hashing }
+      const request = { table, range, leaves: FANOUT, isSlow, unprovenFrom, hashing, timeoutMs: this.#timeoutMs }
       const answers = await this.#options.digests.requestDigests(replicas, request)
       const digests = answers.flatMap((answer) => (answer.kind === "digests" ? [answer.digests] : []))
       if (digests.length === answers.length) return { leaves: splitRange(range, FANOUT), digests, hashing }
+      this.#timeoutMs *= 2
       if (answers.some(({ kind }) => kind === "tooLarge")) return null
       // A failed scan may have quarantined an SSTable with older data.
       if (this.#writtenFrom !== undefined && answers.some(({ kind }) => kind === "needsFull" || kind === "failed")) {

@@ -50,6 +50,8 @@ export interface RepairScope {
   readonly among?: readonly NodeId[] | undefined
 }
 
+type Splitter = (range: TokenRange) => TokenRange[]
+
 export class Repairs {
   readonly #options: RepairsOptions
   /** The replicas' write counts just before the last repair, keyed by table, range and replicas. */
@@ -79,18 +81,30 @@ export class Repairs {
     for (const table of tables) {
       const pieces = piecesOf.get(table.keyspace) ?? ownPieces(snapshot, table.keyspace, self, isPrimary, range)
       piecesOf.set(table.keyspace, pieces)
-      const width = pieces.reduce((sum, piece) => sum + widthOf(piece.range), 0)
-      const { memtableBytes, diskBytes } = this.#options.store.stats(table.id)
+      const split = this.#splitter(table, pieces)
       for (const piece of pieces) {
         const replicas = piece.placement.read.filter((node) => among?.includes(node) !== false)
         if (replicas.length < 2) continue
         const isPartial = replicas.length < piece.placement.read.length
-        const bytes = ((memtableBytes + diskBytes) * widthOf(piece.range)) / width
-        const parts = Math.min(MAX_SESSIONS, Math.max(1, Math.ceil(bytes / BYTES_PER_SESSION)))
-        for (const part of splitRange(piece.range, parts)) sessions.push({ table, range: part, replicas, isPartial })
+        for (const part of split(piece.range)) sessions.push({ table, range: part, replicas, isPartial })
       }
     }
     return sessions
+  }
+
+  /** Returns a function that cuts any range of the table to the size of sessions, judging by this node's data. */
+  splitterFor(table: TableSchema): Splitter {
+    const { self, metadata } = this.#options
+    return this.#splitter(table, ownPieces(metadata.current(), table.keyspace, self, false, null))
+  }
+
+  #splitter({ id }: TableSchema, pieces: ReturnType<typeof ownPieces>): Splitter {
+    const width = pieces.reduce((sum, piece) => sum + widthOf(piece.range), 0)
+    const { memtableBytes, diskBytes } = this.#options.store.stats(id)
+    return (range) => {
+      const bytes = width === 0 ? 0 : ((memtableBytes + diskBytes) * widthOf(range)) / width
+      return splitRange(range, Math.min(MAX_SESSIONS, Math.max(1, Math.ceil(bytes / BYTES_PER_SESSION))))
+    }
   }
 
   /** An error message that names a required replica that is down, or null if all are up. */
@@ -135,7 +149,8 @@ export class Repairs {
     const isUnchanged = !isFull && this.#writes.get(name) === counts.join()
     const hasBaseline = !isUnchanged && unprovenFrom !== Infinity && this.#keepsBaselines(table)
     const baseline = hasBaseline ? await rows.openBaseline(replicas, table.id, range, random.uint32()) : null
-    const writtenFrom = isFull ? undefined : baseline?.agreedBelow
+    const writtenFrom =
+      isFull || isUnchanged ? undefined : (baseline?.agreedBelow ?? (await this.#partlyAgreedBelow(session)))
     const mutations = isUnchanged ? 0 : await this.run(session, isSlow, unprovenFrom, writtenFrom)
     if (this.#writes.size >= MAX_REMEMBERED) this.#writes.clear()
     if (!counts.includes(null)) this.#writes.set(name, counts.join())
@@ -145,6 +160,13 @@ export class Repairs {
     if (baseline !== null && proof?.reaches(unprovenFrom) === true)
       await rows.confirmBaseline(replicas, table.id, baseline)
     return mutations
+  }
+
+  /** A partial repair uses the baseline that its replicas share, without opening a new one. */
+  async #partlyAgreedBelow({ table, range, replicas, isPartial }: RepairSession): Promise<bigint | undefined> {
+    const { metadata, rows } = this.#options
+    if (isPartial !== true || metadata.outdatedMember(FEATURE_LEVEL.damage) !== null) return undefined
+    return rows.agreedBelow(replicas, table.id, range)
   }
 
   #keepsBaselines({ id }: TableSchema): boolean {
@@ -169,7 +191,7 @@ export class Repairs {
       isSlow,
       unprovenFrom,
       writtenFrom,
-      shouldContinue: () => !this.#isStopped,
+      shouldContinue: () => !this.#isStopped && session.isWanted?.() !== false,
     })
   }
 }

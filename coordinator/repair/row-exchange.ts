@@ -8,6 +8,7 @@
 //   places   selection, ascending u32 rows            the places (data/row-hashes.ts) of the first one or more
 //   open     u32 table, u32 id, i64 start, i64 end    the baseline, if any: 16 bytes repairs, i64 timestamp
 //   confirm  u32 table, u32 id                        NONE
+//   current  as for open, with the id 0               as for open; needs FEATURE_LEVEL.damage
 //
 // A selection is the u32 seed of a scan (digest-exchange.ts), a u16 count, and that many u16 leaves. Rows are numbered
 // through those leaves. The transport's handshake fixes the version. This is version 1.
@@ -28,7 +29,7 @@ import { type CallDeps, Calls } from "../requests/calls.ts"
 import { VERB } from "../requests/messages.ts"
 import type { KeptHashes } from "./kept-hashes.ts"
 
-const REQUEST = { hashes: 1, places: 2, open: 3, confirm: 4 } as const
+const REQUEST = { hashes: 1, places: 2, open: 3, confirm: 4, current: 5 } as const
 const NONE = 1
 const TIMEOUT_MS = 5000
 /** Opening a baseline may flush the table. */
@@ -111,12 +112,14 @@ export class RowExchange {
     const request = baselineRequest(REQUEST.open, table, id)
     writeRange(range, request)
     const responses = await Promise.all(replicas.map((node) => this.#ask(node, request, OPEN_TIMEOUT_MS)))
-    if (!responses.every((response) => response !== null)) return null
-    if (responses.some(({ length }) => length === 0)) return { id, agreedBelow: undefined }
-    const baselines = responses.map(decodeBaseline)
-    const lowest = baselines.reduce((a, b) => (a.unchangedBelow < b.unchangedBelow ? a : b))
-    const isShared = baselines.every(({ repairs }) => Buffer.compare(repairs, lowest.repairs) === 0)
-    return { id, agreedBelow: isShared ? lowest.unchangedBelow : undefined }
+    return responses.includes(null) ? null : { id, agreedBelow: agreedBelowIn(responses) }
+  }
+
+  /** Like `OpenBaseline.agreedBelow`, but changes nothing on the replicas. */
+  async agreedBelow(replicas: readonly NodeId[], table: TableId, range: TokenRange): Promise<bigint | undefined> {
+    const request = baselineRequest(REQUEST.current, table, 0)
+    writeRange(range, request)
+    return agreedBelowIn(await Promise.all(replicas.map((node) => this.#ask(node, request))))
   }
 
   async confirmBaseline(replicas: readonly NodeId[], table: TableId, { id }: OpenBaseline): Promise<void> {
@@ -136,7 +139,8 @@ export class RowExchange {
     try {
       const reader = new ByteReader(request)
       const kind = reader.uint8("request")
-      if (kind === REQUEST.open || kind === REQUEST.confirm) return await this.#baselineStep(kind, reader)
+      if (kind === REQUEST.open || kind === REQUEST.confirm || kind === REQUEST.current)
+        return await this.#baselineStep(kind, reader)
       const seed = reader.uint32("seed")
       const leaves = Array.from({ length: reader.uint16("leaves") }, () => reader.uint16("leaf"))
       const rows = kept.rowsOf(from, seed, leaves)
@@ -159,9 +163,18 @@ export class RowExchange {
     }
     // The baseline must account for every write that was accepted before the repair's proof opened.
     await writesSettled()
-    const baseline = await baselines.open(table, readRange(reader), id)
+    const range = readRange(reader)
+    const baseline = await (kind === REQUEST.open ? baselines.open(table, range, id) : baselines.current(table, range))
     return baseline === null ? Buffer.alloc(0) : encodeBaseline(baseline)
   }
+}
+
+function agreedBelowIn(responses: readonly (Buffer | null)[]): bigint | undefined {
+  const baselines = responses.flatMap((bytes) => (bytes === null || bytes.length === 0 ? [] : decodeBaseline(bytes)))
+  if (baselines.length < responses.length) return undefined
+  const lowest = baselines.reduce((a, b) => (a.unchangedBelow < b.unchangedBelow ? a : b))
+  const isShared = baselines.every(({ repairs }) => Buffer.compare(repairs, lowest.repairs) === 0)
+  return isShared ? lowest.unchangedBelow : undefined
 }
 
 function selectionRequest(kind: number, { seed, leaves }: Selection, numbers: readonly number[]): ByteWriter {

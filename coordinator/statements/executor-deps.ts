@@ -18,6 +18,7 @@ import type { ViewPressure } from "../views/outbox/pressure.ts"
 import type { AccessDeps } from "./access.ts"
 import type { RoleExecutionDeps } from "./role-execution.ts"
 import type { FunctionContext } from "../../cql/functions/context.ts"
+import type { Repairs } from "../repair/repairs.ts"
 
 export interface ExecutorDeps {
   readonly self: NodeId
@@ -30,6 +31,7 @@ export interface ExecutorDeps {
   readonly random: Random
   readonly viewJobs: ViewJobs
   readonly viewPressure: ViewPressure
+  readonly repairs: Repairs
   readonly omittedRows: OmittedRows
   /** Compiles a statement (cql/compile.ts). Throws a RequestError if it is invalid. */
   readonly compile: (text: string, schema: Schema, keyspace: string | null, hidesMasked?: boolean) => Prepared

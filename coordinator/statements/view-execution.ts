@@ -10,21 +10,23 @@ import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
 import { type JobStatus, isOpen } from "../views/jobs/job-status.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { isAtomicView } from "../../data/transactional.ts"
+import { waitWithRepair } from "./repairing-wait.ts"
 
 const CHAIN_TIMEOUT_MS = 2000
 
 /** Runs the statement and sends the response. It reads `values` before its first await. Rejects with RequestErrors. */
 export async function executeViewJob(
-  { viewJobs: jobs, transactions, metadata, clock }: ExecutorDeps,
+  deps: ExecutorDeps,
   plan: ViewJobPlan,
   values: BoundValues,
   reply: Reply,
   timeoutMs: number = plan.timeoutMs,
 ): Promise<void> {
+  const { viewJobs: jobs, transactions, metadata, clock } = deps
   const { action, view, settings } = plan
   if (action === "wait") {
     const deadlineMs = clock.monotonicMs() + timeoutMs
-    await jobs.waitFor(view, timeoutMs, plan.isQuorum)
+    await (plan.repairsBase ? waitWithRepair(deps, plan, deadlineMs) : jobs.waitFor(view, timeoutMs, plan.isQuorum))
     if (isAtomicView(view, metadata.current().schema) && !(await transactions.views.waitFor(view, deadlineMs))) {
       const message = `Materialized view ${view.keyspace}.${view.name} is built, but is still being checked for use in transactions`
       throw new ReadTimeoutError(CONSISTENCY.all, 0, 1, false, message)

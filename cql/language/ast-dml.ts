@@ -193,6 +193,8 @@ export interface ViewJobStatement {
     readonly rate?: string
     readonly consistency?: string
   }
+  /** True for WAIT FOR VIEW ... WITH REPAIR. */
+  readonly repairsBase?: boolean
   /** True for REFRESH ... COMPLETE, which covers the whole base table instead of only the changed parts. */
   readonly isComplete: boolean
   readonly isDryRun: boolean

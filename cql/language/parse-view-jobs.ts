@@ -1,6 +1,6 @@
 // Parses the view maintenance statements, which Cassandra does not have:
 //
-//   WAIT FOR [MATERIALIZED] VIEW v [USING option [AND option]]
+//   WAIT FOR [MATERIALIZED] VIEW v [WITH REPAIR] [USING option [AND option]]
 //   REPAIR | PRUNE MATERIALIZED VIEW v [WHERE ...] [USING setting [AND setting]...] [DRY RUN]
 //   REFRESH MATERIALIZED VIEW v [COMPLETE] [USING setting [AND setting]...] [DRY RUN]
 //
@@ -28,11 +28,14 @@ export function parseViewJob(stream: TokenStream): ViewJobStatement | null {
   const isComplete = action === "refresh" && stream.takeWord("complete")
   const where = (action === "repair" || action === "prune") && stream.takeWord("where") ? parseWhere(stream) : []
   const takeDryRun = (): boolean => action !== "wait" && stream.takeWords("dry", "run")
+  const takeRepair = (): boolean => action === "wait" && stream.takeWords("with", "repair")
+  const isRepairFirst = takeRepair()
   const isDryFirst = takeDryRun()
   const using = stream.takeWord("using")
     ? parseSettings(stream, action === "wait" ? WAIT_OPTIONS : SETTINGS)
     : { limits: {} }
-  return { kind: "viewJob", action, view, where, ...using, isComplete, isDryRun: isDryFirst || takeDryRun() }
+  const repair = isRepairFirst || takeRepair() ? { repairsBase: true } : {}
+  return { kind: "viewJob", action, view, where, ...using, ...repair, isComplete, isDryRun: isDryFirst || takeDryRun() }
 }
 
 function parseSettings(

@@ -81,6 +81,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
   const coordinator = wireCoordinator(base, cluster, storage, system, timeouts)
   const functions = functionContext(base, cluster.metadata)
   const repairing = repairingParts(base, cluster, storage, coordinator, functions)
+  const { repairs } = repairing
   const mover = wireMover(base, cluster, storage, coordinator)
   const viewParts: ViewWorkParts = wireViewWork(base, cluster, storage, coordinator, functions)
   const logins = wireLogins(base, cluster)
@@ -89,12 +90,12 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     metadata,
     store,
     viewJobs: viewParts.viewJobs,
-    repairs: repairing.repairs,
+    repairs,
     clock,
     random: random.child("transactions"),
     reportBug: bugs.report,
   })
-  const executor = wireExecutor(base, cluster, { coordinator, transactions, viewParts, functions, logins })
+  const executor = wireExecutor(base, cluster, { coordinator, transactions, repairs, viewParts, functions, logins })
   const { handler, protocol } = wireProtocol(base, cluster, { executor, coordinator, store, functions, logins })
   return {
     coordinator,

@@ -27,11 +27,13 @@ import type { ViewWorkParts } from "./wire-views.ts"
 import type { Transactions } from "../../coordinator/transactions/transactions.ts"
 import type { ClusterMetadata } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import type { Repairs } from "../../coordinator/repair/repairs.ts"
 
 /** The parts that the statement executor is built on. */
 interface ExecutorParts {
   readonly coordinator: NodeCoordinator
   readonly transactions: Transactions
+  readonly repairs: Repairs
   readonly viewParts: ViewWorkParts
   readonly functions: FunctionContext
   readonly logins: Logins | null
@@ -80,6 +82,7 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
     self,
     coordinator,
     transactions: parts.transactions,
+    repairs: parts.repairs,
     dialect: dialectNamed(config.dialect),
     metadata,
     clock,

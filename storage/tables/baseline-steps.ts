@@ -30,8 +30,7 @@ export class BaselineSteps implements BaselineStore {
   }
 
   async open(tableId: TableId, range: TokenRange, id: number): Promise<Baseline | null> {
-    const { tables, manifest, clock } = this.#state
-    const table = tables.get(tableId)
+    const table = this.#state.tables.get(tableId)
     if (table === undefined || this.#saving.isStopped) return null
     // Flush only if the baseline cannot advance otherwise, which is once for all ranges that have one. Flushes reports a
     // failure, and the baseline is correct without the flush.
@@ -41,10 +40,16 @@ export class BaselineSteps implements BaselineStore {
     )
       await this.#flushes.flush(table).catch(() => undefined)
     table.baselines.open(range, id)
+    return this.current(tableId, range)
+  }
+
+  async current(tableId: TableId, range: TokenRange): Promise<Baseline | null> {
+    const { tables, manifest, clock } = this.#state
     // A manifest change that has already begun does not affect this repair's baseline, so the comparison must see it.
     await manifest.settled()
     await turnEnd(clock)
-    return table.damage.isMarked ? null : table.baselines.of(range, lowestUnflushed(table))
+    const table = tables.get(tableId)
+    return table === undefined || table.damage.isMarked ? null : table.baselines.of(range, lowestUnflushed(table))
   }
 
   holds(tableId: TableId, range: TokenRange): boolean {

@@ -19,6 +19,7 @@ import { findTable } from "../../terms/find-table.ts"
 import { resultMetadata } from "../../terms/result-metadata.ts"
 import type { CompileContext } from "../../terms/term.ts"
 import { hasParts } from "../../../data/view-parts.ts"
+import { guaranteeOf } from "../../../data/view-guarantee.ts"
 
 const WAIT_TIMEOUT_MS = 60_000
 const JOB_TIMEOUT_MS = 3_600_000
@@ -55,7 +56,7 @@ export const JOB_RESULT = resultMetadata(
 
 /** Compiles a view job statement. Throws InvalidRequestError. */
 export function compileViewJob(statement: ViewJobStatement, context: CompileContext): ViewJobPlan {
-  const { action, limits, where, isDryRun, isComplete } = statement
+  const { action, limits, where, isDryRun, isComplete, repairsBase = false } = statement
   const view = findTable(statement.view, context)
   const base = view.view === null ? null : context.schema.tableById(view.view.baseTable)
   if (base === null) throw new InvalidRequestError(`${view.keyspace}.${view.name} is not a materialized view`)
@@ -65,6 +66,10 @@ export function compileViewJob(statement: ViewJobStatement, context: CompileCont
   const level = limits.consistency?.toUpperCase() ?? "ALL"
   if (level !== "ALL" && level !== "QUORUM")
     throw new InvalidRequestError(`WAIT FOR VIEW supports the consistency levels QUORUM and ALL, not ${level}`)
+  if (repairsBase && guaranteeOf(view, context.schema) === "refreshed")
+    throw new InvalidRequestError(
+      `Cannot wait WITH REPAIR for ${view.keyspace}.${view.name}: writes reach it only through REFRESH MATERIALIZED VIEW`,
+    )
   const settings = {
     isDryRun,
     isComplete,
@@ -78,6 +83,7 @@ export function compileViewJob(statement: ViewJobStatement, context: CompileCont
     action,
     view,
     isQuorum: level === "QUORUM",
+    repairsBase,
     timeoutMs,
     settings,
     scope: where.length === 0 ? () => null : compileScope(view, base, where, context),
