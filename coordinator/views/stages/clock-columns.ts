@@ -8,7 +8,11 @@ import type { TableSchema } from "../../../data/schema.ts"
 import { shownTable } from "../../../data/shown-table.ts"
 import { nativeType } from "../../../data/types/type-name.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
-import { ClockPeriods, firstDifferentMs } from "./clock-periods.ts"
+import { ClockPeriods, MAX_PERIODS, firstDifferentMs } from "./clock-periods.ts"
+import { DAY_MS, phasesOf } from "./clock-phases.ts"
+
+/** Changes are sought up to the end of the second day after today. The stage's daily scan finds the later ones. */
+const DAYS = 3
 
 type Values = readonly (Buffer | null)[]
 
@@ -24,21 +28,23 @@ interface Outcome {
   readonly failure?: Buffer
 }
 
-type Term = (row: Values) => (ms: number) => Outcome
+interface Term {
+  readonly periods: ClockPeriods
+  of(row: Values): (ms: number) => Outcome
+}
 
 export class ClockColumns {
   /** The names of the added columns. */
   readonly names: readonly string[]
   readonly #conditions: readonly Term[]
   readonly #columns: readonly Term[]
-  readonly #periods: ClockPeriods
 
   /** `names` are those of the values in the source's rows. `failureOf` converts an error for storage, or throws it. */
   constructor(source: TableSchema, names: readonly string[], failureOf: (error: unknown) => Buffer) {
     const { conditions = [], columns = [] } = source.view?.clock ?? {}
     const termOf = (text: string, type: CqlType): Term => {
       const compiled = compileOverClock(text, shownTable(source), names)
-      return (row) => {
+      const of: Term["of"] = (row) => {
         const valueAt = compiled(row)
         return (ms) => {
           try {
@@ -48,8 +54,8 @@ export class ClockColumns {
           }
         }
       }
+      return { of, periods: new ClockPeriods(phasesOf(text, shownTable(source), names)) }
     }
-    this.#periods = new ClockPeriods([...conditions, ...columns.map(({ text }) => text)], shownTable(source))
     this.names = columns.map(({ name }) => name)
     this.#conditions = conditions.map((text) => termOf(text, nativeType("boolean")))
     this.#columns = columns.map(({ text, type }) => termOf(text, type))
@@ -58,10 +64,10 @@ export class ClockColumns {
   /** Returns the row followed by the added columns, or null if a condition excludes it. */
   apply(row: TimedRow, nowMs: number): TimedRow | null {
     if (this.#conditions.length + this.#columns.length === 0) return row
-    const conditions = this.#conditions.map((term) => term(row.all)(nowMs))
+    const conditions = this.#conditions.map((term) => term.of(row.all)(nowMs))
     // The clock must not drop a row by a placeholder.
     if (row.failure === undefined && !conditions.every(({ value }) => isTrue(value))) return null
-    const columns = this.#columns.map((term) => term(row.all)(nowMs))
+    const columns = this.#columns.map((term) => term.of(row.all)(nowMs))
     return {
       all: [...row.all, ...columns.map(({ value }) => value)],
       failure: [row, ...conditions, ...columns].find(({ failure }) => failure !== undefined)?.failure,
@@ -71,14 +77,15 @@ export class ClockColumns {
   /** Returns the first time after `nowMs` at which `apply` may give another result, or Infinity if it is days away. */
   nextChangeMs(row: Values, nowMs: number): number {
     let nextMs = Infinity
-    for (const term of this.#conditions) nextMs = Math.min(nextMs, firstChangeMs(term(row), nowMs, this.#periods))
-    for (const term of this.#columns) nextMs = Math.min(nextMs, firstChangeMs(term(row), nowMs, this.#periods))
+    for (const term of this.#conditions) nextMs = Math.min(nextMs, firstChangeMs(term, row, nowMs))
+    for (const term of this.#columns) nextMs = Math.min(nextMs, firstChangeMs(term, row, nowMs))
     return nextMs
   }
 }
 
 /** REQUIRES: the value changes at most once within a period. It may also change between two. */
-function firstChangeMs(outcomeAt: ReturnType<Term>, nowMs: number, periods: ClockPeriods): number {
+function firstChangeMs({ of, periods }: Term, row: Values, nowMs: number): number {
+  const outcomeAt = of(row)
   const { value: current, failure: currentFailure } = outcomeAt(nowMs)
   const differs = (ms: number): boolean => {
     const { value, failure } = outcomeAt(ms)
@@ -86,11 +93,12 @@ function firstChangeMs(outcomeAt: ReturnType<Term>, nowMs: number, periods: Cloc
     return value === null || current === null ? value !== current : !value.equals(current)
   }
   let sameMs = nowMs
-  for (const startMs of periods.startsOn(nowMs)) {
-    if (startMs <= nowMs) continue
+  const horizonMs = (Math.floor(nowMs / DAY_MS) + DAYS) * DAY_MS
+  for (let left = MAX_PERIODS; left > 0 && sameMs < horizonMs; left--) {
+    const startMs = periods.nextStartMs(row, sameMs)
     if (differs(startMs - 1)) return firstDifferentMs(differs, sameMs, startMs - 1)
     if (differs(startMs)) return startMs
     sameMs = startMs
   }
-  return Infinity
+  return sameMs < horizonMs ? sameMs : Infinity
 }

@@ -1,54 +1,44 @@
 // Divides time into the periods within which a clock term changes at most once. They end at midnight in UTC, and
-// wherever a conversion of the clock to another time zone changes its date or its offset.
-import { compileOverClock } from "../../../cql/expressions/clock-expression.ts"
-import { isEvaluationFailure } from "../../../cql/expressions/failing-expressions.ts"
-import type { Selectable } from "../../../cql/language/ast-terms.ts"
-import { readsClock } from "../../../cql/language/clock-calls.ts"
-import { columnsIn, expressionCql, nodesIn, parseExpression } from "../../../cql/terms/expression-tree.ts"
-import type { TableSchema } from "../../../data/schema.ts"
+// wherever one of the term's phases changes (clock-phases.ts).
+import type { Buffer } from "../../../runtime/pure.ts"
+import { DAY_MS, type Phase } from "./clock-phases.ts"
 
-export const DAY_MS = 86_400_000
-/** Changes are sought up to the end of the second day after today. The stage's daily scan finds the later ones. */
-const DAYS = 3
 /** No zone changes its offset twice within this time. */
 const STEP_MS = 3_600_000
+/** The most periods that one search for a change examines. */
+export const MAX_PERIODS = 32
 
 export class ClockPeriods {
-  /** Each gives a text that is constant within a period. */
-  readonly #phases: readonly ((ms: number) => string)[]
-  #today = NaN
-  #starts: readonly number[] = []
+  readonly #ofRows: readonly Phase[]
+  readonly #sharedAt: (ms: number) => string
+  /** The latest periods found for the phases that all rows share. */
+  #known: readonly { readonly fromMs: number; readonly untilMs: number }[] = []
 
-  constructor(terms: readonly string[], table: TableSchema) {
-    const conversions = terms.flatMap((text) => nodesIn(parseExpression(text))).flatMap(conversionIn)
-    this.#phases = [...new Set(conversions)].map((text) => {
-      const valueAt = compileOverClock(text, table, [])([])
-      return (ms) => {
-        try {
-          return String(valueAt(ms))
-        } catch (error) {
-          // The term fails too, and its rows store the error.
-          if (isEvaluationFailure(error)) return ""
-          throw error
-        }
-      }
-    })
+  constructor(phases: readonly Phase[]) {
+    const shared = phases.flatMap(({ readsRow, of }) => (readsRow ? [] : of([])))
+    this.#sharedAt = (ms) => [Math.floor(ms / DAY_MS), ...shared.map((phase) => phase(ms))].join()
+    this.#ofRows = phases.filter(({ readsRow }) => readsRow)
   }
 
-  /** Returns the starts of the periods after the first one of the day, in ascending order. */
-  startsOn(nowMs: number): readonly number[] {
-    const today = Math.floor(nowMs / DAY_MS)
-    if (today === this.#today) return this.#starts
-    const phaseAt = (ms: number): string => [Math.floor(ms / DAY_MS), ...this.#phases.map((phase) => phase(ms))].join()
-    const starts: number[] = []
-    for (let ms = today * DAY_MS; ms < (today + DAYS) * DAY_MS;) {
-      const phase = phaseAt(ms)
-      const differs = (other: number): boolean => phaseAt(other) !== phase
-      if (differs(ms + STEP_MS)) starts.push((ms = firstDifferentMs(differs, ms, ms + STEP_MS)))
-      else ms += STEP_MS
-    }
-    this.#today = today
-    return (this.#starts = starts)
+  /** Returns the start of the row's first period after `fromMs`. */
+  nextStartMs(row: readonly (Buffer | null)[], fromMs: number): number {
+    const sharedMs = this.#nextSharedMs(fromMs)
+    if (this.#ofRows.length === 0) return sharedMs
+    const phases = this.#ofRows.map(({ of }) => of(row))
+    const current = phases.map((phase) => phase(fromMs))
+    const differs = (ms: number): boolean => phases.some((phase, at) => phase(ms) !== current[at])
+    return differs(sharedMs - 1) ? firstDifferentMs(differs, fromMs, sharedMs - 1) : sharedMs
+  }
+
+  #nextSharedMs(fromMs: number): number {
+    for (const period of this.#known) if (period.fromMs <= fromMs && fromMs < period.untilMs) return period.untilMs
+    const current = this.#sharedAt(fromMs)
+    const differs = (ms: number): boolean => this.#sharedAt(ms) !== current
+    let sameMs = fromMs
+    while (!differs(sameMs + STEP_MS)) sameMs += STEP_MS
+    const untilMs = firstDifferentMs(differs, sameMs, sameMs + STEP_MS)
+    this.#known = [{ fromMs, untilMs }, ...this.#known.slice(0, MAX_PERIODS)]
+    return untilMs
   }
 }
 
@@ -61,15 +51,4 @@ export function firstDifferentMs(differs: (ms: number) => boolean, fromMs: numbe
     else sameMs = middleMs
   }
   return otherMs
-}
-
-/** If the node converts the clock, returns an expression for the date and the offset of the result. */
-function conversionIn(node: Selectable): string[] {
-  if (node.kind !== "function" || !readsClock(node) || columnsIn(node).length > 0) return []
-  const [first, second, third] = node.arguments.map(expressionCql)
-  const { name } = node.name
-  const [zone, time] =
-    name === "timezone" ? [first, second] : name === "date_trunc" ? [third, `CAST(${second} AS timestamptz)`] : []
-  const converted = `timezone(${zone}, ${time})`
-  return zone === undefined ? [] : [`concat(CAST(${converted} AS date), ' ', CAST(${converted} - (${time}) AS text))`]
 }

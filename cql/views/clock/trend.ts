@@ -1,6 +1,7 @@
 // Determines how an expression changes, for a given row, while the clock passes through one day in UTC. Days are taken
 // one at a time because calendars are not monotonic: a month before 31 March at 01:00 is earlier than a month before
-// 30 March at noon. A day also ends where a time zone that the expression uses has its midnight, or changes its offset.
+// 30 March at noon. A day also ends where a shifted or converted time has its midnight, or its zone changes its offset
+// (coordinator/views/stages/clock-phases.ts).
 import type { Selectable } from "../../language/ast-terms.ts"
 import { CURRENT_DATE, clockCall, readsClock } from "../../language/clock-calls.ts"
 import { isComparison, withoutLiteralCast, withoutParentheses } from "../../language/conditions.ts"
