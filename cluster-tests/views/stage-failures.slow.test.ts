@@ -2,6 +2,7 @@
 import { expect, test, vi } from "vitest"
 import { InvalidRequestError } from "../../cql/errors.ts"
 import { ViewSession } from "../simulated/view-session.ts"
+import { ALL_BUCKETS } from "../../coordinator/cluster/ring-buckets.ts"
 
 const ERROR = "the write was refused"
 const BAD_NOTE = "unwritable"
@@ -74,4 +75,27 @@ test("a failing page of a build backs off and is reported", async () => {
   await session.run(CREATE)
   await expectStuck(session, warnings)
   await expectRecovery(session, "15s")
+})
+
+test("a failing page holds back neither the rest of its scan nor later scans", async () => {
+  const session = await start([])
+  const { cluster } = session
+  const groups = Array.from({ length: 40 }, (_, at) => at + 2)
+  for (const a of groups) await session.run(`INSERT INTO k.t (p, a, b) VALUES (${a}, ${a}, 0)`)
+  await session.run(CREATE)
+  await session.run("WAIT FOR VIEW k.v")
+  await writeGroups(session)
+  const result = cluster.table("k", "v").view!.baseTable
+  for (const b of [5, 6]) {
+    const { marks } = cluster.node(1).parts.stages.of(result)!
+    // As after a crash, only a scan can find these changes.
+    using _unmarked = vi.spyOn(marks, "inputWritten").mockReturnValue()
+    await session.run(`UPDATE k.t SET b = ${b} WHERE p IN (${groups.join()})`)
+    marks.markBuckets(ALL_BUCKETS)
+    await cluster.sleep(30_000)
+    expect(await session.rows(`SELECT a FROM k.v WHERE b = ${b} ALLOW FILTERING`)).toHaveLength(groups.length)
+    expect(await session.status()).toMatchObject({ dirty_ranges: 1 })
+  }
+  await session.run(`DELETE FROM k.t WHERE p IN (${groups.join()})`)
+  await expectRecovery(session, "2s")
 })

@@ -1,4 +1,7 @@
 // Compares and updates whole token ranges, page by page: for the build of a stage, and for marked ring buckets.
+//
+// A page that keeps failing is narrowed down to its ring bucket, which is left to the next scan, so that the other
+// buckets continue.
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { pushAll } from "../../../data/arrays.ts"
 import type { TokenRange } from "../../../data/topology.ts"
@@ -9,6 +12,10 @@ import { type StageParts, differingGroups } from "./stage-parts.ts"
 import { type Failure, RETRY_MS, nextFailure, retryAtMs } from "./stage-failures.ts"
 import { type LocalComparison, tokenIn } from "./stage-pages.ts"
 import { StageReplicas } from "./stage-replicas.ts"
+import { UnavailableError } from "../../../cql/errors.ts"
+import { rangeFromToken } from "../../../data/token.ts"
+import { kindOfError } from "../../../runtime/bugs.ts"
+import { type Buckets, bucketIndexes, bucketOf, bucketRange, bucketsTouching } from "../../cluster/ring-buckets.ts"
 
 /** Each pending view update beyond this many delays the next page, so that a scan does not throttle clients. */
 const FREE_BACKLOG = 4000
@@ -18,6 +25,8 @@ const MAX_PAUSE_MS = 1000
 const SOLO_MS = 2000
 /** After yielding, a scan lets the other replica get ahead, so that it does not compare every page twice. */
 const HEAD_START_MS = 1000
+/** Until a failure has had this many attempts, it is taken to be transient, and its page is retried in place. */
+const ATTEMPTS_IN_PLACE = 3
 
 export interface ScanOptions {
   /** The number of the marks that the scan serves. */
@@ -28,19 +37,23 @@ export interface ScanOptions {
 }
 
 export class StageScan {
-  /** Set while the current step fails. */
-  failure: Failure | null = null
+  /** Set while the current step fails, or the buckets that were left have not succeeded. */
+  failure: Failure | null
   readonly #parts: StageParts
   readonly #options: ScanOptions
   #soloUntilMs = 0
 
-  constructor(parts: StageParts, options: ScanOptions) {
+  constructor(parts: StageParts, options: ScanOptions, failure: Failure | null = null) {
+    this.failure = failure
     this.#parts = parts
     this.#options = options
   }
 
-  /** Retries each page until it succeeds or the stage stops. REQUIRES: each range has one set of replicas. */
-  async run(ranges: readonly TokenRange[]): Promise<void> {
+  /**
+   * Resolves with the buckets that have failed, once their next attempt is due. REQUIRES: each range has one set of
+   * replicas.
+   */
+  async run(ranges: readonly TokenRange[]): Promise<Buckets> {
     const {
       deps: { clock },
       pages,
@@ -48,33 +61,47 @@ export class StageScan {
     const { build, isComplete } = this.#options
     const throttle = build ?? { wait: () => turnEnd(clock) }
     const job = new RangeJob({ clock, ranges, throttle, shouldContinue: () => !pages.isStopped })
+    let [failed, errorText] = [0n, ""]
+    const step = async (extents: Extent[]): Promise<number | undefined> => {
+      if ((this.failure?.attempts ?? 0) < ATTEMPTS_IN_PLACE) return this.attempt(() => this.#page(extents))
+      return this.#page(extents).catch((error: unknown) => {
+        const buckets = narrow(extents, error)
+        if (buckets !== 0n) errorText = pages.failed(error)
+        failed |= buckets
+        return 0
+      })
+    }
     await job.run(async (range) => {
       const extents = [extentOfRange(range)]
       while (extents.length > 0 && job.shouldContinue()) {
-        const rows = isComplete() ? await this.attempt(() => this.#page(extents)) : await clock.sleep(RETRY_MS)
+        const rows = isComplete() ? await step(extents) : await clock.sleep(RETRY_MS)
         if (rows !== undefined) await job.pageDone(extents[0]?.after?.token ?? range.end, rows)
       }
       return extents.length === 0
     })
+    if (failed === 0n) this.failure = null
+    else await this.#backOff(errorText)
+    return failed
   }
 
   /** Runs one step. If it fails, resolves with undefined once the next attempt is due. */
   async attempt<T>(step: () => Promise<T>): Promise<T | undefined> {
-    const {
-      deps: { clock },
-      pages,
-      marks,
-    } = this.#parts
     try {
       const result = await step()
       this.failure = null
       return result
     } catch (error) {
-      this.failure = nextFailure(this.failure, pages.failed(error), clock.monotonicMs())
-      while (!pages.isStopped && clock.monotonicMs() < retryAtMs(this.failure, marks.isAwaited(this.#options.number)))
-        await clock.sleep(RETRY_MS)
+      await this.#backOff(this.#parts.pages.failed(error))
       return undefined
     }
+  }
+
+  async #backOff(errorText: string): Promise<void> {
+    const { deps, pages, marks } = this.#parts
+    const { clock } = deps
+    this.failure = nextFailure(this.failure, errorText, clock.monotonicMs())
+    while (!pages.isStopped && clock.monotonicMs() < retryAtMs(this.failure, marks.isAwaited(this.#options.number)))
+      await clock.sleep(RETRY_MS)
   }
 
   /** Replaces the last extent with what remains after its first page. Resolves with the number of rows. */
@@ -113,4 +140,20 @@ export class StageScan {
 
 export function extentOfRange(range: TokenRange): Extent {
   return { target: { kind: "range", range }, slices: null, after: null }
+}
+
+/** Replaces the last extent, whose page has failed, with its halves. If that cannot help, returns its buckets instead. */
+function narrow(extents: Extent[], error: unknown): Buckets {
+  const extent = extents.pop() as Extent
+  const { target, after } = extent
+  if (target.kind === "partition") return bucketOf(target.token.high)
+  const { start, end } = target.range
+  const buckets = bucketsTouching(rangeFromToken(target.range, after?.token ?? start) ?? target.range)
+  const indexes = bucketIndexes(buckets)
+  // All parts of a range have the same replicas.
+  if (indexes.length === 1 || error instanceof UnavailableError || kindOfError(error) === "sharedState") return buckets
+  const index = indexes[indexes.length >> 1] as number
+  const middle = bucketRange(index, index).start
+  extents.push(extentOfRange({ start: middle, end }), { ...extentOfRange({ start, end: middle }), after })
+  return 0n
 }

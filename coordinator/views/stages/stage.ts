@@ -279,10 +279,11 @@ export class Stage implements StageParts {
     if (this.phase !== "running" || marks.buckets === 0n) return
     if (startMs < this.#nextScanMs && !marks.areBucketsAwaited) return this.#scans.runAt(this.#nextScanMs)
     const { buckets, number } = marks.takeBuckets()
-    this.#scan = new StageScan(this, { number, build: null, isComplete: () => this.isComplete })
-    await this.#scan.run(this.#ranges.flatMap((range) => partsWithin(range, buckets)))
+    this.#scan = new StageScan(this, { number, build: null, isComplete: () => this.isComplete }, this.#scan?.failure)
+    const failed = await this.#scan.run(this.#ranges.flatMap((range) => partsWithin(range, buckets)))
     if (this.pages.isStopped) return
     marks.finishBuckets()
+    if (failed !== 0n) return marks.markBuckets(failed, number)
     this.progressed()
     // Resting as long as the scan took leaves half of the time to other work.
     const endMs = clock.monotonicMs()
@@ -307,7 +308,9 @@ export class Stage implements StageParts {
       build: this.#build.throttle,
       isComplete: () => this.isComplete,
     })
-    await this.#scan.run(this.#ranges.filter(({ end }) => pages.rankAt(end) === 0))
+    const ranges = this.#ranges.filter(({ end }) => pages.rankAt(end) === 0)
+    for (let left = ALL_BUCKETS; left !== 0n && !pages.isStopped;)
+      left = await this.#scan.run(ranges.flatMap((range) => partsWithin(range, left)))
     for (let ms = 0; ms < DELIVERY_MS && !pages.isStopped && backlog() > 0; ms += BATCH_INTERVAL_MS)
       await clock.sleep(BATCH_INTERVAL_MS)
     while (!pages.isStopped && this.#build !== null) {
