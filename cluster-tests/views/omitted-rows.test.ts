@@ -23,6 +23,7 @@ async function expectOmitted(session: ViewSession, rows: number, waits = true): 
 
 test.for([
   BY_LENGTH,
+  "SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY repeat('x', b)) AS m FROM k.t",
   "SELECT p FROM k.t ORDER BY repeat('x', b) DESC LIMIT 1",
   "SELECT count(*) AS n FROM (SELECT DISTINCT a, repeat('x', b) AS s FROM k.t) d",
   "SELECT count(*) AS n FROM k.t, unnest(string_to_array(repeat('x,', b), ',')) AS word",

@@ -27,6 +27,7 @@
 //   delivered   JSON                                        JSON (jobs/quorum-steps.ts)
 //   dirtyRound  JSON (dirty-scrubs.ts; feature level 7)     "open", "done" or "failed"
 //   omittedRows JSON (omission-reports.ts; feature level 9) empty
+//   stalls      JSON (jobs/view-stalls.ts; feature level 9) null as JSON
 //   digest...   see scrub/digest-protocol.ts
 //
 // The envelope of a response carries the responder's metadata epoch. A request that fails on the receiver gets no
@@ -63,6 +64,7 @@ export const SCRUB_REQUEST = {
   digestStep: 19,
   digestSums: 20,
   omittedRows: 25,
+  stalls: 26,
 } as const
 export type ScrubRequestKind = (typeof SCRUB_REQUEST)[keyof typeof SCRUB_REQUEST]
 

@@ -19,6 +19,7 @@ import type { AccessDeps } from "./access.ts"
 import type { RoleExecutionDeps } from "./role-execution.ts"
 import type { FunctionContext } from "../../cql/functions/context.ts"
 import type { Repairs } from "../repair/repairs.ts"
+import type { ViewStalls } from "../views/jobs/view-stalls.ts"
 
 export interface ExecutorDeps {
   readonly self: NodeId
@@ -30,6 +31,7 @@ export interface ExecutorDeps {
   readonly functions: FunctionContext
   readonly random: Random
   readonly viewJobs: ViewJobs
+  readonly viewStalls: ViewStalls
   readonly viewPressure: ViewPressure
   readonly repairs: Repairs
   readonly omittedRows: OmittedRows

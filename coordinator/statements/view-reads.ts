@@ -11,6 +11,10 @@ import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"
 import type { OmittedRows } from "../views/omissions/omitted-rows.ts"
 import { allViews, buildState, isCatchingUp, refreshedAt } from "../views/state/view-state.ts"
+import type { ViewStalls } from "../views/jobs/view-stalls.ts"
+import { findKeyspace } from "../../cql/catalog/edit.ts"
+import { joinByBytes } from "../../cql/views/stored/rules.ts"
+import { chainOf } from "../cluster/view-chain.ts"
 
 /**
  * How long reads wait for a view that is being built. A small build ends within this time, so that its first readers
@@ -28,6 +32,9 @@ export class ViewReads {
   readonly #metadata: ClusterMetadata
   readonly #clock: Clock
   readonly #omittedRows: OmittedRows
+  readonly #stalls: ViewStalls
+  /** The warnings that follow from the definition of a view. */
+  readonly #differences = new WeakMap<TableSchema, readonly string[]>()
   #snapshot: Snapshot | null = null
   /**
    * The state of each view that is not fully built, or that is refreshed on demand or on a schedule rather than by each
@@ -37,7 +44,8 @@ export class ViewReads {
   /** For each view that is being built, the time until which its reads wait. */
   readonly #waitUntilMs = new Map<TableId, number>()
 
-  constructor(metadata: ClusterMetadata, clock: Clock, omittedRows: OmittedRows) {
+  constructor(metadata: ClusterMetadata, clock: Clock, omittedRows: OmittedRows, stalls: ViewStalls) {
+    this.#stalls = stalls
     this.#metadata = metadata
     this.#clock = clock
     this.#omittedRows = omittedRows
@@ -67,11 +75,26 @@ export class ViewReads {
   begin(view: TableSchema, nowSeconds: number, reply: Pick<Reply, "warnings">): number {
     const omitted = this.#omittedRows.of(view)
     if (omitted > 0) warn(reply, view, omissionWarning(omitted))
+    const stall = this.#stalls.of(view)
+    if (stall !== null) warn(reply, view, `may differ from its query: ${stall}. See system_views.view_status`)
+    if (view.semantics === "sql") for (const text of this.#differencesOf(view)) warn(reply, view, text)
     const caveat = this.#caveatOf(view)
     if (caveat === undefined) return nowSeconds
     const warning = warningOf(view, caveat, nowSeconds)
     if (warning !== null) warn(reply, view, warning)
     return caveat.refreshedAtSeconds ?? nowSeconds
+  }
+
+  #differencesOf(view: TableSchema): readonly string[] {
+    const known = this.#differences.get(view)
+    if (known !== undefined) return known
+    const { schema, schemaDescriptor } = this.#metadata.current()
+    const [keyspace, current] = [findKeyspace(schemaDescriptor, view.keyspace), schema.tableById(view.id)]
+    if (keyspace === null || current === null) return []
+    const joins = chainOf(schema, current).filter((each) => each.view?.join !== undefined)
+    const texts = joins.flatMap(({ descriptor }) => joinByBytes(keyspace, descriptor) ?? [])
+    this.#differences.set(view, texts)
+    return texts
   }
 
   #caveatOf({ id }: TableSchema): Caveat | undefined {

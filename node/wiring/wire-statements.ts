@@ -75,6 +75,7 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
     onRejected: (text, keyspace) => advice.rejected(text, keyspace),
     viewJobs: viewParts.viewJobs,
     omittedRows: viewParts.omittedRows,
+    viewStalls: viewParts.viewStalls,
     viewPressure: viewParts.viewPressure,
     markActive: heartbeats.quiescence.markActive,
     tightDisks: heartbeats.tightDisks,

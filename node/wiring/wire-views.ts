@@ -24,6 +24,7 @@ import type { ClusterParts } from "./wire-cluster.ts"
 import type { StorageParts } from "./wire-storage.ts"
 import { RestartCheckpoint, type RestartDeps } from "../../coordinator/views/restart-checkpoint.ts"
 import { ownVersion } from "../support/own-version.ts"
+import { ViewStalls } from "../../coordinator/views/jobs/view-stalls.ts"
 
 /** The parts that maintain views in the background. */
 export interface ViewWorkParts {
@@ -33,6 +34,7 @@ export interface ViewWorkParts {
   readonly stages: Stages
   readonly viewCheckpoint: RestartCheckpoint
   readonly omittedRows: OmittedRows
+  readonly viewStalls: ViewStalls
   readonly viewJobs: ViewJobs
   readonly viewPressure: ViewPressure
 }
@@ -89,7 +91,7 @@ export function wireViewWork(
   })
   const files = { bucketsFile: fileOf("omitted-buckets"), reportsFile: fileOf("omitted-rows") }
   const omittedRows = new OmittedRows({ ...shared, ...files, store: local })
-  const jobDeps = { ...shared, store: local, scrubber, refresh, stages, omittedRows, file: fileOf("view-jobs") }
+  const jobDeps = { ...shared, store: local, scrubber, refresh, stages, omittedRows, cache: coordinator.aggregateCache }
   return {
     scrubMessages: messages,
     omittedRows,
@@ -97,7 +99,8 @@ export function wireViewWork(
     stages,
     viewCheckpoint: wireCheckpoint({ ...shared, store: local, stages, cache: coordinator.aggregateCache }, base),
     dirtyWork: new DirtyRangeRepair({ ...shared, scrubs: scrubber.dirty }),
-    viewJobs: new ViewJobs({ ...jobDeps, cache: coordinator.aggregateCache, isLeader: () => metadata.isLeader }),
+    viewStalls: new ViewStalls(jobDeps),
+    viewJobs: new ViewJobs({ ...jobDeps, file: fileOf("view-jobs"), isLeader: () => metadata.isLeader }),
     viewPressure: new ViewPressure({ ...shared, pending: () => views.liveBacklog, maxPending, stages }),
   }
 }

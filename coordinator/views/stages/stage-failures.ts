@@ -33,6 +33,10 @@ export function retryAtMs({ attempts, lastMs }: Failure, isAwaited: boolean): nu
   return lastMs + (isAwaited ? RETRY_MS : Math.min(RETRY_MS * 2 ** (attempts - 1), MAX_RETRY_MS))
 }
 
+export function isStuck({ attempts, firstMs, lastMs }: Failure): boolean {
+  return attempts >= STUCK_ATTEMPTS && lastMs - firstMs >= STUCK_MS
+}
+
 export class FailureLog {
   readonly #deps: StageDeps
   readonly #name: string
@@ -51,8 +55,8 @@ export class FailureLog {
       this.#warnedMs = null
       return
     }
-    const { text, attempts, firstMs, lastMs } = failure
-    if (attempts < STUCK_ATTEMPTS || lastMs - firstMs < STUCK_MS) return
+    const { text, firstMs } = failure
+    if (!isStuck(failure)) return
     if (this.#warnedMs !== null && clock.monotonicMs() - this.#warnedMs < WARNING_INTERVAL_MS) return
     this.#warnedMs = clock.monotonicMs()
     const seconds = Math.round((this.#warnedMs - firstMs) / 1000)

@@ -98,15 +98,21 @@ export function unappliedConditions(keyspace: KeyspaceDescriptor, table: TableDe
 }
 
 function joinWarnings(keyspace: KeyspaceDescriptor, table: TableDescriptor): string[] {
+  const difference = joinByBytes(keyspace, table)
+  return difference === null ? [] : [`Materialized view ${table.keyspace}.${table.name} ${difference}`]
+}
+
+/** Says that the join misses rows whose keys are equal in value, or returns null if it does not. */
+export function joinByBytes(keyspace: KeyspaceDescriptor, table: TableDescriptor): string | null {
   const { byBytes } = joinedColumns(keyspace, table)
   const columns = (table.view?.join?.columns ?? []).filter(
     ({ id, type }) => byBytes.includes(id) && !PRACTICALLY_UNIQUE.has(typeName(type)),
   )
-  if (columns.length === 0) return []
-  return [
-    `Materialized view ${table.keyspace}.${table.name} joins ${namesOf(columns)} with a partition key, which is ` +
-      "compared by its bytes: equal values in different forms, such as 1.5 and 1.50, do not match",
-  ]
+  if (columns.length === 0) return null
+  return (
+    `joins ${namesOf(columns)} with a partition key, which is ` +
+    "compared by its bytes: equal values in different forms, such as 1.5 and 1.50, do not match"
+  )
 }
 
 function joinedColumns(

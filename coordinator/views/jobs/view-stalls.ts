@@ -1,0 +1,114 @@
+// Lets reads warn of a view that has stopped converging. Each node watches its own work, and repeats its stalls to the
+// others for as long as they last. A read therefore sends no message, and neither does a healthy cluster.
+import { collectFromTables } from "../../../data/schema-changes.ts"
+import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { isImmediate } from "../../../data/view-maintenance.ts"
+import type { Timer } from "../../../runtime/clock.ts"
+import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { chainOf, isResult } from "../../cluster/view-chain.ts"
+import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
+import { isStuck } from "../stages/stage-failures.ts"
+import { Broadcast, type ReportDeps } from "./node-reports.ts"
+
+const CHECK_MS = 5000
+/** A node's report outlasts two lost messages, but not the node. */
+const REPORT_TTL_MS = 3.5 * CHECK_MS
+/** Shorter delays are normal, for example after a node's return. */
+const STALLED_MS = 60_000
+
+/** Serialized as JSON; property names are part of the format. */
+interface StallReport {
+  readonly node: number
+  /** By the id of a stored view or result table. */
+  readonly causes: Readonly<Record<TableId, string>>
+}
+
+export class ViewStalls {
+  readonly #deps: ReportDeps
+  readonly #broadcast: Broadcast<StallReport, null>
+  readonly #reports = new Map<number, StallReport & { readonly atMs: number }>()
+  /** Since when each stored view has been behind at every check. */
+  #behindSinceMs = new Map<TableId, number>()
+  /** The outbox's version at the previous check. */
+  #version = 0
+  #timer: Timer | null = null
+
+  /** Registers a request handler, so it must run before the router starts. */
+  constructor(deps: ReportDeps) {
+    this.#deps = deps
+    this.#broadcast = new Broadcast(deps, SCRUB_REQUEST.stalls, (report) => this.#keep(report))
+  }
+
+  start(): void {
+    this.#timer = this.#deps.clock.every(CHECK_MS, () => this.#check())
+  }
+
+  stop(): void {
+    if (this.#timer !== null) this.#deps.clock.cancel(this.#timer)
+  }
+
+  /** Returns what holds back the view or a view below it, or null. */
+  of(view: TableSchema): string | null {
+    if (this.#reports.size === 0 || !isWatched(view)) return null
+    const { schema, nodes } = this.#deps.metadata.current()
+    for (const { id } of chainOf(schema, view))
+      for (const { node, causes } of this.#reports.values())
+        if (id in causes && nodes.has(node)) return `${nodes.get(node)?.listenAddress} ${causes[id]}`
+    return null
+  }
+
+  #check(): void {
+    const { self, clock, metadata, views } = this.#deps
+    const { schema } = metadata.current()
+    const nowMs = clock.monotonicMs()
+    const causes: Record<TableId, string> = {}
+    const behindSinceMs = new Map<TableId, number>()
+    for (const table of new Set(watchedViews(schema).flatMap((view) => chainOf(schema, view)))) {
+      const cause = isResult(table) ? this.#causeInStage(table) : this.#causeInView(table)
+      if (cause === null) continue
+      const sinceMs = this.#behindSinceMs.get(table.id) ?? nowMs
+      behindSinceMs.set(table.id, sinceMs)
+      if (isResult(table) || nowMs - sinceMs >= STALLED_MS) causes[table.id] = cause
+    }
+    this.#behindSinceMs = behindSinceMs
+    this.#version = views.lastVersion
+    const hasNews = this.#reports.has(self) || Object.keys(causes).length > 0
+    if (hasNews && metadata.outdatedMember(FEATURE_LEVEL.damage) === null)
+      void this.#broadcast.ask({ node: self, causes })
+    this.#keep({ node: self, causes })
+    for (const { node, atMs } of this.#reports.values()) if (nowMs - atMs > REPORT_TTL_MS) this.#reports.delete(node)
+  }
+
+  #causeInStage({ id }: TableSchema): string | null {
+    const stage = this.#deps.stages.of(id)
+    if (stage === undefined) return null
+    const { failure, isComplete, marks } = stage
+    if (!isComplete && marks.oldestAgeMs >= STALLED_MS) return "cannot update a stage (its data is damaged)"
+    return failure !== null && isStuck(failure) ? `cannot update a stage (${failure.text})` : null
+  }
+
+  /** A replica that is down serves no reads, so the updates for it do not count. */
+  #causeInView(view: TableSchema): string | null {
+    const { self, metadata, liveness, views } = this.#deps
+    if (!isImmediate(view)) return null
+    if ((views.dirty.of(view.id).dirty | views.gaps.of(view)) !== 0n)
+      return "has known gaps, whose repair needs all replicas"
+    const lacking = views.nodesLacking(view, this.#version).find((node) => node === self || liveness.isAlive(node))
+    return lacking === undefined
+      ? null
+      : `has overdue updates for ${metadata.current().nodes.get(lacking)?.listenAddress}`
+  }
+
+  #keep(report: StallReport): null {
+    if (Object.keys(report.causes).length === 0) this.#reports.delete(report.node)
+    else this.#reports.set(report.node, { ...report, atMs: this.#deps.clock.monotonicMs() })
+    return null
+  }
+}
+
+/** Drivers log every warning, and applications that were written for Cassandra's views do not expect this one. */
+function isWatched({ semantics, view }: TableSchema): boolean {
+  return semantics === "sql" || view?.isStaged === true
+}
+
+const watchedViews = collectFromTables(({ views }) => views.filter(isWatched))
