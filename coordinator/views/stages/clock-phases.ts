@@ -22,7 +22,7 @@ export interface Phase {
 /** A phase as a function of the values of some expressions. */
 interface Formula {
   readonly inputs: readonly Selectable[]
-  compute(...values: Buffer[]): unknown
+  compute(values: readonly [Buffer, ...Buffer[]]): unknown
 }
 
 /** `names` are those of the values in a row. */
@@ -41,7 +41,7 @@ function compiled({ inputs, compute }: Formula, table: TableSchema, names: reado
     return (ms) => {
       try {
         const values = bound.flatMap((valueAt) => valueAt(ms) ?? []).filter(({ length }) => length > 0)
-        return values.length < bound.length ? "" : String(compute(...values))
+        return values.length < bound.length ? "" : String(compute(values as [Buffer, ...Buffer[]]))
       } catch (error) {
         // The term fails too, and its rows store the error.
         if (isEvaluationFailure(error)) return ""
@@ -72,9 +72,9 @@ function ofSum(node: Selectable, typeOf: (node: Selectable) => string): Formula[
   const types = operands.map(typeOf)
   if (typeOf(node) === "timestamp") {
     return operands.flatMap((operand, at): Formula[] => {
-      if (types[at] === "duration") return [{ inputs: [operand], compute: (value) => decodeDuration(value).months }]
+      if (types[at] === "duration") return [{ inputs: [operand], compute: ([value]) => decodeDuration(value).months }]
       if (types[at] !== "timestamp") return []
-      return [{ inputs: [operand], compute: (value) => Math.floor(Number(decodeMs(value)) / DAY_MS) }]
+      return [{ inputs: [operand], compute: ([value]) => Math.floor(Number(decodeMs(value)) / DAY_MS) }]
     })
   }
   if (typeOf(node) !== "time") return []
@@ -83,7 +83,7 @@ function ofSum(node: Selectable, typeOf: (node: Selectable) => string): Formula[
     return node.operator === "-" && operands[at] === node.right ? -nanoseconds : nanoseconds
   }
   // Without the operands that follow the clock, the sum changes only by the days that it has dropped.
-  const compute = (sum: Buffer, ...values: Buffer[]): number =>
+  const compute: Formula["compute"] = ([sum, ...values]) =>
     Math.floor(Number(values.map(added).reduce((rest, each) => rest - each, sum.readBigInt64BE())) / 1e6 / DAY_MS)
   return [{ inputs: [node, ...operands], compute }]
 }
