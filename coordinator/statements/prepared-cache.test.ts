@@ -6,7 +6,12 @@ import { PreparedCache, sizeOf } from "./prepared-cache.ts"
 const NO_LIMIT = Infinity
 
 function statement(text: string, tokenCount = 1): Prepared {
-  return { text, tokenCount, resultMetadata: { columns: [], id: Buffer.from(text) } } as unknown as Prepared
+  return {
+    text,
+    tokenCount,
+    plan: { kind: "read" },
+    resultMetadata: { columns: [], id: Buffer.from(text) },
+  } as unknown as Prepared
 }
 
 test("holds at most its capacity, and evicts unused statements", () => {
