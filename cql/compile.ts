@@ -17,7 +17,7 @@ import { compileDescribe } from "./describe/describe.ts"
 import { compileExplain } from "./explain/compile-explain.ts"
 import { EXPLAIN_METADATA } from "./explain/explain-rows.ts"
 import { acceptsSql, findTable } from "./terms/find-table.ts"
-import { compileSchemaStatement } from "./schema/schema-statement.ts"
+import { compileDdl } from "./lifecycle/compile-ddl.ts"
 import { compileWithRewrites } from "./rewrite/query-rewrite.ts"
 import { compileSelect } from "./select/select.ts"
 import { SelectPlan } from "./select/run/select-plan.ts"
@@ -124,7 +124,7 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
     case "dropIdentity":
       return { kind: "role", statement, keyspace: context.keyspace }
     default:
-      return compileSchemaStatement(statement, context.keyspace, context.functions)
+      return compileDdl(statement, context.keyspace, context.functions)
   }
 }
 

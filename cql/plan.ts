@@ -15,6 +15,7 @@ import type { RoleStatement } from "./language/ast-roles.ts"
 import type { Needs, SchemaNeed } from "./permissions/need.ts"
 import type { PreparedDescription, ResultMetadata } from "./metadata.ts"
 import type { BatchType, BoundValues, QueryOptions, SchemaEvent } from "./request.ts"
+import type { ViewIndex } from "../data/view-descriptor.ts"
 
 /** A compiled statement, whether it came by PREPARE or QUERY. */
 export interface Prepared extends PreparedDescription {
@@ -243,6 +244,8 @@ export interface ViewRewrite {
    * older release started on the view.
    */
   readonly onlyResumes: boolean
+  /** Set if the query names a view, and the plan reads one of its indexes. */
+  readonly index?: ViewIndex & { readonly view: TableSchema }
 }
 
 /**
@@ -297,6 +300,8 @@ export interface SchemaOutcome {
    * node must have been upgraded first. It is the feature's name, for the error message.
    */
   readonly needsUpgradeFor?: string
+  /** Likewise for a change that needs feature level 9, although no descriptor shows that. */
+  readonly needsLevel9For?: string
 }
 
 /** The topology that keyspace statements need: the number of token-owning nodes and of their racks, by data centre. */
@@ -401,6 +406,8 @@ export interface ViewJobPlan {
   readonly kind: "viewJob"
   readonly action: ViewJobStatement["action"]
   readonly view: TableSchema
+  /** True if the statement builds a new version of the view, instead of changing its rows in place. */
+  readonly buildsVersion: boolean
   /** True for WAIT FOR VIEW ... USING CONSISTENCY QUORUM. */
   readonly isQuorum: boolean
   /** True for WAIT FOR VIEW ... WITH REPAIR. */

@@ -4,6 +4,7 @@
 //
 //   v$right, v$branch2, v$distinct1   parts, which a read of the view v combines with its own rows (view-parts.ts)
 //   v$1, v$1$result, v$result         inner views and result tables (stages.ts)
+//   v$index$i, v$indexed              the index i, and the result that indexes read
 //   v$new, v$old                      copies during a rebuild
 //   $intents, $lanes, $ready_views    the state of transactions, which belongs to the keyspace (transactional.ts)
 import { memoized } from "./schema-changes.ts"
@@ -61,3 +62,8 @@ const byOwner = memoized((keyspace: KeyspaceSchema) => {
   const byId = lookupInKeyspace(keyspace)
   return Map.groupBy(keyspace.tables.values(), ({ descriptor }) => ownerOf(descriptor, byId).id)
 })
+
+/** Whether the table is the hidden view of an index on a view, or belongs to one. */
+export function isOfViewIndex({ name }: { readonly name: string }): boolean {
+  return name.includes("$index$")
+}

@@ -119,6 +119,8 @@ export interface TableDescriptor {
     readonly source: TableId
     /** The positions of the clustering columns that can be null in the view, and are wrapped here. */
     readonly nullable?: readonly number[]
+    /** Set if only the view's indexes read this result. Unlike the one for other views, it belongs to one version. */
+    readonly isForIndexes?: true
   }
   /**
    * The positions of the partition key's wrappers that are stored bare (bare-keys.ts). They are the same in a view, its

@@ -1,7 +1,8 @@
 // Follows chains of views. A stage stores the result of a view, its source, in a hidden table, and other views have that
 // result table as a base table (docs/internals/stages.md). Clients know only the views and the tables at the start.
-import type { KeyspaceSchema, Schema, TableDescriptor, TableId, TableSchema } from "./schema.ts"
+import type { KeyspaceSchema, Schema, TableDescriptor, TableId, TableSchema, ViewCopy } from "./schema.ts"
 import { baseTablesOf } from "./view-shape.ts"
+import { hiddenPartIds } from "./view-parts.ts"
 
 export type TableLookup = (id: TableId) => TableDescriptor
 
@@ -46,4 +47,29 @@ export function resultsFedBy(tables: readonly TableDescriptor[], id: TableId): T
   const byId = new Map(tables.map((table) => [table.id, table]))
   const lookup: TableLookup = (each) => byId.get(each) as TableDescriptor
   return results.filter((result) => upstreamOf(result, lookup).some((each) => each.id === id))
+}
+
+/** Returns the tables that this one reads, or that its FROM names. */
+export function sourceIdsOf({ view, stage }: TableDescriptor): TableId[] {
+  if (view !== null) return [...baseTablesOf(view), view.written?.from ?? view.baseTable]
+  return stage === undefined ? [] : [stage.source]
+}
+
+/** Returns the kind of copy that a view or result table is part of. */
+export function copyKindOf(table: TableDescriptor, byId: TableLookup): ViewCopy | undefined {
+  return (table.stage === undefined ? table : byId(table.stage.source)).view?.copy
+}
+
+/** Sorts tables by id, except that each follows those that it derives from. A rebuild gives a source a higher id. */
+export function inDependencyOrder(tables: readonly TableDescriptor[], byId: TableLookup): TableDescriptor[] {
+  const ordered = new Set<TableId>()
+  const visit = (id: TableId): void => {
+    if (ordered.has(id)) return
+    const table = byId(id)
+    for (const source of [...sourceIdsOf(table), ...hiddenPartIds(table.view)]) visit(source)
+    ordered.add(id)
+  }
+  const wanted = new Set(tables.map(({ id }) => id).sort((a, b) => a - b))
+  for (const id of wanted) visit(id)
+  return [...ordered].filter((id) => wanted.has(id)).map(byId)
 }

@@ -72,7 +72,7 @@ export function nonAtomicFeature(view: ViewDescriptor): string | null {
   if (hasParts(view) || view.union !== undefined) return featureWithParts(view)
   if (view.ranking !== undefined) return "a ranking or window"
   if (view.unnest !== undefined) return "UNNEST or hop"
-  return (view.isStaged ?? view.innerOf ?? view.partOf) === undefined ? null : "hidden views"
+  return (view.isStaged ?? view.partOf) === undefined ? null : "hidden views"
 }
 
 export function hasTransactionalBase({ view }: Pick<TableSchema, "view">, schema: Schema): boolean {

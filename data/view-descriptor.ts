@@ -82,7 +82,10 @@ export interface ViewDescriptor extends Revision {
    * that it is a `copy` of. Operators see hidden views, but clients do not.
    */
   readonly partOf?: TableId
-  /** Set on a hidden view that computes an intermediate result for this visible view. It may have parts of its own. */
+  /**
+   * Set on a hidden view that is an intermediate result, an index or a `copy` of the view with this id. It may have parts
+   * and inner views of its own.
+   */
   readonly innerOf?: TableId
   /** The columns of `SELECT *`. If absent, it returns all of them in a table's order. */
   readonly listed?: readonly string[]
@@ -101,8 +104,16 @@ export interface ViewDescriptor extends Revision {
   readonly columnNames?: readonly string[]
   /** Set on a view and its parts if one of its base tables is a result table (stages.ts). */
   readonly isStaged?: true
-  /** Set on a hidden copy of the view `partOf`, which exists while that view is rebuilt (cql/views/stored/copies.ts). */
+  /** Set on every view of a hidden copy, which exists while a view is rebuilt (cql/views/stored/versions.ts). */
   readonly copy?: ViewCopy
+  /**
+   * Set on the root of a successor. A refresh keeps the view's plan. A replacement also has successors of the dependent
+   * views, and `head` is the id of the first successor of that group.
+   */
+  readonly rebuild?: { readonly kind: "replace" | "refresh"; readonly head: TableId }
+  /** Set if the rows may be wrong because a base table has dropped a column or was truncated. */
+  readonly needsRebuild?: true
+  readonly indexes?: readonly ViewIndex[]
   /**
    * Set to 2 if the view's rows depend on version 2 of the view rules: IS NOT NULL applies outside the key, and groups
    * and joins compare by value. It is absent if neither rule affects this view, or if the view still follows the
@@ -226,6 +237,16 @@ export interface ViewUnion {
   readonly columns: readonly ColumnDescriptor[]
   /** The regular columns that some branch computes or converts, and that therefore have no write time or TTL. */
   readonly withoutCells: readonly ColumnId[]
+}
+
+export interface ViewIndex {
+  readonly name: string
+  readonly columns: readonly { readonly name: string; readonly isDescending?: true }[]
+  readonly isUnique?: true
+  /** The hidden view under this key. Absent if the view's own key serves. */
+  readonly table?: TableId
+  /** Set until that view has caught up once. */
+  readonly isBuilding?: true
 }
 
 export interface ViewPart {

@@ -1,5 +1,6 @@
 // Accessors for the options that control when a view is updated (docs/views/refresh.md).
 import type { ViewDescriptor, ViewMaintenance } from "./schema.ts"
+import { hasParts } from "./view-parts.ts"
 
 /** A TableDescriptor or a TableSchema, which may or may not be a view. */
 interface MaybeView {
@@ -30,4 +31,19 @@ export function isImmediate(view: MaybeView): boolean {
 /** Returns true if a write to the base table is acknowledged only after the view has been updated. */
 export function isSynchronous(view: MaybeView): boolean {
   return maintenanceOf(view).isSynchronous && isImmediate(view)
+}
+
+/** Returns true if the view is refreshed on demand or on a schedule. */
+export function isRefreshed(view: MaybeView): boolean {
+  return maintenanceOf(view).refresh !== "immediate"
+}
+
+/** Whether reads of the view depend on parts, stages or indexes. No job can refresh those together in place. */
+export function hasHiddenTables({ view }: MaybeView): boolean {
+  return hasParts(view) || view?.isStaged === true || view?.indexes?.some(({ table }) => table !== undefined) === true
+}
+
+/** Whether an index can lack a write that its view must show. */
+export function weakensGuarantee(index: MaybeView, view: MaybeView): boolean {
+  return maintenanceOf(view).isSynchronous && !maintenanceOf(index).isSynchronous
 }

@@ -91,8 +91,18 @@ function checkOneCluster(parts: readonly NodeBackup[], isPartial: boolean): void
   )
   if (other !== undefined)
     throw new Error(`--hosts must name each of the ${other.members.length} nodes of one cluster once`)
-  if (new Set(parts.map(({ schema }) => canonicalJson(schema))).size > 1)
+  if (new Set(parts.map(({ schema }) => withoutViews(schema))).size > 1)
     throw new Error("The schema was being changed: try again")
+}
+
+/** A refresh changes views although clients are paused. A restore builds them again, so any node's version will do. */
+function withoutViews({ keyspaces }: NodeBackup["schema"]): string {
+  return canonicalJson(
+    keyspaces.map((keyspace) => ({
+      ...keyspace,
+      tables: keyspace.tables.flatMap((table) => ((table.stage ?? table.view) === null ? { ...table, epoch: 0 } : [])),
+    })),
+  )
 }
 
 function agreedRing(parts: readonly NodeBackup[]): BackupRing {

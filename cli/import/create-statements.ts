@@ -45,6 +45,9 @@ export function derivedCreations(
   // A view whose statement lacks the option has CQL's semantics at the source.
   const pinned = mayDefaultToSql ? ["semantics = 'cql'"] : []
   const described = describedViews?.map((view): Creation => {
+    const index = view.create_statement.replace(/^CREATE (UNIQUE )?INDEX/, "$& IF NOT EXISTS")
+    if (index !== view.create_statement)
+      return { kind: "index", name: `${quoteIdentifier(name)}.${view.name}`, text: index, notes: [] }
     const given = view.create_statement.replace("CREATE MATERIALIZED VIEW", "$& IF NOT EXISTS")
     const isExplicit = / AND semantics = '[cs]ql';$/.test(given)
     const text = isExplicit ? given : given.replace(/;$/, `${["", ...pinned].join(" AND ")};`)

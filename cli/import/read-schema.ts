@@ -5,6 +5,7 @@ import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { type TextMap, displayName, qualified, quoted, stringLiteral } from "./cql-text.ts"
 import { readMasks } from "./masks.ts"
 import { type Reader, nullIfRejected } from "./session.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
 
 export interface ColumnRow {
   readonly table_name: string
@@ -71,7 +72,7 @@ export interface Keyspace {
   readonly tables: readonly Table[]
   readonly indexes: readonly IndexRow[]
   readonly views: readonly Table[]
-  /** For a Belvedere cluster, the views as DESCRIBE prints them, each after the views that it selects from. */
+  /** For a Belvedere cluster, the views and their indexes as DESCRIBE prints them, each after what it needs. */
   readonly describedViews: readonly { readonly name: string; readonly create_statement: string }[] | null
   /** Describes each element that is not imported. */
   readonly omissions: readonly string[]
@@ -133,6 +134,7 @@ export async function readKeyspace(reader: Reader, name: string): Promise<Keyspa
   const views = (await rowsOf<OptionsRow>("views")).map((row) =>
     tableOf(name, row["view_name"] as string, row, columns),
   )
+  const tableIndexes = new Set(indexes.map((index) => quoteIdentifier(index.index_name)))
   return {
     name,
     replication: keyspace.replication,
@@ -144,7 +146,12 @@ export async function readKeyspace(reader: Reader, name: string): Promise<Keyspa
     indexes,
     // ScyllaDB stores an index as a view with this name.
     views: views.filter((view) => !indexes.some((index) => view.name === `${index.index_name}_index`)),
-    describedViews: isOwn && described !== null ? described.filter(({ type }) => type === "materialized_view") : null,
+    describedViews:
+      isOwn && described !== null
+        ? described.filter(
+            ({ type, name }) => type === "materialized_view" || (type === "index" && !tableIndexes.has(name)),
+          )
+        : null,
     omissions,
   }
 }

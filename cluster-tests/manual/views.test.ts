@@ -10,6 +10,7 @@ const ROOT = join(import.meta.dirname, "../..")
 const PAGES = [
   ...globSync("docs/views/*.md", { cwd: ROOT }).toSorted(),
   "docs/guides/dashboard.md",
+  "docs/guides/from-postgresql.md",
   "docs/guides/leaderboard.md",
   "docs/guides/transactions.md",
 ]

@@ -1,7 +1,7 @@
 // Tests the automatic rebuild, after an upgrade, of views that follow an earlier release's rules. Their descriptors
 // come from a backup that commit 2aff1fc wrote.
 import { expect, test, vi } from "vitest"
-import { PREDECESSOR_LIFETIME_MS, ViewRebuilds } from "../../coordinator/views/jobs/view-rebuilds.ts"
+import { ViewRebuilds } from "../../coordinator/views/jobs/view-rebuilds.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { keyspaceElements } from "../../cql/describe/describe-elements.ts"
 import { SchemaSandbox } from "../../cql/schema/testing-schema.ts"
@@ -12,6 +12,7 @@ import { OUTDATED_RESULTS, OUTDATED_ROWS, UNAFFECTED_VIEWS } from "../stored-dat
 import { storedDataOf } from "../stored-data/stored-data.ts"
 import { JOBS, operate, run } from "../simulated/members.ts"
 import { NOTHING_FOUND, ViewSession } from "../simulated/view-session.ts"
+import { PREDECESSOR_LIFETIME_MS } from "../../coordinator/views/jobs/view-switches.ts"
 
 const BACKUP = storedDataOf("2aff1fc-views").files.get("backup/backup.json") as Buffer
 const OLD_SCHEMA = (JSON.parse(BACKUP.toString()) as { schema: SchemaDescriptor }).schema

@@ -6,6 +6,7 @@ import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "./features.ts"
 import { isLevel4Table, isMisreadAtLevel4 } from "./level-4-views.ts"
 import { hasLevel8Syntax } from "./level-8-syntax.ts"
+import { hasHiddenTables, isImmediate } from "../../data/view-maintenance.ts"
 
 export interface RequiredRelease {
   /** The lowest FEATURE_LEVEL at which a node understands every view. */
@@ -51,8 +52,18 @@ function levelOf(table: TableDescriptor): number {
   if ((table.view?.isRevised ?? table.view?.unnest?.isWrapped) === true) return FEATURE_LEVEL.damage
   if ((table.view?.nullableKeyColumns ?? table.bareKey) !== undefined) return FEATURE_LEVEL.damage
   if (table.view?.provenClustering !== undefined) return FEATURE_LEVEL.damage
+  if (hasVersions(table)) return FEATURE_LEVEL.damage
   if (!levels.has(table)) levels.set(table, levelOfContents(table))
   return levels.get(table) as number
+}
+
+/** Whether the view has indexes or copies (cql/views/stored/versions.ts), or will need a copy. */
+function hasVersions({ view }: TableDescriptor): boolean {
+  if (view === null) return false
+  const isCopy = view.copy !== undefined && view.partOf === undefined
+  return (
+    isCopy || (view.indexes ?? view.needsRebuild) !== undefined || (hasHiddenTables({ view }) && !isImmediate({ view }))
+  )
 }
 
 function levelOfContents(table: TableDescriptor): number {

@@ -5,7 +5,7 @@
 import { evaluatorOf } from "../../cql/expressions/computation.ts"
 import { resultsFedBy } from "../../data/stages.ts"
 import { maxOf } from "../../data/arrays.ts"
-import type { Epoch, KeyspaceSchema, Schema, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
+import type { Epoch, KeyspaceSchema, Schema, SchemaDescriptor, TableId } from "../../data/schema.ts"
 import { changedDescriptors, withEditedTables } from "../../data/schema-changes.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import { NO_ROLES, type RolesDescriptor, patchRoles } from "../../data/roles.ts"
@@ -30,6 +30,8 @@ import {
   schemaAfterStep,
   viewsOf,
 } from "./view-jobs.ts"
+import { withEmptiedViewsMarked } from "./emptied-views.ts"
+import { withEpochs } from "./table-epochs.ts"
 
 /**
  * The complete cluster metadata at one epoch. It is stored in the metadata state file and sent to followers that need
@@ -295,30 +297,6 @@ function buildsWithin(builds: readonly ViewBuild[], schema: SchemaDescriptor): r
   return gone.size === 0 ? builds : builds.filter(({ view }) => !gone.has(view))
 }
 
-/**
- * Gives a new epoch to the tables that are new or altered, and to base tables whose views have changed. A replica must
- * have applied that epoch before it accepts a write to such a table.
- */
-function withEpochs(before: SchemaDescriptor, schema: SchemaDescriptor, epoch: Epoch): SchemaDescriptor {
-  const { removed, added } = changedDescriptors(before, schema)
-  const earlier = new Map(removed.map((table) => [table.id, table]))
-  const stamped = withEditedTables(schema, added, (table) => {
-    const old = earlier.get(table.id)
-    if (old !== undefined && content(old) === content(table)) return old
-    return { ...table, epoch, truncationEpoch: old?.truncationEpoch ?? epoch }
-  })
-  const changes = changedDescriptors(before, stamped)
-  const ids = new Set([...changes.removed, ...changes.added].flatMap(({ view }) => view?.baseTable ?? []))
-  if (ids.size === 0) return stamped
-  const bases = stamped.keyspaces.flatMap(({ tables }) => tables.filter(({ id }) => ids.has(id)))
-  return withEditedTables(stamped, bases, (base) => ({ ...base, epoch }))
-}
-
-/** The descriptor as a string for comparison, without the epochs, which `applySchema` assigns. */
-function content(table: TableDescriptor): string {
-  return JSON.stringify({ ...table, epoch: 0, truncationEpoch: 0 })
-}
-
 function replicationEpochs(state: MetadataState, schema: SchemaDescriptor, epoch: Epoch): Record<string, Epoch> {
   const epochs: Record<string, Epoch> = {}
   for (const { name, replication } of schema.keyspaces) {
@@ -404,11 +382,9 @@ function applyTruncate(state: MetadataState, id: TableId, epoch: Epoch): Metadat
     tables.filter((table) => table.id === id || emptied.has(table.view?.baseTable ?? table.id)),
   )
   if (found.length === 0) return { ...state, epoch, systemTruncations: { ...state.systemTruncations, [id]: epoch } }
-  return {
-    ...state,
-    epoch,
-    schema: withEditedTables(state.schema, found, (table) => ({ ...table, truncationEpoch: epoch })),
-  }
+  const schema = withEditedTables(state.schema, found, (table) => ({ ...table, truncationEpoch: epoch }))
+  const marked = withEmptiedViewsMarked(schema, found)
+  return { ...state, epoch, schema: marked, ...(marked !== schema && { schemaEpoch: epoch }) }
 }
 
 /** Whether going from `before` to `after` discards data: a table was truncated or dropped, or an index was dropped. */

@@ -1,6 +1,6 @@
 // Guardrails on schema changes. They examine the resulting schema, before the change is proposed.
 import type { SchemaOutcome } from "../../cql/plan.ts"
-import { shownName } from "../../data/logical-schema.ts"
+import { isOfViewIndex, shownName } from "../../data/logical-schema.ts"
 import { changedAnnotations } from "../../data/annotations.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { CqlType } from "../../data/cql-type.ts"
@@ -8,6 +8,8 @@ import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../.
 import { Guard } from "./guard.ts"
 import type { GuardrailSettings } from "./guardrail-settings.ts"
 import type { Threshold } from "./guardrail-texts.ts"
+import { withSwitched } from "../../cql/views/stored/versions.ts"
+import { withKeyspace } from "../../cql/catalog/edit.ts"
 
 /** A value to check against a threshold guardrail. `what` names the measured object in the message. */
 interface Measurement {
@@ -105,6 +107,14 @@ function dimensionsOf(type: CqlType): number {
 function measurementsOf(before: SchemaDescriptor, { next, event }: SchemaOutcome): Measurement[] {
   if (event === null || event.change === "DROPPED") return []
   const keyspace = next.keyspaces.find(({ name }) => name === event.keyspace)
+  // A replacement is measured as the view that it will leave.
+  const successor = keyspace?.tables.find(
+    ({ id, view }) => id >= before.nextTableId && view?.rebuild?.kind === "replace",
+  )
+  if (keyspace !== undefined && successor !== undefined) {
+    const switched = withKeyspace(next, withSwitched(keyspace, successor))
+    return measurementsOf(before, { next: switched, event: { ...event, change: "CREATED" }, warnings: [] })
+  }
   if (event.target === "KEYSPACE")
     return event.change === "CREATED" ? [{ name: "keyspaces", what: event.keyspace, value: next.keyspaces.length }] : []
   // COMMENT ON TYPE also updates the type, but cannot add fields.
@@ -115,8 +125,10 @@ function measurementsOf(before: SchemaDescriptor, { next, event }: SchemaOutcome
       .map(({ name, fields }) => ({ name: "fields_per_udt", what: name, value: fields.length }))
   const table = keyspace?.tables.find(({ name }) => name === event.name)
   if (event.target !== "TABLE" || table === undefined) return []
-  // The copies of a view that is being rebuilt are temporary and internal, so they are not counted.
-  const all = next.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view?.copy === undefined)
+  // The copies of a view that is being rebuilt are temporary and internal, and indexes have a limit of their own.
+  const all = next.keyspaces
+    .flatMap(({ tables }) => tables)
+    .filter((each) => each.view?.copy === undefined && !isOfViewIndex(each))
   if (event.change === "UPDATED")
     return alterationsOf(
       before.keyspaces.flatMap(({ tables }) => tables).find(({ id }) => id === table.id),
@@ -137,8 +149,8 @@ function measurementsOf(before: SchemaDescriptor, { next, event }: SchemaOutcome
 }
 
 function alterationsOf(before: TableDescriptor | undefined, table: TableDescriptor): Measurement[] {
-  const oldNames = new Set((before?.indexes ?? []).map(({ name }) => name))
-  const indexes = table.indexes ?? []
+  const oldNames = new Set((before?.indexes ?? before?.view?.indexes ?? []).map(({ name }) => name))
+  const indexes = table.indexes ?? table.view?.indexes ?? []
   const newIndex = indexes.find(({ name }) => !oldNames.has(name))
   const measurements: Measurement[] =
     newIndex === undefined

@@ -98,7 +98,7 @@ function explainRead(request: Request, explained: ReadPlan): void {
   }
   if (rejection === null && rewriting !== undefined) {
     const trace = { event: (text: string): void => out.add("view", table, text) }
-    const onView = chooseRewrite({ ...rewriting, rejection: null }, options, snapshot, trace)
+    const onView = chooseRewrite({ ...rewriting, rejection: null }, options, deps, trace)
     if (onView !== null) return explainAccess(request, onView)
     rejection = rewriting.rejection
   }

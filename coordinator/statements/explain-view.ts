@@ -7,12 +7,14 @@ import type { QueryOptions, Reply } from "../../cql/request.ts"
 import { evaluatorOf } from "../../cql/expressions/computation.ts"
 import { encodedRows } from "../../cql/terms/result-metadata.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
-import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
+import type { KeyspaceSchema, TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { Explanation } from "../explain/explanation.ts"
 import { viewCosts } from "../explain/view-costs.ts"
 import type { ExplainParts } from "./explain-execution.ts"
 import { evaluateSchema } from "./schema-execution.ts"
 import { type ViewGuarantee, guaranteeOf } from "../../data/view-guarantee.ts"
+import { successorOf, withSwitched } from "../../cql/views/stored/versions.ts"
+import { findTable } from "../../cql/catalog/edit.ts"
 
 const PROMISES: Readonly<Record<ViewGuarantee, string>> = {
   asynchronous: "a read may miss recent writes, unless it follows WAIT FOR VIEW",
@@ -36,7 +38,12 @@ export async function explainView(
   const { next, event, warnings } = outcome
   if (event === null) out.add("stored", null, "Nothing: the view already exists")
   else {
-    const keyspaces = next.keyspaces.filter(({ name }) => name === event.keyspace)
+    const keyspaces = next.keyspaces
+      .filter(({ name }) => name === event.keyspace)
+      .map((keyspace) => {
+        const successor = successorOf(keyspace, findTable(keyspace, event.name as string) as TableDescriptor)
+        return successor === undefined ? keyspace : withSwitched(keyspace, successor)
+      })
     const schema = resolveSchema({ ...next, keyspaces }, [], evaluatorOf)
     const { tables } = schema.keyspaces.get(event.keyspace) as KeyspaceSchema
     const created = [...tables.values()].filter(({ id }) => id >= snapshot.schemaDescriptor.nextTableId)

@@ -95,8 +95,7 @@ export class ReadExecution {
     const isChanged = resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId
     if (readsInTransaction(chosenPlan, options.consistency, this.#deps.metadata))
       return finishAsync(this.#transactions.page(chosenPlan, options, reply, isChanged), reply, session)
-    const viewPlan =
-      chosenPlan.rewriting && chooseRewrite(chosenPlan.rewriting, options, this.#deps.metadata.current(), session)
+    const viewPlan = chosenPlan.rewriting && chooseRewrite(chosenPlan.rewriting, options, this.#deps, session)
     this.#read(viewPlan ?? chosenPlan, options, reply, isChanged, session)
   }
 

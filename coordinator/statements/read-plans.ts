@@ -2,20 +2,20 @@
 //
 // 1. For a client that may not see the real values of masked columns, the statement is compiled with the masks applied.
 // 2. A paged read continues in the table that its first page came from. If a view has been rebuilt since, that table is
-//    the view's old copy, which is hidden from CQL and kept briefly for such reads (cql/views/stored/copies.ts), and
+//    the view's old copy, which is hidden from CQL and kept briefly for such reads (cql/views/stored/versions.ts), and
 //    whose row order may differ from that of the visible view.
 import type { Plan, Prepared, ReadPlan } from "../../cql/plan.ts"
 import type { ClientState } from "../../cql/request.ts"
 import { tableOfPagingState } from "../../cql/select/run/paging-state.ts"
 import { evaluatorOf } from "../../cql/expressions/computation.ts"
-import { withCopyShown } from "../../cql/views/stored/copies.ts"
+import { withCopyShown } from "../../cql/views/stored/versions.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { Schema, TableSchema } from "../../data/schema.ts"
 import { memoized } from "../../data/schema-changes.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import type { Access } from "./access.ts"
-import { hasParts } from "../../data/view-parts.ts"
+import { InvalidRequestError } from "../../cql/errors.ts"
 
 export interface ReadPlansDeps {
   readonly metadata: ClusterMetadata
@@ -36,16 +36,28 @@ export class ReadPlans {
 
   /** Returns the plan to run for this client and page. `plan` must be `prepared.plan`. */
   choose(prepared: Prepared, plan: ReadPlan, pagingState: Uint8Array | null, client: ClientState): ReadPlan {
-    const { masked } = prepared.needs
-    const isMasked = masked !== null && this.#access !== null && this.#access.isMasked(client, plan.table, masked)
     const copySchema = pagingState === null ? null : this.#schemaOfCopy(this.#deps.metadata.current(), pagingState)
-    if (copySchema === null && !isMasked) return plan
-    const chosen =
-      copySchema === null
-        ? this.#maskedPlan(prepared)
-        : this.#deps.compile(prepared.text, copySchema, prepared.keyspace, isMasked).plan
+    if (copySchema === null && !this.#isMasked(prepared, client)) return plan
+    const chosen = copySchema === null ? this.#maskedPlan(prepared) : this.#planOfCopy(prepared, copySchema, client)
     assert(chosen.kind === "read", "a recompiled SELECT is still a read")
     return chosen
+  }
+
+  #isMasked({ needs: { masked }, plan }: Prepared, client: ClientState): boolean {
+    return masked !== null && this.#access !== null && this.#access.isMasked(client, (plan as ReadPlan).table, masked)
+  }
+
+  /** Another version may have other columns, tables and masks. Throws RequestError. */
+  #planOfCopy(prepared: Prepared, schema: Schema, client: ClientState): Plan {
+    const ofCopy = this.#deps.compile(prepared.text, schema, prepared.keyspace)
+    this.#access?.check(client, ofCopy.needs)
+    if (interfaceOf(ofCopy) !== interfaceOf(prepared))
+      throw new InvalidRequestError(
+        "The view was replaced with other columns after the first page: run the query again",
+      )
+    return (
+      this.#isMasked(ofCopy, client) ? this.#deps.compile(prepared.text, schema, prepared.keyspace, true) : ofCopy
+    ).plan
   }
 
   #maskedPlan(prepared: Prepared): Plan {
@@ -63,17 +75,20 @@ export class ReadPlans {
   #schemaOfCopy({ schema, schemaDescriptor }: Snapshot, pagingState: Uint8Array): Schema | null {
     const copy = schema.tableById(tableOfPagingState(pagingState) ?? 0)
     if (copy === null || copy.view?.copy === undefined) return null
-    // Clients never read the copy of a hidden part directly.
-    if (!hasParts(copy.view) && hasParts(schema.tableById(copy.view.partOf ?? 0)?.view)) return null
     let copySchema = this.#schemasOfCopies(schema).get(copy)
     if (copySchema === undefined) {
       const keyspaces = schemaDescriptor.keyspaces
         .filter(({ name }) => name === copy.keyspace)
-        .map((keyspace) => withCopyShown(keyspace, copy.descriptor))
+        .map((keyspace) => withCopyShown(keyspace, copy.id))
       const others = [...schema.keyspaces.values()].filter(({ name }) => name !== copy.keyspace)
       copySchema = resolveSchema({ ...schemaDescriptor, keyspaces }, others, evaluatorOf, schema)
       this.#schemasOfCopies(schema).set(copy, copySchema)
     }
     return copySchema
   }
+}
+
+/** What the client and the sealing of paging states assume of a statement. */
+function interfaceOf({ bindVariables, resultMetadata, needs }: Prepared): string {
+  return JSON.stringify([bindVariables, resultMetadata?.id, needs.masked === null])
 }

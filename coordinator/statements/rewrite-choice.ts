@@ -5,11 +5,13 @@ import type { ReadPlan, Rewriting, ViewRewrite } from "../../cql/plan.ts"
 import type { QueryOptions } from "../../cql/request.ts"
 import { tableOfPagingState } from "../../cql/select/run/paging-state.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { isImmediate, isSynchronous } from "../../data/view-maintenance.ts"
-import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { isImmediate, isSynchronous, weakensGuarantee } from "../../data/view-maintenance.ts"
 import { isSerial } from "../cluster/consistency.ts"
 import { buildState, isCatchingUp } from "../views/state/view-state.ts"
 import type { TraceSession } from "./tracing.ts"
+import type { ExecutorDeps } from "./executor-deps.ts"
+
+type ChoiceDeps = Pick<ExecutorDeps, "metadata" | "omittedRows">
 
 /**
  * Returns the plan of the first usable view, or null to read the base table. Throws InvalidRequestError if the query
@@ -18,18 +20,21 @@ import type { TraceSession } from "./tracing.ts"
 export function chooseRewrite(
   { rewrites, rejection }: Rewriting,
   options: QueryOptions,
-  snapshot: Snapshot,
+  deps: ChoiceDeps,
   trace: Pick<TraceSession, "event"> | null,
 ): ReadPlan | null {
   const reasons: string[] = []
   for (const rewrite of rewrites) {
     const { keyspace, name } = rewrite.plan.table
-    const obstacle = obstacleOf(rewrite, options, snapshot)
+    const { index } = rewrite
+    const obstacle = obstacleOf(rewrite, options, deps)
     if (obstacle === null) {
-      trace?.event(`Query rewritten to read materialized view ${keyspace}.${name}`)
+      trace?.event(
+        index ? `Reading index ${index.name}` : `Query rewritten to read materialized view ${keyspace}.${name}`,
+      )
       return rewrite.plan
     }
-    const reason = `Materialized view ${keyspace}.${name} is not used: ${obstacle}`
+    const reason = `${index ? `Index ${index.name}` : `Materialized view ${keyspace}.${name}`} is not used: ${obstacle}`
     trace?.event(reason)
     reasons.push(reason)
   }
@@ -39,20 +44,23 @@ export function chooseRewrite(
 
 /** The reason why this request cannot use the view, or null if it can. */
 function obstacleOf(
-  { plan: { table: view }, covers, onlyResumes }: ViewRewrite,
+  { plan: { table: view }, covers, onlyResumes, index }: ViewRewrite,
   { values, pagingState, consistency }: QueryOptions,
-  snapshot: Snapshot,
+  { metadata, omittedRows }: ChoiceDeps,
 ): string | null {
+  const snapshot = metadata.current()
   if (onlyResumes && pagingState === null) return "it may return a different result from the table, or read more"
   if (isSerial(consistency)) return "serial reads go to the table"
   if (!covers(values)) return "it may not have exactly the requested rows"
   // A paged query must stay on the table where it began, because a table and its views order their rows differently.
   if (pagingState !== null)
     return tableOfPagingState(pagingState) === view.id ? null : "the first page was not read from it"
-  if (!isImmediate(view)) return "it is not refreshed immediately"
+  if (index === undefined && !isImmediate(view)) return "it is not refreshed immediately"
   if (isCatchingUp(snapshot, view)) return "it is catching up with its table"
-  if (buildState(snapshot, view) !== "built") return "it is being built"
-  return levelObstacle(view, consistency)
+  if (buildState(snapshot, view) !== "built" || index?.isBuilding === true) return "it is being built"
+  if (index === undefined) return levelObstacle(view, consistency)
+  if (omittedRows.of(view) + omittedRows.of(index.view) > 0) return "it or its view omits rows"
+  return weakensGuarantee(view, index.view) ? "it may lack writes that the view must show" : null
 }
 
 /**

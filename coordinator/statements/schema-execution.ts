@@ -27,6 +27,7 @@ import { sharedMachineWarnings } from "../cluster/shared-machines.ts"
 import { clusterShape } from "../cluster/cluster-shape.ts"
 import { requiredRelease, causeOf } from "../cluster/required-release.ts"
 import { resultBy } from "../requests/deadline.ts"
+import { checkReadersKept } from "./replaced-permissions.ts"
 
 export interface SchemaExecutionDeps {
   readonly metadata: ClusterMetadata
@@ -164,6 +165,7 @@ export function evaluateSchema(
   access?.checkSchema(client, plan, snapshot)
   const outcome = transformSchema(transform, snapshot, nowMicros, random, isNewest)
   checkUpgraded(metadata, snapshot, outcome)
+  if ((access?.ownerFor(client) ?? null) !== null) checkReadersKept(snapshot, outcome)
   return {
     snapshot,
     outcome,
@@ -210,7 +212,11 @@ function schemaChange(
   }
 }
 
-function checkUpgraded(metadata: ClusterMetadata, before: Snapshot, { next, needsUpgradeFor }: SchemaOutcome): void {
+function checkUpgraded(metadata: ClusterMetadata, before: Snapshot, outcome: SchemaOutcome): void {
+  const { next, needsUpgradeFor, needsLevel9For } = outcome
+  const below9 = metadata.outdatedMember(FEATURE_LEVEL.damage)
+  if (needsLevel9For !== undefined && below9 !== null)
+    throw new InvalidRequestError(outdatedMessage(below9, needsLevel9For))
   const { level, view } = requiredRelease(changedParts(before.schemaDescriptor, next)[1])
   // Once the schema requires a level, no older node can be a member.
   if (level >= FEATURE_LEVEL.sqlViews && level > requiredRelease(before.schemaDescriptor).level) {

@@ -90,8 +90,7 @@ export class SubscribeExecution {
     deps.markActive()
     // A run is shared, so no single request records it. Copying the values makes now() be evaluated again.
     const { observer: _, ...options } = copyOptions(given)
-    const plan =
-      (requested.rewriting && chooseRewrite(requested.rewriting, options, metadata.current(), null)) ?? requested
+    const plan = (requested.rewriting && chooseRewrite(requested.rewriting, options, deps, null)) ?? requested
     const notes: Pick<Reply, "statement" | "warnings"> = { statement: prepared.text, warnings: null }
     const fromSeconds = Math.floor(clock.nowMicros() / 1e6)
     const nowSeconds = viewReads.begin(plan.table, options.nowSeconds >= 0 ? options.nowSeconds : fromSeconds, notes)

@@ -1,16 +1,16 @@
 // Runs WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a view job (a cluster-wide
 // operation on the view), and return one row with its status when it has ended or the statement times out. The job
 // continues even if the client disconnects or this node stops.
-import { ERROR_CODE, ReadTimeoutError, RequestError, CONSISTENCY } from "../../cql/errors.ts"
+import { ReadTimeoutError, CONSISTENCY } from "../../cql/errors.ts"
 import type { ViewJobPlan } from "../../cql/plan.ts"
 import type { BoundValues, Reply } from "../../cql/request.ts"
 import { encodedRows } from "../../cql/terms/result-metadata.ts"
 import { JOB_RESULT } from "../../cql/views/stored/job-plan.ts"
-import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
 import { type JobStatus, isOpen } from "../views/jobs/job-status.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { isAtomicView } from "../../data/transactional.ts"
 import { waitWithRepair } from "./repairing-wait.ts"
+import { asRequestError } from "./schema-execution.ts"
 
 const CHAIN_TIMEOUT_MS = 2000
 
@@ -35,20 +35,19 @@ export async function executeViewJob(
     return
   }
   const scope = plan.scope(values)
-  const id = await jobs
-    .begin(view, { ...settings, kind: action, ...(scope === null ? {} : { scope }) })
-    .catch((error: unknown) => {
-      throw error instanceof MetadataUnavailableError ? new RequestError(ERROR_CODE.server, error.message) : error
-    })
-  const job = await jobs.outcome(id, timeoutMs)
-  if (view.view?.isStaged === true && job.state === "done" && !job.dry_run) {
+  const run = async (): Promise<JobStatus> =>
+    plan.buildsVersion
+      ? jobs.rebuild(view, timeoutMs, settings.rowsPerSecond)
+      : jobs.outcome(await jobs.begin(view, { ...settings, kind: action, ...(scope && { scope }) }), timeoutMs)
+  const job = await run().catch((error: unknown) => Promise.reject(asRequestError(error)))
+  if (!plan.buildsVersion && view.view?.isStaged === true && job.state === "done" && !job.dry_run) {
     // Repairs of the views below a stage reach this view as ordinary updates.
     await jobs.waitFor(view, Math.min(timeoutMs, CHAIN_TIMEOUT_MS)).catch((error: unknown) => {
       if (!(error instanceof ReadTimeoutError)) throw error
       reply.warnings = [...(reply.warnings ?? []), error.message]
     })
   }
-  if (job.state !== "done") reply.warnings = [...(reply.warnings ?? []), `Job ${id} ${shortfallOf(job)}`]
+  if (job.state !== "done") reply.warnings = [...(reply.warnings ?? []), `Job ${job.job_id} ${shortfallOf(job)}`]
   const { count, rows } = encodedRows(JOB_RESULT, [
     JOB_RESULT.columns.map(({ name }) => job[name as keyof JobStatus] ?? 0),
   ])

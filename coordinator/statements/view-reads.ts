@@ -5,7 +5,7 @@ import type { Reply } from "../../cql/request.ts"
 import { secondsText } from "../../cql/views/stored/maintenance.ts"
 import { MAX_KEY_SIZE } from "../../data/partition-key.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
-import { maintenanceOf } from "../../data/view-maintenance.ts"
+import { isRefreshed, maintenanceOf } from "../../data/view-maintenance.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"
@@ -15,6 +15,7 @@ import type { ViewStalls } from "../views/jobs/view-stalls.ts"
 import { findKeyspace } from "../../cql/catalog/edit.ts"
 import { joinByBytes } from "../../cql/views/stored/rules.ts"
 import { chainOf } from "../cluster/view-chain.ts"
+import { shownFullName } from "../../data/logical-schema.ts"
 
 /**
  * How long reads wait for a view that is being built. A small build ends within this time, so that its first readers
@@ -78,9 +79,11 @@ export class ViewReads {
     const stall = this.#stalls.of(view)
     if (stall !== null) warn(reply, view, `may differ from its query: ${stall}. See system_views.view_status`)
     if (view.semantics === "sql") for (const text of this.#differencesOf(view)) warn(reply, view, text)
-    const caveat = this.#caveatOf(view)
+    // An index is as stale as its view.
+    const owner = this.#metadata.current().schema.tableById(view.view?.innerOf ?? 0) ?? view
+    const caveat = this.#caveatOf(owner)
     if (caveat === undefined) return nowSeconds
-    const warning = warningOf(view, caveat, nowSeconds)
+    const warning = warningOf(owner, caveat, nowSeconds)
     if (warning !== null) warn(reply, view, warning)
     return caveat.refreshedAtSeconds ?? nowSeconds
   }
@@ -107,7 +110,9 @@ export class ViewReads {
     this.#snapshot = snapshot
     this.#caveats.clear()
     for (const view of allViews(snapshot)) {
-      const state = isCatchingUp(snapshot, view) ? "building" : buildState(snapshot, view)
+      const built = buildState(snapshot, view)
+      const isEmptied = built === "built" && isRefreshed(view) && view.view?.needsRebuild === true
+      const state = isEmptied || isCatchingUp(snapshot, view) ? "building" : built
       const refreshedAtSeconds = refreshedAt(snapshot, view)
       if (state !== "built" || refreshedAtSeconds !== null) this.#caveats.set(view.id, { state, refreshedAtSeconds })
     }
@@ -116,8 +121,8 @@ export class ViewReads {
   }
 }
 
-function warn(reply: Pick<Reply, "warnings">, { keyspace, name }: TableSchema, warning: string): void {
-  reply.warnings = [...(reply.warnings ?? []), `Materialized view ${keyspace}.${name} ${warning}`]
+function warn(reply: Pick<Reply, "warnings">, view: TableSchema, warning: string): void {
+  reply.warnings = [...(reply.warnings ?? []), `Materialized view ${shownFullName(view)} ${warning}`]
 }
 
 export function omissionWarning(rows: number): string {

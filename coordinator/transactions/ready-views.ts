@@ -85,14 +85,14 @@ export class ReadyViews {
     const cluster = coordinator.clusterView
     if (await this.#isReady(view)) return
     if ([...nodes.keys()].some((node) => node < cluster.self && cluster.isAlive(node))) return
-    await viewJobs.waitFor(view, STEP_TIMEOUT_MS)
+    await viewJobs.caughtUp(view, STEP_TIMEOUT_MS)
     await metadata.waitForAll(epoch, clock.monotonicMs() + STEP_TIMEOUT_MS)
     if (this.#isStopped || !coordinator.isAppliedByQuorums(view.keyspace, epoch)) return
     const owners = (): number => metadata.current().ownersEpoch(view.keyspace)
     if (this.#repaired.get(keyOf(view)) !== owners()) await this.#repair(quorums, view)
     // A range that has moved meanwhile may have been copied with outdated rows.
     if (this.#isStopped || this.#repaired.get(keyOf(view)) !== owners()) return
-    await viewJobs.waitFor(view, STEP_TIMEOUT_MS)
+    await viewJobs.caughtUp(view, STEP_TIMEOUT_MS)
     const row = { key: Buffer.from(keyOf(view)), clustering: EMPTY, timestamp: coordinator.timestamps.nextMicros() }
     await quorums.write(stateMutation(quorums.table("$ready_views"), row, EMPTY, 0), { isSynced: true })
   }

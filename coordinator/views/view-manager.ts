@@ -22,7 +22,7 @@ import type { MessageRouter } from "../requests/messages.ts"
 import { IndexBuilder } from "../indexes/index-builder.ts"
 import { IndexSweeper } from "../indexes/index-sweeper.ts"
 import { BuildAgreement } from "./backfill/build-agreement.ts"
-import { ViewBuilder } from "./backfill/builder.ts"
+import { ViewBuilder, type WaitForStage } from "./backfill/builder.ts"
 import { ViewMessenger } from "./outbox/delivery.ts"
 import { ObligationCounter, createDerive } from "./entries/derive.ts"
 import { type DirtyFile, DirtyRanges } from "./outbox/dirty-ranges.ts"
@@ -234,7 +234,7 @@ export class ViewManager {
   }
 
   /** Hands the replayed obligations to the outbox and starts the background work. REQUIRES: the store is open. */
-  start(): void {
+  start(waitForStage?: WaitForStage): void {
     const { metadata, store } = this.#options
     assert(!this.#open, "the replayed obligations are handed over once")
     this.#open = true
@@ -250,7 +250,7 @@ export class ViewManager {
     })
     this.synchronous.follow(metadata.current())
     this.#outbox.start()
-    this.#builder.start()
+    this.#builder.start(waitForStage)
     this.indexBuilder.start()
     this.#indexSweeper.start()
   }

@@ -25,6 +25,7 @@ import { optionsText } from "./create-text-options.ts"
 import { INDENT, primaryKeyText, tableName } from "./create-text-tables.ts"
 import { semanticsOf } from "../../data/view-semantics.ts"
 import { isWrapperType } from "../functions/key-functions.ts"
+import type { ViewIndex } from "../../data/view-descriptor.ts"
 
 /** A select list, and the clauses that follow WHERE. */
 type Clauses = readonly [selectors: readonly string[], rest: readonly string[]]
@@ -45,6 +46,11 @@ export function createViewText(
     `${last};`,
   )
   return `CREATE MATERIALIZED VIEW ${tableName(view)}${columnListText(view.view)} AS\n${INDENT}${lines}\n${options}`
+}
+
+export function createViewIndexText(view: TableSchema, { name, columns, isUnique }: ViewIndex): string {
+  const list = columns.map((each) => quoteIdentifier(each.name) + (each.isDescending ? " DESC" : "")).join(", ")
+  return `CREATE ${isUnique ? "UNIQUE " : ""}INDEX ${quoteIdentifier(name)} ON ${tableName(view)} (${list});`
 }
 
 /** Returns what follows AS, without the options. */

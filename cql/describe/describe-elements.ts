@@ -4,19 +4,18 @@ import type { Dialect } from "../../data/dialect.ts"
 import type {
   AggregateDescriptor,
   FunctionDescriptor,
-  IndexSchema,
   KeyspaceSchema,
   TableSchema,
   TypeDescriptor,
 } from "../../data/schema.ts"
-import { lookupInKeyspace, rootTables } from "../../data/stages.ts"
+import { inDependencyOrder, lookupInKeyspace, rootTables } from "../../data/stages.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { keyspaceAnnotationsText, tableAnnotationsText, typeAnnotationsText } from "./annotation-text.ts"
 import { createAggregateText, createFunctionText, functionName } from "./create-text-functions.ts"
 import { createIndexText } from "../schema/create-text-indexes.ts"
 import { createKeyspaceText, createTypeText } from "./create-text-keyspaces.ts"
 import { createTableText } from "./create-text-tables.ts"
-import { createViewText } from "./create-text-views.ts"
+import { createViewIndexText, createViewText } from "./create-text-views.ts"
 import { referencesUserType } from "../values/types.ts"
 import { hasParts } from "../../data/view-parts.ts"
 import type { ViewSemantics } from "../../data/view-descriptor.ts"
@@ -91,25 +90,26 @@ export function tableElement(keyspace: KeyspaceSchema, table: TableSchema): Sche
   }
 }
 
-export function indexElement(table: TableSchema, index: IndexSchema): SchemaElement {
-  return {
+/** Returns the indexes of a table or view. */
+export function indexElements(table: TableSchema): SchemaElement[] {
+  return byName([...table.indexes, ...(table.view?.indexes ?? [])]).map((index) => ({
     keyspace: table.keyspace,
     type: "index",
     name: quoteIdentifier(index.name),
-    text: (_withInternals, dialect) => createIndexText(table, index, dialect),
-  }
+    text: (_withInternals, dialect) =>
+      "columns" in index ? createViewIndexText(table, index) : createIndexText(table, index, dialect),
+  }))
 }
 
 /**
  * Returns the elements for a table: the table, its indexes, and those of `views` that depend on it. For a view, the
- * result is only the view itself.
+ * result is the view and its indexes.
  */
 export function tableElements(keyspace: KeyspaceSchema, table: TableSchema, views = table.views): SchemaElement[] {
-  const indexes = byName(table.indexes).map((index) => indexElement(table, index))
   return [
     tableElement(keyspace, table),
-    ...indexes,
-    ...viewsOn(table, views).map((each) => tableElement(keyspace, each)),
+    ...indexElements(table),
+    ...viewsOn(table, views).flatMap((each) => tableElements(keyspace, each)),
   ]
 }
 
@@ -127,14 +127,15 @@ export function tableAndAllViews(keyspace: KeyspaceSchema, table: TableSchema): 
   const byId = lookupInKeyspace(keyspace)
   const staged = stagedViews(keyspace).filter(({ descriptor }) => rootTables(descriptor, byId)[0]?.id === table.id)
   const direct = table.views.filter((view) => !staged.includes(view))
-  return [...tableElements(keyspace, table, direct), ...staged.map((view) => tableElement(keyspace, view))]
+  return [...tableElements(keyspace, table, direct), ...staged.flatMap((view) => tableElements(keyspace, view))]
 }
 
-/** Returns the visible views that read stored results, in the order of their creation. */
+/** Returns the visible views that read stored results, each after its sources. */
 function stagedViews(keyspace: KeyspaceSchema): TableSchema[] {
-  return userViews(keyspace)
-    .filter(({ view }) => view?.isStaged === true)
-    .sort((a, b) => a.id - b.id)
+  const staged = userViews(keyspace).flatMap(({ view, descriptor }) => (view?.isStaged === true ? descriptor : []))
+  return inDependencyOrder(staged, lookupInKeyspace(keyspace)).map(
+    ({ name }) => keyspace.tables.get(name) as TableSchema,
+  )
 }
 
 export function tablesOf(keyspace: KeyspaceSchema): TableSchema[] {
@@ -166,7 +167,7 @@ export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
         table.views.filter((view) => !last.includes(view)),
       ),
     ),
-    ...last.map((view) => tableElement(keyspace, view)),
+    ...last.flatMap((view) => tableElements(keyspace, view)),
   ]
 }
 

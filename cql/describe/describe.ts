@@ -1,6 +1,6 @@
 // Server-side DESCRIBE, which returns lists of names or CREATE statements as rows. The result is paged by row number.
 // The paging state contains the schema version, so a schema change between two pages is detected.
-import { isHidden } from "../../data/logical-schema.ts"
+import { isHidden, userViews } from "../../data/logical-schema.ts"
 import { DEFAULT_DIALECT, type Dialect } from "../../data/dialect.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteWriter } from "../../data/bytes.ts"
@@ -20,7 +20,7 @@ import {
   aggregateElement,
   byName,
   functionElement,
-  indexElement,
+  indexElements,
   keyspaceElement,
   keyspaceElements,
   tableElement,
@@ -168,7 +168,7 @@ function describeNamed({ kind, name }: NamedTarget, keyspace: KeyspaceSchema): S
     case "view":
       if (table === undefined || table.view === null)
         throw new InvalidRequestError(`Materialized view '${name}' not found in '${keyspace.name}'`)
-      return [tableElement(keyspace, table)]
+      return tableAndAllViews(keyspace, table)
     case "type": {
       const type = keyspace.types.get(name)
       if (type === undefined)
@@ -194,9 +194,9 @@ function describeNamed({ kind, name }: NamedTarget, keyspace: KeyspaceSchema): S
 }
 
 function indexNamed(keyspace: KeyspaceSchema, name: string): SchemaElement[] {
-  return tablesOf(keyspace).flatMap((table) =>
-    table.indexes.filter((index) => index.name === name).map((index) => indexElement(table, index)),
-  )
+  return [...tablesOf(keyspace), ...userViews(keyspace)]
+    .flatMap(indexElements)
+    .filter((each) => each.name === quoteIdentifier(name))
 }
 
 function found(elements: SchemaElement[], otherwise: string): SchemaElement[] {

@@ -181,6 +181,7 @@ export interface UseStatement {
 /** WAIT FOR VIEW, or REPAIR, PRUNE or REFRESH MATERIALIZED VIEW. Cassandra has none of these statements. */
 export interface ViewJobStatement {
   readonly kind: "viewJob"
+  readonly isConcurrent?: true
   readonly action: "wait" | "repair" | "prune" | "refresh"
   /** The marker of `USING TIMEOUT ?`. A literal is in `limits`. */
   readonly timeout?: Term

@@ -118,6 +118,7 @@ export interface AlterTableStatement {
 }
 export interface DropTableStatement {
   readonly kind: "dropTable"
+  readonly dependents?: "cascade" | "restrict"
   readonly table: TableName
   readonly ifExists: boolean
 }
@@ -126,6 +127,7 @@ export interface CreateViewStatement {
   readonly kind: "createView"
   readonly view: TableName
   readonly ifNotExists: boolean
+  readonly orReplace?: true
   /** Set if only the SQL grammar accepts the statement. */
   readonly isSql?: true
   readonly columnNames?: readonly string[]
@@ -144,12 +146,14 @@ export interface CreateViewStatement {
 }
 export interface AlterViewStatement {
   readonly kind: "alterView"
+  readonly renameTo?: string
   readonly view: TableName
   readonly ifExists: boolean
   readonly properties: readonly Property[]
 }
 export interface DropViewStatement {
   readonly kind: "dropView"
+  readonly dependents?: "cascade" | "restrict"
   readonly view: TableName
   readonly ifExists: boolean
 }
@@ -184,6 +188,8 @@ export interface DropTypeStatement {
 }
 
 export interface IndexTarget {
+  /** Set by ASC or DESC. */
+  readonly isDescending?: boolean
   /** How the column is indexed: `simple` for a plain `c`, or else KEYS(c), VALUES(c), ENTRIES(c) or FULL(c). */
   readonly kind: "simple" | "keys" | "values" | "entries" | "full"
   readonly column: string
@@ -191,6 +197,10 @@ export interface IndexTarget {
 export interface CreateIndexStatement {
   readonly kind: "createIndex"
   readonly custom: boolean
+  /** These three come from PostgreSQL, and apply only to views. `method` follows USING before the columns. */
+  readonly isUnique?: true
+  readonly isConcurrent?: true
+  readonly method?: string
   readonly ifNotExists: boolean
   /** Null if the statement gives no name. One is then derived from the table and the column. */
   readonly index: TableName | null

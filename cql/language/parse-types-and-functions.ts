@@ -66,17 +66,32 @@ function parseTypeAlteration(stream: TokenStream): AlterTypeStatement["alteratio
 
 /** Parses the rest of a statement after CREATE [CUSTOM] INDEX. */
 export function parseCreateIndex(stream: TokenStream, custom: boolean): CreateIndexStatement {
+  // In CQL, CONCURRENTLY before ON is the name of the index.
+  const concurrency = !stream.isWord("on", 1) && stream.takeWord("concurrently") && { isConcurrent: true as const }
   const ifNotExists = takeIfNotExists(stream)
   const index = stream.isWord("on") ? null : { keyspace: null, name: stream.nameOf("index") }
   stream.expectWord("on")
   const table = parseTableName(stream)
+  const method = stream.takeWord("using") && { method: stream.identifier() }
   stream.expectSymbol("(")
   const local = parseLocalKey(stream)
   const targets = stream.listUntil(")", parseIndexTarget)
   let className = null
   if (stream.takeWord("using")) className = stream.isIdentifier() ? stream.next() : stream.string()
   const properties = stream.takeWord("with") ? parseProperties(stream) : []
-  return { kind: "createIndex", custom, ifNotExists, index, table, targets, ...local, className, properties }
+  return {
+    kind: "createIndex",
+    custom,
+    ifNotExists,
+    index,
+    table,
+    targets,
+    ...local,
+    ...concurrency,
+    ...method,
+    className,
+    properties,
+  }
 }
 
 /** Parses the `(partition key),` that begins the targets of a local index. */
@@ -87,11 +102,16 @@ function parseLocalKey(stream: TokenStream): Pick<CreateIndexStatement, "partiti
   return { partitionKey }
 }
 
+function parseDirection(stream: TokenStream): Pick<IndexTarget, "isDescending"> {
+  const direction = ["asc", "desc"].find((word) => stream.takeWord(word))
+  return direction === undefined ? {} : { isDescending: direction === "desc" }
+}
+
 function parseIndexTarget(stream: TokenStream): IndexTarget {
   const word = stream.text()
   const isKind = word === "keys" || word === "values" || word === "entries" || word === "full"
   if (!isKind || !stream.isWord(word) || !stream.isSymbol("(", 1))
-    return { kind: "simple", column: stream.identifier() }
+    return { kind: "simple", column: stream.identifier(), ...parseDirection(stream) }
   stream.next()
   stream.expectSymbol("(")
   const column = stream.identifier()

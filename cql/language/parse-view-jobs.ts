@@ -2,7 +2,7 @@
 //
 //   WAIT FOR [MATERIALIZED] VIEW v [WITH REPAIR] [USING option [AND option]]
 //   REPAIR | PRUNE MATERIALIZED VIEW v [WHERE ...] [USING setting [AND setting]...] [DRY RUN]
-//   REFRESH MATERIALIZED VIEW v [COMPLETE] [USING setting [AND setting]...] [DRY RUN]
+//   REFRESH MATERIALIZED VIEW [CONCURRENTLY] v [COMPLETE] [WITH DATA] [USING setting [AND setting]...] [DRY RUN]
 //
 //   option:  TIMEOUT duration | CONSISTENCY level
 //   setting: TIMEOUT duration | CONCURRENCY integer | RATE integer
@@ -24,8 +24,10 @@ export function parseViewJob(stream: TokenStream): ViewJobStatement | null {
   if (action === undefined) return null
   if (action === "wait") stream.takeWord("materialized")
   stream.expectWord("view")
+  const isConcurrent = action === "refresh" && takeConcurrently(stream)
   const view = parseQualifiedName(stream, "table")
   const isComplete = action === "refresh" && stream.takeWord("complete")
+  if (action === "refresh") stream.takeWords("with", "data")
   const where = (action === "repair" || action === "prune") && stream.takeWord("where") ? parseWhere(stream) : []
   const takeDryRun = (): boolean => action !== "wait" && stream.takeWords("dry", "run")
   const takeRepair = (): boolean => action === "wait" && stream.takeWords("with", "repair")
@@ -35,7 +37,23 @@ export function parseViewJob(stream: TokenStream): ViewJobStatement | null {
     ? parseSettings(stream, action === "wait" ? WAIT_OPTIONS : SETTINGS)
     : { limits: {} }
   const repair = isRepairFirst || takeRepair() ? { repairsBase: true } : {}
-  return { kind: "viewJob", action, view, where, ...using, ...repair, isComplete, isDryRun: isDryFirst || takeDryRun() }
+  return {
+    kind: "viewJob",
+    action,
+    view,
+    where,
+    ...using,
+    ...repair,
+    ...(isConcurrent && { isConcurrent }),
+    isComplete,
+    isDryRun: isDryFirst || takeDryRun(),
+  }
+}
+
+/** A view may be called `concurrently`. */
+function takeConcurrently(stream: TokenStream): boolean {
+  const isClause = stream.isWord("complete", 1) || (stream.isWord("dry", 1) && stream.isWord("run", 2))
+  return stream.isIdentifier(1) && !isClause && stream.takeWord("concurrently")
 }
 
 function parseSettings(

@@ -43,6 +43,8 @@ function parseWithAdvice(stream: TokenStream, parse: typeof parseViewDefinition)
 export function parseAlterView(stream: TokenStream): AlterViewStatement {
   const ifExists = takeIfExists(stream)
   const view = parseTableName(stream)
+  if (stream.takeWords("rename", "to"))
+    return { kind: "alterView", view, ifExists, properties: [], renameTo: stream.nameOf("table") }
   stream.expectWord("with")
   const properties = parseProperties(stream)
   return { kind: "alterView", view, ifExists, properties }

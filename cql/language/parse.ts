@@ -50,6 +50,9 @@ import { type AcceptsSql, attempt, isMisreadAsCql, parseAsSql, parseCqlOrSql, qu
 import { withRequestClauses } from "./parse-request-clauses.ts"
 import { parseTransaction } from "./parse-transaction.ts"
 import { withSelectOptions } from "./parse-select-options.ts"
+import type { CreateViewStatement, DropViewStatement } from "./ast-schema.ts"
+
+const DROP_CLAUSES = ["cascade", "restrict", "preserve"]
 
 interface Counted {
   readonly statement: Statement
@@ -157,8 +160,7 @@ function parseAny(stream: TokenStream): Statement {
 
 /** Other statements are rejected without being parsed or quoted, because they may contain passwords. */
 function parseExplain(stream: TokenStream): ExplainStatement {
-  const explained =
-    parseDataStatement(stream) ?? (stream.takeWord("create") && takeView(stream) ? parseCreateView(stream) : null)
+  const explained = parseDataStatement(stream) ?? (stream.takeWord("create") ? takeCreateView(stream) : null)
   if (explained === null)
     throw new SyntaxError(
       "EXPLAIN must be followed by SELECT, INSERT, UPDATE, DELETE, BEGIN BATCH or CREATE MATERIALIZED VIEW",
@@ -186,13 +188,35 @@ function takeView(stream: TokenStream): boolean {
   return true
 }
 
+function takeCreateView(stream: TokenStream): CreateViewStatement | null {
+  const orReplace = stream.isWord("materialized", 2) && stream.takeWords("or", "replace")
+  return takeView(stream) ? { ...parseCreateView(stream), ...(orReplace && { orReplace }) } : null
+}
+
+/** Like `parseTableName`, but also accepts these words after the name. */
+function parseNameBefore(stream: TokenStream, words: readonly string[]): TableName {
+  return words.some((word) => stream.isWord(word, 1)) ? parseQualifiedName(stream, "table") : parseTableName(stream)
+}
+
+function takeDependents(stream: TokenStream): Pick<DropViewStatement, "dependents"> {
+  if (stream.takeWords("preserve", "table"))
+    throw new SyntaxError(
+      "PRESERVE TABLE is not supported, because a view does not store its rows as a table does: " +
+        "stop its updates with ALTER MATERIALIZED VIEW v WITH refresh = 'on_demand', or copy its rows with COPY",
+    )
+  const dependents = (["cascade", "restrict"] as const).find((word) => stream.takeWord(word))
+  return dependents === undefined ? {} : { dependents }
+}
+
 function parseCreate(stream: TokenStream): Statement {
   const start = stream.at - 1
   if (takeTable(stream)) return parseCreateTable(stream)
   if (stream.takeWord("keyspace")) return parseCreateKeyspace(stream)
-  if (takeView(stream)) return parseCreateView(stream)
+  const view = takeCreateView(stream)
+  if (view !== null) return view
   if (stream.takeWord("type")) return parseCreateType(stream)
   if (stream.takeWord("index")) return parseCreateIndex(stream, false)
+  if (stream.takeWords("unique", "index")) return { ...parseCreateIndex(stream, false), isUnique: true }
   if (stream.takeWords("custom", "index")) return parseCreateIndex(stream, true)
   if (stream.takeWord("trigger")) return parseCreateTrigger(stream)
   if (stream.takeWord("role")) return parseCreateRole(stream)
@@ -215,10 +239,22 @@ function parseAlter(stream: TokenStream): Statement {
 }
 
 function parseDrop(stream: TokenStream): Statement {
-  if (takeTable(stream)) return { kind: "dropTable", ifExists: takeIfExists(stream), table: parseTableName(stream) }
+  if (takeTable(stream))
+    return {
+      kind: "dropTable",
+      ifExists: takeIfExists(stream),
+      table: parseNameBefore(stream, DROP_CLAUSES),
+      ...takeDependents(stream),
+    }
   if (stream.takeWord("keyspace"))
     return { kind: "dropKeyspace", ifExists: takeIfExists(stream), keyspace: stream.nameOf("keyspace") }
-  if (takeView(stream)) return { kind: "dropView", ifExists: takeIfExists(stream), view: parseTableName(stream) }
+  if (takeView(stream))
+    return {
+      kind: "dropView",
+      ifExists: takeIfExists(stream),
+      view: parseNameBefore(stream, DROP_CLAUSES),
+      ...takeDependents(stream),
+    }
   if (stream.takeWord("type"))
     return { kind: "dropType", ifExists: takeIfExists(stream), type: parseUserTypeName(stream) }
   if (stream.takeWord("index"))

@@ -6,7 +6,7 @@ import { SyntaxError } from "../errors.ts"
 import type { TableName } from "./ast-dml.ts"
 import { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
-import { refuseOtherViews, withCharacterAdvice } from "./view-advice.ts"
+import { refuseOtherViews, withCharacterAdvice, withIndexAdvice } from "./view-advice.ts"
 
 /**
  * Whether SQL is allowed in a query on `table` or, if that is null, in a view definition. With `asQualifier`, whether the
@@ -57,9 +57,12 @@ export function parseAsSql<T>(
   const stream = attempt(() => new TokenStream(text, true, dialect))
   if (stream instanceof SyntaxError) throw accepts(null) ? (withCharacterAdvice(text, stream) ?? cqlError) : cqlError
   if (accepts(null)) refuseOtherViews(stream)
+  const indexed = indexedTable(stream)
+  if (indexed !== null && accepts(indexed)) throw withIndexAdvice(cqlError)
   const verb = stream.isWord("explain") ? 1 : 0
   const isDefinition =
-    stream.isWord("preview") || (stream.isWord("create", verb) && stream.isWord("materialized", verb + 1))
+    stream.isWord("preview") ||
+    (stream.isWord("create", verb) && stream.isWord("materialized", verb + (stream.isWord("or", verb + 1) ? 3 : 1)))
   const table = isDefinition ? null : queriedTable(stream, verb)
   const isJoin = table !== null && accepts(null) && hasJoin(stream)
   if ((!isDefinition && table === null) || !accepts(table)) throw isJoin ? new SyntaxError(NO_JOINS) : cqlError
@@ -109,10 +112,18 @@ function queriedTable(stream: TokenStream, verb: number): TableName | null {
     if (stream.isSymbol(")", at)) depth--
     if (depth > 0 || !stream.isWord("from", at)) continue
     if (stream.isWord("distinct", at - 1) && ["is", "not"].some((word) => stream.isWord(word, at - 2))) continue
-    const first = stream.text(at + 1)
-    return stream.isSymbol(".", at + 2)
-      ? { keyspace: first, name: stream.text(at + 3) }
-      : { keyspace: null, name: first }
+    return nameAt(stream, at + 1)
   }
   return null
+}
+
+function indexedTable(stream: TokenStream): TableName | null {
+  if (!stream.isWord("create") || !(stream.isWord("index", 1) || stream.isWord("unique", 1))) return null
+  for (let at = 2; stream.kind(at) !== TOKEN.end; at++) if (stream.isWord("on", at)) return nameAt(stream, at + 1)
+  return null
+}
+
+function nameAt(stream: TokenStream, at: number): TableName {
+  const first = stream.text(at)
+  return stream.isSymbol(".", at + 1) ? { keyspace: first, name: stream.text(at + 2) } : { keyspace: null, name: first }
 }

@@ -68,7 +68,17 @@ export const UNSUPPORTED_CLAUSES: readonly Refusal[] = [
     example: "SELECT * FROM orders WHERE token(id) % 2 = 0",
   },
   {
-    pattern: / (for update|with read only|with check option|tablespace|nologging|on prebuilt table|using heap) /,
+    pattern: / (on prebuilt table) /,
+    advice: "a view stores where each row came from, which a table's rows do not say. Let the view build its own rows",
+    example: "SELECT * FROM orders WHERE paid",
+  },
+  {
+    pattern: / (for update) /,
+    advice: "a view always equals its query, so it cannot be written or locked. Write to its table",
+    example: "SELECT * FROM orders WHERE paid",
+  },
+  {
+    pattern: / (with read only|with check option|tablespace|nologging|using heap) /,
     advice: "remove the clause",
     example: "SELECT * FROM orders WHERE paid",
   },

@@ -128,16 +128,22 @@ function joined(words: readonly Word[]): string {
   return text.length > MAX_EXAMINED_LENGTH ? "" : text
 }
 
-/** Throws SyntaxError if the statement is CREATE VIEW, CREATE OR REPLACE MATERIALIZED VIEW or the like. */
+/** Throws SyntaxError if the statement is CREATE VIEW or the like. */
 export function refuseOtherViews(stream: TokenStream): void {
   if (!stream.isWord("create") || stream.isWord("materialized", 1)) return
   const words = ["create"]
   for (const word of VIEW_MODIFIERS) if (stream.isWord(word, words.length)) words.push(word)
-  if (!stream.isWord("view", words.length)) return
-  const advice = words.includes("replace")
-    ? `drop the view, and create a materialized one. For example: DROP MATERIALIZED VIEW IF EXISTS v; ${PLAIN_EXAMPLE}`
-    : `every view is materialized. For example: ${PLAIN_EXAMPLE}`
+  if (!stream.isWord("view", words.length) || words.join(" ") === "create or replace materialized") return
+  const advice = `every view is materialized. For example: ${PLAIN_EXAMPLE}`
   throw new SyntaxError(`${words.join(" ").toUpperCase()} VIEW is not supported: ${advice}`)
+}
+
+/** Adds the grammar to the error of a CREATE INDEX on a view. */
+export function withIndexAdvice(error: SyntaxError): SyntaxError {
+  return new SyntaxError(
+    `${error.message}. An index on a view is written CREATE [UNIQUE] INDEX [name] ON v (column [DESC], ...). ` +
+      "For an expression or a condition, create a view on the view",
+  )
 }
 
 /** Names the unsupported SQL among the words of the statement `source`. */

@@ -15,11 +15,12 @@ import {
   withoutResources,
 } from "../../data/roles.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
-import { changedParts } from "../../data/schema-changes.ts"
+import { changedDescriptors, changedParts } from "../../data/schema-changes.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { Resource } from "../language/ast-roles.ts"
 import { APPLICABLE_PERMISSIONS } from "../language/resource-permissions.ts"
+import { isHidden } from "../../data/logical-schema.ts"
 
 export const ALL_KEYSPACES = "data"
 export const ALL_ROLES = "roles"
@@ -140,7 +141,10 @@ export function rolesAfterSchema(
   const [old, changed] = changedParts(before, after)
   const had = schemaResources(old)
   const has = schemaResources(changed)
-  const next = withoutResources(roles, (resource) => had.has(resource) && !has.has(resource))
+  const next = withoutResources(
+    withRenamedViews(roles, before, after),
+    (resource) => had.has(resource) && !has.has(resource),
+  )
   const role = owner === null ? null : findRole(next, owner)
   const made = [...has].filter(([resource, isOwned]) => isOwned && !had.has(resource)).map(([resource]) => resource)
   if (role === null || made.length === 0) return next
@@ -148,4 +152,18 @@ export function rolesAfterSchema(
     next,
     made.reduce((owned, resource) => withGrant(owned, resource, applicablePermissions(resource)), role),
   )
+}
+
+/** Moves the grants on a renamed view. A view that becomes a hidden copy leaves them to its successor. */
+function withRenamedViews(all: RolesDescriptor, before: SchemaDescriptor, after: SchemaDescriptor): RolesDescriptor {
+  const { removed, added } = changedDescriptors(before, after)
+  const names = new Map(removed.flatMap((table) => (isHidden(table) ? [] : [[table.id, table.name] as const])))
+  const view = added.find((table) => !isHidden(table) && (names.get(table.id) ?? table.name) !== table.name)
+  if (view === undefined) return all
+  const old = tableResource(view.keyspace, names.get(view.id) as string)
+  const roles = all.roles.map((role) => {
+    const grant = role.grants.find(({ resource }) => resource === old)
+    return grant === undefined ? role : withGrant(role, tableResource(view.keyspace, view.name), grant.permissions)
+  })
+  return { ...all, roles }
 }

@@ -27,6 +27,8 @@ import { type Query, isAggregating, queryOnView } from "./query-on-view.ts"
 import { callsLength, differsOnViews, isSafeRewrite } from "./rewrite-safety.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import { WRAPPER_BYTES } from "../../data/wrapped-values.ts"
+import { isHidden } from "../../data/logical-schema.ts"
+import { compileWithIndexes } from "./view-indexes.ts"
 
 /**
  * Limits the product of IN lists. A view looks up every combination of their values, whereas a filter tests each row
@@ -48,7 +50,8 @@ interface Original {
 /** Like `compileSelect`, but adds plans for the views that can serve the query instead of the base table. */
 export function compileWithRewrites(statement: SelectStatement, context: CompileContext): SelectPlan {
   const table = findTable(statement.table, context)
-  const views = table.views.filter((view) => maintenanceOf(view).rewritesQueries === true)
+  if (table.view?.indexes !== undefined) return compileWithIndexes(statement, table, context)
+  const views = table.views.filter((view) => maintenanceOf(view).rewritesQueries === true && !isHidden(view))
   if (views.length === 0 || hasSqlOrder(statement) || !isRewritable(statement, table))
     return compileSelect(statement, context)
   if (dialectOf(context.functions).hasLengthAndFormatFunctions && callsLength(statement))

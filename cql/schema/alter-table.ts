@@ -39,19 +39,21 @@ import {
   viewsOf,
   withKeyspace,
   withTables,
-  withoutTable,
 } from "../catalog/edit.ts"
 import { dependentIndexes } from "./indexes.ts"
 import { type MaskScope, checkMasksEnabled, withMask } from "../terms/masks.ts"
 import { alteredOptions } from "./options.ts"
 import { expandUserTypes, isCounter, resolveType } from "../values/types.ts"
 import { testType } from "../values/value-compatibility.ts"
-import { checkQueryTexts } from "./view-text-checks.ts"
+import { withValidQueryTexts } from "./view-text-checks.ts"
 import { LOW_GC_GRACE } from "../views/emit/rows.ts"
 import { checkNoAlias, dependentViews, listedNames, tableWithId, viewsWithTexts } from "../views/stored/dependencies.ts"
 import { withJoinMasks, withMasksOf } from "../views/stored/masks.ts"
 import { withRenamedColumn } from "../views/stored/renames.ts"
 import { WINDOW_END } from "../../data/view-shape.ts"
+import { dropWithViews } from "./alter-view.ts"
+import { withoutDroppedCells } from "../views/stored/dropped-columns.ts"
+import { withCoveringIndexes } from "./view-indexes.ts"
 
 type Transform = SchemaPlan["transform"]
 type Alteration<K extends TableAlteration["kind"]> = Extract<TableAlteration, { kind: K }>
@@ -73,7 +75,7 @@ export function alterTable(
   const name = statement.table.name
   const { alteration } = statement
   if (alteration.kind === "check") checkConstraintNames(alteration.column, alteration.constraints)
-  return (schema, descriptor, nowMicros) => {
+  return (schema, descriptor, nowMicros, newUuid) => {
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${name}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)
     const table = findVisibleTable(keyspace, name)
@@ -89,12 +91,15 @@ export function alterTable(
     let next = keyspace
     for (const step of stepsOf(statement.alteration, keyspace)) {
       const target = { keyspace: next, table: tableWithId(next, table.id), views: viewsOf(next, table), masks }
-      next = withCurrentResults(withJoinMasks(withTables(next, altered(step, target, nowMicros))), table.id)
+      next = withTables(next, altered(step, target, nowMicros))
+      if (step.kind === "drop") next = withoutDroppedCells(next, tableWithId(next, table.id))
+      next = withCurrentResults(withJoinMasks(next), table.id)
       if (step.kind === "rename") checkInnerRenames(target.keyspace, next, quoteIdentifier(step.columns[0]?.from ?? ""))
     }
     if (["add", "drop", "rename"].includes(statement.alteration.kind))
-      checkQueryTexts(table, next, { schema, descriptor, nowMicros, functions })
-    return changed(withKeyspace(descriptor, next), "UPDATED", "TABLE", keyspaceName, name)
+      next = withValidQueryTexts(table, next, { schema, descriptor, nowMicros, functions })
+    const all = withCoveringIndexes(withKeyspace(descriptor, next), keyspace, { schema, nowMicros, newUuid, functions })
+    return changed(all, "UPDATED", "TABLE", keyspaceName, name)
   }
 }
 
@@ -395,7 +400,11 @@ function isKey(column: ColumnDescriptor): boolean {
   return column.kind === "partition_key" || column.kind === "clustering"
 }
 
-export function dropTable(statement: DropTableStatement, sessionKeyspace: string | null): Transform {
+export function dropTable(
+  statement: DropTableStatement,
+  sessionKeyspace: string | null,
+  functions: FunctionContext,
+): Transform {
   const keyspaceName = keyspaceOf(statement.table, sessionKeyspace)
   const name = statement.table.name
   return (schema, descriptor) => {
@@ -410,12 +419,6 @@ export function dropTable(statement: DropTableStatement, sessionKeyspace: string
       throw new InvalidRequestError(
         "Cannot use DROP TABLE on a materialized view. Please use DROP MATERIALIZED VIEW instead.",
       )
-    const views = dependentViews(keyspace, table)
-    if (views.length > 0) {
-      throw new InvalidRequestError(
-        `Cannot drop a table when materialized views still depend on it (${listedNames(views)})`,
-      )
-    }
-    return changed(withKeyspace(descriptor, withoutTable(keyspace, name)), "DROPPED", "TABLE", keyspaceName, name)
+    return dropWithViews(descriptor, table, statement, functions)
   }
 }

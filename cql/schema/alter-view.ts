@@ -1,12 +1,12 @@
 // ALTER and DROP MATERIALIZED VIEW.
-import { isHidden } from "../../data/logical-schema.ts"
+import { isHidden, ownerOf } from "../../data/logical-schema.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { checkStageOptions } from "../views/stored/stage-checks.ts"
-import { withInnerOptions, withoutUnusedStages } from "../views/stored/stage-changes.ts"
+import { withInnerOptions } from "../views/stored/stage-changes.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { AlterViewStatement, DropViewStatement } from "../language/ast-schema.ts"
-import type { SchemaPlan } from "../plan.ts"
+import type { SchemaOutcome, SchemaPlan } from "../plan.ts"
 import {
   changed,
   checkModifiable,
@@ -16,13 +16,15 @@ import {
   unchanged,
   withKeyspace,
   withTables,
-  withoutTable,
 } from "../catalog/edit.ts"
 import { alteredOptions, refuseCdcOfView } from "./options.ts"
 import { LOW_GC_GRACE } from "../views/emit/rows.ts"
 import { withMaintenance, withoutMaintenance } from "../views/stored/maintenance.ts"
-import { checkNoViewsOn, partsOf, storedParts } from "../views/stored/dependencies.ts"
+import { listedNames, lookupOf, readersOf, storedParts, withDependents } from "../views/stored/dependencies.ts"
 import { checkAlteredRules } from "../views/stored/rules.ts"
+import { withoutVersions } from "../views/stored/versions.ts"
+import { requireExtensions } from "./ddl-context.ts"
+import { withRenamedView } from "./rename-view.ts"
 
 export function alterView(
   statement: AlterViewStatement,
@@ -34,9 +36,14 @@ export function alterView(
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.view.name}>`)
     const found = existingView(descriptor, keyspaceName, statement.view.name, statement.ifExists)
     if (found === null) return unchanged(descriptor)
+    if (statement.renameTo !== undefined) {
+      requireExtensions(functions, "RENAME TO")
+      const renamed = withKeyspace(descriptor, withRenamedView(found.keyspace, found.view, statement.renameTo))
+      return { ...changed(renamed, "UPDATED", "TABLE", keyspaceName, statement.renameTo), needsLevel9For: "RENAME TO" }
+    }
     if (functions.hasViewExtensions === true && statement.properties.some(({ name }) => name === "semantics")) {
       throw new InvalidRequestError(
-        "Cannot alter semantics, which decides the view's types and rows: drop the view, and create it again",
+        "Cannot alter semantics, which decides the view's types and rows: use CREATE OR REPLACE MATERIALIZED VIEW",
       )
     }
     const options = alteredOptions(found.view.options, withoutMaintenance(statement, functions).properties)
@@ -56,33 +63,46 @@ export function alterView(
       withMaintenance({ ...part, options }, statement.properties, nowMicros),
     )
     const view = parts[0] as TableDescriptor
-    checkStageOptions(found.keyspace, view)
+    checkStageOptions(view)
     const warnings = checkAlteredRules(found.keyspace, found.view, view)
     const next = withKeyspace(descriptor, withInnerOptions(withTables(found.keyspace, parts), view))
     return changed(next, "UPDATED", "TABLE", keyspaceName, found.view.name, warnings)
   }
 }
 
-export function dropView(statement: DropViewStatement, sessionKeyspace: string | null): SchemaPlan["transform"] {
+export function dropView(
+  statement: DropViewStatement,
+  sessionKeyspace: string | null,
+  functions: FunctionContext,
+): SchemaPlan["transform"] {
   const keyspaceName = keyspaceOf(statement.view, sessionKeyspace)
   return (schema, descriptor) => {
     checkModifiable(schema, descriptor, keyspaceName, `DROP <table ${keyspaceName}.${statement.view.name}>`)
     const found = existingView(descriptor, keyspaceName, statement.view.name, statement.ifExists)
     if (found === null) return unchanged(descriptor)
-    checkNoViewsOn(found.keyspace, found.view)
-    // Also drop the view's internal parts: the stored right side of a join, and any copies made by a rebuild.
-    const rest = partsOf(found.keyspace, found.view).reduce(
-      (keyspace, { name }) => withoutTable(keyspace, name),
-      found.keyspace,
-    )
-    return changed(
-      withKeyspace(descriptor, withoutUnusedStages(rest)),
-      "DROPPED",
-      "TABLE",
-      keyspaceName,
-      found.view.name,
-    )
+    return dropWithViews(descriptor, found.view, statement, functions)
   }
+}
+
+/** Drops a table or view with its hidden tables. Without CASCADE, throws InvalidRequestError if views depend on it. */
+export function dropWithViews(
+  descriptor: SchemaDescriptor,
+  table: TableDescriptor,
+  { dependents }: Pick<DropViewStatement, "dependents">,
+  functions: FunctionContext,
+): SchemaOutcome {
+  if (dependents !== undefined) requireExtensions(functions, dependents.toUpperCase())
+  const keyspace = findKeyspace(descriptor, table.keyspace) as KeyspaceDescriptor
+  const dropped = withDependents(keyspace, table)
+  if (dropped.length > 1 && dependents !== "cascade") {
+    const readers = listedNames(readersOf(keyspace, table).filter(({ view }) => view?.copy === undefined))
+    const kind = table.view === null ? "table" : "materialized view"
+    throw new InvalidRequestError(`Cannot drop a ${kind} when materialized views still depend on it (${readers})`)
+  }
+  const tables = keyspace.tables.filter((each) => dropped.includes(ownerOf(each, lookupOf(keyspace))))
+  const warnings = dropped.length > 1 ? [`Also dropped the dependent views ${listedNames(dropped.slice(1))}`] : []
+  const next = withKeyspace(descriptor, withoutVersions(keyspace, tables))
+  return changed(next, "DROPPED", "TABLE", table.keyspace, table.name, warnings)
 }
 
 function existingView(

@@ -4,7 +4,7 @@
 import { isStorageAttachedClass } from "../../data/index-table.ts"
 import type { ColumnDescriptor, IndexDescriptor, KeyspaceDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
-import { ConfigurationError, InvalidRequestError } from "../errors.ts"
+import { ConfigurationError, InvalidRequestError, SyntaxError } from "../errors.ts"
 import type { CreateIndexStatement, DropIndexStatement, IndexTarget } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { SASI_CLASS } from "../../data/sasi-index.ts"
@@ -25,8 +25,12 @@ import { Properties } from "../catalog/properties.ts"
 import { SASI_WARNING, checkSasi } from "./sasi-options.ts"
 import { isCounter, isFloatVector, referencesDuration } from "../values/types.ts"
 import { checkLocalIndex } from "./local-indexes.ts"
-import type { Dialect } from "../../data/dialect.ts"
+import { type Dialect, dialectOf } from "../../data/dialect.ts"
 import { typeName } from "../../data/types/type-name.ts"
+import type { FunctionContext } from "../functions/context.ts"
+import { resolveTable } from "../../data/resolve-schema.ts"
+import { isExtendedView } from "../select/sql-reads.ts"
+import { createViewIndex, withoutViewIndex } from "./view-indexes.ts"
 
 type Transform = SchemaPlan["transform"]
 
@@ -38,18 +42,15 @@ const MAX_COLUMN_NAME_LENGTH = 48
 export function createIndex(
   statement: CreateIndexStatement,
   sessionKeyspace: string | null,
-  dialect: Dialect,
+  functions: FunctionContext,
 ): Transform {
+  const dialect = dialectOf(functions)
   const keyspaceName = keyspaceOf(statement.table, statement.index?.keyspace ?? sessionKeyspace)
   const className = statement.className ?? LEGACY_CLASS
   const isCustom = statement.custom || className.toLowerCase() !== LEGACY_CLASS
-  const given = new Properties(statement.properties, KNOWN_PROPERTIES).map("options")
-  if (!isCustom && given !== undefined) throw new InvalidRequestError("Cannot specify options for a non-CUSTOM index")
-  for (const key of ["class_name", "target"])
-    if (given?.has(key) === true) throw new InvalidRequestError(`Cannot specify ${key} as a CUSTOM option`)
-  const options = isCustom ? { ...Object.fromEntries(given ?? []), class_name: className } : {}
+  const options = optionsOf(statement, className, isCustom)
   const warnings = className === SASI_CLASS ? [SASI_WARNING] : []
-  return (schema, descriptor) => {
+  return (schema, descriptor, nowMicros, newUuid) => {
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.table.name}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)
     if (keyspace === null) throw new InvalidRequestError(`Keyspace '${keyspaceName}' doesn't exist`)
@@ -60,9 +61,11 @@ export function createIndex(
       if (statement.ifNotExists) return unchanged(descriptor, dialect.warnsOnlyOfNewIndexes ? [] : warnings)
       throw new InvalidRequestError(`Index '${givenName}' already exists`)
     }
-    if (table.columns.some(({ type }) => isCounter(type)))
-      throw new InvalidRequestError("Secondary indexes on counter tables aren't supported")
-    if (table.view !== null) throw new InvalidRequestError("Secondary indexes on materialized views aren't supported")
+    if (functions.hasViewExtensions === true && isExtendedView(resolveTable(table), schema)) {
+      const name = givenName ?? freeIndexName(keyspace, viewIndexName(statement))
+      return createViewIndex(statement, { descriptor, view: table, name }, { schema, nowMicros, newUuid, functions })
+    }
+    checkIndexable(table, statement)
     const targets = statement.targets.map((target) => checkedTarget(target, table))
     const isLocal = statement.partitionKey !== undefined
     if (statement.partitionKey !== undefined) checkLocalIndex(statement.partitionKey, targets, table, isCustom)
@@ -104,6 +107,31 @@ export function createIndex(
     const isVector = isStorageAttachedClass(className) && isFloatVector(target.column.type)
     return changed(next, "UPDATED", "TABLE", keyspaceName, table.name, isVector ? [VECTOR_INDEX_WARNING] : warnings)
   }
+}
+
+function optionsOf(statement: CreateIndexStatement, className: string, isCustom: boolean): IndexDescriptor["options"] {
+  const given = new Properties(statement.properties, KNOWN_PROPERTIES).map("options")
+  if (!isCustom && given !== undefined) throw new InvalidRequestError("Cannot specify options for a non-CUSTOM index")
+  for (const key of ["class_name", "target"])
+    if (given?.has(key) === true) throw new InvalidRequestError(`Cannot specify ${key} as a CUSTOM option`)
+  return isCustom ? { ...Object.fromEntries(given ?? []), class_name: className } : {}
+}
+
+function checkIndexable(
+  table: TableDescriptor,
+  { isUnique, isConcurrent, method, targets }: CreateIndexStatement,
+): void {
+  if (table.columns.some(({ type }) => isCounter(type)))
+    throw new InvalidRequestError("Secondary indexes on counter tables aren't supported")
+  if (table.view !== null) throw new InvalidRequestError("Secondary indexes on materialized views aren't supported")
+  if ((isUnique ?? isConcurrent ?? method) !== undefined || targets.some((each) => "isDescending" in each))
+    throw new SyntaxError(
+      "An index on a table cannot have UNIQUE, CONCURRENTLY, a direction, or USING before its column: write CREATE INDEX ON t (column)",
+    )
+}
+
+function viewIndexName({ table, targets }: CreateIndexStatement): string {
+  return [table.name, ...targets.map(({ column }) => column), "idx"].join("_").replaceAll(/\W/g, "")
 }
 
 function checkedTarget({ kind, column: name }: IndexTarget, table: TableDescriptor): Target {
@@ -216,8 +244,12 @@ function isSame(
   return keys.length === Object.keys(index.options).length && keys.every((key) => index.options[key] === options[key])
 }
 
+export function indexNamesOf({ view, indexes }: TableDescriptor): string[] {
+  return view?.copy === undefined ? (indexes ?? view?.indexes ?? []).map(({ name }) => name) : []
+}
+
 function indexNames(keyspace: KeyspaceDescriptor): Set<string> {
-  return new Set(keyspace.tables.flatMap(({ indexes = [] }) => indexes.map(({ name }) => name)))
+  return new Set(keyspace.tables.flatMap(indexNamesOf))
 }
 
 export function defaultIndexName(table: string, targets: readonly Pick<Target, "column">[]): string {
@@ -246,7 +278,7 @@ export function dropIndex(statement: DropIndexStatement, sessionKeyspace: string
       throw new InvalidRequestError(`System keyspace '${keyspaceName}' is not user-modifiable`)
     }
     const keyspace = findKeyspace(descriptor, keyspaceName)
-    const table = keyspace?.tables.find(({ indexes = [] }) => indexes.some((index) => index.name === name))
+    const table = keyspace?.tables.find((each) => indexNamesOf(each).includes(name))
     if (keyspace === null || table === undefined) {
       if (statement.ifExists) return unchanged(descriptor)
       // The stray quotation mark at the end is in Cassandra's message too.
@@ -255,7 +287,8 @@ export function dropIndex(statement: DropIndexStatement, sessionKeyspace: string
     const { indexes = [], ...rest } = table
     const remaining = indexes.filter((index) => index.name !== name)
     const next = remaining.length === 0 ? rest : { ...rest, indexes: remaining }
-    return changed(withKeyspace(descriptor, withTables(keyspace, next)), "UPDATED", "TABLE", keyspaceName, table.name)
+    const edited = table.view === null ? withTables(keyspace, next) : withoutViewIndex(keyspace, table, name)
+    return changed(withKeyspace(descriptor, edited), "UPDATED", "TABLE", keyspaceName, table.name)
   }
 }
 

@@ -2,7 +2,13 @@
 // on every attempt to execute the statement.
 import type { Permission } from "../../data/roles.ts"
 import { rootsOf } from "../../data/stages.ts"
-import type { AggregateDescriptor, FunctionDescriptor, Schema, SchemaDescriptor } from "../../data/schema.ts"
+import type {
+  AggregateDescriptor,
+  FunctionDescriptor,
+  KeyspaceDescriptor,
+  Schema,
+  SchemaDescriptor,
+} from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { TableName } from "../language/ast-dml.ts"
 import type { AnnotateStatement, SchemaStatement } from "../language/ast-schema.ts"
@@ -17,8 +23,12 @@ import {
   keyspaceResource,
   tableResource,
 } from "../permissions/resources.ts"
-import { findKeyspace, isReplicatedSystem } from "../catalog/edit.ts"
+import { findKeyspace, findVisibleTable, isReplicatedSystem } from "../catalog/edit.ts"
 import { tablesIn } from "../language/query-tree.ts"
+import { withDependents } from "../views/stored/dependencies.ts"
+import { indexNamesOf } from "./indexes.ts"
+
+type KeyspaceStatement = Exclude<SchemaStatement, { kind: "createKeyspace" }>
 
 interface NeedsContext {
   readonly schema: Schema
@@ -38,10 +48,20 @@ export function schemaNeeds(statement: SchemaStatement, context: NeedsContext): 
   const { schema, descriptor } = context
   const altersBuiltIn = statement.kind === "alterKeyspace" && isReplicatedSystem(schema, descriptor, keyspace)
   if (!altersBuiltIn && findKeyspace(descriptor, keyspace) === null) return []
+  return needsIn(keyspace, statement, context)
+}
+
+function needsIn(keyspace: string, statement: KeyspaceStatement, context: NeedsContext): readonly SchemaNeed[] {
+  const { schema, descriptor } = context
+  const stored = findKeyspace(descriptor, keyspace)
   const table = (permission: Permission, name: string): SchemaNeed[] => [
     { permission, resource: tableResource(keyspace, name) },
   ]
   const allTables = (permission: Permission): SchemaNeed[] => [{ permission, resource: allTablesResource(keyspace) }]
+  const ofRoots = (name: string): SchemaNeed[] =>
+    (baseTables(schema, keyspace, name) ?? [name]).flatMap((root) => table("ALTER", root))
+  const ofDependents = (name: string, isChanged: boolean): SchemaNeed[] =>
+    isChanged ? viewsFrom(stored, name).flatMap(ofRoots) : []
   switch (statement.kind) {
     case "alterKeyspace":
       return [{ permission: "ALTER", resource: keyspaceResource(keyspace) }]
@@ -61,30 +81,31 @@ export function schemaNeeds(statement: SchemaStatement, context: NeedsContext): 
     case "alterTable":
       return table("ALTER", statement.table.name)
     case "dropTable":
-      return table("DROP", statement.table.name)
+      return [
+        ...table("DROP", statement.table.name),
+        ...ofDependents(statement.table.name, statement.dependents === "cascade"),
+      ]
     case "createIndex":
-      return table("ALTER", statement.table.name)
-    case "createView": {
-      const from = tablesIn(statement.query)
-      return from
-        .flatMap(({ name }) => baseTables(context.schema, keyspace, name) ?? name)
-        .flatMap((name) => table("ALTER", name))
-    }
+      return ofRoots(statement.table.name)
+    case "createView":
+      return [
+        ...tablesIn(statement.query).flatMap(({ name }) => ofRoots(name)),
+        ...ofDependents(statement.view.name, statement.orReplace === true),
+      ]
     case "dropIndex": {
-      const base = indexedTable(context.schema, keyspace, statement.index.name)
-      return base === null ? [] : table("ALTER", base)
+      const indexed = stored?.tables.find((each) => indexNamesOf(each).includes(statement.index.name))
+      return indexed === undefined ? [] : ofRoots(indexed.name)
     }
     case "alterView":
     case "dropView":
-      return (baseTables(context.schema, keyspace, statement.view.name) ?? []).flatMap((name) => table("ALTER", name))
-    case "createFunction":
-      return functionNeeds(
-        statement.function,
-        statement.orReplace,
-        statement.arguments.map(({ type }) => type),
-        keyspace,
-        context,
-      )
+      return [
+        ...(baseTables(schema, keyspace, statement.view.name) ?? []).flatMap((name) => table("ALTER", name)),
+        ...ofDependents(statement.view.name, statement.kind === "dropView" && statement.dependents === "cascade"),
+      ]
+    case "createFunction": {
+      const types = statement.arguments.map(({ type }) => type)
+      return functionNeeds(statement.function, statement.orReplace, types, keyspace, context)
+    }
     case "createAggregate":
       return functionNeeds(statement.aggregate, statement.orReplace, statement.argumentTypes, keyspace, context)
     case "dropFunction":
@@ -99,7 +120,7 @@ export function schemaNeeds(statement: SchemaStatement, context: NeedsContext): 
   }
 }
 
-function keyspaceOf(statement: Exclude<SchemaStatement, { kind: "createKeyspace" }>): string | null {
+function keyspaceOf(statement: KeyspaceStatement): string | null {
   switch (statement.kind) {
     case "annotate":
     case "alterKeyspace":
@@ -135,12 +156,10 @@ function annotatedResource({ target, name }: AnnotateStatement, keyspace: string
   return target === "TABLE" ? tableResource(keyspace, name) : allTablesResource(keyspace)
 }
 
-function indexedTable(schema: Schema, keyspace: string, index: string): string | null {
-  return (
-    [...(schema.keyspaces.get(keyspace)?.tables.values() ?? [])].find(({ indexes }) =>
-      indexes.some(({ name }) => name === index),
-    )?.name ?? null
-  )
+/** Returns the names of the views among a table or view and its dependents. */
+function viewsFrom(keyspace: KeyspaceDescriptor | null, name: string): string[] {
+  const table = findVisibleTable(keyspace, name)
+  return (keyspace && table ? withDependents(keyspace, table) : []).flatMap((each) => (each.view ? each.name : []))
 }
 
 /** Returns the names of the view's base tables, or null if there is no such view. */

@@ -97,14 +97,14 @@ function transformOf(
     case "alterTable":
       return alterTable(statement, keyspace, functions)
     case "dropTable":
-      return dropTable(statement, keyspace)
+      return dropTable(statement, keyspace, functions)
     case "createView":
       checkDefinitionSize(statement)
       return createView(statement, keyspace, functions)
     case "alterView":
       return alterView(statement, keyspace, functions)
     case "dropView":
-      return dropView(statement, keyspace)
+      return dropView(statement, keyspace, functions)
     case "createType":
       return createType(statement, keyspace)
     case "alterType":
@@ -112,7 +112,7 @@ function transformOf(
     case "dropType":
       return dropType(statement, keyspace)
     case "createIndex":
-      return createIndex(statement, keyspace, dialectOf(functions))
+      return createIndex(statement, keyspace, functions)
     case "dropIndex":
       return dropIndex(statement, keyspace)
     case "createFunction":

@@ -1,5 +1,5 @@
 // The table option `transactional_mode`, which every dialect has, and the rules for keyspaces that use it.
-import { shownName } from "../../data/logical-schema.ts"
+import { isHidden, shownName } from "../../data/logical-schema.ts"
 import { isCounterType } from "../../data/counters.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { MIN_GRACE_SECONDS, STATE_TABLES, canBeAtomic, nonAtomicFeature, stateTable } from "../../data/transactional.ts"
@@ -102,7 +102,7 @@ function atomicityWarnings({ tables }: KeyspaceDescriptor, before: KeyspaceDescr
   const known = new Set(before?.tables.filter((table) => maintenanceOf(table).isSynchronous).map(({ id }) => id))
   return tables.flatMap((table) => {
     const { id, keyspace, view } = table
-    if (view === null || view.partOf !== undefined || !maintenanceOf(table).isSynchronous || known.has(id)) return []
+    if (view === null || isHidden(table) || !maintenanceOf(table).isSynchronous || known.has(id)) return []
     const [feature, bases] = [nonAtomicFeature(view), baseTablesOf(view)]
     if (feature === null || !tables.some((each) => bases.includes(each.id) && each.transactionalMode !== undefined))
       return []

@@ -1,6 +1,7 @@
 // A view that is split into stages keeps its query as one text (views/resolve/query-text.ts). A change to a table's columns can make a
 // name in that text ambiguous or undefined, or make it mean a column instead of an alias. The view would keep working,
-// but DESCRIBE would no longer recreate it. So the text is compiled before and after each such change.
+// but DESCRIBE would no longer recreate it. So the text is compiled before and after each such change, and
+// is made more explicit if that keeps its meaning.
 import { canonicalJson } from "../../data/canonical-json.ts"
 import type { KeyspaceDescriptor, Schema, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { upstreamOf } from "../../data/stages.ts"
@@ -8,12 +9,17 @@ import { InvalidRequestError, RequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { parseStatement } from "../language/parse.ts"
-import { takeName } from "../views/plan/selection.ts"
-import { findKeyspace, withKeyspace } from "../catalog/edit.ts"
-import { tableWithId } from "../views/stored/dependencies.ts"
+import { findKeyspace, withKeyspace, withTables } from "../catalog/edit.ts"
+import { lookupOf, tableWithId } from "../views/stored/dependencies.ts"
 import { createView } from "./view.ts"
 import { semanticsOf } from "../../data/view-semantics.ts"
 import { columnListText } from "../views/stored/from-text.ts"
+import { isHidden } from "../../data/logical-schema.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { withFields } from "../views/draft.ts"
+import { withNamesFreed } from "../views/stored/versions.ts"
+import { resolvedFor } from "./ddl-context.ts"
+import { withNamesSpelledOut } from "./query-edits.ts"
 
 interface Context {
   readonly schema: Schema
@@ -23,34 +29,47 @@ interface Context {
 }
 
 /** `after` is the keyspace with the changed columns of `table`. Throws InvalidRequestError. */
-export function checkQueryTexts(table: TableDescriptor, after: KeyspaceDescriptor, context: Context): void {
-  for (const owner of after.tables) {
-    if (owner.view?.queryText === undefined || owner.view.partOf !== undefined) continue
-    if (!upstreamOf(owner, (id) => tableWithId(after, id)).some(({ id }) => id === table.id)) continue
-    const old = meaningOf(owner, context)
-    const current = meaningOf(owner, { ...context, descriptor: withKeyspace(context.descriptor, after) })
-    if (old instanceof RequestError || current === old) continue
+export function withValidQueryTexts(
+  table: TableDescriptor,
+  after: KeyspaceDescriptor,
+  context: Context,
+): KeyspaceDescriptor {
+  const descriptor = withKeyspace(context.descriptor, after)
+  const later = { ...context, descriptor, schema: resolvedFor(descriptor, after.name, context) }
+  const names = new Set(table.columns.map(({ name }) => name))
+  const added = tableWithId(after, table.id).columns.flatMap(({ name }) => (names.has(name) ? [] : name))
+  const edited = after.tables.flatMap((owner) => {
+    const text = isHidden(owner) ? undefined : owner.view?.queryText
+    if (text === undefined || !upstreamOf(owner, lookupOf(after)).some(({ id }) => id === table.id)) return []
+    const [old, current] = [meaningOf(owner, text, context), meaningOf(owner, text, later)]
+    if (old instanceof RequestError || current === old) return []
+    const queryText = withNamesSpelledOut(text, added, (each) => meaningOf(owner, each, context) === old)
+    if (meaningOf(owner, queryText, later) === old) return withFields(owner, { queryText })
     const effect = current instanceof RequestError ? `be invalid (${current.message})` : "have another meaning"
     throw new InvalidRequestError(
       `Cannot alter table ${table.name}, because the query of materialized view ${owner.name} would ${effect}: ` +
-        "drop the view, and create it again afterwards",
+        "change it first with CREATE OR REPLACE MATERIALIZED VIEW",
     )
-  }
+  })
+  return withTables(after, edited)
 }
 
 /** Returns the resolved expressions of all the views that the query would create now, or the reason why it fails. */
 function meaningOf(
-  { keyspace, uuid, view }: TableDescriptor,
+  owner: TableDescriptor,
+  queryText: string,
   { schema, descriptor, nowMicros, functions }: Context,
 ): string | RequestError {
-  const tablesOf = (all: SchemaDescriptor): readonly TableDescriptor[] => findKeyspace(all, keyspace)?.tables ?? []
-  const name = takeName("recreated", "x", new Set(tablesOf(descriptor).map((each) => each.name)))
+  const { keyspace, name, uuid, view } = owner
+  const tables = withNamesFreed(findKeyspace(descriptor, keyspace) as KeyspaceDescriptor, [owner])
   try {
-    const text = `CREATE MATERIALIZED VIEW ${name}${columnListText(view)} AS ${view?.queryText} WITH semantics = '${semanticsOf(view)}'`
+    const text = `CREATE MATERIALIZED VIEW ${quoteIdentifier(name)}${columnListText(view)} AS ${queryText} WITH semantics = '${semanticsOf(view)}'`
     const statement = parseStatement(text, () => true)
     const create = createView(statement as CreateViewStatement, keyspace, { ...functions, hasViewExtensions: true })
-    const { next } = create(schema, descriptor, nowMicros, () => uuid)
-    const created = tablesOf(next).filter(({ id }) => id >= descriptor.nextTableId)
+    const { next } = create(schema, withKeyspace(descriptor, tables), nowMicros, () => uuid)
+    const created = (findKeyspace(next, keyspace) as KeyspaceDescriptor).tables.filter(
+      ({ id }) => id >= descriptor.nextTableId,
+    )
     return canonicalJson(created.map(expressionsOf))
   } catch (error) {
     if (error instanceof RequestError) return error

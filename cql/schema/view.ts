@@ -21,7 +21,7 @@ import { tablesIn } from "../language/query-tree.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { choosePlan } from "../views/choose-plan.ts"
 import type { Target } from "../views/emit/rows.ts"
-import { withoutMaintenance } from "../views/stored/maintenance.ts"
+import { asksForRefreshes, withoutMaintenance } from "../views/stored/maintenance.ts"
 import { givenSemantics, withoutSemantics } from "../views/stored/semantics.ts"
 import { type GivenOptions, newOptions, refuseCdcOfView } from "./options.ts"
 
@@ -83,7 +83,11 @@ export function createView(
     const semantics =
       (hasOption ? givenSemantics(statement.properties) : undefined) ??
       (isSqlDefault && !cassandraAccepts(statement, keyspaceName, functions, schema, descriptor) ? "sql" : "cql")
-    const request = { statement: hasOption ? withoutSemantics(statement) : statement, semantics }
+    const request = {
+      statement: hasOption ? withoutSemantics(statement) : statement,
+      semantics,
+      isRefreshed: asksForRefreshes(statement.properties),
+    }
     const draft = choosePlan({ schema, keyspace, firstId, newUuid }, { ...request, nowMicros, functions, storageOf })
     const next = { ...withKeyspace(descriptor, draft.stored), nextTableId: draft.nextId }
     const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, [...new Set(draft.warnings)])

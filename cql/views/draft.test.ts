@@ -3,7 +3,7 @@ import type { KeyspaceDescriptor } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { keyspaceElements, tableAndAllViews } from "../describe/describe-elements.ts"
 import { SchemaSandbox } from "../schema/testing-schema.ts"
-import { renumbered, withAllViewsCurrent, withSwitchedView } from "./stored/copies.ts"
+import { withIds, withAllViewsCurrent, withSwitchedView } from "./stored/rule-copies.ts"
 
 let box: SchemaSandbox
 
@@ -83,7 +83,6 @@ test.each([
 
 test.each([
   ["SELECT e FROM t, UNNEST(l) AS x(e) ORDER BY e LIMIT 3", "equal keys", "SELECT e FROM elements ORDER BY e LIMIT 3"],
-  ["SELECT count(*) AS n FROM t WITH refresh = 'on_demand'", "every write", "SELECT count(*) AS n FROM t"],
 ])("%s is refused as a source, and its alternative is not", (query, reason, alternative) => {
   view("elements", "SELECT e, count(*) AS n FROM t, UNNEST(l) AS x(e) GROUP BY e")
   view("bad", query)
@@ -102,6 +101,6 @@ test("the length of a chain is limited", () => {
 test("a result table follows its source to a rebuilt copy", () => {
   view("x", "SELECT * FROM sums")
   const current = [box.table("sums")]
-  const { tables } = withSwitchedView(keyspace(), current, renumbered(current, [2000]))
+  const { tables } = withSwitchedView(keyspace(), current, withIds(current, [2000]))
   expect(tables.flatMap(({ stage }) => stage ?? [])).toEqual([{ source: 2000 }])
 })

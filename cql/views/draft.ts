@@ -17,6 +17,7 @@ import { withInnerOptions, withoutUnusedStages } from "./stored/stage-changes.ts
 import type { CompiledView } from "./emit/view.ts"
 import { tableWithId } from "./stored/dependencies.ts"
 import { withJoinMasks } from "./stored/masks.ts"
+import { isRefreshed } from "../../data/view-maintenance.ts"
 
 export interface DraftInput {
   readonly schema: Schema
@@ -25,6 +26,8 @@ export interface DraftInput {
   readonly newUuid: () => string
   /** Set to store every key that can be null in a stage. */
   readonly stagesNullKeys?: true
+  /** Set when an index of this view is compiled. */
+  readonly indexed?: TableId
 }
 
 /** A method that throws leaves the draft as it was. */
@@ -51,7 +54,10 @@ export class ViewDraft {
   source(name: string): TableDescriptor {
     const named = findTable(this.stored, name)
     if (named === null || isHidden(named)) throw new InvalidRequestError(`Base table '${name}' doesn't exist`)
-    if (needsResult(findTable(this.keyspace, name) as TableDescriptor)) this.#addResult(this.stored, named, this.nextId)
+    const read = findTable(this.keyspace, name) as TableDescriptor
+    // An index must have the rows of the last refresh, and not those of the base table.
+    if (needsResult(read) || (read.id === this.#input.indexed && isRefreshed(read)))
+      this.#addResult(this.stored, named, this.nextId)
     return findTable(this.keyspace, name) as TableDescriptor
   }
 
@@ -77,7 +83,7 @@ export class ViewDraft {
     const inner = this.#inner.map((id) => withFields(tableWithId(this.stored, id), { innerOf: owner.id }))
     const next = withJoinMasks(withTables(this.stored, owner, views.slice(1), inner))
     checkStagedDefinition(next, owner)
-    checkStageOptions(next, owner)
+    checkStageOptions(owner)
     this.stored = withoutUnusedStages(withInnerOptions(next, owner))
     this.nextId += views.length
     pushAll(this.warnings, compiled.warnings)
@@ -91,7 +97,12 @@ export class ViewDraft {
   }
 
   #addResult(keyspace: KeyspaceDescriptor, source: TableDescriptor, id: TableId): void {
-    this.stored = withTables(keyspace, resultTable(keyspace, source, id, this.#input.newUuid()))
+    const result = resultTable(keyspace, source, id, this.#input.newUuid())
+    const forIndexes = {
+      name: `${source.name}$indexed`,
+      stage: { ...result.stage, source: source.id, isForIndexes: true as const },
+    }
+    this.stored = withTables(keyspace, source.id === this.#input.indexed ? { ...result, ...forIndexes } : result)
     this.nextId = id + 1
     this.#showResults()
   }
@@ -100,6 +111,7 @@ export class ViewDraft {
   #showResults(): void {
     const swapped = this.stored.tables.flatMap((table) => {
       if (table.stage === undefined) return []
+      if ((table.stage.isForIndexes === true) !== (table.stage.source === this.#input.indexed)) return []
       const source = tableWithId(this.stored, table.stage.source)
       return [
         { ...table, name: source.name },

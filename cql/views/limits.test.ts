@@ -54,7 +54,8 @@ test("the text of a stored view beyond the limits still protects its meaning", (
     functions,
   )
   sandbox.descriptor = transform(schema, descriptor, 0, () => "00000000-0000-4000-8000-000000000000").next
-  expect(() => sandbox.run("ALTER TABLE t ADD n int")).toThrow("n is ambiguous")
+  sandbox.run("ALTER TABLE t ADD n int")
+  expect(sandbox.table("m").view?.queryText).toContain("SELECT s.id, s.n FROM")
   sandbox.run("ALTER TABLE t ADD other int")
 })
 

@@ -82,8 +82,15 @@ test.each([
 })
 
 test.each([
-  [`SELECT category, count(*) ${SOLD} GROUP BY category`, "ADD category text", "category is ambiguous"],
-  [`SELECT n + 1 AS m ${SOLD} QUALIFY rank() OVER (ORDER BY m) < 3`, "ADD m int", "would have another meaning"],
+  [`SELECT category, count(*) ${SOLD} GROUP BY category`, "ADD category text", "GROUP BY p.category"],
+  [`SELECT n + 1 AS m ${SOLD} QUALIFY rank() OVER (ORDER BY m) < 3`, "ADD m int", "ORDER BY n + 1"],
+])("%s is spelled out for %s", (query, change, text) => {
+  create(query)
+  sandbox.run(`ALTER TABLE o ${change}`)
+  expect(described()).toContain(text)
+})
+
+test.each([
   [`SELECT name FROM (SELECT id, customer FROM (SELECT * FROM o)) s JOIN c ON s.customer = c.id`, "DROP x", "view"],
   [`SELECT category, count(*) ${SOLD} GROUP BY category`, "RENAME id TO k", "Cannot rename column id"],
 ])("%s prevents %s", (query, change, message) => {

@@ -3,7 +3,7 @@ import { rowsTable } from "../../data/shown-table.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { tableElement } from "../describe/describe-elements.ts"
 import { SchemaSandbox } from "../schema/testing-schema.ts"
-import { renumbered, withSwitchedView } from "./stored/copies.ts"
+import { withIds, withSwitchedView } from "./stored/rule-copies.ts"
 import { storedParts } from "./stored/dependencies.ts"
 
 const BOTH = "SELECT x FROM a UNION ALL SELECT x FROM b"
@@ -134,7 +134,6 @@ test.each([
     "key (k, id, branch, c)",
     `SELECT * FROM (${BOTH}) PRIMARY KEY (x, k, id, branch, c)`,
   ],
-  [`${BOTH} WITH refresh = 'on_demand'`, "UNION ALL is combined", `${BOTH} WITH synchronous_updates = true`],
   [`${BOTH} WITH query_rewrite = true`, "name the view", BOTH],
   [new Array(9).fill(BOTH).join(" UNION ALL "), "more than 16", new Array(8).fill(BOTH).join(" UNION ALL ")],
 ])("%s is refused", (query, message, alternative) => {
@@ -198,7 +197,7 @@ test("a rebuild redirects the parts, and the views on them", () => {
   const keyspace = sandbox.descriptor.keyspaces[0]!
   const current = storedParts(keyspace, sandbox.table("v"))
   const ids = [2000, 2001, 2002]
-  const switched = withSwitchedView(keyspace, current, renumbered(current, ids))
+  const switched = withSwitchedView(keyspace, current, withIds(current, ids))
   sandbox.descriptor = { keyspaces: [switched], nextTableId: 2003 }
   expect(storedParts(switched, sandbox.table("v")).map(({ id }) => id)).toEqual(ids)
   expect(storedParts(switched, sandbox.table("child")).map(({ view }) => view?.written?.from)).toEqual(ids)

@@ -10,7 +10,7 @@ import { requiredRelease, causeOf } from "../../coordinator/cluster/required-rel
 import { checkLongClusterings } from "../../coordinator/views/entries/key-limits.ts"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { withoutLongKeys } from "../../cql/schema/upgraded-tables.ts"
-import { withAllViewsCurrent } from "../../cql/views/stored/copies.ts"
+import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
 import { decodeMutations } from "../../data/decode-mutation.ts"
 import { firstTable } from "../../data/mutation-updates.ts"

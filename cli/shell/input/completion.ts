@@ -23,7 +23,10 @@ const TYPES = `ascii bigint blob boolean counter date decimal double duration fl
 const FOLLOWERS: readonly (readonly [RegExp, string])[] = [
   [/^$/, COMMANDS],
   [/^help $/, `${COMMANDS} TRANSACTION`],
-  [/^create $/, `${OBJECTS} CUSTOM OR`],
+  [/^create $/, `${OBJECTS} CUSTOM OR UNIQUE`],
+  [/^create unique $/, "INDEX"],
+  [/^create or $/, "REPLACE"],
+  [/^create or replace $/, "AGGREGATE FUNCTION MATERIALIZED"],
   [/^drop $/, OBJECTS],
   [/^alter $/, "KEYSPACE MATERIALIZED ROLE TABLE TYPE USER"],
   [/^explain $/, "BEGIN CREATE DELETE INSERT SELECT UPDATE"],

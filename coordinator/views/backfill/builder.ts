@@ -18,8 +18,8 @@
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
-import { maintenanceOf } from "../../../data/view-maintenance.ts"
-import type { ReportBug } from "../../../runtime/bugs.ts"
+import { isRefreshed, maintenanceOf } from "../../../data/view-maintenance.ts"
+import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { BuildWatch } from "../../cluster/build-watch.ts"
 import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
@@ -44,6 +44,7 @@ import { allViews, baseTableOf, isUnchanged } from "../state/view-state.ts"
  * them, can serve all view replicas from one read of each row.
  */
 const MAX_OPEN = 2000
+const STAGE_RETRY_MS = 500
 
 export interface ViewBuilderOptions {
   readonly self: number
@@ -60,6 +61,9 @@ export interface ViewBuilderOptions {
   readonly log: (line: string) => void
   readonly reportBug: ReportBug
 }
+
+/** Resolves once a result table is built and current. Rejects with a RequestError. */
+export type WaitForStage = (result: TableSchema) => Promise<void>
 
 interface OwnedRange extends TokenRange {
   /** The range's primary replica, which builds it first. */
@@ -83,6 +87,7 @@ export class ViewBuilder {
   readonly #throttles = new Map<string, JobThrottle>()
   readonly #options: ViewBuilderOptions
   readonly #watch: BuildWatch
+  #waitForStage: WaitForStage | undefined
 
   constructor(options: ViewBuilderOptions) {
     this.#options = options
@@ -90,7 +95,8 @@ export class ViewBuilder {
     this.#watch = new BuildWatch({ ...options, doing: "View build", builds: viewsOf, run: (id) => this.#run(id) })
   }
 
-  start(): void {
+  start(waitForStage?: WaitForStage): void {
+    this.#waitForStage = waitForStage
     this.#watch.start()
   }
 
@@ -136,6 +142,7 @@ export class ViewBuilder {
     // joined after it was built. The node's base rows are newer than that refresh, so it does not build from them. It
     // receives the view's rows by streaming instead.
     if (metadata.current().viewJobs.refreshed[viewId] !== undefined) return true
+    if (!(await this.#isBaseReady(viewId))) return false
     await this.#report(viewId, "STARTED")
     const snapshot = metadata.current()
     const view = snapshot.schema.tableById(viewId)
@@ -143,7 +150,7 @@ export class ViewBuilder {
     if (view === null || base === null) return false
     const id = jobId("build", viewId)
     const saved = this.#checkpoints.get(id)
-    const from = saved !== undefined && isUnchanged(snapshot, base, saved.epoch) ? saved : null
+    const from = saved !== undefined && isUnchanged(snapshot, [view], saved.epoch) ? saved : null
     log(`${from === null ? "Starting new" : "Resuming"} view build of ${view.keyspace}.${view.name}`)
     const ranges = this.#ownedRanges(base)
     let work: InFlightUpdates | null = null
@@ -184,6 +191,22 @@ export class ViewBuilder {
     if (hasRingChanged || mayDiffer || changes() !== changesBefore) await this.#startCatchUp(viewId, hasRingChanged)
     log(`Completed view build of ${view.keyspace}.${view.name}: ${rows} rows built here`)
     return true
+  }
+
+  /** No later update reaches a refreshed view, so a stage below it must be complete before the build reads it. */
+  async #isBaseReady(id: TableId): Promise<boolean> {
+    const { metadata, clock, reportBug } = this.#options
+    const view = metadata.current().schema.tableById(id) as TableSchema
+    const base = baseTableOf(metadata.current(), view)
+    if (!isRefreshed(view) || base?.descriptor.stage === undefined) return true
+    try {
+      await this.#waitForStage?.(base)
+      return this.#isWanted(id)
+    } catch (error) {
+      reportIfBug(error, reportBug, "View build")
+      if (this.#isWanted(id)) await clock.sleep(STAGE_RETRY_MS)
+      return false
+    }
   }
 
   /**

@@ -10,7 +10,7 @@ import { ByteReader } from "../../../data/bytes.ts"
 import { MAX_SHORT_CLUSTERING, itemClusteringSize } from "../../../data/clustering-size.ts"
 import { FROZEN_LIMITS } from "../../../data/frozen-elements.ts"
 import { visitTerms } from "../../../data/index-terms.ts"
-import { shownName } from "../../../data/logical-schema.ts"
+import { isOfViewIndex, shownName } from "../../../data/logical-schema.ts"
 import { mutationKey, visitMutation } from "../../../data/mutation.ts"
 import { MAX_KEY_SIZE, partitionKeyValues } from "../../../data/partition-key.ts"
 import { FLAG, decodeClustering, decodeRangeTombstone, decodeRow, itemFlags } from "../../../data/row-format.ts"
@@ -97,6 +97,8 @@ function checkViews(table: TableSchema, key: Buffer, row: Row): void {
   const columns = [...table.partitionKey, ...table.clustering]
   const values = new Map<number, Uint8Array | undefined>(columns.map(({ id }, index) => [id, primaryKey[index]]))
   for (const view of table.views) {
+    // An index omits such a row instead, and reads then use the view.
+    if (isOfViewIndex(view)) continue
     const shape = viewShape(view)
     for (const each of unnests(view) ? elementRows(table, view, key, row) : [row]) {
       const viewKey = shape.keyColumns.map((id) => values.get(id) ?? findCell(each, id)?.value ?? NO_VALUE)

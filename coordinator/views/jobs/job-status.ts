@@ -13,6 +13,7 @@ import { SCRUB_ROWS_PER_SECOND } from "../scrub/scrubber.ts"
 import { allViews, buildState } from "../state/view-state.ts"
 import type { TaskReport } from "./job-task.ts"
 import type { NodeReport, Responses } from "./node-reports.ts"
+import { successorTables } from "./view-versions.ts"
 
 /**
  * A row of system_views.view_jobs. Times are milliseconds since the Unix epoch. Serialized as JSON; property names are
@@ -57,6 +58,16 @@ export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>, 
 
   const build = (view: TableSchema): JobStatus => {
     const id = jobId("build", view.id)
+    if (view.view?.rebuild !== undefined) {
+      const all = successorTables(snapshot, view.id).flatMap((each) =>
+        tasksOf(jobId("build", each.id), (node) =>
+          snapshot.viewBuilds.get(each.id)?.get(node) === "SUCCESS" ? FINISHED : null,
+        ),
+      )
+      const status = statusOf(snapshot, view, { id, kind: "build", state: "running" }, all)
+      const isBuilt = status.state === "running" && status.progress_percent === 100
+      return isBuilt ? { ...status, remaining_seconds: null, waits_for: "the new version is catching up" } : status
+    }
     const state = ({ deferred: "deferred", building: "running", built: "done" } as const)[buildState(snapshot, view)]
     const tasks = tasksOf(id, (node) =>
       (view.view?.isStaged === true

@@ -43,8 +43,9 @@ import type { Stages } from "../stages/stages.ts"
 import type { Checkpoints } from "../state/checkpoints.ts"
 import { type JobProgress, JobThrottle } from "../state/job-throttle.ts"
 import { RangeJob, type RangePosition, primaryRanges, replicatedRanges } from "../state/range-job.ts"
-import { baseTableOf, isUnchanged, storedChain, storedViews } from "../state/view-state.ts"
+import { baseTableOf, isUnchanged, storedChain, storedViews, withIndexViews } from "../state/view-state.ts"
 import type { AggregateCache } from "../aggregates/aggregate-cache.ts"
+import { isImmediate } from "../../../data/view-maintenance.ts"
 
 const POLL_MS = 250
 const UNSETTLED_PAUSE_MS = 1000
@@ -77,6 +78,8 @@ interface TokenSource {
 /** The position that a task has reached. Serialized as JSON in checkpoints; property names are part of the format. */
 interface TaskPosition extends RangePosition {
   readonly ringEpoch: Epoch
+  /** The views that the steps belong to, which change with the indexes. Older releases omit it. */
+  readonly names?: string
   /** The indexes of the steps to repeat in the next round. */
   again: readonly number[]
   counts: JobCounts
@@ -178,9 +181,7 @@ export class JobTask {
     const { refresh } = this.#job
     const view = snapshot.schema.tableById(this.#job.view)
     if (view === null) return null
-    // A WHERE clause names keys of the view itself, which mean nothing in the stages below it.
-    const views = this.#job.scope === undefined ? storedChain(snapshot, view) : storedViews(snapshot, view)
-    const bases = views.flatMap((each) => baseTableOf(snapshot, each) ?? [])
+    const views = viewsOf(this.#job, snapshot, view)
     const owners = ownersOf(snapshot, view.keyspace)
     const isDown = (node: number): boolean => node !== self && !liveness.isAlive(node)
     const down = owners.find(isDown)
@@ -189,17 +190,16 @@ export class JobTask {
     if (this.#waitsFor !== null) return null
     const within = refresh?.ringEpoch === snapshot.ringEpoch ? BigInt(refresh.dirty) : ALL_BUCKETS
     const steps = views.flatMap((each) => stepsOf(this.#job, self, snapshot, each, within))
-    if (this.#position.ringEpoch !== snapshot.ringEpoch) {
-      this.#position = beginning(snapshot.ringEpoch, steps)
+    const names = views.map(({ name }) => name).join()
+    if (this.#position.ringEpoch !== snapshot.ringEpoch || (this.#position.names ?? names) !== names) {
+      this.#position = { ...beginning(snapshot.ringEpoch, steps), names }
       this.#clearFindings()
       // Cached sums outlast restarts, so a repair has them counted again.
       if (this.#job.kind === "repair" && !this.#job.isDryRun)
         for (const { id } of views) this.#deps.cache.forgetView(id)
     }
     const shouldContinue = (): boolean =>
-      !this.#task.isStopped &&
-      bases.every((base) => isUnchanged(metadata.current(), base, snapshot.epoch)) &&
-      !owners.some(isDown)
+      !this.#task.isStopped && isUnchanged(metadata.current(), views, snapshot.epoch) && !owners.some(isDown)
     return { views, within, steps, shouldContinue }
   }
 
@@ -382,6 +382,15 @@ export class JobTask {
     const atMs = Math.floor(clock.nowMicros() / 1000)
     await metadata.propose({ kind: "viewJob", step: "report", id: this.#job.id, node: self, counts, ringEpoch, atMs })
   }
+}
+
+function viewsOf({ scope, isDryRun }: ViewJob, snapshot: Snapshot, view: TableSchema): TableSchema[] {
+  // A repair would refresh a view that is not immediate, so only its own jobs may change it.
+  if (!isImmediate(view) && !isDryRun) return [view]
+  // A WHERE clause names keys of the view itself, which mean nothing in the stages below it.
+  if (scope !== undefined) return storedViews(snapshot, view)
+  const indexed = withIndexViews(snapshot, view).flatMap((each) => storedChain(snapshot, each))
+  return [...new Set(indexed)].filter((each) => isImmediate(each) || !isImmediate(view))
 }
 
 function beginning(ringEpoch: Epoch, steps: readonly Step[]): TaskPosition {

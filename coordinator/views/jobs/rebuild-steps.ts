@@ -6,7 +6,6 @@
 //   stores the right rows    a successor                           drop the successor
 //   is outdated              no successor, or one that differs     create the successor
 //                            a successor that is built             switch: the view becomes the predecessor
-//   either                   a predecessor that has expired        drop the predecessor
 //
 // Each step depends only on the metadata, so a new metadata leader can continue a rebuild. The target descriptor is
 // derived again for every step, so the switch preserves any ALTER made in the meantime.
@@ -14,11 +13,10 @@ import {
   type Parts,
   asCopy,
   copyOf,
-  renumbered,
+  withIds,
   wholeViews,
-  withReplaced,
   withSwitchedView,
-} from "../../../cql/views/stored/copies.ts"
+} from "../../../cql/views/stored/rule-copies.ts"
 import { storedParts } from "../../../cql/views/stored/dependencies.ts"
 import { withCurrentRules } from "../../../cql/views/stored/rules.ts"
 import { canonicalJson } from "../../../data/canonical-json.ts"
@@ -34,12 +32,11 @@ import type {
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { buildState } from "../state/view-state.ts"
+import { withReplaced } from "../../../cql/views/stored/versions.ts"
 
 export interface StepContext {
   readonly snapshot: Snapshot
   readonly nowSeconds: number
-  /** Whether the predecessor with this id has been kept long enough. */
-  readonly isExpired: (id: TableId) => boolean
 }
 
 export interface RebuildStep {
@@ -54,7 +51,7 @@ interface KeyspaceStep {
 }
 
 /**
- * A view that is outdated or still has a successor or predecessor. `wanted` is its definition under the current rules.
+ * A view that is outdated or still has a successor. `wanted` is its definition under the current rules.
  * `Parts` lists the descriptors that make up one view: the view itself and, for a join, its hidden right side.
  */
 export interface Rebuild {
@@ -68,7 +65,7 @@ export function openRebuilds({ keyspaces }: SchemaDescriptor, candidates: Readon
   if (candidates.size === 0) return []
   return keyspaces.flatMap((keyspace) => {
     const owners = new Set(
-      keyspace.tables.filter(({ view }) => view?.copy !== undefined).map(({ view }) => view?.partOf),
+      keyspace.tables.filter(({ view }) => view?.copy === "successor").map(({ view }) => view?.partOf),
     )
     return wholeViews(keyspace)
       .filter(({ id }) => candidates.has(id))
@@ -103,12 +100,9 @@ export function nextRebuildStep(rebuilds: readonly Rebuild[], context: StepConte
 function stepOf(rebuild: Rebuild, context: StepContext): KeyspaceStep | null {
   const { keyspace, current, wanted } = rebuild
   const view = current[0] as TableDescriptor
-  const predecessor = copyOf(keyspace, view, "predecessor")
-  if (predecessor[0] !== undefined) {
-    if (!context.isExpired(predecessor[0].id)) return null
-    return { next: withReplaced(keyspace, predecessor, []), text: "no longer keeps its rows from before the rebuild" }
-  }
   const successor = copyOf(keyspace, view, "successor")
+  // view-switches.ts ends these.
+  if (copyOf(keyspace, view, "predecessor").length > 0 || successor[0]?.view?.rebuild !== undefined) return null
   if (layoutOf(wanted) === layoutOf(current)) {
     return { next: withReplaced(keyspace, [...current, ...successor], wanted), text: "needs no rebuild" }
   }
@@ -123,7 +117,7 @@ function stepOf(rebuild: Rebuild, context: StepContext): KeyspaceStep | null {
   if (state === "building" || snapshot.move !== null) return null
   // The successor has received every write, so for a view that is updated by refreshes, the switch counts as a refresh.
   const dated = maintenanceOf(view).refresh === "immediate" ? wanted : maintained(wanted, { sinceSeconds: nowSeconds })
-  const next = renumbered(
+  const next = withIds(
     dated,
     successor.map(({ id }) => id),
   )
@@ -137,7 +131,7 @@ function stepOf(rebuild: Rebuild, context: StepContext): KeyspaceStep | null {
 function newSuccessor({ current, wanted }: Rebuild, { snapshot }: StepContext): TableDescriptor[] {
   const ids = wanted.map((_, index) => snapshot.schemaDescriptor.nextTableId + index)
   const immediate = maintained(wanted, { refresh: "immediate", maxStalenessSeconds: 0 })
-  return asCopy(renumbered(immediate, ids), (current[0] as TableDescriptor).id, "successor")
+  return asCopy(withIds(immediate, ids), (current[0] as TableDescriptor).id, "successor")
 }
 
 function maintained(parts: Parts, changes: Partial<ViewMaintenance>): TableDescriptor[] {

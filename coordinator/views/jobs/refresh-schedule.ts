@@ -2,13 +2,15 @@
 // them. It decides from the metadata alone, so the schedule survives a change of leader. A period runs from the start
 // of one refresh to the start of the next, and missed periods are not made up for.
 import { maxOf } from "../../../data/arrays.ts"
-import type { TableSchema } from "../../../data/schema.ts"
+import type { TableDescriptor, TableSchema } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import { reportIfBug } from "../../../runtime/bugs.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { allViews, buildState, refreshedAt } from "../state/view-state.ts"
 import type { TaskDeps } from "./job-task.ts"
+import { isHidden } from "../../../data/logical-schema.ts"
+import { successorIn } from "./view-versions.ts"
 
 const POLL_MS = 500
 
@@ -18,6 +20,8 @@ export class RefreshSchedule {
   readonly #deps: ScheduleDeps
   readonly #refresh: (view: TableSchema) => Promise<unknown>
   #views: readonly TableSchema[] = []
+  /** When a due view last had a successor. If that is cancelled, the next one waits for a period. */
+  readonly #rebuildingAtMs = new WeakMap<TableDescriptor, number>()
   readonly #task: ScheduledTask
 
   constructor(deps: ScheduleDeps, refresh: (view: TableSchema) => Promise<unknown>) {
@@ -27,7 +31,7 @@ export class RefreshSchedule {
   }
 
   follow(snapshot: Snapshot): void {
-    this.#views = allViews(snapshot).filter((view) => periodMs(view) < Infinity)
+    this.#views = allViews(snapshot).filter((view) => !isHidden(view) && periodMs(view) < Infinity)
     if (this.#views.length > 0) this.#task.runAfter(POLL_MS)
   }
 
@@ -38,7 +42,10 @@ export class RefreshSchedule {
   async #poll(): Promise<void> {
     const { metadata, clock, isLeader, reportBug } = this.#deps
     for (const view of this.#views) {
-      if (!isLeader() || !isDue(metadata.current(), view, clock.nowMicros() / 1000)) continue
+      const [snapshot, nowMs] = [metadata.current(), clock.nowMicros() / 1000]
+      if (!isLeader() || !this.#views.includes(view) || !isDue(snapshot, view, nowMs)) continue
+      if (successorIn(snapshot, view) !== null) this.#rebuildingAtMs.set(view.descriptor, nowMs)
+      if (nowMs - (this.#rebuildingAtMs.get(view.descriptor) ?? -Infinity) <= periodMs(view)) continue
       // If the refresh cannot start, for example because a replica is down, the view stays due and the next poll
       // retries.
       await this.#refresh(view).catch((error: unknown) =>

@@ -1,32 +1,42 @@
 // The entry point for view jobs (verify, repair, prune and refresh) on one node. It starts, pauses and cancels jobs
 // through the metadata log (cluster/view-jobs.ts), and runs this node's task, or part of the work, in each of them
 // (job-task.ts). Any node can report on any job.
-import { CONSISTENCY, InvalidRequestError, OverloadedError, UnavailableError } from "../../../cql/errors.ts"
-import { isHidden } from "../../../data/logical-schema.ts"
-import type { TableSchema } from "../../../data/schema.ts"
-import { maintenanceOf } from "../../../data/view-maintenance.ts"
+import {
+  CONSISTENCY,
+  InvalidRequestError,
+  OverloadedError,
+  ReadTimeoutError,
+  UnavailableError,
+} from "../../../cql/errors.ts"
+import { isHidden, shownFullName } from "../../../data/logical-schema.ts"
+import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { hasHiddenTables, maintenanceOf } from "../../../data/view-maintenance.ts"
 import { type Snapshot, StaleSchemaError, type Unsubscribe } from "../../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { type JobControl, type JobOrder, MAX_RUNNING_JOBS, jobId } from "../../cluster/view-jobs.ts"
 import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
-import { allViews, storedChain } from "../state/view-state.ts"
+import { allViews, deferredIn, storedChain, withIndexViews } from "../state/view-state.ts"
 import { JobTask, type TaskCheckpoint } from "./job-task.ts"
 import { type JobStatus, isOpen, jobStatuses } from "./job-status.ts"
-import { type NodeReport, type ReportDeps, Broadcast, ownReport } from "./node-reports.ts"
+import { type NodeReport, type ReportDeps, type Responses, Broadcast, ownReport } from "./node-reports.ts"
 import { type DeliveryRequest, type StepResponse, deliveryState } from "./quorum-steps.ts"
 import { QuorumWait } from "./quorum-wait.ts"
 import { RefreshMarks } from "./refresh-marks.ts"
 import { RefreshSchedule } from "./refresh-schedule.ts"
 import { ViewRebuilds } from "./view-rebuilds.ts"
 import { viewStatus } from "./view-status.ts"
-import { deferredError, waitForView } from "./view-wait.ts"
+import { deferredError, waitForView, waitTimeoutError } from "./view-wait.ts"
 import { featureWithParts, hasParts } from "../../../data/view-parts.ts"
 import type { WaitRequest, WaitResponse } from "../stages/stages.ts"
+import { isAtomicView } from "../../../data/transactional.ts"
+import { ViewSwitches } from "./view-switches.ts"
+import { ViewVersions, successorIn, successorTables } from "./view-versions.ts"
 
 const MAX_FINDINGS_PER_RESPONSE = 500
 const MAX_FINDINGS_BYTES_PER_RESPONSE = 1 << 20
+const ATOMIC_TIMEOUT_MS = 10_000
 const PROPAGATION_TIMEOUT_MS = 2000
 
 export interface ViewJobsDeps extends ReportDeps {
@@ -59,6 +69,9 @@ export class ViewJobs {
   readonly #deliveries: Broadcast<DeliveryRequest, StepResponse>
   readonly #schedule: RefreshSchedule
   readonly #rebuilds: ViewRebuilds
+  readonly #versions: ViewVersions
+  #switches: ViewSwitches | null = null
+  #isStopped = false
   #unsubscribe: Unsubscribe | null = null
 
   /** Registers request handlers, so it must run before the router starts. */
@@ -76,11 +89,21 @@ export class ViewJobs {
     this.#stageWaits = new Broadcast(deps, SCRUB_REQUEST.stageWait, (request) => deps.stages.wait(request))
     this.#deliveries = new Broadcast(deps, SCRUB_REQUEST.delivered, (request) => deliveryState(deps, request))
     this.#rebuilds = new ViewRebuilds(deps)
-    this.#schedule = new RefreshSchedule(deps, (view) => this.begin(view, { kind: "refresh", isDryRun: false }))
+    this.#versions = new ViewVersions(deps, this.#rebuilds)
+    this.#schedule = new RefreshSchedule(deps, (view) =>
+      hasHiddenTables(view) ? this.rebuild(view, 0) : this.begin(view, { kind: "refresh", isDryRun: false }),
+    )
   }
 
-  start(): void {
-    const { metadata } = this.#deps
+  /** `isAtomicBy` resolves with whether transactions may read an atomic view by the deadline. */
+  start(isAtomicBy: (view: TableSchema, deadlineMs: number) => Promise<boolean>): void {
+    const { metadata, clock } = this.#deps
+    this.#switches = new ViewSwitches(this.#deps, async (view) => {
+      await this.caughtUp(view)
+      const isAtomic = isAtomicView(view, metadata.current().schema)
+      if (isAtomic && !(await isAtomicBy(view, clock.monotonicMs() + ATOMIC_TIMEOUT_MS)))
+        throw waitTimeoutError(view, CONSISTENCY.all, "it is being checked for use in transactions")
+    })
     this.#unsubscribe = metadata.subscribe((snapshot, previous) => {
       this.marks.follow(snapshot, previous)
       this.#follow(snapshot)
@@ -92,6 +115,8 @@ export class ViewJobs {
     this.#unsubscribe?.()
     this.#schedule.stop()
     this.#rebuilds.stop()
+    this.#switches?.stop()
+    this.#isStopped = true
     for (const task of this.#tasks.values()) task.stop()
   }
 
@@ -100,12 +125,12 @@ export class ViewJobs {
    * InvalidRequestError, OverloadedError or MetadataUnavailableError. After a rejection there is no job.
    */
   async begin(view: TableSchema, { isComplete = false, rowsPerSecond, ...request }: JobRequest): Promise<string> {
-    const { self, metadata, liveness } = this.#deps
+    const { metadata } = this.#deps
     const { isDeferred, refresh } = maintenanceOf(view)
     if (isDeferred && (request.kind !== "refresh" || request.isDryRun)) throw deferredError(view)
-    const owners = ownersOf(metadata.current(), view.keyspace)
-    const alive = owners.filter((node) => node === self || liveness.isAlive(node)).length
-    if (alive < owners.length) throw new UnavailableError(CONSISTENCY.all, owners.length, alive)
+    if (refresh !== "immediate" && hasHiddenTables(view) && !request.isDryRun)
+      throw new InvalidRequestError(`Only REFRESH MATERIALIZED VIEW changes the rows of ${shownFullName(view)}`)
+    this.#checkReplicasUp(view)
     const startedAtMs = this.#nowMs()
     const dirty =
       request.kind === "refresh" && refresh !== "immediate" ? await this.marks.plan(view, isComplete, startedAtMs) : {}
@@ -123,12 +148,29 @@ export class ViewJobs {
     }
   }
 
+  /** Builds a new version. Resolves with its job once that has ended or `timeoutMs` has passed. Rejects like `begin`. */
+  async rebuild(view: TableSchema, timeoutMs: number, rowsPerSecond?: number): Promise<JobStatus> {
+    const deadlineMs = this.#deps.clock.monotonicMs() + timeoutMs
+    this.#checkReplicasUp(view)
+    const id = await this.#versions.refresh(view, deadlineMs)
+    if (rowsPerSecond !== undefined) await this.#setControl(jobId("build", id), { rowsPerSecond })
+    await this.#versions.switched(view, id, deadlineMs).catch((error: unknown) => {
+      if (!(error instanceof ReadTimeoutError)) throw error
+    })
+    const reports = await this.#reports.ask(null)
+    const [snapshot, current] = [this.#deps.metadata.current(), this.#versions.current(view)]
+    const version = current.id >= id ? current : successorIn(snapshot, current)
+    const job = findJob(jobStatuses(snapshot, reports, this.#deps.omittedRows), jobId("build", (version ?? current).id))
+    if (version === null) return { ...job, job_id: jobId("build", id), state: "cancelled", progress_percent: 0 }
+    return { ...job, omitted: this.#deps.omittedRows.of(version) }
+  }
+
   /** Pauses or resumes a job, or sets its rate. Rejects with InvalidRequestError or MetadataUnavailableError. */
   async control(id: string, control: JobControl): Promise<void> {
     const job = await this.#fetchJobStatus(id)
     // The rate of a deferred build may be set before the build begins.
     if (!isOpen(job) && job.state !== "deferred") throw new InvalidRequestError(`Job ${id} is ${job.state}`)
-    await this.#deps.metadata.propose({ kind: "viewJob", step: "control", id, control })
+    await this.#setControl(id, control)
   }
 
   /**
@@ -144,9 +186,7 @@ export class ViewJobs {
       throw new InvalidRequestError(`The view lacks rows until job ${id} has finished: pause it instead`)
     }
     const view = this.#deps.metadata.current().schema.table(job.keyspace_name, job.view_name)?.view
-    if (job.kind === "build" && view?.copy !== undefined) {
-      throw new InvalidRequestError("The rebuild of a view cannot be cancelled: pause it instead")
-    }
+    if (job.kind === "build" && view?.copy !== undefined) return this.#versions.cancel(builtBy(id))
     const owner = this.#deps.metadata.current().schema.tableById(view?.partOf ?? 0)?.view ?? view ?? null
     if (job.kind === "build" && owner !== null && hasParts(owner)) {
       throw new InvalidRequestError(
@@ -157,6 +197,8 @@ export class ViewJobs {
       throw new InvalidRequestError(
         "A view that reads or feeds a stage cannot be deferred: pause its build, or drop the view",
       )
+    if (job.kind === "build" && (owner?.indexes ?? owner?.innerOf) !== undefined)
+      throw new InvalidRequestError("A view with an index cannot be deferred: pause its build, or drop the index")
     await this.#deps.metadata.propose({ kind: "viewJob", step: "cancel", id, atMs: this.#nowMs() })
   }
 
@@ -196,26 +238,45 @@ export class ViewJobs {
     return { lines: answers.flatMap(([, lines]) => lines ?? []), known: Object.fromEntries(counts) }
   }
 
-  /** Implements WAIT FOR VIEW (view-wait.ts and quorum-wait.ts). If the view is being rebuilt, it first waits for the rebuild. */
-  waitFor(view: TableSchema, timeoutMs: number, isQuorum = false): Promise<void> {
-    if (this.#rebuilds.isRebuilding(view)) {
-      const { clock } = this.#deps
-      const deadlineMs = clock.monotonicMs() + timeoutMs
-      const rebuilt = this.#rebuilds.rebuilt(view, deadlineMs)
-      return rebuilt.then((successor) => this.waitFor(successor, deadlineMs - clock.monotonicMs(), isQuorum))
+  /** Implements WAIT FOR VIEW, which covers any rebuild and the indexes. */
+  async waitFor(named: TableSchema, timeoutMs: number, isQuorum = false): Promise<void> {
+    const { clock, metadata } = this.#deps
+    const deadlineMs = clock.monotonicMs() + timeoutMs
+    if (!isQuorum) await metadata.catchUpToLatest()
+    const view = await this.#versions.settled(named, deadlineMs, isQuorum)
+    for (const each of withIndexViews(metadata.current(), view)) {
+      try {
+        await this.caughtUp(each, deadlineMs - clock.monotonicMs(), isQuorum)
+      } catch (error) {
+        // The index has been dropped, or the view has had two more versions.
+        if (!(error instanceof InvalidRequestError) || metadata.current().schema.tableById(each.id) !== null)
+          throw error
+        return this.waitFor(named, deadlineMs - clock.monotonicMs(), isQuorum)
+      }
     }
+  }
+
+  /** Waits for one stored view or result table and its chain (view-wait.ts and quorum-wait.ts). */
+  async caughtUp(table: TableSchema, timeoutMs: number = Infinity, isQuorum = false): Promise<void> {
+    const deferred = deferredIn(this.#deps.metadata.current(), table)
+    if (deferred !== null) throw deferredError(deferred)
     if (isQuorum)
       return new QuorumWait(
         this.#deps,
         { deliveries: this.#deliveries, stages: this.#stageWaits },
-        view,
+        table,
         timeoutMs,
       ).run()
+    const ask = <Request, Response>(
+      all: Broadcast<Request, Response>,
+      request: Request,
+    ): Promise<Responses<Response>> =>
+      this.#isStopped ? Promise.reject(new UnavailableError(CONSISTENCY.all, 1, 0)) : all.ask(request)
     return waitForView(
       this.#deps,
-      () => this.#reports.ask(null),
-      (request) => this.#stageWaits.ask(request),
-      view,
+      () => ask(this.#reports, null),
+      (request) => ask(this.#stageWaits, request),
+      table,
       timeoutMs,
     )
   }
@@ -258,6 +319,22 @@ export class ViewJobs {
     this.#checkpoints.keepOnly((id) => states.get(id) === "running" || Number(id.split("-")[1]) > snapshot.epoch)
     this.#schedule.follow(snapshot)
     this.#rebuilds.follow(snapshot)
+    this.#switches?.follow(snapshot)
+  }
+
+  #checkReplicasUp({ keyspace }: TableSchema): void {
+    const { self, metadata, liveness } = this.#deps
+    const owners = ownersOf(metadata.current(), keyspace)
+    const alive = owners.filter((node) => node === self || liveness.isAlive(node)).length
+    if (alive < owners.length) throw new UnavailableError(CONSISTENCY.all, owners.length, alive)
+  }
+
+  /** The builds of a group of successors are controlled together. */
+  async #setControl(job: string, control: JobControl): Promise<void> {
+    const { metadata } = this.#deps
+    const group = successorTables(metadata.current(), builtBy(job)).filter(({ view }) => view !== null)
+    for (const id of new Set([job, ...group.map((each) => jobId("build", each.id))]))
+      await metadata.propose({ kind: "viewJob", step: "control", id, control })
   }
 
   async #fetchJobStatus(id: string): Promise<JobStatus> {
@@ -269,6 +346,11 @@ export class ViewJobs {
   #nowMs(): number {
     return Math.floor(this.#deps.clock.nowMicros() / 1000)
   }
+}
+
+/** Returns the id of the view that the job builds, or 0 for another kind of job. */
+function builtBy(job: string): TableId {
+  return job.startsWith("build-") ? Number(job.slice("build-".length)) : 0
 }
 
 function isInChain(snapshot: Snapshot, build: string): boolean {

@@ -2,10 +2,9 @@
 // metadata log proposes one step at a time (rebuild-steps.ts) as a schema change, which is rejected if another schema
 // change came first. A rebuild fills a hidden copy of the view, the successor, and then switches to it. The old view is
 // kept for a while as the predecessor.
-import { CONSISTENCY, ReadTimeoutError } from "../../../cql/errors.ts"
-import { wholeViews } from "../../../cql/views/stored/copies.ts"
+import { wholeViews } from "../../../cql/views/stored/rule-copies.ts"
 import { unappliedConditions } from "../../../cql/views/stored/rules.ts"
-import type { SchemaDescriptor, TableId, TableSchema } from "../../../data/schema.ts"
+import type { SchemaDescriptor, TableSchema } from "../../../data/schema.ts"
 import { changedTables } from "../../../data/schema-changes.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
@@ -14,9 +13,6 @@ import type { TaskDeps } from "./job-task.ts"
 import { type Rebuild, type RebuildStep, isOutdated, nextRebuildStep, openRebuilds } from "./rebuild-steps.ts"
 
 const POLL_MS = 500
-const WAIT_POLL_MS = 100
-/** How long paged reads that began before the switch can continue on the predecessor. */
-export const PREDECESSOR_LIFETIME_MS = 600_000
 
 export interface RebuildDeps extends Pick<TaskDeps, "metadata" | "clock" | "reportBug"> {
   readonly isLeader: () => boolean
@@ -28,8 +24,6 @@ export class ViewRebuilds {
   /** The schema that `#rebuilds` were derived from. */
   #schema: Snapshot["schema"] | null = null
   #rebuilds: readonly Rebuild[] = []
-  /** When this node, as the leader, first saw each predecessor. A new leader restarts the lifetime. */
-  readonly #seenAtMs = new Map<TableId, number>()
   readonly #task: ScheduledTask
 
   constructor(deps: RebuildDeps) {
@@ -56,23 +50,6 @@ export class ViewRebuilds {
     )
   }
 
-  /** Waits for the rebuild and resolves with the view that has replaced this one. Rejects with ReadTimeoutError. */
-  async rebuilt(view: TableSchema, deadlineMs: number): Promise<TableSchema> {
-    const { metadata, clock } = this.#deps
-    while (this.isRebuilding(view)) {
-      if (clock.monotonicMs() >= deadlineMs) {
-        const message = `Timed out waiting for ${view.keyspace}.${view.name}: it is being rebuilt`
-        throw new ReadTimeoutError(CONSISTENCY.all, 0, 1, false, message)
-      }
-      await clock.sleep(WAIT_POLL_MS)
-    }
-    // Wait until all nodes know of the switch, because the client's next read may go to any of them.
-    const { epoch, schema } = metadata.current()
-    await metadata.waitForAll(epoch, deadlineMs)
-    const oldView = schema.tableById(view.id)
-    return schema.tableById(oldView?.view?.partOf ?? view.id) ?? view
-  }
-
   #logUnappliedConditions({ keyspaces }: SchemaDescriptor): void {
     for (const keyspace of keyspaces) {
       for (const view of wholeViews(keyspace)) {
@@ -89,7 +66,6 @@ export class ViewRebuilds {
       log(step.text)
     }
     if (this.#rebuildsOf(metadata.current()).length > 0) this.#task.runAfter(POLL_MS)
-    else this.#seenAtMs.clear()
   }
 
   #nextStep(): RebuildStep | null {
@@ -99,7 +75,6 @@ export class ViewRebuilds {
     return nextRebuildStep(this.#rebuildsOf(snapshot), {
       snapshot,
       nowSeconds: Math.floor(clock.nowMicros() / 1e6),
-      isExpired: (id) => this.#isExpired(id),
     })
   }
 
@@ -112,12 +87,5 @@ export class ViewRebuilds {
       this.#rebuilds = openRebuilds(schemaDescriptor, candidates)
     }
     return this.#rebuilds
-  }
-
-  #isExpired(predecessor: TableId): boolean {
-    const nowMs = this.#deps.clock.monotonicMs()
-    const seenAtMs = this.#seenAtMs.get(predecessor) ?? nowMs
-    this.#seenAtMs.set(predecessor, seenAtMs)
-    return nowMs - seenAtMs >= PREDECESSOR_LIFETIME_MS
   }
 }

@@ -17,6 +17,7 @@ import type { TaskDeps } from "./job-task.ts"
 import type { Responses, NodeReport } from "./node-reports.ts"
 import { isResult } from "../../cluster/view-chain.ts"
 import { type PollStages, StageWait } from "./stage-wait.ts"
+import { shownFullName } from "../../../data/logical-schema.ts"
 
 export const FIRST_PAUSE_MS = 5
 export const MAX_PAUSE_MS = 500
@@ -36,7 +37,6 @@ export async function waitForView(
   timeoutMs: number,
 ): Promise<void> {
   const deadlineMs = clock.monotonicMs() + timeoutMs
-  await metadata.catchUpToLatest()
   const viewsStep = (views: readonly TableSchema[]): WaitStep => {
     const waits = views.map(
       (each) => new ViewWait(each, view, metadata.current(), (node) => scrubber.dirty.hurry(node, each.id)),
@@ -83,17 +83,17 @@ function haveCounted(reports: Responses<NodeReport>, baselines: Map<number, Node
   )
 }
 
-export function waitTimeoutError({ keyspace, name }: TableSchema, level: Consistency, cause: string): ReadTimeoutError {
-  return new ReadTimeoutError(level, 0, 1, false, `Timed out waiting for ${keyspace}.${name}: ${cause}`)
+export function waitTimeoutError(view: TableSchema, level: Consistency, cause: string): ReadTimeoutError {
+  return new ReadTimeoutError(level, 0, 1, false, `Timed out waiting for ${shownFullName(view)}: ${cause}`)
 }
 
-export function droppedError({ keyspace, name }: TableSchema): InvalidRequestError {
-  return new InvalidRequestError(`Materialized view '${keyspace}.${name}' doesn't exist`)
+export function droppedError(view: TableSchema): InvalidRequestError {
+  return new InvalidRequestError(`Materialized view '${shownFullName(view)}' doesn't exist`)
 }
 
-export function deferredError({ keyspace, name }: TableSchema): InvalidRequestError {
+export function deferredError(view: TableSchema): InvalidRequestError {
   return new InvalidRequestError(
-    `Materialized view ${keyspace}.${name} is deferred: REFRESH MATERIALIZED VIEW fills it`,
+    `Materialized view ${shownFullName(view)} is deferred: REFRESH MATERIALIZED VIEW fills it`,
   )
 }
 

@@ -131,9 +131,8 @@ export class DirtyScrubs {
 
   /** Whether work on the view that began at `snapshot` is still valid. */
   #isCurrent({ epoch }: Snapshot, view: TableSchema): boolean {
-    const { metadata, entries, isStopped } = this.#options
-    const now = metadata.current()
-    return !isStopped() && now.schema.tableById(view.id) !== null && isUnchanged(now, entries.baseOf(view), epoch)
+    const { metadata, isStopped } = this.#options
+    return !isStopped() && isUnchanged(metadata.current(), [view], epoch)
   }
 
   /**

@@ -314,9 +314,7 @@ export class EntryScrub {
   #isUnchangedSince(id: TableId, epoch: number): boolean {
     const snapshot = this.#options.metadata.current()
     const view = snapshot.schema.tableById(id)
-    return (
-      view !== null && isUnchanged(snapshot, this.baseOf(view), epoch) && this.#options.truncationBarrier.epoch === 0
-    )
+    return view !== null && isUnchanged(snapshot, [view], epoch) && this.#options.truncationBarrier.epoch === 0
   }
 
   #hold({ view, key, clustering }: EntryKey, watch: RowWatch): boolean {

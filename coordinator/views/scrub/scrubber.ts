@@ -224,7 +224,8 @@ export class Scrubber {
       !this.#task.isStopped &&
       !throttle.isPaused &&
       clock.monotonicMs() < endMs &&
-      isUnchanged(metadata.current(), base, snapshot.epoch)
+      metadata.current().schema.tableById(base.id)?.immediateViews.length === base.immediateViews.length &&
+      isUnchanged(metadata.current(), base.immediateViews, snapshot.epoch)
     const differences = await this.digests
       .obtain(PURPOSE.background, base.immediateViews, shouldContinue, throttle.compared)
       .catch((error: unknown) => {

@@ -175,12 +175,12 @@ export class ViewDigests {
 
   /** Returns the comparison's view, or null if the comparison is void or its job has ended. */
   #viewOf({ purpose, view: id, epoch }: ComparisonSpec): TableSchema | null {
-    const { metadata, entries } = this.#deps
+    const { metadata } = this.#deps
     const snapshot = metadata.current()
     const view = snapshot.schema.tableById(id)
     if (view === null || this.#sweeper.isStopped || snapshot.placement(view.keyspace, 0, 0).since > epoch) return null
     const isWanted = purpose in PURPOSE || snapshot.viewJobs.jobs.find((job) => job.id === purpose)?.state === "running"
-    return isWanted && isUnchanged(snapshot, entries.baseOf(view), epoch) ? view : null
+    return isWanted && isUnchanged(snapshot, [view], epoch) ? view : null
   }
 
   #sweep(): void {

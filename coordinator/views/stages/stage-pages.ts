@@ -23,6 +23,7 @@ import { type StageDeps, isLive, msOf, secondsOf } from "./stage-deps.ts"
 import { type StageQuorum, quorumAmong } from "./stage-quorum.ts"
 import type { Participants, StageReplicas } from "./stage-replicas.ts"
 import { type ChangeTracker, type PageEnd, type RowPage, StageRows } from "./stage-rows.ts"
+import { refreshedAt } from "../state/view-state.ts"
 
 const MUTATION_BYTES = 64 << 10
 /** Yielding only saves work, so an update that has stalled holds up the others for no longer than this. */
@@ -76,7 +77,8 @@ export class StagePages {
     const { schema } = this.#deps.metadata.current()
     const result = schema.tableById(this.result.id)
     if (this.isStopped || result === null) throw new UnavailableError(CONSISTENCY.one, 1, 0)
-    if (this.#rows?.schema !== schema) this.#rows = new StageRows(this.#deps, schema, result)
+    if (this.#rows?.schema !== schema)
+      this.#rows = new StageRows(this.#deps, schema, result, (view) => refreshedAt(this.#deps.metadata.current(), view))
     return this.#rows
   }
 

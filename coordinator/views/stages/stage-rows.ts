@@ -69,6 +69,9 @@ export interface ChangeTracker extends ReadTracker {
   changes?(row: GroupPosition, atMs: number): void
 }
 
+/** Returns the second as of which a view is read, or null for the present. */
+type RefreshedAt = (view: TableSchema) => number | null
+
 export class StageRows {
   readonly schema: Schema
   readonly result: TableSchema
@@ -78,6 +81,7 @@ export class StageRows {
   /** Null unless the source is a window with neither a limit nor a reach. */
   readonly bookmarks: WindowBookmarks | null
   readonly #deps: StageDeps
+  readonly #refreshedAt: RefreshedAt
   readonly #source: TableSchema
   readonly #select: StageSelect
   readonly #clock: ClockColumns
@@ -86,7 +90,8 @@ export class StageRows {
   #tolerant: StageSelect | null = null
   #pageRows: number
 
-  constructor(deps: StageDeps, schema: Schema, result: TableSchema) {
+  constructor(deps: StageDeps, schema: Schema, result: TableSchema, refreshedAt: RefreshedAt = () => null) {
+    this.#refreshedAt = refreshedAt
     this.schema = schema
     this.result = result
     const regulars = result.regulars.toSorted((a, b) => a.id - b.id)
@@ -197,10 +202,17 @@ export class StageRows {
     const { extent, nodes, nowMs } = request
     const bookmarks = source === this.#select ? request.bookmarks : undefined
     const { clock } = this.#deps
-    const nowSeconds = secondsOf(nowMs)
+    // Nothing expires in a view between its refreshes.
+    const refreshedSeconds = this.#refreshedAt(this.#source)
+    const nowSeconds = refreshedSeconds ?? secondsOf(nowMs)
     const bound = source.bind(sourceExtent(this.result, extent), this.#pageRows, nowSeconds, bookmarks?.before(extent))
     if (bound === null) return { rows: [], bytes: 0, end: null, inputRows: 0 }
-    const select = new TrackedSelect(bound, tracker, nowSeconds, true)
+    const select = new TrackedSelect(
+      bound,
+      refreshedSeconds === null ? tracker : { input: tracker.input },
+      nowSeconds,
+      true,
+    )
     for (let command = select.next(), yieldedAt = 0; command !== null; command = select.next()) {
       await this.#readFrom(command, nodes, select)
       if (select.rows - yieldedAt < INPUT_ROWS_PER_TURN) continue

@@ -14,7 +14,7 @@ import { chainOf } from "../../cluster/view-chain.ts"
 import { jobId } from "../../cluster/view-jobs.ts"
 import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
 import { type JobProgress, JobThrottle } from "../state/job-throttle.ts"
-import { allViews } from "../state/view-state.ts"
+import { allViews, refreshedAt } from "../state/view-state.ts"
 import { DAY_MS } from "./clock-phases.ts"
 import { DirtyMarks } from "./dirty-marks.ts"
 import { ExpiryTimers, type SavedTimers } from "./expiry-timers.ts"
@@ -48,6 +48,7 @@ export interface PendingWork {
   readonly timers: SavedTimers
   readonly latestSeconds: number
   readonly nextFullScanMs: number
+  readonly refreshedSeconds: number | null
 }
 
 export class Stage implements StageParts {
@@ -78,6 +79,8 @@ export class Stage implements StageParts {
   /** By the wall clock, because the timers that a scan sets reach only a few days ahead (clock-columns.ts). */
   #nextFullScanMs = Infinity
   #nextScanMs = 0
+  /** The time as of which a refreshed source is read. */
+  #refreshedSeconds: number | null = null
 
   constructor(
     deps: StageDeps,
@@ -151,6 +154,7 @@ export class Stage implements StageParts {
       timers: this.#expiries.saved,
       latestSeconds: this.pages.latestSeconds,
       nextFullScanMs: this.#nextFullScanMs,
+      refreshedSeconds: this.#refreshedSeconds,
     }
   }
 
@@ -176,6 +180,8 @@ export class Stage implements StageParts {
       if (resumed === undefined) this.#markEverything()
       else this.#resume(resumed)
     }
+    if (this.phase === "running" && this.#refreshedSeconds !== refreshedAt(this.deps.metadata.current(), this.source))
+      this.#markEverything()
     this.#failureLog.follow(this.failure)
     const nowMs = msOf(clock.nowMicros())
     const due = this.#expiries.takeDue(nowMs)
@@ -233,10 +239,11 @@ export class Stage implements StageParts {
     this.#listeners.push(remove)
   }
 
-  #resume({ groups, buckets, timers, latestSeconds, nextFullScanMs }: PendingWork): void {
+  #resume({ groups, buckets, timers, latestSeconds, nextFullScanMs, refreshedSeconds }: PendingWork): void {
     const { pages, marks, claims, depth } = this
     pages.latestSeconds = latestSeconds
     this.#nextFullScanMs = nextFullScanMs
+    this.#refreshedSeconds = refreshedSeconds
     this.#expiries.restore(timers)
     if (buckets !== "0") marks.markBuckets(BigInt(`0x${buckets}`))
     for (const id of groups) marks.inputChanged(id)
@@ -247,6 +254,7 @@ export class Stage implements StageParts {
   #markEverything(): void {
     this.pages.inputChanges++
     this.pages.latestSeconds = 0
+    this.#refreshedSeconds = refreshedAt(this.deps.metadata.current(), this.source)
     this.#nextFullScanMs = msOf(this.deps.clock.nowMicros()) + DAY_MS
     this.marks.watches.touchAll()
     this.marks.markBuckets(ALL_BUCKETS)
@@ -299,7 +307,9 @@ export class Stage implements StageParts {
     const view = pages.result.id
     // Operators control the build through that of a view which waits for it.
     const reader = allViews(snapshot).find(
-      (each) => !isHidden(each) && chainOf(snapshot.schema, each).some(({ id }) => id === view),
+      (each) =>
+        (!isHidden(each) || each.view?.rebuild !== undefined) &&
+        chainOf(snapshot.schema, each).some(({ id }) => id === view),
     )
     const id = jobId("build", reader?.id ?? view)
     this.#build = { id, throttle: new JobThrottle(id, this.deps) }

@@ -19,6 +19,7 @@ import type { StageDeps } from "./stage-deps.ts"
 import { inputDepths, sourceOf } from "./stage-inputs.ts"
 import type { ReplicaState } from "./stage-replicas.ts"
 import { type PendingWork, Stage } from "./stage.ts"
+import { canonicalJson } from "../../../data/canonical-json.ts"
 
 /** Names the marks and claims that a node had at some time. This and the next three types are serialized as JSON. */
 export interface Ticket {
@@ -61,6 +62,9 @@ interface RunningStage {
   readonly signature: string
   readonly instance: string
 }
+
+/** A switch or an index changes these properties of a view, but none of its rows. */
+const WITHOUT_EFFECT = { copy: null, rebuild: null, innerOf: null, indexes: null, needsRebuild: null }
 
 export class Stages {
   readonly #deps: StageDeps
@@ -202,9 +206,9 @@ export class Stages {
     const ranges = rangesOf(snapshot, result.keyspace, (owners) => owners.includes(self))
     const tables = [result.id, ...inputDepths(schema, source).keys()].map((id) => {
       const { columns, droppedColumns, view } = (schema.tableById(id) as TableSchema).descriptor
-      return [id, columns, droppedColumns, view, snapshot.truncationEpoch(id)]
+      return [id, columns, droppedColumns, { ...view, ...WITHOUT_EFFECT }, snapshot.truncationEpoch(id)]
     })
-    const signature = md5(JSON.stringify([ranges, tables, sizes.stageMarkBytes])).toString("hex")
+    const signature = md5(canonicalJson([ranges, tables, sizes.stageMarkBytes])).toString("hex")
     if (this.#running.get(result.id)?.signature === signature) return
     this.of(result.id)?.stop()
     const stage = new Stage(this.#deps, this.#claims, result, source, ranges)

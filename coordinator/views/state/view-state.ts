@@ -1,12 +1,12 @@
 // Queries on the cluster metadata about views: whether a view is built, and as of when it is up to date.
-import type { Epoch, TableSchema } from "../../../data/schema.ts"
+import type { Epoch, TableId, TableSchema } from "../../../data/schema.ts"
 import { collectFromTables } from "../../../data/schema-changes.ts"
 import { isImmediate, maintenanceOf } from "../../../data/view-maintenance.ts"
 import { buildStatus } from "../../cluster/build-status.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
-import { tableEpoch } from "../../requests/mutation-tables.ts"
 import { hiddenPartIds } from "../../../data/view-parts.ts"
 import { chainOf, isResult } from "../../cluster/view-chain.ts"
+import { definitionEpoch } from "../../cluster/table-epochs.ts"
 
 const viewsOf = collectFromTables(({ views }) => views)
 
@@ -27,6 +27,16 @@ export function storedViews({ schema }: Snapshot, view: TableSchema): TableSchem
 export function storedChain(snapshot: Snapshot, view: TableSchema): TableSchema[] {
   const chain = chainOf(snapshot.schema, view)
   return chain.some(isResult) ? chain : storedViews(snapshot, view)
+}
+
+/** Returns the view, followed by the hidden views of its indexes. */
+export function withIndexViews({ schema }: Snapshot, view: TableSchema): TableSchema[] {
+  return [view, ...(view.view?.indexes ?? []).flatMap(({ table }) => schema.tableById(table ?? 0) ?? [])]
+}
+
+/** Returns the first view of the chain that awaits its first REFRESH, or null. */
+export function deferredIn({ schema }: Snapshot, table: TableSchema): TableSchema | null {
+  return chainOf(schema, table).find((each) => maintenanceOf(each).isDeferred) ?? null
 }
 
 /**
@@ -56,19 +66,23 @@ export function refreshedAt({ viewJobs }: Snapshot, view: TableSchema): number |
 }
 
 /**
- * Whether the definitions of the table and its views, their truncations and range ownership are all unchanged since the
+ * Whether the definitions of the views and their tables, their truncations and range ownership are all unchanged since the
  * metadata epoch `epoch`. A comparison of the views with the table is valid only while that holds.
  */
-export function isUnchanged(snapshot: Snapshot, base: TableSchema, epoch: Epoch): boolean {
-  // A change to a view also advances the epoch of its base table.
-  return (
-    snapshot.schema.tableById(base.id) !== null && Math.max(snapshot.ringEpoch, tableEpoch(snapshot, base.id)) <= epoch
-  )
+export function isUnchanged(snapshot: Snapshot, views: readonly TableSchema[], epoch: Epoch): boolean {
+  // The table's other views do not count, because a schedule may replace one every few seconds.
+  const isSame = ({ id, view }: TableSchema): boolean =>
+    [id, view?.baseTable ?? id].every((each) => {
+      const table = snapshot.schema.tableById(each)?.descriptor
+      return table !== undefined && Math.max(definitionEpoch(table), table.truncationEpoch) <= epoch
+    })
+  return snapshot.ringEpoch <= epoch && views.every(isSame)
 }
 
 /**
  * Whether a catch-up job (`JobOrder.isCatchUp`), which repairs the view after it has missed updates, is still running.
  */
-export function isCatchingUp({ viewJobs }: Snapshot, { id }: TableSchema): boolean {
-  return viewJobs.jobs.some(({ view, state, isCatchUp }) => view === id && state === "running" && isCatchUp === true)
+export function isCatchingUp({ viewJobs }: Snapshot, table: TableSchema): boolean {
+  const isOwn = (id: TableId): boolean => id === table.id || hiddenPartIds(table.view).includes(id)
+  return viewJobs.jobs.some(({ view, state, isCatchUp }) => state === "running" && isCatchUp === true && isOwn(view))
 }

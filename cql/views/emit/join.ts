@@ -34,6 +34,7 @@ export interface JoinInput {
   readonly join: Join
   readonly definition: JoinDefinition
   readonly schema: Schema
+  readonly storesAllSides: boolean
   /** Emits the ordinary view that stores one side. `offset` is its position among the views that are stored. */
   readonly buildSide: (rows: Rows, side: number, offset: number) => TableDescriptor
 }
@@ -80,7 +81,8 @@ function builtSides(input: JoinInput): BuiltSide[] {
     const index = sides.filter(({ isStored }) => isStored).length
     const rows = input.buildSide(sideRows(input, side), side, index)
     // A row whose key failed matches nothing, and only a stored side counts it as omitted.
-    const isStored = side === 0 || !duplicatesTable(rows, table) || keyCanFail(table, input.schema)
+    const isStored =
+      side === 0 || input.storesAllSides || !duplicatesTable(rows, table) || keyCanFail(table, input.schema)
     sides.push({ rows, base: table.descriptor, isStored })
   }
   // Reject a join column that one side must compare by bytes and another by value (keys-by-value.ts).

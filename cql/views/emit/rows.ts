@@ -30,6 +30,8 @@ export interface Target extends WhereScope {
   readonly semantics: ViewSemantics
   readonly keyspace: KeyspaceDescriptor
   readonly id: TableId
+  /** Set for a view that only refreshes change, and for its inner views. They cannot read any table directly. */
+  readonly isRefreshed?: boolean
   /** Returns the storage options that the statement gives, and a UUID. Throws RequestError. */
   readonly storageOf: (statement: CreateViewStatement) => Pick<TableDescriptor, "options" | "uuid">
 }

@@ -20,8 +20,6 @@ import { holdsPartitionKey } from "../stored/keys-by-value.ts"
 import { UNTYPED_NULL } from "../place/union-branches.ts"
 import { collisions } from "../place/union-key.ts"
 import { asPart, tableWithId } from "../stored/dependencies.ts"
-import { checkPartsAreCurrent } from "../stored/maintenance.ts"
-import { maintenanceOf } from "../../../data/view-maintenance.ts"
 
 /** Returns the union, followed by its hidden parts. The caller applies masks. Throws InvalidRequestError. */
 export function combinedBranches(
@@ -35,7 +33,6 @@ export function combinedBranches(
   ]
   const parts = rest.map((part) => ({ table: part.id, base: viewOf(part).baseTable }))
   const view = { ...viewOf(first), parts, union: shownColumns(first, branches) }
-  checkPartsAreCurrent(view, maintenanceOf(first))
   return [{ ...first, view }, ...rest.map((part, at) => asPart(part, first, `branch${at + 2}`))]
 }
 

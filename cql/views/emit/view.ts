@@ -124,6 +124,7 @@ function ofJoin(layout: Layout, source: Join, target: Target): CompiledView {
     join,
     definition,
     schema,
+    storesAllSides: target.isRefreshed === true,
     buildSide: (side, at, offset) =>
       rowsView(side, new Scan((join.inputs[at] as Scan).table, join.aliases[at]), partTarget(target, offset)),
   }) as [TableDescriptor, ...TableDescriptor[]]

@@ -1,6 +1,6 @@
 // Finds the views that depend on a table, column, view or user type, and rejects ALTER and DROP statements that would
 // break them.
-import { shownName } from "../../../data/logical-schema.ts"
+import { ownerOf, shownName } from "../../../data/logical-schema.ts"
 import type {
   ColumnDescriptor,
   Computation,
@@ -8,6 +8,7 @@ import type {
   TableDescriptor,
   TableId,
   TypeDescriptor,
+  ViewCopy,
   ViewDescriptor,
 } from "../../../data/schema.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
@@ -19,6 +20,8 @@ import { columnsIn, nodesIn, parseExpression } from "../../terms/expression-tree
 import { hiddenPartIds } from "../../../data/view-parts.ts"
 import { baseTablesOf } from "../../../data/view-shape.ts"
 import { joinSides, sideIndex } from "../../../data/join-sides.ts"
+import { type TableLookup, copyKindOf, inDependencyOrder, sourceIdsOf } from "../../../data/stages.ts"
+import { isCassandraView } from "../plan/cassandra-views.ts"
 
 /**
  * Returns the views that read the table or, if `column` is given, that column. A part, such
@@ -30,9 +33,13 @@ export function dependentViews(
   column?: ColumnDescriptor,
 ): TableDescriptor[] {
   const reads = (id: TableId, view: ViewDescriptor): boolean => {
-    // A view also depends on the unselected columns that it stores: those in its key or filters (`context`), and those
-    // whose cells only keep a view row alive (`virtual`).
-    const held = view.baseTable === table.id ? [...view.selected, ...view.context, ...view.virtual] : null
+    // A view also depends on the unselected columns in its key or filters (`context`). Cassandra's kind even depends on
+    // those whose cells only keep a row alive (`virtual`).
+    const virtual = (): ViewDescriptor["virtual"] =>
+      view.innerOf === undefined && isCassandraView(tableWithId(keyspace, id), table)
+        ? view.virtual
+        : view.virtual.filter(({ base }) => view.filters.some((filter) => filter.column === base))
+    const held = view.baseTable === table.id && column ? [...view.selected, ...view.context, ...virtual()] : null
     const isDirect = joinSides({ id, view }).map((side, index) => index > 0 && side.table === table.id)
     const joined = isDirect.includes(true) ? view.join?.origins.filter(({ side }) => isDirect[sideIndex(side)]) : null
     if (column === undefined) return baseTablesOf(view).includes(table.id)
@@ -59,6 +66,10 @@ export function tableWithId(keyspace: KeyspaceDescriptor, id: TableId): TableDes
   return tables.get(id) as TableDescriptor
 }
 
+export function lookupOf(keyspace: KeyspaceDescriptor): TableLookup {
+  return (id) => tableWithId(keyspace, id)
+}
+
 /** Returns the view, followed by its hidden parts. */
 export function storedParts(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor[] {
   return [table, ...hiddenPartIds(table.view).map((id) => tableWithId(keyspace, id))]
@@ -76,33 +87,38 @@ export function viewsWithTexts(keyspace: KeyspaceDescriptor, table: TableDescrip
   )
 }
 
-/** Returns the views that read the stored result of the view `source`. */
-export function readersOfResult(keyspace: KeyspaceDescriptor, source: TableId): TableDescriptor[] {
-  const result = keyspace.tables.find(({ stage }) => stage?.source === source)
-  return result === undefined ? [] : dependentViews(keyspace, result)
+/** Returns the tables of a user's view or of one of its copies (versions.ts), beginning with the root. */
+export function versionOf(
+  keyspace: KeyspaceDescriptor,
+  { id, name }: TableDescriptor,
+  copy?: ViewCopy,
+): TableDescriptor[] {
+  const byId = lookupOf(keyspace)
+  return keyspace.tables
+    .filter(
+      (table) => table.name.startsWith(name) && ownerOf(table, byId).id === id && copyKindOf(table, byId) === copy,
+    )
+    .sort((a, b) => a.name.length - b.name.length || a.id - b.id)
+}
+
+/** Returns the stored views, including hidden ones, that select from a table or view and do not belong to it. */
+export function readersOf(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor[] {
+  const own = new Set(versionOf(keyspace, table).map(({ id }) => id))
+  return keyspace.tables.filter((each) => !own.has(each.id) && sourceIdsOf(each).some((id) => own.has(id)))
+}
+
+/** Returns a table or view and all users' views that depend on it, each after its sources. */
+export function withDependents(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor[] {
+  const found = new Set([table])
+  for (const each of found)
+    for (const reader of readersOf(keyspace, each))
+      if (reader.view?.copy === undefined) found.add(ownerOf(reader, lookupOf(keyspace)))
+  return inDependencyOrder([...found], lookupOf(keyspace))
 }
 
 /** Lists tables and views for a message, under the names that clients know. */
 export function listedNames(tables: readonly TableDescriptor[]): string {
   return [...new Set(tables.map(shownName))].join(", ")
-}
-
-/**
- * Returns the view and all hidden views that belong to it: its parts, and the copies made by a rebuild.
- */
-export function partsOf(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): TableDescriptor[] {
-  return keyspace.tables.filter((table) => (table.view?.partOf ?? table.id) === id)
-}
-
-/** Throws InvalidRequestError if other views select from this view, which therefore cannot be dropped. */
-export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): void {
-  const views = keyspace.tables
-    .filter(({ view }) => view?.written?.from === id && view.copy === undefined)
-    .concat(readersOfResult(keyspace, id))
-  if (views.length === 0) return
-  throw new InvalidRequestError(
-    `Cannot drop a materialized view when materialized views still depend on it (${listedNames(views)})`,
-  )
 }
 
 /**

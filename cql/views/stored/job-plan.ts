@@ -20,6 +20,7 @@ import { resultMetadata } from "../../terms/result-metadata.ts"
 import type { CompileContext } from "../../terms/term.ts"
 import { hasParts } from "../../../data/view-parts.ts"
 import { guaranteeOf } from "../../../data/view-guarantee.ts"
+import { hasHiddenTables, isImmediate, maintenanceOf } from "../../../data/view-maintenance.ts"
 
 const WAIT_TIMEOUT_MS = 60_000
 const JOB_TIMEOUT_MS = 3_600_000
@@ -82,12 +83,25 @@ export function compileViewJob(statement: ViewJobStatement, context: CompileCont
     kind: "viewJob",
     action,
     view,
+    buildsVersion: buildsVersion(statement, view),
     isQuorum: level === "QUORUM",
     repairsBase,
     timeoutMs,
     settings,
     scope: where.length === 0 ? () => null : compileScope(view, base, where, context),
   }
+}
+
+function buildsVersion(
+  { action, isConcurrent, isDryRun, where, limits }: ViewJobStatement,
+  view: TableSchema,
+): boolean {
+  const changesRows = !isDryRun && (action === "refresh" || (action !== "wait" && !maintenanceOf(view).isDeferred))
+  if (isConcurrent !== true && !(changesRows && hasHiddenTables(view) && !isImmediate(view))) return false
+  if (!isDryRun && where.length === 0 && limits.concurrency === undefined) return true
+  throw new InvalidRequestError(
+    `This statement builds a new version of ${view.keyspace}.${view.name}, so it cannot have WHERE, CONCURRENCY or DRY RUN`,
+  )
 }
 
 function positive(name: string, text: string, max: number): number {

@@ -8,9 +8,9 @@ import type { Property } from "../../language/ast-schema.ts"
 import { durationMs } from "../../values/duration-text.ts"
 import { Properties } from "../../catalog/properties.ts"
 import { conditionColumn, wrappedColumnOf } from "../../../data/view-shape.ts"
-import { featureWithParts, hasParts } from "../../../data/view-parts.ts"
+import { featureWithParts } from "../../../data/view-parts.ts"
 
-const NAMES: ReadonlySet<string> = new Set([
+export const MAINTENANCE_OPTIONS: ReadonlySet<string> = new Set([
   "synchronous_updates",
   "refresh",
   "max_staleness",
@@ -32,7 +32,7 @@ export function withoutMaintenance<T extends { readonly properties: readonly Pro
   functions: FunctionContext,
 ): T {
   if (functions.hasViewExtensions !== true) return statement
-  return { ...statement, properties: statement.properties.filter(({ name }) => !NAMES.has(name)) }
+  return { ...statement, properties: statement.properties.filter(({ name }) => !MAINTENANCE_OPTIONS.has(name)) }
 }
 
 /** Returns the view with the maintenance options in `properties` applied. Throws ConfigurationError or SyntaxError. */
@@ -41,9 +41,9 @@ export function withMaintenance(
   properties: readonly Property[],
   nowMicros: number,
 ): TableDescriptor {
-  const maintenanceProperties = properties.filter(({ name }) => NAMES.has(name))
+  const maintenanceProperties = properties.filter(({ name }) => MAINTENANCE_OPTIONS.has(name))
   if (maintenanceProperties.length === 0 || table.view === null) return table
-  const given = new Properties(maintenanceProperties, NAMES)
+  const given = new Properties(maintenanceProperties, MAINTENANCE_OPTIONS)
   const before = maintenanceOf(table)
   const refresh = refreshOption(maintenanceProperties.find(({ name }) => name === "refresh")) ?? before.refresh
   const staleness = given.text("max_staleness")
@@ -61,7 +61,6 @@ export function withMaintenance(
         ? Math.floor(nowMicros / 1e6)
         : before.sinceSeconds,
   }
-  checkPartsAreCurrent(table.view, maintenance)
   if (refresh !== "immediate" && maintenance.isSynchronous)
     throw new ConfigurationError("synchronous_updates needs refresh = 'immediate'")
   if (refresh === "immediate" && maintenance.maxStalenessSeconds > 0) {
@@ -71,14 +70,11 @@ export function withMaintenance(
   return { ...table, view: { ...table.view, maintenance } }
 }
 
-/** The parts of a view cannot be refreshed as of one moment. Throws ConfigurationError. */
-export function checkPartsAreCurrent(view: ViewDescriptor, { refresh, isDeferred }: ViewMaintenance): void {
-  if (hasParts(view) && (refresh !== "immediate" || isDeferred)) {
-    const verb = view.join === undefined ? "combined" : "joined"
-    throw new ConfigurationError(
-      `A materialized view with ${featureWithParts(view)} is ${verb} when it is read: it needs refresh = 'immediate' and build = 'immediate'`,
-    )
-  }
+/** Whether the options have the view refreshed on demand or on a schedule. */
+export function asksForRefreshes(properties: readonly Property[]): boolean {
+  return properties.some(
+    ({ name, value }) => name === "refresh" && !(value.kind === "text" && value.text.toLowerCase() === "immediate"),
+  )
 }
 
 /**

@@ -13,7 +13,6 @@ import type {
 } from "../../../data/schema.ts"
 import { rowsTable, shownTable } from "../../../data/shown-table.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../../../data/table-options.ts"
-import { isImmediate } from "../../../data/view-maintenance.ts"
 import { UnstorableResultError } from "../../errors.ts"
 import { wrappedType } from "../../functions/key-functions.ts"
 import { columnsIn, parseExpression } from "../../terms/expression-tree.ts"
@@ -151,8 +150,6 @@ function masksOf(
 }
 
 function stateObstacle(keyspace: KeyspaceDescriptor, source: TableDescriptor): string | null {
-  if (!isImmediate(source))
-    return "is not updated by every write: give it refresh = 'immediate', and REFRESH it if its build is deferred"
   return withCurrentRules(keyspace, source)[0] === source ? null : "is being rebuilt: try again when that has finished"
 }
 

@@ -1,11 +1,11 @@
 // Refuses the definitions and options that a chain of views cannot honour.
 import type { KeyspaceDescriptor, TableDescriptor } from "../../../data/schema.ts"
 import { upstreamOf } from "../../../data/stages.ts"
-import { isImmediate, maintenanceOf } from "../../../data/view-maintenance.ts"
+import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import { ConfigurationError, InvalidRequestError } from "../../errors.ts"
 import { nodesIn, parseExpression } from "../../terms/expression-tree.ts"
 import { stagedCellAttribute } from "../../expressions/selectable-cells.ts"
-import { listedNames, readersOfResult, tableWithId } from "./dependencies.ts"
+import { tableWithId } from "./dependencies.ts"
 
 /** Bounds the delay of a chain, and the depth to which code follows it. */
 const MAX_STAGES = 100
@@ -24,18 +24,12 @@ export function checkStagedDefinition(keyspace: KeyspaceDescriptor, table: Table
 }
 
 /** Checks the options of a new or altered view. Throws ConfigurationError. */
-export function checkStageOptions(keyspace: KeyspaceDescriptor, table: TableDescriptor): void {
-  const readers = isImmediate(table) ? [] : readersOfResult(keyspace, table.id)
-  if (readers.length > 0)
-    throw new ConfigurationError(
-      `Materialized view ${table.name} needs refresh = 'immediate' while materialized views depend on it (${listedNames(readers)})`,
-    )
+export function checkStageOptions(table: TableDescriptor): void {
   if (table.view?.isStaged !== true) return
   const refuse = (reason: string): never => {
     throw new ConfigurationError(`Materialized view ${table.name} is updated in stages, so ${reason}`)
   }
   const { isSynchronous, rewritesQueries } = maintenanceOf(table)
-  if (!isImmediate(table)) refuse("it needs refresh = 'immediate' and build = 'immediate'")
   if (isSynchronous)
     refuse("it cannot have REFRESH ON COMMIT or synchronous_updates: omit that, and use WAIT FOR VIEW after writing")
   if (rewritesQueries === true) refuse("query_rewrite is not supported: name the view in the query")

@@ -1,0 +1,165 @@
+// What statements and operators do with the versions of a view: start a refresh, wait for a switch, or cancel it. A group
+// of successors is listed as one job, the build of its head, which runs until the switch (view-switches.ts).
+import { findKeyspace, withKeyspace } from "../../../cql/catalog/edit.ts"
+import { CONSISTENCY, InvalidRequestError } from "../../../cql/errors.ts"
+import { copiesWith, refreshGroup, withRefresh, withoutVersions } from "../../../cql/views/stored/versions.ts"
+import { shownName, userViews } from "../../../data/logical-schema.ts"
+import type {
+  KeyspaceDescriptor,
+  SchemaDescriptor,
+  TableDescriptor,
+  TableId,
+  TableSchema,
+} from "../../../data/schema.ts"
+import { type Snapshot, StaleSchemaError } from "../../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL, outdatedMessage } from "../../cluster/features.ts"
+import { chainOf } from "../../cluster/view-chain.ts"
+import { deferredIn } from "../state/view-state.ts"
+import type { RebuildDeps, ViewRebuilds } from "./view-rebuilds.ts"
+import { deferredError, droppedError, waitTimeoutError } from "./view-wait.ts"
+import { isRefreshed, maintenanceOf } from "../../../data/view-maintenance.ts"
+
+const POLL_MS = 20
+const MAX_ATTEMPTS = 20
+
+export class ViewVersions {
+  readonly #deps: RebuildDeps
+  readonly #rebuilds: ViewRebuilds
+
+  constructor(deps: RebuildDeps, rebuilds: ViewRebuilds) {
+    this.#deps = deps
+    this.#rebuilds = rebuilds
+  }
+
+  /** Returns the visible version of the view. Throws InvalidRequestError if it was dropped. */
+  current(view: TableSchema): TableSchema {
+    const keyspace = this.#deps.metadata.current().schema.keyspaces.get(view.keyspace)
+    const versions = (keyspace ? userViews(keyspace) : []).filter(
+      (each) => each.descriptor.uuid === view.descriptor.uuid,
+    )
+    const found = versions.find(({ name }) => name === view.name) ?? versions[0]
+    if (found === undefined) throw droppedError(view)
+    return found
+  }
+
+  /** Resolves with the id of a successor that began after the call. Rejects with a RequestError. */
+  async refresh(named: TableSchema, deadlineMs: number): Promise<TableId> {
+    const { metadata, clock } = this.#deps
+    const outdated = metadata.outdatedMember(FEATURE_LEVEL.damage)
+    if (outdated !== null) throw new InvalidRequestError(outdatedMessage(outdated, "REFRESH ... CONCURRENTLY"))
+    await metadata.catchUpToLatest()
+    const { nextTableId } = metadata.current().schemaDescriptor
+    const isBlocked = (view: TableSchema): boolean => {
+      const snapshot = metadata.current()
+      if ((successorIn(snapshot, view)?.id ?? 0) >= nextTableId) return false
+      const keyspace = findKeyspace(snapshot.schemaDescriptor, view.keyspace) as KeyspaceDescriptor
+      return this.#rebuilds.isRebuilding(view) || refreshGroup(keyspace, view.descriptor) === null
+    }
+    let id = 0
+    while (id === 0) {
+      await this.#until(named, deadlineMs, (view) => (isBlocked(view) ? "an earlier rebuild has not finished" : null))
+      await this.#propose((snapshot) => {
+        const view = this.current(named)
+        const deferred = usersViewsIn(snapshot, view).find((each) => each !== view && maintenanceOf(each).isDeferred)
+        if (deferred !== undefined) throw deferredError(deferred)
+        const started = successorIn(snapshot, view)
+        id = isBlocked(view) ? 0 : (started?.id ?? snapshot.schemaDescriptor.nextTableId)
+        const nowSeconds = Math.floor(clock.nowMicros() / 1e6)
+        return id !== 0 && started === null ? withRefresh(snapshot.schemaDescriptor, view.descriptor, nowSeconds) : null
+      })
+    }
+    return id
+  }
+
+  /** Resolves once the view has the version `id` or a later one, or has no successor. Rejects with a RequestError. */
+  switched(named: TableSchema, id: TableId, deadlineMs: number): Promise<TableSchema> {
+    return this.#until(named, deadlineMs, (view) =>
+      view.id < id && successorIn(this.#deps.metadata.current(), view) !== null
+        ? "its new version is being built"
+        : null,
+    )
+  }
+
+  /** Waits for the rebuilds and index builds that the view and its sources have now. Rejects with a RequestError. */
+  async settled(named: TableSchema, deadlineMs: number, isQuorum: boolean): Promise<TableSchema> {
+    const { metadata } = this.#deps
+    for (const each of usersViewsIn(metadata.current(), this.current(named))) {
+      await this.#until(each, deadlineMs, (view) => {
+        if (this.#rebuilds.isRebuilding(view)) return "it is being rebuilt"
+        // A scheduled refresh needs every node, and brings a wait at QUORUM nothing that it promises.
+        const kind = view.id === each.id ? successorIn(metadata.current(), view)?.view?.rebuild?.kind : undefined
+        if (kind === "replace" || (kind === "refresh" && !(isQuorum && isRefreshed(view))))
+          return "its new version is being built"
+        if (deferredIn(metadata.current(), view) !== null) return null
+        if (view.view?.needsRebuild === true) return "it is being rebuilt"
+        const isIndexing = view.name === named.name && view.view?.indexes?.some(({ isBuilding }) => isBuilding)
+        return isIndexing === true ? "an index is being built" : null
+      })
+    }
+    return this.current(named)
+  }
+
+  /** Removes the group of successors that has this table. Rejects with a RequestError. */
+  cancel(id: TableId): Promise<void> {
+    return this.#propose((snapshot) => {
+      const { schema, schemaDescriptor } = snapshot
+      const tables = successorTables(snapshot, id)
+      const [root] = tables
+      if (root === undefined) throw new InvalidRequestError(`Job build-${id} has ended`)
+      const isNeeded = schema.tableById(root.view?.innerOf ?? 0)?.view?.needsRebuild === true
+      if (root.view?.rebuild === undefined || (isNeeded && root.view.rebuild.kind === "refresh"))
+        throw new InvalidRequestError("The rebuild of a view cannot be cancelled: pause it instead")
+      const keyspace = findKeyspace(schemaDescriptor, root.keyspace) as KeyspaceDescriptor
+      return withKeyspace(schemaDescriptor, withoutVersions(keyspace, tables))
+    })
+  }
+
+  async #until(
+    named: TableSchema,
+    deadlineMs: number,
+    obstacleOf: (view: TableSchema) => string | null,
+  ): Promise<TableSchema> {
+    const { metadata, clock } = this.#deps
+    const { schemaEpoch } = metadata.current()
+    for (let obstacle; (obstacle = obstacleOf(this.current(named))) !== null;) {
+      if (clock.monotonicMs() >= deadlineMs) throw waitTimeoutError(named, CONSISTENCY.all, obstacle)
+      await clock.sleep(POLL_MS)
+    }
+    // The client's next read may go to any node.
+    if (metadata.current().schemaEpoch !== schemaEpoch) await metadata.waitForAll(metadata.current().epoch, deadlineMs)
+    return this.current(named)
+  }
+
+  /** `change` returns null if the schema needs none. */
+  async #propose(change: (snapshot: Snapshot) => SchemaDescriptor | null): Promise<void> {
+    const { metadata, clock } = this.#deps
+    for (let attempt = 1; ; attempt++) {
+      const snapshot = metadata.current()
+      const schema = change(snapshot)
+      try {
+        if (schema !== null) await metadata.propose({ kind: "schema", expected: snapshot.schemaEpoch, schema })
+        return
+      } catch (error) {
+        if (!(error instanceof StaleSchemaError) || attempt === MAX_ATTEMPTS) throw error
+        await clock.sleep(POLL_MS * attempt)
+      }
+    }
+  }
+}
+
+/** Returns the visible views that the tables of the view's chain belong to. */
+function usersViewsIn({ schema }: Snapshot, view: TableSchema): TableSchema[] {
+  const names = new Set(chainOf(schema, view).map(shownName))
+  return [...names].flatMap((name) => schema.table(view.keyspace, name) ?? [])
+}
+
+export function successorIn({ schema }: Snapshot, view: TableSchema): TableSchema | null {
+  return schema.table(view.keyspace, `${shownName(view)}$new`)
+}
+
+/** Returns all tables of the group of successors that has the view `id`, beginning with a root. */
+export function successorTables({ schema, schemaDescriptor }: Snapshot, id: TableId): TableDescriptor[] {
+  const table = schema.tableById(id)
+  if (table?.view?.copy !== "successor") return []
+  return copiesWith(findKeyspace(schemaDescriptor, table.keyspace) as KeyspaceDescriptor, table.descriptor)
+}

@@ -1,0 +1,191 @@
+// CREATE OR REPLACE MATERIALIZED VIEW. The view, the views on it and their indexes are created as if the old ones were
+// gone. The new tables then become one group of successors, which the cluster builds and switches to together.
+import { isHidden, ownerOf } from "../../data/logical-schema.ts"
+import { resolveTable } from "../../data/resolve-schema.ts"
+import type { KeyspaceDescriptor, Schema, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
+import { upstreamOf } from "../../data/stages.ts"
+import { hasHiddenTables, isRefreshed, maintenanceOf } from "../../data/view-maintenance.ts"
+import { semanticsOf } from "../../data/view-semantics.ts"
+import { changed, findKeyspace, findTable, keyspaceOf, withKeyspace, withTables } from "../catalog/edit.ts"
+import { createViewText } from "../describe/create-text-views.ts"
+import { InvalidRequestError, RequestError, problemOf } from "../errors.ts"
+import type { FunctionContext } from "../functions/context.ts"
+import type { CreateViewStatement } from "../language/ast-schema.ts"
+import { parseStatement } from "../language/parse.ts"
+import { tablesIn } from "../language/query-tree.ts"
+import type { SchemaOutcome, SchemaPlan } from "../plan.ts"
+import { type DdlContext, resolvedFor, requireExtensions } from "../schema/ddl-context.ts"
+import { withViewIndex } from "../schema/view-indexes.ts"
+import { createView } from "../schema/view.ts"
+import { lookupOf, readersOf, storedParts, versionOf, withDependents } from "../views/stored/dependencies.ts"
+import { MAINTENANCE_OPTIONS, maintenanceTexts } from "../views/stored/maintenance.ts"
+import { withInnerOptions } from "../views/stored/stage-changes.ts"
+import { asCopy, copiesWith, withNamesFreed, withReplaced, withoutVersions } from "../views/stored/versions.ts"
+import { beingReplacedError } from "./pending-rebuilds.ts"
+
+type Transform = SchemaPlan["transform"]
+type Create = (schema: Schema, descriptor: SchemaDescriptor) => Pick<SchemaOutcome, "next" | "warnings">
+
+/** `create` is the statement without OR REPLACE. */
+export function replaceView(
+  statement: CreateViewStatement,
+  sessionKeyspace: string | null,
+  functions: FunctionContext,
+  create: Transform,
+): Transform {
+  requireExtensions(functions, "CREATE OR REPLACE MATERIALIZED VIEW")
+  if (statement.ifNotExists)
+    throw new InvalidRequestError("Cannot use both 'OR REPLACE' and 'IF NOT EXISTS' directives")
+  return (schema, descriptor, nowMicros, newUuid, cluster) => {
+    const run = (resolved: Schema, all: SchemaDescriptor): SchemaOutcome =>
+      create(resolved, all, nowMicros, newUuid, cluster)
+    const keyspace = findKeyspace(descriptor, keyspaceOf(statement.view, sessionKeyspace))
+    const view = findTable(keyspace, statement.view.name)
+    if (keyspace === null || view === null || view.view === null || isHidden(view)) return run(schema, descriptor)
+    const own = withDependents(keyspace, view).map(({ name }) => name)
+    const cyclic = tablesIn(statement.query).find(({ name }) => own.includes(name.split("$")[0] as string))
+    if (cyclic !== undefined) throw refusal(view, `it would depend on itself by selecting from ${cyclic.name}`)
+    return withReplacement(descriptor, view, { schema, nowMicros, newUuid, functions }, (resolved, all) => {
+      const { next, warnings } = run(resolved, all)
+      const created = findTable(findKeyspace(next, view.keyspace), view.name) as TableDescriptor
+      if (created.uuid !== view.uuid && statement.properties.some(({ name }) => name === "id"))
+        throw refusal(view, "its ID cannot change")
+      return { next, warnings: [...warnings, ...lostOptions(statement, view, created)] }
+    })
+  }
+}
+
+/** The hidden tables of a view depend on whether writes update it, so an ALTER that changes this replaces the view. */
+export function alterByReplacing(functions: FunctionContext, alter: Transform): Transform {
+  return (schema, descriptor, nowMicros, newUuid, cluster) => {
+    const outcome = alter(schema, descriptor, nowMicros, newUuid, cluster)
+    const { keyspace = "", name } = outcome.event ?? {}
+    const view = findTable(findKeyspace(descriptor, keyspace), name ?? "")
+    if (view === null || !hasHiddenTables(view)) return outcome
+    const after = findKeyspace(outcome.next, keyspace) as KeyspaceDescriptor
+    const altered = lookupOf(after)(view.id)
+    if (isRefreshed(altered) === isRefreshed(view)) return outcome
+    const [pending] = versionOf(after, view, "successor")
+    if (pending?.view?.rebuild?.kind === "replace") throw beingReplacedError(after, pending)
+    const context = { schema, nowMicros, newUuid, functions }
+    return withReplacement(descriptor, view, context, (_, all) => ({
+      next: withRecreated(all, altered, after, context),
+      warnings: [],
+    }))
+  }
+}
+
+function withReplacement(
+  descriptor: SchemaDescriptor,
+  view: TableDescriptor,
+  context: DdlContext,
+  create: Create,
+): SchemaOutcome {
+  const keyspace = withoutSuperseded(findKeyspace(descriptor, view.keyspace) as KeyspaceDescriptor, view)
+  const views = withDependents(keyspace, view)
+  const freed = withKeyspace(descriptor, withNamesFreed(keyspace, views))
+  const outcome = create(resolvedFor(freed, keyspace.name, context), freed)
+  let { next } = outcome
+  for (const each of views) {
+    if (each !== view)
+      next = carriedOver(view, `materialized view ${each.name}`, () => withRecreated(next, each, keyspace, context))
+    for (const index of each.view?.indexes ?? [])
+      next = carriedOver(view, `index ${index.name}`, () => withViewIndex(next, each, index, context))
+  }
+  const compiled = findKeyspace(next, keyspace.name) as KeyspaceDescriptor
+  const rootOf = ({ name }: TableDescriptor): TableDescriptor => findTable(compiled, name) as TableDescriptor
+  if (views.some((each) => isUnfilled(compiled, rootOf(each)) && !isUnfilled(keyspace, each)))
+    throw refusal(view, "readers would lose its rows: the new version, or a view that it reads, is deferred")
+  const rebuild = { kind: "replace" as const, head: rootOf(view).id }
+  const successors = views.flatMap((each) => {
+    const version = versionOf(compiled, rootOf(each)).with(0, { ...rootOf(each), uuid: each.uuid })
+    return asCopy(version, "successor", { innerOf: each.id, rebuild })
+  })
+  // The other new tables are the results of existing views that the successors read.
+  const added = withReplaced(compiled, successors, successors).tables.filter(({ id }) => id >= descriptor.nextTableId)
+  const notice =
+    `Materialized view ${view.keyspace}.${view.name} keeps its current definition until the new one is built: ` +
+    "WAIT FOR VIEW waits for the switch"
+  const stored = withKeyspace(next, withReplaced(keyspace, [], added))
+  return changed(stored, "UPDATED", "TABLE", view.keyspace, view.name, [...outcome.warnings, notice])
+}
+
+/** Removes the rebuilds that this replacement makes needless. The replacement of another view is not among them. */
+function withoutSuperseded(keyspace: KeyspaceDescriptor, view: TableDescriptor): KeyspaceDescriptor {
+  const byId = lookupOf(keyspace)
+  const superseded = withDependents(keyspace, view).flatMap((each) => {
+    const [successor] = versionOf(keyspace, each, "successor")
+    if (successor === undefined) return []
+    const rebuild = successor.view?.rebuild
+    if (rebuild?.kind === "replace" && ownerOf(byId(rebuild.head), byId) !== view)
+      throw beingReplacedError(keyspace, successor)
+    return copiesWith(keyspace, successor)
+  })
+  const rest = withoutVersions(keyspace, superseded)
+  const reader = withDependents(rest, view)
+    .flatMap((each) => readersOf(rest, each))
+    .find((each) => each.view?.copy === "successor")
+  if (reader !== undefined) throw beingReplacedError(rest, copiesWith(rest, reader)[0] as TableDescriptor)
+  return rest
+}
+
+/** Creates the view, which is one of `keyspace`, from the statement that DESCRIBE prints for it. */
+function withRecreated(
+  descriptor: SchemaDescriptor,
+  view: TableDescriptor,
+  keyspace: KeyspaceDescriptor,
+  context: DdlContext,
+): SchemaDescriptor {
+  const text = createViewText(resolveTable(view), lookupOf(keyspace), false, "sql")
+  const described = parseStatement(text, () => true) as CreateViewStatement
+  const properties = described.properties.filter(({ name }) => name === "semantics" || MAINTENANCE_OPTIONS.has(name))
+  const schema = resolvedFor(descriptor, keyspace.name, context)
+  const create = (clusteringOrder: CreateViewStatement["clusteringOrder"]): SchemaDescriptor => {
+    const transform = createView({ ...described, properties, clusteringOrder }, keyspace.name, context.functions)
+    const { next } = transform(schema, descriptor, context.nowMicros, context.newUuid)
+    const compiled = findKeyspace(next, keyspace.name) as KeyspaceDescriptor
+    const parts = storedParts(compiled, findTable(compiled, view.name) as TableDescriptor).map((part) => ({
+      ...part,
+      options: view.options,
+    }))
+    return withKeyspace(next, withInnerOptions(withTables(compiled, parts), parts[0] as TableDescriptor))
+  }
+  try {
+    return create(described.clusteringOrder)
+  } catch (error) {
+    // DESCRIBE also prints the order of a key that was derived from the old source.
+    if (!(error instanceof InvalidRequestError) || described.primaryKey.partitionKey.length > 0) throw error
+    return create([])
+  }
+}
+
+function carriedOver(view: TableDescriptor, what: string, create: () => SchemaDescriptor): SchemaDescriptor {
+  try {
+    return create()
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error
+    throw refusal(view, `${what} would be invalid (${problemOf(error)}): change or drop that first`)
+  }
+}
+
+function isUnfilled(keyspace: KeyspaceDescriptor, view: TableDescriptor): boolean {
+  return upstreamOf(view, lookupOf(keyspace)).some((each) => maintenanceOf(each).isDeferred)
+}
+
+/** The statement means what it would mean without the old view, so it inherits no option. */
+function lostOptions({ properties }: CreateViewStatement, old: TableDescriptor, created: TableDescriptor): string[] {
+  const optionsOf = (table: TableDescriptor): string[] => [
+    ...maintenanceTexts({ ...maintenanceOf(table), isDeferred: false }),
+    `semantics = '${semanticsOf(table.view)}'`,
+  ]
+  const lost = optionsOf(old).filter(
+    (text) => !optionsOf(created).includes(text) && !properties.some(({ name }) => text.startsWith(`${name} =`)),
+  )
+  return lost.length === 0
+    ? []
+    : [`The new version of ${old.name} lacks ${lost.join(" and ")}: repeat options to keep them`]
+}
+
+function refusal({ name }: TableDescriptor, reason: string): InvalidRequestError {
+  return new InvalidRequestError(`Cannot replace materialized view ${name}, because ${reason}`)
+}

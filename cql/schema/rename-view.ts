@@ -1,0 +1,45 @@
+// ALTER MATERIALIZED VIEW ... RENAME TO. Rows and plans refer to tables by id, so only names and texts change.
+import type { KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
+import { ownerOf } from "../../data/logical-schema.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { checkTableName, findTable } from "../catalog/edit.ts"
+import { AlreadyExistsError } from "../errors.ts"
+import { lookupOf, readersOf } from "../views/stored/dependencies.ts"
+import { withReplaced } from "../views/stored/versions.ts"
+import { withTableReplaced } from "./query-edits.ts"
+
+/** Throws RequestError. */
+export function withRenamedView(keyspace: KeyspaceDescriptor, view: TableDescriptor, to: string): KeyspaceDescriptor {
+  checkTableName(keyspace.name, to)
+  if (findTable(keyspace, to) !== null)
+    throw new AlreadyExistsError(
+      keyspace.name,
+      to,
+      `Cannot add already existing table "${to}" to keyspace "${keyspace.name}"`,
+    )
+  const byId = lookupOf(keyspace)
+  const dependents = new Set(readersOf(keyspace, view).map((each) => ownerOf(each, byId)))
+  const edited = keyspace.tables.flatMap((table) => {
+    const owner = ownerOf(table, byId)
+    if (owner === view) return { ...table, name: to + table.name.slice(view.name.length) }
+    return table.view !== null && dependents.has(owner) ? { ...table, view: withSource(table.view, view, to) } : []
+  })
+  return withReplaced(keyspace, edited, edited)
+}
+
+/** The old name becomes an alias, because columns may be qualified with it. The keyspace sets the new one apart from WITH. */
+function withSource(view: ViewDescriptor, { keyspace, name }: TableDescriptor, to: string): ViewDescriptor {
+  const full = (table: string): string => `${quoteIdentifier(keyspace)}.${quoteIdentifier(table)}`
+  const { queryText, join } = view
+  // A stored FROM has the form `keyspace.table [AS alias] [[LEFT] JOIN ...]`.
+  const pattern = new RegExp(`(?<=^|JOIN )${full(name).replace(".", "\\.")}( AS |(?= |$))`, "g")
+  const edit = <Part extends { readonly from: string }>(part: Part): Part => ({
+    ...part,
+    from: part.from.replace(pattern, (_, as: string) => `${full(to)} AS ${as === "" ? quoteIdentifier(name) : ""}`),
+  })
+  return {
+    ...view,
+    ...(queryText !== undefined && { queryText: withTableReplaced(queryText, name, full(to)) }),
+    ...(join && { join: { ...edit(join), ...(join.further && { further: join.further.map(edit) }) } }),
+  }
+}
