@@ -14,6 +14,7 @@ export interface Kind {
 
 export const KEYSPACE = "crossed"
 const CLASSIC = "SELECT id, shop FROM sales WHERE shop IS NOT NULL AND id IS NOT NULL PRIMARY KEY (shop, id)"
+const JOINED = "SELECT s.id, h.region FROM sales s JOIN shops h ON s.shop = h.id"
 const CQL = "WITH semantics = 'cql'"
 
 /** Each follows those that it selects from. The cluster's default semantics is 'sql'. */
@@ -60,7 +61,7 @@ export const KINDS: readonly Kind[] = [
     "SELECT id, paid FROM sales PRIMARY KEY (id, paid) WITH CLUSTERING ORDER BY (paid DESC)",
     "id,paid 1, 2,5 3,",
   ),
-  view("joined", "SELECT s.id, h.region FROM sales s JOIN shops h ON s.shop = h.id", "id,region 1,7 2,7 3,7"),
+  view("joined", JOINED, "id,region 1,7 2,7 3,7"),
   view(
     "rekeyed",
     "SELECT s.id, h.region FROM sales s JOIN shops h ON s.shop = h.id PRIMARY KEY (id)",
@@ -91,6 +92,14 @@ export const KINDS: readonly Kind[] = [
     "id,h 1,9 2,9 2,9",
   ),
   { ...view("on_view", "SELECT n, count(*) AS c FROM staged GROUP BY n", "n,c 1,1 2,1"), from: ["sales"] },
+  {
+    ...view("with_index", JOINED, "id,region 1,7 2,7 3,7"),
+    create: [`CREATE MATERIALIZED VIEW with_index AS ${JOINED}`, "CREATE UNIQUE INDEX ON with_index (id)"],
+  },
+  {
+    ...view("versioned", `${JOINED} WITH refresh = 'on_demand'`, "id,region 1,7 2,7 3,7"),
+    fill: ["REFRESH MATERIALIZED VIEW versioned"],
+  },
   view("on_masked", "SELECT v, id FROM masked", "v,id 2,1"),
   view(
     "atomic",
