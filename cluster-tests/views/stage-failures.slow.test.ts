@@ -99,3 +99,17 @@ test("a failing page holds back neither the rest of its scan nor later scans", a
   await session.run(`DELETE FROM k.t WHERE p IN (${groups.join()})`)
   await expectRecovery(session, "2s")
 })
+
+test("a failure of every page does not multiply the attempts", async () => {
+  const session = await start([])
+  await session.run(CREATE)
+  await session.run("WAIT FOR VIEW k.v")
+  const stage = session.cluster.node(1).parts.stages.of(session.cluster.table("k", "v").view!.baseTable)!
+  const compare = vi.spyOn(stage.pages, "compare").mockRejectedValue(new InvalidRequestError(ERROR))
+  stage.marks.markBuckets(ALL_BUCKETS)
+  await session.cluster.sleep(30_000)
+  expect(compare.mock.calls.length).toBeLessThan(200)
+  compare.mockRestore()
+  await session.run("WAIT FOR VIEW k.v")
+  expect(stage.failure).toBeNull()
+})

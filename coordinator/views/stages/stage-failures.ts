@@ -17,6 +17,8 @@ export interface Failure {
   readonly attempts: number
   readonly firstMs: number
   readonly lastMs: number
+  /** Set if all pages of a range failed alike, so that one success ends the failure. */
+  readonly isShared?: boolean
 }
 
 export function nextFailure(previous: Failure | null, text: string, nowMs: number): Failure {

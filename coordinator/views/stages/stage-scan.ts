@@ -14,8 +14,8 @@ import { type LocalComparison, tokenIn } from "./stage-pages.ts"
 import { StageReplicas } from "./stage-replicas.ts"
 import { UnavailableError } from "../../../cql/errors.ts"
 import { rangeFromToken } from "../../../data/token.ts"
-import { kindOfError } from "../../../runtime/bugs.ts"
 import { type Buckets, bucketIndexes, bucketOf, bucketRange, bucketsTouching } from "../../cluster/ring-buckets.ts"
+import { kindOfError } from "../../../runtime/bugs.ts"
 
 /** Each pending view update beyond this many delays the next page, so that a scan does not throttle clients. */
 const FREE_BACKLOG = 4000
@@ -27,6 +27,8 @@ const SOLO_MS = 2000
 const HEAD_START_MS = 1000
 /** Until a failure has had this many attempts, it is taken to be transient, and its page is retried in place. */
 const ATTEMPTS_IN_PLACE = 3
+/** Narrowing one page down to its bucket takes fewer. More suggest a cause that all pages share, such as an overload. */
+const MAX_FAILURES_IN_A_ROW = 16
 
 export interface ScanOptions {
   /** The number of the marks that the scan serves. */
@@ -61,15 +63,23 @@ export class StageScan {
     const { build, isComplete } = this.#options
     const throttle = build ?? { wait: () => turnEnd(clock) }
     const job = new RangeJob({ clock, ranges, throttle, shouldContinue: () => !pages.isStopped })
-    let [failed, errorText] = [0n, ""]
+    let [failed, errorText, inARow, isShared] = [0n, "", 0, false]
     const step = async (extents: Extent[]): Promise<number | undefined> => {
       if ((this.failure?.attempts ?? 0) < ATTEMPTS_IN_PLACE) return this.attempt(() => this.#page(extents))
-      return this.#page(extents).catch((error: unknown) => {
-        const buckets = narrow(extents, error)
+      try {
+        const rows = await this.#page(extents)
+        if (failed === 0n && this.failure?.isShared === true) this.failure = null
+        inARow = 0
+        return rows
+      } catch (error) {
+        // All parts of a range have the same replicas.
+        isShared = error instanceof UnavailableError || ++inARow > MAX_FAILURES_IN_A_ROW
+        const buckets = narrow(extents, !isShared && kindOfError(error) !== "sharedState")
         if (buckets !== 0n) errorText = pages.failed(error)
         failed |= buckets
+        this.failure &&= { ...this.failure, lastMs: clock.monotonicMs() }
         return 0
-      })
+      }
     }
     await job.run(async (range) => {
       const extents = [extentOfRange(range)]
@@ -80,7 +90,7 @@ export class StageScan {
       return extents.length === 0
     })
     if (failed === 0n) this.failure = null
-    else await this.#backOff(errorText)
+    else await this.#backOff(errorText, isShared)
     return failed
   }
 
@@ -96,10 +106,10 @@ export class StageScan {
     }
   }
 
-  async #backOff(errorText: string): Promise<void> {
+  async #backOff(errorText: string, isShared = false): Promise<void> {
     const { deps, pages, marks } = this.#parts
     const { clock } = deps
-    this.failure = nextFailure(this.failure, errorText, clock.monotonicMs())
+    this.failure = { ...nextFailure(this.failure, errorText, clock.monotonicMs()), isShared }
     while (!pages.isStopped && clock.monotonicMs() < retryAtMs(this.failure, marks.isAwaited(this.#options.number)))
       await clock.sleep(RETRY_MS)
   }
@@ -143,15 +153,14 @@ export function extentOfRange(range: TokenRange): Extent {
 }
 
 /** Replaces the last extent, whose page has failed, with its halves. If that cannot help, returns its buckets instead. */
-function narrow(extents: Extent[], error: unknown): Buckets {
+function narrow(extents: Extent[], canHelp: boolean): Buckets {
   const extent = extents.pop() as Extent
   const { target, after } = extent
   if (target.kind === "partition") return bucketOf(target.token.high)
   const { start, end } = target.range
   const buckets = bucketsTouching(rangeFromToken(target.range, after?.token ?? start) ?? target.range)
   const indexes = bucketIndexes(buckets)
-  // All parts of a range have the same replicas.
-  if (indexes.length === 1 || error instanceof UnavailableError || kindOfError(error) === "sharedState") return buckets
+  if (indexes.length === 1 || !canHelp) return buckets
   const index = indexes[indexes.length >> 1] as number
   const middle = bucketRange(index, index).start
   extents.push(extentOfRange({ start: middle, end }), { ...extentOfRange({ start, end: middle }), after })
