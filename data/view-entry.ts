@@ -108,6 +108,17 @@ export function keysToNotify(
   return keys
 }
 
+/** Like `keysToNotify` for a new row, but computes the keys of one element at a time. */
+export function* keysOfNewRow(base: TableSchema, view: TableSchema, row: KeyedRow): Generator<readonly Buffer[]> {
+  const shape = viewShape(view)
+  if (shape.unnest === null || shape.nulls !== null || row.row.isStatic)
+    return yield* keysToNotify(base, view, null, row, row)
+  const [table, primaryKey] = [elementTable(base, shape.unnest), baseKeyValues(base, row)]
+  const elements = storedElements(base, shape, row)
+  for (const path of elements.paths())
+    yield* keysOfRow(table, view, primaryKey, null, elements.at(path), elements.at(path))
+}
+
 function keysOfRow(
   base: TableSchema,
   view: TableSchema,

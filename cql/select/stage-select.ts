@@ -57,7 +57,13 @@ export class StageSelect {
    * Starts reading the extent's first rows. Returns null if the view cannot have any there. `resumed` is the paging state
    * of an earlier page in the extent's partition.
    */
-  bind(extent: Extent, pageSize: number, nowSeconds: number, resumed: Uint8Array | null = null): Select | null {
+  bind(
+    extent: Extent,
+    pageSize: number,
+    nowSeconds: number,
+    resumed: Uint8Array | null = null,
+    maxResultBytes?: number,
+  ): Select | null {
     const { slices, after } = extent
     const target = this.#targetOf(extent)
     if (target === null) return null
@@ -70,7 +76,11 @@ export class StageSelect {
             key: Buffer.from(after.key),
             clustering: null,
           })
-    return this.#plan.bind({ ...OPTIONS, pageSize, pagingState }, nowSeconds, { target, slices })
+    return this.#plan.bind(
+      { ...OPTIONS, pageSize, pagingState, ...(maxResultBytes && { maxResultBytes }) },
+      nowSeconds,
+      { target, slices },
+    )
   }
 
   #targetOf({ target, after }: Extent): Target | null {

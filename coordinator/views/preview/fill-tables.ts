@@ -6,7 +6,7 @@ import type { KeyedRow } from "../../../data/local-store.ts"
 import { CELL_KIND, type Row } from "../../../data/row.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { FULL_RANGE } from "../../../data/token.ts"
-import { keysToNotify, projectEntry } from "../../../data/view-entry.ts"
+import { keysOfNewRow, projectEntry } from "../../../data/view-entry.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import { boundAfterRow, laterPartitions, restOfPartition } from "../../reads/read-position.ts"
 import { isRowLive } from "../../reads/row-liveness.ts"
@@ -17,7 +17,7 @@ import { type ResultRow, StageRows } from "../stages/stage-rows.ts"
 import { livePages, targetsOf } from "./base-scan.ts"
 import { MemoryTable } from "./memory-table.ts"
 import type { PreviewRun } from "./preview-run.ts"
-import type { Workspaces } from "./workspaces.ts"
+import { MAX_PREVIEW_BYTES, type Workspaces } from "./workspaces.ts"
 
 type Add = (table: TableSchema, key: Buffer, row: Row) => void
 
@@ -36,7 +36,7 @@ export async function fillTables(run: PreviewRun, memory: Workspaces): Promise<v
     const filled = base === null ? [table] : tables.filter(({ view }) => view?.baseTable === base.id)
     for (const each of filled) workspace.tables.set(each.id, new MemoryTable(each))
     await (base === null ? fillResult(run, table, add) : fillViews(run, base, filled, add))
-    for (const each of filled) for (const _ of rowsOf(each).sort()) if (run.isDue) await run.pause()
+    for (const each of filled) await run.drive(rowsOf(each).sort())
   }
 }
 
@@ -56,17 +56,16 @@ async function fillViews(run: PreviewRun, base: TableSchema, views: readonly Tab
 }
 
 /** Also counts the row if the view omits it. */
-function viewKeysOf(
+function* viewKeysOf(
   run: PreviewRun,
   base: TableSchema,
   view: TableSchema,
   row: KeyedRow,
-): ReturnType<typeof keysToNotify> {
+): Generator<readonly Buffer[]> {
   const problems = excessCount() + failedComputations()
-  const keys = keysToNotify(base, view, null, row, row)
+  yield* keysOfNewRow(base, view, row)
   const isSuspect = excessCount() + failedComputations() > problems || holdsFailure(base, row)
   if (isSuspect && isOmitted(run.request.plan.schema, base, view, row)) run.workspace.omittedRows++
-  return keys
 }
 
 async function fillResult(run: PreviewRun, result: TableSchema, add: Add): Promise<void> {
@@ -79,7 +78,9 @@ async function fillResult(run: PreviewRun, result: TableSchema, add: Add): Promi
   for (let extent = extents.pop(); extent !== undefined; extent = extents.pop()) {
     const bookmarks = extent.target.kind === "partition" ? stage.bookmarks : null
     const request = { extent, nodes: [deps.self], nowMs: run.workspace.nowMs, ...(bookmarks && { bookmarks }) }
-    const { rows, end } = await stage.computed(request, {})
+    const { rows, end } = await stage.computed({ ...request, maxBytes: MAX_PREVIEW_BYTES }, {})
+    // A stage takes the error of a limit for that of a row.
+    run.check()
     for (const row of rows) add(result, row.key, storedRow(stage, row))
     if (end === null) continue
     const command = stage.commandFor(extent, run.nowSeconds)

@@ -65,7 +65,7 @@ export class MemoryTable {
   }
 
   /** REQUIRES: the table is sorted, and a token range does not wrap around. */
-  read(command: ReadCommand, sink: RowSink): void {
+  *read(command: ReadCommand, sink: RowSink): Generator<void> {
     const { target, reversed } = command
     const { buffer } = this.#out
     const { length } = this.#records
@@ -84,6 +84,7 @@ export class MemoryTable {
         for (let taken = 0; taken < end - start && left > leftAtEnd; taken++, left--) {
           const row = this.#rowAt(this.#records[reversed ? end - 1 - taken : start + taken] as number)
           if (!sink.row(buffer, row, row + itemSize(buffer, row), true)) return
+          yield
         }
       }
       sink.partitionEnd()

@@ -51,21 +51,28 @@ export class PreviewRun implements ScanSource {
   async pause(): Promise<void> {
     await turnEnd(this.request.clock)
     this.#turnStartMs = this.request.clock.monotonicMs()
-    this.#check()
+    this.check()
+  }
+
+  /** Runs work that yields wherever it can pause. */
+  async drive(work: Iterable<void>): Promise<void> {
+    for (const _ of work) if (this.isDue) await this.pause()
   }
 
   readonly read = async (command: ReadCommand, sink: RowSink & Partial<AggregatesSink>): Promise<void> => {
     if (this.isDue) await this.pause()
+    this.check()
     const table = this.workspace.tables.get(command.table.id)
     if (table === undefined)
-      await this.request.readStored({ ...command, deadlineMs: this.#deadlineMs }, sink).finally(() => this.#check())
-    else if (command.aggregateLevel === undefined) table.read(command, sink)
+      await this.request.readStored({ ...command, deadlineMs: this.#deadlineMs }, sink).finally(() => this.check())
+    else if (command.aggregateLevel === undefined) await this.drive(table.read(command, sink))
     // Nothing is cached, so the reader falls back to the rows.
     else if (command.aggregateLevel === SCAN_LEVEL) sink.scanEnded?.(false)
     else sink.aggregates?.(null)
   }
 
-  #check(): void {
+  /** Throws if the preview has to end. */
+  check(): void {
     const { client, clock } = this.request
     if (!client.acceptsResponses)
       throw new InvalidRequestError("PREVIEW was cancelled, because its client does not read responses")

@@ -59,6 +59,8 @@ export interface PageRequest {
   readonly extent: Extent
   readonly nodes: readonly number[]
   readonly nowMs: number
+  /** A larger page of the source fails. */
+  readonly maxBytes?: number
   /** Not set in an update, which must read all its inputs after its claim. */
   readonly bookmarks?: WindowBookmarks
 }
@@ -205,7 +207,13 @@ export class StageRows {
     // Nothing expires in a view between its refreshes.
     const refreshedSeconds = this.#refreshedAt(this.#source)
     const nowSeconds = refreshedSeconds ?? secondsOf(nowMs)
-    const bound = source.bind(sourceExtent(this.result, extent), this.#pageRows, nowSeconds, bookmarks?.before(extent))
+    const bound = source.bind(
+      sourceExtent(this.result, extent),
+      this.#pageRows,
+      nowSeconds,
+      bookmarks?.before(extent),
+      request.maxBytes,
+    )
     if (bound === null) return { rows: [], bytes: 0, end: null, inputRows: 0 }
     const select = new TrackedSelect(
       bound,
