@@ -22,6 +22,9 @@ import { sendRows } from "./send-rows.ts"
 import { gapsWarning } from "../../node/admin/backup-gaps.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { withoutReplicas } from "./damaged-replicas.ts"
+import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
+import { upstreamOf } from "../../data/stages.ts"
+import { lookupOf } from "../../cql/views/stored/dependencies.ts"
 
 const POLL_MS = 100
 
@@ -128,13 +131,14 @@ async function abilitiesOf(target: Target): Promise<Readonly<Record<string, unkn
 
 /**
  * Waits for each view to be built, verifies it against its base table, and yields its name. Throws if a view differs
- * from its base table. It skips views that are refreshed on demand or on a schedule, and hidden views (internal parts
- * of another view).
+ * from its base table. It skips hidden views, and those that depend on a refresh.
  */
 export async function* verifyViews(target: Target, { schema }: BackupManifest): AsyncGenerator<string> {
-  const views = schema.keyspaces
-    .flatMap(({ tables }) => tables)
-    .filter((table) => table.view !== null && !isHidden(table) && isImmediate(table))
+  const views = withAllViewsCurrent(schema).keyspaces.flatMap((keyspace) =>
+    keyspace.tables.filter(
+      (table) => table.view !== null && !isHidden(table) && upstreamOf(table, lookupOf(keyspace)).every(isImmediate),
+    ),
+  )
   for (const { keyspace, name } of views) {
     while (
       (
