@@ -30,13 +30,13 @@ export const CLIENT_TOOLS: readonly Tool[] = [
   },
   { name: "cqlsh", run: async ({ address }) => hasPrintedRows((await cqlsh(address, 9042, SELECTS)).stdout) },
   {
-    name: "PREVIEW in cqlsh",
+    name: "PREVIEW",
     kinds: VIEWS,
-    async run({ address }) {
+    async run(cluster) {
       const statements = KINDS.map(({ name, type, create }) =>
         type === "TABLE" ? `SELECT * FROM ${name}` : `PREVIEW ${create[0]}`,
       )
-      return hasPrintedRows((await cqlsh(address, 9042, script([`USE ${KEYSPACE}`, ...statements]))).stdout)
+      return hasPrintedRows(await cluster.shell(script([`USE ${KEYSPACE}`, ...statements])))
     },
   },
   {
