@@ -52,7 +52,7 @@ import type { CurrentTrace } from "./requests/trace.ts"
 import { TraceParts } from "./requests/trace-parts.ts"
 import { WriteTimestamps } from "./requests/write-timestamps.ts"
 import { Watches } from "./subscriptions/watches.ts"
-import { ImportWrites } from "./writes/import-writes.ts"
+import { type ImportBatch, ImportWrites } from "./writes/import-writes.ts"
 import { LocalWrites, isTruncatedOrDropped } from "./writes/local-writes.ts"
 import { WritePath } from "./writes/write-path.ts"
 import { redirectedHintLevel } from "./writes/moving-ranges.ts"
@@ -345,9 +345,9 @@ export class NodeCoordinator implements Coordinator {
   }
 
   /** Begins importing the rows of a snapshot (a backup). The returned function is ImportWrites.write. */
-  beginImport(): (mutation: Buffer) => MaybePromise<boolean> {
+  beginImport(): (mutation: Buffer, batch?: ImportBatch) => MaybePromise<boolean> {
     const writes = new ImportWrites(this.#groupReads.deps, this.#view, this.#writes, this.#local)
-    return (mutation) => writes.write(mutation)
+    return (mutation, batch) => writes.write(mutation, batch)
   }
 
   /** Begins a copy into this node's store. Call it before reading the rows from other nodes. */

@@ -31,6 +31,7 @@ import type { AcceptsSql } from "./language/sql-fallback.ts"
 import { qualifiesColumns } from "./select/sql-reads.ts"
 import { compileTransaction } from "./transactions/compile-transaction.ts"
 import { compilePreview } from "./preview/compile-preview.ts"
+import { whyClosed } from "../data/table-loads.ts"
 
 /**
  * Compiles one statement against a schema. Throws SyntaxError, InvalidRequestError or another RequestError.
@@ -54,6 +55,10 @@ export function compileStatement(
   const { statement, tokenCount } = parseCounted(text, accepts, dialect)
   const clauses = compileRequestClauses(statement, context)
   const plan = compilePlan(statement, context)
+  const needs = needsOf(statement, plan, schema, context.variables.userFunctions)
+  const [closed] =
+    plan.kind === "truncate" ? [] : needs.tables.flatMap(({ table }) => whyClosed(table.descriptor) ?? [])
+  if (closed !== undefined) throw new InvalidRequestError(closed)
   return {
     id: md5((keyspace ?? "") + text),
     text,
@@ -66,7 +71,7 @@ export function compileStatement(
     usesCompileTime: context.variables.usesCompileTime,
     userFunctions: context.variables.userFunctions,
     warnings: [],
-    needs: needsOf(statement, plan, schema, context.variables.userFunctions),
+    needs,
     auditSubject: auditSubjectOf(statement, keyspace),
     bindVariables: context.variables.specifications(),
     partitionKeyIndexes: keyIndexes(plan, context.variables),

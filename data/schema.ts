@@ -133,9 +133,30 @@ export interface TableDescriptor {
   readonly isTransactionState?: true
   /** The table's purge mark, in seconds since 1970, when gc_grace_seconds was last raised (purge-mark.ts). */
   readonly purgeMark?: number
+  /** Set while rows are loaded from files (table-loads.ts). */
+  readonly load?: TableLoad
   /** Epoch of the last change of this table. */
   readonly epoch: Epoch
   /** Increases with every TRUNCATE of the table or, for a view, of its base table. */
+  readonly truncationEpoch: Epoch
+}
+
+export interface TableLoad {
+  /** Names the input for operators. Only a load with the same name may continue. */
+  readonly id: string
+  /** Set if the load has created the table. */
+  readonly isNew?: true
+  /** Set while a transactional table is closed, but not yet known to be empty. */
+  readonly isUnchecked?: true
+  /** For `nodetool import`: the nodes that have imported their snapshots. */
+  readonly nodes?: readonly number[]
+  readonly progress?: LoadProgress
+}
+
+export interface LoadProgress {
+  /** All partitions before this token are on the disks of their owners. It is "end" once all are. */
+  readonly from: string
+  /** That of the table when they were written. */
   readonly truncationEpoch: Epoch
 }
 

@@ -11,7 +11,7 @@ import { SnapshotError } from "./directory/snapshots.ts"
 
 /** Throws SnapshotError unless the table has the snapshot's primary key, and has or has dropped each other column. */
 export function checkColumns(then: TableDescriptor, now: TableDescriptor): void {
-  const isSameTable = then.id === now.id
+  const isSameTable = isSame(then, now)
   const dropped = new Set(isSameTable ? now.droppedColumns.map(({ id }) => id) : [])
   const shapeOf = ({ id, name, kind, position, reversed, type }: ColumnDescriptor): string =>
     JSON.stringify([isSameTable ? id : null, name, kind, position, reversed, type])
@@ -30,7 +30,7 @@ export function checkColumns(then: TableDescriptor, now: TableDescriptor): void 
  * cells of dropped columns, because their ids may belong to other columns there. REQUIRES: `checkColumns` has passed.
  */
 export function rowRewriter(then: TableDescriptor, now: TableDescriptor): RowRewriter | null {
-  if (then.id === now.id) return null
+  if (isSame(then, now)) return null
   const hidden = resolveTable(then).dropped?.hidden ?? null
   const idsByName = new Map(now.columns.map(({ name, id }) => [name, id]))
   const ids = new Map(then.columns.map(({ name, id }) => [id, idsByName.get(name) as ColumnId]))
@@ -42,6 +42,11 @@ export function rowRewriter(then: TableDescriptor, now: TableDescriptor): RowRew
       return row === null ? null : renumbered(row, ids)
     },
   }
+}
+
+/** In another cluster, another table can have the same id. */
+function isSame(then: TableDescriptor, now: TableDescriptor): boolean {
+  return then.id === now.id && then.uuid === now.uuid
 }
 
 function renumbered(row: Row, ids: ReadonlyMap<ColumnId, ColumnId>): Row {

@@ -12,7 +12,7 @@ import { type RowMutation, RowMutations } from "../data/row-parts.ts"
 import { rowRewriter } from "./snapshot-columns.ts"
 import type { TableSchema } from "../data/schema.ts"
 import { FULL_RANGE, MIN_TOKEN } from "../data/token.ts"
-import type { TokenRange } from "../data/topology.ts"
+import type { Token, TokenRange } from "../data/topology.ts"
 import { BlockCache } from "./sstable/block-cache.ts"
 import { EVERY_ROW, PartitionMerge, STEP } from "./merge/partition-merge.ts"
 import { PartitionWalk } from "./merge/partition-walk.ts"
@@ -34,7 +34,7 @@ export interface SnapshotPart {
 }
 
 /**
- * Yields the merged data of the parts as mutations for `table`, which accepts mutations of up to `limitBytes`. Yields
+ * Yields the merged data of the parts, from a token on, as mutations for `table`, which accepts mutations of up to `limitBytes`. Yields
  * null for each row that is entirely deleted, so that the caller can pause in a long run of them. Throws
  * CorruptFileError or DiskError. REQUIRES: there is at least one part, and all have the same schema.
  */
@@ -43,6 +43,7 @@ export function* mutationsOf(
   parts: readonly SnapshotPart[],
   table: TableSchema,
   limitBytes: number,
+  from: Token = MIN_TOKEN,
 ): Generator<RowMutation | null> {
   const descriptor = (parts[0] as SnapshotPart).info.table
   const mutations = new RowMutations(table.id, limitBytes, rowRewriter(descriptor, table.descriptor))
@@ -53,7 +54,7 @@ export function* mutationsOf(
     openersOf(disk, part, cache).map((open) => new SnapshotCursor(open, stored, part.ranges ?? [FULL_RANGE])),
   )
   try {
-    for (const walk of partitionsOf(cursors, 1 + WINDOWS_PER_NODE * (parts.length - 1))) {
+    for (const walk of partitionsOf(cursors, 1 + WINDOWS_PER_NODE * (parts.length - 1), from)) {
       mutations.partition(walk.key, { high: walk.tokenHigh, low: walk.tokenLow })
       walk.open(merge, stored, null)
       yield* partitionMutations(merge, mutations)
@@ -85,9 +86,9 @@ function openersOf(disk: Pick<Disk, "readFile">, { folder, info }: SnapshotPart,
 }
 
 /** Yields a walk that is on each partition in turn. Windows are bounded by the high halves of tokens. */
-function* partitionsOf(cursors: readonly SnapshotCursor[], windows: number): Generator<PartitionWalk> {
+function* partitionsOf(cursors: readonly SnapshotCursor[], windows: number, start: Token): Generator<PartitionWalk> {
   for (const cursor of cursors) {
-    cursor.seek(MIN_TOKEN.high, MIN_TOKEN.low, null, false)
+    cursor.seek(start.high, start.low, null, false)
     cursor.close()
   }
   for (;;) {
@@ -100,7 +101,7 @@ function* partitionsOf(cursors: readonly SnapshotCursor[], windows: number): Gen
       else cursor.close()
     }
     const walk = new PartitionWalk(inside)
-    walk.seek(from, 0, null, false)
+    walk.seek(from, from === start.high ? start.low : 0, null, false)
     while (walk.next() && walk.tokenHigh < to) yield walk
   }
 }

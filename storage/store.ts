@@ -323,6 +323,7 @@ export class Store implements LocalStore {
         this.#attachListeners(schema.id)
       } else if (table.schema !== schema) {
         this.#nearestReader.altered(table, schema)
+        if (schema.descriptor.load === undefined) this.#files.loadEnds(table)
         table.setSchema(schema)
         this.#files.altered(table)
       }

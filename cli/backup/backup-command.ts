@@ -6,13 +6,14 @@ import { type Target, UnreachableError, run } from "../../node/admin/admin-clien
 import { sizeText } from "../nodetool/text.ts"
 import { directoryPath } from "../options/path-option.ts"
 import { gapsWarning } from "../../node/admin/backup-gaps.ts"
-import { statusOf } from "./reachable-nodes.ts"
+import { statusOf } from "../load/reachable-nodes.ts"
 import { restoreBackup, verifyViews } from "./restore-backup.ts"
 import { backUpToS3 } from "./s3/backup.ts"
 import { type S3Location, type S3Options, addS3Options, locationOf } from "./s3/location.ts"
 import { restoreFromS3 } from "./s3/restore.ts"
 import { takeBackup } from "./take-backup.ts"
 import { parseEndpoint } from "../../runtime/endpoint.ts"
+import { type PartOptions, partOf } from "./restore-part.ts"
 
 /**
  * Exit codes for a backup that is missing nodes. Such a backup is still written, but it never exits with 0, so that a
@@ -28,7 +29,7 @@ Exit codes:
   3  nodes are down or files are damaged; the backup has every write at QUORUM or LOCAL_QUORUM
   4  nodes are down; the backup is incomplete in the token ranges that it names`
 
-interface Options extends Target, S3Options {
+interface Options extends Target, S3Options, PartOptions {
   readonly hosts?: string
   readonly replicationFactor?: string
   readonly backup?: string
@@ -61,7 +62,14 @@ export async function runBackupCommand(args: readonly string[]): Promise<void> {
 }
 
 export async function runRestoreCommand(args: readonly string[]): Promise<void> {
-  await commandOf("restore", "restore a backup into a new cluster of any size")
+  await commandOf(
+    "restore",
+    "restore a backup into a new cluster of any size, or one keyspace or table into any cluster",
+  )
+    .option("--keyspace <name>", "restore only this keyspace")
+    .option("--table <name>", "restore only this table of that keyspace")
+    .option("--as <name>", "a new name: KEYSPACE, or with --table [KEYSPACE.]TABLE")
+    .option("--merge", "accept tables that have rows; the newer of each cell wins")
     .option("--replication-factor <count>", "for every keyspace, in each data centre (default: as in the backup)")
     .option(
       "--hosts <list>",
@@ -71,13 +79,15 @@ export async function runRestoreCommand(args: readonly string[]): Promise<void> 
     .action((location: string, options: Options, command: Command) =>
       run(async () => {
         const s3 = s3Of(location, options, command)
+        const part = partOf(options)
+        if (typeof part === "string") return command.error(`error: ${part}`)
         const hosts = options.hosts === undefined ? null : parseHosts(options.hosts, options.port)
         const factor = options.replicationFactor ?? null
-        const { rows, manifest, hasFoundDamage } = await (s3 === null
-          ? restoreBackup(options, location, factor, hosts)
-          : restoreFromS3(options, s3, options.backup ?? null, factor, hosts))
+        const { rows, views, manifest, hasFoundDamage } = await (s3 === null
+          ? restoreBackup(options, location, factor, hosts, part)
+          : restoreFromS3(options, s3, options.backup ?? null, { replicationFactor: factor, hosts, part }))
         console.log(`Restored the backup of ${manifest.takenAt}: ${rows} rows`)
-        for await (const view of verifyViews(options, manifest)) console.log(`Built and verified ${view}`)
+        for await (const view of verifyViews(options, views)) console.log(`Built and verified ${view}`)
         if (hasFoundDamage) process.exitCode = PARTIAL_EXIT_CODE.nodesMissing
       }),
     )

@@ -1,7 +1,5 @@
 // Reads the rows of a backup. The files of all nodes are merged, so each row appears once, with the newest cells of
 // any replica.
-import { resolveTable } from "../../data/resolve-schema.ts"
-import type { RowMutation } from "../../data/row-parts.ts"
 import { parseToken } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
 import { type BackupManifest, partsOf } from "../../node/admin/backup-manifest.ts"
@@ -11,15 +9,11 @@ import { type SnapshotPart, checkBlocks, mutationsOf } from "../../storage/snaps
 import type { DamagedReplica } from "../../node/admin/backup-gaps.ts"
 import { CorruptFileError } from "../../storage/directory/errors.ts"
 import { damagedReplica } from "./damaged-replicas.ts"
+import type { LoadSource } from "../load/load-tables.ts"
+import type { TableId } from "../../data/schema.ts"
 
 /** The size at which rows are split into mutations. Any node accepts it, regardless of its commit log segment size. */
 const MUTATION_BYTES = 512 * 1024
-
-export interface BackupTable {
-  readonly keyspace: string
-  /** Reads the table in token order; see `mutationsOf`. */
-  mutations(): Iterable<RowMutation | null>
-}
 
 /** Reads every block of the backup in `directory`, and returns the replicas that have a corrupt or missing file. */
 export function findDamage(directory: string, { nodes }: BackupManifest): DamagedReplica[] {
@@ -38,12 +32,12 @@ export function findDamage(directory: string, { nodes }: BackupManifest): Damage
   return damaged
 }
 
-/** Lists the tables of a backup whose files are in `directory` on `disk`. */
+/** Lists the tables of a backup whose files are in `directory`. */
 export function backupTables(
-  disk: Pick<Disk, "readFile">,
+  diskOf: (table: TableId) => Pick<Disk, "readFile">,
   directory: string,
   { nodes }: BackupManifest,
-): BackupTable[] {
+): LoadSource[] {
   const parts = nodes.flatMap((node) =>
     partsOf(directory, [node]).map(({ folder, info }): SnapshotPart => {
       const ranges = node.ownedRanges
@@ -53,8 +47,12 @@ export function backupTables(
     }),
   )
   return [...Map.groupBy(parts, ({ info }) => info.table.id).values()].map((replicas) => {
-    const table = resolveTable((replicas[0] as SnapshotPart).info.table)
-    return { keyspace: table.keyspace, mutations: () => mutationsOf(disk, replicas, table, MUTATION_BYTES) }
+    const { id, keyspace, name } = (replicas[0] as SnapshotPart).info.table
+    return {
+      keyspace,
+      table: name,
+      mutations: (table, from) => mutationsOf(diskOf(id), replicas, table, MUTATION_BYTES, from ?? undefined),
+    }
   })
 }
 

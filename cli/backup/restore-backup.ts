@@ -1,30 +1,32 @@
-// Restores a backup into a new cluster of any size.
+// Restores a backup into a new cluster of any size, or a part of it into any cluster (restore-part.ts).
 //
 // 1. Read every file once, so that damage is found before anything changes (damaged-replicas.ts).
 // 2. Create the tables (node/admin/restore-controls.ts).
-// 3. Merge the files of all replicas, and send each row to one of its owners, which writes it at consistency ALL with
-//    the original timestamps, deletions and expiry times. This is idempotent, so an interrupted restore can be run again.
+// 3. Merge the files of all replicas, and load the rows (../load/load-tables.ts).
 // 4. Create the views and roles. Views are built from their base tables and then verified.
 import { isHidden } from "../../data/logical-schema.ts"
 import { dialectConflict } from "../../data/dialect-conflict.ts"
 import { DEFAULT_DIALECT } from "../../data/dialect.ts"
 import { setTimeout } from "node:timers/promises"
-import { type RequiredRelease, requiredRelease, causeOf } from "../../coordinator/cluster/required-release.ts"
+import { requiredRelease, causeOf } from "../../coordinator/cluster/required-release.ts"
 import type { JobStatus } from "../../coordinator/views/jobs/job-status.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
-import { type Parameters, type Target, UnreachableError, askNode } from "../../node/admin/admin-client.ts"
+import { type Parameters, type Target, askNode } from "../../node/admin/admin-client.ts"
 import { type BackupManifest, readManifest } from "../../node/admin/backup-manifest.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
-import type { BackupRing } from "../../node/admin/backup-ring.ts"
-import { type BackupTable, backupTables, findDamage } from "./backup-rows.ts"
-import { adminEndpoints, routesOf } from "./restore-routes.ts"
-import { sendRows } from "./send-rows.ts"
+import { backupTables, findDamage } from "./backup-rows.ts"
+import { adminEndpoints } from "../load/routes.ts"
 import { gapsWarning } from "../../node/admin/backup-gaps.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { withoutReplicas } from "./damaged-replicas.ts"
 import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
 import { upstreamOf } from "../../data/stages.ts"
 import { lookupOf } from "../../cql/views/stored/dependencies.ts"
+import { type LoadSource, jsonBody, loadRows } from "../load/load-tables.ts"
+import { type Part, omittedViewsWarning, withFilesOf } from "./restore-part.ts"
+import type { LoadState } from "../../node/admin/load-controls.ts"
+import { withLoad } from "../../data/table-loads.ts"
+import type { TableDescriptor, TableId } from "../../data/schema.ts"
 
 const POLL_MS = 100
 
@@ -35,6 +37,8 @@ export interface RestoreResult {
   /** The number of rows and tombstones written, after the replicas' copies were merged. */
   readonly rows: number
   readonly manifest: BackupManifest
+  /** The restored views that every write updates. */
+  readonly views: readonly { readonly keyspace: string; readonly name: string }[]
   /** Whether the restore left out replicas that the backup lists as intact. */
   readonly hasFoundDamage: boolean
 }
@@ -49,68 +53,73 @@ export async function restoreBackup(
   directory: string,
   replicationFactor: string | null,
   hosts: readonly Target[] | null = null,
+  part: Part | null = null,
 ): Promise<RestoreResult> {
-  const manifest = readManifest(directory)
+  const manifest = withFilesOf(readManifest(directory), part)
   const intact = withoutReplicas(manifest, findDamage(directory, manifest))
-  const rows = await restoreTables(
-    target,
-    intact,
-    backupTables(new RealDisk(), directory, intact),
-    replicationFactor,
-    hosts,
-  )
-  return { rows, manifest, hasFoundDamage: intact !== manifest }
+  const sources = backupTables(() => new RealDisk(), directory, intact)
+  const result = await restoreTables(target, intact, sources, { replicationFactor, hosts, part })
+  return { ...result, manifest, hasFoundDamage: intact !== manifest }
 }
 
-/** Like `restoreBackup`, for a backup whose files the caller has checked. Resolves with the number of rows. */
+export interface RestoreOptions {
+  readonly replicationFactor: string | null
+  readonly hosts: readonly Target[] | null
+  readonly part: Part | null
+}
+
+/** Like `restoreBackup`, for a backup whose files the caller has checked. */
 export async function restoreTables(
-  target: Target,
+  admin: Target,
   manifest: BackupManifest,
-  tables: readonly BackupTable[],
-  replicationFactor: string | null,
-  hosts: readonly Target[] | null,
-): Promise<number> {
+  sources: readonly LoadSource[],
+  { replicationFactor, hosts, part }: RestoreOptions,
+): Promise<Pick<RestoreResult, "rows" | "views">> {
   const factor: Parameters = replicationFactor === null ? [] : [["replication-factor", replicationFactor]]
+  const parameters: Parameters = part?.isMerge === true ? [...factor, ["merge", ""]] : factor
   const { schema, roles, takenAt, gaps } = manifest
   if (gaps !== undefined) process.stderr.write(gapsWarning(gaps))
-  const definitions = Buffer.from(
-    JSON.stringify({ schema, roles, takenAt, nodes: manifest.nodes.map(({ hostId }) => ({ hostId })) }),
-  )
-  await checkKnowsDialects(target, manifest)
-  await checkUpgraded(target, requiredRelease(manifest.schema))
-  const endpoints = await adminEndpoints(target, hosts)
-  const { ring } = await askNode(target, "restoretables", factor, definitions)
-  // A node of an older release does not report the ring, and receives all rows.
-  const routes = ring === undefined ? null : routesOf(ring as BackupRing, endpoints)
+  const body = jsonBody({
+    schema,
+    roles,
+    takenAt,
+    nodes: manifest.nodes.map(({ hostId }) => ({ hostId })),
+    names: part,
+  })
+  await checkKnowsDialects(admin, manifest)
+  const { level, view } = requiredRelease(schema)
+  if (part === null) await checkUpgraded(admin, level, causeOf({ level, view }))
+  else await checkUpgraded(admin, FEATURE_LEVEL.damage, "one keyspace or table")
+  const endpoints = await adminEndpoints(admin, hosts)
+  const state = (await askNode(
+    admin,
+    part === null ? "restoretables" : "restorepart",
+    parameters,
+    body,
+  )) as Partial<LoadState>
+  // A cluster with an older node marks no table, and records no progress.
+  const unmarked = schema.keyspaces.flatMap((keyspace) => keyspace.tables).map((table) => withLoad(table, null))
+  const renamed = sources.map((each) => ({
+    ...each,
+    keyspace: part?.toKeyspace ?? each.keyspace,
+    table: part?.toTable ?? each.table,
+  }))
   try {
-    const rows = await sendRows(
-      tables,
-      (keyspace) => routes?.get(keyspace) ?? (() => target),
-      (to, batch) => sendBatch(to, target, batch),
-    )
-    await askNode(target, "restorerest", factor, definitions)
-    return rows
+    const rows = await loadRows({ ...state, tables: [...(state.tables ?? []), ...unmarked], admin, endpoints }, renamed)
+    const { added, omitted } = await askNode(admin, part === null ? "restorerest" : "restorepartviews", factor, body)
+    if (part === null) return { rows, views: immediateViews(manifest) }
+    process.stderr.write(omittedViewsWarning(manifest, part, omitted as TableId[]))
+    const views = immediateViews(manifest).filter(({ id }) => (added as TableId[]).includes(id))
+    return { rows, views: views.map(({ name }) => ({ keyspace: part.toKeyspace, name })) }
   } catch (cause) {
     throw new UnfinishedRestoreError((cause as Error).message, { cause })
   }
 }
 
-/** If the connection fails, as when a node closes an idle one at that moment, sends the batch to `fallback`. */
-async function sendBatch(target: Target, fallback: Target, batch: Buffer): Promise<void> {
-  try {
-    await askNode(target, "restorerows", [], batch)
-  } catch (error) {
-    if (!(error instanceof UnreachableError)) throw error
-    await askNode(fallback, "restorerows", [], batch)
-  }
-}
-
 /** Throws if the target's release is too old for a view in the backup. An upgraded node checks the other members. */
-async function checkUpgraded(target: Target, { level, view }: RequiredRelease): Promise<void> {
+async function checkUpgraded(target: Target, level: number, what: string): Promise<void> {
   if (level === FEATURE_LEVEL.none || Number((await abilitiesOf(target))["featureLevel"]) >= level) return
-  throw new Error(
-    `Restoring ${causeOf({ level, view })} requires every node to be upgraded: ${target.host} runs an older release`,
-  )
+  throw new Error(`Restoring ${what} requires every node to be upgraded: ${target.host} runs an older release`)
 }
 
 /** Throws if the backup needs a dialect and the target's release has none. A later release makes its own check. */
@@ -129,16 +138,16 @@ async function abilitiesOf(target: Target): Promise<Readonly<Record<string, unkn
   }
 }
 
-/**
- * Waits for each view to be built, verifies it against its base table, and yields its name. Throws if a view differs
- * from its base table. It skips hidden views, and those that depend on a refresh.
- */
-export async function* verifyViews(target: Target, { schema }: BackupManifest): AsyncGenerator<string> {
-  const views = withAllViewsCurrent(schema).keyspaces.flatMap((keyspace) =>
+function immediateViews({ schema }: BackupManifest): TableDescriptor[] {
+  return withAllViewsCurrent(schema).keyspaces.flatMap((keyspace) =>
     keyspace.tables.filter(
       (table) => table.view !== null && !isHidden(table) && upstreamOf(table, lookupOf(keyspace)).every(isImmediate),
     ),
   )
+}
+
+/** Waits for each view to be built, verifies it, and yields its name. Throws if a view differs from its base table. */
+export async function* verifyViews(target: Target, views: RestoreResult["views"]): AsyncGenerator<string> {
   for (const { keyspace, name } of views) {
     while (
       (

@@ -33,6 +33,11 @@ function viewDelay(target: Writer, name: string): Promise<string | null> {
 
 /** Sees only the contacted node's build. The other nodes answer queries correctly during theirs. */
 async function indexDelay(target: Writer, name: string): Promise<string | null> {
+  // The index of a view is not listed. The wait for the view includes it.
+  const listed = await target.objects<{ keyspace_name: string; index_name: string }>(
+    "SELECT * FROM system_schema.indexes",
+  )
+  if (!listed.some((row) => displayName(row.keyspace_name, row.index_name) === name)) return null
   // In this table, `table_name` holds the keyspace.
   const built = await target.objects<{ table_name: string; index_name: string }>('SELECT * FROM system."IndexInfo"')
   return built.some((row) => displayName(row.table_name, row.index_name) === name) ? null : "building"

@@ -64,18 +64,53 @@ export function addSnapshotCommands(tool: Command, ask: PrintingRequester): void
         )
       }),
     )
+  addImportCommands(tool, ask)
+}
+
+function addImportCommands(tool: Command, ask: PrintingRequester): void {
   tool
     .command("import <keyspace> <table> <snapshot>")
     .description("merge the rows of a local snapshot into the table; truncate first to get only the snapshot's rows")
-    .action((keyspace: string, table: string, snapshot: string) =>
+    .option("--from <table>", "the [KEYSPACE.]TABLE of the snapshot, if it has another name")
+    .action((keyspace: string, table: string, snapshot: string, { from }: { from?: string }) =>
       run(async () => {
-        const { rows } = await ask("import", [
+        const { rows, awaitedNodes = [] } = await ask("import", [
           ["keyspace", keyspace],
           ["table", table],
           ["snapshot", snapshot],
+          ...(from === undefined ? [] : [["from", from] as const]),
         ])
         ask.print(`Imported ${String(rows)} rows of snapshot ${snapshot} into ${keyspace}.${table}\n`)
+        const awaited = (awaitedNodes as string[]).join(", ")
+        if (awaited !== "")
+          process.stderr.write(
+            `The load ends once ${awaited} have imported too, or with: nodetool endload ${keyspace} ${table}\n`,
+          )
       }),
+    )
+  tool
+    .command("listloads")
+    .description("list the tables whose restore or import has not ended")
+    .action(() =>
+      run(async () => {
+        const loads = (await ask("listloads", []))["loads"] as { table: string; input: string }[]
+        ask.print(
+          loads.map(({ table, input }) => `${table} is being loaded from ${input}\n`).join("") ||
+            "No table is being loaded\n",
+        )
+      }),
+    )
+  tool
+    .command("endload <keyspace> <table>")
+    .description("end or give up a restore or import; the table keeps its rows, and purges tombstones again")
+    .action((keyspace: string, table: string) =>
+      run(
+        async () =>
+          void (await ask("endload", [
+            ["keyspace", keyspace],
+            ["table", table],
+          ])),
+      ),
     )
 }
 

@@ -2,7 +2,7 @@
 import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { types } from "cassandra-driver"
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest"
-import { adminEndpoints } from "../../cli/backup/restore-routes.ts"
+import { adminEndpoints } from "../../cli/load/routes.ts"
 import { listBackups } from "../../cli/backup/s3/catalog.ts"
 import { prune } from "../../cli/backup/s3/prune.ts"
 import { askNode } from "../../node/admin/admin-client.ts"

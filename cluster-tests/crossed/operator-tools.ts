@@ -39,9 +39,9 @@ export const OPERATOR_TOOLS: readonly Tool[] = [
       await target.nodetool("snapshot", "-t", "saved", KEYSPACE)
       const load = (table: string): Promise<unknown> =>
         target.post(`/operations/import?keyspace=${KEYSPACE}&table=${table}&snapshot=saved`)
-      await expect(load("transactional")).rejects.toThrow("Cannot import into transactional table")
+      await expect(load("transactional")).rejects.toThrow("a transactional table must be empty")
       await expect(load("staged")).rejects.toThrow("is a view")
-      const names = TABLES.map(({ name }) => name).filter((name) => name !== "transactional")
+      const names = TABLES.map(({ name }) => name)
       await target.shell(script(names.map((name) => `TRUNCATE ${KEYSPACE}.${name}`)))
       for (const name of names) await load(name)
       await target.shell(CATCH_UP)
@@ -54,6 +54,21 @@ export const OPERATOR_TOOLS: readonly Tool[] = [
       await succeed("backup", "-h", cluster.address, cluster.path("backup"))
       await using target = await CrossedCluster.start("target")
       await succeed("restore", "-h", target.address, cluster.path("backup"))
+      return await isCopyOf(cluster, target)
+    },
+  },
+  {
+    name: "restore --keyspace --as",
+    async run(cluster) {
+      await using target = await CrossedCluster.start("target")
+      for (const [from, keyspace, as] of [
+        [cluster, KEYSPACE, "other"],
+        [target, "other", KEYSPACE],
+      ] as const) {
+        await succeed("backup", "-h", from.address, target.path(as))
+        await succeed("restore", "-h", target.address, target.path(as), "--keyspace", keyspace, "--as", as)
+      }
+      await target.shell("DROP KEYSPACE other;")
       return await isCopyOf(cluster, target)
     },
   },

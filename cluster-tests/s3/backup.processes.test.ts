@@ -7,6 +7,7 @@ import { finishedBackup, listBackups } from "../../cli/backup/s3/catalog.ts"
 import { forEachLimited } from "../../cli/client/concurrency.ts"
 import { filesOf, newChunkKey } from "../../cli/backup/s3/format.ts"
 import { prune } from "../../cli/backup/s3/prune.ts"
+import { CONSISTENCY } from "../../cql/errors.ts"
 import { askNode } from "../../node/admin/admin-client.ts"
 import { FIRST_ADDRESS, type TestCluster, startCluster } from "../processes/cluster.ts"
 import { S3Server, refuse } from "./server.ts"
@@ -261,4 +262,41 @@ test("wrong settings get clear errors", async () => {
   })
   await fails(2, "NoSuchBucket", "backups", "list", "s3://absent")
   await fails(2, "has no backup '../x'", ...RESTORE, "s3://test/none", "--backup", "../x")
+})
+
+test("a dropped table returns while the cluster serves requests", async () => {
+  const url = "s3://test/dropped"
+  const [, client] = await newCluster(3)
+  await createShop(client, 2)
+  await client.execute(
+    "CREATE MATERIALIZED VIEW shop.totals AS SELECT count(*) AS n FROM shop.orders GROUP BY customer",
+  )
+  await client.execute("CREATE TABLE shop.visits (id int PRIMARY KEY)")
+  await client.execute("WAIT FOR VIEW shop.totals")
+  const saved = ["id, customer, writetime(customer) FROM shop.orders", "* FROM shop.totals"]
+  const before = await rowsOf(client, ...saved)
+  await succeeds(...BACKUP, url)
+  const restore = [...RESTORE, url, "--keyspace", "shop", "--table", "orders"]
+  await fails(2, "shop.orders has rows or deletions", ...restore)
+  await client.execute("DROP TABLE shop.orders CASCADE")
+
+  const visits = { count: 0, isOver: false }
+  const visit = async (): Promise<void> => {
+    while (!visits.isOver)
+      await client.execute(`INSERT INTO shop.visits (id) VALUES (${visits.count++})`, [], {
+        consistency: CONSISTENCY.all,
+      })
+  }
+  const [out] = await Promise.all([succeeds(...restore).finally(() => (visits.isOver = true)), visit()])
+  expect(out).toContain("Built and verified shop.totals")
+  expect(await rowsOf(client, ...saved)).toEqual(before)
+  expect(Number((await client.execute("SELECT count(*) FROM shop.visits")).first()["count"])).toBe(visits.count)
+
+  await fails(0, "CREATE MATERIALIZED VIEW shop.totals", ...restore, "--as", "copy")
+  expect(await rowsOf(client, "* FROM shop.copy")).toEqual(await rowsOf(client, "* FROM shop.orders"))
+  await client.execute("TRUNCATE shop.copy")
+  await client.execute("DELETE FROM shop.copy WHERE id = 1")
+  await fails(2, "shop.copy has rows or deletions", ...restore, "--as", "copy")
+  await succeeds(...restore, "--as", "copy", "--merge")
+  expect(await rowsOf(client, "* FROM shop.copy")).toHaveLength(49)
 })

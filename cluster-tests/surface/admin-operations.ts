@@ -15,7 +15,7 @@ const CALLS: readonly (readonly [verbs: string, parameters: Record<string, strin
   ["statusautocompaction getcompactionthreshold", TABLE],
   ["getendpoints getsstables", { ...TABLE, key: "1" }],
   ["snapshot", { keyspace: "ks", tag: "s" }],
-  ["listsnapshots", {}],
+  ["listsnapshots listloads", {}],
   ["import", { ...TABLE, snapshot: "s" }],
   ["clearsnapshot", { tag: "s" }],
   ["describering status ring repair", { keyspace: "ks" }],

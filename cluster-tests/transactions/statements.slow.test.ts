@@ -162,11 +162,11 @@ test("a backup's pause finishes an abandoned commit", async () => {
   expect(await bank.ask(3, "SELECT v FROM ks.t WHERE k IN (0, 1)")).toBe("99; 101")
 })
 
-test("a snapshot is not imported into a transactional table", async () => {
+test("a snapshot is not imported into a transactional table that has rows", async () => {
   const { cluster } = await Bank.start()
   await operate(cluster, 1, "snapshot", { keyspace: "ks", tag: "s" })
   await expect(operate(cluster, 1, "import", { keyspace: "ks", table: "t", snapshot: "s" })).rejects.toThrow(
-    "Cannot import into transactional table ks.t",
+    "a transactional table must be empty",
   )
 })
 

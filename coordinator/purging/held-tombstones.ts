@@ -19,6 +19,7 @@ const EXPLANATIONS: Readonly<Record<HoldReason, string>> = {
   failing: "made the last repair fail. See its log, then run nodetool repair",
   skew: "has a clock that is minutes behind this node's. Correct the one that is wrong",
   clock: "has a clock that jumped ahead. Correct it, or run nodetool confirmclock",
+  loading: "has a table whose restore or import has not ended. See nodetool listloads",
   unscheduled: "has no automatic repair for them. Run nodetool repair",
   repair: "is waiting for the next scheduled repair",
 }

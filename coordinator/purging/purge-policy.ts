@@ -15,6 +15,7 @@ import { CLOCK_ERROR_SECONDS } from "../repair/digest-exchange.ts"
 import type { RepairProofs } from "../repair/repair-proofs.ts"
 import { isScheduled } from "../repair/repair-schedule.ts"
 import type { ViewProofs } from "./view-proofs.ts"
+import { isLoading } from "../../data/table-loads.ts"
 
 /**
  * Why tombstones are kept beyond gc_grace_seconds. The values appear in `nodetool status` and in metric labels.
@@ -23,6 +24,7 @@ import type { ViewProofs } from "./view-proofs.ts"
  *   gaining or losing a range, runs an older release, or made the last repair fail.
  * - "skew": another node's clock is minutes behind this node's.
  * - "clock": this node's clock has jumped ahead.
+ * - "loading": a restore or an import has not ended.
  * - "unscheduled": automatic repair is off.
  * - "repair": the next scheduled repair releases them.
  */
@@ -34,6 +36,7 @@ export type HoldReason =
   | "failing"
   | "skew"
   | "clock"
+  | "loading"
   | "unscheduled"
   | "repair"
 
@@ -84,6 +87,7 @@ export class PurgePolicy {
     const trustedSeconds = this.trustedSeconds()
     // The hidden table of an index is local, and has no grace.
     if (table === null) return Math.max(0, trustedSeconds)
+    if (isLoading(table, metadata.current().schema)) return 0
     const proven = needsProof(table) ? this.#provenBefore(table) : Infinity
     const limit = Math.min(trustedSeconds - table.options.gcGraceSeconds, proven)
     if (table.kind !== "table") return Math.max(0, limit)
@@ -96,6 +100,7 @@ export class PurgePolicy {
   /** What keeps the table's data that has been dead for longer than the grace. Empty if nothing does. */
   holdsOf(table: TableSchema): Hold[] {
     const { self, clock, hasAutoRepair } = this.#options
+    if (isLoading(table, this.#options.metadata.current().schema)) return [{ node: self, reason: "loading" }]
     const holds = this.#clocksThatHold()
     const dueSeconds = clock.nowMicros() / 1e6 - Math.max(table.options.gcGraceSeconds, MIN_DELAY_SECONDS)
     if (!needsProof(table) || this.#provenBefore(table) >= dueSeconds) return holds

@@ -1,4 +1,5 @@
 // One attempt of a transaction, up to its decision: it takes the locks, reads, and computes the writes.
+import { whyClosed } from "../../data/table-loads.ts"
 import { InvalidRequestError } from "../../cql/errors.ts"
 import { asBuffer } from "../../data/bytes.ts"
 import { combineMutations } from "../../data/combine-mutations.ts"
@@ -145,6 +146,8 @@ export class Attempt implements Scope {
   #table(id: TableId): TableSchema {
     const table = this.snapshot.schema.tableById(id)
     if (table === null) throw new InvalidRequestError("A table or view of the transaction was dropped")
+    const closed = whyClosed(table.descriptor)
+    if (closed !== null) throw new InvalidRequestError(closed)
     this.#tables.add(table)
     return table
   }

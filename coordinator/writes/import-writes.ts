@@ -1,4 +1,4 @@
-// Writes the rows of a snapshot for `nodetool import`. The ring may have changed since the snapshot was taken, so each
+// Writes the rows of a load (data/table-loads.ts). The ring may have changed since its files were written, so each
 // mutation is an ordinary write at ALL to its present owners, which update their own views and indexes. Counter cells
 // hold shards and not increments, so writing them again changes nothing. Only CDC treats these writes differently: it
 // does not log them.
@@ -16,6 +16,9 @@ import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { type LocalWrites, isTruncatedOrDropped } from "./local-writes.ts"
 import type { WritePath } from "./write-path.ts"
+
+/** For several mutations of one table in one buffer. */
+export type ImportBatch = Pick<Completion, "isSynced" | "deadlineMs"> & { readonly count?: number }
 
 /** The writes of one import. */
 export class ImportWrites {
@@ -42,7 +45,7 @@ export class ImportWrites {
    * Resolves with true once all owners have the mutation, or with false if its table has been truncated or dropped
    * since the import began. Rejects with a RequestError.
    */
-  async write(mutation: Buffer): Promise<boolean> {
+  async write(mutation: Buffer, { count = 1, ...options }: ImportBatch = {}): Promise<boolean> {
     const id = firstTable(mutation)
     const isValid = (): boolean => !isTruncatedOrDropped(id, this.#createdEpoch, this.#metadata.current())
     const snapshot = this.#metadata.current()
@@ -60,8 +63,8 @@ export class ImportWrites {
       throw new InvalidRequestError(outdatedMessage(outdated, "Importing into a table with cdc"))
     const level = strongestLevel(this.#view, keyspace, placement)
     await completed((done) => {
-      const completion: Completion = { isImport: outdated === null, done }
-      this.#writes.write(keyspace, mutation, 1, level, "SIMPLE", completion, this.#createdEpoch)
+      const completion: Completion = { ...options, isImport: outdated === null, done }
+      this.#writes.write(keyspace, mutation, count, level, "SIMPLE", completion, this.#createdEpoch)
     })
     // A write that a TRUNCATE has invalidated counts as successful.
     return isValid()

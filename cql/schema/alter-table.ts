@@ -87,6 +87,11 @@ export function alterTable(
       throw new InvalidRequestError(
         "Cannot use ALTER TABLE on a materialized view; use ALTER MATERIALIZED VIEW instead",
       )
+    // The views that a restore adds at its end were defined for these columns.
+    if (table.load?.isNew === true && alteration.kind !== "options")
+      throw new InvalidRequestError(
+        `Cannot alter the columns of ${keyspaceName}.${name} while it is loaded from ${table.load.id}`,
+      )
     const masks = { schema, keyspace: keyspaceName, functions }
     let next = keyspace
     for (const step of stepsOf(statement.alteration, keyspace)) {

@@ -8,6 +8,8 @@ import { lookupOf, readersOf } from "../views/stored/dependencies.ts"
 import { withReplaced } from "../views/stored/versions.ts"
 import { withTableReplaced } from "./query-edits.ts"
 
+type Named = Pick<TableDescriptor, "keyspace" | "name">
+
 /** Throws RequestError. */
 export function withRenamedView(keyspace: KeyspaceDescriptor, view: TableDescriptor, to: string): KeyspaceDescriptor {
   checkTableName(keyspace.name, to)
@@ -22,17 +24,20 @@ export function withRenamedView(keyspace: KeyspaceDescriptor, view: TableDescrip
   const edited = keyspace.tables.flatMap((table) => {
     const owner = ownerOf(table, byId)
     if (owner === view) return { ...table, name: to + table.name.slice(view.name.length) }
-    return table.view !== null && dependents.has(owner) ? { ...table, view: withSource(table.view, view, to) } : []
+    return table.view !== null && dependents.has(owner)
+      ? { ...table, view: withRenamedSource(table.view, view, { ...view, name: to }) }
+      : []
   })
   return withReplaced(keyspace, edited, edited)
 }
 
 /** The old name becomes an alias, because columns may be qualified with it. The keyspace sets the new one apart from WITH. */
-function withSource(view: ViewDescriptor, { keyspace, name }: TableDescriptor, to: string): ViewDescriptor {
-  const full = (table: string): string => `${quoteIdentifier(keyspace)}.${quoteIdentifier(table)}`
+export function withRenamedSource(view: ViewDescriptor, from: Named, to: Named): ViewDescriptor {
+  const full = (table: Named): string => `${quoteIdentifier(table.keyspace)}.${quoteIdentifier(table.name)}`
+  const { name } = from
   const { queryText, join } = view
   // A stored FROM has the form `keyspace.table [AS alias] [[LEFT] JOIN ...]`.
-  const pattern = new RegExp(`(?<=^|JOIN )${full(name).replace(".", "\\.")}( AS |(?= |$))`, "g")
+  const pattern = new RegExp(`(?<=^|JOIN )${full(from).replace(".", "\\.")}( AS |(?= |$))`, "g")
   const edit = <Part extends { readonly from: string }>(part: Part): Part => ({
     ...part,
     from: part.from.replace(pattern, (_, as: string) => `${full(to)} AS ${as === "" ? quoteIdentifier(name) : ""}`),

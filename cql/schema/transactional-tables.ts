@@ -114,7 +114,7 @@ function atomicityWarnings({ tables }: KeyspaceDescriptor, before: KeyspaceDescr
 }
 
 /** Stores the keyspace. It has the state tables exactly while it has a transactional table. */
-function withStateTables(
+export function withStateTables(
   schema: SchemaDescriptor,
   keyspace: KeyspaceDescriptor,
   newUuid: () => string,

@@ -7,6 +7,7 @@ import type { NodeControls } from "./report-parts.ts"
 import { closeBinary, drainNode, modeOf, openBinary } from "../wiring/start-node.ts"
 import { loadBytes } from "../wiring/disk-usage.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
+import { TableLoads } from "./table-loads.ts"
 
 /** Builds the OperationParts of a node. The node must have a store with files, not one of the simulator's stores. */
 export function operationParts(parts: NodeParts): OperationParts {
@@ -41,6 +42,7 @@ export function operationParts(parts: NodeParts): OperationParts {
     storage: store.operations as StoreOperations,
     nowMicros: () => clock.nowMicros(),
     beginImport: () => coordinator.beginImport(),
+    loads: new TableLoads(parts),
     repairs: parts.repairCommands,
     viewJobs: parts.viewJobs,
     system,

@@ -93,7 +93,21 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     if (name === null) throw new OperationError("import needs the name of a snapshot")
     checkSnapshotName(name)
     const table = onlyTable(parts, parameters)
-    return { table: nameOf(table), rows: await importSnapshot(parts, name, sourceTable(parts, name, table), table) }
+    return {
+      table: nameOf(table),
+      ...(await importSnapshot(parts, sourceTable(parts, name, table, parameters.get("from")), table)),
+    }
+  },
+  listloads: (parts, parameters) => ({
+    loads: chosenTables(parts, parameters).flatMap((table) =>
+      table.descriptor.load === undefined ? [] : { table: nameOf(table), input: table.descriptor.load.id },
+    ),
+  }),
+  endload: async (parts, parameters) => {
+    const table = onlyTable(parts, parameters)
+    if (table.descriptor.load === undefined) throw new OperationError(`${nameOf(table)} is not being loaded`)
+    await parts.loads.end([table])
+    return { table: nameOf(table) }
   },
 }
 
@@ -138,13 +152,13 @@ function onlyTable(parts: OperationParts, parameters: URLSearchParams): TableSch
  * Returns the table's id within the snapshot: its current id or, failing that, the id of a dropped table of the same
  * name.
  */
-function sourceTable({ storage }: OperationParts, name: string, table: TableSchema): number {
-  const candidates = storage
-    .listSnapshots()
-    .filter((info) => info.name === name && info.table.keyspace === table.keyspace && info.table.name === table.name)
+function sourceTable({ storage }: OperationParts, name: string, table: TableSchema, from: string | null): SnapshotInfo {
+  const wanted = from?.includes(".") === true ? from : `${table.keyspace}.${from ?? table.name}`
+  const candidates = storage.listSnapshots().filter((info) => info.name === name && nameOf(info.table) === wanted)
   const found = candidates.find((info) => info.table.id === table.id) ?? candidates.at(-1)
-  if (found === undefined) throw new OperationError(`Snapshot [${name}] of ${nameOf(table)} does not exist`)
-  return found.table.id
+  if (found === undefined) throw new OperationError(`Snapshot [${name}] of ${wanted} does not exist`)
+  if (from !== null && found.table.view !== null) throw new OperationError(`${wanted} is a view: import its base table`)
+  return found
 }
 
 function describe({ storage }: OperationParts, info: SnapshotInfo): OperationResponse {
@@ -163,6 +177,6 @@ function storedTablesOf(keyspace: KeyspaceSchema): TableSchema[] {
   return [...keyspace.tables.values()].filter(({ kind }) => kind !== "virtual")
 }
 
-function nameOf(table: TableSchema): string {
+function nameOf(table: Pick<TableSchema, "keyspace" | "name">): string {
   return `${table.keyspace}.${table.name}`
 }

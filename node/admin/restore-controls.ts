@@ -1,19 +1,17 @@
 // A node's side of a restore; cli/backup/restore-backup.ts drives the steps. `restoretables` creates the tables,
 // `restorerows` writes a batch of rows, and `restorerest` adds the roles, the views and the original table options.
-// Tables keep their ids, because rows and views refer to them.
+// Tables keep their ids, because rows and views refer to them. `restorepart` and `restorepartviews` are the first and the
+// last step for one keyspace or table (restored-part.ts).
 import { dialectConflict } from "../../data/dialect-conflict.ts"
 import { dialectNamed } from "../../data/dialect.ts"
 import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { clusterShape } from "../../coordinator/cluster/cluster-shape.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import { requiredRelease, causeOf } from "../../coordinator/cluster/required-release.ts"
-import { checkLongClusterings } from "../../coordinator/views/entries/key-limits.ts"
-import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
+import { RequestError } from "../../cql/errors.ts"
 import { withoutLongKeys } from "../../cql/schema/upgraded-tables.ts"
 import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
-import { decodeMutations } from "../../data/decode-mutation.ts"
-import { firstTable } from "../../data/mutation-updates.ts"
 import { rolesPatch } from "../../data/roles.ts"
 import {
   FIRST_USER_TABLE,
@@ -22,26 +20,23 @@ import {
   type TableDescriptor,
 } from "../../data/schema.ts"
 import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
-import { completed } from "../../runtime/completed.ts"
 import type { BackupManifest } from "./backup-manifest.ts"
-import { backupRing } from "./backup-ring.ts"
 import { OperationError } from "./member-operations.ts"
 import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Controls, wholeNumber, requiringAdminToken } from "./control.ts"
-import { retriedWrite } from "./retried-write.ts"
 import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantics.ts"
+import { LOADING_GRACE_SECONDS, LOAD_CONTROLS, loadState, loadableTable, loadedTables } from "./load-controls.ts"
+import { TableLoads } from "./table-loads.ts"
+import { type RestoredNames, RestoredPart } from "./restored-part.ts"
+import { withLoad } from "../../data/table-loads.ts"
+import { withEditedTables } from "../../data/schema-changes.ts"
+import { isHidden } from "../../data/logical-schema.ts"
+import { checkColumns } from "../../storage/snapshot-columns.ts"
 
-/**
- * The gc_grace_seconds of a table while it is being restored. No tombstone may be purged during that time, because the
- * data it deletes may arrive later, in another batch.
- */
-const LOADING_GRACE_SECONDS = 1_000_000_000
 /** While a table is being restored, its comment is this and the name of the backup. Only that backup may continue. */
 const LOADING_COMMENT = "Being restored from "
 const APPLY_TIMEOUT_MS = 30_000
-/** Thousands of rows queue at once. With a client's timeout, a slow replica would also get their hints and retries. */
-const BATCH_TIMEOUT_MS = 30_000
 
 type Definitions = Pick<BackupManifest, "schema" | "roles">
 
@@ -52,36 +47,43 @@ interface RestoreRequest extends Definitions {
 }
 
 export const RESTORE_CONTROLS: Controls = requiringAdminToken({
+  ...LOAD_CONTROLS,
   // Older releases lack this operation, which is how the restore command detects that they would not check view rules.
   restorecheck: () => ({ featureLevel: OWN_FEATURE_LEVEL, checksDialect: true }),
   restoretables: async (node, parameters, body) => {
-    const { now, loading, isBegun } = await planOf(node, parameters, body)
+    const { now, loading, isBegun, id } = await planOf(node, parameters, body)
     if (!isBegun) {
       checkIsNew(now.schemaDescriptor)
       await proposeAndWait(node, { kind: "schema", expected: now.schemaEpoch, schema: loading })
     }
-    return { ring: backupRing(node.metadata.current()) }
+    return loadState(node, id)
   },
-  restorerows: async (node, _, body) => {
-    const { schema } = node.metadata.current()
-    if (
-      decodeMutations(body).some(
-        ({ table }) => schema.tableById(table)?.options.gcGraceSeconds !== LOADING_GRACE_SECONDS,
-      )
-    ) {
-      throw new OperationError("These rows belong to a table that is not being restored")
+  restorepart: async (node, parameters, body) => {
+    const { loads, part, id } = await partOf(node, body)
+    const replicated = (keyspace: KeyspaceDescriptor): KeyspaceDescriptor =>
+      withReplicationFactor(keyspace, node.metadata.current(), factorOf(parameters))
+    const markExisting = (): Promise<void> => {
+      const { schema } = node.metadata.current()
+      const existing = part.tables.filter(({ keyspace, name }) => schema.table(keyspace, name) !== null)
+      const tables = existing.map(({ keyspace, name }) => loadableTable(schema, keyspace, name))
+      for (const [at, { descriptor }] of tables.entries()) checkColumns(existing[at] as TableDescriptor, descriptor)
+      return loads.begin(id, tables, parameters.has("merge"))
     }
-    const mutations: Buffer[] = []
-    for (let at = 0; at < body.length; at += body.readUInt32BE(at)) {
-      mutations.push(body.subarray(at, at + body.readUInt32BE(at)))
-    }
-    try {
-      checkLongClusterings(body, mutations.length, node.metadata)
-    } catch (error) {
-      throw error instanceof RequestError ? new OperationError(error.message) : error
-    }
-    const byKeyspace = Map.groupBy(mutations, (each) => schema.tableById(firstTable(each))?.keyspace ?? "")
-    await Promise.all([...byKeyspace].map(([keyspace, group]) => write(node, keyspace, group)))
+    // Every refusal comes before the first change.
+    part.withTables(node.metadata.current().schemaDescriptor, id, replicated)
+    await markExisting()
+    await loads.change(({ schemaDescriptor }) => part.withTables(schemaDescriptor, id, replicated))
+    // A client may have created a table meanwhile.
+    await markExisting()
+    return loadState(node, id)
+  },
+  restorepartviews: async (node, _, body) => {
+    const { loads, part, id } = await partOf(node, body)
+    const tables = loadedTables(loads, id)
+    const created = tables.flatMap(({ descriptor }) => (descriptor.load?.isNew === true ? descriptor : []))
+    const { added, omitted } = part.withViews(node.metadata.current().schemaDescriptor, created)
+    await loads.end(tables, (schema) => part.withViews(schema, created).schema)
+    return { added, omitted }
   },
   restorerest: async (node, parameters, body) => {
     const { now, schema, roles, isBegun } = await planOf(node, parameters, body)
@@ -102,31 +104,77 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
  * cluster already has the tables as `forLoading` defines them, and is waiting for rows.
  */
 async function planOf(
-  { metadata, config }: NodeParts,
+  node: NodeParts,
   parameters: URLSearchParams,
   body: Buffer,
-): Promise<Definitions & { now: Snapshot; loading: SchemaDescriptor; isBegun: boolean }> {
+): Promise<Definitions & { now: Snapshot; loading: SchemaDescriptor; isBegun: boolean; id: string }> {
+  const { metadata } = node
   await metadata.catchUpToLatest()
   const now = metadata.current()
   const backup = JSON.parse(body.toString()) as RestoreRequest
-  checkTableIds(backup.schema)
-  const conflict = dialectConflict(backup.schema, dialectNamed(config.dialect))
-  if (conflict !== null) throw new OperationError(`The backup ${conflict}`)
-  const factor = parameters.has("replication-factor") ? wholeNumber(parameters, "replication-factor", 1) : null
+  const factor = factorOf(parameters)
   const builtIn = now.schemaDescriptor.keyspaces.filter((keyspace) => !isUserKeyspace(keyspace))
-  const users = withViewRules(backup.schema, metadata).keyspaces.filter(isUserKeyspace)
+  const users = checkedSchema(node, backup.schema).keyspaces.filter(isUserKeyspace)
   const schema = {
     ...withDefaultSemantics(backup.schema, defaultSemantics(now.schemaDescriptor)),
     keyspaces: [...builtIn, ...users.map((keyspace) => withReplicationFactor(keyspace, now, factor))],
   }
-  const loading = forLoading(schema, backup)
+  const loading = forLoading(schema, backup, new TableLoads(node).isSupported)
   return {
+    id: nameOf(backup),
     now,
     loading,
     schema,
     roles: backup.roles,
     isBegun: withoutEpochs(now.schemaDescriptor) === withoutEpochs(loading),
   }
+}
+
+async function partOf(node: NodeParts, body: Buffer): Promise<{ loads: TableLoads; part: RestoredPart; id: string }> {
+  const loads = new TableLoads(node)
+  loads.checkSupported("Restoring one keyspace or table")
+  await node.metadata.catchUpToLatest()
+  const { names, ...backup } = JSON.parse(body.toString()) as RestoreRequest & { names: RestoredNames }
+  if (!isUserKeyspace({ name: names.toKeyspace })) throw new OperationError(`${names.toKeyspace} is a system keyspace`)
+  const keyspaces = backup.schema.keyspaces.filter(({ name }) => name === names.keyspace)
+  const { clock, random } = node.ports
+  const schema = withViewsBuiltAt(
+    checkedSchema(node, { ...backup.schema, keyspaces }),
+    Math.floor(clock.nowMicros() / 1e6),
+  )
+  const [from, to] = [
+    [names.keyspace, names.table],
+    [names.toKeyspace, names.toTable],
+  ].map((each) => each.filter(Boolean).join("."))
+  try {
+    return {
+      loads,
+      part: new RestoredPart(schema, names, () => random.uuid()),
+      id: `${nameOf(backup)} (${from} as ${to})`,
+    }
+  } catch (error) {
+    throw error instanceof RequestError ? new OperationError(error.message) : error
+  }
+}
+
+/** Returns the backup's schema as this cluster would store it. A load that ran during the backup has ended there. */
+function checkedSchema({ metadata, config }: NodeParts, schema: SchemaDescriptor): SchemaDescriptor {
+  checkTableIds(schema)
+  const conflict = dialectConflict(schema, dialectNamed(config.dialect))
+  if (conflict !== null) throw new OperationError(`The backup ${conflict}`)
+  const all = schema.keyspaces.flatMap(({ tables }) => tables)
+  return withViewRules(
+    withEditedTables(schema, all, (table) => withLoad(table, null)),
+    metadata,
+  )
+}
+
+function factorOf(parameters: URLSearchParams): number | null {
+  return parameters.has("replication-factor") ? wholeNumber(parameters, "replication-factor", 1) : null
+}
+
+function nameOf({ takenAt, nodes }: RestoreRequest): string {
+  return `the backup of ${takenAt} with node ${nodes?.[0]?.hostId}`
 }
 
 /**
@@ -154,7 +202,9 @@ function checkIsNew({ nextTableId, keyspaces }: SchemaDescriptor): void {
     throw new OperationError(
       `This cluster has part of ${comment.slice(LOADING_COMMENT.length)}: restore it again with the same options (in S3, name it with --backup), or use a new cluster`,
     )
-  throw new OperationError("A backup is restored into a new cluster: this one has keyspaces, or has had tables")
+  throw new OperationError(
+    "A backup is restored into a new cluster: this one has keyspaces, or has had tables. To restore a part, pass --keyspace",
+  )
 }
 
 /** Validates the ids in the backup, because they become the directory names of tables and indexes on every node. */
@@ -189,17 +239,15 @@ function withReplicationFactor(keyspace: KeyspaceDescriptor, now: Snapshot, fact
  * Returns the schema to use while rows are loaded. It has no views, which are built afterwards, and CDC is off, because
  * restored rows are not changes.
  */
-function forLoading(schema: SchemaDescriptor, { takenAt, nodes }: RestoreRequest): SchemaDescriptor {
-  const mark =
-    takenAt === undefined
-      ? {}
-      : { comment: `${LOADING_COMMENT}the backup of ${takenAt} with node ${nodes?.[0]?.hostId}` }
+function forLoading(schema: SchemaDescriptor, backup: RestoreRequest, hasLoads: boolean): SchemaDescriptor {
+  const mark = backup.takenAt === undefined ? {} : { comment: LOADING_COMMENT + nameOf(backup) }
+  const load = hasLoads && backup.takenAt !== undefined ? { id: nameOf(backup) } : null
   const keyspaces = schema.keyspaces.map((keyspace) => ({
     ...keyspace,
     tables: keyspace.tables
       .filter(({ view, stage }) => view === null && stage === undefined)
       .map((table) => ({
-        ...table,
+        ...withLoad(table, isHidden(table) ? null : load),
         options: { ...table.options, gcGraceSeconds: LOADING_GRACE_SECONDS, cdc: false, ...mark },
       })),
   }))
@@ -226,31 +274,15 @@ function withoutEpochs({ keyspaces, nextTableId }: SchemaDescriptor): string {
     nextTableId,
     keyspaces.map((each) => ({
       ...each,
-      tables: each.tables.map((table) => ({ ...table, epoch: 0, truncationEpoch: 0 })),
+      tables: each.tables.map((table) => ({ ...withLoad(table, null), epoch: 0, truncationEpoch: 0 })),
     })),
   ])
 }
 
-function isUserKeyspace({ name }: KeyspaceDescriptor): boolean {
+function isUserKeyspace({ name }: Pick<KeyspaceDescriptor, "name">): boolean {
   return !systemKeyspaces().some((system) => system.name === name)
 }
 
 async function proposeAndWait({ metadata, ports: { clock } }: NodeParts, what: Change): Promise<void> {
   await metadata.waitForAll(await metadata.propose(what), clock.monotonicMs() + APPLY_TIMEOUT_MS)
-}
-
-function write(
-  { coordinator, ports: { clock } }: NodeParts,
-  keyspace: string,
-  mutations: readonly Buffer[],
-): Promise<void> {
-  const bytes = Buffer.concat(mutations)
-  return retriedWrite(clock, "Run the restore again when all nodes are up", () =>
-    completed((done) =>
-      coordinator.write(keyspace, bytes, mutations.length, CONSISTENCY.all, "SIMPLE", {
-        done,
-        deadlineMs: clock.monotonicMs() + BATCH_TIMEOUT_MS,
-      }),
-    ),
-  )
 }

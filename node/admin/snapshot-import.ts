@@ -7,6 +7,10 @@ import type { StoreOperations } from "../../storage/store-operations.ts"
 import { OperationError } from "./operation-error.ts"
 import { retriedWrite } from "./retried-write.ts"
 import { isTransactional } from "../../data/transactional.ts"
+import type { TableLoads } from "./table-loads.ts"
+import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
+import { checkColumns } from "../../storage/snapshot-columns.ts"
+import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 
 /** The import waits for its writes whenever they reach either limit. */
 const MAX_WRITES = 256
@@ -15,22 +19,36 @@ const MAX_BYTES = 1 << 20
 export interface ImportParts {
   readonly storage: StoreOperations
   readonly clock: Clock
+  readonly loads: TableLoads
   /** Starts a snapshot import; see NodeCoordinator.beginImport. */
   beginImport(): (mutation: Buffer) => MaybePromise<boolean>
 }
 
-/** Imports the table with the id `from` in the snapshot. Resolves with the number of rows once all owners have them. */
+/**
+ * Each node has only its own files, so the load lasts until every owner has imported. Resolves with the number of rows, and
+ * the addresses of the nodes that are still awaited.
+ */
 export async function importSnapshot(
   parts: ImportParts,
-  snapshot: string,
-  from: TableId,
+  { name, table: from }: SnapshotInfo,
   table: TableSchema,
-): Promise<number> {
+): Promise<{ rows: number; awaitedNodes: string[] }> {
+  const { loads } = parts
+  if (table.descriptor.isTransactionState) throw new OperationError("Cannot import the state of transactions")
+  if (isTransactional(table)) loads.checkSupported("Importing into a transactional table")
+  const isMarked = loads.isSupported && table.kind === "table" && !isBuiltInKeyspace(table.keyspace)
+  // The automatic snapshots of one moment have a different name on each node.
+  const id = `snapshots of ${from.keyspace}.${from.name}`
+  if (isMarked) {
+    checkColumns(from, table.descriptor)
+    await loads.begin(id, [table], true)
+  }
+  const rows = await writeRows(parts, name, from.id, table)
+  return { rows, awaitedNodes: isMarked ? await loads.imported(id, table) : [] }
+}
+
+async function writeRows(parts: ImportParts, snapshot: string, from: TableId, table: TableSchema): Promise<number> {
   const name = `${table.keyspace}.${table.name}`
-  if (isTransactional(table) || table.descriptor.isTransactionState)
-    throw new OperationError(
-      `Cannot import into transactional table ${name}: import into an ordinary table, and copy the rows`,
-    )
   const advice = `Some rows of ${name} are not imported: run the import again when all nodes are up`
   const write = parts.beginImport()
   const deliver = async (mutation: Buffer): Promise<void> => {

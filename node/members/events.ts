@@ -113,7 +113,7 @@ function functionDifferences(
  * for example, changes without changing the definition.
  */
 function definitionText(descriptor: object): string {
-  return JSON.stringify({ ...descriptor, epoch: 0, truncationEpoch: 0 })
+  return JSON.stringify({ ...descriptor, epoch: 0, truncationEpoch: 0, load: undefined })
 }
 
 /** Returns the descriptors by name, without hidden views (a join's right side or a rebuild's copy). */

@@ -10,19 +10,18 @@ import { type PartitionIndexShards, countSlots, findInSlots, sortedTokens } from
 import { PartitionMerge } from "../merge/partition-merge.ts"
 import { RowVector } from "../memtable/row-vector.ts"
 import { SlabArena } from "../memtable/slab.ts"
-import { PartitionOutput, type SSTableJobResult, finishOutput, writerOptions } from "../sstable/sstable-output.ts"
-import { SSTableWriter } from "../sstable/sstable-writer.ts"
+import { writerOptions } from "../sstable/sstable-output.ts"
+import type { SSTableSummary } from "../sstable/sstable-writer.ts"
+import { type FlushFiles, FlushOutput } from "./flush-output.ts"
 
 const PREFETCH_BATCH = 32
 
-export interface FlushSpec {
+export interface FlushSpec extends FlushFiles {
   readonly table: TableDescriptor
   readonly partitionLimits?: PartitionMeasures | null
   readonly maxBlockBytes?: number
   readonly slabs: readonly SharedArrayBuffer[]
   readonly shards: PartitionIndexShards
-  /** The path of the SSTable to write. */
-  readonly path: string
 }
 
 declare module "../../runtime/jobs.ts" {
@@ -30,31 +29,30 @@ declare module "../../runtime/jobs.ts" {
     flush: FlushSpec
   }
   interface JobResults {
-    flush: SSTableJobResult
+    flush: readonly SSTableSummary[]
   }
 }
 
-export async function run(spec: FlushSpec, disk: Disk, signal: AbortSignal): Promise<SSTableJobResult> {
+export async function run(spec: FlushSpec, disk: Disk, signal: AbortSignal): Promise<readonly SSTableSummary[]> {
   const table = resolveTable(spec.table)
   const arena = SlabArena.attach(spec.slabs)
   const memtable = { arena, rows: new RowVector(arena, table.compareClustering) }
   const options = writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes)
-  const writer = new SSTableWriter(disk, spec.path, options)
-  const output = new PartitionOutput(writer)
+  const output = new FlushOutput(disk, spec, options)
   try {
     for (const shard of spec.shards) {
       writeShard(new Int32Array(shard), table, memtable, output)
-      await writer.drain()
+      await output.drain()
       signal.throwIfAborted()
     }
-    return await finishOutput(writer, output)
+    return await output.finish()
   } catch (error) {
-    writer.abandon()
+    output.abandon()
     throw error
   }
 }
 
-function writeShard(slots: Int32Array, table: TableSchema, memtable: MemtableRows, output: PartitionOutput): void {
+function writeShard(slots: Int32Array, table: TableSchema, memtable: MemtableRows, output: FlushOutput): void {
   const { arena } = memtable
   const source = new MemtableSource(null)
   const merge = new PartitionMerge()

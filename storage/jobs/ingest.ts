@@ -39,7 +39,7 @@ declare module "../../runtime/jobs.ts" {
 }
 
 export async function run(
-  { mutations, spare, ...file }: IngestSpec,
+  { mutations, spare, path, ...file }: IngestSpec,
   disk: Disk,
   signal: AbortSignal,
 ): Promise<IngestResult> {
@@ -53,5 +53,6 @@ export async function run(
   }
   memtable.freeze()
   const [slabs, shards] = [memtable.arena.slabs, memtable.index.shards()]
-  return { ...(await flush({ ...file, slabs, shards }, disk, signal)), spare: [...slabs, ...shards] }
+  const [written = null] = await flush({ ...file, paths: [path], windowSize: null, slabs, shards }, disk, signal)
+  return { written, spare: [...slabs, ...shards] }
 }

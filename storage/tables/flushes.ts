@@ -29,6 +29,7 @@ import { WaitingWrites } from "./waiting-writes.ts"
 import type {} from "../jobs/flush.ts"
 import { PERIODS_PER_WAIT } from "../compaction/entry-arrivals.ts"
 import { retractionWaitSeconds } from "./purge-fence.ts"
+import { parseCompactionOptions } from "../compaction/compaction-options.ts"
 
 /** The delay before retrying an operation that failed with a disk error. */
 export const RETRY_MS = 1000
@@ -36,6 +37,8 @@ export const RETRY_MS = 1000
 const MAX_FLUSHES_AT_ONCE = 16
 /** A view's memtable is not flushed for its age alone before this time. */
 const MIN_VIEW_MEMTABLE_SECONDS = 3600
+/** The most SSTables that one flush writes side by side, each with a buffer and a descriptor. */
+const MAX_WINDOWS = 400
 
 interface FlushTask {
   readonly table: TableStore
@@ -51,8 +54,10 @@ interface FlushTask {
   readonly generation: number
   /** Settles when the flush ends. After a failed attempt it is rejected and replaced by a new promise. */
   done: PromiseWithResolvers<void>
-  /** The open SSTable, once it is written, so that a retry does not write it again. */
-  sstable: SSTable | null
+  /** The open SSTables, once they are written, so that a retry does not write them again. */
+  sstables: readonly SSTable[]
+  /** See FlushFiles. */
+  readonly windowSize: number | null
 }
 
 export class Flushes {
@@ -102,10 +107,16 @@ export class Flushes {
       arrivedBy,
       generation,
       done,
-      sstable: null,
+      sstables: [],
+      windowSize: loadedWindowSize(table),
     })
     this.#flushNext()
     return done.promise
+  }
+
+  /** Call before the table gets a schema without a load, so that its last loaded rows also keep their windows. */
+  loadEnds(table: TableStore): void {
+    if (loadedWindowSize(table) !== null) this.#flushQuietly(table)
   }
 
   /** Flushes the largest memtables until the active ones fit in the memtable space again. */
@@ -212,10 +223,10 @@ export class Flushes {
 
   /** Rejects all queued flushes and waiting writes at shutdown. Unflushed data stays in the commit log. */
   end(): void {
-    for (const { done, sstable } of this.#queue.splice(0)) {
+    for (const { done, sstables } of this.#queue.splice(0)) {
       done.promise.catch(() => undefined)
       done.reject(this.#background.signal.reason)
-      sstable?.retire()
+      for (const sstable of sstables) sstable.retire()
     }
     this.#waiting.close()
   }
@@ -273,40 +284,38 @@ export class Flushes {
 
   async #flushTask(task: FlushTask): Promise<void> {
     const { table, memtable, position, generation } = task
-    const isWritten = table.generation === generation && (task.sstable !== null || (await this.#write(task)))
+    const isWritten = table.generation === generation && (task.sstables.length > 0 || (await this.#write(task)))
     if (isWritten) await durableBefore(this.#state, position)
-    const { sstable } = task
+    const { sstables } = task
     // The point of no return: after it, a restart loads the SSTable and skips the commit log before `position`. A
     // failure up to here has changed nothing, and the flush is retried.
     const isLive = isWritten && (await this.#commit(task))
     if (!isLive) {
       // The table was truncated or dropped in the meantime. The file is removed once the manifest no longer lists it.
-      if (sstable !== null) this.#files.remove(table, [sstable])
+      this.#files.remove(table, sstables)
       return
     }
     // Nothing may fail from here on: a retry would flush a memtable whose memory has been reused.
-    if (sstable !== null) {
-      table.manifestEntries.set(sstable.number, manifestEntryOf(task, sstable))
-      table.sstables = [sstable, ...table.sstables]
-    }
+    for (const sstable of sstables) table.manifestEntries.set(sstable.number, manifestEntryOf(task, sstable))
+    table.sstables = [...sstables, ...table.sstables]
     table.releaseMemtable(memtable)
     this.recycle()
   }
 
   async #commit(task: FlushTask): Promise<boolean> {
-    const { table, generation, position, deferred, sstable } = task
+    const { table, generation, position, deferred, sstables } = task
     try {
       return await this.#files.commit(table, generation, {
-        sstables: (old) => (sstable === null ? old : [manifestEntryOf(task, sstable), ...old]),
-        arrived: sstable === null ? [] : [sstable],
+        sstables: (old) => [...sstables.map((sstable) => manifestEntryOf(task, sstable)), ...old],
+        arrived: sstables,
         replayFrom: position,
         deferred,
       })
     } catch (error) {
       // The disk is full, so remove the SSTable to free space. The retry writes it again.
-      if (sstable !== null && isResourceExhausted(error)) {
-        task.sstable = null
-        this.#files.remove(table, [sstable])
+      if (isResourceExhausted(error)) {
+        task.sstables = []
+        this.#files.remove(table, sstables)
       }
       throw error
     }
@@ -317,31 +326,47 @@ export class Flushes {
    * dropped in the meantime.
    */
   async #write(task: FlushTask): Promise<boolean> {
-    const { table, memtable, generation } = task
-    const number = this.#files.reserve(1)
-    const path = sstablePath(await this.#files.directory(table), number)
+    const { table, memtable, generation, windowSize } = task
+    const numbers = Array.from({ length: windowSize === null ? 1 : MAX_WINDOWS }, () => this.#files.reserve(1))
+    const directory = await this.#files.directory(table)
+    const paths = numbers.map((number) => sstablePath(directory, number))
     const { partitionLimits, maxBlockBytes } = this.#state.options
     const spec = {
       table: table.schema.descriptor,
       slabs: memtable.arena.slabs,
       shards: memtable.index.shards(),
-      path,
+      paths,
+      windowSize,
       partitionLimits,
       maxBlockBytes,
     }
-    try {
-      const { written } = await this.#state.jobs.run("flush", spec, this.#background.signal)
-      for (const large of written?.largePartitions ?? []) this.#state.events.largePartition?.(table.schema, path, large)
-      // Open it before the manifest lists it. Otherwise an unreadable file would be live on disk but not in memory.
-      if (written !== null && table.generation === generation) task.sstable = this.#files.open(table, number)
-    } catch (error) {
-      this.#files.removals.add(table.id, number)
-      if (table.generation === generation) throw error
+    const opened: SSTable[] = []
+    const discard = (): void => {
+      for (const sstable of opened) sstable.retire()
+      for (const number of numbers) this.#files.removals.add(table.id, number)
     }
-    if (table.generation === generation) return true
-    this.#files.removals.add(table.id, number)
-    return false
+    try {
+      const written = await this.#state.jobs.run("flush", spec, this.#background.signal)
+      for (const [at, { largePartitions = [] }] of written.entries()) {
+        for (const large of largePartitions)
+          this.#state.events.largePartition?.(table.schema, paths[at] as string, large)
+        // Open it before the manifest lists it. Otherwise an unreadable file would be live on disk but not in memory.
+        if (table.generation === generation) opened.push(this.#files.open(table, numbers[at] as number))
+      }
+    } catch (error) {
+      discard()
+      if (table.generation === generation) throw error
+      return false
+    }
+    if (table.generation === generation) task.sstables = opened
+    else discard()
+    return table.generation === generation
   }
+}
+
+function loadedWindowSize({ schema }: TableStore): number | null {
+  const options = schema.descriptor.load && parseCompactionOptions(schema.options.compaction)
+  return options?.strategy === "TimeWindowCompactionStrategy" ? Number(options.windows.windowTimestamps) : null
 }
 
 function manifestEntryOf({ arrivedBy }: FlushTask, { number }: SSTable): ManifestSSTable {

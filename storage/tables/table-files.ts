@@ -138,6 +138,10 @@ export class TableFiles {
     this.#compactor.check(table)
   }
 
+  loadEnds(table: TableStore): void {
+    this.#flushes.loadEnds(table)
+  }
+
   /**
    * Truncates the table. Reads see it empty immediately, and this is never rolled back: the manifest change is retried
    * until it succeeds.

@@ -3,7 +3,7 @@ import { expect, test } from "vitest"
 import type { BackupManifest } from "../../../node/admin/backup-manifest.ts"
 import { finishedBackup, listBackups } from "./catalog.ts"
 import { filesOf, newDeletionKey, readDeletionLists, recordKey, writeRecord } from "./format.ts"
-import { ROOT, storedDisk } from "./stored-files.ts"
+import { ROOT, mergeDisk } from "./stored-files.ts"
 import { sstablePath } from "../../../storage/directory/data-directory.ts"
 import { MemoryBucket, backUp, beginBackup } from "./testing.ts"
 
@@ -32,29 +32,27 @@ test("the golden file can be read", async () => {
   expect([...(await readDeletionLists(store)).values()]).toEqual([keys.slice(1)])
 })
 
-test.each([1 << 20, 16 << 20])(
-  "a file of 16 MiB chunks is read through a bounded cache of %i-byte pages",
-  (pageBytes) => {
-    // The length of the pattern is prime, so that no two pages are equal.
-    const whole = Buffer.alloc((80 << 20) + 3, Buffer.from(Array.from({ length: 251 }, (_, n) => n)))
-    const tables = [{ table: { id: 1 }, sstables: [{ number: 1, bytes: whole.length }] }]
-    const files = filesOf({ nodes: [{ hostId: "host", tables }] } as unknown as BackupManifest)
-    let downloaded = 0
-    const disk = storedDisk(
-      (key, { at, bytes }) => {
-        downloaded += bytes
-        return whole.subarray(Number(key) << 24).subarray(at, at + bytes)
-      },
-      files,
-      "012345".split(""),
-      pageBytes,
-    )
-    const file = disk.readFile(sstablePath(`${ROOT}/host/1`, 1))
-    const into = Buffer.alloc(1_500_000)
-    for (let pass = 1; pass <= 2; pass++) {
-      for (let at = 0; at < whole.length; at += into.length)
-        expect(into.subarray(0, file.readNow(into, at)).equals(whole.subarray(at, at + into.length))).toBe(true)
-      expect(downloaded).toBe(pass * whole.length)
-    }
-  },
-)
+test.each([
+  [1, (80 << 20) + 3, 1_500_000],
+  [90, (2 << 20) + 3, 100_000],
+])("a merge of %i files of %i bytes downloads each byte once", (count, size, step) => {
+  // The length of the pattern is prime, so that no two reads are equal.
+  const whole = Buffer.alloc(size, Buffer.from(Array.from({ length: 251 }, (_, n) => n)))
+  const sstables = Array.from({ length: count }, (_, number) => ({ number, bytes: size }))
+  const files = filesOf({ nodes: [{ hostId: "host", tables: [{ table: { id: 1 }, sstables }] }] } as unknown as BackupManifest)
+  let downloaded = 0
+  const disk = mergeDisk(
+    (key, { at, bytes }) => {
+      downloaded += bytes
+      return whole.subarray(Number(key)).subarray(at, at + bytes)
+    },
+    files,
+    files.flatMap(({ chunks }) => chunks.map(({ at }) => String(at))),
+  )
+  const opened = sstables.map(({ number }) => disk.readFile(sstablePath(`${ROOT}/host/1`, number)))
+  const into = Buffer.alloc(step)
+  for (let at = 0; at < size; at += step)
+    for (const file of opened)
+      expect(into.subarray(0, file.readNow(into, at)).equals(whole.subarray(at, at + step))).toBe(true)
+  expect(downloaded).toBe(count * size)
+})

@@ -12,40 +12,52 @@ import type { ByteRange } from "./object-store.ts"
 import type { DamagedReplica } from "../../../node/admin/backup-gaps.ts"
 import { CorruptFileError } from "../../../storage/directory/errors.ts"
 import { damagedReplica } from "../damaged-replicas.ts"
+import { MergeReads, type Read } from "./merge-reads.ts"
 
-/** The directory of `storedDisk` that has the backup. */
+type Chunk = BackupFile["chunks"][number]
+
+/** The directory of `mergeDisk` that has the backup. */
 export const ROOT = "backup"
 const CACHE_BYTES = 64 << 20
-/** A merge reads many files in turn, so it caches pages that are much smaller than chunks. */
-const MERGE_PAGE_BYTES = 1 << 20
 
-/** REQUIRES: `pageBytes` divides CHUNK_BYTES. */
-export function storedDisk(
+/** The files of one table, for a merge. */
+export function mergeDisk(
   read: BlockingRead,
   files: readonly BackupFile[],
   keys: readonly string[],
-  pageBytes = MERGE_PAGE_BYTES,
 ): Pick<Disk, "readFile"> {
-  const byPath = new Map(files.map((file) => [sstablePath(partOf(file).folder, file.sstable.number), file]))
-  const readPage = cached(read, pageBytes)
-  const readFile = (path: string): ReadFile => {
-    const { sstable, chunks } = byPath.get(path) as BackupFile
-    const readNow = (into: Uint8Array, start: number): number => {
-      let at = start
-      while (at < Math.min(sstable.bytes, start + into.length)) {
-        const chunk = chunks[Math.floor(at / CHUNK_BYTES)] as BackupFile["chunks"][number]
-        const pageAt = at - (at % pageBytes) - chunk.at
-        const page = readPage(keys[chunk.index] as string, {
-          at: pageAt,
-          bytes: Math.min(pageBytes, chunk.bytes - pageAt),
-        })
-        at += page.copy(into, at - start, at % pageBytes)
-      }
-      return at - start
+  const reads = new MergeReads(files.length)
+  return diskOf(files, (file) =>
+    reads.buffered(
+      file.sstable.bytes,
+      readerOf(file, ({ index }, range) => read(keys[index] as string, range)),
+    ),
+  )
+}
+
+function diskOf(files: readonly BackupFile[], open: (file: BackupFile) => Read): Pick<Disk, "readFile"> {
+  const byPath = new Map<string, ReadFile>()
+  for (const file of files) {
+    const [{ number, bytes: size }, fill] = [file.sstable, open(file)]
+    const readNow = (into: Uint8Array, at: number): number => {
+      const part = into.subarray(0, Math.max(0, size - at))
+      fill(part, at)
+      return part.length
     }
-    return { size: sstable.bytes, readNow, read: (into, at, done) => done(null, readNow(into, at)), close: () => {} }
+    const read: ReadFile["read"] = (into, at, done) => done(null, readNow(into, at))
+    byPath.set(sstablePath(partOf(file).folder, number), { size, readNow, read, close: () => {} })
   }
-  return { readFile }
+  return { readFile: (path) => byPath.get(path) as ReadFile }
+}
+
+function readerOf({ chunks }: BackupFile, read: (chunk: Chunk, range: ByteRange) => Buffer): Read {
+  return (into, start) => {
+    for (let done = 0; done < into.length;) {
+      const chunk = chunks[Math.floor((start + done) / CHUNK_BYTES)] as Chunk
+      const at = start + done - chunk.at
+      done += read(chunk, { at, bytes: Math.min(into.length - done, chunk.bytes - at) }).copy(into, done)
+    }
+  }
 }
 
 export interface DamagedFile {
@@ -92,7 +104,12 @@ export async function checkFiles(
     checked.add(key)
     return chunk
   }
-  const disk = storedDisk(readChunk, files, keys, CHUNK_BYTES)
+  const readCached = cached(readChunk, CHUNK_BYTES)
+  const disk = diskOf(files, (file) =>
+    readerOf(file, (chunk, { at }) =>
+      readCached(keys[chunk.index] as string, { at: 0, bytes: chunk.bytes }).subarray(at),
+    ),
+  )
   for (const file of files) {
     try {
       checkBlocks(disk, [partOf(file)])

@@ -5,15 +5,11 @@ import { formatToken, tokenOf } from "../../data/token.ts"
 import type { Target } from "../../node/admin/admin-client.ts"
 import type { BackupRing } from "../../node/admin/backup-ring.ts"
 import { simplePut } from "../../storage/testing.ts"
-import type { BackupTable } from "./backup-rows.ts"
-import { type Route, routesOf } from "./restore-routes.ts"
+import { type Route, routesOf } from "./routes.ts"
 import { BATCH_BYTES, IN_FLIGHT_BYTES, sendRows } from "./send-rows.ts"
 
 const KEYS = Array.from({ length: 1000 }, (_, key) => `k${key}`)
-const TABLE: BackupTable = {
-  keyspace: "ks",
-  mutations: () => KEYS.map((key) => ({ mutation: simplePut(key, 0, 1, "v".repeat(4000)), items: 1 })),
-}
+const ROWS = KEYS.map((key) => ({ mutation: simplePut(key, 0, 1, "v".repeat(4000)), items: 1 }))
 const BOUND = 2n ** 62n
 const RANGES = [
   { start: `${BOUND}`, end: `${-BOUND}`, read: [1, 2], write: [1, 2] },
@@ -26,9 +22,9 @@ const RING: BackupRing = {
   keyspaces: [{ name: "ks", isPerDataCenter: false, ranges: RANGES }],
 }
 
-function routeThrough(hosts: string): () => Route {
+function routeThrough(hosts: string): Route {
   const endpoints = new Map(hosts.split("").map((host): [string, Target] => [host, { host, port: "" }]))
-  return () => routesOf(RING, endpoints).get("ks") as Route
+  return routesOf(RING, endpoints).get("ks") as Route
 }
 
 async function slowly(): Promise<void> {
@@ -43,7 +39,7 @@ test.each([
   const received: string[] = []
   let bytes = 0
   let peakBytes = 0
-  const rows = await sendRows([TABLE], routeThrough(reachable), async ({ host }, batch) => {
+  const rows = await sendRows(ROWS, routeThrough(reachable), async ({ host }, batch) => {
     peakBytes = Math.max(peakBytes, (bytes += batch.length))
     await slowly()
     for (const { key } of decodeMutations(batch)) received.push(`${key.toString()} ${host}`)
@@ -63,7 +59,7 @@ test.each(["k0", "k999"])("a failed batch with %s fails the restore, after the o
   let open = 0
   let hasFailed = false
   let sentAfterFailure = 0
-  const sending = sendRows([TABLE], routeThrough("123"), async (_, batch) => {
+  const sending = sendRows(ROWS, routeThrough("123"), async (_, batch) => {
     if (hasFailed) sentAfterFailure++
     open++
     await slowly()

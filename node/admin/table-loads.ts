@@ -1,0 +1,175 @@
+// Begins and ends the loads of tables (data/table-loads.ts), for a restore, `nodetool import` and `import --sstables`.
+import {
+  MetadataUnavailableError,
+  type Snapshot,
+  StaleSchemaError,
+} from "../../coordinator/cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
+import { ownersOf } from "../../coordinator/cluster/range-ownership.ts"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { NO_LIMIT } from "../../data/read-command.ts"
+import type { SchemaDescriptor, TableDescriptor, TableLoad, TableSchema } from "../../data/schema.ts"
+import { withEditedTables } from "../../data/schema-changes.ts"
+import { withLoad } from "../../data/table-loads.ts"
+import { FULL_RANGE } from "../../data/token.ts"
+import { canBeAtomic, isTransactional } from "../../data/transactional.ts"
+import { completed } from "../../runtime/completed.ts"
+import type { NodeParts } from "../wiring/wire-node.ts"
+import { OperationError } from "./operation-error.ts"
+import { retriedWrite } from "./retried-write.ts"
+
+const APPLY_TIMEOUT_MS = 30_000
+const MAX_ATTEMPTS = 20
+const ADVICE = "Run the command again when all nodes are up"
+
+/** Methods reject with OperationError. */
+export class TableLoads {
+  readonly #node: NodeParts
+
+  constructor(node: NodeParts) {
+    this.#node = node
+  }
+
+  get isSupported(): boolean {
+    return this.#node.metadata.outdatedMember(FEATURE_LEVEL.damage) === null
+  }
+
+  checkSupported(what: string): void {
+    const outdated = this.#node.metadata.outdatedMember(FEATURE_LEVEL.damage)
+    if (outdated !== null) throw new OperationError(outdatedMessage(outdated, what))
+  }
+
+  /** Returns the tables that are being loaded from this input. */
+  tablesOf(id: string): TableSchema[] {
+    return [...this.#node.metadata.current().schema.keyspaces.values()]
+      .flatMap(({ tables }) => [...tables.values()])
+      .filter(({ descriptor }) => descriptor.load?.id === id)
+  }
+
+  /** Marks the tables, or continues their load. Unless `isMerge` is set, a table must have no rows. */
+  async begin(id: string, tables: readonly TableSchema[], isMerge: boolean): Promise<void> {
+    const fresh = tables.filter(({ descriptor }) => checkedLoad(descriptor, id) === undefined)
+    for (const table of fresh)
+      if ((!isMerge || isTransactional(table)) && (await this.#hasRows(table))) throw notEmptyError(table)
+    await this.edit(
+      fresh,
+      (table) => checkedLoad(table, id) ?? { id, ...(table.transactionalMode && { isUnchecked: true }) },
+    )
+    for (const table of this.tablesOf(id))
+      if (table.descriptor.load?.isUnchecked === true) await this.#checkClosed(table)
+  }
+
+  /** Records that this node has imported its snapshot. Resolves with the owners that have not, or else ends the load. */
+  async imported(id: string, table: TableSchema): Promise<string[]> {
+    const { self, metadata } = this.#node
+    await this.edit([table], ({ load = null }) =>
+      load?.id === id ? { ...load, nodes: [...new Set([...(load.nodes ?? []), self])] } : load,
+    )
+    const snapshot = metadata.current()
+    const load = snapshot.schema.tableById(table.id)?.descriptor.load
+    if (load?.id !== id) return []
+    const awaited = ownersOf(snapshot, table.keyspace).filter((node) => load.nodes?.includes(node) !== true)
+    if (awaited.length === 0) await this.end([table])
+    return awaited.map((node) => snapshot.nodes.get(node)?.listenAddress ?? "")
+  }
+
+  /** Removes the marks. `complete` makes further changes in the same step. */
+  async end(
+    tables: readonly TableSchema[],
+    complete = (schema: SchemaDescriptor): SchemaDescriptor => schema,
+  ): Promise<void> {
+    const { viewJobs, ports } = this.#node
+    // Transactions keep a view exact only if it starts so.
+    for (const view of tables.filter(isTransactional).flatMap(({ views }) => views.filter(canBeAtomic)))
+      await retriedWrite(ports.clock, ADVICE, () => viewJobs.caughtUp(view, APPLY_TIMEOUT_MS))
+    await this.change((snapshot) => complete(withLoads(snapshot, tables, () => null)))
+  }
+
+  async edit(tables: readonly TableSchema[], loadOf: (table: TableDescriptor) => TableLoad | null): Promise<void> {
+    if (tables.length > 0) await this.change((snapshot) => withLoads(snapshot, tables, loadOf))
+  }
+
+  /** Proposes a schema, and waits until the live nodes have it. */
+  async change(schemaAfter: (snapshot: Snapshot) => SchemaDescriptor): Promise<void> {
+    const { metadata, ports } = this.#node
+    for (let attempt = 1; ; attempt++) {
+      const snapshot = metadata.current()
+      try {
+        const epoch = await metadata.propose({
+          kind: "schema",
+          expected: snapshot.schemaEpoch,
+          schema: schemaAfter(snapshot),
+        })
+        await metadata.waitForAll(epoch, ports.clock.monotonicMs() + APPLY_TIMEOUT_MS)
+        return
+      } catch (error) {
+        if (error instanceof MetadataUnavailableError) throw new OperationError(`${error.message}. ${ADVICE}`)
+        if (!(error instanceof StaleSchemaError) || attempt === MAX_ATTEMPTS) throw error
+        await metadata.catchUpToLatest()
+      }
+    }
+  }
+
+  /** A transaction that began before the table was closed may have written to it. */
+  async #checkClosed(table: TableSchema): Promise<void> {
+    const { coordinator, transactions } = this.#node
+    const isKnown = coordinator.isAppliedByQuorums(table.keyspace, table.descriptor.epoch)
+    if (!isKnown || (await transactions.drain()).includes(table.keyspace))
+      throw new OperationError(`The transactions of keyspace ${table.keyspace} could not be finished. ${ADVICE}`)
+    const hasRows = await this.#hasRows(table)
+    // Another node may have passed this check meanwhile, and written the rows.
+    await this.edit([table], ({ load = null }) =>
+      load?.isUnchecked !== true ? load : hasRows ? null : { id: load.id },
+    )
+    if (this.#node.metadata.current().schema.tableById(table.id)?.descriptor.load === undefined)
+      throw notEmptyError(table)
+  }
+
+  /** Deletions count, because they would silently hide the loaded rows. */
+  async #hasRows(table: TableSchema): Promise<boolean> {
+    const { coordinator, metadata, ports } = this.#node
+    const extent = { target: { kind: "range", range: FULL_RANGE }, slices: null, after: null, reversed: false } as const
+    const nowSeconds = Math.floor(ports.clock.nowMicros() / 1e6)
+    const command = { table, nowSeconds, ...extent, limit: 1, perPartitionLimit: NO_LIMIT }
+    const snapshot = metadata.current()
+    const hasAllReplicas = snapshot.replication(table.keyspace).factor <= ownersOf(snapshot, table.keyspace).length
+    let isFound = false
+    const sink = {
+      partition: () => (isFound = true),
+      rangeTombstone: () => {},
+      row: () => false,
+      partitionEnd: () => {},
+    }
+    await retriedWrite(ports.clock, ADVICE, () =>
+      completed((done) =>
+        coordinator.read(command, hasAllReplicas ? CONSISTENCY.all : CONSISTENCY.one, sink, { done }),
+      ),
+    )
+    return isFound
+  }
+}
+
+function withLoads(
+  { schema, schemaDescriptor }: Snapshot,
+  tables: readonly TableSchema[],
+  loadOf: (table: TableDescriptor) => TableLoad | null,
+): SchemaDescriptor {
+  const current = tables.flatMap(({ id }) => schema.tableById(id)?.descriptor ?? [])
+  return withEditedTables(schemaDescriptor, current, (table) => withLoad(table, loadOf(table)))
+}
+
+function checkedLoad({ keyspace, name, load }: TableDescriptor, id: string): TableLoad | undefined {
+  if (load === undefined || load.id === id) return load
+  throw new OperationError(
+    `${keyspace}.${name} is being loaded from ${load.id}: finish that, or run nodetool endload ${keyspace} ${name}`,
+  )
+}
+
+function notEmptyError(table: TableSchema): OperationError {
+  const other = isTransactional(table)
+    ? "a transactional table must be empty"
+    : "pass --merge to keep the newer of each cell"
+  return new OperationError(
+    `${table.keyspace}.${table.name} has rows or deletions: truncate it, or load into another table; ${other}`,
+  )
+}
