@@ -6,6 +6,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   copy: async (args) => (await import("./copy.ts")).benchCopy(args),
   deletion: async (args) => (await import("./deletion.ts")).benchDeletion(args),
   growth: async (args) => (await import("./growth.ts")).benchGrowth(args),
+  import: async (args) => (await import("./import.ts")).benchImport(args),
   join: async (args) => (await import("./join.ts")).benchJoin(args),
   large: async (args) => (await import("./large.ts")).benchLarge(args),
   machines: async (args) => (await import("./machines.ts")).benchMachines(args),

@@ -16,6 +16,7 @@ import {
 } from "./options/config-file.ts"
 import { addNodeOptions, viewSemanticsOption } from "./options/node-options.ts"
 import { directoryPath } from "./options/path-option.ts"
+import type { LocalImport } from "./local/start-options.ts"
 import { integer } from "./options/integer-option.ts"
 import { automaticNodeCount } from "./options/node-count.ts"
 import { availableMemory } from "../node/settings/memory.ts"
@@ -135,7 +136,8 @@ function addDataCommands(program: Command): void {
     "import",
     "copy keyspaces from a Cassandra, ScyllaDB or Belvedere cluster: import --help",
     async (args: string[]) => {
-      await (await import("./import/import-command.ts")).runImportCommand(args)
+      const { SSTABLE_IMPORT } = await import("./sstables/sstables-command.ts")
+      await (await import("./import/import-command.ts")).runImportCommand(args, SSTABLE_IMPORT)
     },
   )
   addPassThroughCommand(
@@ -216,6 +218,9 @@ function addStart(program: Command): void {
     .addOption(viewSemanticsOption())
     .option("--empty", "do not load the sample data set", false)
     .option("--init <path>", "run a CQL script, or a directory of them, on a new cluster; implies --empty")
+    .option("--sstables <path>", "load Cassandra's files into a new cluster, as `import` does; implies --empty")
+    .option("--snapshot <name>", "with --sstables, the snapshot or Medusa backup to load")
+    .option("--schema <file>", "with --sstables, a CQL script to use instead of the schema in the files")
     .addOption(new Option("--shell", "open the CQL shell, and stop the cluster when it exits").conflicts("json"))
     .addOption(
       new Option("--temporary", "use free ports; stop and delete the data when standard input closes").conflicts([
@@ -241,9 +246,11 @@ function addStart(program: Command): void {
     .option("--exit-on-node-failure", "stop all nodes and exit with code 1 when a node exits unexpectedly", false)
     .option("--verbose", "print the nodes' logs to standard error", false)
     .action(async (nodeArguments: string[], options) => {
+      const importFiles = async (cluster: LocalImport): Promise<boolean> =>
+        (await import("./sstables/local-import.ts")).importLocally(cluster, options)
       // Exit explicitly instead of setting exitCode. If Ctrl-C interrupted the data load, the driver would keep the
       // process alive by trying to reconnect.
-      process.exit(await (await import("./local/start.ts")).start({ ...options, nodeArguments }))
+      process.exit(await (await import("./local/start.ts")).start({ ...options, nodeArguments, importFiles }))
     })
 }
 

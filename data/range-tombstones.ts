@@ -187,7 +187,7 @@ function isStronger(a: HeapItem, b: HeapItem): boolean {
   return compareDeletions(a.deletion, b.deletion) > 0
 }
 
-function makeTombstone(start: Bound, end: Bound, deletion: Deletion): RangeTombstone {
+export function makeTombstone(start: Bound, end: Bound, deletion: Deletion): RangeTombstone {
   // An empty (unbounded) start or end always comes out inclusive, so that equal ranges have equal bytes.
   return {
     start: start.prefix,

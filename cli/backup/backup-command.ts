@@ -127,7 +127,7 @@ async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Pr
   return [...addresses].map((address) => ({ host: address === contactedAddress ? host : address, port }))
 }
 
-function parseHosts(hosts: string, defaultPort: string): Target[] {
+export function parseHosts(hosts: string, defaultPort: string): Target[] {
   if (hosts.split(",").some((text) => text.trim() === "")) throw new Error("--hosts has an empty address")
   return hosts
     .split(",")

@@ -32,7 +32,14 @@ type CommandOptions = ImportOptions & {
   readonly fromConsistency: keyof typeof READ_LEVELS
 } & Readonly<Record<string, unknown>>
 
-export async function runImportCommand(args: readonly string[]): Promise<void> {
+/** The import from files, which runs without --from. It checks that the command has exactly one source. */
+export interface FileImport {
+  addOptions(command: Command): void
+  /** Resolves with the exit code. */
+  run(command: Command): Promise<number>
+}
+
+export async function runImportCommand(args: readonly string[], files: FileImport): Promise<void> {
   const count = integer(1, Number.MAX_SAFE_INTEGER)
   const addNames = (text: string, before: string[] = []): string[] => [...before, ...text.trim().split(/\s*,\s*/)]
   const consistency = new Option("--from-consistency <level>", "consistency level of reads from the source")
@@ -40,7 +47,7 @@ export async function runImportCommand(args: readonly string[]): Promise<void> {
     .default("LOCAL_QUORUM")
   const command = new Command("belvedere import")
     .description("copy keyspaces and their rows from a Cassandra, ScyllaDB or Belvedere cluster, which is only read")
-    .requiredOption("--from <host[:port]>", "a node of the source")
+    .option("--from <host[:port]>", "a node of the source")
     .option("--to <host[:port]>", "a node of the target", "127.0.0.1")
     .option("--keyspace <names...>", "keyspaces to copy (default: all that users created)", addNames)
     .option("--sample <rows>", "copy only the first rows of each table; a later import continues after them", count)
@@ -54,7 +61,10 @@ export async function runImportCommand(args: readonly string[]): Promise<void> {
     .addOption(consistency)
     .addHelpText("after", EXIT_CODES_HELP)
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT.failure))
-    .action(async (options: CommandOptions) => void (process.exitCode = await connectAndImport(options)))
+    .action(async (options: CommandOptions) => {
+      process.exitCode = await ("from" in options ? connectAndImport(options) : files.run(command))
+    })
+  files.addOptions(command)
   addEndpointOptions(command, "source")
   addEndpointOptions(command, "target")
   await command.parseAsync(args, { from: "user" })
@@ -80,7 +90,7 @@ async function connectAndImport(options: CommandOptions): Promise<number> {
   }
 }
 
-async function open(session: Reader): Promise<void> {
+export async function open(session: Reader): Promise<void> {
   try {
     await session.open()
   } catch (error) {

@@ -99,8 +99,12 @@ export async function userKeyspaces(reader: Reader): Promise<string[]> {
   const rows = await reader.objects<{ keyspace_name: string }>("SELECT keyspace_name FROM system_schema.keyspaces")
   return rows
     .map((row) => row.keyspace_name)
-    .filter((name) => !isBuiltInKeyspace(name) && !OTHER_INTERNAL_KEYSPACES.test(name))
+    .filter(isUserKeyspace)
     .sort()
+}
+
+export function isUserKeyspace(name: string): boolean {
+  return !isBuiltInKeyspace(name) && !OTHER_INTERNAL_KEYSPACES.test(name)
 }
 
 /** Returns null if the keyspace does not exist. */
@@ -156,7 +160,7 @@ export async function readKeyspace(reader: Reader, name: string): Promise<Keyspa
   }
 }
 
-function tableOf(keyspace: string, name: string, row: OptionsRow, allColumns: readonly ColumnRow[]): Table {
+export function tableOf(keyspace: string, name: string, row: OptionsRow, allColumns: readonly ColumnRow[]): Table {
   // A view has no `flags` column. An empty set may arrive as null.
   const flags = "flags" in row ? ((row["flags"] as string[] | null) ?? []) : ["compound"]
   const isDense = flags.includes("dense")

@@ -160,7 +160,7 @@ class Import {
   }
 }
 
-async function readNodes(reader: Reader): Promise<{ hostIds: string[]; dataCenters: DataCenters }> {
+export async function readNodes(reader: Reader): Promise<{ hostIds: string[]; dataCenters: DataCenters }> {
   const hostIds: string[] = []
   const dataCenters = new Map<string, number>()
   type NodeRow = { host_id: string | null; data_center: string }

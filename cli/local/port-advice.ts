@@ -32,6 +32,9 @@ function startCommandText(options: StartOptions): string {
     // Paths are absolute, because npm runs scripts in the project's root.
     ["--data", resolve(options.data), resolve(DEFAULT_DATA)],
     ["--init", options.init === undefined ? undefined : resolve(options.init)],
+    ["--sstables", options.sstables?.replace(/^(?!s3:).+/is, (path) => resolve(path))],
+    ["--snapshot", options.snapshot],
+    ["--schema", options.schema === undefined ? undefined : resolve(options.schema)],
   ]
   const switches = {
     "--empty": options.empty,

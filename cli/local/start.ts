@@ -18,6 +18,7 @@ import { type Layout, resolveLayout } from "../../node/members/local-layout.ts"
 import { onStopSignal } from "../../node/process/stop-signals.ts"
 import { clusterCommandText } from "./command-text.ts"
 import { InitScripts, hasPendingScripts } from "./init-scripts.ts"
+import { loadSSTables, prepareSSTables } from "./initial-sstables.ts"
 import { connectionOptions, detectTls } from "./local-connection.ts"
 import { portAdvice } from "./port-advice.ts"
 import { argumentsWithDialect } from "./start-dialect.ts"
@@ -152,6 +153,7 @@ function prepareDirectory(
   printError: Printer,
 ): { layout: Layout; scripts: InitScripts | null } | null {
   try {
+    prepareSSTables(directory, options)
     const scripts = options.init === undefined ? null : new InitScripts(options.init, directory)
     return { scripts, layout: resolveLayout(directory, options, membersIn(directory).length === 0) }
   } catch (error) {
@@ -197,23 +199,25 @@ async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "failed"
   return "up"
 }
 
-/** Runs the --init scripts or loads the sample data set. Resolves with false if a script failed. */
+/** Loads --sstables and runs --init, and resolves with false if either fails. Without them, loads the sample data set. */
 async function loadData(run: Run, stopping: AbortSignal): Promise<boolean> {
   const { cluster, directory, options, scripts, print } = run
   const printError: Printer = (line) => void (stopping.aborted || run.printError(line))
   const hasBar = process.stdout.isTTY && !options.json
   try {
+    if (!(await loadSSTables(cluster, directory, options, print, printError))) return false
     if (scripts !== null) {
       if (!(await scripts.run(cluster, { print, printError }))) return false
       await (await import("./view-builds.ts")).waitForViewBuilds(cluster, print, hasBar)
       return true
     }
     if (hasPendingScripts(directory)) printError(UNFINISHED_SCRIPTS)
-    if (!options.empty) await (await import("./main-job.ts")).runMainJob(cluster, print, hasBar)
+    if (!options.empty && options.sstables === undefined)
+      await (await import("./main-job.ts")).runMainJob(cluster, print, hasBar)
     return true
   } catch (error) {
     printError(`The data set is not complete: ${(error as Error).message}`)
-    return scripts === null
+    return scripts === null && options.sstables === undefined
   }
 }
 

@@ -27,7 +27,7 @@ const INCLUDED = ["commander", "ws", "msgpack-lite", "event-lite", "ieee754", "i
  * The commands that node/launch.mjs does not run from a bundle. ENTRY's lazy imports of them point to the original
  * modules, which keeps two more copies out of the package.
  */
-const UNBUNDLED = /^\.\/(?:(?:backup|chaos|import|shell|simulate)\/|cdc-command|sstable-dump|view-command)/
+const UNBUNDLED = /^\.\/(?:(?:backup|chaos|import|shell|simulate|sstables)\/|cdc-command|sstable-dump|view-command)/
 /** whole.cjs runs only a node, so the commands of main.cjs are left out of it in the same way. */
 const ONLY_IN_MAIN = /^\.\/(?:local|nodetool)\//
 const ROOT = "\0root"

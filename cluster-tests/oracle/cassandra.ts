@@ -60,6 +60,8 @@ interface Tuning {
   readonly partitioner?: string
   /** The address of a member of the cluster to join. By default the node starts a cluster of its own. */
   readonly seed?: string
+  /** The SSTable format of Cassandra 5.0 and later. Defaults to bti. */
+  readonly format?: string
 }
 
 /** The line of cassandra.yaml that enables Cassandra 6's transactions. */
@@ -115,6 +117,12 @@ export class Cassandra {
     return Cassandra.#start(address, false, { ...QUICK_TO_START, partitioner })
   }
 
+  /** Starts a node as `start` does, with `more` added to the tuning. */
+  static startWith(address: string, more: Tuning): Promise<Cassandra> {
+    const lines = [...QUICK_TO_START.settings, ...more.settings]
+    return Cassandra.#start(address, false, { ...more, settings: lines, java: [...QUICK_TO_START.java, ...more.java] })
+  }
+
   /** Starts a node tuned for a long sequence of statements from one client. */
   static startForOneClient(address: string): Promise<Cassandra> {
     return Cassandra.#start(address, false, ONE_CLIENT)
@@ -141,6 +149,11 @@ export class Cassandra {
         ...more.java,
       ],
     })
+  }
+
+  /** The directory that has a folder for each keyspace. */
+  get dataDirectory(): string {
+    return join(this.#directory, "data/data")
   }
 
   get pid(): number {
@@ -278,7 +291,6 @@ const SETTINGS_SINCE_5 = [
   "drop_compact_storage_enabled: true",
   "dynamic_data_masking_enabled: true",
   "memtable: { configurations: { skiplist: { class_name: SkipListMemtable }, trie: { class_name: TrieMemtable }, default: { inherits: trie } } }",
-  "sstable: { selected_format: bti }",
   "storage_compatibility_mode: NONE",
 ]
 
@@ -309,6 +321,7 @@ function settings(directory: string, address: string, logins: boolean, tuning: T
     "endpoint_snitch: SimpleSnitch",
     "auto_snapshot: false",
     ...(CASSANDRA_MAJOR < 5 ? SETTINGS_BEFORE_5 : SETTINGS_SINCE_5),
+    ...(CASSANDRA_MAJOR < 5 ? [] : [`sstable: { selected_format: ${tuning.format ?? "bti"} }`]),
   ].join("\n")}\n`
 }
 

@@ -9,6 +9,12 @@ export interface FixedPart {
 
 const vitest = (...args: string[]): string[] => ["node_modules/vitest/vitest.mjs", "run", ...args]
 
+const sstableOracle = (version: string, java: string, ...args: string[]): FixedPart => ({
+  name: ["SSTables written by Cassandra", version, ...args].join(" "),
+  args: ["cluster-tests/sstables/oracle.ts", "--seed", "1", ...args],
+  environment: { CASSANDRA_VERSION: version, CASSANDRA_JAVA: java },
+})
+
 export const FIXED_PARTS: readonly FixedPart[] = [
   { name: "all seeds in simulations", args: vitest("--project=quick", "--project=slow") },
   { name: "all seeds on processes", args: vitest("--project=processes") },
@@ -22,6 +28,17 @@ export const FIXED_PARTS: readonly FixedPart[] = [
     args: vitest("cluster-tests/upgrades/rolling-upgrade.processes.test.ts"),
     environment: { UPGRADE_FROM: version },
   })),
+  {
+    name: "damaged SSTables of Cassandra",
+    args: vitest("cluster-tests/sstables/fuzz.test.ts", "--testTimeout=600000"),
+    environment: { SSTABLE_FUZZ_ROUNDS: "20000" },
+  },
+  sstableOracle("5.0.6", "java", "--format", "big"),
+  sstableOracle("5.0.6", "java", "--nodes", "3"),
+  // Older releases need their own Java.
+  ...Object.entries({ "3.11.19": process.env["JAVA8"], "4.1.10": process.env["JAVA11"] }).flatMap(([version, java]) =>
+    java === undefined ? [] : [sstableOracle(version, java)],
+  ),
   {
     name: "release: installations, the executable, the manual's commands and a rolling restart",
     args: vitest(

@@ -1,0 +1,112 @@
+// Matches an SSTable's columns with those of the table that receives its rows.
+import { emptyValueColumn } from "../../../cql/writes/compact.ts"
+import { type CqlType, isMultiCell } from "../../../data/cql-type.ts"
+import type { Deletion } from "../../../data/row.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { highOf, lowOf } from "../../../data/timestamp.ts"
+import { quoteIdentifier, typeName } from "../../../data/types/type-name.ts"
+import { FileError } from "../files/file-tree.ts"
+import type { SSTable, StoredColumn } from "./header.ts"
+
+/** When each column was last dropped, in microseconds. It may have been added again. */
+export type Drops = ReadonlyMap<string, number>
+
+/** In place of an id: a compact table with only key columns stores an empty cell where others have a row marker. */
+export const MARKER_COLUMN = -1
+
+export interface ColumnPlan {
+  readonly id: number
+  readonly isComplex: boolean
+  readonly fixedBytes: number | null
+  /** Shadows the cells that a DROP removed. */
+  readonly drop: Deletion | null
+  /** The error for a cell that outlives the drop, if the column was added again with another type. */
+  readonly mismatch: string | null
+}
+
+export type ColumnPlans = Readonly<Record<"statics" | "regulars", readonly ColumnPlan[]>>
+
+const FOREVER: Deletion = { timestampHigh: 0x7fffffff, timestampLow: 0xffffffff, localDeletionTime: 0 }
+/** Changes of type that keep the bytes of values, and that old releases of Cassandra allowed. */
+const WIDENINGS = [
+  "ascii text",
+  "timeuuid uuid",
+  "int varint",
+  "bigint varint",
+  "timestamp varint",
+  "bigint timestamp",
+  "timestamp bigint",
+  "int date",
+  "bigint time",
+]
+
+/** Throws FileError if the file does not belong to such a table. */
+export function planColumns(sstable: SSTable, table: TableSchema, drops: Drops): ColumnPlans {
+  const fail = (problem: string): never => {
+    throw new FileError(sstable.data.path, problem)
+  }
+  if (!hasSameKey(sstable, table))
+    fail(`its primary key or clustering order is not that of ${table.keyspace}.${table.name}`)
+  const plan = (stored: StoredColumn, kind: "static" | "regular"): ColumnPlan => {
+    const { name, fixedBytes } = stored
+    const column = table.descriptor.columns.find((each) => each.name === name)
+    // Cassandra 3.0 had only frozen user types, and did not mark them as frozen.
+    const isUnmarked = sstable.version.startsWith("m") && (column === undefined || !isMultiCell(column.type))
+    const isComplex = isMultiCell(stored.type) && !(stored.type.kind === "udt" && isUnmarked)
+    const micros =
+      drops.get(name) ?? table.descriptor.droppedColumns.find((each) => each.name === name)?.droppedAtMicros
+    const plain = { id: column?.id ?? MARKER_COLUMN, isComplex, fixedBytes, drop: null, mismatch: null }
+    const subject = `its column ${quoteIdentifier(name)}`
+    if (column === undefined) {
+      if (fixedBytes === 0 && emptyValueColumn(table.descriptor) !== null) return plain
+      if (micros !== undefined) return { ...plain, drop: FOREVER }
+      return fail(`${subject} is not in the schema. If it was dropped, put that ALTER TABLE into the file for --schema`)
+    }
+    const fits =
+      column.kind === kind && isComplex === isMultiCell(column.type) && isReadableAs(stored.type, column.type)
+    const mismatch = fits
+      ? null
+      : `${subject} is a ${kind} ${typeName(stored.type)}, but the table has a ${column.kind} ${typeName(column.type)}`
+    if (micros === undefined) return mismatch === null ? plain : fail(mismatch)
+    return { ...plain, mismatch, drop: { ...FOREVER, timestampHigh: highOf(micros), timestampLow: lowOf(micros) } }
+  }
+  return {
+    statics: sstable.statics.map((column) => plan(column, "static")),
+    regulars: sstable.regulars.map((column) => plan(column, "regular")),
+  }
+}
+
+function hasSameKey({ key, clustering }: SSTable, table: TableSchema): boolean {
+  const components = key.kind === "native" ? key.custom?.order?.components : undefined
+  const keyTypes = components ?? [key]
+  return (
+    keyTypes.length === table.partitionKey.length &&
+    table.partitionKey.every(({ type }, at) => isReadableAs(keyTypes[at] as CqlType, type)) &&
+    clustering.length === table.clustering.length &&
+    table.clustering.every(({ type, reversed, hidden }, at) => {
+      const stored = clustering[at]
+      return hidden !== null || (stored?.isReversed === reversed && isReadableAs(stored.type, type))
+    })
+  )
+}
+
+function isReadableAs(stored: CqlType, wanted: CqlType): boolean {
+  if (wanted.kind === "native" && wanted.name === "blob") return true
+  if (stored.kind === "native" && wanted.kind === "native")
+    return stored.name === wanted.name || WIDENINGS.includes(`${stored.name} ${wanted.name}`)
+  const shape = (type: CqlType): string | number =>
+    type.kind === "vector" ? type.dimension : type.kind.replace("udt", "tuple")
+  // A user type may have gained fields since the file was written.
+  const parts = partsOf(wanted)
+  return (
+    shape(stored) === shape(wanted) &&
+    partsOf(stored).every((part, at) => at < parts.length && isReadableAs(part, parts[at] as CqlType))
+  )
+}
+
+function partsOf(type: CqlType): readonly CqlType[] {
+  if (type.kind === "udt") return type.fields.map((field) => field.type)
+  if (type.kind === "tuple") return type.elements
+  if (type.kind === "map") return [type.key, type.value]
+  return type.kind === "native" ? [] : [type.element]
+}
