@@ -148,8 +148,8 @@ export interface TableLoad {
   readonly isNew?: true
   /** Set while a transactional table is closed, but not yet known to be empty. */
   readonly isUnchecked?: true
-  /** For `nodetool import`: the nodes that have imported their snapshots. */
-  readonly nodes?: readonly number[]
+  /** For `nodetool import`: the nodes that have imported their snapshots since this truncation. */
+  readonly imports?: { readonly nodes: readonly number[]; readonly truncationEpoch: Epoch }
   readonly progress?: LoadProgress
 }
 

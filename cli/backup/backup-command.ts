@@ -27,7 +27,7 @@ Exit codes:
   1  usage error
   2  no backup was taken
   3  nodes are down or files are damaged; the backup has every write at QUORUM or LOCAL_QUORUM
-  4  nodes are down; the backup is incomplete in the token ranges that it names`
+  4  nodes are down or tables are being loaded; the backup is incomplete where it says`
 
 interface Options extends Target, S3Options, PartOptions {
   readonly hosts?: string
@@ -54,7 +54,8 @@ export async function runBackupCommand(args: readonly string[]): Promise<void> {
         console.log(`Backed up ${sizeText(bytes)} ${count} nodes to ${location}; ${pause}`)
         if (gaps === null) return
         process.stderr.write(gapsWarning(gaps))
-        const isWhole = gaps.incompleteRanges.length === 0 && gaps.unfinishedTransactions === undefined
+        const isWhole =
+          gaps.incompleteRanges.length === 0 && (gaps.unfinishedTransactions ?? gaps.loadingTables) === undefined
         process.exitCode = PARTIAL_EXIT_CODE[isWhole ? "nodesMissing" : "rangesIncomplete"]
       }),
     )

@@ -13,7 +13,7 @@
 // Raft log of schema and membership changes), so a backup does not need a majority of the nodes.
 import { canonicalJson } from "../../data/canonical-json.ts"
 import { type Parameters, type Target, askNode } from "../../node/admin/admin-client.ts"
-import { gapsOf, mergeAdjacentRanges } from "../../node/admin/backup-gaps.ts"
+import { gapsOf, mergeAdjacentRanges, withLoadingTables } from "../../node/admin/backup-gaps.ts"
 import { type BackupManifest, type NodeBackup, type NodeFiles, formatOf } from "../../node/admin/backup-manifest.ts"
 import type { BackupRing, RingMember } from "../../node/admin/backup-ring.ts"
 import { withoutReplicas } from "./damaged-replicas.ts"
@@ -48,14 +48,8 @@ export async function snapshotCluster({ targets, isPartial }: ReachableNodes, na
   const ring = isPartial ? agreedRing(parts) : null
   const [{ schema, roles }] = parts
   const nodes = parts.map((part) => filesOf(part, ring))
-  const gaps =
-    ring === null
-      ? null
-      : gapsOf(
-          ring,
-          parts.map(({ hostId }) => hostId),
-          unfinished,
-        )
+  const reached = parts.map(({ hostId }) => hostId)
+  const gaps = withLoadingTables(ring === null ? null : gapsOf(ring, reached, unfinished), schema)
   const format = formatOf(schema, gaps !== null)
   const manifest = { format, takenAt: new Date(heldAtMs).toISOString(), schema, roles, nodes }
   const clusterId = parts.every((part) => part.clusterId !== undefined) ? (parts[0].clusterId as string) : null

@@ -36,7 +36,7 @@ import { PartitionQueue } from "../requests/partition-queue.ts"
 import type { CurrentTrace, Trace } from "../requests/trace.ts"
 import { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { LocalWrites } from "../writes/local-writes.ts"
-import { OwnShard } from "./own-shard.ts"
+import { OwnShard, shardPathIn } from "./own-shard.ts"
 
 /** A counter update whose deltas have been replaced by new shard values. */
 export interface Resolved {
@@ -105,7 +105,8 @@ export class CounterLeader {
       const table = schema.tableById(update.table)
       assert(table !== null, "the tables of a counter update are known")
       const rows: Row[] = []
-      for (const row of update.rows) rows.push(await this.#resolve(table, key, row, path, trace))
+      const own = shardPathIn(table, path)
+      for (const row of update.rows) rows.push(await this.#resolve(table, key, row, own, trace))
       writer.beginUpdate(table.id)
       if (update.deletion !== null) writer.partitionDeletion(this.#raisedDeletion(update.deletion))
       for (const tombstone of update.tombstones)

@@ -6,7 +6,7 @@
 // It may have owned that range before, and the data streamed back may lack its last updates.
 import { isCounterTable, shardPath } from "../../data/counters.ts"
 import type { LocalStore } from "../../data/local-store.ts"
-import type { TableId } from "../../data/schema.ts"
+import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -48,6 +48,11 @@ export class OwnShard {
   #newPath(): Buffer {
     return shardPath(this.#self, this.#random.uint32())
   }
+}
+
+/** A new or truncated table has other shards than its snapshots, so that loaded counts add to those made since. */
+export function shardPathIn({ descriptor }: TableSchema, path: Buffer): Buffer {
+  return shardPath(path.readUInt32BE(0), (path.readUInt32BE(4) + descriptor.truncationEpoch) >>> 0)
 }
 
 function hasGainedRange(node: NodeId, keyspace: string, before: Snapshot, after: Snapshot): boolean {

@@ -81,6 +81,8 @@ export const VERB = {
   clock: 67,
   viewsSettled: 72,
   stepReport: 73,
+  hasSnapshot: 80,
+  hasSnapshotAnswer: 81,
 } as const
 
 /**

@@ -2,6 +2,8 @@
 //
 // A write at QUORUM is stored on a majority of the replicas of its range, so the backup contains every such write
 // unless the missing replicas are a majority. The same holds for LOCAL_QUORUM within each data centre.
+import type { SchemaDescriptor } from "../../data/schema.ts"
+import { whyClosed } from "../../data/table-loads.ts"
 import { pushAll } from "../../data/arrays.ts"
 import type { BackupRange, BackupRing, RingKeyspace, RingMember, RingRange } from "./backup-ring.ts"
 
@@ -40,6 +42,17 @@ export interface BackupGaps {
   readonly unfinishedTransactions?: readonly string[]
   /** The replicas that were left out although their nodes were reached. Absent if there are none. */
   readonly damagedReplicas?: readonly DamagedReplica[]
+  /** The tables that had only part of a load. Absent if there are none. */
+  readonly loadingTables?: readonly string[]
+}
+
+/** Adds the tables that are being loaded. `nodetool import` counts as ordinary writes, unless it has closed the table. */
+export function withLoadingTables(gaps: BackupGaps | null, { keyspaces }: SchemaDescriptor): BackupGaps | null {
+  const loadingTables = keyspaces
+    .flatMap(({ tables }) => tables)
+    .filter((table) => table.load !== undefined && (table.load.imports === undefined || whyClosed(table) !== null))
+    .map(({ keyspace, name }) => `${keyspace}.${name}`)
+  return loadingTables.length === 0 ? gaps : { missingNodes: [], incompleteRanges: [], ...gaps, loadingTables }
 }
 
 /** Computes the gaps of a backup. `reached` holds the host ids of the nodes whose files are in it. */
@@ -78,6 +91,7 @@ export function gapsWarning({
   incompleteRanges,
   unfinishedTransactions = [],
   damagedReplicas = [],
+  loadingTables = [],
 }: BackupGaps): string {
   const lines = damagedReplicas.map(
     ({ hostId, keyspace, table, reason }) =>
@@ -99,6 +113,8 @@ export function gapsWarning({
     lines.push(
       `warning: keyspace ${keyspace} may have parts of transactions, because too few replicas were up to finish them`,
     )
+  for (const table of loadingTables)
+    lines.push(`warning: ${table} may lack rows and views, because it was being loaded`)
   const where = incompleteRanges.length === 0 ? "it" : "in all other ranges it"
   lines.push(`warning: ${where} has every write at QUORUM or LOCAL_QUORUM; writes at lower levels may be missing`)
   return `${lines.join("\n")}\n`

@@ -28,7 +28,7 @@ import { type Controls, wholeNumber, requiringAdminToken } from "./control.ts"
 import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantics.ts"
 import { LOADING_GRACE_SECONDS, LOAD_CONTROLS, loadState, loadableTable, loadedTables } from "./load-controls.ts"
 import { TableLoads } from "./table-loads.ts"
-import { type RestoredNames, RestoredPart } from "./restored-part.ts"
+import { type RestoredNames, RestoredPart, checkNotReadded } from "./restored-part.ts"
 import { withLoad } from "../../data/table-loads.ts"
 import { withEditedTables } from "../../data/schema-changes.ts"
 import { isHidden } from "../../data/logical-schema.ts"
@@ -66,7 +66,8 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
       const { schema } = node.metadata.current()
       const existing = part.tables.filter(({ keyspace, name }) => schema.table(keyspace, name) !== null)
       const tables = existing.map(({ keyspace, name }) => loadableTable(schema, keyspace, name))
-      for (const [at, { descriptor }] of tables.entries()) checkColumns(existing[at] as TableDescriptor, descriptor)
+      for (const [at, { descriptor }] of tables.entries())
+        for (const check of [checkColumns, checkNotReadded]) check(existing[at] as TableDescriptor, descriptor)
       return loads.begin(id, tables, parameters.has("merge"))
     }
     // Every refusal comes before the first change.

@@ -38,6 +38,17 @@ export function restoredTables(backup: SchemaDescriptor, { keyspace, table }: Re
   return tables
 }
 
+/** A column that was dropped and added again hides its earlier cells, so they would be restored in vain. */
+export function checkNotReadded(then: TableDescriptor, now: TableDescriptor): void {
+  for (const { name, droppedAtMicros } of now.droppedColumns) {
+    const isInBoth = [then, now].every(({ columns }) => columns.some((each) => each.name === name))
+    if (isInBoth && !then.droppedColumns.some((each) => each.name === name && each.droppedAtMicros >= droppedAtMicros))
+      throw new OperationError(
+        `Column ${name} of ${now.keyspace}.${now.name} was dropped after the backup, which hides its cells: restore into a new table with --as`,
+      )
+  }
+}
+
 /** Changes the keyspace of every table, user type and function that the value names. */
 export function inKeyspace<Value>(value: Value, { keyspace, toKeyspace }: RestoredNames): Value {
   return JSON.parse(JSON.stringify(value), (name, each: unknown) =>
@@ -88,7 +99,7 @@ export class RestoredPart {
     return withStateTables({ ...schema, nextTableId }, keyspace, this.#newUuid)
   }
 
-  /** Adds the views that read only the `created` tables and whose names are free. Also returns the others on those. */
+  /** Adds the views that read only the `created` tables and whose names are free. Also returns the others that are missing. */
   withViews(
     schema: SchemaDescriptor,
     created: readonly TableDescriptor[],
@@ -98,7 +109,11 @@ export class RestoredPart {
     let { nextTableId } = schema
     const ids = new Map<TableId, TableId>()
     for (const { id, name } of this.tables) for (const each of created) if (each.name === name) ids.set(id, each.id)
-    const views = [...ids.keys()].flatMap((id) => withDependents(source, byId(id)).slice(1))
+    const views = this.tables.flatMap(({ id }) =>
+      withDependents(source, byId(id))
+        .slice(1)
+        .filter(({ name }) => ids.has(id) || findTable(keyspace, name) === null),
+    )
     const [added, omitted]: [TableId[], TableId[]] = [[], []]
     for (const view of inDependencyOrder(views, byId)) {
       const version = versionOf(source, view)

@@ -25,29 +25,39 @@ export interface ImportParts {
 }
 
 /**
- * Each node has only its own files, so the load lasts until every owner has imported. Resolves with the number of rows, and
+ * Each node has only its own files, so the load lasts until all that have some have imported. Resolves with the number of rows, and
  * the addresses of the nodes that are still awaited.
  */
 export async function importSnapshot(
   parts: ImportParts,
-  { name, table: from }: SnapshotInfo,
+  snapshot: SnapshotInfo,
   table: TableSchema,
 ): Promise<{ rows: number; awaitedNodes: string[] }> {
   const { loads } = parts
+  const { name, table: from } = snapshot
   if (table.descriptor.isTransactionState) throw new OperationError("Cannot import the state of transactions")
   if (isTransactional(table)) loads.checkSupported("Importing into a transactional table")
   const isMarked = loads.isSupported && table.kind === "table" && !isBuiltInKeyspace(table.keyspace)
   // The automatic snapshots of one moment have a different name on each node.
   const id = `snapshots of ${from.keyspace}.${from.name}`
-  if (isMarked) {
-    checkColumns(from, table.descriptor)
-    await loads.begin(id, [table], true)
-  }
-  const rows = await writeRows(parts, name, from.id, table)
-  return { rows, awaitedNodes: isMarked ? await loads.imported(id, table) : [] }
+  if (!isMarked) return { rows: await writeRows(parts, name, from.id, table, () => true), awaitedNodes: [] }
+  checkColumns(from, table.descriptor)
+  await loads.begin(id, [table], true)
+  await loads.setImported(id, table, false)
+  // Only a transactional table cannot take rows without its mark.
+  const takesRows = (): boolean => !isTransactional(table) || loads.tablesOf(id).some((each) => each.id === table.id)
+  const rows = await writeRows(parts, name, from.id, table, takesRows)
+  await loads.setImported(id, table, true)
+  return { rows, awaitedNodes: await loads.awaitedNodes(id, table, snapshot) }
 }
 
-async function writeRows(parts: ImportParts, snapshot: string, from: TableId, table: TableSchema): Promise<number> {
+async function writeRows(
+  parts: ImportParts,
+  snapshot: string,
+  from: TableId,
+  table: TableSchema,
+  takesRows: () => boolean,
+): Promise<number> {
   const name = `${table.keyspace}.${table.name}`
   const advice = `Some rows of ${name} are not imported: run the import again when all nodes are up`
   const write = parts.beginImport()
@@ -58,6 +68,7 @@ async function writeRows(parts: ImportParts, snapshot: string, from: TableId, ta
   let batch: Buffer[] = []
   let bytes = 0
   const flush = async (): Promise<void> => {
+    if (!takesRows()) throw new OperationError(`The load of ${name} was ended while the snapshot was being imported`)
     // Wait for all writes before throwing, so that none is retried after the command has failed.
     const outcomes = await Promise.allSettled(batch.map(deliver))
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason

@@ -1,4 +1,5 @@
 // Begins and ends the loads of tables (data/table-loads.ts), for a restore, `nodetool import` and `import --sstables`.
+import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
 import {
   MetadataUnavailableError,
   type Snapshot,
@@ -59,18 +60,30 @@ export class TableLoads {
       if (table.descriptor.load?.isUnchecked === true) await this.#checkClosed(table)
   }
 
-  /** Records that this node has imported its snapshot. Resolves with the owners that have not, or else ends the load. */
-  async imported(id: string, table: TableSchema): Promise<string[]> {
-    const { self, metadata } = this.#node
-    await this.edit([table], ({ load = null }) =>
-      load?.id === id ? { ...load, nodes: [...new Set([...(load.nodes ?? []), self])] } : load,
+  /** Records whether this node has imported its snapshot since the last truncation that `table` knows. */
+  async setImported(id: string, table: TableSchema, isImported: boolean): Promise<void> {
+    const { self } = this.#node
+    await this.edit([table], ({ load = null, truncationEpoch }) => {
+      if (load?.id !== id || truncationEpoch !== table.descriptor.truncationEpoch) return load
+      const others =
+        load.imports?.truncationEpoch === truncationEpoch ? load.imports.nodes.filter((node) => node !== self) : []
+      return { ...load, imports: { nodes: isImported ? [...others, self] : others, truncationEpoch } }
+    })
+  }
+
+  /** Resolves with the addresses of the nodes that have yet to import the snapshot. Ends the load if there are none. */
+  async awaitedNodes(id: string, table: TableSchema, snapshot: SnapshotInfo): Promise<string[]> {
+    const { self, metadata, snapshotHolders } = this.#node
+    const { nodes } = metadata.current()
+    const holders = await snapshotHolders.among(
+      [...nodes.keys()].filter((node) => node !== self),
+      snapshot,
     )
-    const snapshot = metadata.current()
-    const load = snapshot.schema.tableById(table.id)?.descriptor.load
+    const load = metadata.current().schema.tableById(table.id)?.descriptor.load
     if (load?.id !== id) return []
-    const awaited = ownersOf(snapshot, table.keyspace).filter((node) => load.nodes?.includes(node) !== true)
+    const awaited = holders.filter((node) => load.imports?.nodes.includes(node) !== true)
     if (awaited.length === 0) await this.end([table])
-    return awaited.map((node) => snapshot.nodes.get(node)?.listenAddress ?? "")
+    return awaited.map((node) => nodes.get(node)?.listenAddress ?? "")
   }
 
   /** Removes the marks. `complete` makes further changes in the same step. */

@@ -7,6 +7,7 @@
 // 4. Build the coordinator, the views and the protocol server on top.
 //
 // Nothing is running yet when `wireNode` resolves; start-node.ts starts the node.
+import { SnapshotHolders } from "../admin/snapshot-holders.ts"
 import type { NodeDamage } from "../../coordinator/damage/node-damage.ts"
 import { dialectNamed } from "../../data/dialect.ts"
 import { DialectAgreement } from "../members/dialect-agreement.ts"
@@ -48,6 +49,7 @@ const TICK_MS = 5000
 
 export interface NodeParts extends Base, ClusterParts, StorageParts, RequestParts {
   readonly ticker: Ticker
+  readonly snapshotHolders: SnapshotHolders
   /** Null if the store has no files. */
   readonly damage: NodeDamage | null
   /** Set by startNode. */
@@ -148,6 +150,10 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
     ...storage,
     ...requests,
     ticker,
+    snapshotHolders: new SnapshotHolders(
+      { ...ports, router: cluster.router, reportBug: base.bugs.report },
+      () => storage.store.operations?.listSnapshots() ?? [],
+    ),
     damage: wireDamage(base, cluster, storage, requests),
     isReady: false,
     isBinaryOpen: false,

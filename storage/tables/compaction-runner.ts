@@ -179,7 +179,7 @@ export class CompactionRunner {
 
   /**
    * Checks that the tombstones this compaction purged are still safe to drop. They are not if an older write arrived
-   * meanwhile (it would become visible), if rows are being streamed in, or if view updates for a purged partition are
+   * meanwhile (it would become visible), if rows are being streamed in or loaded, or if view updates for a purged partition are
    * still pending after five seconds. On false, the caller discards the output and the table is compacted without
    * purging for a minute.
    *
@@ -197,6 +197,7 @@ export class CompactionRunner {
     if (table.schema.views.length > 0) table.late.raise(toBigInt(purged.maxHigh, purged.maxLow))
     let isPurgeSafe =
       table.activeStreams === 0 &&
+      table.schema.descriptor.load === undefined &&
       !table.damage.isMarked &&
       !(await hasPurgeConflicts(table, purged, sstablesAtStart, () => clock.sleep(0)))
     for (let left = MAX_PENDING_WAITS; isPurgeSafe && hasPendingViewUpdates(table, purged, events); left--) {
