@@ -70,7 +70,8 @@ export const CONSOLE_TOOLS: readonly Tool[] = [
           expect(JSON.stringify(shown)).not.toMatch(INTERNAL_NAME)
           expect(values.filter(({ isStale }) => isStale)).toEqual([])
           // The join reads this table itself.
-          if (kind.name === "joined" && source === "shops") expect(notes.join()).toContain("joined")
+          if (["joined", "with_index"].includes(kind.name) && source === "shops")
+            expect(notes.join()).toContain(kind.name)
           else
             expect(
               own.filter(({ isStage }) => !isStage).flatMap((group) => group.lines),

@@ -53,7 +53,11 @@ export class CrossedCluster implements AsyncDisposable {
 
   async definition({ type, name }: Kind): Promise<string> {
     const { rows } = await this.client.execute(`DESCRIBE ${type} ${KEYSPACE}.${name}`)
-    const own = rows.filter((row) => row["name"] === name || row["type"] === "index")
+    const own = rows.filter(
+      (row) =>
+        row["name"] === name ||
+        (row["type"] === "index" && row["create_statement"].includes(` ON ${KEYSPACE}.${name} (`)),
+    )
     return own.map((row) => row["create_statement"]).join("\n")
   }
 

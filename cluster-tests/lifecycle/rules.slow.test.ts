@@ -247,3 +247,9 @@ test("an index follows added columns, and neither rejects nor loses a long value
   await session.run("WAIT FOR VIEW k.v")
   expect((await session.rows(query)).map(({ c }) => c)).toEqual([5])
 })
+
+test("a view is renamed under one whose query is also valid CQL", async () => {
+  const session = await start(define("v", SUMS), define("d", "SELECT a, s FROM k.v PRIMARY KEY (s, a)"))
+  await session.run("ALTER MATERIALIZED VIEW k.v RENAME TO w")
+  expect(session.cluster.table("k", "d").view?.queryText).toContain("FROM k.w AS v")
+})

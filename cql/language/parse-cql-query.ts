@@ -25,7 +25,7 @@ export function parseCqlQuery(stream: TokenStream): SelectQuery {
 function parseFrom(stream: TokenStream): FromItem {
   const parseTable = (): FromItem => ({
     form: "table",
-    table: parseQualifiedName(stream, "table"),
+    table: spanned(stream, stream.at, parseQualifiedName(stream, "table")),
     ...takeAlias(stream),
   })
   const start = stream.at
@@ -33,7 +33,7 @@ function parseFrom(stream: TokenStream): FromItem {
   const joinType = takeJoinType(stream, ["left"])
   if (joinType === null) {
     stream.reset(start)
-    return { form: "table", table: parseTableName(stream) }
+    return { form: "table", table: spanned(stream, start, parseTableName(stream)) }
   }
   const right = parseTable()
   const equalities: Selectable[] = []

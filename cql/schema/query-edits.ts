@@ -10,13 +10,19 @@ import { TOKEN } from "../language/tokens.ts"
 
 const PREFIX = "CREATE MATERIALIZED VIEW v AS "
 
-/** Writes `replacement` wherever FROM has the table, under the name that the table had there. */
-export function withTableReplaced(queryText: string, table: string, replacement: string): string {
+/** Writes `to` wherever FROM has the table, under the name that the table had there. */
+export function withTableReplaced(
+  queryText: string,
+  table: string,
+  to: { readonly keyspace: string; readonly name: string },
+): string {
   const edits = new Map<Span, string>()
   for (const item of queriesIn(parsed(queryText)).flatMap(leavesOf)) {
     if (item.form !== "table" || item.table.name !== table) continue
     const span = spanOf(item.table) as Span
-    edits.set(span, replacement)
+    if (to.name !== table || item.table.keyspace !== null)
+      edits.set(span, `${quoteIdentifier(to.keyspace)}.${quoteIdentifier(to.name)}`)
+    if (to.name === table) continue
     const { end } = item.windows === undefined ? span : (spanOf(item) as Span)
     const isNew = ![...edits.keys()].some(({ start }) => start === end)
     if (item.alias === undefined && isNew) edits.set({ ...span, start: end, end }, ` AS ${quoteIdentifier(table)}`)

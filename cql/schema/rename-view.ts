@@ -40,11 +40,14 @@ export function withRenamedSource(view: ViewDescriptor, from: Named, to: Named):
   const pattern = new RegExp(`(?<=^|JOIN )${full(from).replace(".", "\\.")}( AS |(?= |$))`, "g")
   const edit = <Part extends { readonly from: string }>(part: Part): Part => ({
     ...part,
-    from: part.from.replace(pattern, (_, as: string) => `${full(to)} AS ${as === "" ? quoteIdentifier(name) : ""}`),
+    from: part.from.replace(
+      pattern,
+      (_, as: string) => full(to) + (as === "" && to.name !== name ? ` AS ${quoteIdentifier(name)}` : as),
+    ),
   })
   return {
     ...view,
-    ...(queryText !== undefined && { queryText: withTableReplaced(queryText, name, full(to)) }),
+    ...(queryText !== undefined && { queryText: withTableReplaced(queryText, name, to) }),
     ...(join && { join: { ...edit(join), ...(join.further && { further: join.further.map(edit) }) } }),
   }
 }
