@@ -159,5 +159,7 @@ function elementsOf(sources: readonly Definitions[], target: SchemaTarget): Defi
   const identity = ({ kind, name, text }: Definition): string =>
     kind === "function" || kind === "aggregate" ? text : `${kind} ${name}`
   const unique = new Map([...defaults, ...defined].map((element) => [identity(element), element]))
+  // The snapshots of older 3.11 releases describe a view as a table.
+  for (const { kind, name } of defined) if (kind === "view") unique.delete(`table ${name}`)
   return [...unique.values()].sort((a, b) => KIND_ORDER.indexOf(a.kind) - KIND_ORDER.indexOf(b.kind))
 }

@@ -38,7 +38,7 @@ test.each(FORMATS)("damaged files of the format %s", (format) => {
     const component = pick(random, ["data", "data", "chunks", "statistics"] as const)
     const file = sstable[component]
     const result = read({ ...sstable, [component]: withContent(file, damaged(random, contentOf(file))) })
-    if (result !== null && !(format === "me" && component === "statistics"))
+    if (result !== null && !(format.startsWith("m") && component === "statistics"))
       expect(result, `round ${round}, ${file.path}`).toBe(read(sstable))
     read(damagedUnderChecksum(random, sstable))
     if (round === 0) expect(read({ ...sstable, digest: withContent(file, Buffer.from("1")) })).toBeNull()

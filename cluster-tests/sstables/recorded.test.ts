@@ -43,7 +43,10 @@ describe.each(FORMATS)("the format %s", (format) => {
   const recorded = recording(format)
   const { files } = recorded
 
-  test("a snapshot of one keyspace", () => void expectAnswers(recorded, without(files, /system_schema/)))
+  test("a snapshot of all keyspaces", () => void expectAnswers(recorded, files))
+  // Without system_schema, nothing in a snapshot of 3.11.6 tells a view from a table.
+  if (format !== "md")
+    test("a snapshot of one keyspace", () => void expectAnswers(recorded, without(files, /system_schema/)))
   test("a data directory", () => void expectAnswers(recorded, asDataDirectory(files)))
   test("a Medusa backup of two replicas", () => void expectAnswers(recorded, asMedusaBackup(files, "monday")))
 

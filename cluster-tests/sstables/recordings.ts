@@ -15,7 +15,8 @@ export interface Recording {
   readonly nowSeconds: number
 }
 
-export const FORMATS = ["me", "nb", "oa", "da"] as const
+/** md is from 3.11.6 and na from 4.0-rc1, without descending columns, for some of which they reject literals. */
+export const FORMATS = ["md", "me", "na", "nb", "oa", "da"] as const
 const KEPT = /\/snapshots\/.*(-(Data|Statistics|CompressionInfo|CRC)\.db|\.crc32|\.json|\.cql)$/
 
 export function saveRecording(directory: string, format: string): void {

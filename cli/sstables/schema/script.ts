@@ -17,6 +17,8 @@ import { columnTexts, optionsOf, tableText, viewText } from "./table-text.ts"
 
 /** Since 4.0, Cassandra puts the statement of a compact table into a comment. */
 const COMMENTED_TABLE = /^\/\*\s+Warning: Table \S+ omitted[^]*?^(CREATE TABLE[^]*?)^\*\//gm
+/** One column to a line. Early builds of Cassandra 4.0 omit the comma before the first dropped column. */
+const GENERATED_COLUMNS = /(?<=^CREATE TABLE .*\(\n)(?: {4}\S.*\n)+(?=\) WITH ID = )/gm
 const QUALIFIER = /^(?:CREATE|ALTER)\s[\w\s"]*?(?:"(\w+)"|(\w+))\./i
 const CREATE = /^CREATE\s+(?:OR\s+REPLACE\s+)?((?:CUSTOM\s+)?\w+)(?:\s+IF\s+NOT\s+EXISTS)?/i
 
@@ -27,7 +29,8 @@ interface TableDraft {
 }
 
 export function readScript(script: string, target: SchemaTarget): Definitions {
-  const { statements, rest } = splitStatements(`${script.trim().replace(COMMENTED_TABLE, "$1")}\n;`)
+  const repaired = script.replace(GENERATED_COLUMNS, (lines) => lines.replace(/,?\n(?= )/g, ",\n"))
+  const { statements, rest } = splitStatements(`${repaired.trim().replace(COMMENTED_TABLE, "$1")}\n;`)
   if (rest.trim() !== "") throw new Error("the last statement is incomplete")
   const reader = new ScriptReader(target)
   for (const text of statements) if (text.trim() !== "") reader.add(text.trim())
