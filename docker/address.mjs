@@ -1,6 +1,7 @@
 // Prints the default listen address of a node in a container. That is the container's only address or, if it is on
 // several networks, the address that routes to the first resolvable seed in CASSANDRA_SEEDS. Seeds that start at the
 // same time may not resolve yet, so this retries for up to ten seconds and then falls back to the first address.
+// A container without an IPv4 address uses its first IPv6 address that is not link-local.
 import { createSocket } from "node:dgram"
 import { once } from "node:events"
 import { networkInterfaces } from "node:os"
@@ -24,7 +25,7 @@ async function addressTowards(host) {
 }
 
 async function choose(addresses, seeds) {
-  if (addresses.length === 1 || seeds.length === 0) return addresses[0]
+  if (addresses.length <= 1 || seeds.length === 0) return addresses[0]
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     for (const seed of seeds) {
       const address = await addressTowards(seed)
@@ -41,9 +42,10 @@ const seeds = (process.env.CASSANDRA_SEEDS ?? "")
   .split(",")
   .map((seed) => seed.trim().replace(/:\d+$/, ""))
   .filter((seed) => seed !== "")
-const address = await choose(addresses, seeds)
+const ipv6 = interfaces.find((one) => one.family === "IPv6" && !one.internal && one.scopeid === 0)
+const address = (await choose(addresses, seeds)) ?? ipv6?.address
 if (address === undefined) {
-  process.stderr.write("This container has no IPv4 address besides loopback: set CASSANDRA_LISTEN_ADDRESS.\n")
+  process.stderr.write("This container has no address besides loopback: set CASSANDRA_LISTEN_ADDRESS.\n")
   process.exit(1)
 }
 process.stdout.write(`${address}\n`)

@@ -21,7 +21,15 @@ if [ "$broadcast" = auto ]; then
   if is_wildcard "$address"; then broadcast=$(node "$here/address.mjs"); else broadcast=$address; fi
 fi
 seeds=$(printf %s "${CASSANDRA_SEEDS:-$broadcast}" | tr -d ' ')
-rpc=${CASSANDRA_RPC_ADDRESS:-0.0.0.0}
+# The wildcard :: covers IPv4 too, but cannot be bound where IPv6 is disabled.
+case $address in *:*) wildcard=:: ;; *) wildcard=0.0.0.0 ;; esac
+# The Helm chart passes this option, and cannot know the family of a pod's address.
+for option; do
+  shift
+  if [ "$option" = --admin-address=0.0.0.0 ]; then option=--admin-address=$wildcard; fi
+  set -- "$@" "$option"
+done
+rpc=${CASSANDRA_RPC_ADDRESS:-$wildcard}
 broadcast_rpc=${CASSANDRA_BROADCAST_RPC_ADDRESS:-}
 if [ -z "$broadcast_rpc" ] && file_sets broadcast_rpc_address; then
   if is_wildcard "$rpc" || [ "$rpc" = "$address" ]; then broadcast_rpc=$broadcast; else broadcast_rpc=$rpc; fi
@@ -59,7 +67,7 @@ warn_of_placement CASSANDRA_RACK "${CASSANDRA_RACK:-}" rack1
 [ -n "${CASSANDRA_DC:-}" ] && set -- --data-center "$CASSANDRA_DC" "$@"
 [ -n "${CASSANDRA_CLUSTER_NAME:-}" ] && set -- --cluster-name "$CASSANDRA_CLUSTER_NAME" "$@"
 set -- --address "$address" --broadcast-address "$broadcast" --seeds "$seeds" "$@"
-[ -n "${BELVEDERE_TESTING:-}" ] && set -- "$@" --testing --admin-address 0.0.0.0
+[ -n "${BELVEDERE_TESTING:-}" ] && set -- "$@" --testing --admin-address "$wildcard"
 
 scripts=/docker-entrypoint-initdb.d
 pending=$data/init-scripts.pending

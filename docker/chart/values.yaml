@@ -1,5 +1,6 @@
 # The number of nodes. Lowering it decommissions the pods with the highest numbers.
-replicas: 3
+# Default: the current number, or 3 for a new cluster. Always set it for Argo CD and `helm template`.
+replicas: null
 
 image:
   # Build the image with docker/build.sh, and push it to your registry.
@@ -33,6 +34,8 @@ spread: preferred
 nodeSelector: {}
 tolerations: []
 podAnnotations: {}
+# For example, the cloud role that backups use. Nodes and jobs share the service account.
+serviceAccountAnnotations: {}
 priorityClassName: ""
 podSecurityContext:
   runAsNonRoot: true
@@ -70,6 +73,12 @@ backup:
   keep: 7
   # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
   existingSecret: ""
+  # In place of that Secret, take credentials from the role of the service account or of the machine.
+  useRole: false
+  # A Secret whose key ca.crt has the authority of the server's certificate.
+  caSecret: ""
+  # Further variables of the jobs, such as [{ name: HTTPS_PROXY, value: "http://proxy:3128" }].
+  extraEnv: []
   # The URL of an S3-compatible server. Default: AWS.
   endpoint: ""
   region: us-east-1

@@ -15,6 +15,22 @@
 {{ include "belvedere.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{/*
+The number of nodes. Unless it is given, a cluster keeps its size. The record of the members tells that size even while
+the StatefulSet is deleted or scaled to 0.
+*/}}
+{{- define "belvedere.replicas" -}}
+{{- $count := int .Values.replicas -}}
+{{- if not $count -}}
+  {{- $name := include "belvedere.name" . -}}
+  {{- $count = lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int -}}
+  {{- range $pod, $_ := (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-members" $name)).data -}}
+    {{- $count = splitList "-" $pod | last | atoi | add1 | max $count -}}
+  {{- end -}}
+{{- end -}}
+{{- $count | default 3 -}}
+{{- end }}
+
 {{- define "belvedere.secret" -}}
 {{ .Values.auth.existingSecret | default (include "belvedere.name" .) }}
 {{- end }}
@@ -60,5 +76,5 @@ securityContext:
 - { name: BELVEDERE_POD_DOMAIN, value: {{ include "belvedere.domain" . | quote }} }
 - name: BELVEDERE_ADMIN_TOKEN
   valueFrom:
-    secretKeyRef: { name: {{ include "belvedere.secret" . | quote }}, key: admin-token }
+    secretKeyRef: { name: {{ include "belvedere.secret" . | quote }}, key: admin-token{{ if .isTokenOptional }}, optional: true{{ end }} }
 {{- end }}

@@ -6,6 +6,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ include "belvedere.name" $ }}-{{ $task }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "belvedere.labels" $ | nindent 4 }}
 spec:
   schedule: {{ quote $.Values.backup.schedule }}
@@ -50,13 +51,27 @@ spec:
                 {{- with $.Values.backup.endpoint }}
                 - { name: AWS_ENDPOINT_URL, value: {{ quote . }} }
                 {{- end }}
+                {{- if $.Values.backup.caSecret }}
+                - { name: AWS_CA_BUNDLE, value: /etc/belvedere/s3/ca.crt }
+                {{- end }}
+                {{- range $.Values.backup.extraEnv }}
+                - {{ toJson . }}
+                {{- end }}
+              {{- if or $.Values.backup.existingSecret (not $.Values.backup.useRole) }}
               envFrom:
                 - secretRef:
-                    name: {{ required "backup.location requires backup.existingSecret" $.Values.backup.existingSecret | quote }}
+                    name: {{ required "backup.location requires backup.existingSecret or backup.useRole" $.Values.backup.existingSecret | quote }}
+              {{- end }}
               resources: {{ toJson $.Values.backup.resources }}
               volumeMounts:
                 - { name: tmp, mountPath: /tmp }
+                {{- if $.Values.backup.caSecret }}
+                - { name: ca, mountPath: /etc/belvedere/s3, readOnly: true }
+                {{- end }}
           volumes:
             - { name: tmp, emptyDir: {} }
+            {{- with $.Values.backup.caSecret }}
+            - { name: ca, secret: { secretName: {{ quote . }}, items: [{ key: ca.crt, path: ca.crt }] } }
+            {{- end }}
 {{- end }}
 {{- end }}

@@ -1,5 +1,5 @@
 {{- $seeds := list }}
-{{- range until (min 3 .Values.replicas | int) }}
+{{- range until (min 3 (include "belvedere.replicas" .) | int) }}
 {{- $seeds = append $seeds (printf "%s-%d.%s" (include "belvedere.name" $) . (include "belvedere.domain" $)) }}
 {{- end -}}
 # The seeds are not in the pod template, so that scaling restarts no pod.
@@ -7,6 +7,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "belvedere.name" . }}-seeds
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "belvedere.labels" . | nindent 4 }}
 data:
   seeds: {{ join "," $seeds | quote }}
@@ -16,5 +17,6 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "belvedere.name" . }}-members
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "belvedere.labels" . | nindent 4 }}
-  annotations: { helm.sh/resource-policy: keep }
+  annotations: { helm.sh/resource-policy: keep, argocd.argoproj.io/sync-wave: "-2" }

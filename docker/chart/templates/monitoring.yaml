@@ -6,6 +6,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{ toJson $labels }}
 spec:
   selector:
@@ -25,6 +26,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{ toJson $labels }}
 spec:
   {{- .Files.Get "files/alerts.yaml" | replace "$PODS" $pods | replace "$NAMESPACE" .Release.Namespace | replace "$NAME" $name | nindent 2 }}
@@ -35,6 +37,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-dashboard
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{ merge (dict "grafana_dashboard" "1") $labels | toJson }}
 data:
   belvedere.json: {{ .Files.Get "files/grafana-dashboard.json" | toJson }}

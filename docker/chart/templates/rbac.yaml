@@ -2,13 +2,17 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "belvedere.name" . }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "belvedere.labels" . | nindent 4 }}
+  annotations: {{ merge (dict "argocd.argoproj.io/sync-wave" "-2") (.Values.serviceAccountAnnotations | default dict) | toJson }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ include "belvedere.name" . }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "belvedere.labels" . | nindent 4 }}
+  annotations: { argocd.argoproj.io/sync-wave: "-2" }
 rules:
   - { apiGroups: [""], resources: [configmaps], resourceNames: [{{ include "belvedere.name" . }}-members], verbs: [get, patch] }
   - { apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ include "belvedere.name" . }}], verbs: [get] }
@@ -18,7 +22,9 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ include "belvedere.name" . }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "belvedere.labels" . | nindent 4 }}
+  annotations: { argocd.argoproj.io/sync-wave: "-2" }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ include "belvedere.name" . }} }
 subjects:
   - { kind: ServiceAccount, name: {{ include "belvedere.name" . }}, namespace: {{ quote .Release.Namespace }} }

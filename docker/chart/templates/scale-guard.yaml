@@ -16,7 +16,7 @@ spec:
         resources: [statefulsets/scale]
         resourceNames: [{{ include "belvedere.name" . }}]
   validations:
-    - expression: "!has(object.spec.replicas) || object.spec.replicas in [0, {{ .Values.replicas }}]"
+    - expression: "!has(object.spec.replicas) || object.spec.replicas in [0, {{ include "belvedere.replicas" . }}]"
       message: Change the number of nodes with helm upgrade --set replicas=N, which decommissions those that leave
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -3,6 +3,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "belvedere.name" . }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "belvedere.labels" . | nindent 4 }}
 spec:
   selector: {{- include "belvedere.selector" . | nindent 4 }}
@@ -14,6 +15,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "belvedere.name" . }}-nodes
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "belvedere.labels" . | nindent 4 }}
 spec:
   clusterIP: None

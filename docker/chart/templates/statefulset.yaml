@@ -4,10 +4,11 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "belvedere.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}-nodes
-  replicas: {{ .Values.replicas }}
+  replicas: {{ include "belvedere.replicas" . }}
   # A new cluster forms only once all seeds have responded, so no pod may wait for another to be ready.
   podManagementPolicy: Parallel
   # Gives drivers time to find a restarted node before the next one stops.
