@@ -10,6 +10,15 @@ export const EXPIRY_TOLERANCE_SECONDS = 5
 
 /** Describes the first difference, or returns null if the rows are equal. A row that does not exist is null. */
 export function rowDifference(source: CellRow | null, target: CellRow | null): string | null {
+  return firstDifference(source, target, true)
+}
+
+/** Like `rowDifference`, but ignores write times: under dual writes, each cluster may choose its own. */
+export function contentDifference(source: CellRow | null, target: CellRow | null): string | null {
+  return firstDifference(source, target, false)
+}
+
+function firstDifference(source: CellRow | null, target: CellRow | null, comparesWriteTimes: boolean): string | null {
   if (source === null) return target === null ? null : "only on the target"
   if (target === null) return "missing from the target"
   const unmatched = new Map(target.cells.map((cell) => [cellId(cell), cell]))
@@ -19,7 +28,7 @@ export function rowDifference(source: CellRow | null, target: CellRow | null): s
     if (other === undefined || !cell.value.equals(other.value))
       return differs(cellName(cell), cellText(cell), other === undefined ? "absent" : cellText(other))
     if (cell.timestamp === null || other.timestamp === null) continue
-    if (cell.timestamp !== other.timestamp)
+    if (comparesWriteTimes && cell.timestamp !== other.timestamp)
       return differs(`the write time of ${cellName(cell)}`, String(cell.timestamp), String(other.timestamp))
     const [expected, found] = [expirySeconds(source, cell), expirySeconds(target, other)]
     if (expected !== found && Math.abs(expected - found) > EXPIRY_TOLERANCE_SECONDS)

@@ -5,6 +5,7 @@ import { LoginRequiredError } from "../client/connection.ts"
 import { ServerError } from "../client/response.ts"
 import { integer } from "../options/integer-option.ts"
 import { FLAG_PREFIX, addEndpointOptions, connectionOptions } from "./endpoint-options.ts"
+import { addMigrationOptions } from "./migration-options.ts"
 import { consoleReport } from "./report.ts"
 import { EXIT, type ImportOptions, runImport } from "./run-import.ts"
 import { Reader, RetriesExhaustedError, Writer } from "./session.ts"
@@ -23,7 +24,7 @@ To resume an interrupted import, run the same command again.
 
 Exit codes:
   0  success
-  1  the verification found differences
+  1  the verification found differences, --diff listed some, or --correct left some
   2  an error, or a part of the schema or the rows was not imported`
 
 type CommandOptions = ImportOptions & {
@@ -67,6 +68,7 @@ export async function runImportCommand(args: readonly string[], files: FileImpor
   files.addOptions(command)
   addEndpointOptions(command, "source")
   addEndpointOptions(command, "target")
+  addMigrationOptions(command)
   await command.parseAsync(args, { from: "user" })
 }
 

@@ -18,7 +18,7 @@ export const WHOLE_TABLE: KeyRange = { where: "", values: [] }
  * If `key` is a compact table's key that omits clustering columns, the first range also has the row with that key.
  */
 export async function rangesAfter(reader: Reader, layout: Layout, key: readonly Buffer[]): Promise<KeyRange[]> {
-  const { keys, partitionKeyLength } = layout
+  const { keys, partitionKeyLength, consistency } = layout
   const ranges: KeyRange[] = []
   if (key.length > partitionKeyLength && key.length < keys.length)
     ranges.push({ where: whereKey(layout, key.length), values: key })
@@ -32,7 +32,8 @@ export async function rangesAfter(reader: Reader, layout: Layout, key: readonly 
   const whereToken = (operator: string): string =>
     `WHERE token(${names.join(", ")}) ${operator} token(${names.map(() => "?").join(", ")})`
   const select = `SELECT DISTINCT ${names.join(", ")} FROM ${layout.qualifiedName} ${whereToken("=")}`
-  const sameToken = (await reader.retry(() => reader.select(select, { values: partition }))).rows as Buffer[][]
+  const sameToken = (await reader.retry(() => reader.select(select, { values: partition, consistency })))
+    .rows as Buffer[][]
   // If the partition has been deleted, its place among the others is unknown, so all of them are read.
   for (const values of sameToken.slice(sameToken.findIndex((other) => isSameKey(other, partition)) + 1))
     ranges.push({ where: whereKey(layout, partitionKeyLength), values })

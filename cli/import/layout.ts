@@ -1,6 +1,7 @@
 // Describes how to read one table from one cluster: the SELECT, and where each column's value, write time and TTL are in
 // its result. Servers differ in which columns they give write times for, so that is probed by preparing statements.
 import type { CqlType } from "../../data/cql-type.ts"
+import { CONSISTENCY } from "../../cql/errors.ts"
 import { jsonText } from "../../cql/values/value-text.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { displayName, qualified, quoted } from "./cql-text.ts"
@@ -27,6 +28,8 @@ export interface Layout {
   readonly qualifiedName: string
   /** Selects all rows. The last column of the result is the token. */
   readonly select: string
+  /** The consistency level of reads. */
+  readonly consistency: number
   /** The primary key, whose values start a result row. */
   readonly keys: readonly LayoutColumn[]
   readonly partitionKeyLength: number
@@ -65,6 +68,7 @@ export async function readLayout(reader: Reader, table: Table): Promise<Layout> 
     name: displayName(table.keyspace, table.name),
     qualifiedName,
     select: selectOf([...selectors, token]),
+    consistency: table.isTransactional === true ? nonLocal(reader.consistency) : reader.consistency,
     keys: columns.filter(({ kind }) => kind === "partition_key" || kind === "clustering"),
     partitionKeyLength,
     statics: columns.filter(({ kind }) => kind === "static"),
@@ -108,6 +112,12 @@ export function valueText(type: CqlType, value: Buffer): string {
   if (value.length > 4096) return `${value.length} bytes`
   const text = value.length === 0 ? '""' : jsonText(type, value)
   return text.length > MAX_VALUE_CHARACTERS ? `${text.slice(0, MAX_VALUE_CHARACTERS)}…` : text
+}
+
+/** A transactional table rejects the levels that are confined to a data centre. */
+function nonLocal(consistency: number): number {
+  if (consistency === CONSISTENCY.localOne) return CONSISTENCY.one
+  return consistency === CONSISTENCY.localQuorum ? CONSISTENCY.quorum : consistency
 }
 
 function isCounter(type: CqlType): boolean {

@@ -57,6 +57,7 @@ export interface Table {
   /** The columns that CQL shows: the partition key, the clustering columns, and then the others. */
   readonly columns: readonly ColumnRow[]
   readonly isCompact: boolean
+  readonly isTransactional?: boolean
   /** The MASKED WITH clauses, by column name. */
   readonly masks: ReadonlyMap<string, string>
   readonly row: OptionsRow
@@ -130,11 +131,14 @@ export async function readKeyspace(reader: Reader, name: string): Promise<Keyspa
   const described = await reader
     .objects<Described>(`DESCRIBE KEYSPACE ${quoted(name)}`)
     .catch(isOwn ? null : nullIfRejected)
-  for (const table of described ?? [])
-    if (table.type === "table" && /AND transactional_mode = '(full|mixed_reads)'/.test(table.create_statement))
-      omissions.push(
-        `transactional_mode of ${displayName(name, table.name)}: such a table cannot keep the rows' timestamps`,
-      )
+  const transactional = (described ?? [])
+    .filter(
+      (each) => each.type === "table" && /AND transactional_mode = '(full|mixed_reads)'/.test(each.create_statement),
+    )
+    // DESCRIBE quotes a name if CQL requires it.
+    .map((each) => each.name.replaceAll('"', ""))
+  for (const table of transactional)
+    omissions.push(`transactional_mode of ${displayName(name, table)}: such a table cannot keep the rows' timestamps`)
   const views = (await rowsOf<OptionsRow>("views")).map((row) =>
     tableOf(name, row["view_name"] as string, row, columns),
   )
@@ -146,7 +150,7 @@ export async function readKeyspace(reader: Reader, name: string): Promise<Keyspa
     types: await rowsOf("types"),
     functions: await rowsOf("functions"),
     aggregates: await rowsOf("aggregates"),
-    tables,
+    tables: tables.map((table) => ({ ...table, isTransactional: transactional.includes(table.name) })),
     indexes,
     // ScyllaDB stores an index as a view with this name.
     views: views.filter((view) => !indexes.some((index) => view.name === `${index.index_name}_index`)),

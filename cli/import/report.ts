@@ -12,6 +12,10 @@ export function rowsText(count: number): string {
   return `${count.toLocaleString("en-US")} ${count === 1 ? "row" : "rows"}`
 }
 
+export function partitionsText(count: number): string {
+  return `${count.toLocaleString("en-US")} ${count === 1 ? "partition" : "partitions"}`
+}
+
 /** In a terminal, progress is one line that is rewritten. Elsewhere, it is a new line every ten seconds. */
 export function consoleReport(): Report {
   const { stdout, stderr } = process

@@ -40,8 +40,7 @@ export class RowStatements {
   }
 
   of(row: CellRow): Statement[] {
-    const assumed = this.#assumedTime(row)
-    const cells = row.cells.map((cell) => (cell.timestamp === null ? { ...cell, ...assumed } : (cell as TimedCell)))
+    const cells = this.timedCells(row)
     const assignments: Assignment[] = []
     const additions: Statement[] = []
     for (const [column, own] of groupBy(cells, (cell) => cell.column)) {
@@ -51,10 +50,19 @@ export class RowStatements {
     }
     const runs = runsOf(assignments.sort(byTime))
     if (row.isStatic) return [...runs.map((run) => this.#update(row, run)), ...additions]
-    const marker = cells.reduce<Time>((best, cell) => (outlives(cell, best) ? cell : best), cells[0] ?? assumed)
+    const marker = cells.reduce<Time>(
+      (best, cell) => (outlives(cell, best) ? cell : best),
+      cells[0] ?? this.#assumedTime(row),
+    )
     const inserted = runs.find(([first]) => byTime(first, marker) === 0)
     const updates = runs.filter((run) => run !== inserted).map((run) => this.#update(row, run))
     return [this.#insert(row, marker, inserted ?? []), ...updates, ...additions]
+  }
+
+  /** Returns the row's cells with the times that they are written with. */
+  timedCells(row: CellRow): TimedCell[] {
+    const assumed = this.#assumedTime(row)
+    return row.cells.map((cell) => (cell.timestamp === null ? { ...cell, ...assumed } : (cell as TimedCell)))
   }
 
   /** The time for cells whose own is not exposed: the newest write time and the longest TTL of the row's other cells. */

@@ -53,7 +53,7 @@ export async function lookUp(
   reader: Reader,
   layout: Layout,
   { key, isStatic }: CellRow,
-  consistency = reader.consistency,
+  consistency = layout.consistency,
 ): Promise<CellRow | null> {
   const readAtSeconds = reader.nowSeconds()
   const text = `${layout.select} ${whereKey(layout, key.length)} LIMIT 1`

@@ -9,7 +9,9 @@ import { type Transfer, copyTable } from "./copy-table.ts"
 import { displayName } from "./cql-text.ts"
 import { type Creation, baseCreations, derivedCreations } from "./create-statements.ts"
 import { neededOption, readDialect, readDialectFeatures } from "./dialect-features.ts"
+import type { MigrationOptions } from "./migration-options.ts"
 import { type Keyspace, type Table, isBelvedere, mayDefaultToSql, readKeyspace, userKeyspaces } from "./read-schema.ts"
+import { type Pairs, correctDifferences, listDifferences } from "./reconcile.ts"
 import type { DataCenters } from "./replication.ts"
 import { type Reader, RetriesExhaustedError, nullIfRejected } from "./session.ts"
 import { StateFile, isSameCluster } from "./state-file.ts"
@@ -19,7 +21,11 @@ import { waitForBuild } from "./wait-for-builds.ts"
 
 export const EXIT = { success: 0, different: 1, failure: 2 } as const
 
-export interface ImportOptions {
+const DUAL_WRITES_NOTE =
+  "--merge keeps the target's newer cells, even those of writes that the source refused. " +
+  "After dual writes, use --diff and --correct to make the clusters equal"
+
+export interface ImportOptions extends MigrationOptions {
   /** Defaults to every keyspace that users created. */
   readonly keyspace?: readonly string[]
   readonly replicationFactor?: number
@@ -48,14 +54,33 @@ class Import {
 
   async run(): Promise<number> {
     const { source, target, report } = this.#transfer
-    const { state, restart = false, verify, verifyOnly } = this.#options
+    const {
+      state,
+      restart = false,
+      verify,
+      verifyOnly,
+      merge,
+      schemaOnly,
+      diff,
+      correct,
+      snapshotHosts,
+    } = this.#options
     const [from, to] = [await readNodes(source), await readNodes(target)]
     if (isSameCluster(from.hostIds, to.hostIds))
       throw new Error("The source and the target are the same cluster. Name the target with --to")
     if (!(await isBelvedere(target))) throw new Error("The target is not a Belvedere cluster. Check --from and --to")
     const keyspaces = await chooseKeyspaces(source, this.#options.keyspace)
-    for (const table of keyspaces.flatMap(({ tables }) => tables)) await checkUnmasked(source, table)
-    if (verifyOnly !== true) {
+    if (schemaOnly !== true)
+      for (const table of keyspaces.flatMap(({ tables }) => tables)) await checkUnmasked(source, table)
+    let isEqual = true
+    if (diff !== undefined) isEqual = await listDifferences(this.#transfer, await this.#allPairs(keyspaces), diff)
+    else if (correct !== undefined) {
+      const nodes = { host: target.options.host, hosts: snapshotHosts, hostIds: to.hostIds }
+      isEqual = await correctDifferences(this.#transfer, await this.#allPairs(keyspaces), correct, nodes)
+    } else if (schemaOnly === true) {
+      for (const keyspace of keyspaces) await this.#copy(keyspace, to.dataCenters, null)
+      report.note("rows, roles and permissions are not copied")
+    } else if (verifyOnly !== true) {
       const file = new StateFile(state, { source: from.hostIds, target: to.hostIds }, source.nowSeconds(), restart)
       try {
         for (const keyspace of keyspaces) await this.#checkExistingTables(keyspace, file)
@@ -64,8 +89,8 @@ class Import {
         file.close()
       }
       report.note("roles and permissions are not copied")
+      if (merge === true) report.note(DUAL_WRITES_NOTE)
     }
-    let isEqual = true
     for (const keyspace of verify === true || verifyOnly === true ? keyspaces : []) {
       await this.#forEachPair(keyspace, async (pair, existing) => {
         await checkUnmasked(target, existing)
@@ -75,6 +100,18 @@ class Import {
     if (this.#failures === 0) return isEqual ? EXIT.success : EXIT.different
     report.error(`the import is incomplete because of ${this.#failures === 1 ? "the error" : "the errors"} above`)
     return EXIT.failure
+  }
+
+  async #allPairs(keyspaces: readonly Keyspace[]): Promise<Pairs> {
+    const pairs = new Map<TablePair, Table>()
+    for (const keyspace of keyspaces) {
+      await this.#forEachPair(keyspace, async (pair, existing) => {
+        await checkUnmasked(this.#transfer.target, existing)
+        pairs.set(pair, existing)
+      })
+    }
+    if (this.#failures > 0) throw new Error("No rows were compared, because not all tables can be")
+    return pairs
   }
 
   async #checkExistingTables(keyspace: Keyspace, file: StateFile): Promise<void> {
@@ -91,12 +128,14 @@ class Import {
     }
   }
 
-  async #copy(keyspace: Keyspace, dataCenters: DataCenters, file: StateFile): Promise<void> {
+  /** Without a state file, it copies only the schema. */
+  async #copy(keyspace: Keyspace, dataCenters: DataCenters, file: StateFile | null): Promise<void> {
     const { target, report } = this.#transfer
     for (const omission of keyspace.omissions) report.note(`skipped ${omission}`)
     for (const creation of baseCreations(keyspace, dataCenters, this.#options.replicationFactor))
       await this.#create(creation)
     await this.#forEachPair(keyspace, async (pair, existing) => {
+      if (file === null) return report.result(`${pair.source.name}: the table is ready`)
       if (pair.source.hasCounters) await checkUnmasked(target, existing)
       await copyTable(this.#transfer, pair, file, this.#options.merge === true)
     })
@@ -121,8 +160,11 @@ class Import {
     const { source, target, report } = this.#transfer
     for (const { predicate, what, text } of await readDialectFeatures(source, keyspace)) {
       const add = async (): Promise<void> => void (await target.retry(() => target.attempt(text)))
-      if (dialect[predicate]) await this.#continueOnFailure(`cannot add ${what}`, add)
-      else report.note(`skipped ${what}: it needs a target with ${neededOption(predicate)}`)
+      const rejectsWrites = predicate === "hasConstraints" || what.startsWith("per_partition_rate_limit ")
+      if (!dialect[predicate]) report.note(`skipped ${what}: it needs a target with ${neededOption(predicate)}`)
+      else if (rejectsWrites && this.#options.schemaOnly === true)
+        report.note(`skipped ${what}, which could reject copied rows. The import of the rows runs: ${text}`)
+      else await this.#continueOnFailure(`cannot add ${what}`, add)
     }
   }
 

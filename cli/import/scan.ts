@@ -5,7 +5,7 @@
 // the position from which a scan resumes, even inside a wide partition.
 import type { Row } from "../client/response.ts"
 import { type KeyRange, WHOLE_TABLE, isSameKey, rangesAfter } from "./key-ranges.ts"
-import type { Layout } from "./layout.ts"
+import { type Layout, whereKey } from "./layout.ts"
 import { type CellRow, keyOf, regularRow, staticRow } from "./rows.ts"
 import type { Reader } from "./session.ts"
 
@@ -24,6 +24,8 @@ export interface ScanOptions {
   readonly afterKey?: readonly Buffer[] | undefined
   /** In place of `afterKey`, a paging state of the query for the whole table, which earlier releases saved. */
   readonly pagingState?: Buffer | undefined
+  /** The key of the only partition to read. */
+  readonly partition?: readonly Buffer[]
   readonly maxRows: number
   /** Infinity means no limit. */
   readonly rowsPerSecond: number
@@ -67,7 +69,11 @@ class Scan {
   }
 
   async *pages(): AsyncGenerator<Page> {
-    const { pagingState, rowsPerQuery = ROWS_PER_QUERY } = this.#options
+    const { partition, pagingState, rowsPerQuery = ROWS_PER_QUERY } = this.#options
+    if (partition !== undefined) {
+      yield* this.#query({ where: whereKey(this.#layout, partition.length), values: partition }, Infinity, null)
+      return
+    }
     // A saved paging state may be about to run out, so it is used only to find a key.
     if (pagingState !== undefined && (yield* this.#query(WHOLE_TABLE, 1, pagingState))) return
     for (let isAtEnd = false; !isAtEnd && this.#remainingRows > 0;) {
@@ -82,14 +88,20 @@ class Scan {
   /** Returns true if the range ended before `rowLimit` rows. */
   async *#query({ where, values }: KeyRange, rowLimit: number, start: Buffer | null): AsyncGenerator<Page, boolean> {
     const reader = this.#reader
-    const text = `${this.#layout.select} ${where}`.trimEnd()
+    const { select, consistency } = this.#layout
+    const text = `${select} ${where}`.trimEnd()
     for (let [pagingState, count] = [start, 0]; this.#remainingRows > 0;) {
       const paging = pagingState === null ? {} : { pagingState }
       const wanted = Math.min(this.#pageRows, this.#remainingRows, rowLimit - count, this.#options.rowsPerSecond / 4)
       const { readAtSeconds, result } = await reader.retry(async (failures) => ({
         readAtSeconds: reader.nowSeconds(),
         // The page may have failed because it is too large.
-        result: await reader.select(text, { values, pageSize: Math.ceil(wanted / 4 ** failures), ...paging }),
+        result: await reader.select(text, {
+          values,
+          consistency,
+          pageSize: Math.ceil(wanted / 4 ** failures),
+          ...paging,
+        }),
       }))
       const [first] = result.rows
       const isRepeated = first !== undefined && isSameKey(keyOf(this.#layout, first), this.#lastKey ?? [])

@@ -26,8 +26,8 @@ export interface Statement {
 /** The pauses between attempts, which add up to about a minute. */
 const BACKOFF_MS = [100, 200, 400, 800, 1600, 3200, 6400, 10_000, 10_000, 10_000, 10_000]
 const UNAVAILABLE_ADVICE = {
-  source: "--from-consistency ONE needs fewer replicas",
-  target: "counters and lists need every replica, and other rows need a quorum",
+  source: "--from-consistency ONE needs fewer replicas; --correct needs all",
+  target: "counters and lists need every replica, and other rows need a quorum; --correct needs all",
 } as const
 
 /** A request kept failing with errors that are usually temporary. */
@@ -73,6 +73,10 @@ export class Reader {
   /** The time on the server's clock, which is the clock that its TTLs count by. */
   nowSeconds(): number {
     return Math.floor((Date.now() + this.#clockOffsetMs) / 1000)
+  }
+
+  nowMicros(): bigint {
+    return BigInt(Math.floor(1000 * (Date.now() + this.#clockOffsetMs)))
   }
 
   get protocolVersion(): number {

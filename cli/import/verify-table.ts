@@ -17,80 +17,102 @@ import { CONCURRENCY } from "./throttle.ts"
 import { forEachLimited } from "../client/concurrency.ts"
 
 /** For each direction. */
-const MAX_EXAMPLES = 5
+export const MAX_EXAMPLES = 5
 
-/** Reports the result, and resolves with true if the tables are equal. */
-export function verifyTable(transfer: Transfer, pair: TablePair): Promise<boolean> {
-  return new Verification(transfer, pair).run()
+/** Describes a difference between two versions of a row, or returns null. */
+type Comparator = (source: CellRow | null, target: CellRow | null) => string | null
+
+export interface ComparedRow {
+  readonly source: CellRow | null
+  readonly target: CellRow | null
+  readonly difference: string
 }
 
-class Verification {
-  readonly #transfer: Transfer
-  readonly #pair: TablePair
-  readonly #differences = { source: 0, target: 0 }
+/** Reports the result, and resolves with true if the tables are equal. */
+export async function verifyTable(transfer: Transfer, pair: TablePair): Promise<boolean> {
+  const layout = pair.source
+  const differences = { source: 0, target: 0 }
+  const count = await compareTable(transfer, pair, rowDifference, (scanned, { key }, difference) => {
+    if (++differences[scanned] <= MAX_EXAMPLES)
+      transfer.report.result(`${layout.name} ${keyText(layout, key)}: ${difference}`)
+  })
+  const { source, target } = differences
+  const outcome = source + target === 0 ? "all equal" : `${source} missing or different, ${target} only on the target`
+  transfer.report.result(`${layout.name}: verified ${rowsText(count)}, ${outcome}`)
+  return source + target === 0
+}
 
-  constructor(transfer: Transfer, pair: TablePair) {
-    this.#transfer = transfer
-    this.#pair = pair
+/** Resolves with the number of the source's rows. */
+export async function compareTable(
+  transfer: Transfer,
+  pair: TablePair,
+  compare: Comparator,
+  onDifference: (scanned: Side, row: CellRow, difference: string) => void,
+): Promise<number> {
+  // Both sides are read again, because the row may have changed or expired since the scan returned it.
+  const confirm = async (scanned: Side, row: CellRow): Promise<void> => {
+    const found = await compareRow(transfer, pair, row, compare)
+    if (found !== null) onDifference(scanned, row, found.difference)
   }
-
-  async run(): Promise<boolean> {
-    let digest = 0n
-    const count = await this.#forEachRow("source", async (row) => {
-      const other = await this.#lookUp("target", row)
-      if (other !== null) digest += keyHash(row)
-      if (rowDifference(row, other) !== null) await this.#confirm("source", row)
+  let digest = 0n
+  const count = await forEachRow(transfer, pair, "source", async (row) => {
+    const other = await readRow(transfer, pair, "target", row)
+    if (other !== null) digest += keyHash(row)
+    if (compare(row, other) !== null) await confirm("source", row)
+  })
+  await forEachRow(transfer, pair, "target", async (row) => void (digest -= keyHash(row)))
+  if (digest !== 0n) {
+    await forEachRow(transfer, pair, "target", async (row) => {
+      if ((await readRow(transfer, pair, "source", row)) === null) await confirm("target", row)
     })
-    await this.#forEachRow("target", async (row) => void (digest -= keyHash(row)))
-    if (digest !== 0n) {
-      await this.#forEachRow("target", async (row) => {
-        if ((await this.#lookUp("source", row)) === null) await this.#confirm("target", row)
-      })
-    }
-    const { source, target } = this.#differences
-    const outcome = source + target === 0 ? "all equal" : `${source} missing or different, ${target} only on the target`
-    this.#transfer.report.result(`${this.#pair.source.name}: verified ${rowsText(count)}, ${outcome}`)
-    return source + target === 0
   }
+  return count
+}
 
-  /** Resolves with the number of rows. */
-  async #forEachRow(side: Side, action: (row: CellRow) => Promise<void>): Promise<number> {
-    const { limiter, maxRows, report } = this.#transfer
-    const options = { maxRows, rowsPerSecond: limiter.rowsPerSecond }
-    let total = 0
-    for await (const { rows, count, fraction } of scan(this.#transfer[side], this.#pair[side], options)) {
-      await limiter.take(count)
-      await forEachLimited(rows, CONCURRENCY, action)
-      total += count
-      report.progress(`${this.#pair.source.name}: verifying the ${side}, ${rowsText(total)}`, fraction)
-    }
-    return total
+/** Reads a row on both sides, and resolves with null if it is equal. It waits for cells that are about to expire. */
+export async function compareRow(
+  transfer: Transfer,
+  pair: TablePair,
+  like: CellRow,
+  compare: Comparator,
+): Promise<ComparedRow | null> {
+  for (let waits = 0; ; waits++) {
+    const [source, target] = await Promise.all([
+      readRow(transfer, pair, "source", like),
+      readRow(transfer, pair, "target", like),
+    ])
+    const difference = compare(source, target)
+    if (difference === null) return null
+    const isExpiring = [source, target].some((row) =>
+      row?.cells.some(({ ttlSeconds }) => ttlSeconds > 0 && ttlSeconds <= EXPIRY_TOLERANCE_SECONDS),
+    )
+    if (!isExpiring || waits > EXPIRY_TOLERANCE_SECONDS) return { source, target, difference }
+    await sleep(1000)
   }
+}
 
-  #lookUp(side: Side, like: CellRow): Promise<CellRow | null> {
-    const reader = this.#transfer[side]
-    return reader.retry(() => lookUp(reader, this.#pair[side], like))
+/** Resolves with the number of rows. */
+async function forEachRow(
+  transfer: Transfer,
+  pair: TablePair,
+  side: Side,
+  action: (row: CellRow) => Promise<void>,
+): Promise<number> {
+  const { limiter, maxRows, report } = transfer
+  const options = { maxRows, rowsPerSecond: limiter.rowsPerSecond }
+  let total = 0
+  for await (const { rows, count, fraction } of scan(transfer[side], pair[side], options)) {
+    await limiter.take(count)
+    await forEachLimited(rows, CONCURRENCY, action)
+    total += count
+    report.progress(`${pair.source.name}: verifying the ${side}, ${rowsText(total)}`, fraction)
   }
+  return total
+}
 
-  /** Reads both sides again before it reports a difference, because the row may have changed or expired meanwhile. */
-  async #confirm(scanned: Side, like: CellRow): Promise<void> {
-    for (let waits = 0; ; waits++) {
-      const [source, target] = await Promise.all([this.#lookUp("source", like), this.#lookUp("target", like)])
-      const difference = rowDifference(source, target)
-      if (difference === null) return
-      const isExpiring = [source, target].some((row) =>
-        row?.cells.some(({ ttlSeconds }) => ttlSeconds > 0 && ttlSeconds <= EXPIRY_TOLERANCE_SECONDS),
-      )
-      if (isExpiring && waits <= EXPIRY_TOLERANCE_SECONDS) {
-        await sleep(1000)
-        continue
-      }
-      const layout = this.#pair.source
-      if (++this.#differences[scanned] <= MAX_EXAMPLES)
-        this.#transfer.report.result(`${layout.name} ${keyText(layout, like.key)}: ${difference}`)
-      return
-    }
-  }
+function readRow(transfer: Transfer, pair: TablePair, side: Side, like: CellRow): Promise<CellRow | null> {
+  const reader = transfer[side]
+  return reader.retry(() => lookUp(reader, pair[side], like))
 }
 
 function keyHash({ key }: CellRow): bigint {

@@ -1,17 +1,20 @@
 // `belvedere import` between two one-node clusters. The source requires a login, and allows TLS.
 import { once } from "node:events"
-import { writeFileSync } from "node:fs"
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs"
 import { type AddressInfo, connect, createServer } from "node:net"
 import { join } from "node:path"
 import { Client } from "cassandra-driver"
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest"
-import { type Prepared, ServerError } from "../../cli/client/response.ts"
+import type { RequestOptions } from "../../cli/client/connection.ts"
+import { type Prepared, type Result, ServerError } from "../../cli/client/response.ts"
 import { type ImportOptions, runImport } from "../../cli/import/run-import.ts"
 import { Reader, Writer } from "../../cli/import/session.ts"
 import { RateLimiter } from "../../cli/import/throttle.ts"
 import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
+import { askNode } from "../../node/admin/admin-client.ts"
 import { takeLockFile } from "../../runtime/real/lock-file.ts"
 import { makeCertificates } from "../../runtime/testdata/certificates.ts"
+import { assertLiveMigration } from "../oracle/dual-writes.ts"
 import { assertEqualData, load } from "../oracle/import-data.ts"
 import { killImport } from "../oracle/import-kill.ts"
 import { assertCompleteScans, assertPagingStateResumes, loadScanTables } from "../oracle/import-scans.ts"
@@ -331,4 +334,72 @@ test("mistakes are refused with their cause", async () => {
     [[...argsOf("x"), "--from-ssl"], "Name the certificate to trust with --from-ca"],
   ] as const)
     expect(await belvedere("import", ...args)).toMatchObject({ code: 2, error: expect.stringContaining(message) })
+})
+
+test("a migration under dual writes ends equal", async () => {
+  const output = await assertLiveMigration(source, target, ENDPOINTS, directory.path)
+  const [tag] = /before-correction-\d+/.exec(output)!
+  expect(JSON.stringify(await askNode({ host: TO, port: "7199" }, "listsnapshots", []))).toContain(tag)
+}, 600_000)
+
+test("a correction needs its snapshot, reads at ALL, keeps write times low, and reports what it cannot change", async () => {
+  await create("fix", "CREATE TABLE fix.t (k int PRIMARY KEY, v int, w int)")
+  await importHere("fix", { schemaOnly: true })
+  for (const k of [1, 2, 3]) await source.execute(`INSERT INTO fix.t (k, v, w) VALUES (${k}, 1, 1) USING TIMESTAMP 10`)
+  await target.execute("INSERT INTO fix.t (k, v, w) VALUES (1, 2, 1) USING TIMESTAMP 20")
+  await target.execute(`DELETE FROM fix.t USING TIMESTAMP ${2n ** 62n} WHERE k = 3`)
+  const list = join(directory.path, "fix.jsonl")
+  expect((await importHere("fix", { diff: list })).code).toBe(1)
+  expect(
+    readFileSync(list, "utf8")
+      .split("\n", 2)
+      .map((line) => JSON.parse(line) as unknown),
+  ).toEqual([
+    { format: "belvedere-differences", version: 1 },
+    {
+      table: "fix.t",
+      partition: expect.stringMatching(/^\(k = \d\)$/),
+      difference: expect.any(String),
+      key: [expect.stringMatching(/^AAAAA.==$/)],
+      identity: expect.any(String),
+    },
+  ])
+  await expect(importHere("fix", { correct: list, snapshotHosts: FROM })).rejects.toThrow("nothing was corrected")
+  expect(await json(target, "SELECT v FROM fix.t")).toEqual([[2]])
+
+  const levels = new Set<number | undefined>()
+  class Recording extends Reader {
+    override select(text: string, options: RequestOptions): Promise<Result> {
+      levels.add(options.consistency)
+      return super.select(text, options)
+    }
+  }
+  const { code, out } = await importHere("fix", { correct: list, SourceClass: Recording })
+  expect([code, ...levels]).toEqual([1, CONSISTENCY.all])
+  expect(out).toMatch(/\(k = 3\): missing .* future timestamp\n.*2 rows in 3 partitions, 1 row still different/)
+  expect(await json(target, "SELECT k, v, writetime(v), writetime(w) FROM fix.t")).toEqual([
+    [1, 1, 21, 20],
+    [2, 1, 10, 10],
+  ])
+
+  await source.execute("DROP TABLE fix.t")
+  await source.execute("CREATE TABLE fix.t (k int PRIMARY KEY, v int, w int)")
+  await expect(importHere("fix", { correct: list })).rejects.toThrow("Run --diff again")
+  appendFileSync(list, '{"table":')
+  await expect(importHere("fix", { correct: list })).rejects.toThrow("Line 5")
+  writeFileSync(list, "notes")
+  await expect(importHere("fix", { diff: list })).rejects.toThrow("is not a list from --diff")
+})
+
+test("a transactional table is read at QUORUM in place of LOCAL_QUORUM", async () => {
+  await create("accord", `CREATE TABLE accord."T" (k int PRIMARY KEY) WITH transactional_mode = 'full'`)
+  const levels = new Set<number | undefined>()
+  class Local extends Reader {
+    override readonly consistency = CONSISTENCY.localQuorum
+    override select(text: string, options: RequestOptions): Promise<Result> {
+      levels.add(options.consistency)
+      return super.select(text, options)
+    }
+  }
+  expect([(await importHere("accord", { SourceClass: Local })).code, ...levels]).toEqual([0, CONSISTENCY.quorum])
 })

@@ -1,0 +1,58 @@
+// Takes the snapshot that keeps the rows which a correction overwrites or deletes.
+import { type Target, askNode, tableParameters } from "../../node/admin/admin-client.ts"
+import { DEFAULTS } from "../../node/settings/config.ts"
+import { parseEndpoint } from "../../runtime/endpoint.ts"
+import type { Table } from "./read-schema.ts"
+
+export interface TargetNodes {
+  /** The host of --to. */
+  readonly host: string
+  /** The value of --snapshot-hosts. */
+  readonly hosts: string | undefined
+  /** The members of the cluster that CQL reaches. */
+  readonly hostIds: readonly string[]
+}
+
+interface Status {
+  readonly self: string
+  readonly members: readonly { readonly hostId: string; readonly address: string }[]
+}
+
+const STATUS_TIMEOUT_MS = 30_000
+
+/** Resolves with the snapshot's name once every node has it. */
+export async function snapshotTarget(nodes: TargetNodes, tables: readonly Table[]): Promise<string> {
+  const tag = `before-correction-${Date.now()}`
+  try {
+    const targets = await adminPorts(nodes)
+    // The admin ports could belong to another cluster on the same machines.
+    const reached = (await Promise.all(targets.map(statusOf))).map(({ self }) => self)
+    const missing = nodes.hostIds.find((hostId) => !reached.includes(hostId))
+    if (missing !== undefined) throw new Error(`none of the admin ports belongs to node ${missing}`)
+    const own = nodes.hostIds.map((hostId) => targets[reached.indexOf(hostId)] as Target)
+    for (const { keyspace, name } of tables) {
+      const parameters = [["tag", tag] as const, ...tableParameters(keyspace, [name])]
+      await Promise.all(own.map((target) => askNode(target, "snapshot", parameters)))
+    }
+    return tag
+  } catch (cause) {
+    const advice = "Every node must be up; check --snapshot-hosts and BELVEDERE_ADMIN_TOKEN"
+    throw new Error(`Cannot snapshot the target, so nothing was corrected: ${(cause as Error).message}. ${advice}`, {
+      cause,
+    })
+  }
+}
+
+async function adminPorts({ host, hosts }: TargetNodes): Promise<Target[]> {
+  if (hosts !== undefined) {
+    const endpoints = hosts.split(",").map((text) => parseEndpoint(text.trim(), DEFAULTS.adminPort))
+    return endpoints.map(({ address, port }) => ({ host: address, port: String(port) }))
+  }
+  const port = String(DEFAULTS.adminPort)
+  const { self, members } = await statusOf({ host, port })
+  return members.map(({ hostId, address }) => ({ host: hostId === self ? host : address, port }))
+}
+
+async function statusOf(target: Target): Promise<Status> {
+  return (await askNode(target, "status", [], undefined, AbortSignal.timeout(STATUS_TIMEOUT_MS))) as unknown as Status
+}
