@@ -1,8 +1,8 @@
 // `belvedere start --sstables`: imports Cassandra's files once, into a new cluster.
 //
 // The file DATA/sstables.pending exists from before the first node starts until the import has succeeded, so that the next
-// start continues an interrupted import, although the cluster is no longer new.
-import { existsSync, rmSync, writeFileSync } from "node:fs"
+// start continues an interrupted import, although the cluster is no longer new. It holds the id of the first load.
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { type LocalCluster, membersIn } from "../../node/local/local-cluster.ts"
 import { connectionOptions, detectTls } from "./local-connection.ts"
@@ -41,7 +41,12 @@ export async function loadSSTables(
   print(`Loading ${sstables}`)
   await detectTls(cluster)
   const hosts = cluster.nodes.map(({ address, adminPort }) => ({ host: address, port: String(adminPort) }))
-  const isComplete = await importFiles({ connection: connectionOptions(cluster), hosts, print, printError })
+  const isRerun = (id: string): boolean => {
+    const first = readFileSync(pendingPath(directory), "utf8")
+    if (first === "") writeFileSync(pendingPath(directory), id, { flush: true })
+    return first === id
+  }
+  const isComplete = await importFiles({ connection: connectionOptions(cluster), hosts, print, printError, isRerun })
   if (isComplete) rmSync(pendingPath(directory))
   return isComplete
 }

@@ -11,6 +11,8 @@ export interface LocalImport {
   readonly hosts: readonly Target[]
   readonly print: (line: string) => void
   readonly printError: (line: string) => void
+  /** Whether this input was the cluster's first. An earlier start may have loaded all rows, and then failed on a view. */
+  readonly isRerun: (id: string) => boolean
 }
 
 /** The options of `belvedere start`. */

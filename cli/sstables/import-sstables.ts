@@ -31,6 +31,8 @@ export interface Destination {
   /** The admin ports that receive rows, or null to discover them. */
   readonly hosts: readonly Target[] | null
   readonly report: Report
+  /** Whether the rows that the tables already have come from this input. */
+  readonly isRerun?: (id: string) => boolean
 }
 
 /** Resolves with false if the rows were loaded, but a function, an index or a view could not be created. */
@@ -94,7 +96,7 @@ async function create({ target, report }: Destination, elements: readonly Defini
 }
 
 async function load(
-  { admin, hosts, report }: Destination,
+  { admin, hosts, report, isRerun }: Destination,
   { tables }: Plan,
   root: string,
   isMerge: boolean,
@@ -107,7 +109,10 @@ async function load(
   // Sizes are left out, so that a load continues after a truncated file is replaced.
   const files = tables.flatMap(({ sstables }) => sstables.map(({ data, base }) => [data.path.slice(root.length), base]))
   const id = `sstables-${hash("sha256", JSON.stringify(files)).slice(0, 12)}`
-  const rows = sources.length === 0 ? 0 : await loadTables(admin, sources, { id, isMerge, hosts })
+  const rows =
+    sources.length === 0
+      ? 0
+      : await loadTables(admin, sources, { id, isMerge: isMerge || isRerun?.(id) === true, hosts })
   report.result(
     `Loaded ${rows.toLocaleString("en-US")} rows and tombstones (tables: ${tables.length}, SSTables: ${files.length})`,
   )

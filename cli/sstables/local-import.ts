@@ -7,13 +7,12 @@ import type { LocalImport } from "../local/start-options.ts"
 import { type SSTableOptions, importSSTables } from "./import-sstables.ts"
 
 export function importLocally(
-  { connection, hosts, print, printError }: LocalImport,
+  { connection, hosts, print, printError, isRerun }: LocalImport,
   options: SSTableOptions,
 ): Promise<boolean> {
   const target = new Writer("target", connection, CONSISTENCY.quorum)
   const report: Report = { ...consoleReport(), result: print, error: printError }
-  // An earlier start may have loaded all rows, and then failed on a view.
-  return importSSTables({ target, admin: hosts[0] as Target, hosts, report }, { ...options, merge: true }).finally(() =>
+  return importSSTables({ target, admin: hosts[0] as Target, hosts, report, isRerun }, options).finally(() =>
     target.close(),
   )
 }

@@ -88,13 +88,11 @@ export function planImport(tree: FileTree, options: PlanOptions, cluster: Omit<S
   const views = new Set(
     sources.flatMap(({ elements }) => elements.filter(({ kind }) => kind === "view").map(({ name }) => name)),
   )
-  const drops = sources.flatMap((source) => source.drops).sort((a, b) => a.micros - b.micros)
   const tables = groups.flatMap((group): TableFiles[] => {
     const { keyspace = "", table = "" } = group[0] ?? {}
     const name = displayName(keyspace, table)
     const sstables = wants(keyspace) && !views.has(name) ? open(group) : []
-    const own = drops.filter((drop) => drop.table === name).map(({ column, micros }) => [column, micros] as const)
-    return sstables.length === 0 ? [] : [{ keyspace, table, sstables, drops: new Map(own) }]
+    return sstables.length === 0 ? [] : [{ keyspace, table, sstables, drops: dropsOf(group, sources, given) }]
   })
   const elements = elementsOf(given === null ? sources : [given], target)
   for (const name of options.keyspace ?? [])
@@ -102,6 +100,17 @@ export function planImport(tree: FileTree, options: PlanOptions, cluster: Omit<S
       throw new Error(`${tree.root} has no user keyspace ${name}`)
   if (elements.length + tables.length === 0) throw new Error(`${tree.root} has only Cassandra's own keyspaces`)
   return { elements, tables, notes: [...new Set([...notes, ...sources.flatMap((source) => source.notes)])] }
+}
+
+/** Leaves out what the files say about another table of the same name. */
+function dropsOf(folders: readonly TableFolder[], sources: readonly Definitions[], given: Definitions | null): Drops {
+  const { keyspace, table, id } = folders[0] as TableFolder
+  const isOther = (each: Definitions["tables"][number]): boolean =>
+    each.keyspace === keyspace && each.table === table && id !== null && (each.id ?? id) !== id
+  const drops = sources
+    .flatMap((source) => (source !== given && source.tables.some(isOther) ? [] : source.drops))
+    .filter((drop) => drop.table === displayName(keyspace, table))
+  return new Map(drops.sort((a, b) => a.micros - b.micros).map(({ column, micros }) => [column, micros]))
 }
 
 function isNamed(keyspace: string, given: string): boolean {

@@ -7,6 +7,7 @@ import { mergeSSTables } from "../../cli/sstables/merge/merge-sstables.ts"
 import type { Plan, PlanOptions } from "../../cli/sstables/plan.ts"
 import { type Bound, disjointRangeTombstones, makeTombstone } from "../../data/range-tombstones.ts"
 import type { RangeTombstone } from "../../data/row.ts"
+import { typeName } from "../../data/types/type-name.ts"
 import { temporaryDirectory } from "../processes/launcher.ts"
 import { KEYSPACE } from "./answers.ts"
 import { offlineAnswers, planOf, schemaOf, tableAnswers } from "./offline.ts"
@@ -132,6 +133,17 @@ describe("finding files", () => {
     [snapshot, { snapshot: "other" }, /no snapshot named 'other'. It has moved/],
     [new Map([...snapshot, ...renamed(snapshot, "moved", "old")]), {}, /several snapshots.*moved, old/],
     [without(snapshot, /plain0.*me-2-/), {}, /me-2-big-Data.db: the file is missing, although manifest/],
+    [
+      new Map([...snapshot, ...renamed(renamed(snapshot, "moved", "old"), "node1", "b")]),
+      { snapshot: "old" },
+      /Nothing would be read from .*node1/,
+    ],
+    [new Map([...live, ...renamed(snapshot, "node1", "b")]), {}, /b, for lack of live files/],
+    [
+      new Map([...without(snapshot, /plain0.*me-2-/), ...renamed(without(snapshot, /manifest/), "node1", "b")]),
+      {},
+      /me-2-big-Data.db: the file is missing, although/,
+    ],
     [without(live, /people.*Data/), {}, /me-1-big-Data.db: the file is missing/],
     [without(live, /people.*Statistics/), {}, /me-1-big-Statistics.db: the file is missing/],
     [without(live, /people.*Compression/), {}, /me-1-big-Data.db: its CompressionInfo.db or CRC.db is missing/],
@@ -147,6 +159,24 @@ describe("finding files", () => {
     [new Map([...medusa, ...asMedusaBackup(snapshot, "tuesday")]), {}, /several backups.*monday, tuesday/],
   ])("an error: $2", (files, options, message) => {
     expect(() => planOf(treeOf(files), options)).toThrow(message)
+  })
+
+  test.each([
+    ["DROP kept", /its column kept is not in the schema/],
+    ["DROP kept; ADD kept", /its column kept was dropped on the target/],
+  ])("cells are not lost to %s on the target", (changes, message) => {
+    const plan = planOf(treeOf(snapshot))
+    const { table, sstables } = plan.tables.find((each) =>
+      each.sstables[0]!.regulars.some(({ name }) => name === "kept"),
+    )!
+    const type = typeName(sstables[0]!.regulars.find(({ name }) => name === "kept")!.type)
+    const more = changes
+      .replace("ADD kept", `$& ${type}`)
+      .replace("DROP", "DROP IF EXISTS")
+      .split(";")
+      .map((change) => ({ text: `ALTER TABLE ${table} ${change}` }))
+    const altered = { ...plan, elements: [...plan.elements, ...more] }
+    expect(() => offlineAnswers(altered, [`SELECT * FROM ${table}`], 0)).toThrow(message)
   })
 
   test("another partitioner is named", () => {

@@ -83,7 +83,10 @@ function leftovers(log: SourceFile): string[] {
 function checkManifest(folder: Folder, all: readonly Folder[]): void {
   const manifest = folder.files.get("manifest.json")
   if (manifest === undefined) return
-  const candidates = [folder, ...all.filter(({ files }) => !files.has("manifest.json"))]
+  // Folders of one node have no SSTable in common.
+  const isOfOtherNode = ({ files }: Folder): boolean =>
+    files.has("manifest.json") || [...files.keys()].some((name) => COMPONENT.test(name) && folder.files.has(name))
+  const candidates = [folder, ...all.filter((each) => !isOfOtherNode(each))]
   naming(manifest, () => {
     for (const name of (JSON.parse(contentOf(manifest).toString()) as { files: string[] }).files)
       if (!name.startsWith(".") && !candidates.some(({ files }) => files.has(name)))

@@ -52,7 +52,20 @@ export function selectSnapshot({ root, files }: FileTree, wanted: string | undef
   if (isLive && names.length > 0)
     notes.push(`reading the live files; --snapshot reads one of ${names.join(", ")} instead`)
   const chosen = isLive ? null : chooseName(root, "snapshot", names, wanted)
-  return { files: usable.filter(({ snapshot }) => snapshot === chosen).map(({ file }) => file), scripts: [], notes }
+  const selected = usable.filter(({ snapshot }) => snapshot === chosen).map(({ file }) => file)
+  const unused = [...dataDirectories(usable.map(({ file }) => file))].filter(
+    (path) => !selected.some((file) => file.path.startsWith(`${path}/`)),
+  )
+  if (unused.length > 0)
+    throw new Error(
+      `Nothing would be read from ${unused.join(", ")}, for lack of ${chosen === null ? "live files" : `the snapshot ${chosen}`}. ` +
+        "Give all nodes' snapshots one name (nodetool snapshot -t), or leave those folders out",
+    )
+  return { files: selected, scripts: [], notes }
+}
+
+function dataDirectories(files: readonly SourceFile[]): Set<string> {
+  return new Set(files.flatMap(({ path }) => /^(.*)\/\w+\/\w+-[\da-f]{32}\//.exec(path)?.slice(1) ?? []))
 }
 
 /** Returns the wanted name, or else the only one. */

@@ -8,7 +8,7 @@ import { quoteIdentifier, typeName } from "../../../data/types/type-name.ts"
 import { FileError } from "../files/file-tree.ts"
 import type { SSTable, StoredColumn } from "./header.ts"
 
-/** When each column was last dropped, in microseconds. It may have been added again. */
+/** When each column was last dropped, in microseconds. It may have been added again, unless this is Infinity. */
 export type Drops = ReadonlyMap<string, number>
 
 /** In place of an id: a compact table with only key columns stores an empty cell where others have a row marker. */
@@ -20,13 +20,14 @@ export interface ColumnPlan {
   readonly fixedBytes: number | null
   /** Shadows the cells that a DROP removed. */
   readonly drop: Deletion | null
-  /** The error for a cell that outlives the drop, if the column was added again with another type. */
+  /** The error for a cell that outlives the drop, if the table cannot take it. */
   readonly mismatch: string | null
 }
 
 export type ColumnPlans = Readonly<Record<"statics" | "regulars", readonly ColumnPlan[]>>
 
 const FOREVER: Deletion = { timestampHigh: 0x7fffffff, timestampLow: 0xffffffff, localDeletionTime: 0 }
+const RECREATE = "Drop the target's table, and create it with the right columns"
 /** Changes of type that keep the bytes of values, and that old releases of Cassandra allowed. */
 const WIDENINGS = [
   "ascii text",
@@ -53,20 +54,19 @@ export function planColumns(sstable: SSTable, table: TableSchema, drops: Drops):
     // Cassandra 3.0 had only frozen user types, and did not mark them as frozen.
     const isUnmarked = sstable.version.startsWith("m") && (column === undefined || !isMultiCell(column.type))
     const isComplex = isMultiCell(stored.type) && !(stored.type.kind === "udt" && isUnmarked)
-    const micros =
-      drops.get(name) ?? table.descriptor.droppedColumns.find((each) => each.name === name)?.droppedAtMicros
+    const micros = drops.get(name)
     const plain = { id: column?.id ?? MARKER_COLUMN, isComplex, fixedBytes, drop: null, mismatch: null }
+    if (micros === Infinity) return { ...plain, drop: FOREVER }
+    if (column === undefined && fixedBytes === 0 && emptyValueColumn(table.descriptor) !== null) return plain
     const subject = `its column ${quoteIdentifier(name)}`
-    if (column === undefined) {
-      if (fixedBytes === 0 && emptyValueColumn(table.descriptor) !== null) return plain
-      if (micros !== undefined) return { ...plain, drop: FOREVER }
-      return fail(`${subject} is not in the schema. If it was dropped, put that ALTER TABLE into the file for --schema`)
-    }
-    const fits =
-      column.kind === kind && isComplex === isMultiCell(column.type) && isReadableAs(stored.type, column.type)
-    const mismatch = fits
-      ? null
-      : `${subject} is a ${kind} ${typeName(stored.type)}, but the table has a ${column.kind} ${typeName(column.type)}`
+    const ownDrop = table.descriptor.droppedColumns.findLast((each) => each.name === name)?.droppedAtMicros ?? -Infinity
+    let mismatch: string | null = null
+    if (column === undefined)
+      mismatch = `${subject} is not in the schema. Add it to the table, or put its DROP into the file for --schema`
+    else if (column.kind !== kind || isComplex !== isMultiCell(column.type) || !isReadableAs(stored.type, column.type))
+      mismatch = `${subject} is a ${kind} ${typeName(stored.type)}, but the table has a ${column.kind} ${typeName(column.type)}. ${RECREATE}`
+    else if (ownDrop > (micros ?? -Infinity))
+      mismatch = `${subject} was dropped on the target, which hides older cells. ${RECREATE}`
     if (micros === undefined) return mismatch === null ? plain : fail(mismatch)
     return { ...plain, mismatch, drop: { ...FOREVER, timestampHigh: highOf(micros), timestampLow: lowOf(micros) } }
   }

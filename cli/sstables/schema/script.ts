@@ -104,17 +104,18 @@ class ScriptReader {
     const { name } = this.#named(table)
     const columns = this.#drafts.get(name)?.columns
     if (columns === undefined) throw new Error(`the CREATE TABLE of ${name} must come first`)
-    if (alteration.kind === "add")
-      for (const [column, definition] of columnTexts(text, "add")) columns.set(column, definition)
-    else if (alteration.kind === "drop") {
+    const { drops } = this.#result
+    if (alteration.kind === "add") {
+      for (const [column, definition] of columnTexts(text, "add")) {
+        columns.set(column, definition)
+        // After a drop without a time, the column keeps the cells that no other source of schema removes.
+        const at = drops.findIndex((each) => each.table === name && each.column === column && each.micros === Infinity)
+        if (at >= 0) drops.splice(at, 1)
+      }
+    } else if (alteration.kind === "drop") {
       for (const column of alteration.columns) {
         columns.delete(column)
-        // Without a time, a column that is added again keeps the cells that no other source of schema removes.
-        this.#result.drops.push({
-          table: name,
-          column,
-          micros: Number(alteration.usingTimestamp ?? Number.MIN_SAFE_INTEGER),
-        })
+        drops.push({ table: name, column, micros: Number(alteration.usingTimestamp ?? Infinity) })
       }
     } else throw new Error("ALTER TABLE may only add and drop columns")
   }
