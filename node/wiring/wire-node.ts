@@ -7,7 +7,7 @@
 // 4. Build the coordinator, the views and the protocol server on top.
 //
 // Nothing is running yet when `wireNode` resolves; start-node.ts starts the node.
-import { SnapshotHolders } from "../admin/snapshot-holders.ts"
+import { SnapshotHolders } from "../members/snapshot-holders.ts"
 import type { NodeDamage } from "../../coordinator/damage/node-damage.ts"
 import { dialectNamed } from "../../data/dialect.ts"
 import { DialectAgreement } from "../members/dialect-agreement.ts"

@@ -39,7 +39,9 @@ test.each([
   // The length of the pattern is prime, so that no two reads are equal.
   const whole = Buffer.alloc(size, Buffer.from(Array.from({ length: 251 }, (_, n) => n)))
   const sstables = Array.from({ length: count }, (_, number) => ({ number, bytes: size }))
-  const files = filesOf({ nodes: [{ hostId: "host", tables: [{ table: { id: 1 }, sstables }] }] } as unknown as BackupManifest)
+  const files = filesOf({
+    nodes: [{ hostId: "host", tables: [{ table: { id: 1 }, sstables }] }],
+  } as unknown as BackupManifest)
   let downloaded = 0
   const disk = mergeDisk(
     (key, { at, bytes }) => {

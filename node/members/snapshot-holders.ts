@@ -1,4 +1,4 @@
-// Asks other nodes whether they have their part of a snapshot, so that a load awaits only those (snapshot-import.ts).
+// Asks other nodes whether they have their part of a snapshot, so that a load awaits only those (nodetool import).
 import { type CallDeps, Calls } from "../../coordinator/requests/calls.ts"
 import { type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
 import type { NodeId } from "../../runtime/network.ts"
