@@ -24,6 +24,7 @@ import { type ComparedRow, compareRow } from "./verify-table.ts"
 
 const CONCURRENT_PARTITIONS = 8
 const CONCURRENT_ROWS = 16
+const MAX_SKEW_MICROS = 2_000_000n
 const MAX_TIMESTAMP = 2n ** 63n - 1n
 
 /** Reports the result, and resolves with true if all the partitions are now equal. */
@@ -40,6 +41,7 @@ class Correction {
   readonly #writer: RowWriter
   #correctedRows = 0
   #failedRows = 0
+  #rowsWithClockTime = 0
 
   constructor(transfer: Transfer, pair: TablePair) {
     this.#transfer = transfer
@@ -56,6 +58,10 @@ class Correction {
       await this.#correctPartition(partition)
       report.progress(`${name}: correcting`, index / partitions.length)
     })
+    if (this.#rowsWithClockTime > 0)
+      report.note(
+        `${name}: ${rowsText(this.#rowsWithClockTime)} got the current time, which hides writes with a lower USING TIMESTAMP`,
+      )
     const outcome = this.#failedRows === 0 ? "all equal" : `${rowsText(this.#failedRows)} still different`
     report.result(
       `${name}: corrected ${rowsText(this.#correctedRows)} in ${partitionsText(partitions.length)}, ${outcome}`,
@@ -82,9 +88,14 @@ class Correction {
     const { target, report } = this.#transfer
     let found: ComparedRow | null = first
     let reason = "the target has a write or a deletion with a future timestamp"
-    for (const usesClock of [false, true]) {
+    // Superseding a cell from the future would hide the application's writes until then.
+    const present = newest(first.source?.cells ?? [], target.nowMicros() + MAX_SKEW_MICROS)
+    const isAhead = newest(first.target?.cells ?? [], present) !== present
+    for (const usesClock of isAhead ? [] : [false, true]) {
       await this.#overwrite(like, found, usesClock ? target.nowMicros() : null)
       found = await this.#compare(like)
+      if (found === null && (usesClock || (first.source === null && first.target?.cells.length === 0)))
+        this.#rowsWithClockTime++
       if (found === null) return void this.#correctedRows++
       if (contentDifference(first.source, found.source) === null) continue
       reason = "the row is changing on the source: pause the writers, and repeat the command"
@@ -104,7 +115,8 @@ class Correction {
       const isOwn = (cell: Cell): boolean => cell.column.name === column.name
       const part = (row: CellRow | null): CellRow => ({ ...(row ?? like), cells: row?.cells.filter(isOwn) ?? [] })
       if (contentDifference(part(source), part(target)) === null) continue
-      const wanted = timed.filter(isOwn)
+      const isGuessed = part(source).cells.some(({ timestamp }) => timestamp === null)
+      const wanted = withLongerTtls(timed.filter(isOwn), isGuessed ? part(target).cells : [])
       const superseded = newest(part(target).cells, floor)
       if (superseded === MAX_TIMESTAMP) continue
       if (wanted.length === 0 || (column.isMultiCell && superseded !== null))
@@ -130,6 +142,16 @@ class Correction {
   #compare(like: CellRow): Promise<ComparedRow | null> {
     return compareRow(this.#transfer, this.#pair, like, contentDifference)
   }
+}
+
+/** A guessed TTL must not shorten the life of an element that the target already has. */
+export function withLongerTtls<Timed extends Cell>(cells: readonly Timed[], stored: readonly Cell[]): Timed[] {
+  const idOf = ({ key, value }: Cell): string => `${key?.toString("hex")} ${value.toString("latin1")}`
+  const ttls = new Map(stored.map((cell) => [idOf(cell), cell.ttlSeconds]))
+  return cells.map((cell) => {
+    const ttlSeconds = ttls.get(idOf(cell)) ?? cell.ttlSeconds
+    return (ttlSeconds || Infinity) > (cell.ttlSeconds || Infinity) ? { ...cell, ttlSeconds } : cell
+  })
 }
 
 function newest(cells: readonly Cell[], floor: bigint | null): bigint | null {

@@ -382,6 +382,9 @@ test("a correction needs its snapshot, reads at ALL, keeps write times low, and 
     [2, 1, 10, 10],
   ])
 
+  await target.execute(`UPDATE fix.t USING TIMESTAMP ${2n ** 62n} SET v = 9 WHERE k = 2`)
+  expect((await importHere("fix", { correct: list })).out).toMatch(/\(k = 2\): .* future timestamp/)
+
   await source.execute("DROP TABLE fix.t")
   await source.execute("CREATE TABLE fix.t (k int PRIMARY KEY, v int, w int)")
   await expect(importHere("fix", { correct: list })).rejects.toThrow("Run --diff again")

@@ -32,6 +32,7 @@ test("Argo CD runs the hook after what it needs, and before the StatefulSet", as
       .map(({ kind }) => kind)
   expect(inWave("-2").sort()).toEqual(["ConfigMap", "Role", "RoleBinding", "Secret", "ServiceAccount"])
   expect(inWave("-1")).toEqual(["Job"])
+  expect(JSON.stringify(objects)).toContain("--assumed")
 })
 
 test("as a dependency, the chart names its namespace, and backs up with a role and a private certificate", async () => {
@@ -85,6 +86,7 @@ test.each([
     "/apis/rbac.authorization.k8s.io/v1": resources("Role", "RoleBinding"),
     "/api/v1/namespaces/db/configmaps/belvedere-members":
       members === 0 ? null : { apiVersion: "v1", kind: "ConfigMap", data },
+    "/apis/apps/v1/namespaces/db/statefulsets": { apiVersion: "apps/v1", kind: "StatefulSetList", items: [] },
     "/apis/apps/v1/namespaces/db/statefulsets/belvedere":
       replicas === null ? null : { apiVersion: "apps/v1", kind: "StatefulSet", spec: { replicas } },
   }
@@ -104,4 +106,5 @@ test.each([
   const objects = await render(CHART, ...options, "--kube-apiserver", api, ...args)
   expect(objects.find(({ kind }) => kind === "StatefulSet")?.spec?.replicas).toBe(expected)
   expect(JSON.stringify(objects)).toContain(`scale-down.js","${expected}"`)
+  expect(JSON.stringify(objects)).not.toContain("--assumed")
 })

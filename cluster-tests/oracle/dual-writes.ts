@@ -63,10 +63,13 @@ export async function assertLiveMigration(
   await target.execute("DELETE FROM live.counts WHERE k IN (40, 41, 42, 43, 44, 45)")
   // A write in flight can hide a difference from a scan. The partitions in use get one that no write removes.
   for (let k = 0; k < BUSY_PARTITIONS; k++) {
-    await target.execute(`INSERT INTO live.t (k, c, v) VALUES (${k}, -1, 1) USING TIMESTAMP ${2n ** 62n}`)
+    await target.execute(`INSERT INTO live.t (k, c, v) VALUES (${k}, -1, 1)`)
     await source.execute(`UPDATE live.counts SET n = n + 1 WHERE k = ${k} AND c = -1`)
   }
-  match(await application.during(step(1, "--diff", list)), /owner is "first" on the source and "second" on the target/)
+  match(
+    await application.during(step(1, "--diff", list), /DELETE FROM live.t WHERE k = \d+$/),
+    /owner is "first" on the source and "second" on the target/,
+  )
 
   const expected = await contentOf(source)
   notDeepStrictEqual(await contentOf(target), expected)
@@ -97,11 +100,12 @@ class Application {
   }
 
   /** Writes to both clusters until `work` ends. It leaves most partitions alone, so that their differences last. */
-  async during<T>(work: Promise<T>): Promise<T> {
+  async during<T>(work: Promise<T>, skipped?: RegExp): Promise<T> {
     const ended = new AbortController()
     const write = async (): Promise<void> => {
       while (!ended.signal.aborted) {
         const text = this.nextWrite(BUSY_PARTITIONS)
+        if (skipped?.test(text)) continue
         for (const client of this.#clients) await client.execute(text)
       }
     }

@@ -253,6 +253,7 @@ test("wrong settings get clear errors", async () => {
     code: 1,
     error: expect.stringContaining("requires AWS_ACCESS_KEY_ID"),
   })
+  expect(await server.run(list, { AWS_ACCESS_KEY_ID: "", AWS_SECRET_ACCESS_KEY: "" })).toMatchObject({ code: 1 })
   await fails(1, "a whole number from 1", "backups", "prune", "s3://test/none", "--keep", "0")
   await fails(1, "--backup requires an s3:// location", ...RESTORE, "directory", "--backup", "1")
   expect(server.requests).toHaveLength(before)

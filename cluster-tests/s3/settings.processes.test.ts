@@ -8,8 +8,9 @@ import { createServer as createTlsServer } from "node:https"
 import type { AddressInfo } from "node:net"
 import { buffer } from "node:stream/consumers"
 import { promisify } from "node:util"
-import { afterAll, expect, onTestFinished, test } from "vitest"
+import { afterAll, expect, onTestFinished, test, vi } from "vitest"
 import { parseLocation } from "../../cli/backup/s3/location.ts"
+import { clientSettings } from "../../cli/backup/s3/client-settings.ts"
 import { openStore } from "../../cli/backup/s3/s3-store.ts"
 import { makeCertificates } from "../../runtime/testdata/certificates.ts"
 import { LAUNCHER } from "../processes/launcher.ts"
@@ -18,7 +19,11 @@ import { refuse } from "./server.ts"
 const KEYS = { AWS_ACCESS_KEY_ID: "from-variables", AWS_SECRET_ACCESS_KEY: "secret" }
 const TEMPORARY = { SecretAccessKey: "secret", Token: "t", SessionToken: "t", Expiration: "2200-01-01T00:00:00Z" }
 const files = makeCertificates()
-afterAll(() => files.remove())
+for (const name of ["AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE"]) vi.stubEnv(name, files.path("none"))
+afterAll(() => {
+  vi.unstubAllEnvs()
+  files.remove()
+})
 
 type Handler = (request: IncomingMessage, body: Buffer, response: ServerResponse) => unknown
 
@@ -113,4 +118,9 @@ test("every kind of request survives a lost reply", async () => {
   expect(seen.size).toBe(10)
   // This upload is gone too, but its object has other content.
   await expect(store.put("other", large)).rejects.toThrow("NoSuchUpload")
+})
+
+test("an invalid proxy is named without its password", async () => {
+  const location = { endpoint: null, region: null, variables: { HTTPS_PROXY: "http://user:pa#ss@127.0.0.1:1" } }
+  await expect(clientSettings(location)).rejects.toThrow(/^HTTPS_PROXY is not a valid URL$/)
 })

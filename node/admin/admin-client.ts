@@ -32,6 +32,8 @@ export const FOREIGN_HOST = "without a token, the Host header must be the node's
 
 /** The command line is invalid. The command exits with 1 instead of 2. */
 export class UsageError extends Error {}
+/** A required setting is missing. The command exits with 1, without the advice of a UsageError. */
+export class SettingError extends Error {}
 /** The node could not be reached, or did not respond in time. */
 export class UnreachableError extends Error {}
 
@@ -100,7 +102,7 @@ export async function run(action: () => Promise<unknown>): Promise<void> {
     const { message } = error as Error
     if (error instanceof UsageError) process.stdout.write(usageText(message))
     else process.stderr.write(`error: ${message}\n`)
-    process.exitCode = error instanceof UsageError ? 1 : 2
+    process.exitCode = error instanceof UsageError || error instanceof SettingError ? 1 : 2
   }
 }
 

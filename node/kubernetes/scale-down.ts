@@ -6,18 +6,20 @@ import { forgetPod, readHistory } from "./pod-history.ts"
 import { type Member, allMembers, askPods, currentPods, ordinalOf } from "./pods.ts"
 
 try {
-  await scaleDown(Number(process.argv[2]))
+  await scaleDown(Number(process.argv[2]), process.argv[3] === "--assumed")
 } catch (error) {
   process.stderr.write(`Cannot scale down: ${(error as Error).message}\n`)
   process.exitCode = 1
 }
 
-async function scaleDown(replicas: number): Promise<void> {
+/** `isAssumed` means that the count is the default of a chart that could not read the cluster's size. */
+async function scaleDown(replicas: number, isAssumed: boolean): Promise<void> {
   const history = await readHistory()
   const pods = [...new Set([...(await currentPods()), ...history.keys()])]
   const surplus = pods.filter((pod) => ordinalOf(pod) >= replicas)
   // Other upgrades must not depend on the cluster, because they may be meant to repair it.
   if (surplus.length === 0) return
+  if (isAssumed) throw new Error(`the cluster has ${pods.length} pods, and the value "replicas" is not set. Set it`)
   const remaining = pods.filter((pod) => !surplus.includes(pod))
   const members = allMembers(await askPods(remaining))
   // Pods that could not be scheduled have never started a node.

@@ -40,6 +40,10 @@ export async function clientSettings(location: S3Location): Promise<ClientSettin
 
   const isLocal = endpoint !== null && LOOPBACK_HOST.test(new URL(endpoint).hostname)
   const agent = { keepAlive: true, ...(isLocal ? {} : { proxyEnv: variables }) }
+  // The agent's own error would print the URL with its password.
+  for (const [variable, url] of Object.entries(agent.proxyEnv ?? {}))
+    if (/^https?_proxy$/i.test(variable) && (!URL.canParse(url) || /[\r\n]/.test(url)))
+      throw new Error(`${variable} is not a valid URL`)
   const bundle = setting("ca_bundle")
   const config: S3ClientConfig = {
     ...(endpoint === null ? { followRegionRedirects: true } : { endpoint }),

@@ -1,4 +1,5 @@
 // An ObjectStore on the AWS SDK. The SDK is loaded on first use, so that backups to a directory do not wait for it.
+import { SettingError } from "../../../node/admin/admin-client.ts"
 import { hash } from "node:crypto"
 import type { IncomingMessage } from "node:http"
 import type { CompletedPart, ListMultipartUploadsOutput, ListObjectsV2Output, S3 } from "@aws-sdk/client-s3"
@@ -149,7 +150,8 @@ class S3Store implements ObjectStore {
 
   #failure(action: string, key: string): (cause: unknown) => never {
     return (cause) => {
-      throw new Error(`Failed to ${action} ${this.url}${key} at ${this.#server} - ${errorText(cause)}`, { cause })
+      const Failure = (cause as Error).name === "CredentialsProviderError" ? SettingError : Error
+      throw new Failure(`Failed to ${action} ${this.url}${key} at ${this.#server} - ${errorText(cause)}`, { cause })
     }
   }
 }

@@ -26,6 +26,10 @@ spec:
         - name: scale-down
           {{- include "belvedere.container" . | nindent 10 }}
           command: [node, /opt/belvedere/dist/node/kubernetes/scale-down.js, {{ quote (include "belvedere.replicas" .) }}]
+          {{- /* The lookup of a list is empty only if the chart cannot read the cluster. */}}
+          {{- if not (or .Values.replicas (lookup "apps/v1" "StatefulSet" .Release.Namespace "")) }}
+          args: [--assumed]
+          {{- end }}
           # The first sync needs no token, and may create auth.existingSecret only after this job.
           env: {{- include "belvedere.env" (dict "Values" .Values "Release" .Release "isTokenOptional" true) | nindent 12 }}
           resources:
