@@ -31,6 +31,8 @@ test("an import stops at a damaged file, continues once it is replaced, and repe
   onTestFinished(() => cluster.stop())
   await fails("has no schema", ...IMPORT, directoryOf(without(asDataDirectory(files), /system_schema/)))
   const directory = directoryOf(DAMAGED)
+  // The rows are not read, so their damage goes unnoticed.
+  expect(await belvedere(...IMPORT, directory, "--schema-only")).toMatchObject({ code: 0 })
   await fails(DAMAGED_PATH, ...IMPORT, directory)
   writeFiles(directory, files)
   expect(await belvedere(...IMPORT, directory)).toMatchObject({ code: 0 })
