@@ -421,9 +421,11 @@ export class SelectableCompiler {
     })
     const name = `${qualifiedName(found)}(${operands.map((operand) => operand.name).join(", ")})`
     const { shownType } = found
-    // In SQL, all rows see the same time.
-    if (this.#context.allowsSql === true && isClockFunction(found))
-      return { ...this.#termExpression(node as Term, found.returnType, "[selection]"), name }
+    // In SQL, all rows see the same time. As on a table, calls around it are not folded, so they fail only for a row.
+    if (this.#context.allowsSql === true && isClockFunction(found)) {
+      const { type, evaluate } = this.#termExpression(node as Term, found.returnType, "[selection]")
+      return { type, name, evaluate }
+    }
     if (found.kind === "scalar") return { ...this.#call(found, operands, name), shownType }
     return { ...this.#aggregate({ node, function: found, arguments: operands }), name, shownType }
   }
