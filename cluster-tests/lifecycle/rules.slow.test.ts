@@ -5,6 +5,7 @@ import { PREDECESSOR_LIFETIME_MS } from "../../coordinator/views/jobs/view-switc
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
 import { ViewSession, valuesOf } from "../simulated/view-session.ts"
+import { TableReconciliation } from "../../coordinator/repair/table-reconciliation.ts"
 import { isUnchanged } from "../../coordinator/views/state/view-state.ts"
 
 const SUMS = "SELECT a, sum(b) AS s FROM k.t GROUP BY a"
@@ -252,4 +253,14 @@ test("a view is renamed under one whose query is also valid CQL", async () => {
   const session = await start(define("v", SUMS), define("d", "SELECT a, s FROM k.v PRIMARY KEY (s, a)"))
   await session.run("ALTER MATERIALIZED VIEW k.v RENAME TO w")
   expect(session.cluster.table("k", "d").view?.queryText).toContain("FROM k.w AS v")
+})
+
+test("a wait with repair follows a view that is renamed during the repair", async () => {
+  const session = await start(define("v", SUMS))
+  using repair = vi.spyOn(TableReconciliation.prototype, "run").mockImplementationOnce(async () => {
+    await session.cluster.client(2).query("ALTER MATERIALIZED VIEW k.v RENAME TO w")
+    return false
+  })
+  await session.run("WAIT FOR VIEW k.v WITH REPAIR")
+  expect(repair).toHaveBeenCalledTimes(2)
 })

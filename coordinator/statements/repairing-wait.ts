@@ -2,11 +2,10 @@
 // cells of each base row, as if one write had set them. The plain wait then carries that state into the view.
 import { CONSISTENCY, InvalidRequestError } from "../../cql/errors.ts"
 import type { ViewJobPlan } from "../../cql/plan.ts"
-import type { TableSchema } from "../../data/schema.ts"
 import { rootsOf } from "../../data/stages.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
 import { TableReconciliation } from "../repair/table-reconciliation.ts"
-import { droppedError, waitTimeoutError } from "../views/jobs/view-wait.ts"
+import { waitTimeoutError } from "../views/jobs/view-wait.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 
 /** Rejects like the plain wait. */
@@ -17,23 +16,17 @@ export async function waitWithRepair(
 ): Promise<void> {
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.damage)
   if (outdated !== null) throw new InvalidRequestError(outdatedMessage(outdated, "WAIT FOR VIEW WITH REPAIR"))
-  // A rebuild gives the name to another table.
-  const currentView = (): TableSchema => {
-    const view = metadata.current().schema.table(named.keyspace, named.name)
-    if (view === null || view.view === null) throw droppedError(named)
-    return view
-  }
   const leftMs = (): number => Math.max(0, deadlineMs - clock.monotonicMs())
   // A view that cannot be waited for fails here, before any table is scanned.
   await viewJobs.waitFor(named, leftMs(), isQuorum)
   for (;;) {
-    const [view, { schema, ringEpoch }] = [currentView(), metadata.current()]
+    const [view, { schema, ringEpoch }] = [viewJobs.currentVersion(named), metadata.current()]
     const isWanted = (): boolean =>
       metadata.current().ringEpoch === ringEpoch && metadata.current().schema.tableById(view.id) !== null
     const cluster = coordinator.clusterView
     const repair = new TableReconciliation({ repairs, cluster, clock, isQuorum, deadlineMs, isWanted })
     if (await repair.run(rootsOf(view, schema))) {
-      await viewJobs.waitFor(currentView(), leftMs(), isQuorum)
+      await viewJobs.waitFor(viewJobs.currentVersion(named), leftMs(), isQuorum)
       if (isWanted()) return
     }
     if (leftMs() < 1) throw waitTimeoutError(view, isQuorum ? CONSISTENCY.quorum : CONSISTENCY.all, repair.obstacle)

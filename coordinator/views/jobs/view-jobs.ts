@@ -238,6 +238,11 @@ export class ViewJobs {
     return { lines: answers.flatMap(([, lines]) => lines ?? []), known: Object.fromEntries(counts) }
   }
 
+  /** Follows replacements and renames. Throws InvalidRequestError if the view was dropped. */
+  currentVersion(view: TableSchema): TableSchema {
+    return this.#versions.current(view)
+  }
+
   /** Implements WAIT FOR VIEW, which covers any rebuild and the indexes. */
   async waitFor(named: TableSchema, timeoutMs: number, isQuorum = false): Promise<void> {
     const { clock, metadata } = this.#deps

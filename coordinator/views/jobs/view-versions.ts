@@ -122,6 +122,7 @@ export class ViewVersions {
     const { metadata, clock } = this.#deps
     const { schemaEpoch } = metadata.current()
     for (let obstacle; (obstacle = obstacleOf(this.current(named))) !== null;) {
+      // A build needs every replica, whatever the level of the wait.
       if (clock.monotonicMs() >= deadlineMs) throw waitTimeoutError(named, CONSISTENCY.all, obstacle)
       await clock.sleep(POLL_MS)
     }
