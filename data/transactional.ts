@@ -75,7 +75,7 @@ export function nonAtomicFeature(view: ViewDescriptor): string | null {
   return (view.isStaged ?? view.partOf) === undefined ? null : "hidden views"
 }
 
-export function hasTransactionalBase({ view }: Pick<TableSchema, "view">, schema: Schema): boolean {
+function hasTransactionalBase({ view }: Pick<TableSchema, "view">, schema: Schema): boolean {
   return view !== null && schema.tableById(view.baseTable)?.descriptor.transactionalMode !== undefined
 }
 

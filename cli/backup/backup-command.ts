@@ -6,13 +6,12 @@ import { type Target, UnreachableError, run } from "../../node/admin/admin-clien
 import { sizeText } from "../nodetool/text.ts"
 import { directoryPath } from "../options/path-option.ts"
 import { gapsWarning } from "../../node/admin/backup-gaps.ts"
-import { statusOf } from "../load/reachable-nodes.ts"
+import { parseHosts, statusOf } from "../client/reachable-nodes.ts"
 import { restoreBackup, verifyViews } from "./restore-backup.ts"
 import { backUpToS3 } from "./s3/backup.ts"
 import { type S3Location, type S3Options, addS3Options, locationOf } from "./s3/location.ts"
 import { restoreFromS3 } from "./s3/restore.ts"
 import { takeBackup } from "./take-backup.ts"
-import { parseEndpoint } from "../../runtime/endpoint.ts"
 import { type PartOptions, partOf } from "./restore-part.ts"
 
 /**
@@ -126,12 +125,4 @@ async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Pr
   }
   const contactedAddress = members.find(({ hostId }) => hostId === self)?.address
   return [...addresses].map((address) => ({ host: address === contactedAddress ? host : address, port }))
-}
-
-export function parseHosts(hosts: string, defaultPort: string): Target[] {
-  if (hosts.split(",").some((text) => text.trim() === "")) throw new Error("--hosts has an empty address")
-  return hosts
-    .split(",")
-    .map((text) => parseEndpoint(text, Number(defaultPort)))
-    .map(({ address, port }) => ({ host: address, port: String(port) }))
 }

@@ -17,7 +17,7 @@ import { gapsOf, mergeAdjacentRanges, withLoadingTables } from "../../node/admin
 import { type BackupManifest, type NodeBackup, type NodeFiles, formatOf } from "../../node/admin/backup-manifest.ts"
 import type { BackupRing, RingMember } from "../../node/admin/backup-ring.ts"
 import { withoutReplicas } from "./damaged-replicas.ts"
-import type { ReachableNodes } from "../load/reachable-nodes.ts"
+import type { ReachableNodes } from "../client/reachable-nodes.ts"
 
 const CLEANUP_TIMEOUT_MS = 60_000
 

@@ -8,7 +8,7 @@ import { type Parameters, type Target, askNode } from "../../node/admin/admin-cl
 import type { BackupGaps } from "../../node/admin/backup-gaps.ts"
 import { type BackupManifest, type NodeFiles, manifestPath, partsOf } from "../../node/admin/backup-manifest.ts"
 import { type ClusterSnapshot, allAfterSettling, clearSnapshot, snapshotCluster } from "./cluster-snapshot.ts"
-import { type ReachableNodes, reachableNodes } from "../load/reachable-nodes.ts"
+import { type ReachableNodes, reachableNodes } from "../client/reachable-nodes.ts"
 import { findDamage } from "./backup-rows.ts"
 import { withoutReplicas } from "./damaged-replicas.ts"
 import { sizeOf } from "./s3/format.ts"

@@ -110,7 +110,7 @@ class Import {
         pairs.set(pair, existing)
       })
     }
-    if (this.#failures > 0) throw new Error("No rows were compared, because not all tables can be")
+    if (this.#failures > 0) throw new Error("No rows were compared. Fix the errors above, and run the command again")
     return pairs
   }
 

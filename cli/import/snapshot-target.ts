@@ -1,7 +1,7 @@
 // Takes the snapshot that keeps the rows which a correction overwrites or deletes.
 import { type Target, askNode, tableParameters } from "../../node/admin/admin-client.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
-import { parseEndpoint } from "../../runtime/endpoint.ts"
+import { parseHosts, statusOf } from "../client/reachable-nodes.ts"
 import type { Table } from "./read-schema.ts"
 
 export interface TargetNodes {
@@ -12,13 +12,6 @@ export interface TargetNodes {
   /** The members of the cluster that CQL reaches. */
   readonly hostIds: readonly string[]
 }
-
-interface Status {
-  readonly self: string
-  readonly members: readonly { readonly hostId: string; readonly address: string }[]
-}
-
-const STATUS_TIMEOUT_MS = 30_000
 
 /** Resolves with the snapshot's name once every node has it. */
 export async function snapshotTarget(nodes: TargetNodes, tables: readonly Table[]): Promise<string> {
@@ -44,15 +37,8 @@ export async function snapshotTarget(nodes: TargetNodes, tables: readonly Table[
 }
 
 async function adminPorts({ host, hosts }: TargetNodes): Promise<Target[]> {
-  if (hosts !== undefined) {
-    const endpoints = hosts.split(",").map((text) => parseEndpoint(text.trim(), DEFAULTS.adminPort))
-    return endpoints.map(({ address, port }) => ({ host: address, port: String(port) }))
-  }
   const port = String(DEFAULTS.adminPort)
+  if (hosts !== undefined) return parseHosts(hosts, port, "--snapshot-hosts")
   const { self, members } = await statusOf({ host, port })
   return members.map(({ hostId, address }) => ({ host: hostId === self ? host : address, port }))
-}
-
-async function statusOf(target: Target): Promise<Status> {
-  return (await askNode(target, "status", [], undefined, AbortSignal.timeout(STATUS_TIMEOUT_MS))) as unknown as Status
 }

@@ -8,7 +8,7 @@ import type { Token } from "../../data/topology.ts"
 import { type Target, adminToken } from "../../node/admin/admin-client.ts"
 import type { BackupRing } from "../../node/admin/backup-ring.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
-import { statusOf } from "./reachable-nodes.ts"
+import { statusOf } from "../client/reachable-nodes.ts"
 
 export type Route = (mutation: Buffer) => Target
 

@@ -1,10 +1,11 @@
 // The nodetool commands that show the cluster as one node sees it: ring, describering, describecluster, getendpoints,
 // getsstables, gossipinfo and failuredetector. The interfaces below describe the JSON responses of
 // node/admin/cluster-reports.ts; their property names are part of the format.
+import type { ListedMember } from "../client/listed-member.ts"
 import type { Command } from "commander"
 import { type Requester, UsageError } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
-import { type ListedMember, loadText, ownsText } from "./member-commands.ts"
+import { loadText, ownsText } from "./member-commands.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 interface Endpoint {

@@ -1,4 +1,5 @@
 // The nodetool commands that list and change cluster membership: status, decommission, removenode, move and join.
+import type { ListedMember } from "../client/listed-member.ts"
 import type { IncompleteReplica } from "../../coordinator/damage/damage-report.ts"
 import type { HeldBytes } from "../../coordinator/purging/held-tombstones.ts"
 import type { Command } from "commander"
@@ -8,23 +9,6 @@ import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 import { memberName } from "./member-name.ts"
 import { namesEndpoint } from "../../runtime/endpoint.ts"
-
-/** One node in the `status` response (MemberStatus on the server). Property names are part of the JSON format. */
-export interface ListedMember {
-  readonly hostId: string
-  readonly address: string
-  readonly port: number
-  readonly dataCenter: string
-  readonly rack: string
-  readonly tokens: number
-  readonly isUp: boolean
-  readonly state: string
-  readonly owns: number | null
-  readonly loadBytes: number | null
-  /** Older releases send neither this field nor `isClockSkewed`. */
-  readonly clockSkewMs?: number | null
-  readonly isClockSkewed?: boolean
-}
 
 /**
  * The response to the `moveprogress` operation, which reports on any range movement, not only `nodetool move`. Property

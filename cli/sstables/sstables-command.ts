@@ -2,7 +2,7 @@
 import type { Command } from "commander"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
-import { parseHosts } from "../backup/backup-command.ts"
+import { parseHosts } from "../client/reachable-nodes.ts"
 import { addS3Options } from "../backup/s3/location.ts"
 import { connectionOptions } from "../import/endpoint-options.ts"
 import { type FileImport, open } from "../import/import-command.ts"

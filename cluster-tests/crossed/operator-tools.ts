@@ -44,6 +44,9 @@ export const OPERATOR_TOOLS: readonly Tool[] = [
       const names = TABLES.map(({ name }) => name)
       await target.shell(script(names.map((name) => `TRUNCATE ${KEYSPACE}.${name}`)))
       for (const name of names) await load(name)
+      await target.shell(`CREATE TABLE ${KEYSPACE}.copied (id int PRIMARY KEY, region int);`)
+      await target.nodetool("import", "--from", "shops", KEYSPACE, "copied", "saved")
+      expect((await target.client.execute(`SELECT * FROM ${KEYSPACE}.copied`)).rows).toHaveLength(2)
       await target.shell(CATCH_UP)
       return hasRows(await readAll(target.client))
     },

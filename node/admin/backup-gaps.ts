@@ -113,10 +113,10 @@ export function gapsWarning({
     lines.push(
       `warning: keyspace ${keyspace} may have parts of transactions, because too few replicas were up to finish them`,
     )
-  for (const table of loadingTables)
-    lines.push(`warning: ${table} may lack rows and views, because it was being loaded`)
   const where = incompleteRanges.length === 0 ? "it" : "in all other ranges it"
   lines.push(`warning: ${where} has every write at QUORUM or LOCAL_QUORUM; writes at lower levels may be missing`)
+  for (const table of loadingTables)
+    lines.push(`warning: however, ${table} may lack rows and views, because it was being loaded`)
   return `${lines.join("\n")}\n`
 }
 

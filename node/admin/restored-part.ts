@@ -50,7 +50,7 @@ export function checkNotReadded(then: TableDescriptor, now: TableDescriptor): vo
 }
 
 /** Changes the keyspace of every table, user type and function that the value names. */
-export function inKeyspace<Value>(value: Value, { keyspace, toKeyspace }: RestoredNames): Value {
+function inKeyspace<Value>(value: Value, { keyspace, toKeyspace }: RestoredNames): Value {
   return JSON.parse(JSON.stringify(value), (name, each: unknown) =>
     name === "keyspace" && each === keyspace ? toKeyspace : each,
   ) as Value

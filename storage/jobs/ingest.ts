@@ -10,7 +10,7 @@ import { MemorySpace } from "../memtable/memory-space.ts"
 import { Memtable } from "../memtable/memtable.ts"
 import { PART, putUpdate } from "../memtable/put-update.ts"
 import { keyEnd } from "../merge/mutation-layout.ts"
-import type { SSTableJobResult } from "../sstable/sstable-output.ts"
+import type { SSTableSummary } from "../sstable/sstable-writer.ts"
 import { run as flush } from "./flush.ts"
 
 export interface IngestSpec {
@@ -27,7 +27,10 @@ export interface IngestSpec {
   readonly path: string
 }
 
-export type IngestResult = SSTableJobResult & Pick<IngestSpec, "spare">
+export interface IngestResult extends Pick<IngestSpec, "spare"> {
+  /** Null if there was nothing to write, in which case no file exists. */
+  readonly written: SSTableSummary | null
+}
 
 declare module "../../runtime/jobs.ts" {
   interface JobSpecs {

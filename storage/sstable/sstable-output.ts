@@ -3,15 +3,7 @@ import type { PartitionMeasures } from "../../data/local-store.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
 import { compressionOf } from "./sstable-codec.ts"
-import type { SSTableSummary, SSTableWriterOptions } from "./sstable-writer.ts"
-
-/**
- * The result of a worker job that writes one SSTable of streamed rows. `written` is null if there was
- * nothing to write, in which case no file exists.
- */
-export interface SSTableJobResult {
-  readonly written: SSTableSummary | null
-}
+import type { SSTableWriterOptions } from "./sstable-writer.ts"
 
 export function writerOptions(
   descriptor: TableDescriptor,

@@ -1,6 +1,6 @@
 // Reads a snapshot through the nodes' admin ports.
 import { type Parameters, UnreachableError, askNode } from "../../../node/admin/admin-client.ts"
-import type { ReachableNodes } from "../../load/reachable-nodes.ts"
+import type { ReachableNodes } from "../../client/reachable-nodes.ts"
 import type { BackupFile } from "./format.ts"
 import type { ChunkSource } from "./upload.ts"
 

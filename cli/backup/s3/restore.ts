@@ -12,7 +12,7 @@ import type { ObjectStore } from "./object-store.ts"
 import { openStore } from "./s3-store.ts"
 import { ROOT, checkFiles, mergeDisk } from "./stored-files.ts"
 import { withoutReplicas } from "../damaged-replicas.ts"
-import { statusOf } from "../../load/reachable-nodes.ts"
+import { statusOf } from "../../client/reachable-nodes.ts"
 import { whileHolding } from "./holds.ts"
 import { withFilesOf } from "../restore-part.ts"
 

@@ -104,7 +104,7 @@ export async function checkFiles(
     checked.add(key)
     return chunk
   }
-  const readCached = cached(readChunk, CHUNK_BYTES)
+  const readCached = cached(readChunk)
   const disk = diskOf(files, (file) =>
     readerOf(file, (chunk, { at }) =>
       readCached(keys[chunk.index] as string, { at: 0, bytes: chunk.bytes }).subarray(at),
@@ -135,21 +135,20 @@ function partOf({ hostId, info, sstable }: BackupFile): SnapshotPart {
   return partsOf(ROOT, [{ hostId, tables: [{ ...info, sstables: [sstable] }] }])[0] as SnapshotPart
 }
 
-/** Adds an LRU cache that reuses its buffers. */
-function cached(read: BlockingRead, pageBytes: number): BlockingRead {
-  const pages = new Map<string, Buffer>()
-  const freePage = (): Buffer => {
-    if (pages.size * pageBytes < CACHE_BYTES) return Buffer.allocUnsafeSlow(pageBytes)
-    const [oldest, page] = pages.entries().next().value as [string, Buffer]
-    pages.delete(oldest)
-    return page
+/** Adds an LRU cache of whole chunks that reuses its buffers. */
+function cached(read: BlockingRead): BlockingRead {
+  const chunks = new Map<string, Buffer>()
+  const freeBuffer = (): Buffer => {
+    if (chunks.size * CHUNK_BYTES < CACHE_BYTES) return Buffer.allocUnsafeSlow(CHUNK_BYTES)
+    const [oldest, chunk] = chunks.entries().next().value as [string, Buffer]
+    chunks.delete(oldest)
+    return chunk
   }
   return (key, range) => {
-    const name = `${key} ${range.at}`
-    let page = pages.get(name)
-    if (page === undefined) read(key, range).copy((page = freePage()))
-    pages.delete(name)
-    pages.set(name, page)
-    return page.subarray(0, range.bytes)
+    let chunk = chunks.get(key)
+    if (chunk === undefined) read(key, range).copy((chunk = freeBuffer()))
+    chunks.delete(key)
+    chunks.set(key, chunk)
+    return chunk.subarray(0, range.bytes)
   }
 }

@@ -79,7 +79,7 @@ async function fillResult(run: PreviewRun, result: TableSchema, add: Add): Promi
     const bookmarks = extent.target.kind === "partition" ? stage.bookmarks : null
     const request = { extent, nodes: [deps.self], nowMs: run.workspace.nowMs, ...(bookmarks && { bookmarks }) }
     const { rows, end } = await stage.computed({ ...request, maxBytes: MAX_PREVIEW_BYTES }, {})
-    // A stage takes the error of a limit for that of a row.
+    // The stage records a timeout or a cancellation as a failed row, so check again here.
     run.check()
     for (const row of rows) add(result, row.key, storedRow(stage, row))
     if (end === null) continue

@@ -123,7 +123,7 @@ export class RowPair {
   }
 }
 
-export function isExactLiteral(node: Selectable): boolean {
+function isExactLiteral(node: Selectable): boolean {
   return node.kind === "constant" && node.type !== "float"
 }
 

@@ -1,7 +1,7 @@
-// Finds the nodes that a backup can reach, before any client is paused.
+// Finds the admin ports that a backup, a restore or an import can reach.
 import { type Target, UnreachableError, askNode } from "../../node/admin/admin-client.ts"
-import type { ListedMember } from "../nodetool/member-commands.ts"
-import { formatEndpoint } from "../../runtime/endpoint.ts"
+import type { ListedMember } from "./listed-member.ts"
+import { formatEndpoint, parseEndpoint } from "../../runtime/endpoint.ts"
 
 /** Without a timeout, a request to a powered-off host or a frozen process would hang instead of failing. */
 const STATUS_TIMEOUT_MS = 10_000
@@ -62,4 +62,12 @@ export async function reachableNodes(targets: readonly Target[]): Promise<Reacha
     throw new Error([fault, advice, ...failures].join("; "))
   }
   return { targets: reached, hostIds: statuses.map(({ self }) => self), isPartial: absent.length > 0 }
+}
+
+export function parseHosts(hosts: string, defaultPort: string, flag = "--hosts"): Target[] {
+  return hosts.split(",").map((text) => {
+    if (text.trim() === "") throw new Error(`${flag} has an empty address`)
+    const { address, port } = parseEndpoint(text.trim(), Number(defaultPort))
+    return { host: address, port: String(port) }
+  })
 }
