@@ -20,6 +20,13 @@ test("every link of a page leads to a file or a heading", () => {
   expect(broken).toEqual([])
 })
 
+test("the manual's index lists every page, and the folder of decisions", () => {
+  const index = "docs/README.md"
+  const listed = [...proseOf(index).matchAll(/\]\(([^\s()#]+)\)/g)].map(([, path = ""]) => join("docs", path))
+  const pages = FILES.filter((file) => /^docs\/(?!decisions\/).*\.md$/.test(file) && file !== index)
+  expect([...pages, "docs/decisions"].filter((page) => !listed.includes(page))).toEqual([])
+})
+
 test("every page that the code names exists", () => {
   const broken = FILES.filter((file) => !file.endsWith(".md")).flatMap((file) =>
     (read(file).match(/\bdocs\/[\w/-]+\.md/g) ?? [])

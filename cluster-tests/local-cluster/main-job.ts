@@ -81,9 +81,10 @@ export function testMainJob({ cities, updates, readers }: MainJobSize): void {
     )
     const session =
       /```sql\n([^`]+)```/.exec(readFileSync(new URL("../../README.md", import.meta.url), "utf8"))?.[1] ?? ""
-    expect(session).toContain("atlas.countries")
+    expect(session).toContain("CREATE MATERIALIZED VIEW")
     for (const step of session.split("cqlsh> ").slice(1)) {
-      const [statement = "", , ...shown] = step.trim().split("\n")
+      const [statement = "", result = ""] = step.split(";\n")
+      const shown = result.trim().split("\n").slice(1)
       const { rows } = await client.execute(statement, [], { consistency: types.consistencies.all })
       expect((rows ?? []).map((row) => row.values().join("|"))).toEqual(shown.map((line) => line.replaceAll(" ", "")))
     }
