@@ -12,7 +12,7 @@ import {
 import type { AggregatesSink } from "../cql/select/run/view-aggregates.ts"
 import { clientErrorOf } from "../cql/unexpected.ts"
 import type { RowSink } from "../data/local-store.ts"
-import type { DirectRead, DirectSink } from "../data/direct-read.ts"
+import type { DirectRead, DirectSearch, DirectSink } from "../data/direct-read.ts"
 import type { ReadCommand } from "../data/read-command.ts"
 import type { ReportBug } from "../runtime/bugs.ts"
 import type { Epoch, TableId, TableSchema } from "../data/schema.ts"
@@ -306,6 +306,9 @@ export class NodeCoordinator implements Coordinator {
   }
   readDirect(read: DirectRead, sink: DirectSink): boolean {
     return this.#reads.readDirect(read, sink)
+  }
+  searchDirect(search: DirectSearch): boolean {
+    return this.#indexReads.searchDirect(search)
   }
 
   #readSerially(command: ReadCommand, serial: Consistency, sink: RowSink, completion: Completion): void {

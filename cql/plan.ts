@@ -3,7 +3,7 @@
 import type { AuditSubject } from "./audit-subject.ts"
 import type { Dialect } from "../data/dialect.ts"
 import type { ByteWriter } from "../data/bytes.ts"
-import type { DirectRead, DirectSink } from "../data/direct-read.ts"
+import type { DirectRead, DirectSearch, DirectSink } from "../data/direct-read.ts"
 import type { MutationWriter } from "../data/mutation.ts"
 import type { RowSink } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"
@@ -252,7 +252,9 @@ export interface ViewRewrite {
  * The fast path of a SELECT: rows go from storage straight into the response frame, without a Select object. It serves
  * one request at a time.
  */
-export interface DirectSelect extends DirectRead, DirectSink {
+export type DirectSelect = DirectResult & (DirectRead | DirectSearch)
+
+export interface DirectResult extends DirectSink {
   readonly metadata: ResultMetadata
   /**
    * Binds a request. Returns false if the request must take the general path. Throws InvalidRequestError or

@@ -2,7 +2,7 @@
 // into the client's response, without a ReadCommand or an object per row. If the store cannot serve a read this way
 // (storage/read/direct-reader.ts), it returns false, and the caller restarts the read on the general path.
 import type { Buffer } from "../runtime/pure.ts"
-import type { ClusteringSlice, ReadOmissions } from "./read-command.ts"
+import type { ClusteringSlice, IndexSearch, ReadOmissions } from "./read-command.ts"
 import type { TableSchema } from "./schema.ts"
 
 /**
@@ -46,4 +46,16 @@ export interface DirectSink {
    * cannot change the result. The store can then skip older SSTables.
    */
   isSufficientAlone(bytes: Buffer, at: number): boolean
+}
+
+/**
+ * A direct read of the rows that have one term in a secondary index, in the whole table. It is its own sink, and must
+ * check each row, because an index entry may be stale. REQUIRES: the table is not compact and has no static columns.
+ */
+export interface DirectSearch extends DirectSink, Pick<DirectRead, "table" | "nowSeconds" | "omissions"> {
+  readonly search: IndexSearch
+  /** The store declines if the term has more entries. */
+  readonly maxEntries: number
+  /** Announces the partition of the next row. */
+  directPartition(key: Buffer): void
 }

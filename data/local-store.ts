@@ -7,7 +7,7 @@
 import type { Buffer, MaybePromise } from "../runtime/pure.ts"
 import type { ByteWriter } from "./bytes.ts"
 import type { DamageStore } from "./damage.ts"
-import type { DirectRead, DirectSink } from "./direct-read.ts"
+import type { DirectRead, DirectSearch, DirectSink } from "./direct-read.ts"
 import type { FlatRow } from "./flat-row.ts"
 import type { MutationWriter } from "./mutation.ts"
 import type { ReadCommand, ReadOmissions } from "./read-command.ts"
@@ -353,6 +353,8 @@ export interface LocalStore {
    * discard what the sink received and use `read`.
    */
   readDirect?(read: DirectRead, sink: DirectSink): boolean
+  /** Like `readDirect`, for the rows that a secondary index finds. */
+  searchDirect?(search: DirectSearch): boolean
   /**
    * Finds the rows whose vectors are nearest to the query vector, in no particular order. The result may include
    * duplicates and rows that have changed since. Resolves to null if the caller must scan the table instead. The first

@@ -29,7 +29,7 @@ import type {
   SegmentHold,
   TableStats,
 } from "../data/local-store.ts"
-import type { DirectRead, DirectSink } from "../data/direct-read.ts"
+import type { DirectRead, DirectSearch, DirectSink } from "../data/direct-read.ts"
 import { keepUpdates, tablesOf } from "../data/mutation-updates.ts"
 import { NO_LIMIT, type ReadCommand, copyReadCommand } from "../data/read-command.ts"
 import type { TableId, TableSchema } from "../data/schema.ts"
@@ -55,6 +55,7 @@ import { EVERY_ROW } from "./merge/partition-merge.ts"
 import { ReadCaches } from "./read/read-caches.ts"
 import { ReadRun } from "./read/read-run.ts"
 import { type Read, StoreCursor } from "./read/store-cursor.ts"
+import { DirectSearchRun } from "./read/direct-search.ts"
 import { TermReader, isTermSearch } from "./read/term-reader.ts"
 import { StoreOperations } from "./store-operations.ts"
 import type { StoreDamage } from "./tables/store-damage.ts"
@@ -259,6 +260,11 @@ export class Store implements LocalStore {
     } catch (error) {
       throw this.damage.report(error)
     }
+  }
+
+  searchDirect(request: DirectSearch): boolean {
+    const index = this.#tables.get(request.search.index.table.id)
+    return index !== undefined && new DirectSearchRun(this, this.#directReader, request).run(index)
   }
 
   nearest(id: TableId, nearest: Nearest): Promise<NearestRows | null> {

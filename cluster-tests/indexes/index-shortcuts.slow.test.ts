@@ -113,7 +113,7 @@ test("filters find equal values with different bytes, and grow with their shard"
   }
   for (let c = 200; c > 0; c--) expect(await session.rows(`SELECT c FROM k.d WHERE v = ${c}.500`)).toEqual([{ c }])
   const read = vi.spyOn(session.cluster.node(1).store, "read")
-  await session.run("SELECT c FROM k.d WHERE v = 1.5")
+  await session.run("SELECT count(*) FROM k.d WHERE v = 1.5")
   const partitions = read.mock.calls.filter(([{ target }]) => target.kind === "partition")
   expect(partitions.map(([{ table }]) => table.kind)).toEqual(["index", "table"])
 })
@@ -168,7 +168,7 @@ forSeeds("index reads equal a filtered scan after faults", 2, async (_, environm
   for (let count = 0; count < 30; count++) await session.run(write())
   for (let count = 0; count < 6; count++) await compare()
   const mayContain = vi.spyOn(TermFilters.prototype, "mayContain")
-  await session.run("SELECT * FROM k.t WHERE v = 0")
+  await session.run("SELECT count(*) FROM k.t WHERE v = 0")
   const skipped = mayContain.mock.results.filter(({ value }) => value === false).length
   mayContain.mockRestore()
   expect(skipped).toBeGreaterThan(0)

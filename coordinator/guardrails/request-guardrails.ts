@@ -151,6 +151,7 @@ export class RequestGuardrails {
     const isOneRow =
       plan.direct !== null &&
       plan instanceof SelectPlan &&
+      plan.definition.equalKey !== null &&
       plan.definition.where.fixed.size === plan.table.clustering.length
     if (Math.min(warn, fail) === Infinity || isOneRow || isSystemRead(plan)) return plan
     const query = String(reply.statement).slice(0, MAX_QUERY_TEXT)

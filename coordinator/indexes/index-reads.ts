@@ -12,8 +12,11 @@
 // Rows are returned in token order and then in clustering order (candidates.ts, row-lookups.ts). The coordinator scans
 // a subrange of the base table instead if a replica has not built the index yet, or if there are too many entries to
 // sort.
+//
+// If this node alone can answer, its store first tries to find, fetch and filter the rows in one pass (`searchDirect`).
 import { type Consistency, ReadFailureError } from "../../cql/errors.ts"
 import { requestErrorOf } from "../../cql/unexpected.ts"
+import type { DirectSearch } from "../../data/direct-read.ts"
 import {
   type EntryPosition,
   comparePositions,
@@ -31,9 +34,11 @@ import type { IndexSearch, ReadCommand } from "../../data/read-command.ts"
 import { encodeClustering } from "../../data/row-format.ts"
 import { MIN_TOKEN, rangeContains, tokenBefore, unwrap } from "../../data/token.ts"
 import type { Placement, Token, TokenRange } from "../../data/topology.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { TurnBudget } from "../../runtime/turn-budget.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
+import { isSoundHere } from "../reads/incomplete-reads.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE } from "../requests/failure.ts"
@@ -112,6 +117,23 @@ export class IndexReads {
       )
   }
 
+  /** Has the contract of `ReadPath.readDirect`. It needs a complete index of the whole ring on this node. */
+  searchDirect(request: DirectSearch): boolean {
+    const { self } = this.#view
+    const { table, search } = request
+    if (this.#view.snapshot().viewBuilds.get(search.index.table.id)?.get(self) !== "SUCCESS") return false
+    if (!isSoundHere(this.#deps, table) || !isSoundHere(this.#deps, search.index.table)) return false
+    const ring = this.#ring(table.keyspace)
+    if (ring.length === 0 || !ring.every(({ placement }) => placement.read.includes(self))) return false
+    try {
+      return this.#deps.store.searchDirect?.(request) === true
+    } catch (error) {
+      if (kindOfError(error) !== "expected") throw error
+      // A file is damaged. The general path now asks the other replicas too.
+      return false
+    }
+  }
+
   async #run(read: IndexRead): Promise<void> {
     const { command } = read
     const { target, table } = command
@@ -173,9 +195,15 @@ export class IndexReads {
     const { keyspace } = command.table
     const placement = snapshot.placement(keyspace, 0, 0)
     if (placement === LOCAL_PLACEMENT) return unwrap(range).map((part) => ({ range: part, placement }))
+    return ringPieces(command, this.#ring(keyspace), (node) => this.#view.isAlive(node))
+  }
+
+  #ring(keyspace: string): readonly PlacedRange[] {
+    const snapshot = this.#view.snapshot()
+    const placement = snapshot.placement(keyspace, 0, 0)
     let ring = this.#rings.get(placement)
     if (ring === undefined) this.#rings.set(placement, (ring = simplified(snapshot.ranges(keyspace))))
-    return ringPieces(command, ring, (node) => this.#view.isAlive(node))
+    return ring
   }
 
   /** Whether every live replica of the range has finished building the index. */

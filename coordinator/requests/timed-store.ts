@@ -5,7 +5,7 @@
 // OPERATIONS_PER_TIMING per table is timed. One read in OPERATIONS_PER_COUNTING has its rows counted, which needs an
 // extra sink and so bypasses `readDirect`. Timing ends when the store completes the operation, which by default is
 // before the write is synced.
-import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
+import type { DirectRead, DirectSearch, DirectSink } from "../../data/direct-read.ts"
 import type {
   ApplySource,
   CursorPosition,
@@ -200,6 +200,15 @@ export class TimedStore implements LocalStore {
     const begunMs = this.#clock.monotonicMs()
     const isRead = this.#store.readDirect(read, sink)
     if (isRead) this.#timed(histogram, begunMs, undefined)
+    return isRead
+  }
+
+  /** Counts as one range read of the indexed table. */
+  searchDirect(search: DirectSearch): boolean {
+    if (this.#store.searchDirect === undefined || this.sample !== null) return false
+    const begunMs = this.#clock.monotonicMs()
+    const isRead = this.#store.searchDirect(search)
+    if (isRead) this.#timed(this.#of(search.table.id).latencies[OPERATION.scan], begunMs, undefined)
     return isRead
   }
 

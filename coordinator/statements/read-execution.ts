@@ -167,10 +167,11 @@ export class ReadExecution {
     if (!coordinator.mayReadDirect(select.table.keyspace, options.consistency) || !select.bind(options, nowSeconds))
       return false
     const out = reply.beginRows(select.metadata, options.skipMetadata, metadataChanged)
+    const isSearch = "search" in select
     let pagingState: Buffer | null
     try {
       select.start(out)
-      if (!coordinator.readDirect(select, select)) {
+      if (!(isSearch ? coordinator.searchDirect(select) : coordinator.readDirect(select, select))) {
         reply.dropRows()
         return false
       }
@@ -180,7 +181,7 @@ export class ReadExecution {
       throw error
     }
     reply.endRows(pagingState, select.count)
-    this.#latencies.done(select.table.id, OPERATION.read, begunMs, reply.statement)
+    this.#latencies.done(select.table.id, isSearch ? OPERATION.scan : OPERATION.read, begunMs, reply.statement)
     return true
   }
 

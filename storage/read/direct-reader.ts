@@ -32,8 +32,8 @@ import type { TableStore } from "../tables/table-store.ts"
 const MIN_NARROWED_BYTES = 256
 
 export class DirectReader {
+  readonly maxWork: number
   readonly #merge = new PartitionMerge()
-  readonly #maxWork: number
   readonly #walk: HiddenWalk
   readonly #narrowing: RowNarrowing
 
@@ -41,7 +41,12 @@ export class DirectReader {
   constructor(maxWork: number, caches: ReadCaches) {
     this.#walk = caches.newWalk()
     this.#narrowing = caches.newNarrowing()
-    this.#maxWork = maxWork
+    this.maxWork = maxWork
+  }
+
+  /** What the last read has merged, including deleted rows. */
+  get work(): number {
+    return this.#merge.work
   }
 
   /**
@@ -51,6 +56,7 @@ export class DirectReader {
   read(store: TableStore, read: DirectRead, sink: DirectSink): boolean {
     const { tokenHigh, tokenLow, key } = read
     const { deferred } = store
+    this.#merge.work = 0
     if (deferred.memtable !== null && deferred.memtable.find(tokenHigh, tokenLow, key, 0, key.length) !== 0)
       return false
     if (read.isOneRow && readNewest(store, read, sink)) return true
@@ -83,7 +89,7 @@ export class DirectReader {
           !sink.directRow(merge.bytes, merge.at)
         walk?.stepped(merge, step, sink.count !== count)
         if (isFull || step === STEP.end) return true
-        if (merge.work > this.#maxWork) return false
+        if (merge.work > this.maxWork) return false
       }
     } finally {
       walk?.end()

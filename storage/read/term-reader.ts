@@ -17,10 +17,12 @@ import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import { ROW_BYTES_SHIFT, TurnBudget } from "../../runtime/turn-budget.ts"
 import type { StoreState } from "../tables/store-state.ts"
 import type { TableStore } from "../tables/table-store.ts"
+import { TermCache } from "../tables/term-cache.ts"
 import { type Filling, TermFilters } from "../tables/term-filters.ts"
 
 /** The memory for the filters of all indexes. */
 const MAX_BYTES = 32 << 20
+const CACHE_BYTES = 16 << 20
 /** One step of filling scans this fraction of a read's chunk. */
 const STEP_FRACTION = 1 / 10
 const OPEN = Buffer.alloc(0)
@@ -35,6 +37,7 @@ export function isTermSearch({ table, slices }: ReadCommand, range: TokenRange):
 export class TermReader {
   readonly #state: StoreState
   readonly #read: LocalStore["read"]
+  readonly #cache = new TermCache(CACHE_BYTES)
   #isFilling = false
 
   constructor(state: StoreState, read: LocalStore["read"]) {
@@ -44,16 +47,13 @@ export class TermReader {
 
   /** Has the contract of `LocalStore.read`. REQUIRES: `isTermSearch`. */
   read(table: TableStore, command: ReadCommand, range: TokenRange, sink: RowSink): MaybePromise<void> {
-    if (table.terms?.changes !== table.changes) table.terms = new TermFilters(table.schema, table.changes)
+    if (table.terms?.changes !== table.changes) table.terms = new TermFilters(table.schema, table.changes, this.#cache)
     const { terms } = table
     const [{ start }] = command.slices as readonly [ClusteringSlice]
-    const hash = terms.hashOf(start, 0)
-    const shards: number[] = []
-    for (let shard = shardOf(range.end), first = shardOf(range.start); shard >= first; shard--) {
-      if (!terms.mayContain(shard, hash)) continue
-      const { high, low } = shardToken(shard)
-      if (rangeContains(range, high, low)) shards.push(shard)
-    }
+    const shards = terms
+      .shardsOf(start, shardOf(range.start), shardOf(range.end))
+      .filter((shard) => rangeContains(range, shardToken(shard).high, shardToken(shard).low))
+      .reverse()
     const out = new ShardsSink(sink)
     const budget = new TurnBudget(this.#state.clock, this.#state.options.rowsPerChunk)
     const filling = this.#isFilling ? null : terms.beginStep()

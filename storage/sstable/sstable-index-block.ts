@@ -4,6 +4,7 @@ import type { Buffer } from "../../runtime/pure.ts"
 import { CorruptionError, readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
 import { compareToBound } from "../../data/range-tombstones.ts"
 import type { TableSchema } from "../../data/schema.ts"
+import { compareBytes } from "../../data/types/operations.ts"
 import type { CachedBlock } from "./block-cache.ts"
 import { INDEX_ENTRY_BYTES, INDEX_FLAG } from "./sstable-format.ts"
 
@@ -144,7 +145,7 @@ export class IndexBlock implements CachedBlock {
     if (low !== tokenLow) return low < tokenLow ? -1 : 1
     if (key === null) return 0
     const from = at + INDEX_ENTRY_BYTES
-    return bytes.compare(key, 0, key.length, from, from + readUint16(bytes, at + 6))
+    return compareBytes(bytes, from, from + readUint16(bytes, at + 6), key, 0, key.length)
   }
 
   #rowIsBefore(entry: number, prefix: Uint8Array, side: number, table: TableSchema): boolean {

@@ -261,8 +261,27 @@ export class SSTableSource implements PartitionSource {
     }
     this.#slice = index
     this.#place = slice.start.length === 0 ? this.#first : this.#bound(slice.start, slice.startInclusive ? -1 : 1)
-    this.#end = slice.end.length === 0 ? this.#partitionEnd() : this.#bound(slice.end, slice.endInclusive ? 1 : -1)
+    this.#end = slice.end.length === 0 ? this.#partitionEnd() : this.#endBound(slice.end, slice.endInclusive ? 1 : -1)
     return true
+  }
+
+  /** Like `#bound`, for the end of the slice that starts at `#place`. A short slice needs no second search. */
+  #endBound(prefix: Uint8Array, side: number): number {
+    const block = this.#block as SSTableBlock
+    if (Math.floor(this.#place / PLACE) === this.#blockIndex) {
+      const first = this.#place % PLACE
+      const end = Math.min(first + FEW_ROWS, this.#rowsEnd(this.#blockIndex, block))
+      for (let entry = first; entry < end; entry++)
+        if (!this.#isBefore(block, entry, prefix, side)) return this.#place + entry - first
+    }
+    return this.#bound(prefix, side)
+  }
+
+  #isBefore(block: SSTableBlock, entry: number, prefix: Uint8Array, side: number): boolean {
+    const { bytes } = block
+    const at = block.at(entry)
+    const { compareClustering } = this.#table as TableSchema
+    return compareToBound(bytes, clusteringStart(at), clusteringEnd(bytes, at), prefix, side, compareClustering) < 0
   }
 
   /** Returns the position of the first row after the bound. */
@@ -282,16 +301,7 @@ export class SSTableSource implements PartitionSource {
     let high = end
     while (low < high) {
       const middle = (low + high) >>> 1
-      const at = block.at(middle)
-      const order = compareToBound(
-        block.bytes,
-        clusteringStart(at),
-        clusteringEnd(block.bytes, at),
-        prefix,
-        side,
-        (this.#table as TableSchema).compareClustering,
-      )
-      if (order < 0) low = middle + 1
+      if (this.#isBefore(block, middle, prefix, side)) low = middle + 1
       else high = middle
     }
     if (low === end && blockIndex < this.#lastBlock) return (blockIndex + 1) * PLACE

@@ -1,16 +1,18 @@
 // In-memory Bloom filters of the terms in each shard of a secondary index (data/index-table.ts). A search for one term
-// reads only the shards whose filters may contain it. read/term-reader.ts fills and uses them.
+// reads only the shards whose filters may contain it. read/term-reader.ts fills and uses them. They also
+// keep the index's records in the term cache current.
 //
 // INVARIANT: a shard's filter contains the term of every entry in the shard, live or dead. Base writes add their terms,
 // also to the filter that is being filled. Flushes and compactions add no entries. Every other change increments
 // `TableStore.changes`, and the reader then replaces all filters of the index.
 import { asBuffer } from "../../data/bytes.ts"
 import { componentEnd } from "../../data/comparator.ts"
-import { allShards } from "../../data/index-table.ts"
+import { type EntryPosition, allShards } from "../../data/index-table.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { type KeyForm, keyFormOf } from "../../data/types/key-form.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { BlockedFilter } from "./blocked-filter.ts"
+import type { TermCache } from "./term-cache.ts"
 
 const MIN_CAPACITY = 16
 /** A shard with more terms gets no filter, because creating it would hold the event loop for too long. */
@@ -32,6 +34,8 @@ export interface Filling {
 export class TermFilters {
   /** The value of `TableStore.changes` for which the filters hold. */
   readonly changes: number
+  readonly #cache: TermCache
+  readonly #owner: number
   readonly #form: KeyForm | null
   readonly #filters: (BlockedFilter | null)[] = allShards().map(() => null)
   /** The number of further terms that each filter was sized for. */
@@ -45,7 +49,9 @@ export class TermFilters {
     return type.kind === "native" && type.custom === undefined
   }
 
-  constructor(index: TableSchema, changes: number) {
+  constructor(index: TableSchema, changes: number, cache: TermCache) {
+    this.#cache = cache
+    this.#owner = cache.newOwner()
     this.changes = changes
     this.#form = keyFormOf((index.clustering[1] as ColumnSchema).type)
   }
@@ -64,6 +70,29 @@ export class TermFilters {
     return hashBytes(form, 0, form.length)
   }
 
+  /** Whether no shard is waiting for its filter. */
+  get isFilled(): boolean {
+    return this.#filling === null && this.#unfilled.length === 0
+  }
+
+  /** Returns the shards that may have entries with this (class, term) prefix, in ascending order. */
+  shardsOf(prefix: Uint8Array, first = 0, last: number = this.#filters.length - 1): number[] {
+    const hash = this.hashOf(prefix, 0)
+    const shards: number[] = []
+    for (let shard = first; shard <= last; shard++) if (this.mayContain(shard, hash)) shards.push(shard)
+    return shards
+  }
+
+  /** Returns the cached entries with this prefix, or else those that `find` reads. They are valid until the next call. */
+  entriesOf(prefix: Uint8Array, nowSeconds: number, find: () => EntryPosition[] | null): EntryPosition[] | null {
+    const term = { owner: this.#owner, hash: this.hashOf(prefix, 0), prefix, nowSeconds }
+    const cached = this.#cache.get(term)
+    if (cached !== null) return cached
+    const found = find()
+    if (found !== null) this.#cache.set(term, found)
+    return found
+  }
+
   mayContain(shard: number, hash: number): boolean {
     return this.#filters[shard]?.mayContain(hash) ?? true
   }
@@ -71,6 +100,7 @@ export class TermFilters {
   /** Records a new entry. A filter that outgrows its size is dropped, to be filled again. */
   add(shard: number, clustering: Uint8Array): void {
     const hash = this.hashOf(clustering, 0)
+    this.#cache.delete(this.#owner, hash)
     const filter = this.#filters[shard] ?? null
     if (this.#filling?.shard === shard) {
       this.#filling.hashes.push(hash)

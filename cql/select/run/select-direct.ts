@@ -6,13 +6,13 @@
 // multiple partition keys, filters, aggregates, DISTINCT or a paging state from another partition.
 import { Buffer } from "../../../runtime/pure.ts"
 import type { ByteWriter } from "../../../data/bytes.ts"
-import type { DirectRead, DirectSink } from "../../../data/direct-read.ts"
+import type { DirectRead } from "../../../data/direct-read.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "../../../data/murmur3.ts"
 import { type ClusteringSlice, NO_LIMIT, type ReadOmissions } from "../../../data/read-command.ts"
 import { clusteringEnd, clusteringStart } from "../../../data/row-format.ts"
-import type { TableSchema } from "../../../data/schema.ts"
+import type { ColumnSchema, TableSchema } from "../../../data/schema.ts"
 import type { ResultMetadata } from "../../metadata.ts"
-import type { DirectSelect } from "../../plan.ts"
+import type { DirectResult } from "../../plan.ts"
 import type { BoundValues, QueryOptions } from "../../request.ts"
 import { type BindVariables, orderValues } from "../../terms/bind-variables.ts"
 import { type EqualValues, SizedBuffers } from "../../where/equal-values.ts"
@@ -31,7 +31,7 @@ const EVERY_ROW: readonly ClusteringSlice[] = [
   { start: NO_BYTES, startInclusive: true, end: NO_BYTES, endInclusive: true },
 ]
 
-export class DirectRun implements DirectSelect, DirectRead, DirectSink {
+export class DirectRun implements DirectResult, DirectRead {
   readonly table: TableSchema
   readonly metadata: ResultMetadata
   readonly reversed: boolean
@@ -93,20 +93,10 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
 
   /** Returns null if the statement does not qualify for the fast path. */
   static of(definition: SelectDefinition, variables: BindVariables): DirectRun | null {
-    const { table, equalKey, selection, filters, grouping, distinct, sortColumns } = definition
-    if (table.kind === "virtual" || equalKey === null || selection.plain === null) return null
-    if (
-      filters.length > 0 ||
-      conditionColumn(table.descriptor) !== null ||
-      grouping !== null ||
-      distinct ||
-      sortColumns > 0 ||
-      (definition.ann ?? definition.sort ?? definition.offset) !== null ||
-      definition.warnings.length > 0
-    )
-      return null
-    if (selection.plain.some(({ kind }) => kind === "static")) return null
-    return new DirectRun(definition, variables, equalKey, new RowProjector(table, selection.plain))
+    const { table, equalKey, filters } = definition
+    if (table.kind === "virtual" || equalKey === null || filters.length > 0) return null
+    const columns = directColumns(definition)
+    return columns === null ? null : new DirectRun(definition, variables, equalKey, new RowProjector(table, columns))
   }
 
   /** Returns false if this request must take the general path. Throws InvalidRequestError or ProtocolError. */
@@ -194,4 +184,12 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
     const limit = this.#limit === NO_LIMIT ? NO_LIMIT : this.#limit - count
     return encodePagingState(this.table.id, { limit, key: this.key, taken: this.#takenBefore + count, clustering })
   }
+}
+
+/** Returns the selected columns if each result row can be copied from one stored row, in stored order. */
+export function directColumns(definition: SelectDefinition): readonly ColumnSchema[] | null {
+  const { table, selection, grouping, distinct, sortColumns, ann, sort, offset, warnings } = definition
+  if (distinct || sortColumns > 0 || warnings.length > 0) return null
+  if ((conditionColumn(table.descriptor) ?? grouping ?? ann ?? sort ?? offset) !== null) return null
+  return selection.plain?.some(({ kind }) => kind === "static") === true ? null : selection.plain
 }

@@ -8,6 +8,7 @@ import type { BindVariables } from "../../terms/bind-variables.ts"
 import { orderValues } from "../../terms/bind-variables.ts"
 import type { SelectDefinition } from "./select-definition.ts"
 import { DirectRun } from "./select-direct.ts"
+import { DirectSearchSelect } from "./select-direct-search.ts"
 import { type FixedTarget, SelectRun } from "./select-run.ts"
 import { type RowSource, STORED_ROWS, SourcedSelect } from "./row-source.ts"
 
@@ -37,7 +38,10 @@ export class SelectPlan implements ReadPlan {
     this.table = definition.table
     this.definition = definition
     this.resultMetadata = definition.metadata
-    this.direct = definition.source.open === null ? DirectRun.of(definition, variables) : null
+    this.direct =
+      definition.source.open === null
+        ? (DirectRun.of(definition, variables) ?? DirectSearchSelect.of(definition, variables))
+        : null
     this.warnings = definition.warnings
     this.#variables = variables
     this.#openSource = definition.source.open ?? (definition.sort === null ? null : () => STORED_ROWS)
