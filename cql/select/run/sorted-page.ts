@@ -15,16 +15,17 @@ import type { SelectDefinition } from "./select-definition.ts"
 import type { Expression, Scope } from "../../expressions/select-expression.ts"
 import { writeRow } from "./select-output.ts"
 import { type SortPlan, isRecord, writeRecord } from "./sort-records.ts"
+import { SortedList } from "./sorted-list.ts"
 
-/** What an entry counts besides its bytes. It exceeds the entry's size, so as to bound the time of one sort too. */
+/** What an entry counts besides its bytes. It exceeds the entry's size, so as to bound the number of entries too. */
 const ENTRY_BYTES = 256
 const ERROR_BYTES = 4096
 
 /** A record at `[from, rowFrom)` of the buffer, followed by its result row. */
 interface Entry {
-  readonly from: number
-  readonly rowFrom: number
-  readonly to: number
+  from: number
+  rowFrom: number
+  to: number
   /** Set if a selector failed. That fails the query only if the row is returned. */
   readonly error: RequestError | null
 }
@@ -50,7 +51,8 @@ export class SortedPage {
   #toSkip: number
   #toReturn: number
   #buffer = newBuffer()
-  #entries: Entry[] = []
+  #entries = this.#newEntries()
+  /** What the entries count. They may fill half of the buffer; the rest is for the bytes of dropped ones. */
   #bytes = 0
   /** The greatest entry, once a greater one has been dropped. */
   #cutoff: Entry | undefined = undefined
@@ -81,55 +83,56 @@ export class SortedPage {
     }
     const rowFrom = out.length
     const error = this.#writeRow(scope)
-    this.#push({ from, rowFrom, to: out.length, error })
-    if (this.#bytes > this.#maxBytes || this.#entries.length > 2 * (this.#toSkip + this.#toReturn)) this.#trim()
+    const entry = { from, rowFrom, to: out.length, error }
+    if (this.#entries.add(entry, this.#plan.isDistinct)) this.#bytes += bytesOf(entry)
+    else out.length = from
+    this.#trim()
   }
 
   /** Appends the result rows of the pass, and returns their number. */
   endPass(out: ByteWriter): number {
-    this.#trim()
     const { buffer } = this.#buffer
-    const returned = this.#entries.slice(this.#toSkip)
+    const returned = this.#entries.toArray().slice(this.#toSkip)
     for (const { rowFrom, to, error } of returned) {
       if (error !== null) throw error
       out.copy(buffer, rowFrom, to)
     }
-    const last = this.#entries.at(-1)
+    const { last } = this.#entries
     if (last !== undefined) this.cursor = copyOf(buffer, last.from, last.rowFrom)
     this.#toSkip -= this.#entries.length - returned.length
     this.#toReturn -= returned.length
     this.hasMore = this.#cutoff !== undefined
     this.#cutoff = undefined
-    this.#clear()
+    this.#buffer = newBuffer()
+    this.#entries = this.#newEntries()
+    this.#bytes = 0
     return returned.length
   }
 
-  /** Sorts the entries, and keeps the needed ones that fit in half of the buffer, but at least one. */
+  /** Keeps the needed entries that fit, but at least one. */
   #trim(): void {
-    const sorted = this.#entries.sort((a, b) => this.#compare(a.from, b.from))
-    const entries = this.#plan.isDistinct
-      ? sorted.filter(({ from }, at) => at === 0 || this.#compare((sorted[at - 1] as Entry).from, from) !== 0)
-      : sorted
-    const { buffer } = this.#buffer
-    this.#clear()
-    for (const { from, rowFrom, to, error } of entries) {
-      if (this.#entries.length >= this.#toSkip + this.#toReturn || 2 * this.#bytes > this.#maxBytes) break
-      const shift = this.#buffer.length - from
-      this.#buffer.copy(buffer, from, to)
-      this.#push({ from: from + shift, rowFrom: rowFrom + shift, to: to + shift, error })
+    const entries = this.#entries
+    while (entries.length > this.#toSkip + this.#toReturn || (entries.length > 1 && 2 * this.#bytes > this.#maxBytes)) {
+      this.#bytes -= bytesOf(entries.pop())
+      this.#cutoff = entries.last
     }
-    if (this.#cutoff !== undefined || this.#entries.length < entries.length) this.#cutoff = this.#entries.at(-1)
+    if (this.#buffer.length > 2 * this.#bytes) this.#compact()
   }
 
-  #push(entry: Entry): void {
-    this.#entries.push(entry)
-    this.#bytes += entry.to - entry.from + (entry.error === null ? ENTRY_BYTES : ERROR_BYTES)
+  #compact(): void {
+    const { buffer } = this.#buffer
+    this.#buffer = newBuffer(this.#bytes)
+    for (const entry of this.#entries.toArray()) {
+      const shift = this.#buffer.length - entry.from
+      this.#buffer.copy(buffer, entry.from, entry.to)
+      entry.from += shift
+      entry.rowFrom += shift
+      entry.to += shift
+    }
   }
 
-  #clear(): void {
-    this.#buffer = newBuffer()
-    this.#entries = []
-    this.#bytes = 0
+  #newEntries(): SortedList<Entry> {
+    return new SortedList((a, b) => this.#compare(a.from, b.from))
   }
 
   #compare(first: number, second: number): number {
@@ -156,6 +159,10 @@ export class SortedPage {
   }
 }
 
-function newBuffer(): ByteWriter {
-  return new ByteWriter(256, MAX_RESPONSE_BYTES)
+function bytesOf({ from, to, error }: Entry): number {
+  return to - from + (error === null ? ENTRY_BYTES : ERROR_BYTES)
+}
+
+function newBuffer(bytes = 0): ByteWriter {
+  return new ByteWriter(256 + bytes, MAX_RESPONSE_BYTES)
 }
