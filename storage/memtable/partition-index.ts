@@ -16,6 +16,8 @@ const DIRECTORY_SIZE = 1 << DIRECTORY_BITS
 const SLOT_INTS = 3
 const FIRST_SLOTS = 16
 const SPLIT_SLOTS = 8192
+/** After more inserts than this, a shard is sorted again. Fewer are merged into its cached order. */
+const MAX_MERGED = 128
 
 class Shard {
   /** The number of leading token bits that all entries have in common. */
@@ -23,13 +25,26 @@ class Shard {
   slots: Int32Array
   mask: number
   count = 0
-  /** The cached sorted tokens as (low, high) pairs. An insert resets this to null. */
+  /** The cached sorted tokens as (low, high) pairs. They lack those in `added`, which has the layout of `slots`. */
   sorted: Int32Array | null = null
+  added: number[] = []
 
   constructor(bits: number, slots: Int32Array) {
     this.bits = bits
     this.slots = slots
     this.mask = slots.length / SLOT_INTS - 1
+  }
+
+  /** A scan calls this after each pause, so a few inserts in between must not cost a whole sort. */
+  inOrder(): Int32Array {
+    const { sorted, added } = this
+    if (sorted !== null && added.length === 0) return sorted
+    this.added = []
+    this.sorted =
+      sorted === null
+        ? sortedTokens(this.slots, this.count)
+        : merged(sorted, sortedTokens(new Int32Array(added), added.length / SLOT_INTS))
+    return this.sorted
   }
 }
 
@@ -76,7 +91,8 @@ export class PartitionIndex {
     slots[at + 1] = tokenLow
     slots[at + 2] = address
     shard.count++
-    shard.sorted = null
+    if (shard.sorted !== null && shard.added.push(tokenHigh, tokenLow, address) > MAX_MERGED * SLOT_INTS)
+      shard.sorted = null
     this.count++
     if (shard.count * 10 > (shard.mask + 1) * 7) this.#makeRoom(shard, directoryIndex(tokenHigh))
   }
@@ -195,8 +211,7 @@ export class TokenCursor {
   #enter(index: number): void {
     this.#index = index
     this.#shard = this.#directory[index] as Shard
-    this.#shard.sorted ??= sortedTokens(this.#shard.slots, this.#shard.count)
-    this.#pairs = this.#shard.sorted
+    this.#pairs = this.#shard.inOrder()
   }
 }
 
@@ -254,6 +269,19 @@ export function countSlots(slots: Int32Array): number {
   let count = 0
   for (let at = 2; at < slots.length; at += SLOT_INTS) if (slots[at] !== 0) count++
   return count
+}
+
+function merged(many: Int32Array, few: Int32Array): Int32Array {
+  const all = new Int32Array(many.length + few.length)
+  let from = 0
+  for (let at = 0; at < few.length; at += 2) {
+    const to = lowerBound(many, few[at + 1] as number, few[at] as number, false)
+    all.set(many.subarray(from, to), from + at)
+    all.set(few.subarray(at, at + 2), to + at)
+    from = to
+  }
+  all.set(many.subarray(from), from + few.length)
+  return all
 }
 
 function lowerBound(pairs: Int32Array, tokenHigh: number, tokenLow: number, after: boolean): number {
