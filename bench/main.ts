@@ -2,6 +2,7 @@
 // the top of its file. Benchmarks are imported on demand, so that the native modules of one do not count towards the
 // memory of another.
 const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<unknown>>> = {
+  beside: async (args) => (await import("./beside.ts")).benchBeside(args),
   cluster: async (args) => (await import("./cluster.ts")).benchCluster(args),
   copy: async (args) => (await import("./copy.ts")).benchCopy(args),
   deletion: async (args) => (await import("./deletion.ts")).benchDeletion(args),

@@ -3,19 +3,18 @@
 // cluster-tests/oracle/cassandra.ts.
 //
 //   npm run bench -- peers [--only write,read] [--shapes 8x16] [--seconds 5] [--rounds 3] [--most-warm-ups 24]
-//     [--keys 200000] [--cold-keys 2900000] [--heap 4G] [--chart peers.svg]
+//     [--keys 200000] [--cold-keys 2900000] [--heap 4G] [--chart peers.svg] [--cpu-only]
 //
 // Each workload has three phases:
-// 1. Warm-up. Each server runs the workload until its throughput is steady.
+// 1. Warm-up. Each server runs the workload until its CPU time per request is steady.
 // 2. Throughput. The servers alternate in going first from round to round, and the medians are reported.
 // 3. Latency. The same number of rounds, LATENCY_SECONDS each, run as an open loop at 80% of Cassandra's throughput.
-//    The server that is not being measured is paused, or its compaction and garbage collection would show up in the
-//    other's percentiles.
-import { execFileSync } from "node:child_process"
+//
+// The database that is not being measured is paused, or its compaction and garbage collection would disturb the other.
+// --cpu-only leaves out the third phase, the bare server and the chart.
 import { writeFileSync } from "node:fs"
-import { availableParallelism, cpus, loadavg, totalmem } from "node:os"
 import { parseArgs } from "node:util"
-import { CASSANDRA_VERSION, Cassandra } from "../cluster-tests/oracle/cassandra.ts"
+import { Cassandra } from "../cluster-tests/oracle/cassandra.ts"
 import { barChart } from "./bar-chart.ts"
 import { type Load, type LoadResult, runLoad } from "./load.ts"
 import { MORE_SCHEMA, SCHEMA, type Workload, choose, moreWorkloads, workloads } from "./node-workloads.ts"
@@ -28,7 +27,8 @@ import {
   startNode,
   whilePaused,
 } from "./server-process.ts"
-import { untilIdle } from "./sustained.ts"
+import { untilIdle, untilSteady } from "./sustained.ts"
+import { describeEnvironment } from "./environment.ts"
 
 const OPTIONS = {
   only: { type: "string" },
@@ -40,11 +40,9 @@ const OPTIONS = {
   // This many rows are five times the size of the 128 MiB block cache.
   "cold-keys": { type: "string", default: "2900000" },
   heap: { type: "string", default: "4G" },
+  "cpu-only": { type: "boolean", default: false },
   chart: { type: "string", default: "peers.svg" },
 } as const
-/** Throughput is steady when STEADY_RUNS consecutive runs are within a factor of STEADY_SPREAD of each other. */
-const STEADY_RUNS = 3
-const STEADY_SPREAD = 1.1
 const LATENCY_LOAD_FRACTION = 0.8
 /**
  * The length of a latency round. It ignores `--seconds`, because a shorter run could fall between two garbage
@@ -59,6 +57,12 @@ type Servers = Readonly<Record<"ours" | "peer" | "bare", ServerProcess>>
 type LoadWithoutTarget = Omit<Load, "address" | "port">
 type Comparison = Awaited<ReturnType<typeof compare>>
 
+interface Method {
+  readonly rounds: number
+  readonly maxWarmUps: number
+  readonly isCpuOnly: boolean
+}
+
 export async function benchPeers(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
   const keys = Number(values.keys)
@@ -66,8 +70,13 @@ export async function benchPeers(args: readonly string[]): Promise<void> {
     [...workloads(keys), ...moreWorkloads(keys, Number(values["cold-keys"]))],
     values.only?.split(","),
   )
-  const caption = describeEnvironment(values.heap)
+  const caption = [...describeEnvironment(), `Cassandra's heap: ${values.heap}`]
   const seconds = Number(values.seconds)
+  const method = {
+    rounds: Number(values.rounds),
+    maxWarmUps: Number(values["most-warm-ups"]),
+    isCpuOnly: values["cpu-only"],
+  }
   const comparisons: Comparison[] = []
   await withServers(values.heap, async (servers) => {
     for (const { name, shapes, fill, ...statements } of chosen) {
@@ -75,15 +84,14 @@ export async function benchPeers(args: readonly string[]): Promise<void> {
       for (const shape of values.shapes?.split(",") ?? shapes) {
         const [connections, outstanding] = shape.split("x").map(Number) as [number, number]
         const load = { ...statements, connections, outstanding, seconds, warmSeconds: seconds / 5 }
-        comparisons.push(
-          await compare(`${name} ${shape}`, servers, load, Number(values.rounds), Number(values["most-warm-ups"])),
-        )
+        comparisons.push(await compare(`${name} ${shape}`, servers, load, method))
         console.log(JSON.stringify(comparisons.at(-1)))
       }
     }
   })
   console.log(caption.join("\n"))
   printTable(comparisons)
+  if (method.isCpuOnly) return
   const groups = comparisons.map((comparison) => ({
     label: `${comparison.workload}${comparison.warm === "yes" ? "" : " (not warm)"}`,
     values: SERIES.map((series) => comparison[series]),
@@ -118,14 +126,15 @@ async function compare(
   workload: string,
   { ours, peer, bare }: Servers,
   load: LoadWithoutTarget,
-  rounds: number,
-  maxWarmUps: number,
+  { rounds, maxWarmUps, isCpuOnly }: Method,
 ) {
-  const areWarm = [await warm(ours, load, maxWarmUps), await warm(peer, load, maxWarmUps)]
+  const run = (server: ServerProcess, shape = load): Promise<LoadResult> =>
+    whilePaused(server === peer ? ours : peer, () => runLoad({ ...server.target, ...shape }))
+  const warmUps = [await untilSteady(() => run(ours), maxWarmUps), await untilSteady(() => run(peer), maxWarmUps)]
   const results: (LoadResult & { readonly server: ServerProcess })[] = []
   for (let round = 0; round < rounds; round++) {
     for (const server of round % 2 === 0 ? [ours, peer, bare] : [peer, ours, bare]) {
-      results.push({ server, ...(await runLoad({ ...server.target, ...load })) })
+      if (server !== bare || !isCpuOnly) results.push({ server, ...(await run(server)) })
     }
   }
   const of = (wanted: ServerProcess): LoadResult[] => results.filter(({ server }) => server === wanted)
@@ -136,9 +145,9 @@ async function compare(
   const oursOpen: LoadResult[] = []
   const peerOpen: LoadResult[] = []
   await Promise.all([ours, peer].map(({ pid }) => untilIdle(pid, MAX_SETTLING_MS)))
-  for (let round = 0; round < rounds; round++) {
-    oursOpen.push(await whilePaused(peer, () => runLoad({ ...ours.target, ...open })))
-    peerOpen.push(await whilePaused(ours, () => runLoad({ ...peer.target, ...open })))
+  for (let round = 0; round < rounds && !isCpuOnly; round++) {
+    oursOpen.push(await run(ours, open))
+    peerOpen.push(await run(peer, open))
   }
   const p99Ms = (runs: readonly LoadResult[]): number => median(runs.map((run) => run.p99Ms))
   const errors = [
@@ -156,28 +165,6 @@ async function compare(
     "p99 ms at 80 %": p99Ms(oursOpen),
     "Cassandra's ms": p99Ms(peerOpen),
     errors: errors.join(" / "),
-    warm: areWarm.every(Boolean) ? "yes" : "no",
+    warm: warmUps.every(({ isSteady }) => isSteady) ? "yes" : "no",
   }
-}
-
-/** Repeats the load until throughput is steady. Returns false if it is still changing after `maxRuns` runs. */
-async function warm({ target }: ServerProcess, load: LoadWithoutTarget, maxRuns: number): Promise<boolean> {
-  const rates: number[] = []
-  while (rates.length < maxRuns) {
-    rates.push((await runLoad({ ...target, ...load })).requestsPerSecond)
-    const last = rates.slice(-STEADY_RUNS)
-    if (last.length === STEADY_RUNS && Math.max(...last) < STEADY_SPREAD * Math.min(...last)) return true
-  }
-  return false
-}
-
-/** Describes the machine and the software versions, for the caption of the table and the chart. */
-function describeEnvironment(heap: string): string[] {
-  const firstLine = (command: string, ...args: string[]): string =>
-    execFileSync(command, args, { cwd: import.meta.dirname, encoding: "utf8" }).split("\n")[0] as string
-  return [
-    `${availableParallelism()} cores of ${cpus()[0]?.model}, ${Math.round(totalmem() / 2 ** 30)} GiB, load ${loadavg()[0]?.toFixed(1)} at the start`,
-    `Belvedere ${firstLine("git", "describe", "--always", "--dirty")} on Node.js ${process.version}`,
-    `Cassandra ${CASSANDRA_VERSION} on ${firstLine("java", "--version")}, heap ${heap}`,
-  ]
 }

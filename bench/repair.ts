@@ -17,6 +17,7 @@ import { CassandraCluster } from "./cassandra-cluster.ts"
 import { untilIdle } from "./idle-nodes.ts"
 import { runLoad } from "./load.ts"
 import { type ServerProcess, createBenchKeyspace, nodetool, startNode, whilePaused } from "./server-process.ts"
+import { printTable, type Row } from "./report.ts"
 
 const NODES = [0, 1, 2]
 const [QUORUM, ALL] = [4, 5]
@@ -86,11 +87,13 @@ async function measureBelvedere(first: string, shape: Shape): Promise<void> {
 }
 
 async function measure(name: string, cluster: Cluster, shape: Shape): Promise<void> {
+  const rows: Row[] = []
   const repair = async (what: string, ...flags: string[]): Promise<void> => {
     for (const index of NODES) await cluster.nodetool(index, "flush", "bench")
     const beforeUs = await untilIdle(cluster.nodes)
     await cluster.nodetool(0, "repair", ...flags, "bench")
-    console.log(`  ${what.padEnd(44)}${(((await untilIdle(cluster.nodes)) - beforeUs) / 1e6).toFixed(2).padStart(7)} s`)
+    rows.push({ server: name, repair: what, "CPU s": ((await untilIdle(cluster.nodes)) - beforeUs) / 1e6 })
+    console.log(JSON.stringify(rows.at(-1)))
   }
   const few = Math.ceil(shape.rows / 100)
   console.log(`${name}, ${shape.rows} rows in ${shape.partitions} partitions`)
@@ -107,10 +110,12 @@ async function measure(name: string, cluster: Cluster, shape: Shape): Promise<vo
   await missWrites(cluster, shape, few)
   await repair("full, 1 % missed by a node", "--full")
   await repair("full, no difference again", "--full")
-  if (cluster.restart === undefined) return
-  await cluster.restart()
-  await untilDown(cluster, 0)
-  await repair("incremental, after a restart of all nodes")
+  if (cluster.restart !== undefined) {
+    await cluster.restart()
+    await untilDown(cluster, 0)
+    await repair("incremental, after a restart of all nodes")
+  }
+  printTable(rows)
 }
 
 async function write(

@@ -1,0 +1,16 @@
+// Describes the machine and the software that a benchmark runs on.
+import { execFileSync } from "node:child_process"
+import { availableParallelism, cpus, totalmem } from "node:os"
+import { CASSANDRA_VERSION } from "../cluster-tests/oracle/cassandra.ts"
+
+export function describeEnvironment(): string[] {
+  return [
+    `${availableParallelism()} cores of ${cpus()[0]?.model}, with ${Math.round(totalmem() / 2 ** 30)} GiB of memory`,
+    `Belvedere at commit ${firstLine("git", "describe", "--always", "--dirty")}, on Node.js ${process.versions.node}`,
+    `Cassandra ${CASSANDRA_VERSION}, on ${firstLine("java", "--version")}`,
+  ]
+}
+
+function firstLine(command: string, ...args: string[]): string {
+  return execFileSync(command, args, { cwd: import.meta.dirname, encoding: "utf8" }).split("\n")[0] as string
+}
