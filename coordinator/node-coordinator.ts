@@ -86,7 +86,7 @@ export class NodeCoordinator implements Coordinator {
   readonly watches: Watches
   readonly unfinishedUpdates: PaxosReplica["unfinished"]
   readonly #groupReads: GroupReadParts
-  readonly #clock: Clock
+  readonly clock: Clock
   readonly #reportBug: ReportBug
   readonly #metadata: ClusterMetadata
   readonly #truncationBarrier: TruncationBarrier
@@ -109,7 +109,7 @@ export class NodeCoordinator implements Coordinator {
 
   /** Registers message handlers, so it must be called before the router starts. */
   constructor(deps: CoordinatorDeps) {
-    this.#clock = deps.clock
+    this.clock = deps.clock
     this.#reportBug = deps.reportBug
     this.maxMutationBytes = deps.maxMutationBytes
     this.timeouts = deps.timeouts
@@ -198,7 +198,7 @@ export class NodeCoordinator implements Coordinator {
     const { kind, keyspace } = command.table
     const required = kind === "virtual" ? 1 : this.#view.requiredForRead(keyspace, level)
     const timeout = (): ReadTimeoutError => new ReadTimeoutError(level, 0, required, false)
-    runUntil(this.#clock, deadlineMs, whole, timeout, (bounded) => this.#read(command, level, sink, bounded))
+    runUntil(this.clock, deadlineMs, whole, timeout, (bounded) => this.#read(command, level, sink, bounded))
   }
 
   #read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
@@ -284,7 +284,7 @@ export class NodeCoordinator implements Coordinator {
 
   /** The time by which tombstones are purged, in seconds since 1970. It is not ahead of any peer's clock. */
   purgeClockSeconds(): number {
-    return this.#groupReads.deps.purging?.trustedSeconds() ?? Math.floor(this.#clock.nowMicros() / 1e6)
+    return this.#groupReads.deps.purging?.trustedSeconds() ?? Math.floor(this.clock.nowMicros() / 1e6)
   }
 
   /** Adds the cause to a read's error if the table's tombstones cannot be purged. */
@@ -390,14 +390,6 @@ export class NodeCoordinator implements Coordinator {
   /** Whether a quorum of the replicas of every range of the keyspace has applied the epoch. */
   isAppliedByQuorums(keyspace: string, epoch: Epoch): boolean {
     return this.#view.quorumMissing(keyspace, (node) => this.#metadata.appliedEpoch(node) >= epoch) === null
-  }
-
-  /** The node's monotonic clock, for the statement executor. */
-  monotonicMs(): number {
-    return this.#clock.monotonicMs()
-  }
-  atTurnEnd(fn: () => void): void {
-    this.#clock.atTurnEnd(fn)
   }
 
   /** Stops all timers. Requests in flight never complete. */

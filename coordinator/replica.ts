@@ -45,6 +45,7 @@ import {
   isImported,
   viewLevelOf,
 } from "./writes/write-message.ts"
+import { SlicedResponses } from "./reads/sliced-response.ts"
 
 /** The sender of a request, and the envelope fields needed to respond to it. */
 interface Requester {
@@ -242,7 +243,7 @@ export class Replica {
       this.#refuse(requester, VERB.readFailed, error)
     }
     let command: ReadCommand
-    let reading: MaybePromise<void>
+    let reading: MaybePromise<Buffer | void>
     try {
       this.#deps.waiting.admit(message)
       command = this.#command(requester, new ByteReader(message.bytes, message.at))
@@ -253,7 +254,9 @@ export class Replica {
         nearestKeys === undefined
           ? this.#readLocally(command, writer)
           : writeNearest(this.#deps.store, table.id, nearestKeys, writer.out)
-      if (!isPromise(reading)) this.#respondToRead(requester, command, writer, flags)
+      if ((flags & READ_FLAG.digest) !== 0)
+        reading = isPromise(reading) ? reading.then(() => this.#digest(writer, table)) : this.#digest(writer, table)
+      if (!isPromise(reading)) this.#respondToRead(requester, command, writer, flags, reading)
     } catch (error) {
       failed(error)
       return
@@ -263,17 +266,23 @@ export class Replica {
         message,
         reading,
         writer,
-        () => this.#respondToRead(requester, command, writer, flags),
+        (digest) => this.#respondToRead(requester, command, writer, flags, digest),
         failed,
       )
+  }
+
+  #digest({ out }: ResponseWriter, table: ReadCommand["table"]): MaybePromise<Buffer> {
+    return out.length <= this.#deps.sizes.responsePieceBytes
+      ? digestResponse(out.view(), table)
+      : new SlicedResponses(this.#deps).digest(out.view(), table)
   }
 
   /** Finishes an asynchronous read. If the requester times out, the read stops at its next row. */
   #readLater(
     message: Message,
-    reading: Promise<void>,
+    reading: Promise<Buffer | void>,
     writer: ResponseWriter,
-    respondToRead: () => void,
+    respondToRead: (digest: Buffer | void) => void,
     failed: (error: unknown) => void,
   ): Promise<void> {
     const { clock } = this.#deps
@@ -291,8 +300,8 @@ export class Replica {
     }
     return reading
       .then(
-        () => {
-          if (isWaitedFor()) respondToRead()
+        (digest) => {
+          if (isWaitedFor()) respondToRead(digest)
         },
         (error: unknown) => {
           if (isWaitedFor()) throw error
@@ -320,7 +329,13 @@ export class Replica {
     return command
   }
 
-  #respondToRead(requester: Requester, command: ReadCommand, writer: ResponseWriter, flags: number): void {
+  #respondToRead(
+    requester: Requester,
+    command: ReadCommand,
+    writer: ResponseWriter,
+    flags: number,
+    digest: Buffer | void,
+  ): void {
     const { router, truncationBarrier, metadata } = this.#deps
     const { id } = command.table
     // Check after the read, because a TRUNCATE may have removed the rows while the read waited for the disk.
@@ -334,7 +349,7 @@ export class Replica {
     endTrace(requester, "Enqueuing response")
     const out = router.begin(isDigest ? VERB.readDigest : VERB.readData, 0, requester.requestId, requester.timeoutMs)
     const response = writer.out.view()
-    if (isDigest) out.bytes(digestResponse(response, command.table))
+    if (isDigest) out.bytes(digest as Buffer)
     else out.copy(response, 0, response.length)
     const isBulk = (flags & READ_FLAG.bulk) !== 0
     const isSent = router.send(requester.from, isBulk ? LANE.bulk : LANE.data)

@@ -55,6 +55,8 @@ export const DEFAULT_SIZES = {
    */
   groupCommandEntries: 1000,
   groupConcurrentSpans: 8,
+  /** A larger read response is digested and replayed in pieces of this size, between which other requests can run. */
+  responsePieceBytes: 32 << 10,
   /** Read repairs in flight for one read, so that they fit in a link's queue and in the write timeout. */
   readRepairBatch: 1024,
   readRepairBatchBytes: 1 << 20,

@@ -32,10 +32,17 @@ export interface Clock {
   cancel(timer: Timer): void
   /** Calls `fn` at the end of this event loop iteration, after the pending events. Used to flush batched output. */
   atTurnEnd(fn: () => void): void
+  /**
+   * Whether work that has run since `begunMs`, a value of `monotonicMs`, must await `nextSlice`. This is never so in a
+   * simulation, where computing takes no time.
+   */
+  isSliceOver(begunMs: number): boolean
+  /** Lets requests and other long work run (real/time-slices.ts). */
+  nextSlice(): Promise<void>
   sleep(delayMs: number): Promise<void>
 }
 
-/** Yields to the event loop. Long computations await this so that other requests are served in between. */
+/** Resolves at the end of this event loop iteration. Long work awaits `Clock.nextSlice` instead. */
 export function turnEnd(clock: Pick<Clock, "atTurnEnd">): Promise<void> {
   return new Promise((resolve) => clock.atTurnEnd(resolve))
 }

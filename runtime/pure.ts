@@ -46,9 +46,13 @@ export function md5(...parts: (Uint8Array | string)[]): Buffer {
   const [first] = parts
   // Going through a string is the fastest way in Node.js: 1.0 us, against 2.5 us with a Hash object.
   if (parts.length === 1 && first !== undefined) return Buffer.from(md5Text(first), "latin1")
-  const hash = createHash("md5")
+  const hash = beginMd5()
   for (const part of parts) hash.update(part)
   return hash.digest()
+}
+
+export function beginMd5(): { update(part: Uint8Array | string): unknown; digest(): Buffer } {
+  return createHash("md5")
 }
 
 /** MD5 as 16 characters, one for each byte. */

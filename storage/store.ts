@@ -12,7 +12,6 @@
 // See docs/reference/glossary.md.
 import { IncompleteError } from "../data/damage.ts"
 import { escalateIfBug } from "../runtime/bugs.ts"
-import { turnEnd } from "../runtime/clock.ts"
 import { Buffer, type MaybePromise } from "../runtime/pure.ts"
 import { asBuffer, readUint32 } from "../data/bytes.ts"
 import type {
@@ -451,7 +450,7 @@ export class Store implements LocalStore {
    * run is not returned to the pool: any number may be in progress, and each retains its largest row.
    */
   async #runRemainingChunks(run: ReadRun, command: ReadCommand): Promise<void> {
-    do await turnEnd(this.#state.clock)
+    do await this.#state.clock.nextSlice()
     while (!this.#runChunk(run, command))
   }
 

@@ -17,7 +17,6 @@ import { firstTable, keepUpdates, tablesOf } from "../../data/mutation-updates.t
 import { purgeMarkOf } from "../../data/purge-mark.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
-import { turnEnd } from "../../runtime/clock.ts"
 import { ScheduledTask } from "../../runtime/scheduled-task.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { type Completion, ORIGIN, type WriteOrigin } from "../requests/coordinator.ts"
@@ -136,7 +135,7 @@ export class BatchReplay {
       if (await this.#write(batch)) this.#remove(batch.id)
       // Yield to the event loop. A write that is rejected immediately never waits, and thousands of them in a row would
       // stall clients for seconds.
-      await turnEnd(this.#deps.clock)
+      await this.#deps.clock.nextSlice()
     }
   }
 

@@ -48,6 +48,7 @@ import { type ReadReplicas, chooseReplicas } from "./read-replicas.ts"
 import { digestResponse, isCutResponse, replayResponse } from "./read-response.ts"
 import type { ReplicaLatency } from "./replica-latency.ts"
 import { type RingPiece, ringPieces } from "../cluster/ring-pieces.ts"
+import { SlicedResponses } from "./sliced-response.ts"
 
 export class ReadPath {
   readonly #deps: CoordinatorDeps
@@ -257,9 +258,10 @@ export class ReadPath {
     try {
       const data = exchange.answers.find(({ isDigest }) => !isDigest)
       assert(data !== undefined, "a satisfied exchange has data")
-      const isEqual = digestsMatch(exchange, data, read.command.table)
-      if (!isEqual || isCutResponse(data.bytes)) {
-        this.#settle(this.#finishSlowly(read, exchange, data, isEqual), read.consistency, read.completion)
+      const isShort = data.bytes.length <= this.#deps.sizes.responsePieceBytes && !isCutResponse(data.bytes)
+      if (!isShort || !digestsMatch(exchange, data, read.command.table)) {
+        read.keepsAnswers = true
+        this.#settle(this.#finishSlowly(read, exchange, data, !isShort), read.consistency, read.completion)
         return
       }
       replayResponse(data.bytes, read.sink)
@@ -270,23 +272,31 @@ export class ReadPath {
     read.completion.done(null)
   }
 
-  /** Completes a read after a digest mismatch, or after the responses reached the byte limit. */
+  /** Completes a read whose responses differ, are large, or have reached the byte limit. */
   async #finishSlowly(
     read: DigestRead,
     exchange: ReadExchange,
     data: ReplicaResponse,
-    isEqual: boolean,
+    mayBeEqual: boolean,
   ): Promise<void> {
     const { command, consistency } = read
     const { trace } = exchange
     const pages = command.pageBytes === undefined ? new PagedRead(copyReadCommand(command), read.sink) : null
     const sink = pages ?? read.sink
-    // Release this exchange's bytes, or admission control could block the follow-up reads.
-    exchange.release()
-    if (isEqual) replayResponse(data.bytes, sink)
-    else if (this.#mustReadWhole(command, data)) {
-      return this.#readPage(read, { ...command, pageBytes: Infinity }, read.sink, trace)
-    } else {
+    let isEqual = mayBeEqual
+    try {
+      const sliced = new SlicedResponses(this.#deps)
+      if (isEqual && exchange.answers.length > 1)
+        isEqual = digestsMatch(exchange, data, command.table, await sliced.digest(data.bytes, command.table))
+      if (isEqual && !isCutResponse(data.bytes)) return await sliced.replay(data.bytes, read.sink)
+      if (isEqual) await sliced.replay(data.bytes, sink)
+    } finally {
+      // Release this exchange's bytes, or admission control could block the follow-up reads.
+      exchange.release()
+    }
+    if (!isEqual) {
+      if (this.#mustReadWhole(command, data))
+        return this.#readPage(read, { ...command, pageBytes: Infinity }, read.sink, trace)
       trace?.event("Digest mismatch: replicas differ, reading full data from all of them")
       const contacts = exchange.answers.map(({ node }) => node)
       const replicas = { required: exchange.required, contacts, spares: [...exchange.spares, ...exchange.waiting] }
@@ -413,10 +423,10 @@ export class ReadPath {
   }
 }
 
-/** Whether every response has the same digest as the data response. */
-function digestsMatch({ answers }: ReadExchange, data: ReplicaResponse, table: TableSchema): boolean {
+/** Whether every response has the same digest as the data response, which may be `known` already. */
+function digestsMatch({ answers }: ReadExchange, data: ReplicaResponse, table: TableSchema, known?: Buffer): boolean {
   if (answers.length === 1) return true
-  const digest = digestResponse(data.bytes, table)
+  const digest = known ?? digestResponse(data.bytes, table)
   return answers.every(
     (answer) => answer === data || digest.equals(answer.isDigest ? answer.bytes : digestResponse(answer.bytes, table)),
   )
@@ -428,6 +438,7 @@ class DigestRead {
   readonly consistency: Consistency
   readonly sink: RowSink
   readonly completion: Completion
+  keepsAnswers = false
   readonly #path: ReadPath
   readonly #replicas: ReadReplicas
   /** The metadata epoch at which the replicas were chosen, or Infinity if the caller fixed them. */

@@ -101,8 +101,12 @@ export function isCutResponse(response: Buffer): boolean {
  * Decodes a response into a sink, as a local read would. Returns false if the sink stopped it. Throws CorruptionError.
  */
 export function replayResponse(response: Buffer, sink: RowSink): boolean {
-  const reader = new ByteReader(response)
-  while (reader.remaining > 0) {
+  return replayUntil(response, new ByteReader(response), response.length, sink)
+}
+
+/** Replays from the reader's position the entries that begin before `end`. */
+export function replayUntil(response: Buffer, reader: ByteReader, end: number, sink: RowSink): boolean {
+  while (reader.remaining > 0 && reader.at < end) {
     const tag = reader.uint8("entry")
     switch (tag) {
       case ENTRY.partition:
@@ -159,12 +163,21 @@ function rowSize(reader: ByteReader): number {
 }
 
 /** Computes the 16-byte digest of a response. */
-export function digestResponse(response: Buffer, { kind, keyForms }: Pick<TableSchema, "kind" | "keyForms">): Buffer {
-  if (kind !== "view" && keyForms.clustering === null) return md5(response)
+export function digestResponse(response: Buffer, table: Pick<TableSchema, "kind" | "keyForms">): Buffer {
+  const form = digestedForm(table)
+  if (form !== null) replayResponse(response, form.sink)
+  return md5(form?.out.view() ?? response)
+}
+
+/** A sink that rewrites a response into the bytes to digest, or null if the table's responses need no rewriting. */
+export function digestedForm({
+  kind,
+  keyForms,
+}: Pick<TableSchema, "kind" | "keyForms">): { readonly sink: RowSink; readonly out: ByteWriter } | null {
+  if (kind !== "view" && keyForms.clustering === null) return null
   const digested = new ResponseWriter()
   const formed = keyForms.clustering === null ? digested : new CanonicalClusterings(digested, keyForms.clustering)
-  replayResponse(response, kind === "view" ? new LiveRows(formed) : formed)
-  return md5(digested.out.view())
+  return { sink: kind === "view" ? new LiveRows(formed) : formed, out: digested.out }
 }
 
 /**

@@ -18,6 +18,7 @@ class BulkBench {
   #nowMs = 0
   /** The count of other requests served. It advances only while the event loop is free. */
   #done = 0
+  #during = 0
   #due: { readonly atMs: number; readonly fn: () => void }[] = []
   readonly #turns: StreamingReadThrottle
 
@@ -35,10 +36,14 @@ class BulkBench {
       this.#turns.sent(1000)
       return this.disk
     }
-    const bulk = { bytesPerSecond, operations: () => this.#done }
+    const bulk = { bytesPerSecond, operations: () => this.#done + this.#during }
     this.#turns = new StreamingReadThrottle({ clock, waiting: new WaitingRequests(clock), bulk }, read, (_, error) => {
       throw error
     })
+  }
+
+  others(count: number): void {
+    this.#during += count
   }
 
   serve(count: number, timeoutMs = 0): number[] {
@@ -97,4 +102,14 @@ test("streaming reads stay within the throughput limit", () => {
 
 test("a read whose requester has timed out is skipped", () => {
   expect(new BulkBench(10_000).serve(4, 100)).toEqual([0])
+})
+
+test("requests that are served while a read is paused show that the node is busy", async () => {
+  const bench = new BulkBench()
+  bench.disk = Promise.resolve()
+  bench.serve(3)
+  bench.others(10)
+  await bench.disk
+  bench.disk = undefined
+  expect(bench.serve(0)).toEqual([0, 10, 210])
 })

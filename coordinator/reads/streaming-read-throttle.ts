@@ -53,7 +53,7 @@ export class StreamingReadThrottle {
   #isPaused = false
   readonly #fence: (() => Promise<unknown>) | null
   #fencedEpoch = 0
-  /** The store's operation count when the last bulk read ended. */
+  /** The store's operation count when the last bulk read began. */
   #operations = 0
   /** The number of other operations since `#sampledMs`. */
   #others = 0
@@ -118,12 +118,13 @@ export class StreamingReadThrottle {
     this.#sampleLoad(begunMs)
     this.#isPaused = true
     const reading = this.#read(leftMs === Infinity ? message : { ...message, timeoutMs: Math.ceil(leftMs) })
+    // The read has counted itself by now. Operations that run while it is paused belong to others.
+    this.#operations = this.#limits.operations()
     if (isPromise(reading)) void reading.then(() => this.#served(begunMs))
     else this.#served(begunMs)
   }
 
   #served(begunMs: number): void {
-    this.#operations = this.#limits.operations()
     this.#pause(this.#isBusy ? Math.min(MAX_PAUSE_MS, PAUSE_FACTOR * (this.#deps.clock.monotonicMs() - begunMs)) : 0)
   }
 

@@ -4,7 +4,7 @@ import { type Consistency, InvalidRequestError, type RequestError } from "../../
 import type { Select, WritePlan } from "../../cql/plan.ts"
 import type { ClientState, Reply } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
-import { type ReadCommand, type ReadClauses, withReadClauses } from "../../data/read-command.ts"
+import { type ReadCommand, type ReadClauses, withReadClauses, copyReadCommand } from "../../data/read-command.ts"
 import type { TableId } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SERIAL_PARTITIONS, isSerial } from "../cluster/consistency.ts"
@@ -15,10 +15,8 @@ import type { TraceSession } from "./tracing.ts"
 import type { CheckedRead } from "../views/scrub/checked-read.ts"
 
 const MAX_POOLED = 4096
-/**
- * A SELECT yields to the event loop after this long, since an aggregate over a table may loop over thousands of reads.
- */
-const MAX_TURN_MS = 4
+/** The commands of a SELECT on one partition yield only after this long, since a write could come between them. */
+const MAX_PARTITION_MS = 4
 
 /** The completion of a write: records its latency and sends the response. */
 export class WriteRun implements Completion {
@@ -100,7 +98,6 @@ export class ReadRun implements Completion {
    */
   holdsPart = false
   #serialKey: Buffer | null = null
-  readonly #resume = (): void => this.run()
   readonly #pool: ReadRun[]
   readonly #coordinator: NodeCoordinator
   readonly #latencies: RequestLatencies
@@ -123,9 +120,9 @@ export class ReadRun implements Completion {
   }
 
   /** Starts or resumes the read. REQUIRES: the caller has set all public fields. */
-  run(): void {
+  run(postponed: ReadCommand | null = null): void {
     try {
-      this.#run()
+      this.#run(postponed)
     } catch (error) {
       this.#fail(clientErrorOf(error))
     }
@@ -135,15 +132,12 @@ export class ReadRun implements Completion {
    * Uses a loop rather than recursion through `done`, because reads of in-memory data complete before `read` returns. A
    * long sequence of such reads yields to the event loop.
    */
-  #run(): void {
+  #run(postponed: ReadCommand | null): void {
     const select = this.select as Select
-    const startedMs = this.#coordinator.monotonicMs()
-    for (;;) {
-      const command = select.next()
-      if (command === null) {
-        this.#respond(select)
-        return
-      }
+    const { clock } = this.#coordinator
+    const startedMs = clock.monotonicMs()
+    for (let command = postponed ?? select.next(); command !== null;) {
+      const partition = partitionOf(command)
       if (command.target.kind === "range") this.#isScan = true
       this.#checkSerial(command)
       this.#isStarting = true
@@ -152,11 +146,16 @@ export class ReadRun implements Completion {
       this.#isStarting = false
       // If the read is still pending, `done` resumes the loop. If it failed, this object has already been released.
       if (!this.#isDone || this.select === null) return
-      if (this.#coordinator.monotonicMs() - startedMs > MAX_TURN_MS) {
-        this.#coordinator.atTurnEnd(this.#resume)
+      command = select.next()
+      if (command === null) break
+      const isInPartition = partition !== null && partition === partitionOf(command)
+      if (isInPartition ? clock.monotonicMs() - startedMs > MAX_PARTITION_MS : clock.isSliceOver(startedMs)) {
+        const copy = copyReadCommand(command)
+        void clock.nextSlice().then(() => this.run(copy))
         return
       }
     }
+    this.#respond(select)
   }
 
   #read(given: ReadCommand, select: Select): void {
@@ -238,4 +237,9 @@ export class ReadRun implements Completion {
     this.session = null
     if (this.#pool.length < MAX_POOLED) this.#pool.push(this)
   }
+}
+
+/** Identifies the partition that a command reads. A collision only postpones a pause. */
+function partitionOf({ target }: ReadCommand): number | null {
+  return target.kind === "partition" ? target.token.high : null
 }

@@ -72,6 +72,12 @@ export class MovableClock implements Clock {
   atTurnEnd(fn: () => void): void {
     this.#clock.atTurnEnd(fn)
   }
+  isSliceOver(begunMs: number): boolean {
+    return this.#clock.isSliceOver(begunMs - this.#advancedMs)
+  }
+  nextSlice(): Promise<void> {
+    return this.#clock.nextSlice()
+  }
   sleep(delayMs: number): Promise<void> {
     return new Promise((resolve) => {
       this.after(delayMs, resolve)

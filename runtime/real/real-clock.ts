@@ -9,6 +9,7 @@
 // process alive.
 import { CoalescedTimers } from "../coalesced-timers.ts"
 import type { Clock, Timer } from "../clock.ts"
+import { TimeSlices } from "./time-slices.ts"
 
 const MAX_DRIFT_MS = 5
 const OFFSET_SAMPLES = 4
@@ -53,11 +54,16 @@ function offsetMs(): number {
 export class RealClock implements Clock {
   #offsetMs = offsetMs()
   readonly #periodicTimers = new CoalescedTimers(this)
+  readonly #slices = new TimeSlices(
+    () => performance.now(),
+    () => this.atTurnEnd(() => {}),
+  )
   #turnEnd: (() => void)[] = []
   readonly #runTurnEnd = (): void => {
     const callbacks = this.#turnEnd
     this.#turnEnd = []
     for (const fn of callbacks) fn()
+    this.#slices.pass()
   }
 
   nowMicros(): number {
@@ -91,6 +97,14 @@ export class RealClock implements Clock {
   atTurnEnd(fn: () => void): void {
     if (this.#turnEnd.length === 0) setImmediate(this.#runTurnEnd)
     this.#turnEnd.push(fn)
+  }
+
+  isSliceOver(begunMs: number): boolean {
+    return this.#slices.isOver(begunMs)
+  }
+
+  nextSlice(): Promise<void> {
+    return this.#slices.next()
   }
 
   sleep(delayMs: number): Promise<void> {

@@ -1,6 +1,6 @@
 // One process's view of simulated time. After `kill`, none of its timers fires.
 import { CoalescedTimers } from "../coalesced-timers.ts"
-import type { Clock, Timer } from "../clock.ts"
+import { type Clock, type Timer, turnEnd } from "../clock.ts"
 import { Scheduler, SIMULATION_START_MICROS } from "./scheduler.ts"
 import type { Owner, RunLimits, ScheduledEvent } from "./scheduler.ts"
 
@@ -68,6 +68,14 @@ export class SimulatedClock implements Clock, Owner {
   cancel(timer: Timer): void {
     if ("event" in timer) (timer as SimulatedTimer).event.fn = null
     else this.#periodicTimers.cancel(timer)
+  }
+
+  isSliceOver(): boolean {
+    return false
+  }
+
+  nextSlice(): Promise<void> {
+    return turnEnd(this)
   }
 
   atTurnEnd(fn: () => void): void {

@@ -6,7 +6,7 @@ import { decodeRow } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import type { Nearest } from "../../data/vector-similarity.ts"
-import { type Clock, turnEnd } from "../../runtime/clock.ts"
+import type { Clock } from "../../runtime/clock.ts"
 import { Buffer, type MaybePromise } from "../../runtime/pure.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import type { StoreState } from "../tables/store-state.ts"
@@ -48,7 +48,7 @@ export class NearestReader {
   /** Implements `LocalStore.nearest`. `readAll` scans all rows of the table. */
   async find(table: TableStore, nearest: Nearest, readAll: ReadAll): Promise<NearestRows | null> {
     const cache = await this.#cacheOf(table, nearest, readAll)
-    return cache?.search(nearest, () => turnEnd(this.#clock)) ?? null
+    return cache?.search(nearest, () => this.#clock.nextSlice()) ?? null
   }
 
   /**

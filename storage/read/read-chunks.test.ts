@@ -49,10 +49,10 @@ async function setting(table = TABLE): Promise<Setting> {
   let turns = 0
   const counted = new Proxy(clock, {
     get: (target, name) =>
-      name === "atTurnEnd"
-        ? (fn: () => void) => {
+      name === "nextSlice"
+        ? () => {
             turns++
-            target.atTurnEnd(fn)
+            return target.nextSlice()
           }
         : typeof target[name as keyof typeof target] === "function"
           ? (target[name as keyof typeof target] as () => void).bind(target)

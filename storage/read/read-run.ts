@@ -3,8 +3,8 @@
 //
 // It is synchronous and never awaits the disk. A read that examines many rows, live or deleted, runs in chunks. After
 // `rowsPerChunk` rows, or as many KiB, it saves its position and returns, and the caller resumes it in a later turn of
-// the event loop. A range scan also pauses after MAX_TURN_MS. A read pauses inside a partition only if that partition
-// alone fills a chunk, so that it never shows half of a write to a smaller partition.
+// the event loop. A range scan also pauses when its time slice is over. A read pauses inside a partition only if that
+// partition alone fills a chunk, so that it never shows half of a write to a smaller partition.
 //
 // Nothing is held between chunks. Flushes, compactions and writes continue, and the next chunk reads the data as it is
 // then. A read of one chunk therefore sees a single point in time, and a longer read does not.
@@ -14,7 +14,7 @@
 // partition.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { Clock } from "../../runtime/clock.ts"
-import { MAX_TURN_MS, ROW_BYTES_SHIFT } from "../../runtime/turn-budget.ts"
+import { ROW_BYTES_SHIFT } from "../../runtime/turn-budget.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import {
   type Bound,
@@ -46,6 +46,8 @@ import { ReadCaches } from "./read-caches.ts"
 const PARTITION_WORK = 2
 /** A range scan checks the clock once per this many rows. */
 const ROWS_PER_CLOCK_CHECK = 32
+/** Resuming a scan seeks in every memtable and SSTable. To be worth that, a chunk reads this many rows for each. */
+const MIN_ROWS_PER_SOURCE = 32
 /** The bytes that a partition or range tombstone counts towards the byte limit, in addition to its key or bounds. */
 const OVERHEAD_BYTES = 24
 /**
@@ -58,9 +60,9 @@ type Position = NonNullable<ReadCommand["after"]>
 
 export class ReadRun {
   readonly #rowsPerChunk: number
-  readonly #clock: Pick<Clock, "monotonicMs"> | null
-  /** The time at which a range scan's chunk must end, and the amount of work at which the clock is checked next. */
-  #deadlineMs = Infinity
+  readonly #clock: Pick<Clock, "monotonicMs" | "isSliceOver"> | null
+  /** The time at which a range scan's chunk began, and the amount of work at which the clock is checked next. */
+  #begunMs = 0
   #checkAt = 0
   readonly #merge = new PartitionMerge()
   readonly #output = new PartitionOutput()
@@ -95,7 +97,11 @@ export class ReadRun {
   #tombstonesEnd: Bound | null = null
 
   /** Without a clock, chunks have no time limit. */
-  constructor(rowsPerChunk: number, clock: Pick<Clock, "monotonicMs"> | null = null, caches = new ReadCaches()) {
+  constructor(
+    rowsPerChunk: number,
+    clock: Pick<Clock, "monotonicMs" | "isSliceOver"> | null = null,
+    caches = new ReadCaches(),
+  ) {
     this.#caches = caches
     this.#clock = clock
     this.#rowsPerChunk = rowsPerChunk
@@ -150,9 +156,10 @@ export class ReadRun {
   }
 
   #range(store: TableStore, range: TokenRange): void {
-    this.#deadlineMs = (this.#clock?.monotonicMs() ?? 0) + MAX_TURN_MS
-    this.#checkAt = ROWS_PER_CLOCK_CHECK
-    const walk = new PartitionWalk(store.cursors(this.#command?.writtenFrom))
+    this.#begunMs = this.#clock?.monotonicMs() ?? 0
+    const cursors = store.cursors(this.#command?.writtenFrom)
+    this.#checkAt = MIN_ROWS_PER_SOURCE * cursors.length
+    const walk = new PartitionWalk(cursors)
     try {
       const parts = unwrap(range)
       const after = this.#position
@@ -200,7 +207,7 @@ export class ReadRun {
   #isOverdue(): boolean {
     if (this.#merge.work < this.#checkAt || this.#clock === null) return false
     this.#checkAt = this.#merge.work + ROWS_PER_CLOCK_CHECK
-    return this.#clock.monotonicMs() >= this.#deadlineMs
+    return this.#clock.isSliceOver(this.#begunMs)
   }
 
   #partition(store: TableStore, token: Token, key: Uint8Array, after: Uint8Array | null): void {

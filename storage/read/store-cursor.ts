@@ -118,7 +118,7 @@ export class StoreCursor implements RowCursor {
 
   async next(rows: number, sink: RowSink): Promise<boolean> {
     if (this.#isDone) return false
-    // Yield before the read and not after it, so that the caller gets the rows in the turn in which they were read.
+    // Yield before the read and not after it, so that the caller gets its rows without delay.
     const turn = this.#last === null ? undefined : this.#budget?.spend(this.#last.rows, this.#last.bytes)
     if (turn !== undefined) await turn
     const { cursorStepRows, cursorStepBytes } = this.#sizes

@@ -22,7 +22,6 @@ import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
 import { clusteringEnd, clusteringStart } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { GROUP_LEVEL } from "../../../data/view-groups.ts"
-import { turnEnd } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterView } from "../../cluster/cluster-view.ts"
 import { validateForRead } from "../../cluster/consistency.ts"
@@ -118,7 +117,7 @@ export class GroupRead {
         )
         // The local replica responds synchronously. Yield to the event loop, so that a statement that reads thousands
         // of groups does not starve other requests.
-        await turnEnd(this.#parts.deps.clock)
+        await this.#parts.deps.clock.nextSlice()
       }
     } catch (error) {
       if (error instanceof ReadFailureError) return null

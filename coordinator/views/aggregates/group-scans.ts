@@ -12,7 +12,6 @@ import { type AggregatesSink, type GroupAggregates, aggregateCommand } from "../
 import { clientErrorOf } from "../../../cql/unexpected.ts"
 import { NO_LIMIT, type ReadCommand, copyReadCommand, withReadClauses } from "../../../data/read-command.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import { turnEnd } from "../../../runtime/clock.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import { validateForRead } from "../../cluster/consistency.ts"
 import { FEATURE_LEVEL } from "../../cluster/features.ts"
@@ -100,7 +99,7 @@ export class GroupScan {
       )
       if (!(await this.#deliver(comparePages(table, pages, last), sink))) return false
       // The local replica responds synchronously, so other requests get their turn here.
-      await turnEnd(deps.clock)
+      await deps.clock.nextSlice()
       if (last !== null) {
         // The limit is an estimate, which filters may have shown to be too low.
         const limit = Math.min(4 * rest.limit, NO_LIMIT)

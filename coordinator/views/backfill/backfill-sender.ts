@@ -101,6 +101,8 @@ export class BackfillSender {
       current().placement(keyspace, 0, 0).since === snapshot.placement(keyspace, 0, 0).since
     const store = this.#options.store()
     await allDurable(store)
+    // One sync releases many batches, and the local replica applies each at once.
+    await this.#options.clock.nextSlice()
     if (
       this.#stopped ||
       !hasSameOwners() ||

@@ -2,7 +2,7 @@
 import type { LocalStore } from "../../../data/local-store.ts"
 import { isLiveCell, isLiveMarker } from "../../../data/reconcile.ts"
 import type { TableId } from "../../../data/schema.ts"
-import { type Clock, turnEnd } from "../../../runtime/clock.ts"
+import type { Clock } from "../../../runtime/clock.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import { bucketRange } from "../../cluster/ring-buckets.ts"
 import { isOmitted } from "../entries/omission.ts"
@@ -50,7 +50,7 @@ export async function countBucket(
       if (expiresAt > nowSeconds) count.expiresAt = Math.min(expiresAt, count.expiresAt ?? Infinity)
   })
   await walkRows(store, base, bucketRange(bucket, bucket), sink, async () => {
-    await turnEnd(clock)
+    await clock.nextSlice()
     return !isStopped()
   })
   return count

@@ -81,7 +81,10 @@ async function fillResult(run: PreviewRun, result: TableSchema, add: Add): Promi
     const { rows, end } = await stage.computed({ ...request, maxBytes: MAX_PREVIEW_BYTES }, {})
     // The stage records a timeout or a cancellation as a failed row, so check again here.
     run.check()
-    for (const row of rows) add(result, row.key, storedRow(stage, row))
+    for (const row of rows) {
+      add(result, row.key, storedRow(stage, row))
+      if (run.isDue) await run.pause()
+    }
     if (end === null) continue
     const command = stage.commandFor(extent, run.nowSeconds)
     const position = { token: end.token, key: end.key, bound: boundAfterRow(end.prefix, false) }

@@ -7,14 +7,13 @@ import { DEFAULT_SIZES, type InternalSizes } from "../../../data/internal-sizes.
 import type { RowSink } from "../../../data/local-store.ts"
 import type { ReadCommand } from "../../../data/read-command.ts"
 import { SCAN_LEVEL } from "../../../data/view-groups.ts"
-import { type Clock, turnEnd } from "../../../runtime/clock.ts"
+import type { Clock } from "../../../runtime/clock.ts"
 import type { ScanSource } from "./base-scan.ts"
 import { ADVICE, type Workspace } from "./workspaces.ts"
 import type { FunctionContext } from "../../../cql/functions/context.ts"
 
 /** Below the default timeout of cqlsh, so that users see this error instead. */
 const MAX_SECONDS = 8
-const MAX_TURN_MS = 5
 
 export interface PreviewRequest {
   readonly plan: PreviewPlan
@@ -44,12 +43,12 @@ export class PreviewRun implements ScanSource {
 
   /** If true, the caller must await `pause`. */
   get isDue(): boolean {
-    return this.request.clock.monotonicMs() - this.#turnStartMs >= MAX_TURN_MS
+    return this.request.clock.isSliceOver(this.#turnStartMs)
   }
 
   /** Lets other requests run. Rejects if the preview has to end. */
   async pause(): Promise<void> {
-    await turnEnd(this.request.clock)
+    await this.request.clock.nextSlice()
     this.#turnStartMs = this.request.clock.monotonicMs()
     this.check()
   }

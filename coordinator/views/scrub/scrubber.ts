@@ -20,7 +20,7 @@ import { type LocalStore, allDurable } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
 import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
-import { type Clock, turnEnd } from "../../../runtime/clock.ts"
+import type { Clock } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
@@ -261,7 +261,7 @@ export class Scrubber {
       throttle: { wait, reached: (fraction) => throttle.walked(fraction, differences.size > 0) },
       reached: (place) => this.#note(base, { ...this.#record(base), place }),
       // Local rows are read synchronously. Without yielding, a whole page would block client requests for 6 ms.
-      yieldToClients: () => turnEnd(clock),
+      yieldToClients: () => clock.nextSlice(),
     })
     if (!isDone) return
     for (const result of differences.values()) this.digests.forget(result)

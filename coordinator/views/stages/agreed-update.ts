@@ -7,7 +7,6 @@
 //
 // INVARIANT: each replica's evaluation has the inputs that it held when it opened the claim, or later ones.
 import { maxOf, pushAll } from "../../../data/arrays.ts"
-import { turnEnd } from "../../../runtime/clock.ts"
 import type { Mark } from "./dirty-marks.ts"
 import { EVALUATIONS_PER_TURN, Evaluation, runEvaluations } from "./evaluation.ts"
 import { type GroupId, partitionOf } from "./group-id.ts"
@@ -72,7 +71,7 @@ export class AgreedUpdate {
     const { clock, sizes } = this.#parts.deps
     const untilMs = clock.monotonicMs() + MAX_EVALUATION_MS
     const partitions = new Set<GroupId>()
-    for (let bytes = 0; bytes <= sizes.stagePageBytes && clock.monotonicMs() < untilMs; await turnEnd(clock)) {
+    for (let bytes = 0; bytes <= sizes.stagePageBytes && clock.monotonicMs() < untilMs; await clock.nextSlice()) {
       const some: Member[] = []
       for (const read of queue.slice(0, EVALUATIONS_PER_TURN)) {
         // Two reads of a partition could write different values to one row, at the same timestamp.

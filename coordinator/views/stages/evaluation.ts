@@ -7,7 +7,6 @@ import type { Watch } from "./partition-watches.ts"
 import { rowId } from "./row-claims.ts"
 import type { LocalComparison } from "./stage-pages.ts"
 import { type StageParts, differingGroups, extentOf } from "./stage-parts.ts"
-import { turnEnd } from "../../../runtime/clock.ts"
 import type { StageDeps } from "./stage-deps.ts"
 
 /** The evaluations that run side by side, in one turn of the event loop unless they wait for the disk. */
@@ -21,7 +20,7 @@ export async function runEvaluations(
 ): Promise<void> {
   for (const each of all) each.comparison = null
   for (let at = 0, bytes = 0; at < all.length && bytes <= sizes.stagePageBytes; at += EVALUATIONS_PER_TURN) {
-    if (at > 0) await turnEnd(clock)
+    if (at > 0) await clock.nextSlice()
     const some = all.slice(at, at + EVALUATIONS_PER_TURN)
     await Promise.all(some.map((each) => each.run(needsFingerprints)))
     for (const each of some) bytes += each.bytes

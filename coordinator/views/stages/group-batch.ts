@@ -2,7 +2,6 @@
 // replicas agree are updated together (agreed-update.ts), and the others read by read, from merged inputs.
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { pushAll } from "../../../data/arrays.ts"
-import { turnEnd } from "../../../runtime/clock.ts"
 import { bucketOf } from "../../cluster/ring-buckets.ts"
 import type { Mark } from "./dirty-marks.ts"
 import { type GroupId, groupId, partitionOf } from "./group-id.ts"
@@ -107,7 +106,7 @@ async function settleGroups(
     if (last !== undefined) differing.add(groupId(last.key, last.prefix, depth))
     inputRows += local.inputRows
     pushAll(extents, pages.rest(extent, updated.end))
-    await turnEnd(deps.clock)
+    await deps.clock.nextSlice()
   }
   if (extents.length > 0) for (const { token, number } of groups) marks.markBuckets(bucketOf(token.high), number)
   return inputRows

@@ -14,7 +14,6 @@ import { toNumber } from "../../../data/timestamp.ts"
 import { MIN_TOKEN, tokenOf } from "../../../data/token.ts"
 import type { Token } from "../../../data/topology.ts"
 import type { ScanPosition } from "../../../data/view-groups.ts"
-import { turnEnd } from "../../../runtime/clock.ts"
 import { Buffer, type MaybePromise, assert } from "../../../runtime/pure.ts"
 import { type ReadTracker, TrackedSelect } from "../../reads/tracked-select.ts"
 import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
@@ -28,6 +27,7 @@ import { pushAll } from "../../../data/arrays.ts"
 import { tolerantSchema } from "./tolerant-schema.ts"
 import { WindowBookmarks } from "./window-bookmarks.ts"
 import { type Reach, reachOf, widened } from "./window-reach.ts"
+import { TurnBudget } from "../../../runtime/turn-budget.ts"
 
 /** The first page is small, because the size of the rows is not known yet. */
 const FIRST_PAGE_ROWS = 16
@@ -221,11 +221,12 @@ export class StageRows {
       nowSeconds,
       true,
     )
-    for (let command = select.next(), yieldedAt = 0; command !== null; command = select.next()) {
+    const budget = new TurnBudget(clock, INPUT_ROWS_PER_TURN)
+    for (let command = select.next(), charged = 0; command !== null; command = select.next()) {
       await this.#readFrom(command, nodes, select)
-      if (select.rows - yieldedAt < INPUT_ROWS_PER_TURN) continue
-      yieldedAt = select.rows
-      await turnEnd(clock)
+      const pause = budget.spend(select.rows - charged, 0)
+      charged = select.rows
+      if (pause !== undefined) await pause
     }
     const page = select.result()
     const rows = this.#decode(page)

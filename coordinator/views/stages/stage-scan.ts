@@ -5,7 +5,6 @@
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { pushAll } from "../../../data/arrays.ts"
 import type { TokenRange } from "../../../data/topology.ts"
-import { turnEnd } from "../../../runtime/clock.ts"
 import type { JobThrottle } from "../state/job-throttle.ts"
 import { RangeJob } from "../state/range-job.ts"
 import { type StageParts, differingGroups } from "./stage-parts.ts"
@@ -61,7 +60,7 @@ export class StageScan {
       pages,
     } = this.#parts
     const { build, isComplete } = this.#options
-    const throttle = build ?? { wait: () => turnEnd(clock) }
+    const throttle = build ?? { wait: () => clock.nextSlice() }
     const job = new RangeJob({ clock, ranges, throttle, shouldContinue: () => !pages.isStopped })
     let [failed, errorText, inARow, isShared] = [0n, "", 0, false]
     const step = async (extents: Extent[]): Promise<number | undefined> => {

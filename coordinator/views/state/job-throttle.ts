@@ -1,7 +1,7 @@
 // Applies the rate limit and the pause flag that operators have set for a view job, a view build or a background view
 // scrub to this node's task (its part of the work), and estimates the task's remaining time. The settings come from the
 // cluster metadata.
-import { type Clock, turnEnd } from "../../../runtime/clock.ts"
+import type { Clock } from "../../../runtime/clock.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 
 /**
@@ -89,7 +89,7 @@ export class JobThrottle {
     const clock = this.#clock
     // Always yield to the event loop. Rows in memory are scanned synchronously, so a job could otherwise starve
     // clients.
-    await turnEnd(clock)
+    await clock.nextSlice()
     while (shouldContinue()) {
       const { rate } = this
       const leftMs = rate === 0 ? 0 : this.#lastWaitEndMs + (1000 * rows) / rate - clock.monotonicMs()

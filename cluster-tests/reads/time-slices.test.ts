@@ -1,0 +1,46 @@
+// Reads on nodes whose time slice is always over, so that they pause wherever they may.
+import { afterEach, expect, test, vi } from "vitest"
+import { testSchema } from "../../coordinator/testing.ts"
+import { ReadReconciler } from "../../coordinator/reads/read-reconciler.ts"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+
+afterEach(() => void vi.restoreAllMocks())
+
+async function start(nodes: number, rows: number, keyOf: (row: number) => number) {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes, schema: testSchema(nodes) })
+  const query = (text: string) => cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.all }))
+  await query("CREATE TABLE ks.sliced (k int, c int, n int, pad text, PRIMARY KEY (k, c))")
+  for (let c = 0; c < rows; c++)
+    await query(`INSERT INTO ks.sliced (k, c, n, pad) VALUES (${keyOf(c)}, ${c}, ${c}, '${"x".repeat(1000)}')`)
+  return async (text: string): Promise<{ rows: number; pauses: number }> => {
+    const isOver = vi.spyOn(SimulatedClock.prototype, "isSliceOver").mockReturnValue(false)
+    const whole = await query(text)
+    isOver.mockReturnValue(true)
+    const pause = vi.spyOn(cluster.node(1).process.clock, "nextSlice").mockClear()
+    expect((await query(text)).rows).toEqual(whole.rows)
+    return { rows: whole.rows.length, pauses: pause.mock.calls.length }
+  }
+}
+
+test("a SELECT pauses between partitions, but not between its commands for one", async () => {
+  const read = await start(1, 1300, (row) => Math.max(0, row - 1200))
+  expect(await read("SELECT c FROM ks.sliced WHERE k = 0 AND n = 1100 LIMIT 1 ALLOW FILTERING")).toEqual({
+    rows: 1,
+    pauses: 0,
+  })
+  expect(await read("SELECT c FROM ks.sliced WHERE k IN (1, 2, 3)")).toEqual({ rows: 3, pauses: 2 })
+  const scan = await read("SELECT c FROM ks.sliced")
+  expect(scan.rows).toBe(1300)
+  expect(scan.pauses).toBeGreaterThan(5)
+})
+
+test("large responses are compared and replayed in slices", async () => {
+  const read = await start(2, 300, () => 0)
+  const merge = vi.spyOn(ReadReconciler.prototype, "read")
+  const { rows, pauses } = await read("SELECT * FROM ks.sliced WHERE k = 0")
+  expect(rows).toBe(300)
+  expect(pauses).toBeGreaterThan(10)
+  expect(merge).not.toHaveBeenCalled()
+})
