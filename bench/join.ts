@@ -1,10 +1,13 @@
 // Measures bootstrap: a fourth node joins three that hold data at replication factor 3. Reports the CPU time of all nodes,
 // less that of adding the third node while the cluster was empty.
 //
-//   npm run bench -- join [--megabytes 500] [--row 500] [--view] [--rate 2000] [--cassandra] [--address A]
+//   npm run bench -- join [--megabytes 500] [--row 500] [--repaired 90,0] [--view] [--rate 2000] [--cassandra]
+//                         [--address A]
 //
 //   --megabytes  total size of the random values in the table; the new node receives about three quarters
 //   --row        bytes per value
+//   --repaired   the percentage of the rows that is written before the last repair; each value gets its own cluster.
+//                With scheduled repair, 90 is the low point of a table that has grown steadily for 25 days.
 //   --view       gives the table a materialized view of all columns, whose bytes are not counted
 //   --rate       QUORUM reads plus writes per second, measured before the join and during its first twenty seconds
 //   --cassandra  then measures Apache Cassandra in the same way
@@ -22,15 +25,20 @@ const QUORUM = 4
 const ALL = 5
 const ADMIN_PORT = 7199
 const KEYS = 100_000
+/** So many that randomly drawn keys are practically all new. */
+const NEW_KEYS = 1e9
 const LOAD_SECONDS = 20
 const IDLE_SECONDS = 5
 
 interface Workload {
   readonly count: number
   readonly bytes: number
+  readonly repairedPercent: number
   readonly hasView: boolean
   readonly rate: number
 }
+
+type JoinResult = Record<string, string | number | boolean>
 
 interface Subject {
   readonly name: string
@@ -43,12 +51,13 @@ interface Subject {
   fractionOfNewest(): Promise<number>
 }
 
-export async function benchJoin(args: readonly string[]): Promise<void> {
+export async function benchJoin(args: readonly string[]): Promise<JoinResult[]> {
   const { values } = parseArgs({
     args: [...args],
     options: {
       megabytes: { type: "string", default: "500" },
       row: { type: "string", default: "500" },
+      repaired: { type: "string", default: "90,0" },
       view: { type: "boolean", default: false },
       rate: { type: "string", default: "0" },
       cassandra: { type: "boolean", default: false },
@@ -58,14 +67,19 @@ export async function benchJoin(args: readonly string[]): Promise<void> {
   })
   const bytes = Number(values.row)
   const count = Math.ceil((Number(values.megabytes) * 1e6) / bytes)
-  const others = values.cassandra ? [cassandra(values.address)] : []
-  for (const subject of [belvedere(values.address, values.profile ?? null), ...others]) {
-    try {
-      await measure(subject, { count, bytes, hasView: values.view, rate: Number(values.rate) })
-    } finally {
-      await Promise.all(subject.nodes.map((node) => node.stop()))
+  const results: JoinResult[] = []
+  for (const repairedPercent of values.repaired.split(",").map(Number)) {
+    const workload = { count, bytes, repairedPercent, hasView: values.view, rate: Number(values.rate) }
+    const others = values.cassandra ? [cassandra(values.address)] : []
+    for (const subject of [belvedere(values.address, values.profile ?? null), ...others]) {
+      try {
+        results.push(await measure(subject, workload))
+      } finally {
+        await Promise.all(subject.nodes.map((node) => node.stop()))
+      }
     }
   }
+  return results
 }
 
 function belvedere(address: string, profile: string | null): Subject {
@@ -101,46 +115,63 @@ function cassandra(address: string): Subject {
   }
 }
 
-async function measure(subject: Subject, workload: Workload): Promise<void> {
+async function measure(subject: Subject, workload: Workload): Promise<JoinResult> {
   const { name, nodes } = subject
-  const { count, bytes, hasView, rate } = workload
+  const { count, bytes, repairedPercent, hasView, rate } = workload
   while (nodes.length < NODES - 1) await subject.add()
   await untilIdle(nodes, IDLE_SECONDS)
   const empty = await timed(nodes, () => subject.add())
   await createSchema(nodes[0] as ServerProcess, hasView)
-  await fill(subject, workload)
+  const sequential = { ...workload, count: await fill(subject, workload) }
   // The first run only warms up the JIT compiler.
-  const before = await foregroundLoad(nodes, workload).then(() => foregroundLoad(nodes, workload))
-  const during = foregroundLoad(nodes, workload)
+  const before = await foregroundLoad(nodes, sequential).then(() => foregroundLoad(nodes, sequential))
+  const during = foregroundLoad(nodes, sequential)
   const join = await timed(nodes, () => subject.add())
   const receiver = allCpuUs(nodes.slice(NODES)) / 1e6
   const rest = await timed(nodes, () => subject.cleanUp().then(() => untilIdle(nodes, IDLE_SECONDS)))
   const megabytes = ((await subject.fractionOfNewest()) * count * bytes) / 1e6
   const cost = (cpu: number): string => `${cpu.toFixed(1)} CPU s, ${(megabytes / cpu).toFixed(0)} MB per CPU second`
   console.log(
-    `${name}, ${count} rows of ${bytes} bytes${hasView ? " with a view" : ""}: ${megabytes.toFixed(0)} MB streamed to the new node in ${join.seconds.toFixed(1)} s, ${(megabytes / join.seconds).toFixed(1)} MB/s`,
+    `${name}, ${count} rows of ${bytes} bytes${hasView ? " with a view" : ""}, ${repairedPercent}% repaired: ${megabytes.toFixed(0)} MB streamed to the new node in ${join.seconds.toFixed(1)} s, ${(megabytes / join.seconds).toFixed(1)} MB/s`,
   )
   console.log(
     `CPU time: ${(join.cpu - receiver).toFixed(1)} s on the existing nodes, ${receiver.toFixed(1)} s on the new node, including its startup`,
   )
   console.log(`an empty node joins in ${empty.seconds.toFixed(1)} s and ${empty.cpu.toFixed(1)} CPU s`)
+  const result: JoinResult = { name, ...workload, megabytes, seconds: join.seconds }
   if (rate === 0) {
+    result["megabytesPerCpuSecond"] = megabytes / (join.cpu - empty.cpu)
+    result["withCleanupMegabytesPerCpuSecond"] = megabytes / (join.cpu + rest.cpu - empty.cpu)
     console.log(`until the new node serves: ${cost(join.cpu - empty.cpu)}`)
     console.log(`with cleanup and compaction: ${cost(join.cpu + rest.cpu - empty.cpu)}`)
   }
-  for (const [index, { p99Ms }] of (await during).entries())
-    console.log(
-      `${index === 0 ? "reads" : "writes"}: p99 ${before[index]?.p99Ms.toFixed(1)} ms before, ${p99Ms.toFixed(1)} ms during the join`,
-    )
+  for (const [index, { p99Ms }] of (await during).entries()) {
+    const [kind, beforeMs] = [index === 0 ? "reads" : "writes", before[index]?.p99Ms ?? Number.NaN]
+    console.log(`${kind}: p99 ${beforeMs.toFixed(1)} ms before, ${p99Ms.toFixed(1)} ms during the join`)
+    result[`${kind}BeforeP99Ms`] = beforeMs
+    result[`${kind}DuringP99Ms`] = p99Ms
+  }
+  return result
 }
 
-async function fill(subject: Subject, { count, bytes }: Workload): Promise<void> {
+/** Resolves with the number of rows whose keys are sequential, so that reads can find them. */
+async function fill(subject: Subject, { count, bytes, repairedPercent }: Workload): Promise<number> {
+  const repaired = Math.round((count * repairedPercent) / 100)
+  const sequential = repaired === 0 ? count : repaired
+  await insert(subject, `s${sequential}`, sequential, bytes)
+  if (repaired > 0) await subject.nodetool(0, "repair", "bench")
+  if (sequential < count) await insert(subject, `k${NEW_KEYS}`, count - sequential, bytes)
+  await untilIdle(subject.nodes, IDLE_SECONDS)
+  return sequential
+}
+
+async function insert(subject: Subject, keys: string, count: number, bytes: number): Promise<void> {
   const { errors } = await runLoad({
     ...target(subject.nodes),
     connections: NODES,
     consistency: ALL,
     query: "INSERT INTO bench.rows (pk, k, c) VALUES (?, ?, ?)",
-    values: `s${count},k${KEYS},r${bytes}`,
+    values: `${keys},k${KEYS},r${bytes}`,
     count,
     outstanding: 64,
     seconds: 0,
@@ -148,7 +179,6 @@ async function fill(subject: Subject, { count, bytes }: Workload): Promise<void>
   })
   if (errors > count / 100) throw new Error(`${errors} of ${count} writes failed`)
   for (let index = 0; index < NODES; index++) await subject.nodetool(index, "flush")
-  await untilIdle(subject.nodes, IDLE_SECONDS)
 }
 
 function foregroundLoad(nodes: readonly ServerProcess[], { count, bytes, rate }: Workload): Promise<LoadResult[]> {

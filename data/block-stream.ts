@@ -1,6 +1,7 @@
 // What a store offers for streaming a token range as the stored blocks of its SSTables. docs/internals/streaming.md has
 // the design. A SEGMENT is the part of a range that is copied, and becomes durable, as a unit.
 import type { Buffer } from "../runtime/pure.ts"
+import type { Baseline } from "./repair-baseline.ts"
 import type { TableId } from "./schema.ts"
 import type { TokenRange } from "./topology.ts"
 
@@ -12,10 +13,19 @@ export interface FileSlice {
   readonly dictionary: Uint8Array
 }
 
+/** What tells a receiver which slices hold only repaired data. */
+export interface RepairState {
+  /** The source's baseline for the segment, as of the same moment as the slices. */
+  readonly baseline: Baseline | null
+  /** The highest timestamp in each slice's SSTable. They descend. */
+  readonly maxTimestamps: readonly bigint[]
+}
+
 /** A source's SSTables for a segment, as of one moment. They stay readable until `close`, whatever is compacted. */
 export interface OutgoingSegment {
   readonly range: TokenRange
   readonly slices: readonly FileSlice[]
+  readonly repairState: RepairState
   /** Reads a slice from the given block on: one block, or as many as fit. Rejects with DiskError or CorruptFileError. */
   read(slice: number, from: number, maxBytes: number): Promise<Buffer[]>
   close(): void
@@ -30,7 +40,8 @@ export interface IncomingSegment {
   beginSlice(slice: FileSlice, isOfFirstSource: boolean): Promise<void>
   /** Throws CorruptionError. */
   add(blocks: readonly Buffer[]): Promise<void>
-  endSlice(): Promise<void>
+  /** Resolves with the lowest timestamp that was kept of the slice, or with null if nothing was. */
+  endSlice(): Promise<bigint | null>
   /** Adds all slices to the table durably and at once, unless it was truncated or dropped since `receive`. */
   install(): Promise<void>
   close(): void

@@ -1,5 +1,8 @@
-// What incremental repair needs from a store (docs/internals/repair.md).
+// What incremental repair and streaming need from a store (docs/internals/repair.md).
+import { Buffer } from "../runtime/pure.ts"
+import type { ByteReader, ByteWriter } from "./bytes.ts"
 import type { TableId } from "./schema.ts"
+import { highOfBigInt, lowOfBigInt, toBigInt } from "./timestamp.ts"
 import type { TokenRange } from "./topology.ts"
 
 /** States that a replica's data in a range, below a timestamp, is as it was when the range's last repairs began. */
@@ -21,4 +24,25 @@ export interface BaselineStore {
   holds(table: TableId, range: TokenRange): boolean
   /** Makes the repair its range's baseline, unless data was lost since `open`. REQUIRES: all replicas were repaired. */
   confirm(table: TableId, id: number): void
+}
+
+/** Returns the timestamp below which replicas with these baselines of one range have the same data, if there is one. */
+export function agreedBelow(baselines: readonly (Baseline | null)[]): bigint | undefined {
+  if (!baselines.every((baseline) => baseline !== null)) return undefined
+  const lowest = baselines.reduce((a, b) => (a.unchangedBelow < b.unchangedBelow ? a : b))
+  const isShared = baselines.every(({ repairs }) => Buffer.compare(repairs, lowest.repairs) === 0)
+  return isShared ? lowest.unchangedBelow : undefined
+}
+
+/** Writes 16 bytes of repairs and an i64 timestamp, or nothing for null. It must therefore end its message. */
+export function writeBaseline(baseline: Baseline | null, out: ByteWriter): void {
+  if (baseline === null) return
+  out.bytes(baseline.repairs)
+  out.timestamp(highOfBigInt(baseline.unchangedBelow), lowOfBigInt(baseline.unchangedBelow))
+}
+
+export function readBaseline(reader: ByteReader): Baseline | null {
+  if (reader.remaining === 0) return null
+  const repairs = reader.bytes(16, "repairs")
+  return { repairs, unchangedBelow: toBigInt(reader.int32("timestamp"), reader.uint32("timestamp")) }
 }

@@ -29,6 +29,8 @@ export const FEATURE_LEVEL = {
   damage: 9,
   /** Replicas cache the aggregates of one side of a join. */
   sideAggregates: 9,
+  /** The sources of a stream report their repair baselines. */
+  streamBaselines: 9,
 } as const
 
 /** The level of this release. */

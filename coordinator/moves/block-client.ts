@@ -1,4 +1,5 @@
 // Requests SSTable blocks from other nodes (requests/block-messages.ts).
+import type { RepairState } from "../../data/block-stream.ts"
 import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -10,6 +11,7 @@ import {
   type OpenedSegment,
   readBlocks,
   readOpenedSegment,
+  readRepairState,
   writeOpenRequest,
 } from "../requests/block-messages.ts"
 import { type CallDeps, Calls } from "../requests/calls.ts"
@@ -56,6 +58,11 @@ export class BlockClient {
     )
     await caughtUp(this.#deps, epoch, TIMEOUTS_MS[1])
     return readOpenedSegment(new ByteReader(bytes, at))
+  }
+
+  async repairState(node: NodeId, segment: number, isWanted: () => boolean): Promise<RepairState> {
+    const { bytes, at } = await this.#call(node, BLOCK_REQUEST.repairs, (out) => out.uint32(segment), isWanted)
+    return readRepairState(new ByteReader(bytes, at))
   }
 
   async read(

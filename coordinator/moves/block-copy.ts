@@ -12,6 +12,7 @@ import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { OpenedSegment } from "../requests/block-messages.ts"
 import { BlockRequestError } from "./block-client.ts"
 import type { CopiedRange, CopierDeps, CopyPlan, CopyStats } from "./copy-plan.ts"
+import { NeededSlices } from "./needed-slices.ts"
 import { StreamSpaceError } from "./stream-space.ts"
 
 const SEGMENTS_AT_ONCE = 4
@@ -99,10 +100,12 @@ export class BlockCopy {
 
   /** Resolves with the token up to which the range is durable, or with null if blocks can no longer be used. */
   async #copySegment(rest: TokenRange, sources: readonly NodeId[]): Promise<Token | null> {
-    const { blockClient } = this.#deps
+    const { blockClient, metadata } = this.#deps
     const { id: table } = this.#plan.table
     const { format } = this.#streams
     const session = this.#deps.openSession()
+    const usesBaselines = sources.length > 1 && metadata.outdatedMember(FEATURE_LEVEL.streamBaselines) === null
+    const needed = new NeededSlices()
     let range = rest
     let incoming: IncomingSegment | null = null
     try {
@@ -115,7 +118,8 @@ export class BlockCopy {
           range = opened.range
           const rows = opened.slices.reduce((sum, slice) => sum + slice.rows, 1)
           incoming ??= this.#streams.receive(table, range, sources.length > 1 ? rows : 0)
-          await this.#receive(node, opened, incoming, isFirst)
+          needed.beginSource(usesBaselines ? await blockClient.repairState(node, opened.id, this.#isWanted) : null)
+          await this.#receive(node, opened, needed, incoming, isFirst)
         } finally {
           blockClient.close(node, opened.id)
         }
@@ -146,10 +150,12 @@ export class BlockCopy {
   async #receive(
     node: NodeId,
     { id, slices }: OpenedSegment,
+    needed: NeededSlices,
     incoming: IncomingSegment,
     isFirst: boolean,
   ): Promise<void> {
     for (const [index, slice] of slices.entries()) {
+      if (!needed.has(index)) continue
       const read = (from: number): Promise<Buffer[]> => {
         const page = this.#deps.blockClient.read(node, [id, index, from], this.#isWanted)
         // The page is requested while the previous one is written, and is never awaited if that fails.
@@ -163,7 +169,7 @@ export class BlockCopy {
         if (received < slice.blocks) page = read(received)
         await incoming.add(blocks)
       }
-      await incoming.endSlice()
+      needed.kept(await incoming.endSlice())
     }
   }
 }

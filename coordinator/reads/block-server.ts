@@ -13,6 +13,7 @@ import {
   readOpenRequest,
   writeBlocks,
   writeOpenedSegment,
+  writeRepairState,
 } from "../requests/block-messages.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { type Message, VERB } from "../requests/messages.ts"
@@ -65,6 +66,7 @@ export class BlockServer {
     if (open === undefined) return BLOCK_OUTCOME.failed
     clock.cancel(open.timer)
     open.timer = clock.after(IDLE_MS, () => this.#close(id))
+    if (kind === BLOCK_REQUEST.repairs) return (out) => writeRepairState(open.segment.repairState, out)
     // Under a low limit, a full page would keep the requests behind it waiting until they time out.
     const maxBytes = Math.min(sizes.streamBlockPageBytes, (this.#deps.bulk?.bytesPerSecond || Infinity) / 20)
     const blocks = await open.segment.read(reader.uint32("slice"), reader.uint32("block"), maxBytes)

@@ -14,10 +14,9 @@
 // through those leaves. The transport's handshake fixes the version. This is version 1.
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
-import type { Baseline, BaselineStore } from "../../data/repair-baseline.ts"
+import { type BaselineStore, agreedBelow, readBaseline, writeBaseline } from "../../data/repair-baseline.ts"
 import { HASH_BYTES, type LeafRows, type RowPlace, readPlace, writePlace } from "../../data/row-hashes.ts"
 import type { TableId } from "../../data/schema.ts"
-import { highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
 import { readRange, writeRange } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { reportIfBug } from "../../runtime/bugs.ts"
@@ -165,16 +164,14 @@ export class RowExchange {
     await writesSettled()
     const range = readRange(reader)
     const baseline = await (kind === REQUEST.open ? baselines.open(table, range, id) : baselines.current(table, range))
-    return baseline === null ? Buffer.alloc(0) : encodeBaseline(baseline)
+    const out = new ByteWriter()
+    writeBaseline(baseline, out)
+    return out.view()
   }
 }
 
 function agreedBelowIn(responses: readonly (Buffer | null)[]): bigint | undefined {
-  const baselines = responses.flatMap((bytes) => (bytes === null || bytes.length === 0 ? [] : decodeBaseline(bytes)))
-  if (baselines.length < responses.length) return undefined
-  const lowest = baselines.reduce((a, b) => (a.unchangedBelow < b.unchangedBelow ? a : b))
-  const isShared = baselines.every(({ repairs }) => Buffer.compare(repairs, lowest.repairs) === 0)
-  return isShared ? lowest.unchangedBelow : undefined
+  return agreedBelow(responses.map((bytes) => bytes && readBaseline(new ByteReader(bytes))))
 }
 
 function selectionRequest(kind: number, { seed, leaves }: Selection, numbers: readonly number[]): ByteWriter {
@@ -193,19 +190,6 @@ function baselineRequest(kind: number, table: TableId, id: number): ByteWriter {
   out.uint32(table)
   out.uint32(id)
   return out
-}
-
-function encodeBaseline({ repairs, unchangedBelow }: Baseline): Buffer {
-  const out = new ByteWriter()
-  out.bytes(repairs)
-  out.timestamp(highOfBigInt(unchangedBelow), lowOfBigInt(unchangedBelow))
-  return out.view()
-}
-
-function decodeBaseline(response: Buffer): Baseline {
-  const reader = new ByteReader(response)
-  const repairs = reader.bytes(16, "repairs")
-  return { repairs, unchangedBelow: toBigInt(reader.int32("timestamp"), reader.uint32("timestamp")) }
 }
 
 function hashesOf(leaves: readonly LeafRows[], first: number, rows: number): Buffer {

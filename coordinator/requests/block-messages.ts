@@ -6,14 +6,18 @@
 //   read     u32 segment, u32 slice, u32 first block
 //            response: for each block: u32 size, the stored block
 //   close    u32 segment. It has no response.
-import type { FileSlice, OutgoingSegment } from "../../data/block-stream.ts"
+//   repairs  u32 segment. It needs FEATURE_LEVEL.streamBaselines.
+//            response: u32 slices, the i64 highest timestamp of each, and the baseline, if any (data/repair-baseline.ts)
+import type { FileSlice, OutgoingSegment, RepairState } from "../../data/block-stream.ts"
 import type { ByteReader, ByteWriter } from "../../data/bytes.ts"
+import { readBaseline, writeBaseline } from "../../data/repair-baseline.ts"
 import type { TableId } from "../../data/schema.ts"
+import { highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
 import { readRange, writeRange } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 
-export const BLOCK_REQUEST = { open: 1, read: 2, close: 3 } as const
+export const BLOCK_REQUEST = { open: 1, read: 2, close: 3, repairs: 4 } as const
 /** A source declines a table that should be streamed as rows. Only `served` has a payload. */
 export const BLOCK_OUTCOME = { served: 0, declined: 1, failed: 2 } as const
 
@@ -62,6 +66,19 @@ export function readOpenedSegment(reader: ByteReader): OpenedSegment {
   while (reader.remaining > 0)
     slices.push({ blocks: reader.uint32("blocks"), rows: reader.uint32("rows"), dictionary: readBlock(reader) })
   return { id, range, slices }
+}
+
+export function writeRepairState({ baseline, maxTimestamps }: RepairState, out: ByteWriter): void {
+  out.uint32(maxTimestamps.length)
+  for (const timestamp of maxTimestamps) out.timestamp(highOfBigInt(timestamp), lowOfBigInt(timestamp))
+  writeBaseline(baseline, out)
+}
+
+export function readRepairState(reader: ByteReader): RepairState {
+  const maxTimestamps: bigint[] = []
+  for (let left = reader.uint32("slices"); left > 0; left--)
+    maxTimestamps.push(toBigInt(reader.int32("timestamp"), reader.uint32("timestamp")))
+  return { maxTimestamps, baseline: readBaseline(reader) }
 }
 
 export function writeBlocks(blocks: readonly Uint8Array[], out: ByteWriter): void {

@@ -49,7 +49,7 @@ export class BaselineSteps implements BaselineStore {
     await manifest.settled()
     await turnEnd(clock)
     const table = tables.get(tableId)
-    return table === undefined || table.damage.isMarked ? null : table.baselines.of(range, lowestUnflushed(table))
+    return table === undefined ? null : baselineOf(table, range)
   }
 
   holds(tableId: TableId, range: TokenRange): boolean {
@@ -83,6 +83,10 @@ export class BaselineSteps implements BaselineStore {
       }
     }
   }
+}
+
+export function baselineOf(table: TableStore, range: TokenRange): Baseline | null {
+  return table.damage.isMarked ? null : table.baselines.of(range, lowestUnflushed(table))
 }
 
 function lowestUnflushed({ active, flushing, deferred }: TableStore): bigint {

@@ -74,14 +74,15 @@ export class SegmentWriter implements IncomingSegment {
     await copier.writer?.drain()
   }
 
-  async endSlice(): Promise<void> {
+  async endSlice(): Promise<bigint | null> {
     const { state, table } = this.#target
     const written = await this.#copier?.writer?.finish()
     this.#copier = null
-    if (written === undefined) return
+    if (written === undefined) return null
     this.rows += written.statistics.rows
     this.bytes += written.statistics.plainBytes
     for (const large of written.largePartitions) state.events.largePartition?.(table.schema, this.#path, large)
+    return BigInt(written.statistics.minTimestamp)
   }
 
   async install(): Promise<void> {

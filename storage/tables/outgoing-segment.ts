@@ -4,7 +4,9 @@ import { compareTokens, parseToken } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { SSTable } from "../sstable/sstable.ts"
+import { baselineOf } from "./baseline-steps.ts"
 import type { Removals } from "./removals.ts"
+import type { TableStore } from "./table-store.ts"
 
 const SAMPLES = 8
 
@@ -21,13 +23,14 @@ interface Slice extends Size {
 
 /** Throws CorruptFileError or DiskError. */
 export function openSegment(
-  sstables: readonly SSTable[],
+  table: TableStore,
   wanted: TokenRange,
   limits: Size | null,
   removals: Removals,
 ): OutgoingSegment {
+  const { sstables } = table
   const range = { start: wanted.start, end: (limits && endWithin(slicesOf(sstables, wanted), limits)) ?? wanted.end }
-  const slices = slicesOf(sstables, range)
+  const slices = slicesOf(sstables, range).sort((a, b) => Number(maxTimestampOf(b) - maxTimestampOf(a)))
   for (const { sstable } of slices) sstable.retain()
   const unpin = removals.pin(slices.map(({ sstable }) => sstable.path))
   let isOpen = true
@@ -40,6 +43,7 @@ export function openSegment(
   return {
     range,
     slices: slices.map(({ sstable: { dictionary }, count, rows }) => ({ blocks: count, rows, dictionary })),
+    repairState: { baseline: baselineOf(table, range), maxTimestamps: slices.map(maxTimestampOf) },
     read: (index, from, maxBytes) => {
       const slice = slices[index]
       assert(isOpen && slice !== undefined && from < slice.count, "a read names a block of an open segment")
@@ -47,6 +51,10 @@ export function openSegment(
     },
     close,
   }
+}
+
+function maxTimestampOf({ sstable }: Slice): bigint {
+  return BigInt(sstable.statistics.maxTimestamp)
 }
 
 function slicesOf(sstables: readonly SSTable[], range: TokenRange): Slice[] {

@@ -113,7 +113,7 @@ export class TableFiles {
   send(table: TableStore, range: TokenRange, limits: Parameters<BlockStreams["send"]>[2]): OutgoingSegment {
     if (this.#background.isClosed) throw new StoreClosedError("the store is closed")
     this.damage.check(table, range)
-    return openSegment(table.sstables, range, limits, this.#files.removals)
+    return openSegment(table, range, limits, this.#files.removals)
   }
   receive(table: TableStore, range: TokenRange, comparedRows: number, claim: (bytes: number) => void): IncomingSegment {
     const { generation } = table
