@@ -1,6 +1,7 @@
 // What a store offers for streaming a token range as the stored blocks of its SSTables. docs/internals/streaming.md has
 // the design. A SEGMENT is the part of a range that is copied, and becomes durable, as a unit.
 import type { Buffer } from "../runtime/pure.ts"
+import type { ByteWriter } from "./bytes.ts"
 import type { Baseline } from "./repair-baseline.ts"
 import type { TableId } from "./schema.ts"
 import type { TokenRange } from "./topology.ts"
@@ -26,8 +27,11 @@ export interface OutgoingSegment {
   readonly range: TokenRange
   readonly slices: readonly FileSlice[]
   readonly repairState: RepairState
-  /** Reads a slice from the given block on: one block, or as many as fit. Rejects with DiskError or CorruptFileError. */
-  read(slice: number, from: number, maxBytes: number): Promise<Buffer[]>
+  /**
+   * Reads a slice from the given block on: one block, or as many as fit. They replace the contents of `into`. Rejects with
+   * DiskError or CorruptFileError.
+   */
+  read(slice: number, from: number, maxBytes: number, into: ByteWriter): Promise<Buffer[]>
   close(): void
 }
 

@@ -50,6 +50,12 @@ describe("frame", () => {
     expect(read(golden("network-frame"))).toEqual({ lane: LANE.data, messages: ["first", "", "2nd"] })
   })
 
+  it("holds one message if it exceeds the standard size, whatever its capacity", () => {
+    const frame = new Frame(2 * FRAME_SIZE)
+    frame.add(Buffer.alloc(FRAME_SIZE))
+    expect(frame.hasRoom(1)).toBe(false)
+  })
+
   it("round-trips any messages", () => {
     const lane = fc.constantFrom<Lane>(0, 1, 2)
     fc.assert(

@@ -111,7 +111,7 @@ describe.each(kinds)("%s network", (_name, create) => {
 
   it("carries empty and large messages", async () => {
     const { nodes, until } = await linked(create(2))
-    for (const size of [0, 1, 65_523, 65_524, 65_525, 65_536, 150_000]) {
+    for (const size of [0, 1, 65_523, 65_524, 65_525, 65_536, 150_000, 140_001, 2]) {
       await until(() => nodes[0]!.network.send(2, LANE.data, Buffer.alloc(size, size)))
       nodes[1]!.onMessage = (_from, _lane, bytes) => expect(bytes.equals(Buffer.alloc(size, size))).toBe(true)
       const before = nodes[1]!.received.length

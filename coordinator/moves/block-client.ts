@@ -14,7 +14,7 @@ import {
   readRepairState,
   writeOpenRequest,
 } from "../requests/block-messages.ts"
-import { type CallDeps, Calls } from "../requests/calls.ts"
+import { type CallDeps, type CallOptions, Calls } from "../requests/calls.ts"
 import { caughtUp } from "../requests/catch-up.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 
@@ -65,16 +65,24 @@ export class BlockClient {
     return readRepairState(new ByteReader(bytes, at))
   }
 
+  /** The blocks replace the contents of `into`. */
   async read(
     node: NodeId,
     position: readonly [segment: number, slice: number, block: number],
     isWanted: () => boolean,
+    into: ByteWriter,
   ): Promise<Buffer[]> {
+    const decode = (message: Message): Message => {
+      into.reset()
+      into.bytes(message.bytes)
+      return { ...message, bytes: into.view() }
+    }
     const { bytes, at } = await this.#call(
       node,
       BLOCK_REQUEST.read,
       (out) => position.forEach((each) => out.uint32(each)),
       isWanted,
+      { decode },
     )
     return readBlocks(new ByteReader(bytes, at))
   }
@@ -85,13 +93,19 @@ export class BlockClient {
     router.send(node)
   }
 
-  async #call(node: NodeId, kind: number, write: (out: ByteWriter) => void, isWanted: () => boolean): Promise<Message> {
+  async #call(
+    node: NodeId,
+    kind: number,
+    write: (out: ByteWriter) => void,
+    isWanted: () => boolean,
+    options: CallOptions<Message> = {},
+  ): Promise<Message> {
     const { router, liveness } = this.#deps
     const isHopeless = (): boolean => !isWanted() || !liveness.isAlive(node)
     for (const timeoutMs of TIMEOUTS_MS) {
       if (isHopeless()) break
       const begin = (id: number): void => write(router.begin(VERB.blocks, kind, id, timeoutMs))
-      const response = await this.#calls.call(node, timeoutMs, begin, { isHopeless })
+      const response = await this.#calls.call(node, timeoutMs, begin, { ...options, isHopeless })
       if (response?.flags === BLOCK_OUTCOME.served) return response
       if (response !== null) throw new BlockRequestError(node, response.flags)
     }

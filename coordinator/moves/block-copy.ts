@@ -1,7 +1,7 @@
 // Streams token ranges of one table as SSTable blocks, one segment at a time (docs/internals/streaming.md). What it cannot
 // copy remains for the streaming of rows (table-copy.ts), which also reports a source that keeps failing.
 import type { BlockStreams, IncomingSegment } from "../../data/block-stream.ts"
-import { CorruptionError } from "../../data/bytes.ts"
+import { ByteWriter, CorruptionError } from "../../data/bytes.ts"
 import { equalTokens } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
@@ -28,6 +28,8 @@ export class BlockCopy {
   readonly #flushed = new Set<NodeId>()
   /** The lists of sources that have declined, or that have failed too often. */
   readonly #givenUp = new Set<string>()
+  /** Receive buffers. New ones for each page would cause frequent full garbage collections. */
+  readonly #sparePages: ByteWriter[] = []
   #saved: Promise<void> = Promise.resolve()
   #failure: unknown = null
   readonly #isWanted = (): boolean => this.#failure === null && this.#plan.shouldContinue()
@@ -154,10 +156,17 @@ export class BlockCopy {
     incoming: IncomingSegment,
     isFirst: boolean,
   ): Promise<void> {
+    const pages = Array.from({ length: 2 }, () => this.#sparePages.pop() ?? new ByteWriter())
+    let reads = 0
     for (const [index, slice] of slices.entries()) {
       if (!needed.has(index)) continue
       const read = (from: number): Promise<Buffer[]> => {
-        const page = this.#deps.blockClient.read(node, [id, index, from], this.#isWanted)
+        const page = this.#deps.blockClient.read(
+          node,
+          [id, index, from],
+          this.#isWanted,
+          pages[reads++ % 2] as ByteWriter,
+        )
         // The page is requested while the previous one is written, and is never awaited if that fails.
         page.catch(() => undefined)
         return page
@@ -171,6 +180,8 @@ export class BlockCopy {
       }
       needed.kept(await incoming.endSlice())
     }
+    // After a failure they are not reused, because a read may still be in flight.
+    for (const page of pages) this.#sparePages.push(page)
   }
 }
 

@@ -1,7 +1,7 @@
 // Serves the requests with which another node streams SSTable blocks from this one (requests/block-messages.ts). They
 // arrive through the StreamingReadThrottle, so all writes that the new owner was not sent have been applied.
 import type { OutgoingSegment } from "../../data/block-stream.ts"
-import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
+import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { IncompleteError } from "../../data/damage.ts"
 import { reportIfBug } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
@@ -28,6 +28,8 @@ export class BlockServer {
   readonly #deps: CoordinatorDeps
   readonly #sent: (bytes: number) => void
   readonly #open = new Map<number, { readonly segment: OutgoingSegment; timer: Timer }>()
+  /** Read buffers, kept while a segment is open. New ones would cause a full garbage collection every 10 MB. */
+  readonly #sparePages: ByteWriter[] = []
   /** Starts at random, so that a request for a segment of an earlier process finds nothing. */
   #lastId: number
   #isStopped = false
@@ -69,10 +71,14 @@ export class BlockServer {
     if (kind === BLOCK_REQUEST.repairs) return (out) => writeRepairState(open.segment.repairState, out)
     // Under a low limit, a full page would keep the requests behind it waiting until they time out.
     const maxBytes = Math.min(sizes.streamBlockPageBytes, (this.#deps.bulk?.bytesPerSecond || Infinity) / 20)
-    const blocks = await open.segment.read(reader.uint32("slice"), reader.uint32("block"), maxBytes)
+    const page = this.#sparePages.pop() ?? new ByteWriter()
+    const blocks = await open.segment.read(reader.uint32("slice"), reader.uint32("block"), maxBytes, page)
     // A block holds at least a row, and only the streaming of rows can split a collection.
     if (blocks.some(({ length }) => length > MAX_MESSAGE_SIZE / 2)) return BLOCK_OUTCOME.declined
-    return (out) => writeBlocks(blocks, out)
+    return (out) => {
+      writeBlocks(blocks, out)
+      if (this.#open.size > 0) this.#sparePages.push(page)
+    }
   }
 
   async #openSegment({ table, range, format, isFirst, flushes }: OpenRequest): Promise<Response> {
@@ -93,6 +99,7 @@ export class BlockServer {
     const open = this.#open.get(id)
     if (open === undefined) return
     this.#open.delete(id)
+    if (this.#open.size === 0) this.#sparePages.length = 0
     this.#deps.clock.cancel(open.timer)
     open.segment.close()
   }

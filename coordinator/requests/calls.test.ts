@@ -25,7 +25,7 @@ function startProcess(name: string, isLinked = true) {
     clock,
     sent,
     results,
-    call: (byte: number, options?: CallOptions) =>
+    call: (byte: number, options?: CallOptions<number>) =>
       void calls
         .call(2, 5000, (id) => router.begin(VERB.scrub, 0, id).uint8(byte), options)
         .then((response) => results.push([byte, response])),

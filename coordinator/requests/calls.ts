@@ -19,13 +19,16 @@ export interface CallDeps {
   readonly reportBug: ReportBug
 }
 
-export interface CallOptions {
+export interface CallOptions<T> {
   readonly lane?: Lane
   /** Checked periodically. The call ends without a response once it returns true. */
   readonly isHopeless?: () => boolean
+  /** Replaces the `decode` of the constructor. */
+  readonly decode?: (response: Message) => T
 }
 
 interface Call<T> extends InFlight {
+  readonly decode: CallOptions<T>["decode"]
   end(response: T | null): void
 }
 
@@ -38,9 +41,10 @@ export class Calls<T> {
   constructor(deps: CallDeps, responseVerb: number, decode: (response: Message) => T) {
     this.#deps = deps
     this.#table = new RequestTable(deps.clock, deps.reportBug, deps.random.child(`calls ${responseVerb}`).uint32())
-    deps.router.handle(responseVerb, (message) =>
-      (this.#table.get(message.requestId) as Call<T> | null)?.end(decode(message)),
-    )
+    deps.router.handle(responseVerb, (message) => {
+      const call = this.#table.get(message.requestId) as Call<T> | null
+      call?.end((call.decode ?? decode)(message))
+    })
   }
 
   /**
@@ -51,13 +55,14 @@ export class Calls<T> {
     node: NodeId,
     timeoutMs: number,
     write: (requestId: number) => void,
-    { lane = LANE.data, isHopeless }: CallOptions = {},
+    { lane = LANE.data, isHopeless, decode }: CallOptions<T> = {},
   ): Promise<T | null> {
     const { router, clock } = this.#deps
     return new Promise((resolve) => {
       let timer: Timer | null = null
       const call: Call<T> = {
         requestId: 0,
+        decode,
         expire: () => call.end(null),
         end: (response) => {
           if (call.requestId !== 0) this.#table.remove(call)

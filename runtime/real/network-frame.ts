@@ -20,7 +20,7 @@
 // Example: two messages "a" and "bc" on the data lane:
 //   01 01 0002 | 00000001 61 | 00000002 6263 | crc
 //
-// Drawbacks: both TCP and the CRC check the bytes, and a message over 64 KiB is copied into a newly allocated buffer.
+// Drawback: both TCP and the CRC check the bytes.
 import { type Lane, MAX_MESSAGE_SIZE } from "../network.ts"
 import { crc32 } from "../pure.ts"
 
@@ -64,11 +64,12 @@ export class Frame {
   get messageBytes(): number {
     return this.#length - HEADER_SIZE - 4 * this.#count
   }
-  get isStandardSize(): boolean {
-    return this.#buffer.length === FRAME_SIZE
+  get capacity(): number {
+    return this.#buffer.length
   }
   hasRoom(messageSize: number): boolean {
-    return this.#length + 4 + messageSize + CRC_SIZE <= this.#buffer.length && this.#count < MAX_COUNT
+    const limit = this.isEmpty ? this.capacity : Math.min(this.capacity, FRAME_SIZE)
+    return this.#length + 4 + messageSize + CRC_SIZE <= limit && this.#count < MAX_COUNT
   }
 
   /** Copies the message. REQUIRES: `hasRoom`. */

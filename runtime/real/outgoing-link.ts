@@ -27,6 +27,8 @@ const MAX_BACKOFF_MS = 2000
 const PING_INTERVAL_MS = 2000
 const MAX_MISSED_PINGS = 2
 const MAX_SPARE_FRAMES = 16
+/** Frames up to this size are reused too, until the next ping, so that a stream causes no full garbage collections. */
+const MAX_SPARE_SIZE = 1 << 20
 
 export interface LinkOptions {
   readonly peer: NodeId
@@ -80,7 +82,7 @@ export class OutgoingLink {
   readonly port: number
   readonly #options: LinkOptions
   readonly #lanes: readonly LaneQueue[] = [0, 1, 2].map(() => ({ frames: [], bytes: 0 }))
-  readonly #spare: Frame[] = []
+  #spare: Frame[] = []
   #socket: WebSocket | null = null
   #isUp = false
   #isStopped = false
@@ -243,6 +245,7 @@ export class OutgoingLink {
     if (reason !== null) this.#report(reason)
     const wasUp = this.#isUp
     this.#isUp = false
+    this.#spare = []
     for (const queue of this.#lanes) {
       for (const { count, messageBytes } of queue.frames) {
         this.#counts.errorCount += count
@@ -262,6 +265,7 @@ export class OutgoingLink {
   }
 
   #ping(): void {
+    this.#spare = this.#spare.filter(({ capacity }) => capacity === FRAME_SIZE)
     if (this.#missedPings >= MAX_MISSED_PINGS) {
       this.#report(`no response to ${this.#missedPings} pings`)
       this.#socket?.terminate()
@@ -332,16 +336,14 @@ export class OutgoingLink {
   }
 
   #newFrame(messageSize: number): Frame {
-    const spare = this.#spare.at(-1)
-    if (spare !== undefined && spare.hasRoom(messageSize)) {
-      this.#spare.pop()
-      return spare
-    }
-    return new Frame(Math.max(messageSize + FRAME_OVERHEAD, FRAME_SIZE))
+    const capacity = FRAME_SIZE * Math.ceil((messageSize + FRAME_OVERHEAD) / FRAME_SIZE)
+    const at = this.#spare.findLastIndex((frame) => frame.capacity === capacity)
+    return at < 0 ? new Frame(capacity) : (this.#spare.splice(at, 1)[0] as Frame)
   }
 
   #recycle(frame: Frame): void {
-    if (!frame.isStandardSize || this.#spare.length >= MAX_SPARE_FRAMES) return
+    if (frame.capacity > MAX_SPARE_SIZE || !this.#isUp) return
+    if (this.#spare.length === MAX_SPARE_FRAMES) this.#spare.shift()
     frame.reset()
     this.#spare.push(frame)
   }

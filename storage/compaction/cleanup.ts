@@ -1,6 +1,6 @@
 // Removes the partitions outside a node's ranges from one SSTable. The remaining blocks are copied without being merged or
 // compressed again, and the others are not read. An index is partitioned differently, so its entries are filtered one by one.
-import { CorruptionError } from "../../data/bytes.ts"
+import { ByteWriter, CorruptionError } from "../../data/bytes.ts"
 import { decodeEntry } from "../../data/index-table.ts"
 import { complementOf, intersectionOf, unionOf } from "../../data/range-set.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
@@ -71,12 +71,13 @@ async function copy(
   keeps: BlockCopierOptions["keeps"],
 ): Promise<SSTableSummary | null> {
   const copier = new BlockCopier({ dictionary: input.dictionary, openWriter, seen: null, skipsSeen: false, keeps })
+  const page = new ByteWriter()
   try {
     for (const range of unionOf(ranges)) {
       const { first, count } = input.index.blocksOf(range)
       copier.begin(range, count)
       for (let block = first; block < first + count;) {
-        for (const stored of await input.storedBlocks(block, first + count, READ_BYTES))
+        for (const stored of await input.storedBlocks(block, first + count, READ_BYTES, page))
           copier.add(stored, input.index.blockOffset(block++))
         await copier.writer?.drain()
         await pause()

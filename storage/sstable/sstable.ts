@@ -8,7 +8,7 @@ import { parseToken, tokenBefore } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import type { Disk, DiskError, ReadFile } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { CorruptionError } from "../../data/bytes.ts"
+import { type ByteWriter, CorruptionError } from "../../data/bytes.ts"
 import { compareToBound } from "../../data/range-tombstones.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -258,9 +258,9 @@ export class SSTable {
 
   /**
    * Reads data blocks as they are stored, without verifying or caching them: one from `first` on, or as many before `end`
-   * as fit. Rejects with CorruptFileError or DiskError.
+   * as fit. They replace the contents of `into`. Rejects with CorruptFileError or DiskError.
    */
-  async storedBlocks(first: number, end: number, maxBytes: number): Promise<Buffer[]> {
+  async storedBlocks(first: number, end: number, maxBytes: number, into: ByteWriter): Promise<Buffer[]> {
     const offset = this.index.blockOffset(first)
     const spans: (readonly [number, number])[] = []
     for (let block = first; block < end; block++) {
@@ -269,7 +269,8 @@ export class SSTable {
       if (to > maxBytes && block > first) break
       spans.push([from, to])
     }
-    const bytes = Buffer.allocUnsafeSlow(spans.at(-1)?.[1] ?? 0)
+    into.reset()
+    const bytes = into.view(into.grow(spans.at(-1)?.[1] ?? 0))
     this.retain()
     const read = await new Promise<Buffer>((resolve, reject) =>
       this.#file.read(bytes, offset, (error, count) =>

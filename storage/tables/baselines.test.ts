@@ -1,5 +1,6 @@
 // How each change of a store affects its repair baselines, and what an incremental scan hashes.
 import { expect, test } from "vitest"
+import { ByteWriter } from "../../data/bytes.ts"
 import { KeyedHash } from "../../data/keyed-hash.ts"
 import { digestRange } from "../../data/range-digest.ts"
 import { MAX_TOKEN, MIN_TOKEN, tokenOf } from "../../data/token.ts"
@@ -34,7 +35,7 @@ async function streamInto(rig: StoreRig): Promise<void> {
   const segment = source.store.operations.blocks.send(TABLE.id, RING, null)
   const incoming = rig.store.operations.blocks.receive(TABLE.id, RING, 0)
   await rig.settle(incoming.beginSlice(segment.slices[0]!, true))
-  await rig.settle(incoming.add(await source.settle(segment.read(0, 0, 1e6))))
+  await rig.settle(incoming.add(await source.settle(segment.read(0, 0, 1e6, new ByteWriter()))))
   await rig.settle(incoming.endSlice())
   await rig.settle(incoming.install())
   incoming.close()

@@ -1,6 +1,6 @@
 // Block streaming and cleanup on single stores, compared with a store that has been given the same writes directly.
 import { expect, test } from "vitest"
-import { CorruptionError } from "../../data/bytes.ts"
+import { ByteWriter, CorruptionError } from "../../data/bytes.ts"
 import { MAX_TOKEN, MIN_TOKEN, compareTokens, equalTokens, rangeContains, tokenOf } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -71,7 +71,7 @@ async function stream(
       for (const [index, slice] of segment.slices.entries()) {
         await to.settle(incoming.beginSlice(slice, at === 0))
         for (let block = 0; block < slice.blocks;) {
-          const page = await source.settle(segment.read(index, block, 1000))
+          const page = await source.settle(segment.read(index, block, 1000, new ByteWriter()))
           block += page.length
           await onPage(page)
           await to.settle(incoming.add(page))

@@ -44,10 +44,10 @@ export function openSegment(
     range,
     slices: slices.map(({ sstable: { dictionary }, count, rows }) => ({ blocks: count, rows, dictionary })),
     repairState: { baseline: baselineOf(table, range), maxTimestamps: slices.map(maxTimestampOf) },
-    read: (index, from, maxBytes) => {
+    read: (index, from, maxBytes, into) => {
       const slice = slices[index]
       assert(isOpen && slice !== undefined && from < slice.count, "a read names a block of an open segment")
-      return slice.sstable.storedBlocks(slice.first + from, slice.first + slice.count, maxBytes)
+      return slice.sstable.storedBlocks(slice.first + from, slice.first + slice.count, maxBytes, into)
     },
     close,
   }
