@@ -123,6 +123,17 @@ test.each<[string, (build: Build) => unknown]>([
   expect(build.outbox.size).toBe(2)
 })
 
+test("the page after a schema change is batched again, with the entries that the outbox would build", async () => {
+  const build = new Build()
+  const schema = schemaWith([makeView({ keys: ["a"], select: ["c"] }, VIEW_ID, "view")])
+  build.metadata.change({ kind: "schema", expected: build.metadata.state.schemaEpoch, schema })
+  build.work.followSchema()
+  await build.walk()
+  expect([build.batches, build.outbox.size]).toEqual([[2, 2, 2], 0])
+  await build.answer([1, 2, 3], [0])
+  expect([build.batches.length, build.messages.size]).toEqual([6, 1])
+})
+
 test("large rows are split into several backfill batches", async () => {
   const build = new Build()
   await build.walk("p", "b".repeat(300_000))

@@ -42,15 +42,15 @@ export class BuildSink implements RowSink {
   /** The number of rows seen so far. `token` is the token of the last partition. */
   rows = 0
   token: Token | null = null
-  readonly #base: TableSchema
-  readonly #view: TableSchema
+  #base: TableSchema
+  #view: TableSchema
   readonly #updates: UpdateSink
   readonly #failedRows: FailedRows
   /**
    * The view's plan for the allocation-free path (flat-entry.ts), or null if rows must be decoded into objects. Compact
    * tables always take the object path, because their rows may lack clustering values.
    */
-  readonly #flat: FlatView | null
+  #flat: FlatView | null
   readonly #row = new FlatRow()
   readonly #parts = new KeyParts()
   readonly #keys = new KeysToNotify()
@@ -71,7 +71,14 @@ export class BuildSink implements RowSink {
     this.#base = base
     this.#view = view
     this.#updates = updates
-    this.#flat = base.descriptor.compact === true ? null : flatViewOf(base, view)
+    this.#flat = flatPlan(base, view)
+  }
+
+  /** REQUIRES: the next row's partition has yet to be announced. */
+  setTables(base: TableSchema, view: TableSchema): void {
+    this.#base = base
+    this.#view = view
+    this.#flat = flatPlan(base, view)
   }
 
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
@@ -135,4 +142,8 @@ export class BuildSink implements RowSink {
     this.#updates.add(this.#out, entry)
     this.#out.reset()
   }
+}
+
+function flatPlan(base: TableSchema, view: TableSchema): FlatView | null {
+  return base.descriptor.compact === true ? null : flatViewOf(base, view)
 }

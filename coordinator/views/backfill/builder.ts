@@ -259,6 +259,7 @@ export class ViewBuilder {
     let rowsReported = 0
     const pause = async (): Promise<boolean> => {
       await work.waitUntilAtMost(MAX_OPEN)
+      work.followSchema()
       const rows = work.sink.rows - rowsReported
       rowsReported = work.sink.rows
       return job.pageDone(work.sink.token ?? range.start, rows)

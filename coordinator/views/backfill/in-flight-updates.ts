@@ -27,8 +27,8 @@ export interface InFlightUpdatesOptions {
 
 export class InFlightUpdates implements UpdateSink {
   readonly sink: BuildSink
-  readonly #base: TableSchema
-  readonly #view: TableSchema
+  #base: TableSchema
+  #view: TableSchema
   readonly #options: InFlightUpdatesOptions
   #openBatch: BackfillBatch | null = null
   /**
@@ -47,6 +47,19 @@ export class InFlightUpdates implements UpdateSink {
     this.#view = schema.tableById(view.id) ?? view
     this.#options = options
     this.sink = new BuildSink(this.#base, this.#view, this, options.failedRows)
+  }
+
+  /**
+   * Call this between pages. Entries are batched only under the current schema, and even another view's creation changes
+   * that of the base table.
+   */
+  followSchema(): void {
+    const { schema } = this.#options.metadata.current()
+    const [base, view] = [schema.tableById(this.#base.id), schema.tableById(this.#view.id)]
+    if (base === null || view === null || (base === this.#base && view === this.#view)) return
+    this.#base = base
+    this.#view = view
+    this.sink.setTables(base, view)
   }
 
   takesEntry(): boolean {
