@@ -13,8 +13,18 @@ import { cpuTime, descendants } from "./process-cpu.ts"
 /** The beginnings of the lines that end each phase. */
 const PHASE_END = /^(Starting|Loaded|Views built|Cluster is ready)/
 
-/** Prints the elapsed time and the CPU time of all processes at the end of each phase. */
-export async function startWithSample(launcher: string, address: string): Promise<void> {
+/** The totals from the launch to the end of a phase. */
+export interface SamplePhase {
+  readonly phase: string
+  readonly seconds: number
+  readonly cpuSeconds: number
+  readonly mainThreadSeconds: number
+  readonly supervisorSeconds: number
+}
+
+/** Prints and returns the elapsed time and the CPU time of all processes at the end of each phase. */
+export async function startWithSample(launcher: string, address: string): Promise<SamplePhase[]> {
+  const phases: SamplePhase[] = []
   const directory = mkdtempSync(join(tmpdir(), "belvedere-bench-"))
   const startedMs = performance.now()
   const args = [launcher, "start", "--data", directory, "--first-address", address]
@@ -25,11 +35,21 @@ export async function startWithSample(launcher: string, address: string): Promis
       const phase = PHASE_END.exec(line)?.[0]
       if (phase === undefined) continue
       const times = descendants(child.pid as number).map(cpuTime)
-      const sum = (kind: "allUs" | "mainUs"): string => seconds(times.reduce((total, time) => total + time[kind], 0))
+      const sum = (kind: "allUs" | "mainUs"): number => seconds(times.reduce((total, time) => total + time[kind], 0))
+      const row = {
+        phase,
+        seconds: seconds(1000 * (performance.now() - startedMs)),
+        cpuSeconds: sum("allUs"),
+        mainThreadSeconds: sum("mainUs"),
+        supervisorSeconds: seconds(times[0]!.allUs),
+      }
       console.log(
-        `${phase}: ${seconds(1000 * (performance.now() - startedMs))}; CPU ${sum("allUs")}, of which main threads ${sum("mainUs")} and the supervisor ${seconds(times[0]!.allUs)}`,
+        `${phase}: ${row.seconds} s; CPU ${row.cpuSeconds} s, of which main threads ${row.mainThreadSeconds} s and the supervisor ${row.supervisorSeconds} s`,
       )
-      if (phase === "Cluster is ready") return await checkRowCounts(address)
+      phases.push(row)
+      if (phase !== "Cluster is ready") continue
+      await checkRowCounts(address)
+      return phases
     }
     throw new Error("the cluster ended before it was ready")
   } finally {
@@ -57,6 +77,6 @@ async function checkRowCounts(address: string): Promise<void> {
   }
 }
 
-function seconds(micros: number): string {
-  return `${(micros / 1e6).toFixed(1)} s`
+function seconds(micros: number): number {
+  return Math.round(micros / 1e4) / 100
 }

@@ -13,7 +13,7 @@ import { fileURLToPath } from "node:url"
 import { parseArgs } from "node:util"
 import { connectTo } from "./cql-connection.ts"
 import { cpuTime, descendants, proportionalKiB } from "./process-cpu.ts"
-import { startWithSample } from "./start-sample.ts"
+import { type SamplePhase, startWithSample } from "./start-sample.ts"
 
 const FIRST_ADDRESS = "127.0.84.1"
 const RUNS = 3
@@ -26,16 +26,13 @@ export interface StartMeasurement {
   readonly processes: number
 }
 
-/** Prints one line per run, and returns the measurements of all runs but the first. */
-export async function benchStart(args: readonly string[]): Promise<StartMeasurement[]> {
+/** Prints one line per run, and returns the measurements of all runs but the first, or the sample's phases. */
+export async function benchStart(args: readonly string[]): Promise<StartMeasurement[] | SamplePhase[]> {
   const { values } = parseArgs({
     args: [...args],
     options: { "idle-minutes": { type: "string", default: "1" }, sample: { type: "boolean" } },
   })
-  if (values.sample === true) {
-    await startWithSample(LAUNCHER, FIRST_ADDRESS)
-    return []
-  }
+  if (values.sample === true) return startWithSample(LAUNCHER, FIRST_ADDRESS)
   const measurements: StartMeasurement[] = []
   for (let run = 0; run <= RUNS; run++) {
     const result = await startOnce(run === RUNS ? Number(values["idle-minutes"]) : 0)

@@ -1,6 +1,6 @@
 // The "main job" is the demo that `npm start` runs on its cluster: it loads a data set of cities, creates views and
 // shows sample queries.
-import { Client, types } from "cassandra-driver"
+import { Client, type ClientOptions, types } from "cassandra-driver"
 import { KEYSPACE, createAtlas, createViews, isLoaded, readCities } from "./atlas.ts"
 import { Connection } from "../client/connection.ts"
 import type { LocalCluster } from "../../node/local/local-cluster.ts"
@@ -12,7 +12,7 @@ import { Progress } from "./progress.ts"
 import { builtFraction, runningBuilds } from "./view-builds.ts"
 
 /** Creates a cassandra-driver client for a local cluster. */
-export function connect(cluster: LocalCluster): Client {
+export function connect(cluster: LocalCluster, options: ClientOptions = {}): Client {
   const { port, tls } = connectionOptions(cluster)
   return new Client({
     credentials: superuserCredentials(),
@@ -23,12 +23,14 @@ export function connect(cluster: LocalCluster): Client {
     localDataCenter: "datacenter1",
     pooling: { maxRequestsPerConnection: 2048 },
     socketOptions: { readTimeout: 30_000 },
+    ...options,
   })
 }
 
 export async function runMainJob(cluster: LocalCluster, print: (line: string) => void, hasBar = false): Promise<void> {
   await detectTls(cluster)
-  const client = connect(cluster)
+  // The driver would otherwise read the schema again after each of its changes.
+  const client = connect(cluster, { isMetadataSyncEnabled: false })
   try {
     await client.connect()
     if (await isLoaded(client)) print(`The data set is already loaded: keyspace ${KEYSPACE}.`)

@@ -168,7 +168,8 @@ async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "failed"
   // In a new cluster, the other nodes cannot join without node1. Whether the cluster is new is judged by their data
   // alone, because an earlier, failed start may have left data on node1 only.
   const needFirst = isNew(cluster.nodes.slice(1))
-  await startNodes(cluster, needFirst, printError)
+  const needsSample = usesSample(run) && isNew(cluster.nodes)
+  await Promise.all([startNodes(cluster, needFirst, printError), needsSample && preloadSample()])
   if (stopping.aborted) return "up"
   const stopped = cluster.nodes.filter(({ state }) => state === "stopped")
   const advice = await portAdvice(cluster, options)
@@ -199,6 +200,15 @@ async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "failed"
   return "up"
 }
 
+function usesSample({ options, scripts }: Run): boolean {
+  return !options.empty && options.sstables === undefined && scripts === null
+}
+
+/** Fills the module cache while this process would otherwise wait for the nodes. `loadData` reports a failure. */
+function preloadSample(): Promise<unknown> {
+  return Promise.allSettled([import("./main-job.ts"), import("./atlas.ts").then(({ readCities }) => readCities())])
+}
+
 /** Loads --sstables and runs --init, and resolves with false if either fails. Without them, loads the sample data set. */
 async function loadData(run: Run, stopping: AbortSignal): Promise<boolean> {
   const { cluster, directory, options, scripts, print } = run
@@ -212,8 +222,7 @@ async function loadData(run: Run, stopping: AbortSignal): Promise<boolean> {
       return true
     }
     if (hasPendingScripts(directory)) printError(UNFINISHED_SCRIPTS)
-    if (!options.empty && options.sstables === undefined)
-      await (await import("./main-job.ts")).runMainJob(cluster, print, hasBar)
+    if (usesSample(run)) await (await import("./main-job.ts")).runMainJob(cluster, print, hasBar)
     return true
   } catch (error) {
     printError(`The data set is not complete: ${(error as Error).message}`)
