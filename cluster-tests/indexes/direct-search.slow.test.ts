@@ -4,6 +4,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { ClusterOptions } from "../../simulation/cluster/cluster.ts"
 import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts"
+import { flip, newestFile } from "../recovery/damaged-cluster.ts"
 import { everyPage, writeToTwo } from "../simulated/index-cluster.ts"
 import { pick } from "../simulated/random-views.ts"
 import { ViewSession } from "../simulated/view-session.ts"
@@ -106,4 +107,16 @@ test("the tombstone thresholds apply", async () => {
   const session = await indexed({ nodes: 1, configure: () => ({ guardrails: { tombstone_failure_threshold: 1 } }) }, 1)
   await session.run("DELETE b FROM k.t WHERE p IN (1, 6, 11)")
   await expect(session.run("SELECT * FROM k.t WHERE a = 1")).rejects.toThrow("READ_TOO_MANY_TOMBSTONES")
+})
+
+test.each(["table", "index"])("a node whose %s has lost a file asks the others", async (kind) => {
+  const warnings: string[] = []
+  const session = await indexed({ warned: (_, line) => void warnings.push(line) }, 3)
+  const { cluster } = session
+  const table = cluster.table("k", "t")
+  await cluster.wait(cluster.node(1).store.flush())
+  expect(await outcome(session, BY_A)).toBe("10 direct")
+  await flip(cluster, 1, newestFile(cluster, 1, kind === "table" ? table.id : table.indexes[0]!.table.id), 1)
+  expect(warnings.join()).toContain("is incomplete")
+  expect(await outcome(session, BY_A)).toBe("10 general")
 })
