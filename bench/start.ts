@@ -14,6 +14,7 @@ import { parseArgs } from "node:util"
 import { connectTo } from "./cql-connection.ts"
 import { cpuTime, descendants, proportionalKiB } from "./process-cpu.ts"
 import { type SamplePhase, startWithSample } from "./start-sample.ts"
+import { printTable } from "./report.ts"
 
 const FIRST_ADDRESS = "127.0.84.1"
 const RUNS = 3
@@ -32,7 +33,11 @@ export async function benchStart(args: readonly string[]): Promise<StartMeasurem
     args: [...args],
     options: { "idle-minutes": { type: "string", default: "1" }, sample: { type: "boolean" } },
   })
-  if (values.sample === true) return startWithSample(LAUNCHER, FIRST_ADDRESS)
+  if (values.sample === true) {
+    const phases = await startWithSample(LAUNCHER, FIRST_ADDRESS)
+    printTable(phases.map((phase) => ({ ...phase })))
+    return phases
+  }
   const measurements: StartMeasurement[] = []
   for (let run = 0; run <= RUNS; run++) {
     const result = await startOnce(run === RUNS ? Number(values["idle-minutes"]) : 0)
@@ -41,6 +46,7 @@ export async function benchStart(args: readonly string[]): Promise<StartMeasurem
     )
     if (run > 0) measurements.push(result)
   }
+  printTable(measurements.map((measurement) => ({ ...measurement })))
   return measurements
 }
 

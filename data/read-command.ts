@@ -161,3 +161,13 @@ export function isInSlice(
   if (start.length > 0 && (startInclusive ? order(start) < 0 : order(start) <= 0)) return false
   return end.length === 0 || (endInclusive ? order(end) <= 0 : order(end) < 0)
 }
+
+/** Identifies the partition that a command reads, or null for a range. Two partitions may share the number. */
+export function partitionHash({ target }: ReadCommand): number | null {
+  return target.kind === "partition" ? target.token.high : null
+}
+
+/** Whether the command reads on in the partition where the previous one, with this `partitionHash`, stopped. */
+export function continuesPartition(command: ReadCommand, previous: number | null): boolean {
+  return (command.after?.clustering?.length ?? 0) > 0 || (previous !== null && previous === partitionHash(command))
+}

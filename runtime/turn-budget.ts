@@ -22,10 +22,13 @@ export class TurnBudget {
     this.#begunMs = clock.monotonicMs()
   }
 
-  /** Charges completed work to the budget. If that is used up, returns a promise of the next slice. */
-  spend(rows: number, bytes: number): MaybePromise<void> {
+  /**
+   * Charges completed work to the budget. If that is used up, returns a promise of the next slice. Time does not count
+   * in the middle of a partition, where a pause could show half of a write.
+   */
+  spend(rows: number, bytes: number, isInPartition = false): MaybePromise<void> {
     this.#rows += rows + bytes / (1 << ROW_BYTES_SHIFT)
-    if (this.#rows < this.#rowsPerTurn && !this.#clock.isSliceOver(this.#begunMs)) return
+    if (this.#rows < this.#rowsPerTurn && (isInPartition || !this.#clock.isSliceOver(this.#begunMs))) return
     return this.#clock.nextSlice().then(() => {
       this.#rows = 0
       this.#begunMs = this.#clock.monotonicMs()

@@ -6,14 +6,18 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
+const PAD = "x".repeat(1000)
+
 afterEach(() => void vi.restoreAllMocks())
 
 async function start(nodes: number, rows: number, keyOf: (row: number) => number) {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes, schema: testSchema(nodes) })
   const query = (text: string) => cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.all }))
   await query("CREATE TABLE ks.sliced (k int, c int, n int, pad text, PRIMARY KEY (k, c))")
+  await query("CREATE INDEX ON ks.sliced (pad)")
+  await cluster.sleep(5000)
   for (let c = 0; c < rows; c++)
-    await query(`INSERT INTO ks.sliced (k, c, n, pad) VALUES (${keyOf(c)}, ${c}, ${c}, '${"x".repeat(1000)}')`)
+    await query(`INSERT INTO ks.sliced (k, c, n, pad) VALUES (${keyOf(c)}, ${c}, ${c}, '${PAD}')`)
   return async (text: string): Promise<{ rows: number; pauses: number }> => {
     const isOver = vi.spyOn(SimulatedClock.prototype, "isSliceOver").mockReturnValue(false)
     const whole = await query(text)
@@ -43,4 +47,12 @@ test("large responses are compared and replayed in slices", async () => {
   expect(rows).toBe(300)
   expect(pauses).toBeGreaterThan(10)
   expect(merge).not.toHaveBeenCalled()
+})
+
+test.each([
+  [`k = 0 AND pad = '${PAD}'`, 1200],
+  ["n = 1100 LIMIT 1 ALLOW FILTERING", 1],
+])("an index read or a scan does not pause inside a partition (%#)", async (where, rows) => {
+  const read = await start(1, 1200, () => 0)
+  expect(await read(`SELECT c FROM ks.sliced WHERE ${where}`)).toEqual({ rows, pauses: 0 })
 })

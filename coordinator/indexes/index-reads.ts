@@ -259,7 +259,7 @@ export class IndexReads {
     if (open !== undefined && count >= this.#firstBatch(read) && open.entries >= count) {
       await read.rows.scanAhead(open, count)
     }
-    await read.budget.spend(count, bytesOf(positions))
+    await read.budget.spend(count, bytesOf(positions), open !== undefined || read.command.target.kind === "partition")
   }
 
   /** Searches one subrange that has a single set of replicas, and reads the candidate rows. */
@@ -320,7 +320,7 @@ export class IndexReads {
       if (after === null) endShard()
       await read.rows.read(candidates.take(true))
       if (read.rows.isDone) return null
-      await read.budget.spend(found.length, bytesOf(found))
+      await read.budget.spend(found.length, bytesOf(found), read.command.target.kind === "partition")
       if (positions.length <= indexSortedEntries && bytes <= indexSortedBytes) continue
       // Scan at least as many rows as there were entries. The next command reads these entries again, and that would
       // dominate the cost if each command returned only a few rows.

@@ -9,7 +9,7 @@
 // Versions: sent only when every member has FEATURE_LEVEL.readShortcuts.
 import { ByteWriter } from "../../data/bytes.ts"
 import type { RowSink } from "../../data/local-store.ts"
-import type { ReadCommand } from "../../data/read-command.ts"
+import { type ReadCommand, continuesPartition, partitionHash } from "../../data/read-command.ts"
 import type { RangeTombstone } from "../../data/row.ts"
 import { type Buffer, isPromise } from "../../runtime/pure.ts"
 import { TurnBudget } from "../../runtime/turn-budget.ts"
@@ -81,9 +81,12 @@ export async function serveLookups(
       bytesLeft -= record.length
       if (!sink.row(record.buffer, 0, record.length, true) || isStopped || bytesLeft <= 0) return
     }
-    const pause = budget.spend(buffers.length, bytesBefore - bytesLeft)
+    const following = lookups[next]
+    if (following === undefined) return
+    const isInPartition = continuesPartition(following, partitionHash(lookups[next - 1] as ReadCommand))
+    const pause = budget.spend(buffers.length, bytesBefore - bytesLeft, isInPartition)
     if (isPromise(pause)) await pause
-  } while (next < lookups.length && clock.monotonicMs() < endMs)
+  } while (clock.monotonicMs() < endMs)
 }
 
 /** Splits a response into those of its lookups, with null for one that was too large. Throws CorruptionError. */

@@ -4,7 +4,14 @@ import { type Consistency, InvalidRequestError, type RequestError } from "../../
 import type { Select, WritePlan } from "../../cql/plan.ts"
 import type { ClientState, Reply } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
-import { type ReadCommand, type ReadClauses, withReadClauses, copyReadCommand } from "../../data/read-command.ts"
+import {
+  type ReadCommand,
+  type ReadClauses,
+  withReadClauses,
+  copyReadCommand,
+  continuesPartition,
+  partitionHash,
+} from "../../data/read-command.ts"
 import type { TableId } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SERIAL_PARTITIONS, isSerial } from "../cluster/consistency.ts"
@@ -137,7 +144,7 @@ export class ReadRun implements Completion {
     const { clock } = this.#coordinator
     const startedMs = clock.monotonicMs()
     for (let command = postponed ?? select.next(); command !== null;) {
-      const partition = partitionOf(command)
+      const partition = partitionHash(command)
       if (command.target.kind === "range") this.#isScan = true
       this.#checkSerial(command)
       this.#isStarting = true
@@ -148,7 +155,7 @@ export class ReadRun implements Completion {
       if (!this.#isDone || this.select === null) return
       command = select.next()
       if (command === null) break
-      const isInPartition = partition !== null && partition === partitionOf(command)
+      const isInPartition = continuesPartition(command, partition)
       if (isInPartition ? clock.monotonicMs() - startedMs > MAX_PARTITION_MS : clock.isSliceOver(startedMs)) {
         const copy = copyReadCommand(command)
         void clock.nextSlice().then(() => this.run(copy))
@@ -237,9 +244,4 @@ export class ReadRun implements Completion {
     this.session = null
     if (this.#pool.length < MAX_POOLED) this.#pool.push(this)
   }
-}
-
-/** Identifies the partition that a command reads. A collision only postpones a pause. */
-function partitionOf({ target }: ReadCommand): number | null {
-  return target.kind === "partition" ? target.token.high : null
 }

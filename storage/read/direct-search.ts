@@ -22,7 +22,7 @@ const MAX_ENTRIES = 100
 
 type Store = Required<Pick<LocalStore, "readDirect">>
 
-/** One search. Its reads share the work limit of a single direct read. */
+/** One search. It starts no further read once it has used the work limit of a single direct read. */
 export class DirectSearchRun implements DirectSink {
   readonly #store: Store
   readonly #reader: DirectReader

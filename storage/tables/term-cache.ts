@@ -15,6 +15,8 @@ import { Buffer } from "../../runtime/pure.ts"
 
 /** What a record counts for in addition to its bytes: its place in the map. */
 const OVERHEAD_BYTES = 64
+/** The numbers at the start of a record take this much, as do those of each entry. */
+const FIXED_BYTES = 12
 const NO_BYTES = Buffer.alloc(0)
 
 export interface CachedTerm {
@@ -57,7 +59,11 @@ export class TermCache {
 
   set({ owner, hash, prefix, nowSeconds }: CachedTerm, positions: readonly EntryPosition[]): void {
     const out = this.#records
-    if (out.length + OVERHEAD_BYTES * this.#offsets.size >= this.#maxBytes) {
+    const size = positions.reduce(
+      (sum, { key, clustering }) => sum + FIXED_BYTES + key.length + clustering.length,
+      FIXED_BYTES + prefix.length,
+    )
+    if (out.length + size + OVERHEAD_BYTES * this.#offsets.size >= this.#maxBytes) {
       out.reset()
       this.#offsets.clear()
     }
