@@ -11,7 +11,7 @@ else await run()
 
 async function run() {
   if (process.env.BELVEDERE_RELAUNCHED !== undefined) (await import("./launcher/relaunch.mjs")).endWithWrapper()
-  if (process.argv[2] === "node") collectBuffersEarly()
+  if (process.argv[2] === "node") avoidFullCollections()
   // Cache the compiled form of every module on disk, which halves the load time of later starts.
   module.enableCompileCache()
   const bundle = await findBundle()
@@ -23,15 +23,20 @@ async function run() {
 }
 
 /**
- * V8 collects the whole heap after every 64 MiB of new buffers, but would collect the young generation for their sake only
- * after 128 MiB. That takes 40 % of the CPU time of streaming. This flag lowers the second figure to 16 MiB, and does not
- * resize a heap that already exists. A code cache is valid for one set of flags, so the flag is set before ours is opened.
- * The price is that Node.js compiles its built-in modules without its own cache.
+ * Sets two flags against needless collections of the whole heap. A code cache is valid for one set of flags, so they are set
+ * before ours is opened. The price is that Node.js compiles its built-in modules without its own cache.
  */
-function collectBuffersEarly() {
-  // Other versions may not know the flag.
-  if (process.versions.node.startsWith("24."))
-    process.getBuiltinModule("node:v8").setFlagsFromString("--scavenger-max-new-space-capacity-mb=4")
+function avoidFullCollections() {
+  // Other versions may not know the flags.
+  if (!process.versions.node.startsWith("24.")) return
+  const { setFlagsFromString } = process.getBuiltinModule("node:v8")
+  // V8 collects the whole heap after every 64 MiB of new buffers, but would collect the young generation for their sake only
+  // after 128 MiB. That takes 40 % of the CPU time of streaming. This lowers the second figure to 16 MiB, and does not resize
+  // a heap that already exists.
+  setFlagsFromString("--scavenger-max-new-space-capacity-mb=4")
+  // If few objects survive, V8 may leave the old generation less room than the young one's size. Every collection is then
+  // a full one, which adds about a fifth to the cost of a pipelined write. Its own choice ranges from 10 to 300.
+  setFlagsFromString("--heap-growing-percent=200")
 }
 
 /**
