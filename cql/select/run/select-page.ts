@@ -21,8 +21,6 @@ import type { Supplied, WholeGroup } from "./row-source.ts"
 import { MAX_EXPANSION, MAX_ROW_BYTES } from "../../expressions/result-size.ts"
 import { MAX_LIST_BYTES } from "../../functions/list-aggregates.ts"
 
-/** An output buffer that has grown beyond this size is not reused for the next request. */
-const KEPT_BYTES = 1 << 20
 /** A sort also holds the rows that LIMIT will discard, so it may take this many times the size of the result. */
 const SORT_BYTES_FACTOR = 8
 /** The minimum number of rows to read at once when filters may drop most of them. */
@@ -88,7 +86,6 @@ export class Page {
   /** Starts a page of at most `max` rows. */
   start(values: BoundValues, nowSeconds: number, max: number, perPartitionLimit: number): void {
     const { filters, selection, distinct, ann, across } = this.#definition
-    if (this.#out.buffer.length > KEPT_BYTES) this.#out = new ByteWriter(1024, MAX_RESPONSE_BYTES)
     this.#out.reset()
     this.#sorted = []
     this.#nowSeconds = nowSeconds
@@ -337,7 +334,7 @@ export class Page {
       return sign * table.compareClustering(a.prefix, 0, a.prefix.length, b.prefix, 0, b.prefix.length)
     })
     const kept = this.#sorted.slice(0, this.#max)
-    const out = new ByteWriter(Math.max(this.#out.length, 1))
+    const out = new ByteWriter(Math.max(this.#out.length, 1), MAX_RESPONSE_BYTES)
     for (const row of kept) out.copy(this.#out.buffer, row.from, row.to)
     this.#out = out
     this.#count = kept.length

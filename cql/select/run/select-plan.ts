@@ -14,7 +14,11 @@ import { type RowSource, STORED_ROWS, SourcedSelect } from "./row-source.ts"
 
 /** The maximum number of idle runs kept for reuse. The number of runs in flight may be higher. */
 const POOL_SIZE = 256
-const POOL_BYTES = 4 << 20
+/**
+ * Room for a run whose page took a buffer of 4 MiB. A scan that grows a new one for each page causes several full garbage
+ * collections a second.
+ */
+const POOL_BYTES = 5 << 20
 
 export class SelectPlan implements ReadPlan {
   readonly kind = "read"
