@@ -53,7 +53,14 @@ test("jobs take turns, and together hold each iteration for one slice", async ()
 test("long work gets half of a saturated thread, but nothing extra after one pause", async () => {
   const loop = new Loop()
   for (const name of "ab") void loop.work(name, 100)
-  expect(await loop.iterations(50, 0, 2, 2, 0)).toEqual(["aaaa", "bbbb", "aaaa", "bbbbbbbbaaaaaaaa", "bbbb"])
+  expect(await loop.iterations(50, 0, 2, 2, 0)).toEqual(["aa", "bb", "aa", "bbbbbbbbaaaaaaaa", "bbbb"])
+})
+
+test("slices are shorter for a while after a request", async () => {
+  const loop = new Loop()
+  void loop.work("a", 100)
+  const steps = await loop.iterations(0, STEP_MS, 0, 0, 0, 0, 0, 0, 0, 0)
+  expect(steps.map(({ length }) => length)).toEqual([4, 2, 2, 2, 2, 2, 2, 2, 2, 4])
 })
 
 test("behind a long queue, new work finishes instead of joining it", () => {
