@@ -103,7 +103,7 @@ async function measure(
   const fill = async (table: string, count: number): Promise<void> => {
     const values = `s${count},i1000000,b200,b200`
     await run({ query: `INSERT INTO bench.${table} ${INSERT}`, values, count, connections: 8, outstanding: 32 })
-    await untilIdle(server.pid)
+    await untilIdle(server.pid, 5000 * seconds)
   }
   await createBenchKeyspace(server, SCHEMA)
   await fill("small", SORTED_ROWS)
@@ -124,7 +124,7 @@ async function measure(
     record(`${name}, CPU µs per row`, (last.serverAllUs as number) / rowsEach)
   }
   for (const work of chosen) {
-    await untilIdle(server.pid)
+    await untilIdle(server.pid, 1000 * seconds)
     const reads = { ...read, outstanding: 128, rate: READS_PER_SECOND }
     const [{ p50Ms, p99Ms }] = await Promise.all([
       work.view === undefined ? run(reads) : whileBuilding(server, work.view, () => run(reads)),

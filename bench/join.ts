@@ -19,6 +19,7 @@ import { connectTo } from "./cql-connection.ts"
 import { untilIdle } from "./idle-nodes.ts"
 import { type LoadResult, runLoad } from "./load.ts"
 import { type ServerProcess, nodetool, startNode } from "./server-process.ts"
+import { printTable } from "./report.ts"
 
 const NODES = 3
 const QUORUM = 4
@@ -79,6 +80,7 @@ export async function benchJoin(args: readonly string[]): Promise<JoinResult[]> 
       }
     }
   }
+  printTable(results)
   return results
 }
 

@@ -11,6 +11,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   join: async (args) => (await import("./join.ts")).benchJoin(args),
   large: async (args) => (await import("./large.ts")).benchLarge(args),
   machines: async (args) => (await import("./machines.ts")).benchMachines(args),
+  manual: async (args) => (await import("./manual.ts")).benchManual(args),
   membership: async (args) => (await import("./membership.ts")).benchMembership(args),
   nexmark: async (args) => (await import("./nexmark.ts")).benchNexmark(args),
   node: async (args) => (await import("./node.ts")).benchNode(args),

@@ -43,6 +43,8 @@ const OPTIONS = {
   "cpu-only": { type: "boolean", default: false },
   chart: { type: "string", default: "peers.svg" },
 } as const
+/** Cassandra first runs for this long, because its CPU time can look steady while its compiler is constantly busy. */
+const JIT_SECONDS = 15
 const LATENCY_LOAD_FRACTION = 0.8
 /**
  * The length of a latency round. It ignores `--seconds`, because a shorter run could fall between two garbage
@@ -130,6 +132,7 @@ async function compare(
 ) {
   const run = (server: ServerProcess, shape = load): Promise<LoadResult> =>
     whilePaused(server === peer ? ours : peer, () => runLoad({ ...server.target, ...shape }))
+  await run(peer, { ...load, seconds: JIT_SECONDS })
   const warmUps = [await untilSteady(() => run(ours), maxWarmUps), await untilSteady(() => run(peer), maxWarmUps)]
   const results: (LoadResult & { readonly server: ServerProcess })[] = []
   for (let round = 0; round < rounds; round++) {

@@ -1,0 +1,32 @@
+// The benchmarks whose figures the manual shows, as arguments of `npm run bench --`.
+import { join } from "node:path"
+import type { Row } from "../report.ts"
+
+const REQUESTS = "write,read,slice,scan,view1,view3,view-read,index-read,conditional,counter,logged-batch"
+const VIEWS = "summary,status,category,product,top10,latest,anti,shortages"
+
+export const RUNS = {
+  start: "start --idle-minutes 0",
+  sample: "start --sample",
+  peers: `peers --cpu-only --shapes 8x16 --seconds 2 --most-warm-ups 40 --only ${REQUESTS}`,
+  beside: "beside --cassandra --seconds 12",
+  cluster: "cluster --shapes 3x32 --seconds 2 --rounds 3",
+  views: `view-costs --rows 200000 --cluster-rows 20000 --restart no --views ${VIEWS}`,
+  subscriptions: "subscriptions --only aggregate --seconds 10 --changes 100",
+  transactions: "transactions --seconds 5 --warm 8 --only transfer,view,contended",
+  overload: "overload --seconds 9 --only reads,writes,views",
+  large: "large --rows 1000000 --only keyed,aggregate,join,staged,index,scrub,restore",
+  join: "join --megabytes 800 --row 2000 --cassandra",
+  repair: "repair --rows 500000",
+  import: "import --rows 1000000",
+} as const
+
+export type RunName = keyof typeof RUNS
+
+export const RESULTS_FILE = join(import.meta.dirname, "results.json")
+
+export interface Results {
+  readonly environment: readonly string[]
+  readonly commands: Readonly<Record<RunName, string>>
+  readonly rows: Readonly<Record<RunName, readonly Row[]>>
+}

@@ -1,0 +1,193 @@
+// The generated parts of the manual, by the names in their markers.
+import { maxOf, minOf } from "../../data/arrays.ts"
+import { type Row, median } from "../report.ts"
+import { labelled, rowWith, table, text } from "./markdown.ts"
+import type { Results } from "./runs.ts"
+
+const REQUESTS: Readonly<Record<string, string>> = {
+  write: "Write a row",
+  read: "Read a row by key",
+  slice: "Read 100 rows of a partition",
+  scan: "Scan 100 partitions",
+  view1: "Write a row and change its key in a view",
+  view3: "The same in three views",
+  "view-read": "Read a partition of a view",
+  "index-read": "Read five rows by index",
+  conditional: "`UPDATE … IF EXISTS`",
+  counter: "Increment a counter",
+  "logged-batch": "Write five partitions in a logged batch",
+}
+const VIEWS = {
+  summary: "Totals by product",
+  status: "Counts by status",
+  category: "Totals by category, over a join",
+  product: "Totals by product, joined with its name",
+  top10: "The top 10 customers",
+  latest: "Each customer's latest sale",
+  anti: "Customers without sales",
+  shortages: "Items in short supply, over three tables",
+}
+const OPERATIONS = {
+  "build: keyed": "Building a view with another key",
+  scrub: "Scrubbing that view",
+  "build: aggregate": "Building an aggregate view",
+  "build: join": "Building a join",
+  "build: staged": "Building a ranking of groups, in stages",
+  "build: index": "Building an index",
+  backup: "Backup",
+  restore: "Restore",
+}
+const REPAIRS = {
+  "full, no difference again": "Full, without differences",
+  "full, 1 % missed by a node": "Full, after a node missed 1 % of the rows",
+  "incremental, 1 % missed by a node": "Incremental, likewise",
+  "incremental, no writes": "Incremental, without writes",
+}
+const TRANSFERS = { transfer: "On different keys", view: "With an atomic view", contended: "Under contention" }
+const OVERLOADS = { reads: "Reads", writes: "Writes", views: "Writes under a view" }
+
+const request = ({ workload }: Row): string | undefined => REQUESTS[String(workload).split(" ")[0] as string]
+
+export const SECTIONS: Readonly<Record<string, (results: Results) => string>> = {
+  environment: ({ environment }) => environment.map((line) => `- ${line}`).join("\n"),
+  commands: ({ commands }) =>
+    Object.values(commands)
+      .map((command) => `- \`${command}\``)
+      .join("\n"),
+  peers: ({ rows }) =>
+    table(rows.peers, {
+      Request: request,
+      "Per second": "Belvedere",
+      Cassandra: "Cassandra",
+      "CPU µs": "CPU us",
+      "Cassandra's": "Cassandra's us",
+      "CPU ratio": "CPU ratio",
+      Steady: "warm",
+      Errors: "errors",
+    }),
+  beside: ({ rows }) =>
+    table(rows.beside, { Measurement: "measurement", Belvedere: "Belvedere", Cassandra: "Cassandra" }),
+  cluster: ({ rows }) =>
+    table(rows.cluster, { Request: request, "Per second": "requests/s", "CPU µs": "settled us", "p99 ms": "p99 ms" }),
+  views,
+  engines,
+  subscriptions: ({ rows }) =>
+    table(rows.subscriptions, {
+      "Idle, % of a core": "idle % of a core",
+      "With 20 writes a second": "with writes",
+      "Those writes alone": "writes alone",
+      "Median ms": "p50 ms",
+      "p99 ms": "p99 ms",
+    }),
+  transactions: ({ rows }) =>
+    table(labelled(rows.transactions, "workload", TRANSFERS), {
+      Transfer: "label",
+      "Per second": "per second",
+      "CPU µs": "CPU us",
+      Errors: "errors",
+    }),
+  overload: ({ rows }) =>
+    table(labelled(rows.overload, "workload", OVERLOADS), {
+      Requests: "label",
+      "Peak per second": "peak per second",
+      "Received, times the peak": "responses, times the peak",
+      "Completed, % of the peak": "completed, % of the peak",
+      "Failed, % of admitted": "failed, % of admitted",
+      "Largest node, MiB": "largest node, MiB",
+    }),
+  large: ({ rows }) =>
+    table(labelled(rows.large, "operation", OPERATIONS), {
+      Operation: "label",
+      "CPU µs per row": "CPU us each",
+      "Peak MiB": "peak MiB",
+    }),
+  join: ({ rows }) =>
+    table(rows.join, {
+      Database: "name",
+      "Repaired, %": "repairedPercent",
+      "MB per CPU second": "megabytesPerCpuSecond",
+      "With cleanup and compaction": "withCleanupMegabytesPerCpuSecond",
+    }),
+  repair: ({ rows }) => table(labelled(rows.repair, "repair", REPAIRS), { Repair: "label", "CPU s": "CPU s" }),
+  import: ({ rows }) =>
+    table(labelled(rows.import, "import", { "--sstables": "From SSTables", "--from": "Over CQL" }), {
+      Import: "label",
+      "Command's CPU µs per row": "command CPU us/row",
+      "Node's": "node CPU us/row",
+      "Command's peak MiB": "command peak MiB",
+    }),
+  start,
+  headline,
+  cores: ({ rows }) =>
+    table(rows.cluster, { Request: request, "Cores for 100,000 a second": (row) => Number(row["settled us"]) / 10 }),
+  durations,
+}
+
+function views({ rows }: Results): string {
+  const ours = rows.views.filter(({ engine, nodes }) => engine === "belvedere" && nodes === "1")
+  return table(labelled(ours, "view", { none: "No view", ...VIEWS }), {
+    View: "label",
+    Stages: "stages",
+    "Build s": "build s",
+    "Change µs": "change us",
+    "On three nodes": ({ view = null }) => rowWith(rows.views, { nodes: "3", view })["change us"],
+    "Delay ms": "delay ms",
+    "First read ms": "next read ms",
+    "Read ms": "read ms",
+    "Table ms": "table ms",
+  })
+}
+
+function engines({ rows }: Results): string {
+  const costs = { "Build s": "build s", "Change µs": "change us", "Read ms": "read ms" }
+  const all = Object.entries({ postgres: "PostgreSQL", turso: "Turso" }).flatMap(([engine, name]) =>
+    labelled(
+      rows.views.filter((row) => row["engine"] === engine),
+      "view",
+      VIEWS,
+    ).map((row): Row => ({ ...row, name })),
+  )
+  const marked =
+    (field: string) =>
+    (row: Row): string => {
+      const ours = rowWith(rows.views, { engine: "belvedere", nodes: "1", view: String(row["view"]) })
+      const cost = Number(row[field])
+      return cost < Number(ours[field]) ? `**${text(cost)}**` : text(cost)
+    }
+  const columns = Object.fromEntries(Object.entries(costs).map(([heading, field]) => [heading, marked(field)]))
+  return table(
+    all.filter(({ result }) => result === "right"),
+    { Engine: "name", View: "label", ...columns },
+  )
+}
+
+function start({ rows }: Results): string {
+  const typical = (field: string): string => text(median(rows.start.map((row) => Number(row[field]))))
+  const { seconds } = rowWith(rows.sample, { phase: "Cluster is ready" })
+  return `Three empty nodes start in ${typical("firstAnswerSeconds")} s and take ${typical("memoryMiB")} MiB. With the sample data and its views, they are ready in ${text(Number(seconds))} s.`
+}
+
+function headline(results: Results): string {
+  const { peers } = results.rows
+  const ratios = peers.filter(({ warm }) => warm === "yes").map((row) => Number(row["CPU ratio"]))
+  const rate = (name: string): string => text(Number(rowWith(peers, { workload: `${name} 8x16` })["Belvedere"]))
+  return [
+    `In ${ratios.length} workloads, one node needs ${text(minOf(ratios))} to ${text(maxOf(ratios))} times less CPU time per request than Cassandra.`,
+    `It serves ${rate("read")} pipelined reads a second, or ${rate("view1")} writes while maintaining a view.`,
+    start(results),
+  ].join("\n")
+}
+
+function durations({ rows }: Results): string {
+  const streaming = rows.join
+    .filter(({ name }) => name === "Belvedere")
+    .map((row) => ({
+      label: `Streaming 100 GB to a new node, ${row["repairedPercent"]} % of it repaired`,
+      minutes: 100_000 / Number(row["megabytesPerCpuSecond"]) / 60,
+    }))
+  const scans = labelled(rows.large, "operation", OPERATIONS).map((row) => ({
+    label: `${row["label"]}, for 100 million rows`,
+    minutes: (100 * Number(row["CPU us each"])) / 60,
+  }))
+  return table([...streaming, ...scans], { Operation: "label", "CPU minutes": "minutes" })
+}
