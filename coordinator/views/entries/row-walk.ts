@@ -10,7 +10,7 @@ import type { TableSchema } from "../../../data/schema.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import { Buffer, md5 } from "../../../runtime/pure.ts"
 
-const ROWS_PER_STEP = 250
+const ROWS_PER_STEP = 500
 /**
  * The digest hashes its input in chunks of about this size. Chunk boundaries depend only on the rows, so that equal
  * rows give equal digests on every node.
