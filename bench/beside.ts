@@ -10,7 +10,8 @@ import { type Load, type LoadResult, runLoad } from "./load.ts"
 import { cpuTime, proportionalKiB } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
 import { type ServerProcess, createBenchKeyspace, runningServer, startNode } from "./server-process.ts"
-import { untilIdle, untilSteady } from "./sustained.ts"
+import { untilIdle } from "./sustained.ts"
+import { warmUp } from "./warm-up.ts"
 
 const OPTIONS = {
   rows: { type: "string", default: "5000000" },
@@ -21,7 +22,7 @@ const OPTIONS = {
 } as const
 const READS_PER_SECOND = 3000
 const SORTED_ROWS = 100_000
-const MAX_WARM_UPS = 12
+const MAX_WARM_UPS = 30
 const INSERT = "(pk, a, c, d) VALUES (?, ?, ?, ?)"
 const BY_A = "WHERE a IS NOT NULL AND pk IS NOT NULL PRIMARY KEY (a, pk)"
 const SCHEMA = [
@@ -116,8 +117,9 @@ async function measure(
     ["Reading by key", read, 1],
     ["Scanning", scan(rows), 5000],
   ] as const) {
-    const { last, isSteady } = await untilSteady(
-      () => run({ ...requests, seconds: seconds / 4, warmSeconds: 0 }),
+    const { last, isSteady } = await warmUp(
+      server.pid,
+      (changes) => run({ ...requests, ...changes, seconds: seconds / 4, warmSeconds: 0 }),
       MAX_WARM_UPS,
     )
     if (!isSteady) console.error(`${name}: the server at ${server.address} did not become steady`)

@@ -6,7 +6,7 @@
 //     [--keys 200000] [--cold-keys 2900000] [--heap 4G] [--chart peers.svg] [--cpu-only]
 //
 // Each workload has three phases:
-// 1. Warm-up. Each server runs the workload until its CPU time per request is steady.
+// 1. Warm-up. Each server runs the workload until its CPU time per request is steady (warm-up.ts).
 // 2. Throughput. The servers alternate in going first from round to round, and the medians are reported.
 // 3. Latency. The same number of rounds, LATENCY_SECONDS each, run as an open loop at 80% of Cassandra's throughput.
 //
@@ -27,8 +27,9 @@ import {
   startNode,
   whilePaused,
 } from "./server-process.ts"
-import { untilIdle, untilSteady } from "./sustained.ts"
+import { untilIdle } from "./sustained.ts"
 import { describeEnvironment } from "./environment.ts"
+import { warmUp, type WarmUp } from "./warm-up.ts"
 
 const OPTIONS = {
   only: { type: "string" },
@@ -43,8 +44,6 @@ const OPTIONS = {
   "cpu-only": { type: "boolean", default: false },
   chart: { type: "string", default: "peers.svg" },
 } as const
-/** Cassandra first runs for this long, because its CPU time can look steady while its compiler is constantly busy. */
-const JIT_SECONDS = 15
 const LATENCY_LOAD_FRACTION = 0.8
 /**
  * The length of a latency round. It ignores `--seconds`, because a shorter run could fall between two garbage
@@ -132,8 +131,9 @@ async function compare(
 ) {
   const run = (server: ServerProcess, shape = load): Promise<LoadResult> =>
     whilePaused(server === peer ? ours : peer, () => runLoad({ ...server.target, ...shape }))
-  await run(peer, { ...load, seconds: JIT_SECONDS })
-  const warmUps = [await untilSteady(() => run(ours), maxWarmUps), await untilSteady(() => run(peer), maxWarmUps)]
+  const warm = (server: ServerProcess): Promise<WarmUp> =>
+    warmUp(server.pid, (changes) => run(server, { ...load, ...changes }), maxWarmUps)
+  const warmUps = [await warm(ours), await warm(peer)]
   const results: (LoadResult & { readonly server: ServerProcess })[] = []
   for (let round = 0; round < rounds; round++) {
     for (const server of round % 2 === 0 ? [ours, peer, bare] : [peer, ours, bare]) {

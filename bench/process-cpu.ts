@@ -50,6 +50,22 @@ export function isRunnable(pid: number): boolean {
   }
 }
 
+/** Returns the time for which the compiler threads of a Java process have run or waited for a core. */
+export function compilerBusyUs(pid: number): number {
+  let busyUs = 0
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    const read = (name: string): string => readFileSync(`/proc/${pid}/task/${thread}/${name}`, "utf8")
+    try {
+      if (!read("comm").includes("Compiler")) continue
+      const [runNs, waitNs] = read("schedstat").split(" ")
+      busyUs += (Number(runNs) + Number(waitNs)) / 1000
+    } catch {
+      // The thread exited after the list was read.
+    }
+  }
+  return busyUs
+}
+
 export function residentMiB(pid: number): number {
   return Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0) / 1024
 }

@@ -28,7 +28,7 @@ export function median(values: readonly number[]): number {
 }
 
 function cell(value: Row[string]): string {
-  if (value === null) return ""
+  if (value === null || Number.isNaN(value)) return ""
   if (typeof value !== "number") return String(value)
   return value >= 1000 ? Math.round(value).toLocaleString("en-US") : value.toFixed(2)
 }

@@ -2,7 +2,7 @@
 // a compaction. CPU time covers all threads until the node is idle again. Write amplification is the bytes written to
 // disk divided by the bytes that the client sent.
 import { readdirSync } from "node:fs"
-import { runLoad, type LoadResult } from "./load.ts"
+import { runLoad } from "./load.ts"
 import { SCHEMA, ROW_BYTES, rowsInOrder } from "./node-workloads.ts"
 import { cpuTime, isRunnable, residentMiB, writtenBytes } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
@@ -13,9 +13,6 @@ const SETTLE_POLL_MS = 500
 const SETTLE_LIMIT_MS = 60_000
 /** A process counts as idle when it uses less than this fraction of one core in two consecutive polls. */
 const IDLE_CORE_FRACTION = 0.03
-/** A server is steady when the CPU times of STEADY_RUNS consecutive runs are within a factor of STEADY_SPREAD. */
-const STEADY_RUNS = 3
-const STEADY_SPREAD = 1.1
 
 export async function benchSustained(address: string, rows: number): Promise<void> {
   const server = await startNode(address, null)
@@ -82,19 +79,4 @@ export async function untilIdle(pid: number, limitMs = SETTLE_LIMIT_MS): Promise
     before = now
   }
   if (quiet < 2) console.error(`process ${pid} is still busy after ${limitMs / 1000} s`)
-}
-
-/** Repeats a load until the server's CPU time per request is steady, but at most `maxRuns` times. */
-export async function untilSteady(
-  run: () => Promise<LoadResult>,
-  maxRuns: number,
-): Promise<{ readonly last: LoadResult; readonly isSteady: boolean }> {
-  const costs: number[] = []
-  for (;;) {
-    const last = await run()
-    costs.push(last.serverAllUs as number)
-    const recent = costs.slice(-STEADY_RUNS)
-    const isSteady = recent.length === STEADY_RUNS && Math.max(...recent) < STEADY_SPREAD * Math.min(...recent)
-    if (isSteady || costs.length >= maxRuns) return { last, isSteady }
-  }
 }

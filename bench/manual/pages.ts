@@ -4,14 +4,19 @@ import { join } from "node:path"
 import { RESULTS_FILE, type Results } from "./runs.ts"
 import { SECTIONS } from "./sections.ts"
 
-const PAGES = ["README.md", "docs/reference/performance.md", "docs/operations/capacity.md"]
+const ROOT = join(import.meta.dirname, "../..")
+/** Each page, and the file with its markers. */
+const PAGES = {
+  "README.md": "README.md",
+  "docs/reference/performance.md": "bench/manual/performance.md.in",
+  "docs/operations/capacity.md": "docs/operations/capacity.md",
+}
 
 /** Returns the path of each page, with the text that it should have. */
 export function renderPages(): [string, string][] {
   const results = JSON.parse(readFileSync(RESULTS_FILE, "utf8")) as Results
-  return PAGES.map((page) => {
-    const path = join(import.meta.dirname, "../..", page)
-    const text = readFileSync(path, "utf8").replaceAll(
+  return Object.entries(PAGES).map(([page, source]) => {
+    const text = readFileSync(join(ROOT, source), "utf8").replaceAll(
       /^(<!-- measured: (\w+) -->\n)(?:.+\n)*/gm,
       (_, marker: string, name: string) => {
         const section = SECTIONS[name]
@@ -19,6 +24,6 @@ export function renderPages(): [string, string][] {
         return `${marker}${section(results)}\n`
       },
     )
-    return [path, text]
+    return [join(ROOT, page), text]
   })
 }
