@@ -1,5 +1,4 @@
-// Measures a node, or its storage engine alone, at sizes that may exceed this machine's disk. See
-// docs/reference/performance.md for the results.
+// Measures a node, or its storage engine alone, at sizes that may exceed this machine's disk.
 //
 //   npm run bench -- scale [--only huge,tables] [--gigabytes 500] [--tables 10000] [--rows 100000]
 //     [--partition-gigabytes 10] [--views 300] [--connections 2000] [--partition-rows 2000000]

@@ -2,7 +2,7 @@
 //
 // Each callback is due at the multiples of its period in wall-clock time. Callbacks with periods of 200, 1,000 and
 // 5,000 ms therefore share one wake-up, and the peers' heartbeats arrive while the CPU caches are warm. This matters
-// because waking up is most of the cost of an idle node (docs/reference/performance.md).
+// because waking up is most of the cost of an idle node.
 //
 // The wall clock is read only once, so setting it does not move any tick. Missed ticks are skipped.
 import { type Clock, IDLE_TICK_MS, type Timer } from "./clock.ts"

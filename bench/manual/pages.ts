@@ -5,18 +5,13 @@ import { RESULTS_FILE, type Results } from "./runs.ts"
 import { SECTIONS } from "./sections.ts"
 
 const ROOT = join(import.meta.dirname, "../..")
-/** Each page, and the file with its markers. */
-const PAGES = {
-  "README.md": "README.md",
-  "docs/reference/performance.md": "bench/manual/performance.md.in",
-  "docs/operations/capacity.md": "docs/operations/capacity.md",
-}
+const PAGES = ["README.md", "docs/reference/performance.md", "docs/operations/capacity.md"]
 
 /** Returns the path of each page, with the text that it should have. */
 export function renderPages(): [string, string][] {
   const results = JSON.parse(readFileSync(RESULTS_FILE, "utf8")) as Results
-  return Object.entries(PAGES).map(([page, source]) => {
-    const text = readFileSync(join(ROOT, source), "utf8").replaceAll(
+  return PAGES.map((page) => {
+    const text = readFileSync(join(ROOT, page), "utf8").replaceAll(
       /^(<!-- measured: (\w+) -->\n)(?:.+\n)*/gm,
       (_, marker: string, name: string) => {
         const section = SECTIONS[name]

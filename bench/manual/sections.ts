@@ -29,16 +29,16 @@ const VIEWS = {
 }
 const OPERATIONS = {
   "build: keyed": "Building a view with another key",
-  scrub: "Scrubbing that view",
+  scrub: "`REPAIR MATERIALIZED VIEW` of that view",
   "build: aggregate": "Building an aggregate view",
   "build: join": "Building a join",
   "build: staged": "Building a ranking of groups, in stages",
   "build: index": "Building an index",
   backup: "Backup",
-  restore: "Restore",
+  restore: "Restore into a new node",
 }
 const REPAIRS = {
-  "full, no difference again": "Full, without differences",
+  "full, no difference": "Full, without differences",
   "full, 1 % missed by a node": "Full, after a node missed 1 % of the rows",
   "incremental, 1 % missed by a node": "Incremental, likewise",
   "incremental, no writes": "Incremental, without writes",
@@ -58,12 +58,12 @@ export const SECTIONS: Readonly<Record<string, (results: Results) => string>> = 
     table(rows.peers, {
       Request: request,
       "Per second": "Belvedere",
-      Cassandra: "Cassandra",
+      "Cassandra per second": "Cassandra",
       "CPU µs": "CPU us",
-      "Cassandra's": "Cassandra's us",
+      "Cassandra CPU µs": "Cassandra's us",
       "CPU ratio": "CPU ratio",
       Steady: "warm",
-      Errors: "errors",
+      "Errors of each": "errors",
     }),
   beside: ({ rows }) =>
     table(rows.beside, { Measurement: "measurement", Belvedere: "Belvedere", Cassandra: "Cassandra" }),
@@ -90,8 +90,9 @@ export const SECTIONS: Readonly<Record<string, (results: Results) => string>> = 
     table(labelled(rows.overload, "workload", OVERLOADS), {
       Requests: "label",
       "Peak per second": "peak per second",
-      "Received, times the peak": "responses, times the peak",
+      "Answered or refused, times the peak": "responses, times the peak",
       "Completed, % of the peak": "completed, % of the peak",
+      "Afterwards, % of the peak": "afterwards, % of the peak",
       "Failed, % of admitted": "failed, % of admitted",
       "Largest node, MiB": "largest node, MiB",
     }),
@@ -113,7 +114,7 @@ export const SECTIONS: Readonly<Record<string, (results: Results) => string>> = 
     table(labelled(rows.import, "import", { "--sstables": "From SSTables", "--from": "Over CQL" }), {
       Import: "label",
       "Command's CPU µs per row": "command CPU us/row",
-      "Node's": "node CPU us/row",
+      "Node's CPU µs per row": "node CPU us/row",
       "Command's peak MiB": "command peak MiB",
     }),
   start,
@@ -130,7 +131,7 @@ function views({ rows }: Results): string {
     Stages: "stages",
     "Build s": "build s",
     "Change µs": "change us",
-    "On three nodes": ({ view = null }) => rowWith(rows.views, { nodes: "3", view })["change us"],
+    "Change on three nodes µs": ({ view = null }) => rowWith(rows.views, { nodes: "3", view })["change us"],
     "Delay ms": "delay ms",
     "First read ms": "next read ms",
     "Read ms": "read ms",
@@ -164,7 +165,7 @@ function engines({ rows }: Results): string {
 function start({ rows }: Results): string {
   const typical = (field: string): string => text(median(rows.start.map((row) => Number(row[field]))))
   const { seconds } = rowWith(rows.sample, { phase: "Cluster is ready" })
-  return `Three empty nodes start in ${typical("firstAnswerSeconds")} s and take ${typical("memoryMiB")} MiB. With the sample data and its views, they are ready in ${text(Number(seconds))} s.`
+  return `Three empty nodes start in ${typical("firstAnswerSeconds")} s and take ${typical("memoryMiB")} MiB in all. With the sample data and its views, they are ready in ${text(Number(seconds))} s.`
 }
 
 function headline(results: Results): string {
@@ -172,8 +173,9 @@ function headline(results: Results): string {
   const ratios = peers.filter(({ warm }) => warm === "yes").map((row) => Number(row["CPU ratio"]))
   const rate = (name: string): string => text(Number(rowWith(peers, { workload: `${name} 8x16` })["Belvedere"]))
   return [
-    `In ${ratios.length} workloads, one node needs ${text(minOf(ratios))} to ${text(maxOf(ratios))} times less CPU time per request than Cassandra.`,
-    `It serves ${rate("read")} pipelined reads a second, or ${rate("view1")} writes while maintaining a view.`,
+    `In the ${ratios.length} of ${peers.length} workloads in which both servers became steady,`,
+    `one node needs ${text(minOf(ratios))} to ${text(maxOf(ratios))} times less CPU time per request than Cassandra.`,
+    `It serves ${rate("read")} reads a second, or ${rate("view1")} writes while maintaining a view.`,
     start(results),
   ].join("\n")
 }
@@ -186,7 +188,7 @@ function durations({ rows }: Results): string {
       minutes: 100_000 / Number(row["megabytesPerCpuSecond"]) / 60,
     }))
   const scans = labelled(rows.large, "operation", OPERATIONS).map((row) => ({
-    label: `${row["label"]}, for 100 million rows`,
+    ...row,
     minutes: (100 * Number(row["CPU us each"])) / 60,
   }))
   return table([...streaming, ...scans], { Operation: "label", "CPU minutes": "minutes" })

@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, test } from "vitest"
+import { renderPages } from "../../bench/manual/pages.ts"
 import { commandReference } from "./command-reference.ts"
 import { featureLevels, formatReference, unlistedFormats } from "./format-reference.ts"
 import { settingReference } from "./setting-reference.ts"
@@ -27,4 +28,8 @@ test("every format with a version is in format-reference.ts", () => {
 test("the page on upgrades describes every feature level, with its first release", () => {
   const page = readFileSync(join(import.meta.dirname, "../../docs/operations/upgrades.md"), "utf8")
   expect(page.match(/^\| \d+ \| \S+/gm)).toEqual(featureLevels().map(({ level, release }) => `| ${level} | ${release}`))
+})
+
+test("the pages show the saved benchmark results; otherwise run `npm run bench -- manual --render`", () => {
+  for (const [path, text] of renderPages()) expect(readFileSync(path, "utf8"), path).toBe(text)
 })
