@@ -41,8 +41,11 @@ test("a reader that has lost its locks starts again", async () => {
   expect(await reader.resume()).toBe("90; 110")
 })
 
-test("locks survive a power loss of their replicas", async () => {
-  const bank = await Bank.start()
+// A power loss keeps a random part of the unsynced writes, so only about one seed in three would lose an unsynced lock.
+const POWER_LOSS_SEEDS = Array.from({ length: 12 }, (_, at) => at + 1)
+
+test.each(POWER_LOSS_SEEDS)("locks survive a power loss of their replicas, seed %i", async (seed) => {
+  const bank = await Bank.start([], { seed })
   const { cluster } = bank
   cluster.node(1).parts.timeouts.readMs = 60_000
   const stalled = await bank.pause(1, transfer(1), "decide")
