@@ -62,7 +62,14 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
     file: "node/members/peer-checks.ts",
     right: "const verdict = this.#options.judge.judge(hello)",
     wrong: 'const found = this.#options.judge.judge(hello), verdict = found?.why === "old" ? null : found',
-    more: [{ file: "node/wiring/stale-data.ts", right: "void this.#askDownPeers()", wrong: "" }],
+    more: [
+      {
+        file: "node/members/member-request.ts",
+        right: "hello.hostId !== own.hostId",
+        wrong:
+          'hello.hostId !== own.hostId && !(requester.isReady && hello.verdict?.why === "old" && !hello.verdict.holder)',
+      },
+    ],
   },
   {
     name: "counter-led-by-former-owner",
