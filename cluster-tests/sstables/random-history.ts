@@ -38,7 +38,7 @@ const ALTERATIONS = [
 export function randomHistory(random: Random, major: number, tableCount: number, writes: number): History {
   const tables = Array.from({ length: tableCount }, (_, at) => randomTable(random, major, at))
   const round = (): string[] => tables.flatMap((table) => Array.from({ length: writes }, () => write(random, table)))
-  const creations = tables.map((table, at) => creation(random, table, compression(major, at)))
+  const creations = tables.map((table, at) => creation(random, major, table, compression(major, at)))
   const others = ["people", "people WHERE age = 1", "by_city", "altered"].map((from) => `SELECT * FROM ${from}`)
   return {
     rounds: [
@@ -86,14 +86,16 @@ function names(columns: readonly Column[]): string[] {
   return columns.map(({ name }) => name)
 }
 
-function creation(random: Random, table: Table, codec: string): string {
+function creation(random: Random, major: number, table: Table, codec: string): string {
   const { partitionKey, clustering, statics, regulars } = table
   const definitions = [
     ...[...partitionKey, ...clustering, ...regulars].map(({ name, type }) => `${name} ${type}`),
     ...statics.map(({ name, type }) => `${name} ${type} STATIC`),
     `PRIMARY KEY (${[`(${names(partitionKey).join()})`, ...names(clustering)].join()})`,
   ]
-  const order = clustering.map(({ name }) => `${name} ${pick(random, ["ASC", "DESC"])}`)
+  // Cassandra 3 rejects the literals of a user type for a descending column.
+  const directions = (type: string): string[] => (major < 4 && type === "frozen<point>" ? ["ASC"] : ["ASC", "DESC"])
+  const order = clustering.map(({ name, type }) => `${name} ${pick(random, directions(type))}`)
   const options = [
     ...(table.isCompact ? ["COMPACT STORAGE"] : []),
     ...(order.length > 0 ? [`CLUSTERING ORDER BY (${order.join()})`] : []),
