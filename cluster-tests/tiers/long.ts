@@ -1,5 +1,5 @@
-// `npm run test:long` runs each fixed part once. It then runs the campaigns in turn with fresh seeds for 30 minutes, and
-// prints how much each has done. A failure ends the run and prints the command that replays it.
+// `npm run test:long` runs each fixed part once. It then runs the campaigns in turn with fresh seeds for 30 minutes, but
+// each at least once, and prints how much each has done. A failure ends the run and prints the command that replays it.
 //
 //   --list        prints the names of the parts and campaigns
 //   --only TEXT   runs those whose names contain the text
@@ -92,7 +92,8 @@ const deadlineMs = performance.now() + minutes * 60_000
 const done = new Map<string, number>()
 for (let round = 0; campaigns.length > 0 && performance.now() < deadlineMs; round++) {
   for (const campaign of campaigns) {
-    if (performance.now() > deadlineMs) break
+    const isRequired = round === 0 && values.minutes === undefined
+    if (!isRequired && performance.now() > deadlineMs) break
     const { isInLedger = false } = campaign
     const first = isInLedger ? nextSeed(readLedger()) : 1 + round * campaign.perRound
     const environment = { ALL_SEEDS: "1", ...campaign.environment(first, campaign.perRound, seconds) }
