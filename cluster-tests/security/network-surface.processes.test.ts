@@ -4,7 +4,7 @@ import { once } from "node:events"
 import { existsSync, readFileSync, readdirSync, readlinkSync, writeFileSync } from "node:fs"
 import { request } from "node:http"
 import { connect } from "node:net"
-import { afterAll, beforeAll, expect, test } from "vitest"
+import { afterAll, beforeAll, expect, test, vi } from "vitest"
 import { WebSocket } from "ws"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import {
@@ -43,6 +43,7 @@ beforeAll(async () => {
     "--cluster-secret-file",
     `${directory.path}/secret`,
   ]
+  vi.stubEnv("NODE_OPTIONS", `--expose-gc --import ${new URL("memory-probe.ts", import.meta.url).href}`)
   cluster = await startCluster({ nodes: 1, nodeArguments })
 })
 afterAll(async () => {
@@ -68,6 +69,14 @@ function status(method: string, path: string, headers: Record<string, string> = 
       .on("error", reject)
       .end()
   })
+}
+
+/** Returns the node's memory after a full garbage collection. The resident size also covers native allocations. */
+async function collectedMemory(): Promise<{ liveMiB: number; residentMiB: number }> {
+  const child = cluster.local.node(1).process!
+  child.kill("SIGUSR2")
+  const [{ heapUsed, external, rss }] = (await once(child, "message")) as [NodeJS.MemoryUsage]
+  return { liveMiB: Math.round((heapUsed + external) / 2 ** 20), residentMiB: Math.round(rss / 2 ** 20) }
 }
 
 test.runIf(existsSync("/proc/net/tcp"))("three ports are open", () => {
@@ -150,7 +159,7 @@ test("corrupt frames before login do not crash the node, and memory stays flat",
     frame[1] = below(32)
     return frame
   }
-  const residentAfter = async (count: number): Promise<number> => {
+  const memoryAfter = async (count: number) => {
     for (let sent = 0; sent < count; sent += 50) {
       const start = [
         [],
@@ -167,13 +176,13 @@ test("corrupt frames before login do not crash the node, and memory stays flat",
           .end(Buffer.concat(frames)),
       )
     }
-    const metrics = await (await fetch(`http://${FIRST_ADDRESS}:7199/metrics`)).text()
-    return Math.round(Number(/^belvedere_memory_bytes.*"resident".* (\S+)$/m.exec(metrics)![1]) / 2 ** 20)
+    return collectedMemory()
   }
-  const [half, end] = [await residentAfter(DAMAGED_FRAMES / 2), await residentAfter(DAMAGED_FRAMES / 2)]
+  const [half, end] = [await memoryAfter(DAMAGED_FRAMES / 2), await memoryAfter(DAMAGED_FRAMES / 2)]
   if (DAMAGED_FRAMES > 2000)
-    console.log(`reported: ${half} MiB resident after half of the frames, ${end} MiB after all`)
-  expect(end - half).toBeLessThan(32)
+    console.log(`reported: ${JSON.stringify(half)} after half of the frames, ${JSON.stringify(end)} after all`)
+  expect(end.liveMiB - half.liveMiB).toBeLessThan(4)
+  expect(end.residentMiB - half.residentMiB).toBeLessThan(32)
   expect(await cluster.health(1)).toMatchObject({ ready: true, unexpectedExceptions: 0 })
 })
 
