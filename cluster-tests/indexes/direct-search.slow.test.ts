@@ -6,6 +6,7 @@ import type { ClusterOptions } from "../../simulation/cluster/cluster.ts"
 import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts"
 import { flip, newestFile } from "../recovery/damaged-cluster.ts"
 import { everyPage, writeToTwo } from "../simulated/index-cluster.ts"
+import { startOperation, untilMembers } from "../simulated/members.ts"
 import { pick } from "../simulated/random-views.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 
@@ -84,6 +85,33 @@ test("only a small result that needs no other replica is read directly", async (
 test("a node that owns only part of the ring asks the others", async () => {
   expect(await outcome(await indexed({}, 2), BY_A)).toBe("10 general")
 })
+
+test.each([1, Infinity])(
+  "a cached term follows ranges that leave and return, with blocks from %d bytes",
+  async (from) => {
+    const session = await indexed({ nodes: 1, sizes: { ...DEFAULT_SIZES, streamBlocksFromBytes: from } }, 1)
+    const { cluster } = session
+    const outcomesUntil = async (members: number, move: Promise<unknown>): Promise<string[]> => {
+      const outcomes = new Set<string>()
+      for (
+        let step = 0;
+        step < 3000 && (cluster.state.move !== null || cluster.state.nodes.length !== members);
+        step++
+      ) {
+        outcomes.add(await outcome(session, BY_A))
+        await cluster.sleep(10)
+      }
+      await cluster.wait(move)
+      await untilMembers(cluster, members)
+      await fillFilters(session, "t")
+      return [...outcomes.add(await outcome(session, BY_A))]
+    }
+    expect(await outcomesUntil(2, cluster.startNode(2))).toEqual(["10 direct", "10 general"])
+    await session.run("DELETE FROM k.t WHERE p IN (1, 6, 11, 16, 21)")
+    for (let p = 100; p < 120; p++) await session.run(`INSERT INTO k.t (p, a) VALUES (${p}, 1)`)
+    expect(await outcomesUntil(1, startOperation(cluster, 2, "decommission"))).toEqual(["25 general", "25 direct"])
+  },
+)
 
 test("a search at a later time does not hide entries that have yet to expire", async () => {
   const session = await indexed({ nodes: 1 }, 1)

@@ -68,6 +68,12 @@ async function createShortcutReads(client: Client): Promise<() => Promise<void>>
           query,
         ).toEqual(values)
       }
+      // After one search for each shard of the index, an upgraded node answers in one local pass.
+      for (let team = 0; team < 70; team++) {
+        const options = { host, consistency: types.consistencies.one }
+        const { rows } = await client.execute(`SELECT id FROM ks.jobs WHERE team = ${team}`, [], options)
+        expect(rows.map(({ id }) => id).sort((a, b) => a - b)).toEqual([team, team + 300])
+      }
     }
   }
 }
