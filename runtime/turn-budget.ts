@@ -5,6 +5,20 @@ import type { MaybePromise } from "./pure.ts"
 
 /** 2^ROW_BYTES_SHIFT bytes count as one row. */
 export const ROW_BYTES_SHIFT = 10
+/**
+ * The time for which an index read ignores the end of its slice. It reads entries first and rows later, so a write
+ * during any pause, even between partitions, could be seen in part.
+ */
+export const INDEX_TURN_MS = 10
+
+/** Whether work that began its turn at `begunMs` must yield. */
+export function isTurnOver(
+  clock: Pick<Clock, "monotonicMs" | "isSliceOver">,
+  begunMs: number,
+  minTurnMs: number,
+): boolean {
+  return clock.isSliceOver(begunMs) && clock.monotonicMs() - begunMs >= minTurnMs
+}
 
 /**
  * A work budget for one turn of the event loop. A loop whose awaits all resolve immediately, as local reads and writes
@@ -13,22 +27,21 @@ export const ROW_BYTES_SHIFT = 10
 export class TurnBudget {
   readonly #clock: Clock
   readonly #rowsPerTurn: number
+  readonly #minTurnMs: number
   #rows = 0
   #begunMs: number
 
-  constructor(clock: Clock, rowsPerTurn: number) {
+  constructor(clock: Clock, rowsPerTurn: number, minTurnMs = 0) {
     this.#clock = clock
     this.#rowsPerTurn = rowsPerTurn
+    this.#minTurnMs = minTurnMs
     this.#begunMs = clock.monotonicMs()
   }
 
-  /**
-   * Charges completed work to the budget. If that is used up, returns a promise of the next slice. Time does not count
-   * in the middle of a partition, where a pause could show half of a write.
-   */
-  spend(rows: number, bytes: number, isInPartition = false): MaybePromise<void> {
+  /** Charges completed work to the budget. If that is used up, returns a promise of the next slice. */
+  spend(rows: number, bytes: number): MaybePromise<void> {
     this.#rows += rows + bytes / (1 << ROW_BYTES_SHIFT)
-    if (this.#rows < this.#rowsPerTurn && (isInPartition || !this.#clock.isSliceOver(this.#begunMs))) return
+    if (this.#rows < this.#rowsPerTurn && !isTurnOver(this.#clock, this.#begunMs, this.#minTurnMs)) return
     return this.#clock.nextSlice().then(() => {
       this.#rows = 0
       this.#begunMs = this.#clock.monotonicMs()

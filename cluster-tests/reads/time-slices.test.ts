@@ -15,6 +15,7 @@ async function start(nodes: number, rows: number, keyOf: (row: number) => number
   const query = (text: string) => cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.all }))
   await query("CREATE TABLE ks.sliced (k int, c int, n int, pad text, PRIMARY KEY (k, c))")
   await query("CREATE INDEX ON ks.sliced (pad)")
+  await query("CREATE INDEX ON ks.sliced (c) USING 'sai'")
   await cluster.sleep(5000)
   for (let c = 0; c < rows; c++)
     await query(`INSERT INTO ks.sliced (k, c, n, pad) VALUES (${keyOf(c)}, ${c}, ${c}, '${PAD}')`)
@@ -55,4 +56,14 @@ test.each([
 ])("an index read or a scan does not pause inside a partition (%#)", async (where, rows) => {
   const read = await start(1, 1200, () => 0)
   expect(await read(`SELECT c FROM ks.sliced WHERE ${where}`)).toEqual({ rows, pauses: 0 })
+})
+
+test.each<[string, number, number]>([
+  ["pad = 'PAD'", 1, 1200],
+  ["pad = 'PAD' AND n = 80 LIMIT 1 ALLOW FILTERING", 1, 1],
+  ["pad = 'PAD'", 200, 1200],
+  ["c > 0", 200, 1199],
+])("an index read does not pause between its entries and its rows: %s in %d partitions", async (where, keys, rows) => {
+  const read = await start(1, 1200, (row) => row % keys)
+  expect(await read(`SELECT c FROM ks.sliced WHERE ${where.replace("PAD", PAD)}`)).toEqual({ rows, pauses: 0 })
 })

@@ -36,7 +36,7 @@ import { MIN_TOKEN, rangeContains, tokenBefore, unwrap } from "../../data/token.
 import type { Placement, Token, TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { TurnBudget } from "../../runtime/turn-budget.ts"
+import { INDEX_TURN_MS, TurnBudget } from "../../runtime/turn-budget.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { isSoundHere } from "../reads/incomplete-reads.ts"
 import type { Completion } from "../requests/coordinator.ts"
@@ -103,7 +103,7 @@ export class IndexReads {
     )
     const { clock, sizes } = this.#deps
     const reader = new LookupReader(this.#parts, this.#read, consistency, trace)
-    const budget = new TurnBudget(clock, sizes.rowsPerChunk)
+    const budget = new TurnBudget(clock, sizes.rowsPerChunk, INDEX_TURN_MS)
     const rows = new RowLookups(command, sink, reader, sizes, budget)
     const read: IndexRead = { command, search: command.index as IndexSearch, consistency, rows, budget, trace }
     this.#run(read)
@@ -259,7 +259,7 @@ export class IndexReads {
     if (open !== undefined && count >= this.#firstBatch(read) && open.entries >= count) {
       await read.rows.scanAhead(open, count)
     }
-    await read.budget.spend(count, bytesOf(positions), open !== undefined || read.command.target.kind === "partition")
+    await read.budget.spend(count, bytesOf(positions))
   }
 
   /** Searches one subrange that has a single set of replicas, and reads the candidate rows. */
@@ -320,7 +320,7 @@ export class IndexReads {
       if (after === null) endShard()
       await read.rows.read(candidates.take(true))
       if (read.rows.isDone) return null
-      await read.budget.spend(found.length, bytesOf(found), read.command.target.kind === "partition")
+      await read.budget.spend(found.length, bytesOf(found))
       if (positions.length <= indexSortedEntries && bytes <= indexSortedBytes) continue
       // Scan at least as many rows as there were entries. The next command reads these entries again, and that would
       // dominate the cost if each command returned only a few rows.

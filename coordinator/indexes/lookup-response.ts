@@ -9,10 +9,10 @@
 // Versions: sent only when every member has FEATURE_LEVEL.readShortcuts.
 import { ByteWriter } from "../../data/bytes.ts"
 import type { RowSink } from "../../data/local-store.ts"
-import { type ReadCommand, continuesPartition, partitionHash } from "../../data/read-command.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
 import type { RangeTombstone } from "../../data/row.ts"
 import { type Buffer, isPromise } from "../../runtime/pure.ts"
-import { TurnBudget } from "../../runtime/turn-budget.ts"
+import { INDEX_TURN_MS, TurnBudget } from "../../runtime/turn-budget.ts"
 import { ResponseWriter, isCutResponse, replayResponse } from "../reads/read-response.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 
@@ -50,7 +50,7 @@ export async function serveLookups(
   lookups: readonly ReadCommand[],
   sink: RowSink,
 ): Promise<void> {
-  const budget = new TurnBudget(clock, sizes.rowsPerChunk)
+  const budget = new TurnBudget(clock, sizes.rowsPerChunk, INDEX_TURN_MS)
   const endMs = clock.monotonicMs() + timeouts.readMs * TIMEOUT_FRACTION
   const record = new ByteWriter(512)
   let bytesLeft = sink.maxBytes ?? sizes.indexBatchBytes
@@ -81,12 +81,9 @@ export async function serveLookups(
       bytesLeft -= record.length
       if (!sink.row(record.buffer, 0, record.length, true) || isStopped || bytesLeft <= 0) return
     }
-    const following = lookups[next]
-    if (following === undefined) return
-    const isInPartition = continuesPartition(following, partitionHash(lookups[next - 1] as ReadCommand))
-    const pause = budget.spend(buffers.length, bytesBefore - bytesLeft, isInPartition)
+    const pause = budget.spend(buffers.length, bytesBefore - bytesLeft)
     if (isPromise(pause)) await pause
-  } while (clock.monotonicMs() < endMs)
+  } while (next < lookups.length && clock.monotonicMs() < endMs)
 }
 
 /** Splits a response into those of its lookups, with null for one that was too large. Throws CorruptionError. */

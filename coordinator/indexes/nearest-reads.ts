@@ -26,7 +26,7 @@ import type { Completion } from "../requests/coordinator.ts"
 import type { EntrySearchDeps } from "./entry-search.ts"
 import { GroupSink } from "./group-sink.ts"
 import { searchReplicas } from "./nearest-search.ts"
-import { TurnBudget } from "../../runtime/turn-budget.ts"
+import { INDEX_TURN_MS, TurnBudget } from "../../runtime/turn-budget.ts"
 
 /** The extra candidates requested in the first round, since some may be out of date. */
 const EXTRA_CANDIDATES = 16
@@ -112,7 +112,7 @@ export class NearestReads {
 
   #newBudget(): TurnBudget {
     const { clock, sizes } = this.#parts.deps
-    return new TurnBudget(clock, sizes.rowsPerChunk)
+    return new TurnBudget(clock, sizes.rowsPerChunk, INDEX_TURN_MS)
   }
 }
 

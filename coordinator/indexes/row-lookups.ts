@@ -5,13 +5,7 @@
 // it received, and would otherwise miss rows. So once a command has been cut short by its limit, nothing else is read.
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
-import {
-  type ClusteringSlice,
-  NO_LIMIT,
-  type ReadCommand,
-  continuesPartition,
-  partitionHash,
-} from "../../data/read-command.ts"
+import { type ClusteringSlice, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-format.ts"
 import { equalTokens, rangeContains, tokenBefore } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
@@ -67,13 +61,9 @@ export class RowLookups {
   async read(candidates: readonly Candidate[]): Promise<void> {
     const commands = this.#commandsOf(candidates)
     const queue: ReadCommand[] = []
-    let previous: number | null = null
     while (!this.isDone) {
       const command = queue.shift() ?? commands.next().value
       if (command === undefined || this.#isDoneBefore(command)) return
-      const pause = this.#budget.spend(0, 0, previous === null || continuesPartition(command, previous))
-      if (isPromise(pause)) await pause
-      previous = partitionHash(command)
       if (this.#isStreaming || (!this.#hasWaited && this.#reader.isLocal(command))) {
         const streaming = this.#stream(command)
         if (isPromise(streaming)) await streaming
@@ -172,7 +162,7 @@ export class RowLookups {
   #stream(command: ReadCommand, sink: RowSink = this.out): MaybePromise<void> {
     const { passed, passedBytes } = this.out
     const spend = (): MaybePromise<void> =>
-      this.#budget.spend(COMMAND_ROWS + this.out.passed - passed, this.out.passedBytes - passedBytes, true)
+      this.#budget.spend(COMMAND_ROWS + this.out.passed - passed, this.out.passedBytes - passedBytes)
     const reading = this.#reader.read(command, sink)
     if (!isPromise(reading)) return spend()
     this.#hasWaited = true

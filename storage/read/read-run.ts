@@ -14,7 +14,7 @@
 // partition.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { Clock } from "../../runtime/clock.ts"
-import { ROW_BYTES_SHIFT } from "../../runtime/turn-budget.ts"
+import { INDEX_TURN_MS, ROW_BYTES_SHIFT, isTurnOver } from "../../runtime/turn-budget.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import {
   type Bound,
@@ -207,7 +207,7 @@ export class ReadRun {
   #isOverdue(): boolean {
     if (this.#merge.work < this.#checkAt || this.#clock === null) return false
     this.#checkAt = this.#merge.work + ROWS_PER_CLOCK_CHECK
-    return this.#clock.isSliceOver(this.#begunMs)
+    return isTurnOver(this.#clock, this.#begunMs, this.#command?.table.kind === "index" ? INDEX_TURN_MS : 0)
   }
 
   #partition(store: TableStore, token: Token, key: Uint8Array, after: Uint8Array | null): void {

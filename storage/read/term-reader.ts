@@ -14,7 +14,7 @@ import { compareTokens, rangeContains } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
-import { ROW_BYTES_SHIFT, TurnBudget } from "../../runtime/turn-budget.ts"
+import { INDEX_TURN_MS, ROW_BYTES_SHIFT, TurnBudget } from "../../runtime/turn-budget.ts"
 import type { StoreState } from "../tables/store-state.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import { TermCache } from "../tables/term-cache.ts"
@@ -55,7 +55,7 @@ export class TermReader {
       .filter((shard) => rangeContains(range, shardToken(shard).high, shardToken(shard).low))
       .reverse()
     const out = new ShardsSink(sink)
-    const budget = new TurnBudget(this.#state.clock, this.#state.options.rowsPerChunk)
+    const budget = new TurnBudget(this.#state.clock, this.#state.options.rowsPerChunk, INDEX_TURN_MS)
     const filling = this.#isFilling ? null : terms.beginStep()
     if (filling === null) return this.#readShards(command, shards, out, budget)
     const copy = copyReadCommand(command)
