@@ -1,6 +1,7 @@
 // Reads on nodes whose time slice is always over, so that they pause wherever they may.
 import { afterEach, expect, test, vi } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
+import { IndexReads } from "../../coordinator/indexes/index-reads.ts"
 import { ReadReconciler } from "../../coordinator/reads/read-reconciler.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
@@ -66,4 +67,16 @@ test.each<[string, number, number]>([
 ])("an index read does not pause between its entries and its rows: %s in %d partitions", async (where, keys, rows) => {
   const read = await start(1, 1200, (row) => row % keys)
   expect(await read(`SELECT c FROM ks.sliced WHERE ${where.replace("PAD", PAD)}`)).toEqual({ rows, pauses: 0 })
+})
+
+test("a filtered index query pauses every 10 ms, although each of its commands is shorter", async () => {
+  const read = await start(1, 1200, (row) => row)
+  const { calls } = vi.spyOn(IndexReads.prototype, "read").mock
+  const { monotonicMs } = SimulatedClock.prototype
+  vi.spyOn(SimulatedClock.prototype, "monotonicMs").mockImplementation(function (this: SimulatedClock) {
+    return monotonicMs.call(this) + 3 * calls.length
+  })
+  const { pauses } = await read(`SELECT c FROM ks.sliced WHERE pad = '${PAD}' AND n = -1 LIMIT 1 ALLOW FILTERING`)
+  // The query has run twice. Each command takes 3 ms, so a pause follows every fourth.
+  expect({ commands: calls.length / 2, pauses }).toEqual({ commands: 38, pauses: 9 })
 })

@@ -20,6 +20,7 @@ import type { NodeCoordinator } from "../node-coordinator.ts"
 import { OPERATION, type RequestLatencies } from "../requests/request-latencies.ts"
 import type { TraceSession } from "./tracing.ts"
 import type { CheckedRead } from "../views/scrub/checked-read.ts"
+import { INDEX_TURN_MS, isTurnOver } from "../../runtime/turn-budget.ts"
 
 const MAX_POOLED = 4096
 /** The commands of a SELECT on one partition yield only after this long, since a write could come between them. */
@@ -111,6 +112,8 @@ export class ReadRun implements Completion {
   table: TableId = -1
   #isScan = false
   #incompleteReadsBefore = 0
+  /** When the statement began, or last resumed after yielding. */
+  #turnBegunMs = 0
   #begunMs = 0
 
   constructor(pool: ReadRun[], coordinator: NodeCoordinator, latencies: RequestLatencies) {
@@ -143,7 +146,11 @@ export class ReadRun implements Completion {
     const select = this.select as Select
     const { clock } = this.#coordinator
     const startedMs = clock.monotonicMs()
-    for (let command = postponed ?? select.next(); command !== null;) {
+    let command = postponed ?? select.next()
+    // A command that completes later need not have let the event loop run: a local index read awaits only microtasks.
+    if (postponed !== null || !this.holdsPart) this.#turnBegunMs = startedMs
+    else if (command !== null && isTurnOver(clock, this.#turnBegunMs, INDEX_TURN_MS)) return this.#postpone(command)
+    while (command !== null) {
       const partition = partitionHash(command)
       if (command.target.kind === "range") this.#isScan = true
       this.#checkSerial(command)
@@ -156,13 +163,15 @@ export class ReadRun implements Completion {
       command = select.next()
       if (command === null) break
       const isInPartition = continuesPartition(command, partition)
-      if (isInPartition ? clock.monotonicMs() - startedMs > MAX_PARTITION_MS : clock.isSliceOver(startedMs)) {
-        const copy = copyReadCommand(command)
-        void clock.nextSlice().then(() => this.run(copy))
-        return
-      }
+      if (isInPartition ? clock.monotonicMs() - startedMs > MAX_PARTITION_MS : clock.isSliceOver(startedMs))
+        return this.#postpone(command)
     }
     this.#respond(select)
+  }
+
+  #postpone(command: ReadCommand): void {
+    const copy = copyReadCommand(command)
+    void this.#coordinator.clock.nextSlice().then(() => this.run(copy))
   }
 
   #read(given: ReadCommand, select: Select): void {
