@@ -6,7 +6,6 @@
 // Linear work gives a ratio of about 10, and quadratic work up to 100. The exit code is 1 if a ratio exceeds MAX_RATIO.
 // Each measurement uses a new simulated node in this process, so it counts no sockets, disks or waiting.
 import { parseArgs } from "node:util"
-import { JOBS } from "../cluster-tests/simulated/members.ts"
 import { SimulatedCluster } from "../simulation/cluster/cluster.ts"
 import { GROWTH_WORKLOADS, type GrowthNode, type GrowthWorkload } from "./growth-workloads.ts"
 import { printTable } from "./report.ts"
@@ -64,7 +63,6 @@ async function startNode(): Promise<GrowthNode> {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 1,
-    simulation: JOBS,
     warned: () => undefined,
     configure: () => ({ hasViewExtensions: true }),
   })

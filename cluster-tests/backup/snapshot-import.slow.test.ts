@@ -5,7 +5,6 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { readChanges } from "../../node/cdc/change-reader.ts"
 import { type OperationResponse, OPERATIONS, type OperationParts } from "../../node/admin/operations.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { firstRows, operate, rowsOf, run, startMembers, untilMembers } from "../simulated/members.ts"
 import { compact, pass, repair } from "../simulated/purging.ts"
@@ -13,7 +12,7 @@ import { compact, pass, repair } from "../simulated/purging.ts"
 const ROWS = 1000
 
 async function snapshotted(): Promise<{ cluster: SimulatedCluster; parts: OperationParts }> {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, simulation: { bodies: { flush } } })
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1 })
   const client = cluster.client(1)
   for (const statement of [
     "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",

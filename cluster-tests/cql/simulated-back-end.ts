@@ -5,9 +5,6 @@ import type { ByteConnection } from "../../runtime/byte-listener.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { run as password } from "../../node/security/password-job.ts"
 import { OPEN } from "../../node/settings/security-settings.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
-import { run as ingest } from "../../storage/jobs/ingest.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { SLOW_DISK } from "../../simulation/cluster/environment.ts"
@@ -82,7 +79,7 @@ export class SimulatedBackEnd implements BackEnd {
     const cluster = await SimulatedCluster.start({
       seed,
       nodes,
-      simulation: { bodies: { flush, ingest, compact, password } },
+      simulation: { bodies: { password } },
       configure,
       storeOptions: options.slowDisk === true ? SLOW_DISK : {},
       ...(onError === undefined ? {} : { onError }),

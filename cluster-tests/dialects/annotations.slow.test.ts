@@ -10,7 +10,7 @@ import { DIALECTS } from "../../data/dialect.ts"
 import type { KeyspaceSchema } from "../../data/schema.ts"
 import { schemaEvents } from "../../node/members/events.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, run } from "../simulated/members.ts"
+import { run } from "../simulated/members.ts"
 
 /** Runs a statement, and returns the metadata before and after it. */
 type Change = (text: string) => Promise<[Snapshot, Snapshot]>
@@ -19,7 +19,6 @@ async function start(...statements: string[]): Promise<Change> {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 1,
-    simulation: JOBS,
     warned: () => undefined,
     configure: () => ({ dialect: "cassandra-6", tokensPerNode: 1 }),
   })

@@ -6,13 +6,12 @@ import { DIALECTS } from "../../data/dialect.ts"
 import { dialectUses } from "../../data/dialect-usage.ts"
 import type { KeyspaceSchema } from "../../data/schema.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, run } from "../simulated/members.ts"
+import { run } from "../simulated/members.ts"
 
 async function start(statements: readonly string[]): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 2,
-    simulation: JOBS,
     warned: () => undefined,
     configure: () => ({ dialect: "cassandra-6", tokensPerNode: 1 }),
   })

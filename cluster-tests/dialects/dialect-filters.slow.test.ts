@@ -4,8 +4,6 @@ import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DIALECTS, type DialectName } from "../../data/dialect.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { built, everyPage, writeToTwo } from "../simulated/index-cluster.ts"
 import { SubscriberCopy } from "../simulated/subscriber-copy.ts"
 
@@ -40,7 +38,6 @@ async function start(dialect: DialectName): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 3,
-    simulation: { bodies: { flush, compact } },
     warned: () => undefined,
     onError: (line) => expect.fail(line),
     configure: () => ({ dialect, hasViewExtensions: true }),

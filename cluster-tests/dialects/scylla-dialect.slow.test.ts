@@ -6,8 +6,6 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { type ClientResult, boundValues } from "../../simulation/cluster/simulated-client.ts"
 import type { Store } from "../../storage/store.ts"
 import { restartOne, writeToTwo } from "../simulated/index-cluster.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { dialectUses } from "../../data/dialect-usage.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import { beginRepair } from "../../node/admin/repair-operations.ts"
@@ -26,7 +24,6 @@ async function start(statements: readonly string[]): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 3,
-    simulation: { bodies: { flush, compact } },
     warned: () => undefined,
     onError: (line) => expect.fail(line),
     configure: () => ({ dialect: "scylla", hasViewExtensions: true, timeouts: TIMEOUTS }),

@@ -4,15 +4,11 @@ import { COMPACTION_CONTROLS } from "../../node/admin/compaction-controls.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import { OPERATIONS } from "../../node/admin/operations.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
-import { run as verify } from "../../storage/jobs/verify.ts"
 
 test.each(["keyspace=ks", "keyspace=ks&table=t"])("commands for %s include the indexes", async (selection) => {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 1,
-    simulation: { bodies: { flush, compact, verify } },
   })
   const client = cluster.client(1)
   for (const statement of [

@@ -7,7 +7,6 @@ import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { built, everyPage } from "../simulated/index-cluster.ts"
-import { JOBS } from "../simulated/members.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 
 const LEVELS = [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all]
@@ -50,7 +49,7 @@ async function execute(cluster: SimulatedCluster, text: string): Promise<void> {
 }
 
 async function start(seed: number, nodes: number, sizes: InternalSizes, columns: string): Promise<SimulatedCluster> {
-  const cluster = await SimulatedCluster.start({ seed, nodes, sizes, simulation: JOBS })
+  const cluster = await SimulatedCluster.start({ seed, nodes, sizes })
   const replication = `{'class': 'SimpleStrategy', 'replication_factor': ${Math.min(nodes, 2)}}`
   await execute(cluster, `CREATE KEYSPACE app WITH replication = ${replication}`)
   for (const table of ["t", "u"]) await execute(cluster, `CREATE TABLE app.${table} ${columns}`)

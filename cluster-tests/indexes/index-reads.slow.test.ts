@@ -6,8 +6,6 @@
 // the gap. Indexes are created before, between and after the writes, and nodes are flushed, killed and restarted.
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { built, everyPage, refuseScans, restartOne, sweep, writeToTwo } from "../simulated/index-cluster.ts"
 import { forSeeds } from "../simulated/seeds.ts"
@@ -41,7 +39,6 @@ forSeeds("index reads at QUORUM match the merged rows", 3, async (seed) => {
     seed,
     nodes: 3,
     schema: { keyspaces: [], nextTableId: 1000 },
-    simulation: { bodies: { flush, compact } },
     sizes: drawSizes(seed, "mixed"),
   })
   const random = cluster.simulation.random.child("statements")
@@ -99,7 +96,6 @@ forSeeds("index reads work when each node owns part of the ring", 1, async (seed
     seed,
     nodes: 5,
     schema: { keyspaces: [], nextTableId: 1000 },
-    simulation: { bodies: { flush, compact } },
     sizes: drawSizes(seed, "mixed"),
   })
   const random = cluster.simulation.random.child("statements")

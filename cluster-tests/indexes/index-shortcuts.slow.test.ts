@@ -11,7 +11,6 @@ import { prefixSlice } from "../../coordinator/indexes/row-lookups.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { TermFilters } from "../../storage/tables/term-filters.ts"
 import { everyPage, writeToTwo } from "../simulated/index-cluster.ts"
-import { JOBS } from "../simulated/members.ts"
 import { pick } from "../simulated/random-views.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { runNemesis } from "../simulated/view-nemesis.ts"
@@ -119,7 +118,7 @@ test("filters find equal values with different bytes, and grow with their shard"
 })
 
 forSeeds("index reads equal a filtered scan after faults", 2, async (_, environment) => {
-  const cluster = await environment.start({ simulation: JOBS })
+  const cluster = await environment.start({})
   const session = new ViewSession(cluster)
   const random = cluster.simulation.random.child("statements")
   const { clock } = cluster.simulation

@@ -4,13 +4,13 @@ import { IndexSweeper } from "../../coordinator/indexes/index-sweeper.ts"
 import { testSchema } from "../../coordinator/testing.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
-import { JOBS, operate } from "../simulated/members.ts"
+import { operate } from "../simulated/members.ts"
 import { TurnCounts } from "../simulated/turn-counts.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 
 async function start(sets: number, elements: number): Promise<SimulatedCluster> {
   const storage = { ...DEFAULT_STORAGE_SETTINGS, diskFailurePolicy: "best_effort" } as const
-  const options = { simulation: JOBS, configure: () => ({ storage }), onError: () => undefined }
+  const options = { configure: () => ({ storage }), onError: () => undefined }
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1), ...options })
   const list = Array.from({ length: elements }, (_, index) => index).join()
   const writes = Array.from({ length: sets }, (_, c) => [

@@ -4,8 +4,6 @@
 import { expect, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { everyPage, restartOne } from "../simulated/index-cluster.ts"
 import { forSeeds } from "../simulated/seeds.ts"
@@ -59,7 +57,6 @@ forSeeds("nearest-neighbor reads match a sort of all rows", { all: 3, sample: [1
     nodes: 1,
     schema: { keyspaces: [], nextTableId: 1000 },
     storeOptions: { rowsPerChunk: 3 },
-    simulation: { bodies: { flush, compact } },
   })
   const random = cluster.simulation.random.child("statements")
   const below: Below = (bound) => random.below(bound)
@@ -132,7 +129,6 @@ forSeeds(
       seed,
       nodes: 3,
       schema: { keyspaces: [], nextTableId: 1000 },
-      simulation: { bodies: { flush, compact } },
       // Keep the production value. A SELECT continues with a scan if a read command returns its maximum number of rows,
       // which a vector search never does in production.
       sizes: { ...drawSizes(seed, "mixed"), selectCommandRows: DEFAULT_SIZES.selectCommandRows },

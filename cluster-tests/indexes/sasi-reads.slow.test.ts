@@ -5,8 +5,6 @@ import { expect } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { SASI_CLASS } from "../../data/sasi-index.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { built, everyPage, refuseScans, restartOne, sweep, writeToTwo } from "../simulated/index-cluster.ts"
 import { forSeeds } from "../simulated/seeds.ts"
@@ -113,7 +111,6 @@ forSeeds("SASI index reads at QUORUM match a plain filter", 2, async (seed) => {
     seed,
     nodes: 3,
     schema: { keyspaces: [], nextTableId: 1000 },
-    simulation: { bodies: { flush, compact } },
     sizes: drawSizes(seed, "mixed"),
   })
   const random = cluster.simulation.random.child("statements")

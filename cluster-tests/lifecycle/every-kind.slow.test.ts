@@ -2,7 +2,6 @@
 import { expect } from "vitest"
 import type { Random } from "../../runtime/random.ts"
 import { oneIn, pick, shuffled } from "../../simulation/operator/draws.ts"
-import { JOBS } from "../simulated/members.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { type Feature, baseTables, createStatement } from "../sql-views/harness/feature.ts"
 import { rowText } from "../sql-views/harness/rows.ts"
@@ -23,7 +22,7 @@ forSeeds(
   { all: 48, sample: [1, 2, 3, 6, 7, 9] },
   async (seed, environment) => {
     const configure = () => ({ hasViewExtensions: true, tokensPerNode: 1 })
-    const cluster = await environment.start({ simulation: JOBS, warned: () => undefined, configure })
+    const cluster = await environment.start({ warned: () => undefined, configure })
     const { clock, scheduler } = cluster.simulation
     const [random, session] = [cluster.simulation.random.child("lifecycle"), new Session(cluster)]
     const feature = FEATURES[seed % FEATURES.length]!

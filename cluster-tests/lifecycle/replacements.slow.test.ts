@@ -4,7 +4,6 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { resultWithin } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
 import { oneIn, pick, shuffled } from "../../simulation/operator/draws.ts"
-import { JOBS } from "../simulated/members.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { SubscriberCopy } from "../simulated/subscriber-copy.ts"
 import { rowsOf } from "../sql-views/harness/rows.ts"
@@ -19,7 +18,7 @@ forSeeds(
   { all: 30, sample: [1, 2, 3] },
   async (_, environment) => {
     const configure = () => ({ hasViewExtensions: true, tokensPerNode: 1 })
-    const cluster = await environment.start({ simulation: JOBS, warned: () => undefined, configure })
+    const cluster = await environment.start({ warned: () => undefined, configure })
     const [random, session] = [cluster.simulation.random.child("replacements"), new Session(cluster)]
     await cluster.wait(session.run([workload.KEYSPACE, ...workload.SETUP]))
     for (const { store } of cluster.running) await cluster.wait(store.flush())

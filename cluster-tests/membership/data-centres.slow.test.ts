@@ -4,7 +4,7 @@ import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, firstRows, operate, rowsOf, run, untilMembers } from "../simulated/members.ts"
+import { firstRows, operate, rowsOf, run, untilMembers } from "../simulated/members.ts"
 
 const ROWS = 12
 const KEYS = Array.from({ length: ROWS }, (_, k) => k)
@@ -35,7 +35,7 @@ async function start(
     dataCenter: node <= inFirst ? "dc1" : "dc2",
     ...more(node),
   })
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes, simulation: JOBS, warned: () => undefined, configure })
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes, warned: () => undefined, configure })
   await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${replication}`)
   await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
   for (const { hints } of cluster.running) hints.isEnabled = false

@@ -6,7 +6,7 @@ import { FULL_RANGE } from "../../data/token.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, operate, run, untilMembers } from "../simulated/members.ts"
+import { operate, run, untilMembers } from "../simulated/members.ts"
 
 const KEYS = Array.from({ length: 100 }, (_, k) => k)
 const LONG_MS = 600_000
@@ -15,7 +15,6 @@ async function start(nodes: number, factor: number, column: string, settings = {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes,
-    simulation: JOBS,
     warned: () => undefined,
     onError: () => undefined,
     configure: () => ({ tokensPerNode: 4, timeouts: { ...DEFAULT_TIMEOUTS, counterWriteMs: LONG_MS }, ...settings }),

@@ -4,16 +4,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { hold } from "../simulated/hold-moves.ts"
-import {
-  JOBS,
-  firstRows,
-  operate,
-  rowsOf,
-  run,
-  startMembers,
-  startOperation,
-  untilMembers,
-} from "../simulated/members.ts"
+import { firstRows, operate, rowsOf, run, startMembers, startOperation, untilMembers } from "../simulated/members.ts"
 
 const ROWS = 16
 
@@ -190,7 +181,6 @@ test.each(["without", "with"])("an ALTER KEYSPACE that fills a disk can be rever
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 3,
-    simulation: JOBS,
     warned: () => undefined,
     onError: () => undefined,
     configure: () => ({ tokensPerNode: 2 }),
@@ -353,7 +343,6 @@ test.each([
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 3,
-    simulation: JOBS,
     warned: () => undefined,
     onError: () => undefined,
     configure: (node) => ({ tokensPerNode: 2, dataCenter: node === 1 ? "dc1" : "dc2" }),

@@ -13,9 +13,6 @@ import type { MoveKind } from "../../coordinator/cluster/move.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { readStateFile } from "../../node/support/state-file.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
-import { run as ingest } from "../../storage/jobs/ingest.ts"
 import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 
@@ -54,7 +51,6 @@ class Town {
     this.cluster = new SimulatedCluster({
       seed,
       nodes: 0,
-      simulation: { bodies: { flush, ingest, compact } },
       warned: () => undefined,
       configure,
     })

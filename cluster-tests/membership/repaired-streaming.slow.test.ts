@@ -6,7 +6,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { SegmentWriter } from "../../storage/tables/incoming-segment.ts"
-import { JOBS, firstRows, operate, rowsOf, run, startOperation, untilMembers } from "../simulated/members.ts"
+import { firstRows, operate, rowsOf, run, startOperation, untilMembers } from "../simulated/members.ts"
 
 const ROWS = 60
 const STAYING = [1, 2, 3]
@@ -22,7 +22,6 @@ async function start(): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 4,
-    simulation: JOBS,
     sizes,
     configure,
     warned: () => undefined,

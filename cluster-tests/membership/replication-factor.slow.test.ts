@@ -3,9 +3,6 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency, UnavailableError } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
-import { run as ingest } from "../../storage/jobs/ingest.ts"
 import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
@@ -26,7 +23,6 @@ async function start(seed: number, factor: number): Promise<Setting> {
     seed,
     nodes: 4,
     schema: { keyspaces: [], nextTableId: 1000 },
-    simulation: { bodies: { flush, ingest, compact } },
   })
   const run: Setting["run"] = (text, consistency = CONSISTENCY.quorum, node = 1) =>
     cluster.wait(cluster.client(node).query(text, { consistency }))
@@ -127,7 +123,6 @@ test("a new replication factor takes effect at once if there is nothing to strea
     seed: 7,
     nodes: 1,
     schema: { keyspaces: [], nextTableId: 1000 },
-    simulation: { bodies: { flush, ingest, compact } },
   })
   const run = (text: string): Promise<ClientResult> =>
     cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.quorum }))

@@ -2,7 +2,7 @@
 // change its schema and members after losing any one of them.
 import { expect, test } from "vitest"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, operate, run, untilMembers } from "../simulated/members.ts"
+import { operate, run, untilMembers } from "../simulated/members.ts"
 
 test.each([
   ["dataCenter", "aaabbbccc"],
@@ -10,7 +10,7 @@ test.each([
   ["rack", "aaabc"],
 ] as const)("the first %s of %s is lost", async (domain, places) => {
   const configure = (node: number): object => ({ tokensPerNode: 1, [domain]: places[node - 1] })
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, simulation: JOBS, warned: () => {}, configure })
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, warned: () => {}, configure })
   for (let node = 4; node <= places.length; node++) {
     await cluster.restart(node)
     await untilMembers(cluster, node)

@@ -13,8 +13,6 @@ import { runControl } from "../../node/admin/controls.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import { beginRepair } from "../../node/admin/repair-operations.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { securedNode } from "../simulated/secured-node.ts"
 import { WHOLE_RING } from "../../data/range-set.ts"
 
@@ -29,7 +27,6 @@ async function start(nodes: number) {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes,
-    simulation: { bodies: { flush, compact } },
     configure: () => ({ autoRepair: false }),
   })
   const ask = (text: string) => cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.one }))

@@ -4,7 +4,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { runControl } from "../../node/admin/controls.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts"
-import { JOBS, operate, run } from "../simulated/members.ts"
+import { operate, run } from "../simulated/members.ts"
 import { securedNode } from "../simulated/secured-node.ts"
 
 const MIN = -(2n ** 63n)
@@ -27,7 +27,7 @@ async function start(nodes: number, replication: string, inFirst = nodes): Promi
     autoRepair: false,
     dataCenter: node <= inFirst ? "dc1" : "dc2",
   })
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes, simulation: JOBS, configure })
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes, configure })
   await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = {${replication}}`)
   await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY, v text)")
   return cluster

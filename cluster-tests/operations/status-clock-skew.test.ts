@@ -4,10 +4,9 @@ import { membersOf } from "../../node/admin/member-operations.ts"
 import { statusText } from "../../cli/nodetool/member-commands.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS } from "../simulated/members.ts"
 
 test("status warns about the live nodes whose clocks are off, and about no others", async () => {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 4, simulation: JOBS, warned: () => undefined })
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 4, warned: () => undefined })
   const {
     parts,
     process: { clock },

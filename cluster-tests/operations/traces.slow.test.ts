@@ -5,8 +5,6 @@ import type { Buffer } from "../../runtime/pure.ts"
 import { formatUuid } from "../../data/types/uuids.ts"
 import { insert, testSchema } from "../../coordinator/testing.ts"
 import { HEALTHY_LINK } from "../../runtime/simulated/simulated-network.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientOptions, ClientResult } from "../../simulation/cluster/simulated-client.ts"
 
@@ -29,7 +27,6 @@ class Session {
       seed,
       nodes: 3,
       schema: testSchema(3),
-      simulation: { bodies: { flush, compact } },
     })
     const session = new Session(cluster)
     await session.run(

@@ -6,8 +6,6 @@ import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { tokenOf } from "../../data/token.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 
 const FIRST = "INSERT INTO ks.t (k, a) VALUES ('k', 'first') IF NOT EXISTS"
 const SECOND = "INSERT INTO ks.t (k, b) VALUES ('k', 'second') IF NOT EXISTS"
@@ -39,7 +37,6 @@ async function start(): Promise<{ cluster: SimulatedCluster; owner: number }> {
     seed: 1,
     nodes: 2,
     schema: { keyspaces: [], nextTableId: 1000 },
-    simulation: { bodies: { flush, compact } },
     storeOptions: { memtableSpaceBytes: 1 << 19, commitlogSync: "batch" },
     warned: () => undefined,
   })

@@ -7,7 +7,7 @@ import { tablesOf } from "../../data/mutation-updates.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, operate, run, untilMembers } from "../simulated/members.ts"
+import { operate, run, untilMembers } from "../simulated/members.ts"
 
 const DAY = 86_400
 const KEYS = Array.from({ length: 12 }, (_, k) => k)
@@ -17,7 +17,6 @@ async function start(factor: number, graceSeconds = 10 * DAY, nodes = 3): Promis
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes,
-    simulation: JOBS,
     warned: () => undefined,
     onError: () => undefined,
     configure: () => ({ tokensPerNode: 4 }),

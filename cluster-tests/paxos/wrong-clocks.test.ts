@@ -2,13 +2,13 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, run } from "../simulated/members.ts"
+import { run } from "../simulated/members.ts"
 
 const DAY_MICROS = 86_400e6
 const NODES = [1, 2, 3]
 
 async function start(columns: string): Promise<SimulatedCluster> {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, simulation: JOBS, warned: () => undefined })
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, warned: () => undefined })
   await run(cluster, 1, "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await run(cluster, 1, `CREATE TABLE ks.t (k int PRIMARY KEY, ${columns})`)
   return cluster

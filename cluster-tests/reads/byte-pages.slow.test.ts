@@ -5,7 +5,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
-import { JOBS, operate, run } from "../simulated/members.ts"
+import { operate, run } from "../simulated/members.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 
 const SEEDS = 5
@@ -94,11 +94,10 @@ async function startDiverged(seed: number): Promise<Clusters> {
   const cluster = await SimulatedCluster.start({
     seed,
     nodes: NODES.length,
-    simulation: JOBS,
     storeOptions: seed % 3 === 0 ? { rowsPerChunk: 3 } : {},
     configure: () => ({ tuning: { maxHeldAnswerBytes }, tokensPerNode: 1 }),
   })
-  const oracle = await SimulatedCluster.start({ seed, nodes: 1, simulation: JOBS })
+  const oracle = await SimulatedCluster.start({ seed, nodes: 1 })
   const random = cluster.simulation.random.child("pages")
   await createSchema(cluster, NODES.length, random.below(2) === 0 ? "NONE" : "BLOCKING")
   await createSchema(oracle, 1, "NONE")

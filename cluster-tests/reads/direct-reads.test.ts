@@ -4,8 +4,6 @@ import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { testSchema } from "../../coordinator/testing.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
@@ -42,7 +40,6 @@ forSeeds("direct reads return the same rows as the general read path", 3, async 
     seed,
     nodes: 1,
     schema: testSchema(1),
-    simulation: { bodies: { flush, compact } },
   })
   const random = cluster.simulation.random.child("statements")
   const client = cluster.client(1)

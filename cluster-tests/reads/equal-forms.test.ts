@@ -6,8 +6,6 @@ import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import { decodeDecimal } from "../../data/types/floats.ts"
 import { assert } from "../../runtime/pure.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 type Query = (text: string, node?: number, consistency?: Consistency) => Promise<string[]>
@@ -17,7 +15,6 @@ async function start(nodes: number): Promise<{ cluster: SimulatedCluster; query:
     seed: 1,
     nodes,
     schema: { keyspaces: [], nextTableId: 1000 },
-    simulation: { bodies: { flush, compact } },
   })
   /** Runs a statement and returns the first column of each row, a decimal, as "unscaled/scale". */
   const query: Query = async (text, node = 1, consistency = CONSISTENCY.one) => {

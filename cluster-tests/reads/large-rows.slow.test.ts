@@ -7,7 +7,7 @@ import { itemSize } from "../../data/row-format.ts"
 import { FULL_RANGE } from "../../data/token.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { SSTableSource } from "../../storage/sstable/sstable-source.ts"
-import { JOBS, run } from "../simulated/members.ts"
+import { run } from "../simulated/members.ts"
 import { TurnCounts } from "../simulated/turn-counts.ts"
 
 const ROWS = 60
@@ -28,7 +28,7 @@ const SIZES = {
 let cluster: SimulatedCluster
 
 beforeAll(async () => {
-  cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, simulation: JOBS, sizes: SIZES })
+  cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, sizes: SIZES })
   await run(cluster, 1, "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   for (const table of ["narrow", "wide", "dead"]) {
     await run(cluster, 1, `CREATE TABLE ks.${table} (${COLUMNS})`)

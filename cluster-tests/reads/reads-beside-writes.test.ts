@@ -5,7 +5,6 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import type { Store } from "../../storage/store.ts"
 import { built, everyPage } from "../simulated/index-cluster.ts"
-import { JOBS } from "../simulated/members.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 
 const QUERIES = ["", "WHERE v = 1", "WHERE w > 0", "WHERE p = 1 AND v = 1", "WHERE p = 1 ORDER BY c ASC", "WHERE s = 1"]
@@ -13,7 +12,7 @@ const QUERIES = ["", "WHERE v = 1", "WHERE w > 0", "WHERE p = 1 AND v = 1", "WHE
 forSeeds("rows that exist throughout a read are returned once, whole and in order", 1, async (seed) => {
   const nodes = seed % 3 === 0 ? 3 : 1
   const sizes = drawSizes(seed, seed % 2 === 0 ? "mixed" : "small")
-  const cluster = await SimulatedCluster.start({ seed, nodes, sizes, simulation: JOBS })
+  const cluster = await SimulatedCluster.start({ seed, nodes, sizes })
   const random = cluster.simulation.random.child("reads")
   const send = (text: string): Promise<unknown> => cluster.client(1).query(text, { consistency: CONSISTENCY.all })
   for (const text of [

@@ -4,7 +4,7 @@ import { expect, test, vi } from "vitest"
 import { CONSISTENCY, ReadFailureError } from "../../cql/errors.ts"
 import { PageRetries } from "../../coordinator/moves/page-retries.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, operate, run, untilMembers } from "../simulated/members.ts"
+import { operate, run, untilMembers } from "../simulated/members.ts"
 import { NOTHING_FOUND, ViewSession } from "../simulated/view-session.ts"
 
 /** The simulated network drops larger messages. */
@@ -27,7 +27,7 @@ async function start(nodes: number, factor: number, maxQueueBytes = MESSAGE_BYTE
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes,
-    simulation: { ...JOBS, maxQueueBytes },
+    simulation: { maxQueueBytes },
     warned: () => undefined,
     configure: () => ({ tuning: { maxHeldAnswerBytes: maxQueueBytes / 2 }, tokensPerNode: 1, hasViewExtensions: true }),
   })

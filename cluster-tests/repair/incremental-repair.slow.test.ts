@@ -15,7 +15,7 @@ import { compareTokens, tokenOf } from "../../data/token.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, run } from "../simulated/members.ts"
+import { run } from "../simulated/members.ts"
 import { refill } from "../recovery/damaged-cluster.ts"
 
 const ROWS = 200
@@ -29,7 +29,6 @@ async function start(sizes: Partial<InternalSizes> = {}): Promise<SimulatedClust
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 3,
-    simulation: JOBS,
     sizes: { ...DEFAULT_SIZES, repairBaselineFromBytes: 1, ...sizes },
     warned: () => undefined,
     onError: () => undefined,

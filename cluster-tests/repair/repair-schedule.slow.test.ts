@@ -3,7 +3,7 @@ import { ownReplicaSet } from "../../coordinator/cluster/replica-set.ts"
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, run } from "../simulated/members.ts"
+import { run } from "../simulated/members.ts"
 
 const DAY_SECONDS = 86_400
 const KEYS = 40
@@ -17,7 +17,6 @@ async function start(): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 3,
-    simulation: JOBS,
     warned: () => undefined,
     onError: () => undefined,
     configure: () => ({ tokensPerNode: 1 }),

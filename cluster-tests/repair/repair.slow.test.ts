@@ -20,7 +20,6 @@ import type { Random } from "../../runtime/random.ts"
 import { type ClusterOptions, type SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import type { Environment } from "../../simulation/cluster/environment.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
-import { JOBS } from "../simulated/members.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 
 const GC_GRACE_SECONDS = 240
@@ -288,7 +287,6 @@ forSeeds(
     // Turn off scheduled repair. With it, no replica would purge tombstones before it is repaired.
     const configure = () => ({ autoRepair: false })
     const cluster = await environment.start({
-      simulation: JOBS,
       ports: evenNodesHashInJobs,
       warned: () => undefined,
       configure,
@@ -337,7 +335,7 @@ forSeeds(
   "replicas repair themselves",
   2,
   async (_seed, environment) => {
-    const cluster = await environment.start({ simulation: JOBS, ports: evenNodesHashInJobs, warned: () => undefined })
+    const cluster = await environment.start({ ports: evenNodesHashInJobs, warned: () => undefined })
     const town = new Town(cluster, environment)
     await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
     for (const text of SCHEMA) await cluster.wait(cluster.client(1).query(text))
@@ -385,7 +383,6 @@ forSeeds(
     const sizes = { ...drawSizes(seed, "mixed"), repairBaselineFromBytes: 1 }
     const configure = () => ({ autoRepair: false, tokensPerNode: 2, sizes })
     const cluster = await environment.start({
-      simulation: JOBS,
       ports: evenNodesHashInJobs,
       warned: () => undefined,
       configure,
@@ -400,9 +397,11 @@ forSeeds(
       await environment.settle(cluster, 10_000)
       await town.purgeHere(() => town.random.below(2) === 0)
       const before = await allContents(town, cluster)
-      const { repairs } = cluster.running[town.random.below(cluster.running.length)]!.parts
-      for (const session of repairs.sessions({ tables, isPrimary: false, range: null }))
-        await cluster.wait(repairs.repair(session, { isFull: false, isSlow: false }))
+      // A node repairs only its own ranges. With two data centres, it may not own the whole ring.
+      const chosen = cluster.running[town.random.below(cluster.running.length)]!
+      for (const { parts } of environment.knobs.dataCenters === 1 ? [chosen] : cluster.running)
+        for (const session of parts.repairs.sessions({ tables, isPrimary: false, range: null }))
+          await cluster.wait(parts.repairs.repair(session, { isFull: false, isSlow: false }))
       for (const [index, name] of TABLES.entries()) await expectEqual(town, name, before[index]!)
       expect(await town.repair(), "law 2").toBe(0)
       await cluster.sleep(town.random.below(20_000))

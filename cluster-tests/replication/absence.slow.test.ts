@@ -4,7 +4,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { DirtyRanges } from "../../coordinator/views/outbox/dirty-ranges.ts"
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "../../node/settings/storage-settings.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, createTables, operate, rowsOf, run, startMembers } from "../simulated/members.ts"
+import { createTables, operate, rowsOf, run, startMembers } from "../simulated/members.ts"
 import { pass } from "../simulated/purging.ts"
 import { DiskError } from "../../runtime/disk.ts"
 
@@ -20,7 +20,6 @@ async function start(settings: Partial<StorageSettings>): Promise<SimulatedClust
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 3,
-    simulation: JOBS,
     configure: () => ({ storage, tokensPerNode: 2 }),
   })
   await createTables(cluster, 2)

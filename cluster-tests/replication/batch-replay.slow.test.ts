@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest"
 import { BatchSink } from "../../coordinator/batchlog/batch-rows.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, run } from "../simulated/members.ts"
+import { run } from "../simulated/members.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 
 const DAY_MICROS = 86_400e6
@@ -12,7 +12,7 @@ const BATCH = `BEGIN BATCH ${KEYS.map((k) => `INSERT INTO ks.t (k) VALUES (${k})
 
 async function start(nodes: number, replication: string, firstOfSecondDc = Infinity): Promise<SimulatedCluster> {
   const configure = (node: number) => ({ dataCenter: node < firstOfSecondDc ? "dc1" : "dc2" })
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes, simulation: JOBS, warned: () => undefined, configure })
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes, warned: () => undefined, configure })
   await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = {${replication}}`)
   await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY)")
   return cluster
@@ -125,7 +125,7 @@ test("a batch that loses a replica after it is logged reports a timeout, since i
 
 test("the batch log is replayed in pages that are bounded in bytes", async () => {
   const sizes = { ...DEFAULT_SIZES, batchLogPageBytes: 1 }
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, simulation: JOBS, warned: () => undefined, sizes })
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, warned: () => undefined, sizes })
   await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = {${simple(2)}}`)
   await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY)")
   cluster.simulation.hub.cutOneWay(1, 3)

@@ -8,8 +8,6 @@ import { insert, testSchema } from "../../coordinator/testing.ts"
 import { type Buffer, isPromise } from "../../runtime/pure.ts"
 import { LANE } from "../../runtime/network.ts"
 import { HEALTHY_LINK } from "../../runtime/simulated/simulated-network.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import type { CommitLogSync } from "../../storage/log/commit-log.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { forSeeds } from "../simulated/seeds.ts"
@@ -95,7 +93,6 @@ async function start(seed: number, commitlogSync: CommitLogSync): Promise<Simula
     seed,
     nodes: 3,
     schema: { keyspaces: [], nextTableId: 1000 },
-    simulation: { bodies: { flush, compact } },
     storeOptions: { memtableSpaceBytes: MEMTABLE_BYTES, commitlogSync },
     warned: () => undefined,
   })

@@ -6,14 +6,14 @@ import { membersOf } from "../../node/admin/member-operations.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import { systemKeyspaces } from "../../node/system-tables/system-keyspaces.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, operate, run } from "../simulated/members.ts"
+import { operate, run } from "../simulated/members.ts"
 
 test("every keyspace that the release defines counts as built in", () => {
   expect(systemKeyspaces().filter(({ name }) => !isBuiltInKeyspace(name))).toEqual([])
 })
 
 test("system_events is repaired, flushed, shown in status and protected from decommission", async () => {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 2, simulation: JOBS, warned: () => undefined })
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 2, warned: () => undefined })
   const replication = "{'class': 'SimpleStrategy', 'replication_factor': 2}"
   await run(cluster, 1, `CREATE KEYSPACE system_events WITH replication = ${replication}`)
   await run(cluster, 1, "CREATE TABLE system_events.t (k int PRIMARY KEY)")

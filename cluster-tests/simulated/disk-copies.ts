@@ -3,7 +3,7 @@
 import { SupersededError } from "../../node/members/self-replacement.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, run } from "./members.ts"
+import { run } from "./members.ts"
 
 /** A list of paths with their contents. The content of a directory is null. */
 export type DiskCopy = readonly (readonly [string, Buffer | null])[]
@@ -45,7 +45,6 @@ export async function startOperated(options: Partial<ClusterOptions> = {}): Prom
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 3,
-    simulation: JOBS,
     ...options,
     warned: (node, line) => void log.push(`${node}: ${line}`),
     configure: (node) => ({ tokensPerNode: 2, ...options.configure?.(node), ...configs.get(node) }),

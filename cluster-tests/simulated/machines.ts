@@ -3,7 +3,6 @@ import type { Move } from "../../coordinator/cluster/move.ts"
 import { subjectsOf } from "../../coordinator/cluster/moves.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS } from "./members.ts"
 
 export class Machines {
   readonly cluster: SimulatedCluster
@@ -14,7 +13,7 @@ export class Machines {
 
   constructor(options: Omit<ClusterOptions, "nodes">) {
     const configure = (node: number): Partial<NodeConfig> => this.configs.get(node)!
-    this.cluster = new SimulatedCluster({ nodes: 0, simulation: JOBS, warned: () => undefined, configure, ...options })
+    this.cluster = new SimulatedCluster({ nodes: 0, warned: () => undefined, configure, ...options })
   }
 
   /** The range movements so far, each as its kind and its number of nodes. */

@@ -3,13 +3,6 @@ import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import { type OperationResponse, OPERATIONS } from "../../node/admin/operations.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as digest } from "../../storage/read/digest-job.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
-import { run as ingest } from "../../storage/jobs/ingest.ts"
-import { run as verify } from "../../storage/jobs/verify.ts"
-
-export const JOBS = { bodies: { flush, ingest, compact, digest, verify } }
 
 /** Runs a statement whose result columns are ints, and returns its rows as sorted lines. */
 export async function run(
@@ -51,7 +44,7 @@ export async function createTables(cluster: SimulatedCluster, factor: number, ro
 export async function startMembers(
   options: ClusterOptions & { readonly factor: number; readonly rows?: number },
 ): Promise<SimulatedCluster> {
-  const cluster = await SimulatedCluster.start({ simulation: JOBS, warned: () => undefined, ...options })
+  const cluster = await SimulatedCluster.start({ warned: () => undefined, ...options })
   await createTables(cluster, options.factor, options.rows)
   return cluster
 }

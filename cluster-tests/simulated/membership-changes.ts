@@ -6,7 +6,7 @@ import { kindOfError } from "../../runtime/bugs.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { Environment } from "../../simulation/cluster/environment.ts"
-import { JOBS, startOperation } from "./members.ts"
+import { startOperation } from "./members.ts"
 import { pick } from "./random-views.ts"
 
 const REPEAT_MS = 1000
@@ -45,7 +45,7 @@ export class MembershipChanges {
       seeds: [...changes.#machines].map(addressOf),
       ...(changes.#emptied.has(machine) ? { replace: addressOf(machine), begin: false } : {}),
     })
-    changes.cluster = await environment.start({ simulation: JOBS, warned: () => undefined, configure })
+    changes.cluster = await environment.start({ warned: () => undefined, configure })
     return changes
   }
 

@@ -4,8 +4,6 @@ import { run as password } from "../../node/security/password-job.ts"
 import { OPEN, type SecuritySettings } from "../../node/settings/security-settings.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientOptions, ClientResult, SimulatedClient } from "../../simulation/cluster/simulated-client.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 
 export interface SecuredNode {
   readonly cluster: SimulatedCluster
@@ -31,7 +29,7 @@ export async function securedNode(
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 1,
-    simulation: { bodies: { password, flush, compact } },
+    simulation: { bodies: { password } },
     configure: () => ({ ...config, security }),
     ...options,
   })

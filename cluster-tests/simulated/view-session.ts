@@ -10,7 +10,7 @@ import { compileStatement } from "../../cql/compile.ts"
 import type { WritePlan } from "../../cql/plan.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { type ClientOptions, type ClientResult, boundValues } from "../../simulation/cluster/simulated-client.ts"
-import { JOBS, operate } from "./members.ts"
+import { operate } from "./members.ts"
 
 export type Values = Readonly<Record<string, unknown>>
 
@@ -39,9 +39,7 @@ export class ViewSession {
       tokensPerNode: 2,
       ...options.configure?.(node),
     })
-    const session = new ViewSession(
-      await SimulatedCluster.start({ seed: 1, nodes: 3, simulation: JOBS, ...options, configure }),
-    )
+    const session = new ViewSession(await SimulatedCluster.start({ seed: 1, nodes: 3, ...options, configure }))
     await session.run(
       `CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`,
     )

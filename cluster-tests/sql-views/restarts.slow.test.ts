@@ -6,7 +6,7 @@ import { stopNode } from "../../node/wiring/start-node.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { oneIn, pick, shuffled } from "../../simulation/operator/draws.ts"
-import { JOBS, operate } from "../simulated/members.ts"
+import { operate } from "../simulated/members.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { FEATURE as JOIN_PLANS } from "./features/join-plans.ts"
 import { FEATURE as NULL_ENTRIES } from "./features/null-entries.ts"
@@ -28,7 +28,7 @@ forSeeds(
   { all: 20, sample: [1, 2, 3] },
   async (seed, environment) => {
     const configure = () => ({ hasViewExtensions: true, tokensPerNode: 1 })
-    const cluster = await environment.start({ simulation: JOBS, warned: () => undefined, configure })
+    const cluster = await environment.start({ warned: () => undefined, configure })
     const { clock, scheduler } = cluster.simulation
     const [random, session] = [cluster.simulation.random.child("restarts"), new Session(cluster)]
     const views = [NULL_ENTRIES, pick(random, [JOIN_PLANS, STAGED_QUERIES, STAGES])].flatMap((feature, at) =>

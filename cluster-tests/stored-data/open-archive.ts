@@ -5,7 +5,6 @@ import { onTestFinished } from "vitest"
 import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { temporaryDirectory } from "../processes/launcher.ts"
-import { JOBS } from "../simulated/members.ts"
 import { storedDataOf } from "./stored-data.ts"
 
 /** Starts both nodes on the archive's files, `afterMs` after it was written. */
@@ -20,7 +19,6 @@ export function install(commit: string, afterMs: number, config: object = {}): S
   const cluster = new SimulatedCluster({
     seed: 1,
     nodes: 2,
-    simulation: JOBS,
     warned: () => undefined,
     configure: (node) => ({
       clusterName: "Test Cluster",

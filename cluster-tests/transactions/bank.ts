@@ -5,7 +5,7 @@ import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { cqlLiteral } from "../../cql/terms/cql-literal.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, operate } from "../simulated/members.ts"
+import { operate } from "../simulated/members.ts"
 
 export const STEPS = ["open", "announce", "look", "read", "decide", "rows", "entries", "clear"] as const
 export type Step = (typeof STEPS)[number] | "confirm"
@@ -72,7 +72,6 @@ export class Bank {
       await SimulatedCluster.start({
         seed: 1,
         nodes: 3,
-        simulation: JOBS,
         warned: () => undefined,
         configure,
         ...options,

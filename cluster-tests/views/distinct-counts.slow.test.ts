@@ -5,8 +5,6 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { loseEntries } from "./lost-entries.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 
@@ -35,7 +33,6 @@ forSeeds("distinct counts", 3, async (seed, environment) => {
     maxBytes: pick(8000, 1 << 24, 1 << 24),
   }
   const cluster = await environment.start({
-    simulation: { bodies: { flush, compact } },
     configure: () => ({ hasViewExtensions: true, tuning: { aggregateSizes } }),
   })
   const [partitions, clusterings, values, type] = [pick(1, 2, 100), pick(1, 4), pick(5, 60), pick("int", "decimal")]

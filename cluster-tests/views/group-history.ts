@@ -32,8 +32,6 @@ import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { type SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import type { Environment } from "../../simulation/cluster/environment.ts"
 import type { SimulatedNode } from "../../simulation/cluster/simulated-node.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import type { Store } from "../../storage/store.ts"
 
 const VALUES = {
@@ -134,7 +132,6 @@ export class GroupHistory {
       pageBytes: random.below(2) === 0 ? 1 : 10_000,
     }
     const cluster = await environment.start({
-      simulation: { bodies: { flush, compact } },
       configure: () => ({ hasViewExtensions: true, tuning: { aggregateSizes } }),
       // A recount must see the whole view at one point in time.
       storeOptions: { rowsPerChunk: DEFAULT_SIZES.rowsPerChunk },

@@ -9,8 +9,6 @@ import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { type SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import type { Store } from "../../storage/store.ts"
 import { loseEntries } from "./lost-entries.ts"
 import { forSeeds } from "../simulated/seeds.ts"
@@ -37,7 +35,6 @@ forSeeds("scans over groups", 3, async (seed, environment) => {
     maxBytes: pick(8000, 1 << 24, 1 << 24),
   }
   const cluster = await environment.start({
-    simulation: { bodies: { flush, compact } },
     configure: () => ({ hasViewExtensions: true, tuning: { aggregateSizes } }),
   })
   const [partitions, isClustered] = [pick(3, 12, 300), pick(true, true, false)]

@@ -11,9 +11,6 @@ import type { AggregateSizes } from "../../data/view-groups.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
-import { run as ingest } from "../../storage/jobs/ingest.ts"
 import type { Store } from "../../storage/store.ts"
 import { mutationOf } from "../../coordinator/views/entries/entry-mutation.ts"
 
@@ -33,7 +30,6 @@ async function start(nodes: number, sizes: (node: number) => Partial<AggregateSi
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes,
-    simulation: { bodies: { flush, compact, ingest } },
     configure: (node) => ({
       hasViewExtensions: true,
       // This guardrail wraps every SELECT, and must pass the aggregates on.

@@ -5,7 +5,6 @@ import { expect } from "vitest"
 import { CONSISTENCY, ERROR_CODE, RequestError } from "../../cql/errors.ts"
 import type { Environment } from "../../simulation/cluster/environment.ts"
 import { pick, shuffled } from "../../simulation/operator/draws.ts"
-import { JOBS } from "../simulated/members.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { type Values, ViewSession, valuesOf } from "../simulated/view-session.ts"
 
@@ -221,7 +220,6 @@ for (const { nodes, repairs } of [false, true].flatMap((repairs) => [3, 5].map((
       const faults = FAULTS.filter((fault) => fault !== "starve" || !isOutboxSmall)
       const tuning = isOutboxSmall ? { maxObligationsInMemory: 16 } : {}
       const cluster = await environment.start({
-        simulation: JOBS,
         warned: () => undefined,
         onError: (line) => expect.fail(line),
         configure: () => ({

@@ -22,7 +22,7 @@ import { HiddenRangeSpace, HiddenRanges } from "../../storage/merge/hidden-range
 import { PartitionMerge } from "../../storage/merge/partition-merge.ts"
 import { commandOf } from "../../storage/testing.ts"
 import { pass } from "../simulated/purging.ts"
-import { JOBS, operate } from "../simulated/members.ts"
+import { operate } from "../simulated/members.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { type Values, ViewSession, scrub, valuesOf } from "../simulated/view-session.ts"
 
@@ -86,7 +86,7 @@ async function disturbFiles({ cluster }: ViewSession, random: SimulatedRandom, t
 
 /** Every other seed has responses so small that they are cut. */
 function seededOptions(seed: number): Partial<ClusterOptions> {
-  return { simulation: JOBS, configure: () => (seed % 2 === 0 ? { tuning: { maxHeldAnswerBytes: 32 << 10 } } : {}) }
+  return { configure: () => (seed % 2 === 0 ? { tuning: { maxHeldAnswerBytes: 32 << 10 } } : {}) }
 }
 
 forSeeds(

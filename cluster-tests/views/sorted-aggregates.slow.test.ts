@@ -8,8 +8,6 @@ import { decodeValue } from "../../data/types/type-operations.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { loseEntries } from "./lost-entries.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 
@@ -64,7 +62,6 @@ forSeeds("sorted aggregates", { all: 2, sample: [1, 2] }, async (seed, environme
     maxBytes: pick(20_000, 1 << 24, 1 << 24),
   }
   const cluster = await environment.start({
-    simulation: { bodies: { flush, compact } },
     configure: () => ({ hasViewExtensions: true, tuning: { aggregateSizes } }),
   })
   // Only a group with many different values needs a search through its spans.

@@ -4,7 +4,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts"
 import { pick } from "../../simulation/operator/draws.ts"
-import { JOBS, operate } from "../simulated/members.ts"
+import { operate } from "../simulated/members.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { NOTHING_FOUND, ViewSession, scrub } from "../simulated/view-session.ts"
 
@@ -27,7 +27,6 @@ async function start(seed: number, factors: string): Promise<ViewSession> {
     await SimulatedCluster.start({
       seed,
       nodes: 5,
-      simulation: JOBS,
       warned: (_node, line) => expect(line).not.toContain("stage"),
       configure: (node) => ({
         hasViewExtensions: true,

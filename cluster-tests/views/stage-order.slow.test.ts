@@ -3,7 +3,6 @@ import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { tokenOf } from "../../data/token.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS } from "../simulated/members.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 
 const QUORUM = { consistency: CONSISTENCY.quorum }
@@ -22,7 +21,6 @@ async function start(isSplit = false): Promise<Setup> {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 3,
-    simulation: JOBS,
     warned: () => undefined,
     configure: (node) => ({ hasViewExtensions: true, dataCenter: isSplit && node === 3 ? "west" : "east" }),
   })

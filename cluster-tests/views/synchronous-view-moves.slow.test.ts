@@ -6,7 +6,7 @@ import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { FULL_RANGE } from "../../data/token.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, operate, run, untilMembers } from "../simulated/members.ts"
+import { operate, run, untilMembers } from "../simulated/members.ts"
 import { keyWhere, ringOf } from "./key-placement.ts"
 
 /** The machine that replaces the first replica of the view key, if it is started. */
@@ -27,7 +27,6 @@ async function start(): Promise<Scene> {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 9,
-    simulation: JOBS,
     warned: () => {},
     configure: (node) => ({ hasViewExtensions: true, tokensPerNode: 1, ...(node === REPLACEMENT ? { replace } : {}) }),
   })

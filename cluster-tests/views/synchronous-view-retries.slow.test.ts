@@ -5,7 +5,7 @@ import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { JOBS, operate, run } from "../simulated/members.ts"
+import { operate, run } from "../simulated/members.ts"
 import { keyWhere, replicasOf, ringOf } from "./key-placement.ts"
 
 const VIEW_TIMEOUT = { writeType: "VIEW" }
@@ -34,7 +34,7 @@ class Scene {
 
   static async start(settings: Settings = {}, isSynchronous = true): Promise<Scene> {
     const configure = (): Settings => ({ hasViewExtensions: true, tokensPerNode: 1, ...settings })
-    const cluster = await SimulatedCluster.start({ seed: 1, nodes: 7, simulation: JOBS, warned: () => {}, configure })
+    const cluster = await SimulatedCluster.start({ seed: 1, nodes: 7, warned: () => {}, configure })
     for (const text of [
       "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
       "CREATE TABLE ks.t (k int, c decimal, v int, w int, PRIMARY KEY (k, c))",

@@ -18,8 +18,6 @@ import { replicationOf } from "../../coordinator/testing.ts"
 import { ResponseWriter, digestResponse } from "../../coordinator/reads/read-response.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import type { StoreOptions } from "../../storage/tables/store-options.ts"
 import { type BaseRow, readBase, readView, recompute } from "./view-oracle.ts"
 import { runNemesis } from "../simulated/view-nemesis.ts"
@@ -54,7 +52,6 @@ const KEYS = {
 const VALUES = { b: ["'1'", "'2'"], c: ["'3'", "'4'"], f: ["'on'", "'off'"], u: ["'5'"] } as const
 const LATER_SECONDS = [0, 1, 3, 10, 20, 35, 60, 1000]
 const WRITE_TIMEOUT_MS = 12_000
-const BODIES = { flush, compact }
 const STORE_OPTIONS: Partial<StoreOptions> = {
   commitlogSegmentBytes: 4096,
   commitlogSyncPeriodMs: 500,
@@ -144,7 +141,6 @@ export class ViewHistory {
     const configure = () => (environment.seed % 2 === 0 ? { tuning: { maxObligationsInMemory: 4 } } : {})
     const cluster = await environment.start({
       schema,
-      simulation: { bodies: BODIES },
       storeOptions: storeOptionsOf(environment.seed),
       configure,
     })

@@ -8,8 +8,6 @@ import { BASE_ID } from "../../data/testdata/view-tables.ts"
 import { tokenOf } from "../../data/token.ts"
 import { baseRow } from "../../coordinator/views/testing.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import { namedViews, schemaOf } from "./view-history.ts"
 import { RowCollector, readBase, readView, recompute, showEntries } from "./view-oracle.ts"
@@ -22,7 +20,6 @@ function start(seed: number, replicationFactor = 3): Promise<SimulatedCluster> {
     seed,
     nodes: 3,
     schema: schemaOf(namedViews([BY_A]), replicationFactor),
-    simulation: { bodies: { flush, compact } },
     storeOptions: { commitlogSegmentBytes: 400, commitlogSyncPeriodMs: 10_000 },
   })
 }

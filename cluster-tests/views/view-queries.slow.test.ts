@@ -8,8 +8,6 @@ import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { Environment } from "../../simulation/cluster/environment.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import {
   type ModelRow,
   type Modelled,
@@ -120,7 +118,6 @@ async function runHistory(
   viewsOf: (random: Random, tables: Modelled[]) => Modelled[],
 ): Promise<void> {
   const cluster = await environment.start({
-    simulation: { bodies: { flush, compact } },
     configure: () => ({ hasViewExtensions: true }),
   })
   const random = cluster.simulation.random.child("views")

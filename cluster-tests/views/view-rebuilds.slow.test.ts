@@ -10,7 +10,7 @@ import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { OUTDATED_RESULTS, OUTDATED_ROWS, UNAFFECTED_VIEWS } from "../stored-data/outdated-views.ts"
 import { storedDataOf } from "../stored-data/stored-data.ts"
-import { JOBS, operate, run } from "../simulated/members.ts"
+import { operate, run } from "../simulated/members.ts"
 import { NOTHING_FOUND, ViewSession } from "../simulated/view-session.ts"
 import { PREDECESSOR_LIFETIME_MS } from "../../coordinator/views/jobs/view-switches.ts"
 
@@ -26,7 +26,7 @@ interface Mixed {
 
 async function startMixed(): Promise<Mixed> {
   const configure = (): object => ({ hasViewExtensions: true, tokensPerNode: 2 })
-  const options = { seed: 1, nodes: 3, simulation: JOBS, configure, warned: () => undefined }
+  const options = { seed: 1, nodes: 3, configure, warned: () => undefined }
   const cluster = await SimulatedCluster.start(options)
   const spies = cluster.running.map(({ metadata }) =>
     vi.spyOn(metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[2] ?? null),

@@ -9,8 +9,6 @@ import { keysToNotify, projectEntry } from "../../data/view-entry.ts"
 import { mutationOf, viewPartitionKey } from "../../coordinator/views/entries/entry-mutation.ts"
 import { baseRow, rowView } from "../../coordinator/views/testing.ts"
 import type { Random } from "../../runtime/random.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { namedViews, schemaOf } from "./view-history.ts"
@@ -233,7 +231,6 @@ forSeeds(
       seed,
       nodes: 3,
       schema,
-      simulation: { bodies: { flush, compact } },
       storeOptions: { commitlogSyncPeriodMs: 2000 },
       warned: () => undefined,
       // Purging needs a repair since the last restart.

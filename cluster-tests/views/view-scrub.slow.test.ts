@@ -13,8 +13,6 @@ import { baseRow, rowView } from "../../coordinator/views/testing.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { TurnCounts } from "../simulated/turn-counts.ts"
@@ -33,7 +31,6 @@ function start(seed: number, shapes: readonly ViewDefinition[], replicationFacto
     seed,
     nodes: 3,
     schema: schemaOf(namedViews(shapes), replicationFactor),
-    simulation: { bodies: { flush, compact } },
     // Keep the production chunk size, because `shownBy` must read a whole view synchronously.
     sizes: { ...drawSizes(seed, "mixed"), rowsPerChunk: DEFAULT_SIZES.rowsPerChunk },
   })

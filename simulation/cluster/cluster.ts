@@ -22,6 +22,11 @@ import { completed } from "../../runtime/completed.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { type Simulation, type SimulationOptions, createSimulation } from "../../runtime/simulated/simulation.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
+import { run as compact } from "../../storage/jobs/compact.ts"
+import { run as flush } from "../../storage/jobs/flush.ts"
+import { run as ingest } from "../../storage/jobs/ingest.ts"
+import { run as verify } from "../../storage/jobs/verify.ts"
+import { run as digest } from "../../storage/read/digest-job.ts"
 import type { StoreOptions } from "../../storage/tables/store-options.ts"
 import { MemoryStore } from "./memory-store.ts"
 import { SimulatedClient } from "./simulated-client.ts"
@@ -40,6 +45,7 @@ export interface ClusterOptions {
   readonly nodes: number
   /** The schema to create once all nodes have joined. Nothing is created if it is absent or has no keyspaces. */
   readonly schema?: SchemaDescriptor
+  /** The jobs of the storage engine are always available. `bodies` adds others, or replaces them. */
   readonly simulation?: SimulationOptions
   /** Use a MemoryStore instead of the storage engine on a simulated disk. Its contents survive a kill. */
   readonly inMemory?: boolean
@@ -82,7 +88,8 @@ export class SimulatedCluster {
 
   constructor(options: ClusterOptions) {
     this.#options = options
-    this.simulation = createSimulation(options.seed, options.simulation ?? {})
+    const bodies = { flush, ingest, compact, digest, verify, ...options.simulation?.bodies }
+    this.simulation = createSimulation(options.seed, { ...options.simulation, bodies })
     // Check the outbox invariants after events. A check examines every pending obligation, so the next one is postponed
     // in proportion to their number; otherwise a long backlog would take minutes. An event of one node cannot change
     // another node, so only that node is checked.

@@ -16,14 +16,9 @@ import { assert, Buffer } from "../../runtime/pure.ts"
 import type { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import type { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"
 import type { SimulatedProcess } from "../../runtime/simulated/simulation.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
-import { run as ingest } from "../../storage/jobs/ingest.ts"
-import { run as digest } from "../../storage/read/digest-job.ts"
 import { SimulatedCluster } from "../cluster/cluster.ts"
 import type { Plan } from "./plan.ts"
 import { drawSizes } from "../cluster/shrunken-sizes.ts"
-import { run as verify } from "../../storage/jobs/verify.ts"
 
 /** The commit log segment size. It is small so that a full disk soon rejects writes and a disk copy is cheap. */
 export const SEGMENT_BYTES = 16 << 10
@@ -89,7 +84,6 @@ export class Fleet {
     this.cluster = new SimulatedCluster({
       seed: plan.seed,
       nodes: plan.nodes,
-      simulation: { bodies: { flush, ingest, compact, digest, verify } },
       sizes: drawSizes(plan.seed, plan.seed % 2 === 0 ? "mixed" : "production"),
       metadataLagMs: 20,
       obligationChecksPerEvent: 1,

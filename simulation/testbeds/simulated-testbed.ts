@@ -10,11 +10,6 @@ import type { NodePorts } from "../../node/ports.ts"
 import { stopNode } from "../../node/wiring/start-node.ts"
 import type { NodeParts } from "../../node/wiring/wire-node.ts"
 import type { SimulatedProcess } from "../../runtime/simulated/simulation.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as digest } from "../../storage/read/digest-job.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
-import { run as ingest } from "../../storage/jobs/ingest.ts"
-import { run as verify } from "../../storage/jobs/verify.ts"
 import { CqlClient } from "../client/cql-client.ts"
 import type { SocketClient } from "../client/socket-client.ts"
 import { type ClusterOptions, SimulatedCluster } from "../cluster/cluster.ts"
@@ -50,7 +45,6 @@ export class SimulatedTestbed implements Testbed {
         if (!this.machines.some(({ hadDiskFault }) => hadDiskFault)) throw new Error(`a node logged an error: ${line}`)
       },
       ...options,
-      simulation: { ...options.simulation, bodies: { flush, ingest, compact, digest, verify } },
       configure: (node) => this.#configOf(node),
       ports: (ports, process) => this.#portsOf(ports, process),
     })

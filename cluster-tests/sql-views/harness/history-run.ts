@@ -2,7 +2,6 @@
 // half during them. After each round of writes, and after each expiry, every view is compared with SQLite.
 import type { Environment } from "../../../simulation/cluster/environment.ts"
 import { oneIn, pick } from "../../../simulation/operator/draws.ts"
-import { JOBS } from "../../simulated/members.ts"
 import { type Feature, baseTables } from "./feature.ts"
 import { Session } from "./session.ts"
 import { createTable } from "./tables.ts"
@@ -18,7 +17,6 @@ const TTLS_SECONDS = [0.5 * JUMP_SECONDS, 1.5 * JUMP_SECONDS]
 
 export async function runHistory(feature: Feature, environment: Environment): Promise<void> {
   const cluster = await environment.start({
-    simulation: JOBS,
     metadataLagMs: 2,
     obligationChecksPerEvent: 1,
     configure: () => ({ hasViewExtensions: true, tokensPerNode: 2 }),

@@ -7,7 +7,6 @@ import type { TableId } from "../../../data/schema.ts"
 import { run as password } from "../../../node/security/password-job.ts"
 import { SimulatedCluster } from "../../../simulation/cluster/cluster.ts"
 import { copyDirectory } from "../../../simulation/operator/disk-copy.ts"
-import { JOBS } from "../../simulated/members.ts"
 import { securedNode } from "../../simulated/secured-node.ts"
 import { ViewSession } from "../../simulated/view-session.ts"
 import { type Feature, baseTables, createStatement, mentions } from "./feature.ts"
@@ -33,7 +32,7 @@ export async function runLifecycle(feature: Feature): Promise<void> {
   const { cluster } = await securedNode(
     {},
     { hasViewExtensions: true, tokensPerNode: 2 },
-    { nodes: 3, metadataLagMs: 2, obligationChecksPerEvent: 1, simulation: { bodies: { ...JOBS.bodies, password } } },
+    { nodes: 3, metadataLagMs: 2, obligationChecksPerEvent: 1, simulation: { bodies: { password } } },
   )
   const session = new Session(cluster)
   session.role = "cassandra"
