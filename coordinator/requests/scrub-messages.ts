@@ -81,6 +81,8 @@ export class ScrubMessages {
   readonly #epoch: () => number
   readonly #calls: Calls<ScrubResponse>
   readonly #handlers = new Map<number, RequestHandler>()
+  /** The number of times that the link to each peer has come up. */
+  readonly #connections = new Map<NodeId, number>()
 
   /** `epoch` returns this node's metadata epoch. REQUIRES: the router has not started. */
   constructor(deps: CallDeps, epoch: () => number) {
@@ -91,6 +93,9 @@ export class ScrubMessages {
       payload: Buffer.from(response.bytes.subarray(response.at)),
     }))
     deps.router.handle(VERB.scrub, (message) => this.#handleRequest(message))
+    deps.router.onLink((peer, isUp) => {
+      if (isUp) this.#connections.set(peer, (this.#connections.get(peer) ?? 0) + 1)
+    })
   }
 
   /** Registers the handler for one kind of request. */
@@ -99,17 +104,20 @@ export class ScrubMessages {
   }
 
   /**
-   * Sends a request to `node`, and resolves with null if it gets no response. A request to this node calls the handler
-   * directly: it has no timeout, and rejects if the handler does.
+   * Sends a request to `node`, and resolves with null if it gets no response in time or before the link is replaced,
+   * as after a restart. The request may still take effect. A request to this node calls the handler directly:
+   * it has no timeout, and rejects if the handler does.
    */
   ask(node: NodeId, kind: ScrubRequestKind, payload: Buffer, timeoutMs: number): Promise<ScrubResponse | null> {
     const { router } = this.#deps
     if (node === router.self) return this.#askSelf(kind, payload)
-    return this.#calls.call(node, timeoutMs, (requestId) => {
+    const write = (requestId: number): void => {
       const out = router.begin(VERB.scrub, 0, requestId, timeoutMs)
       out.uint8(kind)
       out.bytes(payload)
-    })
+    }
+    const connection = this.#connections.get(node)
+    return this.#calls.call(node, timeoutMs, write, { isHopeless: () => this.#connections.get(node) !== connection })
   }
 
   async #askSelf(kind: ScrubRequestKind, payload: Buffer): Promise<ScrubResponse | null> {
