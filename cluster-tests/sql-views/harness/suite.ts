@@ -3,14 +3,21 @@
 //   SQL_VIEWS_VERBOSE=1      prints the writes, and the base rows of a failed comparison
 //   SQL_VIEWS_OPERATIONS=N   sets the number of the operator's operations in a run with faults
 import { test } from "vitest"
-import type { Knobs } from "../../../simulation/cluster/environment.ts"
+import { FAULT_FREE_KNOBS, type Knobs } from "../../../simulation/cluster/environment.ts"
 import { forSeeds } from "../../simulated/seeds.ts"
 import { runWithFaults } from "./fault-run.ts"
 import type { Feature } from "./feature.ts"
 import { runHistory } from "./history-run.ts"
 import { runLifecycle, runWithoutExtensions } from "./lifecycle.ts"
 
-const KNOBS: Partial<Knobs> = { dataCenters: 1, repairEverySeconds: 0, sync: "periodic", segmentBytes: 256 << 10 }
+const KNOBS: Partial<Knobs> = {
+  dataCenters: 1,
+  repairEverySeconds: 0,
+  sync: "periodic",
+  segmentBytes: 256 << 10,
+  // Every write must succeed, but the writes of stages can fill a small limit. The run with faults draws it.
+  unansweredBytes: FAULT_FREE_KNOBS.unansweredBytes,
+}
 
 export function testFeature(feature: Feature): void {
   const { name, examples } = feature
