@@ -131,6 +131,21 @@ test("an entry that stands for a whole partition is left to the general path", a
   expect(await outcome(session, "SELECT c FROM k.w WHERE a = 1")).toBe("2 general")
 })
 
+test.each(["ASC", "DESC"])("a NaN with its sign bit set in a clustering hides no row, %s", async (order) => {
+  const session = await ViewSession.start(0, { nodes: 1, sizes: DEFAULT_SIZES }, 1)
+  await session.run(
+    `CREATE TABLE k.f (p int, c float, a int, PRIMARY KEY (p, c)) WITH CLUSTERING ORDER BY (c ${order})`,
+  )
+  for (const p of [1, 2, 3])
+    for (const c of ["blob_as_float(0xffc00000)", 1.5, 0])
+      await session.run(`INSERT INTO k.f (p, c, a) VALUES (${p}, ${c}, 1)`)
+  for (const column of ["a", "c"]) await session.run(`CREATE INDEX ON k.f (${column}) USING 'sai'`)
+  await session.cluster.sleep(10_000)
+  await fillFilters(session, "f")
+  expect(await outcome(session, "SELECT p FROM k.f WHERE a = 1")).toBe("9 direct")
+  for (const c of [NaN, 1.5, 0]) expect(await outcome(session, `SELECT p FROM k.f WHERE c = ${c}`)).toBe("3 general")
+})
+
 test("the tombstone thresholds apply", async () => {
   const session = await indexed({ nodes: 1, configure: () => ({ guardrails: { tombstone_failure_threshold: 1 } }) }, 1)
   await session.run("DELETE b FROM k.t WHERE p IN (1, 6, 11)")

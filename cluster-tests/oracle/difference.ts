@@ -66,3 +66,39 @@ export function columnsWith(difference: Difference, suffix: string): string[] {
     if (names.includes(from as string)) names.push(to as string)
   return names
 }
+
+export function isAcceptedByBoth({ ours, theirs }: Difference): boolean {
+  return !rejectionOf(ours) && !rejectionOf(theirs) && ours[0] === theirs[0]
+}
+
+/** Returns the columns that the statement restricts and that have a storage-attached index. */
+export function searchedColumns(difference: Difference): string[] {
+  const where = difference.statement.split(" WHERE ")[1] ?? ""
+  const indexed = [...schemaText(difference).matchAll(/\(([^()]+)\)+ USING 'sai'/g)].map(([, name]) => name as string)
+  return indexed.filter((name) => where.match(new RegExp(NAME, "g"))?.includes(name) === true)
+}
+
+/** Whether the column has an index and the statement looks up a value in it. */
+export function isSearched(difference: Difference, name: string): boolean {
+  return (
+    new RegExp(String.raw`INDEX .*\(${name}\)`).test(schemaText(difference)) &&
+    new RegExp(String.raw` ${name}( =| CONTAINS|\[)`).test(difference.statement)
+  )
+}
+
+/** Returns the rows that only Belvedere returned, provided that nothing else differs. Otherwise returns no rows. */
+export function rowsOnlyHere(difference: Difference): string[] {
+  const { ours, theirs } = difference
+  const isRestAlike =
+    isAcceptedByBoth(difference) && ours.filter((line) => theirs.includes(line)).join("\n") === theirs.join("\n")
+  return isRestAlike ? ours.filter((line) => !theirs.includes(line)) : []
+}
+
+/** Returns the row's cell for the named column, or undefined if the result lacks that column. */
+export function cellOf({ ours }: Pick<Difference, "ours">, row: string, name: string): string | undefined {
+  return cellsOf(row)[cellsOf(ours[0]).findIndex((heading) => heading.startsWith(`${unquoted(name)} `))]
+}
+
+export function unquoted(name: string): string {
+  return name.replaceAll(/"("?)/g, "$1")
+}

@@ -10,11 +10,17 @@ import {
   type CellTest,
   type Difference,
   NAME,
+  cellOf,
   cellsOf,
   columnsWith,
   differsOnlyIn,
+  isAcceptedByBoth,
   isNotApplied,
+  isSearched,
+  rowsOnlyHere,
   schemaText,
+  searchedColumns,
+  unquoted,
 } from "./difference.ts"
 import { CASSANDRA_6_RULES } from "./named-differences-6.ts"
 import { QUERY_6_RULES } from "./named-queries-6.ts"
@@ -136,6 +142,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   "sai-filters": isFilterBesideIndex,
   "sai-addresses": isRangeOfMixedAddresses,
   "sai-empty-values": isSearchOverEmptyValue,
+  "sai-signed-nans": isSearchBesideSignedNaN,
   "equal-clusterings": (difference) => isTokenOfKeyForm(difference) || isViewOfTwoZeros(difference),
   "readded-under-views": (difference) =>
     isOfReaddedColumn(
@@ -242,10 +249,6 @@ function isRowBesideStatics(difference: Difference): boolean {
   return differsOnlyIn(difference, (mine, _theirs, heading) => mine === "null" && /^[cr]\d/i.test(heading))
 }
 
-function isAcceptedByBoth({ ours, theirs }: Difference): boolean {
-  return !rejectionOf(ours) && !rejectionOf(theirs) && ours[0] === theirs[0]
-}
-
 /** Whether the results have the same rows in another order. With a LIMIT, only the row count must match. */
 function isOtherOrder(difference: Difference): boolean {
   const { statement, ours, theirs } = difference
@@ -254,13 +257,6 @@ function isOtherOrder(difference: Difference): boolean {
     ours.length === theirs.length &&
     (/(?<!PARTITION) LIMIT /.test(statement) || ours.toSorted().join("\n") === theirs.toSorted().join("\n"))
   )
-}
-
-/** Returns the columns that the statement restricts and that have a storage-attached index. */
-function searchedColumns(difference: Difference): string[] {
-  const where = difference.statement.split(" WHERE ")[1] ?? ""
-  const indexed = [...schemaText(difference).matchAll(/\(([^()]+)\)+ USING 'sai'/g)].map(([, name]) => name as string)
-  return indexed.filter((name) => where.match(new RegExp(NAME, "g"))?.includes(name) === true)
 }
 
 function isFilterBesideIndex(difference: Difference): boolean {
@@ -280,25 +276,33 @@ function isFilterBesideIndex(difference: Difference): boolean {
   )
 }
 
-/** Returns the rows that only Belvedere returned, provided that nothing else differs. Otherwise returns no rows. */
-function rowsOnlyHere(difference: Difference): string[] {
-  const { ours, theirs } = difference
-  const isRestAlike =
-    isAcceptedByBoth(difference) && ours.filter((line) => theirs.includes(line)).join("\n") === theirs.join("\n")
-  return isRestAlike ? ours.filter((line) => !theirs.includes(line)) : []
-}
-
-/** Returns the row's cell for the named column, or undefined if the result lacks that column. */
-function cellOf({ ours }: Pick<Difference, "ours">, row: string, name: string): string | undefined {
-  return cellsOf(row)[cellsOf(ours[0]).findIndex((heading) => heading.startsWith(`${unquoted(name)} `))]
-}
-
 function isSearchOverEmptyValue(difference: Difference): boolean {
   const rows = rowsOnlyHere(difference)
   const bounded = searchedColumns(difference).filter(
     (name) => difference.statement.includes(` ${name} <`) && !difference.statement.includes(` ${name} >`),
   )
   return rows.length > 0 && rows.every((row) => bounded.some((name) => cellOf(difference, row, name) === "empty"))
+}
+
+/** Whether SAI misses rows of a table that has a NaN in a clustering, and into which a logarithm was written. */
+function isSearchBesideSignedNaN(difference: Difference): boolean {
+  const { statement, history, ours, theirs } = difference
+  const table = new RegExp(String.raw` ${/ FROM (t\d+)/.exec(statement)?.[1]}\b`)
+  const ofTable = history.filter(({ question }) => question.requests.some(({ text }) => table.test(text)))
+  const writesLogarithm = ({ question }: RecordedResponse): boolean =>
+    question.requests.some(({ text }) => /^(INSERT|UPDATE|BEGIN).*\blog(10)?\(/s.test(text))
+  const showsNaN = ({ theirs: [headings, ...rows] }: RecordedResponse): boolean =>
+    cellsOf(headings).some((heading, at) => /^c\d/i.test(heading) && rows.some((row) => cellsOf(row)[at] === "NaN"))
+  // Under a LIMIT, later rows take the place of the missed ones.
+  const hasTheirs = statement.includes(" LIMIT ") || theirs.every((line) => ours.includes(line))
+  return (
+    isAcceptedByBoth(difference) &&
+    searchedColumns(difference).length > 0 &&
+    ours.length >= theirs.length &&
+    hasTheirs &&
+    ofTable.some(writesLogarithm) &&
+    ofTable.some(showsNaN)
+  )
 }
 
 /** Whether every row that only one server returned has an IPv4 address against an IPv6 bound, or the reverse. */
@@ -419,10 +423,6 @@ function withoutZeros(decimal: string): string {
   return /^-?\d+\.\d+$/.test(decimal) ? decimal.replace(/\.?0*$/, "") : decimal
 }
 
-function unquoted(name: string): string {
-  return name.replaceAll(/"("?)/g, "$1")
-}
-
 /**
  * Whether the values differ only by rounding. Decimals must have the same scale and differ by less than 0.5, since
  * Cassandra rounds at the scale it has seen so far. Doubles may differ in their last bits.
@@ -435,14 +435,6 @@ function isRoundedOtherwise(ours: string, theirs: string, heading: string): bool
   const isNear = distance > 0 ? distance < 0.5 : ours.includes(".") && ours.split(".")[0] === theirs.split(".")[0]
   if (heading.endsWith(" decimal")) return isNear && ours.split(".")[1]?.length === theirs.split(".")[1]?.length
   return heading.endsWith(" double") && distance > 0 && distance <= Math.abs(Number(ours)) * 1e-15
-}
-
-/** Whether the column has an index and the statement looks up a value in it. */
-function isSearched(difference: Difference, name: string): boolean {
-  return (
-    new RegExp(String.raw`INDEX .*\(${name}\)`).test(schemaText(difference)) &&
-    new RegExp(String.raw` ${name}( =| CONTAINS|\[)`).test(difference.statement)
-  )
 }
 
 function isSearchForDecimal(difference: Difference): boolean {
