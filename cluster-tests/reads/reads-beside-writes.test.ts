@@ -1,5 +1,5 @@
 // Scans and index queries that yield often, while rows are written, flushed, compacted and truncated.
-import { expect } from "vitest"
+import { expect, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
@@ -11,7 +11,8 @@ const QUERIES = ["", "WHERE v = 1", "WHERE w > 0", "WHERE p = 1 AND v = 1", "WHE
 
 forSeeds("rows that exist throughout a read are returned once, whole and in order", 1, async (seed) => {
   const nodes = seed % 3 === 0 ? 3 : 1
-  const sizes = drawSizes(seed, seed % 2 === 0 ? "mixed" : "small")
+  const drawn = drawSizes(seed, seed % 2 === 0 ? "mixed" : "small")
+  const sizes = { ...drawn, rowsPerChunk: Math.min(drawn.rowsPerChunk, 32) }
   const cluster = await SimulatedCluster.start({ seed, nodes, sizes })
   const random = cluster.simulation.random.child("reads")
   const send = (text: string): Promise<unknown> => cluster.client(1).query(text, { consistency: CONSISTENCY.all })
@@ -38,10 +39,18 @@ forSeeds("rows that exist throughout a read are returned once, whole and in orde
   for (const query of QUERIES) expected.push(staying(await read(query, 5000)))
   expect(expected.map(({ length }) => length)).toEqual([80, 80, 80, 20, 20, 80])
 
+  // A local read and its pauses normally take no simulated time, and so would overlap no write.
+  for (const {
+    process: { clock },
+  } of cluster.running) {
+    vi.spyOn(clock, "isSliceOver").mockReturnValue(true)
+    vi.spyOn(clock, "nextSlice").mockImplementation(() => clock.sleep(0.3))
+  }
   let isReading = true
   let changes = 0
   const disturb = async (): Promise<void> => {
     while (isReading) {
+      await cluster.simulation.clock.sleep(0.5)
       const [p, c] = [random.below(4), random.below(40) - 20]
       const { store } = cluster.node(1 + random.below(nodes))
       const kind = random.below(20)
@@ -53,17 +62,19 @@ forSeeds("rows that exist throughout a read are returned once, whole and in orde
     }
   }
   const disturbing = Promise.all([disturb(), disturb()])
-  for (const [index, query] of QUERIES.entries()) {
-    for (const pageSize of [7, 5000]) {
-      const rows = await read(query, pageSize)
-      expect(staying(rows), query).toEqual(expected[index])
-      expect(new Set(rows.map((row) => row.slice(0, 17))).size, query).toBe(rows.length)
-      expect(
-        rows.filter((row) => row.slice(18, 26) !== row.slice(27)),
-        query,
-      ).toEqual([])
+  // One round of reads can end while both writers wait for a flush or a compaction.
+  for (let round = 0; round < 100 && changes <= QUERIES.length; round++)
+    for (const [index, query] of QUERIES.entries()) {
+      for (const pageSize of [7, 5000]) {
+        const rows = await read(query, pageSize)
+        expect(staying(rows), query).toEqual(expected[index])
+        expect(new Set(rows.map((row) => row.slice(0, 17))).size, query).toBe(rows.length)
+        expect(
+          rows.filter((row) => row.slice(18, 26) !== row.slice(27)),
+          query,
+        ).toEqual([])
+      }
     }
-  }
   isReading = false
   await cluster.wait(disturbing)
   expect(changes).toBeGreaterThan(QUERIES.length)
