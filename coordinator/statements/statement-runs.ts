@@ -147,7 +147,8 @@ export class ReadRun implements Completion {
     const { clock } = this.#coordinator
     const startedMs = clock.monotonicMs()
     let command = postponed ?? select.next()
-    // A command that completes later need not have let the event loop run: a local index read awaits only microtasks.
+    // A local index read calls `done` from a microtask, without the event loop having run. The turn is therefore timed
+    // across calls of this method.
     if (postponed !== null || !this.holdsPart) this.#turnBegunMs = startedMs
     else if (command !== null && isTurnOver(clock, this.#turnBegunMs, INDEX_TURN_MS)) return this.#postpone(command)
     while (command !== null) {
