@@ -77,6 +77,13 @@ test("a filtered index query pauses every 10 ms, although each of its commands i
     return monotonicMs.call(this) + 3 * calls.length
   })
   const { pauses } = await read(`SELECT c FROM ks.sliced WHERE pad = '${PAD}' AND n = -1 LIMIT 1 ALLOW FILTERING`)
-  // The query has run twice. Each command takes 3 ms, so a pause follows every fourth.
+  // The query has run twice. Each command takes 3 ms, so after the first, a pause follows every fourth.
   expect({ commands: calls.length / 2, pauses }).toEqual({ commands: 38, pauses: 9 })
+})
+
+test("waiting for another replica does not use up a SELECT's turn", async () => {
+  const read = await start(2, 200, (row) => row)
+  // The round trips take over 100 ms in all.
+  const keys = Array.from({ length: 200 }, (_, key) => key)
+  expect(await read(`SELECT c FROM ks.sliced WHERE k IN (${keys.join()})`)).toEqual({ rows: 200, pauses: 0 })
 })

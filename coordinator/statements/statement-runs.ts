@@ -112,8 +112,11 @@ export class ReadRun implements Completion {
   table: TableId = -1
   #isScan = false
   #incompleteReadsBefore = 0
-  /** When the statement began, or last resumed after yielding. */
-  #turnBegunMs = 0
+  /** When the statement first resumed in this event loop iteration. */
+  #turnBegunMs: number | null = null
+  readonly #endTurn = (): void => {
+    this.#turnBegunMs = null
+  }
   #begunMs = 0
 
   constructor(pool: ReadRun[], coordinator: NodeCoordinator, latencies: RequestLatencies) {
@@ -147,10 +150,7 @@ export class ReadRun implements Completion {
     const { clock } = this.#coordinator
     const startedMs = clock.monotonicMs()
     let command = postponed ?? select.next()
-    // A local index read calls `done` from a microtask, without the event loop having run. The turn is therefore timed
-    // across calls of this method.
-    if (postponed !== null || !this.holdsPart) this.#turnBegunMs = startedMs
-    else if (command !== null && isTurnOver(clock, this.#turnBegunMs, INDEX_TURN_MS)) return this.#postpone(command)
+    if (command !== null && this.holdsPart && this.#hasUsedTurn(startedMs)) return this.#postpone(command)
     while (command !== null) {
       const partition = partitionHash(command)
       if (command.target.kind === "range") this.#isScan = true
@@ -168,6 +168,19 @@ export class ReadRun implements Completion {
         return this.#postpone(command)
     }
     this.#respond(select)
+  }
+
+  /**
+   * A local index read calls `done` from a microtask, without the event loop having run. The turn is therefore timed
+   * across calls of `run`, until the iteration ends, as it does during a wait for another node. The first command is
+   * not timed, so that a point read pays nothing.
+   */
+  #hasUsedTurn(nowMs: number): boolean {
+    const { clock } = this.#coordinator
+    if (this.#turnBegunMs !== null) return isTurnOver(clock, this.#turnBegunMs, INDEX_TURN_MS)
+    this.#turnBegunMs = nowMs
+    clock.atTurnEnd(this.#endTurn)
+    return false
   }
 
   #postpone(command: ReadCommand): void {
@@ -246,6 +259,7 @@ export class ReadRun implements Completion {
     )
     this.#isScan = false
     this.holdsPart = false
+    this.#turnBegunMs = null
     this.#serialKey = null
     this.checked = null
     this.clauses = null
