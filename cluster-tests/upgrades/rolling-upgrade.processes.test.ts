@@ -6,7 +6,7 @@ import { once } from "node:events"
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { Client, types } from "cassandra-driver"
-import { expect, onTestFinished, test } from "vitest"
+import { expect, onTestFailed, onTestFinished, test } from "vitest"
 import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS, LONG_TIMEOUTS } from "../processes/cluster.ts"
 import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
@@ -20,6 +20,14 @@ const POLL_OPTIONS = { timeout: 120_000, interval: 200 }
 function commitOf(name: string): string {
   const guide = readFileSync(new URL("../../docs/operations/upgrades.md", import.meta.url), "utf8")
   return [...guide.matchAll(/^\| ([\d.]+) \| (\w+) \|/gm)].find(([, version]) => version === name)?.[2] ?? name
+}
+
+/** Returns a function that records a step. A failed test prints the steps, since a timeout has no useful stack. */
+function recordSteps(): (name: string) => void {
+  const begunMs = performance.now()
+  const steps: string[] = []
+  onTestFailed(() => console.error(steps.join("\n")))
+  return (name) => void steps.push(`${Math.round((performance.now() - begunMs) / 1000)} s: ${name}`)
 }
 
 /** Installs the earlier commit into `directory`, and returns the path of its launcher. */
@@ -79,6 +87,7 @@ async function createShortcutReads(client: Client): Promise<() => Promise<void>>
 }
 
 test("no request fails; DDL, conditional updates, repair and range movements work in a mixed-version cluster", async () => {
+  const step = recordSteps()
   const directory = temporaryDirectory()
   const nodes: ChildProcess[] = []
   const client = new Client({
@@ -95,6 +104,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
       .then(directory.remove),
   )
   const start = async (index: number, launcher: string, ...more: string[]): Promise<void> => {
+    step(`starting node ${index}`)
     const address = addressAfter(FIRST_ADDRESS, index)
     const args = [
       "node",
@@ -115,13 +125,17 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
     }))
     await Promise.race([once(node, "message"), once(node, "exit")])
     expect(node.exitCode).toBeNull()
+    step(`started node ${index}`)
   }
   const nodetool = async (index: number, ...args: string[]): Promise<void> => {
+    step(`nodetool ${args.join(" ")} on node ${index}`)
     expect(await belvedere("nodetool", "-h", addressAfter(FIRST_ADDRESS, index), ...args)).toMatchObject({
       code: 0,
       error: "",
     })
+    step("nodetool ended")
   }
+  step("installing the earlier release")
   const earlier = installEarlier(directory.path)
   await start(0, earlier, "--begin")
   for (const index of [1, 2]) await start(index, earlier)
@@ -170,6 +184,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
         (await client.execute(`INSERT INTO ks.t${index}_0 (k) VALUES (1) IF NOT EXISTS`, [], { host })).wasApplied(),
       ).toBe(place === 0)
     }
+    step("reading the views and the index")
     await checkShortcutReads()
     await nodetool(1, "repair", "--full", "ks", "t")
     if (index > 0) continue
