@@ -54,6 +54,32 @@ export function schemaText({ history }: Difference): string {
 
 /** A pattern for the column names that the generator produces. */
 export const NAME = String.raw`(?:"[A-Za-z]\d+(?: x|""q)?"|\b[a-z]\d+\b)`
+/** Matches the start of a type, up to any of its component types. */
+export const WITHIN_TYPE = String.raw`(?:[a-z]+[<>,][<>,\d ]*)*`
+export const STATIC = String.raw`(?:\w+[<>,][<>,\d ]*)*\w* ?\bstatic`
+/** The errors that generated statements commonly cause, mostly through invalid values. */
+export const WRONG_VALUES = [
+  /The floor function starting time/,
+  /The floor .*cannot be computed for the \S+/,
+  /Negative durations are not supported by the floor/,
+  /For time values, the floor/,
+  /The padding argument .*/s,
+  /Invalid null value in condition for column .*/,
+  /Invalid null (value|map key) for .*/,
+  /Unsupported null value for column .*/,
+  /Key may not be empty/,
+  /Key length of /,
+  /Unable to make \w+ from/,
+  /the operation '.*' failed/,
+  /of number zero or less/,
+  /Attempted to \w+ an element (on|from) a list which is null/,
+  /Error decoding JSON value for [^:]*/,
+  /Invalid null element in/,
+  /Durations are not allowed inside sets/,
+  /when selecting only static columns/,
+  /Batch too large/,
+  /Cannot index value of size/,
+]
 
 /**
  * Returns the columns whose name is followed in the schema by the pattern `suffix`, such as a type. Includes the names

@@ -10,6 +10,9 @@ import {
   type CellTest,
   type Difference,
   NAME,
+  STATIC,
+  WITHIN_TYPE,
+  WRONG_VALUES,
   cellOf,
   cellsOf,
   columnsWith,
@@ -22,6 +25,14 @@ import {
   searchedColumns,
   unquoted,
 } from "./difference.ts"
+import {
+  isFilterBesideIndex,
+  isPartOfPartitionByStaticIndex,
+  isRangeOfMixedAddresses,
+  isSearchBesideSignedNaN,
+  isSearchForDecimal,
+  isSearchOverEmptyValue,
+} from "./index-differences.ts"
 import { CASSANDRA_6_RULES } from "./named-differences-6.ts"
 import { QUERY_6_RULES } from "./named-queries-6.ts"
 import { type RecordedResponse, rejectionOf } from "./requests.ts"
@@ -34,33 +45,7 @@ const FROZEN_ARGUMENT =
   /^error invalid: Type error: (\(frozen<.* of function ks\.f\d+ of type |.* argument 1 of function system\.mask_replace of type (frozen<)?(list<|set<|map<|u\d))/s
 const REJECTED_DESCENDING =
   /^error invalid: (Invalid call to function system\.(cast_as_\w+|_negate), none|.+ cannot be cast to |the '.' operation is not supported between .*[crCR]\d[^,]*[[.]|Cannot infer type for term [[({]+[crCR]\d[^,]*[[.]|Cannot use CONTAINS (KEY on non-map|on non-collection) column |Function system\.\w+ requires an? .*argument.*, but found argument |Type error: .* cannot be passed as argument \d+ of function system\.token )/s
-/** Matches the start of a type, up to any of its component types. */
-const WITHIN_TYPE = String.raw`(?:[a-z]+[<>,][<>,\d ]*)*`
-const STATIC = String.raw`(?:\w+[<>,][<>,\d ]*)*\w* ?\bstatic`
 const TIME_OF_ELEMENT = /\b(writetime|ttl)\([^()[]+\[/
-/** The errors that generated statements commonly cause, mostly through invalid values. */
-const WRONG_VALUES = [
-  /The floor function starting time/,
-  /The floor .*cannot be computed for the \S+/,
-  /Negative durations are not supported by the floor/,
-  /For time values, the floor/,
-  /The padding argument .*/s,
-  /Invalid null value in condition for column .*/,
-  /Invalid null (value|map key) for .*/,
-  /Unsupported null value for column .*/,
-  /Key may not be empty/,
-  /Key length of /,
-  /Unable to make \w+ from/,
-  /the operation '.*' failed/,
-  /of number zero or less/,
-  /Attempted to \w+ an element (on|from) a list which is null/,
-  /Error decoding JSON value for [^:]*/,
-  /Invalid null element in/,
-  /Durations are not allowed inside sets/,
-  /when selecting only static columns/,
-  /Batch too large/,
-  /Cannot index value of size/,
-]
 
 /** Rules that apply to single cells. One response may contain several kinds of differing cells. */
 const CELL_RULES: Readonly<Record<string, (difference: Difference) => CellTest>> = {
@@ -259,69 +244,6 @@ function isOtherOrder(difference: Difference): boolean {
   )
 }
 
-function isFilterBesideIndex(difference: Difference): boolean {
-  const has = (types: string, operators: string): boolean =>
-    columnsWith(difference, types).some((name) => new RegExp(` ${name} (${operators})`).test(difference.statement))
-  if (rejectionOf(difference.theirs).startsWith("error invalid: Use of ANN OF "))
-    return !difference.statement.includes(" ANN OF ")
-  // Cassandra may also fail, if it evaluates the selection on a row that it should have filtered out.
-  const isOfRows =
-    isAcceptedByBoth(difference) ||
-    (!rejectionOf(difference.ours) && WRONG_VALUES.some((pattern) => pattern.test(rejectionOf(difference.theirs))))
-  return (
-    isOfRows &&
-    / ALLOW FILTERING($| WITH )/.test(difference.statement) &&
-    searchedColumns(difference).length > 0 &&
-    (has("vector<", "[=<>]|BETWEEN") || has("frozen<", "[<>]|BETWEEN|CONTAINS"))
-  )
-}
-
-function isSearchOverEmptyValue(difference: Difference): boolean {
-  const rows = rowsOnlyHere(difference)
-  const bounded = searchedColumns(difference).filter(
-    (name) => difference.statement.includes(` ${name} <`) && !difference.statement.includes(` ${name} >`),
-  )
-  return rows.length > 0 && rows.every((row) => bounded.some((name) => cellOf(difference, row, name) === "empty"))
-}
-
-/** Whether SAI misses rows of a table that has a NaN in a clustering, and into which a logarithm was written. */
-function isSearchBesideSignedNaN(difference: Difference): boolean {
-  const { statement, history, ours, theirs } = difference
-  const table = new RegExp(String.raw` ${/ FROM (t\d+)/.exec(statement)?.[1]}\b`)
-  const ofTable = history.filter(({ question }) => question.requests.some(({ text }) => table.test(text)))
-  const writesLogarithm = ({ question }: RecordedResponse): boolean =>
-    question.requests.some(({ text }) => /^(INSERT|UPDATE|BEGIN).*\blog(10)?\(/s.test(text))
-  const showsNaN = ({ theirs: [headings, ...rows] }: RecordedResponse): boolean =>
-    cellsOf(headings).some((heading, at) => /^c\d/i.test(heading) && rows.some((row) => cellsOf(row)[at] === "NaN"))
-  // Under a LIMIT, later rows take the place of the missed ones.
-  const hasTheirs = statement.includes(" LIMIT ") || theirs.every((line) => ours.includes(line))
-  return (
-    isAcceptedByBoth(difference) &&
-    searchedColumns(difference).length > 0 &&
-    ours.length >= theirs.length &&
-    hasTheirs &&
-    ofTable.some(writesLogarithm) &&
-    ofTable.some(showsNaN)
-  )
-}
-
-/** Whether every row that only one server returned has an IPv4 address against an IPv6 bound, or the reverse. */
-function isRangeOfMixedAddresses(difference: Difference): boolean {
-  const { statement, ours, theirs } = difference
-  const rows = [...ours, ...theirs].filter((line) => ours.includes(line) !== theirs.includes(line))
-  const isMixed = (row: string, name: string): boolean =>
-    [...statement.matchAll(new RegExp(` ${name} [<>]=? '([^']+)'`, "g"))].some(
-      ([, limit = ""]) => cellOf(difference, row, name)?.includes(limit.includes(":") ? "." : ":") === true,
-    )
-  const addresses = columnsWith(difference, "inet")
-  return (
-    isAcceptedByBoth(difference) &&
-    searchedColumns(difference).length > 0 &&
-    rows.length > 0 &&
-    rows.every((row) => addresses.some((name) => isMixed(row, name)))
-  )
-}
-
 /** Normalises Cassandra's JSON, which shows a null number in a list of columns as "". */
 function withoutNullNumbers(difference: Difference, json: string): string {
   const number = `(?:${columnsWith(difference, "decimal|varint").join("|")})`
@@ -435,32 +357,6 @@ function isRoundedOtherwise(ours: string, theirs: string, heading: string): bool
   const isNear = distance > 0 ? distance < 0.5 : ours.includes(".") && ours.split(".")[0] === theirs.split(".")[0]
   if (heading.endsWith(" decimal")) return isNear && ours.split(".")[1]?.length === theirs.split(".")[1]?.length
   return heading.endsWith(" double") && distance > 0 && distance <= Math.abs(Number(ours)) * 1e-15
-}
-
-function isSearchForDecimal(difference: Difference): boolean {
-  return (
-    isAcceptedByBoth(difference) &&
-    difference.ours.length > difference.theirs.length &&
-    columnsWith(difference, `${WITHIN_TYPE}decimal`).some((name) => isSearched(difference, name))
-  )
-}
-
-function isPartOfPartitionByStaticIndex(difference: Difference): boolean {
-  const { question, ours, theirs } = difference
-  const isFirstPage =
-    theirs.length > 1 &&
-    theirs.length - 1 === question.requests[0]?.pageSize &&
-    theirs.every((line, index) => line === ours[index])
-  const where = difference.statement.split(" WHERE")[1] ?? ""
-  const isSlice =
-    /[ (]"?k\d/i.test(where) &&
-    /[ (]"?c\d/i.test(where) &&
-    theirs.slice(1).every((line) => cellsOf(line).every((cell) => cell === "null" || cell === "0"))
-  return (
-    isAcceptedByBoth(difference) &&
-    (isFirstPage || isSlice) &&
-    columnsWith(difference, STATIC).some((name) => isSearched(difference, name))
-  )
 }
 
 /** Whether only rows with a NaN in the partition key differ. A NaN with different bytes has a different token. */
