@@ -29,7 +29,7 @@ export async function runHistory(feature: Feature, environment: Environment): Pr
   const set = new ViewSet(session, feature, tables)
   const write = async (): Promise<void> => {
     for (let left = WRITES_PER_ROUND; left > 0; left--) {
-      const { node, store } = pick(random, cluster.running)
+      const { node, store, metadata } = pick(random, cluster.running)
       const text = randomWrite(random, tables, {
         nowMicros: clock.nowMicros(),
         tieMicros: 50_000,
@@ -40,7 +40,9 @@ export async function runHistory(feature: Feature, environment: Environment): Pr
       await session.sleep(random.below(5))
       if (oneIn(random, 5)) await set.warm(node)
       if (oneIn(random, 30)) await store.flush()
-      if (oneIn(random, 30)) await store.operations?.compact([pick(random, session.stored).id])
+      // The node may not yet know a view that is being created.
+      const known = session.stored.filter(({ id }) => metadata.current().schema.tableById(id) !== null)
+      if (oneIn(random, 30)) await store.operations?.compact([pick(random, known).id])
     }
   }
   const expire = (jumps: number): Promise<void> => {
