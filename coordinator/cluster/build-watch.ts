@@ -27,8 +27,12 @@ export class BuildWatch {
   }
 
   start(): void {
-    const { metadata } = this.#options
-    this.#unsubscribe = metadata.subscribe((snapshot) => this.#startMissingBuilds(snapshot))
+    const { metadata, self } = this.#options
+    this.#unsubscribe = metadata.subscribe((snapshot, previous) => {
+      // A node's build statuses are deleted when it leaves the cluster, so all its builds would seem to be missing.
+      if (previous.nodes.has(self) && !snapshot.nodes.has(self)) this.stop()
+      else this.#startMissingBuilds(snapshot)
+    })
     this.#startMissingBuilds(metadata.current())
   }
 

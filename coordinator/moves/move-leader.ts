@@ -144,7 +144,7 @@ export async function tryToPropose(metadata: ClusterMetadata, change: Change): P
 }
 
 /** The leader waits only for the ranges that every member's release streams. */
-function streamingLevel(metadata: ClusterMetadata): number {
+export function streamingLevel(metadata: ClusterMetadata): number {
   return (
     [FEATURE_LEVEL.damage, FEATURE_LEVEL.operations].find((level) => metadata.outdatedMember(level) === null) ??
     FEATURE_LEVEL.none

@@ -13,6 +13,7 @@ import type { Move } from "../cluster/move.ts"
 import { isLost, subjectsOf } from "../cluster/moves.ts"
 import { allowsJointChanges } from "../cluster/propose-all.ts"
 import { sourcesOfMove } from "./copy-sources.ts"
+import { Departure, type DepartureOptions } from "./departure.ts"
 import { awaitedKeepers } from "./last-copies.ts"
 import { checkStreamed } from "./lost-writes.ts"
 import { type CleanupOptions, cleanUpAfterMove } from "./move-cleanup.ts"
@@ -29,7 +30,6 @@ import type { CopierDeps, CopyStats } from "./copy-plan.ts"
 const CHECK_INTERVAL_MS = 400
 const RETRY_MS = 1000
 const PAUSE_MS = 50
-const VIEW_UPDATES_TIMEOUT_MS = 30_000
 /** How long a joiner waits for links to members, which may be down. */
 const LINKS_TIMEOUT_MS = 2000
 /** How long cleanup waits for live nodes that have not applied the clean step. */
@@ -37,13 +37,9 @@ const SENDERS_TIMEOUT_MS = 10_000
 const INCOMPLETE = "The node is incomplete in a range that it is to keep: run nodetool refill on it"
 
 export interface MoverOptions
-  extends CopierDeps, MoveLeaderOptions, CleanupOptions, RebuildOptions, StepReportsOptions {
+  extends CopierDeps, MoveLeaderOptions, CleanupOptions, RebuildOptions, StepReportsOptions, DepartureOptions {
   /** Whether this node leads the metadata log. */
   isLeader(): boolean
-  /** Whether this node still has hints for live nodes, or unfinished logged batches. */
-  hasPendingHintsOrBatches(): Promise<boolean>
-  /** Whether this node has view updates that it has not delivered yet. */
-  hasPendingViewUpdates(): boolean
   /** Resolves when all writes that this node has begun to apply have ended. */
   writesSettled(): Promise<void>
   readonly checkpoint: CheckpointFile
@@ -52,6 +48,7 @@ export interface MoverOptions
 }
 
 export class Mover {
+  readonly departure: Departure
   readonly #options: MoverOptions
   readonly #reports: StepReports
   readonly #leader: MoveLeader
@@ -75,6 +72,7 @@ export class Mover {
     this.#leader = new MoveLeader(options, this.#reports)
     this.#rebuild = new Rebuild(options, (plan) => this.stream(plan))
     this.#failure = new StepFailure(options)
+    this.departure = new Departure(options)
   }
 
   start(): void {
@@ -132,6 +130,7 @@ export class Mover {
   #checkMove(): void {
     const snapshot = this.#options.metadata.current()
     const { move } = snapshot
+    this.departure.review()
     if (this.#options.isLeader()) this.#leader.lead(snapshot)
     if (move === null || this.#isStopped) return
     this.#failure.observe(move)
@@ -164,7 +163,7 @@ export class Mover {
     if (move.step === "copy") await this.#copy(move, shouldContinue)
     if (move.step === "clean") await this.#clean(move, shouldContinue)
     if (move.step === "copy" && move.kind === "leave" && subjectsOf(move).includes(self))
-      await this.handOver(shouldContinue)
+      await this.departure.prepare(move, shouldContinue)
     while (shouldContinue() && !this.#options.metadata.current().move?.done.includes(self)) await this.#report(move)
   }
 
@@ -190,16 +189,6 @@ export class Mover {
     }
     await tryToPropose(metadata, { kind: "stepDone", move: move.epoch, step: move.step, node: self })
     await clock.sleep(PAUSE_MS)
-  }
-
-  /** Waits until this node has delivered its hints and logged batches, and, up to a timeout, its view updates. */
-  async handOver(shouldContinue = (): boolean => !this.#isStopped): Promise<void> {
-    const { clock, hasPendingHintsOrBatches, hasPendingViewUpdates } = this.#options
-    // Under load some view updates are always pending, hence the timeout. After every move, a background comparison of
-    // views with their base tables (the view scrub) repairs what is left.
-    const untilMs = clock.monotonicMs() + VIEW_UPDATES_TIMEOUT_MS
-    while (shouldContinue() && hasPendingViewUpdates() && clock.monotonicMs() < untilMs) await clock.sleep(PAUSE_MS)
-    while (shouldContinue() && (await hasPendingHintsOrBatches())) await clock.sleep(PAUSE_MS)
   }
 
   /** See Rebuild.run. */

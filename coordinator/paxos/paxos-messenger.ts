@@ -9,6 +9,7 @@ import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, failureCodeOf } from "../requests/failure.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
+import { onReplicaRemoved } from "../requests/removed-replicas.ts"
 import type { RequestTable } from "../requests/request-table.ts"
 import type { FastPathRequest, PrepareResponse, Proposal, ProposeResponse } from "./acceptor.ts"
 import type { Attempt } from "./attempt.ts"
@@ -44,6 +45,10 @@ export class PaxosMessenger {
     deps.router.handle(VERB.paxosPromise, (message) => this.#onResponse(message))
     deps.router.handle(VERB.paxosAccept, (message) => this.#onResponse(message))
     deps.router.handle(VERB.paxosFailed, (message) => this.#failed(message))
+    onReplicaRemoved(deps, requests, (exchange, node) => {
+      if (exchange instanceof PaxosExchange && exchange.round.waiting.includes(node))
+        exchange.finish(exchange.round.expire())
+    })
   }
 
   prepare(attempt: Attempt, round: ProposerRound): Promise<Effect> {

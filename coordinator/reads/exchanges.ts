@@ -21,6 +21,7 @@ import { LocalResponse } from "./local-response.ts"
 import { type ExchangeListener, ReadExchange } from "./read-exchange.ts"
 import type { ReadReplicas } from "./read-replicas.ts"
 import type { ReplicaLatency } from "./replica-latency.ts"
+import { onReplicaRemoved } from "../requests/removed-replicas.ts"
 import type { RequestTable } from "../requests/request-table.ts"
 import { Speculation, roundedDelayMs, speculativeDelayMs } from "./speculation.ts"
 
@@ -63,6 +64,11 @@ export class Exchanges {
     deps.router.handle(VERB.readData, (message) => this.#onResponse(message, false))
     deps.router.handle(VERB.readDigest, (message) => this.#onResponse(message, true))
     deps.router.handle(VERB.readFailed, (message) => this.#failed(message))
+    onReplicaRemoved(deps, requests, (exchange, node) => {
+      if (!(exchange instanceof ReadExchange) || !exchange.waiting.includes(node)) return
+      exchange.staleEpoch = Math.max(exchange.staleEpoch, view.snapshot().epoch)
+      this.#recordFailure(exchange, node, FAILURE.staleEpoch)
+    })
   }
 
   /** Starts an exchange. If `digests` is true, all replicas but the first are asked only for a digest. */

@@ -84,6 +84,14 @@ export class RequestTable {
     if (deadlineMs < this.#timerAtMs) this.#arm(deadlineMs)
   }
 
+  /** Calls `visit` for each request that is in flight now, unless an earlier call has ended or renumbered it. */
+  visitAll(visit: (request: InFlight) => void, doing: string): void {
+    for (const id of this.#slots.flatMap((request) => request?.requestId ?? [])) {
+      const request = this.get(id)
+      if (request !== null) this.#guard(() => visit(request), doing)
+    }
+  }
+
   get(id: number): InFlight | null {
     const request = this.#slots[id & this.#mask] as InFlight | null
     return request !== null && request.requestId === id ? request : null
@@ -179,16 +187,20 @@ export class RequestTable {
     }
   }
 
-  /**
-   * Expires one request. A bug in its callback is reported, so that the other requests still expire. A bug that may
-   * have corrupted shared state is rethrown, because it must end the process.
-   */
   #expireOne(request: InFlight): void {
+    this.#guard(() => request.expire(), "expiring a request")
+  }
+
+  /**
+   * A bug in one request's callback is reported, so that the other requests still get theirs. A bug that may have
+   * corrupted shared state is rethrown, because it must end the process.
+   */
+  #guard(callback: () => void, doing: string): void {
     try {
-      request.expire()
+      callback()
     } catch (error) {
       if (kindOfError(error) === "sharedState") throw error
-      this.#reportBug(error, "expiring a request")
+      this.#reportBug(error, doing)
     }
   }
 

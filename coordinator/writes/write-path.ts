@@ -20,6 +20,8 @@
 //      ... and the mutation was      truncated: counts it as done; the caller may compute it again.
 //      computed from a read          staleEpoch: retries on all owners, keeping the original epoch
 //      the client has its response   truncated: counts it as done. staleEpoch: hints the owners that lack it
+//
+//    A replica that is removed from the cluster before it responds counts as `staleEpoch`.
 import {
   CONSISTENCY,
   type Consistency,
@@ -48,6 +50,7 @@ import { GroupCompletion } from "../requests/group-completion.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { mutationSizeAt, requiredEpoch } from "../requests/mutation-tables.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
+import { onReplicaRemoved } from "../requests/removed-replicas.ts"
 import type { RequestTable } from "../requests/request-table.ts"
 import { type LocalWrites, SYNCED } from "./local-writes.ts"
 import { type PartialWrite, writePartially } from "./partial-writes.ts"
@@ -82,6 +85,10 @@ export class WritePath {
     this.#singleReplica = new SingleReplicaWrites(deps, this.#local, view, requests)
     deps.router.handle(VERB.writeAck, (message) => this.#acknowledged(message))
     deps.router.handle(VERB.writeFailed, (message) => this.#refused(message, message.bytes.readUInt16BE(message.at)))
+    onReplicaRemoved(deps, requests, (record, node) => {
+      if (record instanceof WriteRecord && record.states[record.nodes.indexOf(node)] === REPLICA.waiting)
+        this.#handleNewerMetadata(record, node, FAILURE.staleEpoch)
+    })
   }
 
   /** Implements Coordinator.write. */

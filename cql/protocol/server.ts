@@ -93,6 +93,8 @@ export interface ProtocolServer {
   closeIdle(idleCalls?: number): void
   /** Pauses or resumes reading requests on all connections, including new ones. In-flight requests still complete. */
   hold(isHeld: boolean): void
+  /** Like `drain`, but reversible: new connections are rejected only until this is called with false. */
+  suspend(isSuspended: boolean): void
   /** True if any request is in flight. */
   readonly hasRequests: boolean
   /** Rejects new connections from now on. */
@@ -129,6 +131,7 @@ class Server implements ProtocolServer {
   #waiting: ServerConnection[] = []
   #spare: ServerConnection[] = []
   #isAccepting = true
+  #isSuspended = false
   #isHeld = false
   #onDrained: () => void = () => {}
   #drained: Promise<void> | null = null
@@ -171,7 +174,7 @@ class Server implements ProtocolServer {
       this.#context,
     )
     this.#connections.add(accepted)
-    if (!this.#isAccepting || !this.#hasRoom(addressOf(connection.remote))) connection.destroy()
+    if (!this.#hasRoom(addressOf(connection.remote)) || !this.#isAccepting || this.#isSuspended) connection.destroy()
     else if (this.#isHeld) accepted.hold(true)
     return accepted
   }
@@ -220,6 +223,11 @@ class Server implements ProtocolServer {
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld
     for (const connection of this.#connections) connection.hold(isHeld)
+  }
+  suspend(isSuspended: boolean): void {
+    if (isSuspended === this.#isSuspended) return
+    this.#isSuspended = isSuspended
+    if (isSuspended) for (const connection of this.#connections) connection.startDrain()
   }
   get hasRequests(): boolean {
     return this.#context.totalBytes > 0

@@ -38,7 +38,7 @@ export interface MemberParts {
   /** This node's host id. */
   readonly hostId: string
   readonly metadata: ClusterMetadata
-  readonly mover: Pick<Mover, "copies" | "rebuild" | "abortRebuild" | "blockers" | "failures" | "handOver">
+  readonly mover: Pick<Mover, "copies" | "rebuild" | "abortRebuild" | "blockers" | "failures" | "departure">
   /** Allocates tokens for this node, which has none yet. */
   newTokens(): readonly string[]
   readonly clock: Clock
@@ -161,10 +161,8 @@ export async function decommission(
   const leaving = [self, ...companions]
   if (own === undefined || leaving.every((node) => nodes.get(node)?.state === "leaving")) return
   if (own.state === "leaving") throw new OperationError(LEFT_ALONE)
-  if (own.tokens.length === 0 && own.nextTokens === undefined && companions.length === 0) {
-    await parts.mover.handOver()
-    return propose(metadata, { kind: "remove", node: self })
-  }
+  if (own.tokens.length === 0 && own.nextTokens === undefined && companions.length === 0)
+    return parts.mover.departure.leaveWithoutTokens(() => propose(metadata, { kind: "remove", node: self }))
   await beginOwnMove(parts, { kind: "leave", isForced, companions }, (snapshot) => {
     const leavers = leaving.flatMap((node) => snapshot.nodes.get(node) ?? [])
     if (leavers.length > 1) checkJointLeave(parts, leavers)

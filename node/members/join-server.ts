@@ -28,9 +28,9 @@ interface OpenRequest {
 export function serveJoinRequests(host: JoinResponder): void {
   const server = new JoinServer(host)
   host.network.onAnonymous((bytes, reply) => {
-    const [kind, hostId, hello] = decodeControl(bytes) ?? []
+    const [kind, hostId, hello, wantsState] = decodeControl(bytes) ?? []
     if (kind === "member?") {
-      memberResponse(host, hostId, hello)
+      memberResponse(host, hostId, hello, wantsState === true)
         .then((response) => reply(encodeControl(response)))
         // The request is untrusted, so its content must never end the process.
         .catch((error: unknown) => host.log.info(`A membership check is invalid: ${String(error)}`))

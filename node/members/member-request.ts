@@ -7,6 +7,12 @@
 //               whether it is "away", false (see `Verdict.areOthersUp`), hello ]
 //
 // Older releases send no hello and rely on the other fields.
+//
+// A decommissioned node may lose its links before the log entry that removes it arrives. It asks for the state instead:
+//
+//   request   [ "member?", host id, null, true ]
+//   response  as above, followed by the metadata state as JSON if the requester is no member. Older releases omit that.
+import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import { confirmedDialectIn } from "../../runtime/dialect-claim.ts"
 import type { DialectAgreement } from "./dialect-agreement.ts"
 import { formatEndpoint, isEndpoint, splitEndpoint } from "../../runtime/endpoint.ts"
@@ -57,6 +63,15 @@ export async function askWhetherMember(requester: MemberCheckRequester, target: 
   return true
 }
 
+/** Installs the target's metadata state if this node is no member in it. */
+export async function fetchOwnRemoval(requester: MemberCheckRequester, target: string): Promise<void> {
+  const { network, metadata, config } = requester
+  const question = encodeControl(["member?", requester.ownHello().hostId, null, true])
+  const answer = await askByAddress(network, target, config.listenPort, question)
+  if (typeof answer !== "string" && answer[0] === "member" && typeof answer[7] === "string")
+    await metadata.install(JSON.parse(answer[7]) as MetadataState)
+}
+
 /** Resolves with another address at which the sender's host id still answers, or with null if there is none. */
 async function otherHolder(
   { metadata, network }: MemberCheckParts,
@@ -87,13 +102,17 @@ export async function memberResponse(
   parts: MemberCheckParts,
   hostId: unknown,
   helloText?: unknown,
+  wantsState = false,
 ): Promise<ControlMessage> {
   const { metadata, peerAges, peerJudge } = parts
   const peerHello = parseHello(helloText)
   const hello = peerHello === null ? null : JSON.stringify(await helloFor(parts, peerHello))
   const { epoch, nodes } = metadata.state()
   const member = nodes.find((node) => node.hostId === hostId)
-  if (member === undefined || member.lost !== undefined) return ["member", epoch, false, 0, false, false, hello]
+  if (member === undefined || member.lost !== undefined) {
+    const state = member === undefined && wantsState ? [JSON.stringify(metadata.state())] : []
+    return ["member", epoch, false, 0, false, false, hello, ...state]
+  }
   const age = peerAges.heardOf(member.node)?.age ?? 0
   return ["member", epoch, true, age, peerJudge.isAway(member.node), false, hello]
 }

@@ -210,7 +210,7 @@ function startAdmin(
     config.adminAddress,
     config.adminPort,
     {
-      ready: () => parts.isReady && parts.isBinaryOpen,
+      ready: () => parts.isReady && parts.isBinaryOpen && !parts.mover.departure.isImminent,
       token: adminToken,
       isOpen: adminToken === null && (config.testing || isLoopback(config.adminAddress)),
       hostNames: config.hostNames,

@@ -9,7 +9,7 @@ import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import { BOOTSTRAP_ABORTED, LEFT, type Rejection } from "../members/admission.ts"
 import { recordDuplicate } from "../members/duplicate.ts"
-import { askWhetherMember } from "../members/member-request.ts"
+import { askWhetherMember, fetchOwnRemoval } from "../members/member-request.ts"
 import { JoinRefusedError, isOwnAddress } from "../members/membership.ts"
 import { endpointOf } from "../members/peer-judge.ts"
 import { supersede } from "../members/self-replacement.ts"
@@ -42,6 +42,7 @@ export class StaleDataWatch {
   #timer: Timer | null = null
   #askedMs = -Infinity
   #isAsking = false
+  #removalFetches = 0
   #isServing = false
   #isActing = false
   #hasFailed = false
@@ -210,11 +211,15 @@ export class StaleDataWatch {
     const peers = [...snapshot.nodes.keys()]
       .filter((node) => !heartbeats.isAlive(node))
       .flatMap((node) => network.peerAddress(node) ?? [])
+      .map(({ address, port }) => formatEndpoint(address, port))
     if (peers.length === 0) return
     this.#askedMs = clock.monotonicMs()
     this.#isAsking = true
     await this.checkFormerAddress()
-    await Promise.all(peers.map(({ address, port }) => this.ask(formatEndpoint(address, port))))
+    // The state may be large, so the peers are asked for it in turn.
+    if (parts.mover.departure.isImminent)
+      await fetchOwnRemoval(parts, peers[this.#removalFetches++ % peers.length] as string)
+    if (!this.#isDecommissioned) await Promise.all(peers.map((peer) => this.ask(peer)))
     this.#isAsking = false
   }
 }

@@ -82,7 +82,6 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
   const functions = functionContext(base, cluster.metadata)
   const repairing = repairingParts(base, cluster, storage, coordinator, functions)
   const { repairs } = repairing
-  const mover = wireMover(base, cluster, storage, coordinator)
   const viewParts: ViewWorkParts = wireViewWork(base, cluster, storage, coordinator, functions)
   const logins = wireLogins(base, cluster)
   const transactions: Transactions = new Transactions({
@@ -100,7 +99,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
   return {
     coordinator,
     transactions,
-    mover,
+    mover: wireMover(base, cluster, storage, coordinator, protocol),
     ...viewParts,
     ...repairing,
     executor,
@@ -219,7 +218,13 @@ function wireCoordinator(
   })
 }
 
-function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coordinator: NodeCoordinator): Mover {
+function wireMover(
+  base: Base,
+  cluster: ClusterParts,
+  storage: StorageParts,
+  coordinator: NodeCoordinator,
+  clients: ProtocolServer,
+): Mover {
   const { store, local, views, hints } = storage
   const { self, metadata, heartbeats } = cluster
   const {
@@ -263,6 +268,7 @@ function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coo
     hasAutoSnapshots: config.autoSnapshot,
     preserve: async (table, name) => operations && preserveTable(operations, metadata.current().schema, table, name),
     sizes,
+    clients,
     hasPendingViewUpdates: () => views.pending > 0,
     hasPendingHintsOrBatches: async () =>
       [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0) ||

@@ -1,0 +1,188 @@
+// Members drop their links to a node as soon as it is removed. These tests cover what that means for a decommissioned
+// node, for its clients, and for the requests that await it.
+import { expect, test, vi } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { errorOf } from "../../cql/protocol/client-side.ts"
+import { OPCODE } from "../../cql/protocol/opcode.ts"
+import { HEALTHY_LINK } from "../../runtime/simulated/simulated-network.ts"
+import { CqlClient } from "../../simulation/client/cql-client.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { hold } from "../simulated/hold-moves.ts"
+import { operate, rowsOf, run, startMembers, startOperation, untilMembers } from "../simulated/members.ts"
+
+const LEAVER = 4
+const OTHERS = [1, 2, 3]
+const KEYS = Array.from({ length: 20 }, (_, k) => k)
+const KINDS = [
+  { kind: "with tokens", joinRing: true },
+  { kind: "without tokens", joinRing: false },
+]
+
+function start(joinRing = true): Promise<SimulatedCluster> {
+  const configure = (node: number) => ({ joinRing: joinRing || node !== LEAVER })
+  return startMembers({ seed: 1, nodes: 4, factor: 3, configure })
+}
+
+async function connect(cluster: SimulatedCluster): Promise<CqlClient> {
+  const client: CqlClient = new CqlClient((bytes) => void socket.write(bytes))
+  const socket = cluster.simulation.clients.connect(`10.0.0.${LEAVER}`, 9042, {
+    data: (bytes) => client.received(bytes),
+    drain: () => undefined,
+    close: () => client.closed(),
+  })
+  await client.start()
+  return client
+}
+
+function acceptsClients(cluster: SimulatedCluster): Promise<boolean> {
+  return cluster.wait(connect(cluster).then(Boolean, () => false))
+}
+
+/** Resolves with "done", "closed" or the server's error. */
+function insert(client: CqlClient, k: number): Promise<string> {
+  return client.query(`INSERT INTO ks.t (k, v) VALUES (${k}, ${k})`, { consistency: CONSISTENCY.quorum }).then(
+    (response) => (response.opcode === OPCODE.error ? errorOf(response).message : "done"),
+    () => "closed",
+  )
+}
+
+/** Drops the messages to the leaver for half a second once its removal is proposed, as closing its links may do. */
+function loseRemovalNotice(cluster: SimulatedCluster): void {
+  const { clock, hub } = cluster.simulation
+  const setDropRate = (dropRate: number) => (): void => {
+    for (const node of OTHERS) hub.setConditions(node, LEAVER, { ...HEALTHY_LINK, dropRate })
+  }
+  for (const { metadata } of cluster.running) {
+    const propose = metadata.propose.bind(metadata)
+    vi.spyOn(metadata, "propose").mockImplementation((change) => {
+      if (change.kind === "remove" || (change.kind === "nextStep" && change.from === "switch")) {
+        // A node that proposes its own removal first needs a response from the leader.
+        clock.after(change.kind === "remove" ? 1 : 0, setDropRate(1))
+        clock.after(500, setDropRate(0))
+      }
+      return propose(change)
+    })
+  }
+}
+
+test.each(KINDS)("a node $kind that misses its removal times out no request", async ({ joinRing }) => {
+  const cluster = await start(joinRing)
+  const client = await cluster.wait(connect(cluster))
+  loseRemovalNotice(cluster)
+  void startOperation(cluster, LEAVER, "decommission")
+  const outcomes: string[] = []
+  for (let k = 0; k < 500 && !client.isClosed; k++) {
+    outcomes.push(await cluster.wait(insert(client, k)))
+    await cluster.sleep(20)
+  }
+  await untilMembers(cluster, 3)
+  expect(new Set(outcomes).difference(new Set(["done", "closed"]))).toEqual(new Set())
+  expect(client.isClosed).toBe(true)
+  const written = outcomes.filter((outcome) => outcome === "done").length
+  expect(await rowsOf(cluster, 1, "t", CONSISTENCY.all)).toHaveLength(written)
+})
+
+test.each(KINDS)("a node $kind that misses its removal still finishes its decommission", async ({ joinRing }) => {
+  const cluster = await start(joinRing)
+  loseRemovalNotice(cluster)
+  await operate(cluster, LEAVER, "decommission")
+  await untilMembers(cluster, 3)
+  await cluster.sleep(15_000)
+  expect(await operate(cluster, LEAVER, "netstats")).toMatchObject({ mode: "DECOMMISSIONED" })
+  expect(cluster.node(LEAVER).parts.admission.rejection).toBeNull()
+})
+
+test.each(KINDS)("a node $kind answers a slow request before it leaves", async ({ joinRing }) => {
+  const cluster = await start(joinRing)
+  const client = await cluster.wait(connect(cluster))
+  const { coordinator, process, parts } = cluster.node(LEAVER)
+  parts.timeouts.writeMs = 60_000
+  const write = coordinator.write.bind(coordinator)
+  vi.spyOn(coordinator, "write").mockImplementationOnce((keyspace, mutation, ...rest) => {
+    const own = Buffer.from(mutation)
+    process.clock.after(10_000, () => write(keyspace, own, ...rest))
+  })
+  const outcome = insert(client, 7)
+  await cluster.sleep(100)
+  await operate(cluster, LEAVER, "decommission")
+  await untilMembers(cluster, 3)
+  expect(await cluster.wait(outcome)).toBe("done")
+  expect(await rowsOf(cluster, 1, "by_v")).toEqual(["7 7"])
+})
+
+test.each([
+  { kind: "write", text: (k: number) => `INSERT INTO ks.t (k, v) VALUES (${k}, 1)` },
+  { kind: "conditional update", text: (k: number) => `INSERT INTO ks.t (k, v) VALUES (${k}, 1) IF NOT EXISTS` },
+  { kind: "counter update", text: (k: number) => `UPDATE ks.counts SET v = v + 1 WHERE k = ${k}` },
+  {
+    kind: "logged batch",
+    text: (k: number) =>
+      `BEGIN BATCH INSERT INTO ks.t (k, v) VALUES (${k}, 1) DELETE FROM ks.t WHERE k = -1 APPLY BATCH`,
+  },
+])("a $kind that awaits a replica when that is removed goes on with the remaining ones", async ({ kind, text }) => {
+  const cluster = await startMembers({ seed: 1, nodes: 4, factor: 1 })
+  await run(cluster, 1, "CREATE TABLE ks.counts (k int PRIMARY KEY, v counter)")
+  const release = hold(cluster, "switch")
+  await operate(cluster, LEAVER, "decommission")
+  await cluster.simulation.run(() => cluster.state.move?.step === "switch" && cluster.isStable)
+  cluster.partition([LEAVER], OTHERS)
+  const written = Promise.all(KEYS.map((k) => cluster.client(1).query(text(k), { consistency: CONSISTENCY.quorum })))
+  release()
+  await cluster.wait(written)
+  const rows = await run(cluster, 1, `SELECT k, cast(v AS int) FROM ks.${kind === "counter update" ? "counts" : "t"}`)
+  expect(rows).toEqual(KEYS.map((k) => `${k} 1`).sort())
+})
+
+test("a read that awaits a replica when that is removed goes on with the new one", async () => {
+  const cluster = await startMembers({ seed: 1, nodes: 4, factor: 1, rows: KEYS.length })
+  const release = hold(cluster)
+  await operate(cluster, LEAVER, "decommission")
+  await cluster.simulation.run(() => cluster.state.move?.done.includes(LEAVER) === true)
+  vi.spyOn(cluster.node(LEAVER).store, "read").mockImplementation(() => new Promise(() => undefined))
+  const reads = [...KEYS.map((k) => `SELECT k FROM ks.t WHERE k = ${k}`), "SELECT k FROM ks.t"]
+  const results = Promise.all(reads.map((text) => cluster.client(1).query(text)))
+  await cluster.sleep(100)
+  release()
+  expect((await cluster.wait(results)).map(({ rows }) => rows.length)).toEqual([...KEYS.map(() => 1), KEYS.length])
+})
+
+test("a node that has left does not build its views again", async () => {
+  const cluster = await start()
+  const proposals = vi.spyOn(cluster.node(LEAVER).metadata, "propose")
+  await operate(cluster, LEAVER, "decommission")
+  await untilMembers(cluster, 3)
+  await cluster.sleep(10_000)
+  expect(proposals.mock.calls.map(([{ kind }]) => kind)).toEqual(["beginMove", "stepDone"])
+})
+
+test("a leaving node serves clients until the others have streamed", async () => {
+  const cluster = await start()
+  cluster.kill(3)
+  await operate(cluster, LEAVER, "decommission")
+  await cluster.sleep(10_000)
+  expect(cluster.state.move).toMatchObject({ kind: "leave", step: "copy" })
+  expect(await acceptsClients(cluster)).toBe(true)
+})
+
+test("a node rejects clients at the end of its decommission, even after a restart, until that is aborted", async () => {
+  const cluster = await start()
+  const release = hold(cluster)
+  await operate(cluster, LEAVER, "decommission")
+  await cluster.simulation.run(() => cluster.state.move?.done.includes(LEAVER) === true)
+  expect(await acceptsClients(cluster)).toBe(false)
+  cluster.kill(LEAVER)
+  await cluster.restart(LEAVER)
+  expect(await acceptsClients(cluster)).toBe(false)
+  await operate(cluster, 1, "abortdecommission")
+  release()
+  await untilMembers(cluster, 4)
+  expect(await cluster.wait(connect(cluster).then((client) => insert(client, 1)))).toBe("done")
+})
+
+test("a node without tokens serves clients again if its removal is refused", async () => {
+  const cluster = await start(false)
+  cluster.partition([LEAVER], OTHERS)
+  await cluster.sleep(5000)
+  await expect(operate(cluster, LEAVER, "decommission")).rejects.toThrow("Nothing has changed")
+  expect(await acceptsClients(cluster)).toBe(true)
+})

@@ -1,0 +1,113 @@
+// The last steps of a decommission, on the node that leaves.
+//
+// Members drop their links to a node as soon as they apply its removal, which may be before the node itself does. It
+// gets no response from then on, so it must have stopped coordinating by then:
+//
+// 1. While it still serves clients, it delivers its pending view updates, hints and logged batches.
+// 2. It waits until the other nodes have streamed its ranges.
+// 3. It disconnects its clients, completes their requests, and delivers the hints and batches that those left.
+// 4. It lets the leader go on, by reporting the copy step or, if it has no tokens, by proposing its removal.
+//
+// Clients are accepted again if the decommission is aborted or reverted.
+import type { Epoch } from "../../data/schema-ids.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
+import type { Move } from "../cluster/move.ts"
+import { subjectsOf } from "../cluster/moves.ts"
+import { awaitedKeepers } from "./last-copies.ts"
+import { streamingLevel } from "./move-leader.ts"
+import { awaitedNodes } from "./move-ranges.ts"
+
+const PAUSE_MS = 50
+const VIEW_UPDATES_TIMEOUT_MS = 30_000
+
+export interface DepartureOptions {
+  readonly self: NodeId
+  readonly metadata: ClusterMetadata
+  readonly liveness: Liveness
+  readonly clock: Clock
+  /** The native protocol server. */
+  readonly clients: { suspend(isSuspended: boolean): void; readonly hasRequests: boolean }
+  /** Whether this node still has hints for live nodes, or unfinished logged batches. */
+  hasPendingHintsOrBatches(): Promise<boolean>
+  /** Whether this node has view updates that it has not delivered yet. */
+  hasPendingViewUpdates(): boolean
+}
+
+export class Departure {
+  readonly #options: DepartureOptions
+  /** The epoch at which the copy step began in which this node disconnected its clients. */
+  #disconnectedSince: Epoch | null = null
+  /** The number of `leaveWithoutTokens` calls that have disconnected the clients. */
+  #removals = 0
+
+  constructor(options: DepartureOptions) {
+    this.#options = options
+  }
+
+  /** Whether this node may be removed at any moment, and therefore serves no clients. */
+  get isImminent(): boolean {
+    const { self, metadata } = this.#options
+    const { move } = metadata.current()
+    if (this.#removals > 0) return true
+    if (move?.kind !== "leave" || !subjectsOf(move).includes(self)) return false
+    if (move.step !== "copy") return move.step === "switch"
+    return this.#disconnectedSince === move.since || move.done.includes(self)
+  }
+
+  /** Must be called at startup and at every new epoch. */
+  review(): void {
+    this.#options.clients.suspend(this.isImminent)
+  }
+
+  /** Resolves when this node may report the copy step of its decommission, or `shouldContinue` returns false. */
+  async prepare({ since }: Move, shouldContinue: () => boolean): Promise<void> {
+    await this.#deliverBacklog(shouldContinue)
+    await this.#waitWhile(shouldContinue, () => this.#awaitsOthers())
+    if (!shouldContinue()) return
+    this.#disconnectedSince = since
+    await this.#disconnectClients(shouldContinue)
+  }
+
+  /** Calls `remove` once this node may be removed. REQUIRES: it has no tokens, so that it needs no range movement. */
+  async leaveWithoutTokens(remove: () => Promise<void>): Promise<void> {
+    await this.#deliverBacklog(() => true)
+    this.#removals++
+    try {
+      await this.#disconnectClients(() => true)
+      await remove()
+    } finally {
+      this.#removals--
+      this.review()
+    }
+  }
+
+  /** Whether the leader would not end the copy step even if all leaving nodes had reported it. */
+  #awaitsOthers(): boolean {
+    const { metadata, liveness } = this.#options
+    const snapshot = metadata.current()
+    const excused = [...subjectsOf(snapshot.move), ...(snapshot.move?.done ?? [])]
+    const awaited = awaitedNodes(snapshot, streamingLevel(metadata)) ?? []
+    return awaited.some((node) => !excused.includes(node)) || awaitedKeepers(snapshot, liveness).length > 0
+  }
+
+  async #deliverBacklog(shouldContinue: () => boolean): Promise<void> {
+    const { clock, hasPendingHintsOrBatches, hasPendingViewUpdates } = this.#options
+    // Under load some view updates are always pending, hence the timeout. After every move, a background comparison of
+    // views with their base tables (the view scrub) repairs what is left.
+    const untilMs = clock.monotonicMs() + VIEW_UPDATES_TIMEOUT_MS
+    await this.#waitWhile(shouldContinue, () => hasPendingViewUpdates() && clock.monotonicMs() < untilMs)
+    await this.#waitWhile(shouldContinue, hasPendingHintsOrBatches)
+  }
+
+  async #disconnectClients(shouldContinue: () => boolean): Promise<void> {
+    const { clients, hasPendingHintsOrBatches } = this.#options
+    this.review()
+    await this.#waitWhile(shouldContinue, () => clients.hasRequests || hasPendingHintsOrBatches())
+  }
+
+  async #waitWhile(shouldContinue: () => boolean, isPending: () => boolean | Promise<boolean>): Promise<void> {
+    while (shouldContinue() && (await isPending())) await this.#options.clock.sleep(PAUSE_MS)
+  }
+}
