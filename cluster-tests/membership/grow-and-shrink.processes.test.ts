@@ -4,11 +4,12 @@
 // timings.
 //
 //   GROW_TO=6 GROW_ROWS=200000 npx vitest run cluster-tests/membership/grow-and-shrink.processes.test.ts
-import { Client, types } from "cassandra-driver"
+import { Client, type errors, types } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
 import { addressAfter } from "../../node/local/local-cluster.ts"
-import { FIRST_ADDRESS } from "../processes/cluster.ts"
+import { FIRST_ADDRESS, LONG_TIMEOUTS } from "../processes/cluster.ts"
 import { belvedere, launch, temporaryDirectory } from "../processes/launcher.ts"
+import { sampled } from "../tiers/sample.ts"
 
 const MAX_NODES = Number(process.env["GROW_TO"] ?? 4)
 const ROWS = Number(process.env["GROW_ROWS"] ?? 2000)
@@ -45,7 +46,7 @@ class Load {
         })
         if (rowLength !== 1) this.errors.push(`row ${id} is missing`)
       } catch (error) {
-        this.errors.push(String(error))
+        this.errors.push(`${String(error)}, coordinator ${(error as errors.ResponseError).coordinator}`)
       }
     }
   }
@@ -81,10 +82,13 @@ async function expectPlaced(contactPoint: string, nodes: number): Promise<void> 
 test(`from 3 nodes to ${MAX_NODES} and back: no error, and no row is lost`, async () => {
   const directory = temporaryDirectory()
   const first = addressAfter(FIRST_ADDRESS, 140)
-  const launched = await launch("belvedere start", directory.path, first, ["--empty", "--nodes", "3"])
+  // The full run also fails if a request stalls, which needs an idle machine.
+  const timeouts = IS_WHOLE ? [] : sampled(LONG_TIMEOUTS, [])
+  const launched = await launch("belvedere start", directory.path, first, ["--empty", "--nodes", "3"], timeouts)
   const client = new Client({
     contactPoints: [`${first}:9042`],
     localDataCenter: "datacenter1",
+    socketOptions: timeouts.length > 0 ? { readTimeout: 90_000 } : {},
     queryOptions: { consistency: types.consistencies.quorum, prepare: true, fetchSize: 100_000 },
   })
   const cluster = async (...args: readonly string[]): Promise<void> => {
