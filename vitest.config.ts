@@ -21,9 +21,6 @@ export default defineConfig({
           "--invocation-count-for-turbofan=50000",
           ...(process.env["PLANTED_BUG"] === undefined ? [] : PLANTING),
         ],
-        // Files share their worker's compiled code, which nearly halves the time of simulated clusters. Tests must
-        // therefore restore every global that they change.
-        isolate: false,
         // Node.js loads the files itself, as in production. The module runner would look up imported names at each use.
         experimental: { viteModuleRunner: false, nodeLoader: false },
         testTimeout: TIMEOUT_MS,

@@ -10,17 +10,24 @@ export type Project = Options & { readonly include: string[]; readonly exclude: 
 const NOT_TESTS = ["**/node_modules/**", "dist/**", "build/**", "examples/**"]
 const MAIN_JOB = "cluster-tests/local-cluster/main-job.test.ts"
 
+/**
+ * Files share their worker's compiled code, which nearly halves the time of simulated clusters. Tests must therefore
+ * restore every global that they change. Files with real nodes get a process and addresses of their own instead, because
+ * the driver may reconnect after its `shutdown()`, and would reach the next file's cluster.
+ */
+const SHARED_WORKERS: Options = { maxWorkers: 2, isolate: false }
+
 /** These have a configuration of their own, so that they never run against a developer's current cluster. */
 export const KUBERNETES_TESTS = "cluster-tests/kubernetes/*.test.ts"
 
 export const PROJECTS: Readonly<Record<string, Project>> = {
-  checks: project("cluster-tests/checks/*.test.ts", { maxWorkers: 2 }),
+  checks: project("cluster-tests/checks/*.test.ts", SHARED_WORKERS),
   quick: project("**/*.test.ts", {
     exclude: ["**/*.*.test.ts", "cluster-tests/{checks,page,containers}/**", KUBERNETES_TESTS, MAIN_JOB],
-    maxWorkers: 2,
+    ...SHARED_WORKERS,
   }),
   "main-job": project(MAIN_JOB),
-  slow: project("**/*.slow.test.ts", { maxWorkers: 2 }),
+  slow: project("**/*.slow.test.ts", SHARED_WORKERS),
   // One more than two cores, because these tests often wait.
   processes: project("**/*.processes.test.ts", { maxWorkers: 3 }),
   page: project("cluster-tests/page/*.test.ts", {
