@@ -172,6 +172,10 @@ export class NodeCoordinator implements Coordinator {
   get inFlight(): number {
     return this.#requests.size
   }
+  /** See RequestTable.track. */
+  trackInFlight(): () => boolean {
+    return this.#requests.track()
+  }
   /** The bytes of replica responses held by reads in flight (reads/read-admission.ts). */
   get heldResponseBytes(): number {
     return this.#exchanges.admission.bytes

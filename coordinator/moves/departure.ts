@@ -3,9 +3,10 @@
 // Members drop their links to a node as soon as they apply its removal, which may be before the node itself does. It
 // gets no response from then on, so it must have stopped coordinating by then:
 //
-// 1. While it still serves clients, it delivers its pending view updates, hints and logged batches.
-// 2. It waits until the other nodes have streamed its ranges.
-// 3. It disconnects its clients, completes their requests, and delivers the hints and batches that those left.
+// 1. While it still serves clients, it delivers its pending view updates, hints and logged batches, and waits until the
+//    other nodes have streamed its ranges.
+// 2. It stops reading from its clients, and completes their requests.
+// 3. It waits for the replicas that those requests still await, and delivers the hints for those that fail.
 // 4. It lets the leader go on, by reporting the copy step or, if it has no tokens, by proposing its removal.
 //
 // Clients are accepted again if the decommission is aborted or reverted.
@@ -20,7 +21,13 @@ import { streamingLevel } from "./move-leader.ts"
 import { awaitedNodes } from "./move-ranges.ts"
 
 const PAUSE_MS = 50
+/**
+ * Under load some view updates are always pending. After every move, a background comparison of views with their base
+ * tables (the view scrub) repairs what is left.
+ */
 const VIEW_UPDATES_TIMEOUT_MS = 30_000
+/** A statement may be waiting for this very move, as REPAIR MATERIALIZED VIEW does. */
+const REQUESTS_TIMEOUT_MS = 30_000
 
 export interface DepartureOptions {
   readonly self: NodeId
@@ -29,6 +36,9 @@ export interface DepartureOptions {
   readonly clock: Clock
   /** The native protocol server. */
   readonly clients: { suspend(isSuspended: boolean): void; readonly hasRequests: boolean }
+  readonly log: (line: string) => void
+  /** Returns a function that tells whether any of the requests to replicas that are in flight now still is. */
+  trackReplicaRequests(): () => boolean
   /** Whether this node still has hints for live nodes, or unfinished logged batches. */
   hasPendingHintsOrBatches(): Promise<boolean>
   /** Whether this node has view updates that it has not delivered yet. */
@@ -41,6 +51,7 @@ export class Departure {
   #disconnectedSince: Epoch | null = null
   /** The number of `leaveWithoutTokens` calls that have disconnected the clients. */
   #removals = 0
+  #isStopped = false
 
   constructor(options: DepartureOptions) {
     this.#options = options
@@ -56,6 +67,10 @@ export class Departure {
     return this.#disconnectedSince === move.since || move.done.includes(self)
   }
 
+  stop(): void {
+    this.#isStopped = true
+  }
+
   /** Must be called at startup and at every new epoch. */
   review(): void {
     this.#options.clients.suspend(this.isImminent)
@@ -63,8 +78,11 @@ export class Departure {
 
   /** Resolves when this node may report the copy step of its decommission, or `shouldContinue` returns false. */
   async prepare({ since }: Move, shouldContinue: () => boolean): Promise<void> {
-    await this.#deliverBacklog(shouldContinue)
-    await this.#waitWhile(shouldContinue, () => this.#awaitsOthers())
+    await this.#waitWhile(shouldContinue, this.#options.hasPendingViewUpdates, VIEW_UPDATES_TIMEOUT_MS)
+    do {
+      await this.#waitWhile(shouldContinue, () => this.#awaitsOthers())
+      await this.#deliverHints(shouldContinue)
+    } while (shouldContinue() && this.#awaitsOthers())
     if (!shouldContinue()) return
     this.#disconnectedSince = since
     await this.#disconnectClients(shouldContinue)
@@ -72,10 +90,12 @@ export class Departure {
 
   /** Calls `remove` once this node may be removed. REQUIRES: it has no tokens, so that it needs no range movement. */
   async leaveWithoutTokens(remove: () => Promise<void>): Promise<void> {
-    await this.#deliverBacklog(() => true)
+    const shouldContinue = (): boolean => !this.#isStopped
+    await this.#waitWhile(shouldContinue, this.#options.hasPendingViewUpdates, VIEW_UPDATES_TIMEOUT_MS)
+    await this.#deliverHints(shouldContinue)
     this.#removals++
     try {
-      await this.#disconnectClients(() => true)
+      await this.#disconnectClients(shouldContinue)
       await remove()
     } finally {
       this.#removals--
@@ -83,31 +103,40 @@ export class Departure {
     }
   }
 
-  /** Whether the leader would not end the copy step even if all leaving nodes had reported it. */
+  /** Whether the leader would not end the copy step even if all live leaving nodes had reported it. */
   #awaitsOthers(): boolean {
-    const { metadata, liveness } = this.#options
+    const { self, metadata, liveness } = this.#options
     const snapshot = metadata.current()
-    const excused = [...subjectsOf(snapshot.move), ...(snapshot.move?.done ?? [])]
+    const excused = [
+      ...subjectsOf(snapshot.move).filter((node) => node === self || liveness.isAlive(node)),
+      ...(snapshot.move?.done ?? []),
+    ]
     const awaited = awaitedNodes(snapshot, streamingLevel(metadata)) ?? []
     return awaited.some((node) => !excused.includes(node)) || awaitedKeepers(snapshot, liveness).length > 0
   }
 
-  async #deliverBacklog(shouldContinue: () => boolean): Promise<void> {
-    const { clock, hasPendingHintsOrBatches, hasPendingViewUpdates } = this.#options
-    // Under load some view updates are always pending, hence the timeout. After every move, a background comparison of
-    // views with their base tables (the view scrub) repairs what is left.
-    const untilMs = clock.monotonicMs() + VIEW_UPDATES_TIMEOUT_MS
-    await this.#waitWhile(shouldContinue, () => hasPendingViewUpdates() && clock.monotonicMs() < untilMs)
+  async #disconnectClients(shouldContinue: () => boolean): Promise<void> {
+    const { clients, trackReplicaRequests } = this.#options
+    this.review()
+    await this.#waitWhile(shouldContinue, () => clients.hasRequests, REQUESTS_TIMEOUT_MS)
+    await this.#waitWhile(shouldContinue, trackReplicaRequests(), REQUESTS_TIMEOUT_MS)
+    await this.#deliverHints(shouldContinue)
+  }
+
+  async #deliverHints(shouldContinue: () => boolean): Promise<void> {
+    const { hasPendingHintsOrBatches, log } = this.#options
+    if (!shouldContinue() || !(await hasPendingHintsOrBatches())) return
+    log("LEAVING: waiting until this node's hints and logged batches are delivered")
     await this.#waitWhile(shouldContinue, hasPendingHintsOrBatches)
   }
 
-  async #disconnectClients(shouldContinue: () => boolean): Promise<void> {
-    const { clients, hasPendingHintsOrBatches } = this.#options
-    this.review()
-    await this.#waitWhile(shouldContinue, () => clients.hasRequests || hasPendingHintsOrBatches())
-  }
-
-  async #waitWhile(shouldContinue: () => boolean, isPending: () => boolean | Promise<boolean>): Promise<void> {
-    while (shouldContinue() && (await isPending())) await this.#options.clock.sleep(PAUSE_MS)
+  async #waitWhile(
+    shouldContinue: () => boolean,
+    isPending: () => boolean | Promise<boolean>,
+    timeoutMs = Infinity,
+  ): Promise<void> {
+    const { clock } = this.#options
+    const deadlineMs = clock.monotonicMs() + timeoutMs
+    while (shouldContinue() && clock.monotonicMs() < deadlineMs && (await isPending())) await clock.sleep(PAUSE_MS)
   }
 }

@@ -13,7 +13,7 @@ import { incompleteIn, splitAtMarks } from "../cluster/cluster-damage.ts"
 import type { Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import { quorum } from "../cluster/consistency.ts"
 import type { DroppedReplicas } from "../cluster/move.ts"
-import { isLost } from "../cluster/moves.ts"
+import { isLost, subjectsOf } from "../cluster/moves.ts"
 import { rangeOfPlaced } from "../cluster/placement.ts"
 
 type Aliveness = Pick<Liveness, "isAlive">
@@ -108,6 +108,19 @@ export function snapshotTakers(snapshot: Snapshot, liveness: Aliveness): Dropped
     if (holders.length > 0) takers.set(keyspace, [...new Set([...(earlier.get(keyspace) ?? []), ...holders])])
   }
   return takers.size === 0 ? null : Object.fromEntries([...earlier, ...takers])
+}
+
+/** Whether the node, which is a member `before` but not `after`, may have the last copy of some rows. */
+export function mayLeaveWithLastCopy(before: Snapshot, after: Snapshot, node: NodeId): boolean {
+  if (Object.values(after.move?.dropped ?? {}).some((nodes) => nodes.includes(node))) return true
+  // A node that has missed the end of its move cannot know the leader's finding, which requires a lost replica.
+  const leavers = subjectsOf(before.move)
+  return (
+    leavers.includes(node) &&
+    before.move?.kind === "leave" &&
+    after.move?.epoch !== before.move.epoch &&
+    [...before.nodes.keys()].some((other) => !leavers.includes(other) && isLost(after, other))
+  )
 }
 
 function placementsOf(snapshot: Snapshot): Placement[] {

@@ -83,6 +83,7 @@ export class Mover {
   stop(): void {
     this.#isStopped = true
     this.#rebuild.abort()
+    this.departure.stop()
     this.#unsubscribe?.()
     if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
   }

@@ -86,10 +86,20 @@ export class RequestTable {
 
   /** Calls `visit` for each request that is in flight now, unless an earlier call has ended or renumbered it. */
   visitAll(visit: (request: InFlight) => void, doing: string): void {
-    for (const id of this.#slots.flatMap((request) => request?.requestId ?? [])) {
+    for (const id of this.#ids()) {
       const request = this.get(id)
       if (request !== null) this.#guard(() => visit(request), doing)
     }
+  }
+
+  /** Returns a function that tells whether any of the requests that are in flight now still is. */
+  track(): () => boolean {
+    const ids = this.#ids()
+    return () => ids.some((id) => this.#queued(id) !== null)
+  }
+
+  #ids(): number[] {
+    return this.#slots.flatMap((request) => request?.requestId ?? [])
   }
 
   get(id: number): InFlight | null {

@@ -21,7 +21,7 @@
 //      computed from a read          staleEpoch: retries on all owners, keeping the original epoch
 //      the client has its response   truncated: counts it as done. staleEpoch: hints the owners that lack it
 //
-//    A replica that is removed from the cluster before it responds counts as `staleEpoch`.
+//    A replica that is removed from the cluster before it responds counts as `staleEpoch`, or for a delivery as a timeout.
 import {
   CONSISTENCY,
   type Consistency,
@@ -86,8 +86,9 @@ export class WritePath {
     deps.router.handle(VERB.writeAck, (message) => this.#acknowledged(message))
     deps.router.handle(VERB.writeFailed, (message) => this.#refused(message, message.bytes.readUInt16BE(message.at)))
     onReplicaRemoved(deps, requests, (record, node) => {
-      if (record instanceof WriteRecord && record.states[record.nodes.indexOf(node)] === REPLICA.waiting)
-        this.#handleNewerMetadata(record, node, FAILURE.staleEpoch)
+      if (!(record instanceof WriteRecord) || record.states[record.nodes.indexOf(node)] !== REPLICA.waiting) return
+      if (record.isDelivery) this.#settle(record, node, false, FAILURE.timeout)
+      else this.#handleNewerMetadata(record, node, FAILURE.staleEpoch)
     })
   }
 

@@ -11,7 +11,7 @@
 // A decommissioned node may lose its links before the log entry that removes it arrives. It asks for the state instead:
 //
 //   request   [ "member?", host id, null, true ]
-//   response  as above, followed by the metadata state as JSON if the requester is no member. Older releases omit that.
+//   response  as above, followed by the metadata state as JSON if the requester is not a member. Older releases omit it.
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import { confirmedDialectIn } from "../../runtime/dialect-claim.ts"
 import type { DialectAgreement } from "./dialect-agreement.ts"
@@ -63,13 +63,18 @@ export async function askWhetherMember(requester: MemberCheckRequester, target: 
   return true
 }
 
-/** Installs the target's metadata state if this node is no member in it. */
-export async function fetchOwnRemoval(requester: MemberCheckRequester, target: string): Promise<void> {
+/**
+ * Installs the target's metadata state if this node is not a member in it. Resolves with false if the target runs an older
+ * release, which only reports the removal.
+ */
+export async function fetchOwnRemoval(requester: MemberCheckRequester, target: string): Promise<boolean> {
   const { network, metadata, config } = requester
   const question = encodeControl(["member?", requester.ownHello().hostId, null, true])
   const answer = await askByAddress(network, target, config.listenPort, question)
-  if (typeof answer !== "string" && answer[0] === "member" && typeof answer[7] === "string")
-    await metadata.install(JSON.parse(answer[7]) as MetadataState)
+  if (typeof answer === "string" || answer[0] !== "member" || answer[2] !== false) return true
+  if (typeof answer[7] !== "string") return false
+  await metadata.install(JSON.parse(answer[7]) as MetadataState)
+  return true
 }
 
 /** Resolves with another address at which the sender's host id still answers, or with null if there is none. */
@@ -110,7 +115,7 @@ export async function memberResponse(
   const { epoch, nodes } = metadata.state()
   const member = nodes.find((node) => node.hostId === hostId)
   if (member === undefined || member.lost !== undefined) {
-    const state = member === undefined && wantsState ? [JSON.stringify(metadata.state())] : []
+    const state = wantsState ? [JSON.stringify(metadata.state())] : []
     return ["member", epoch, false, 0, false, false, hello, ...state]
   }
   const age = peerAges.heardOf(member.node)?.age ?? 0

@@ -216,10 +216,11 @@ export class StaleDataWatch {
     this.#askedMs = clock.monotonicMs()
     this.#isAsking = true
     await this.checkFormerAddress()
-    // The state may be large, so the peers are asked for it in turn.
-    if (parts.mover.departure.isImminent)
-      await fetchOwnRemoval(parts, peers[this.#removalFetches++ % peers.length] as string)
-    if (!this.#isDecommissioned) await Promise.all(peers.map((peer) => this.ask(peer)))
+    // A leaving node expects its removal, so it asks for the state instead of a verdict. That may be large, so it asks the
+    // peers in turn.
+    const { isImminent } = parts.mover.departure
+    if (!isImminent || !(await fetchOwnRemoval(parts, peers[this.#removalFetches++ % peers.length] as string)))
+      await Promise.all(peers.map((peer) => this.ask(peer)))
     this.#isAsking = false
   }
 }

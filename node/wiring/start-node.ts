@@ -6,6 +6,7 @@
 import { confirmDialect } from "./review-dialect.ts"
 import { MetadataUnavailableError, type Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { isLost } from "../../coordinator/cluster/moves.ts"
+import { mayLeaveWithLastCopy } from "../../coordinator/moves/last-copies.ts"
 import { createPagingKeyAfterUpgrade } from "../../coordinator/statements/paging-key.ts"
 import { ALL_BUCKETS } from "../../coordinator/cluster/ring-buckets.ts"
 import { allViews } from "../../coordinator/views/state/view-state.ts"
@@ -187,7 +188,7 @@ function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot)
   if (!isLost(before, parts.self) && isLost(snapshot, parts.self)) {
     const wasJoining = before.nodes.get(parts.self)?.state === "joining"
     if (!wasJoining) parts.log.info("DECOMMISSIONED: this node no longer owns any data, and can be stopped")
-    if (Object.values(snapshot.move?.dropped ?? {}).some((nodes) => nodes.includes(parts.self)))
+    if (mayLeaveWithLastCopy(before, snapshot, parts.self))
       parts.log.warn("Keep this node's data directory: it may have the last copy of some rows")
     stopTransports(parts)
   }

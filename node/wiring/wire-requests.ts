@@ -269,6 +269,7 @@ function wireMover(
     preserve: async (table, name) => operations && preserveTable(operations, metadata.current().schema, table, name),
     sizes,
     clients,
+    trackReplicaRequests: () => coordinator.trackInFlight(),
     hasPendingViewUpdates: () => views.pending > 0,
     hasPendingHintsOrBatches: async () =>
       [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0) ||

@@ -1,6 +1,7 @@
 // Members drop their links to a node as soon as it is removed. These tests cover what that means for a decommissioned
 // node, for its clients, and for the requests that await it.
 import { expect, test, vi } from "vitest"
+import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { errorOf } from "../../cql/protocol/client-side.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
@@ -36,6 +37,20 @@ async function connect(cluster: SimulatedCluster): Promise<CqlClient> {
 
 function acceptsClients(cluster: SimulatedCluster): Promise<boolean> {
   return cluster.wait(connect(cluster).then(Boolean, () => false))
+}
+
+/** Keeps the nodes from reporting the copy step, until the returned function is called. */
+function holdReports(cluster: SimulatedCluster, nodes = OTHERS): () => void {
+  const spies = nodes.map((node) => {
+    const { metadata, process } = cluster.node(node)
+    const propose = metadata.propose.bind(metadata)
+    return vi
+      .spyOn(metadata, "propose")
+      .mockImplementation((change) =>
+        change.kind === "stepDone" ? process.clock.sleep(100).then(() => 0) : propose(change),
+      )
+  })
+  return () => spies.forEach((spy) => spy.mockRestore())
 }
 
 /** Resolves with "done", "closed" or the server's error. */
@@ -163,6 +178,100 @@ test("a leaving node serves clients until the others have streamed", async () =>
   expect(cluster.state.move).toMatchObject({ kind: "leave", step: "copy" })
   expect(await acceptsClients(cluster)).toBe(true)
 })
+
+test("a leaving node serves clients while a companion is down", async () => {
+  const cluster = await startMembers({ seed: 1, nodes: 5, factor: 3 })
+  holdReports(cluster, [5])
+  const release = holdReports(cluster)
+  await operate(cluster, LEAVER, "decommission", { hosts: "10.0.0.5" })
+  cluster.kill(5)
+  await cluster.sleep(3000)
+  release()
+  await cluster.sleep(5000)
+  expect(await acceptsClients(cluster)).toBe(true)
+})
+
+test("a leaving node serves clients while it has hints to deliver", async () => {
+  const cluster = await start()
+  const { hints } = cluster.node(LEAVER).parts
+  const release = holdReports(cluster)
+  await operate(cluster, LEAVER, "decommission")
+  await cluster.sleep(1000)
+  const pending = vi.spyOn(hints, "pendingBytes").mockReturnValue(1)
+  release()
+  await cluster.sleep(5000)
+  expect([cluster.state.move?.step, await acceptsClients(cluster)]).toEqual(["copy", true])
+  pending.mockRestore()
+  await untilMembers(cluster, 3)
+})
+
+test("a statement that waits for the decommission does not block it", async () => {
+  const cluster = await start()
+  const client = await cluster.wait(connect(cluster))
+  const release = holdReports(cluster)
+  await operate(cluster, LEAVER, "decommission")
+  const repair = client.query("REPAIR MATERIALIZED VIEW ks.by_v", { consistency: CONSISTENCY.one }).catch(String)
+  await cluster.sleep(1000)
+  release()
+  await untilMembers(cluster, 3)
+  expect(await cluster.wait(repair)).toMatch("closed the connection")
+})
+
+test("a replica gets the hints for the last writes that the leaving node acknowledged", async () => {
+  const cluster = await start()
+  await run(cluster, 1, "DROP MATERIALIZED VIEW ks.by_v")
+  const client = await cluster.wait(connect(cluster))
+  const release = holdReports(cluster)
+  await operate(cluster, LEAVER, "decommission")
+  await cluster.sleep(5000)
+  const { network } = cluster.node(LEAVER).parts
+  const send = network.send.bind(network)
+  vi.spyOn(network, "send").mockImplementation(
+    (to, lane, bytes, ...rest) => (to === 3 && bytes[0] === VERB.write) || send(to, lane, bytes, ...rest),
+  )
+  for (const k of KEYS) expect(await cluster.wait(insert(client, k))).toBe("done")
+  release()
+  await untilMembers(cluster, 3)
+  await cluster.converged("ks", "t", 0)
+})
+
+test("a peer that does not respond leaves no rejection on a node that has missed its removal", async () => {
+  const cluster = await start()
+  const { network, admission } = cluster.node(LEAVER).parts
+  vi.spyOn(network, "requestByAddress").mockRejectedValueOnce(new Error("no response in time"))
+  loseRemovalNotice(cluster)
+  await operate(cluster, LEAVER, "decommission")
+  await cluster.sleep(20_000)
+  expect(await operate(cluster, LEAVER, "netstats")).toMatchObject({ mode: "DECOMMISSIONED" })
+  expect(admission.rejection).toBeNull()
+})
+
+test.each([
+  { lost: [], warnings: [] },
+  { lost: [3], warnings: ["Keep this node's data directory: it may have the last copy of some rows"] },
+])(
+  "a node that has missed the end of its decommission warns if others were lost: $lost",
+  async ({ lost, warnings }) => {
+    const cluster = await start()
+    const warn = vi.spyOn(cluster.node(LEAVER).parts.log, "warn")
+    const release = hold(cluster, "switch")
+    await operate(cluster, LEAVER, "decommission")
+    await cluster.simulation.run(() => cluster.state.move?.step === "switch" && cluster.isStable)
+    cluster.partition([LEAVER], OTHERS)
+    release()
+    await untilMembers(cluster, 3)
+    for (const node of lost) {
+      cluster.kill(node)
+      await cluster.sleep(5000)
+      await operate(cluster, 1, "removenode", { host: `10.0.0.${node}` })
+      await untilMembers(cluster, 2)
+    }
+    cluster.heal()
+    await cluster.sleep(20_000)
+    expect(await operate(cluster, LEAVER, "netstats")).toMatchObject({ mode: "DECOMMISSIONED" })
+    expect(warn.mock.calls.flat().filter((line) => line.startsWith("Keep"))).toEqual(warnings)
+  },
+)
 
 test("a node rejects clients at the end of its decommission, even after a restart, until that is aborted", async () => {
   const cluster = await start()
