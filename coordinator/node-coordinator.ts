@@ -24,7 +24,7 @@ import { mutationTokenHigh, mutationTokenLow } from "../data/mutation.ts"
 import type { CoordinatorDeps } from "./requests/coordinator-deps.ts"
 import { reportUnexpected } from "./requests/failure.ts"
 import type { ClusterMetadata } from "./cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "./cluster/features.ts"
+import { supports } from "./cluster/features.ts"
 import { ClusterView } from "./cluster/cluster-view.ts"
 import { isSerial } from "./cluster/consistency.ts"
 import type { TruncationBarrier } from "./cluster/truncation-barrier.ts"
@@ -269,7 +269,7 @@ export class NodeCoordinator implements Coordinator {
     const sink = rows as RowSink & AggregatesSink
     const isScan = command.aggregateLevel === SCAN_LEVEL
     const isSide = command.table.view?.join !== undefined || command.table.view?.groups === undefined
-    if (!isSide || this.#metadata.outdatedMember(FEATURE_LEVEL.sideAggregates) === null)
+    if (!isSide || supports(this.#metadata, "sideAggregates"))
       return new (isScan ? GroupScan : GroupRead)(parts, command, level).start(sink, completion)
     if (isScan) sink.scanEnded(false)
     else sink.aggregates(null)

@@ -89,7 +89,7 @@ export async function restoreTables(
   await checkKnowsDialects(admin, manifest)
   const { level, view } = requiredRelease(schema)
   if (part === null) await checkUpgraded(admin, level, causeOf({ level, view }))
-  else await checkUpgraded(admin, FEATURE_LEVEL.damage, "one keyspace or table")
+  else await checkUpgraded(admin, FEATURE_LEVEL.tableLoads, "one keyspace or table")
   const endpoints = await adminEndpoints(admin, hosts)
   const state = (await askNode(
     admin,

@@ -2,6 +2,7 @@
 // that an older release would misread is proposed only when every member has reached the level that introduced it.
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
+import type { ClusterMetadata } from "./cluster-metadata.ts"
 
 export const FEATURE_LEVEL = {
   /** Releases that send no level. */
@@ -25,16 +26,48 @@ export const FEATURE_LEVEL = {
   largeClusters: 7,
   /** Tables with `transactional_mode`, and synced writes. */
   transactions: 8,
-  /** Reports of incomplete replicas, refills, and the checks that every change of owners passes. */
+  /** Reports of incomplete replicas, and refills. */
   damage: 9,
+  /** The checks and steps that protect quorum writes in every change of owners. */
+  safeMoves: 9,
+  /** Tables are marked while a restore or an import loads them. */
+  tableLoads: 9,
+  /** Replacing, renaming and indexing views, and the other views that release 0.4.0 would misread. */
+  viewVersions: 9,
+  /** Nodes tell each other of stalled views and omitted rows. */
+  viewReports: 9,
+  /** WAIT FOR VIEW WITH REPAIR. */
+  repairingWaits: 9,
+  /** A stage reads many groups in one request. */
+  stageBatches: 9,
   /** Replicas cache the aggregates of one side of a join. */
   sideAggregates: 9,
   /** The sources of a stream report their repair baselines. */
   streamBaselines: 9,
 } as const
 
+export type Feature = keyof typeof FEATURE_LEVEL
+
+type Members = Pick<ClusterMetadata, "outdatedMember">
+
 /** The level of this release. */
-export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.damage
+export const OWN_FEATURE_LEVEL: number = Object.values<number>(FEATURE_LEVEL).reduce((a, b) => Math.max(a, b))
+
+/** Whether every member is known to have the feature. */
+export function supports(members: Members, feature: Feature): boolean {
+  return members.outdatedMember(FEATURE_LEVEL[feature]) === null
+}
+
+/** If a member lacks the feature, throws a `Refusal` that names it and the operation `what`. */
+export function requireFeature(
+  members: Members,
+  feature: Feature,
+  what: string,
+  Refusal: new (message: string) => Error,
+): void {
+  const outdated = members.outdatedMember(FEATURE_LEVEL[feature])
+  if (outdated !== null) throw new Refusal(outdatedMessage(outdated, what))
+}
 
 /** The error message for rejecting the operation `what` because the given member runs an older release. */
 export function outdatedMessage({ listenAddress, listenPort }: NodeDescriptor, what: string): string {

@@ -61,7 +61,7 @@ export type MoveChange =
   | ({ readonly kind: "beginMove" } & MoveStart)
   /** Starts one move for several nodes, all of the same kind. Requires FEATURE_LEVEL.largeClusters. */
   | { readonly kind: "beginJointMove"; readonly starts: readonly MoveStart[] }
-  /** Clears `awaitsJoiners`. Both require FEATURE_LEVEL.damage. */
+  /** Clears `awaitsJoiners`. Both require FEATURE_LEVEL.safeMoves. */
   | { readonly kind: "joinersUp"; readonly move: Epoch }
   /** Switches reads back to the old owners, in order to abandon the move. Requires FEATURE_LEVEL.largeClusters. */
   | { readonly kind: "revertSwitch"; readonly move: Epoch }

@@ -1,5 +1,5 @@
 import type { Change, ClusterMetadata } from "./cluster-metadata.ts"
-import { FEATURE_LEVEL } from "./features.ts"
+import { supports } from "./features.ts"
 
 /**
  * Proposes the changes as one log entry, because every entry costs every node a sync and a new snapshot. While a member
@@ -12,5 +12,5 @@ export async function proposeAll(metadata: ClusterMetadata, changes: readonly Ch
 
 /** Whether every member understands batches and joint moves. */
 export function allowsJointChanges(metadata: ClusterMetadata): boolean {
-  return metadata.outdatedMember(FEATURE_LEVEL.largeClusters) === null
+  return supports(metadata, "largeClusters")
 }

@@ -49,10 +49,10 @@ export function causeOf({ level, view }: RequiredRelease): string {
 
 function levelOf(table: TableDescriptor): number {
   if (table.transactionalMode !== undefined) return FEATURE_LEVEL.transactions
-  if ((table.view?.isRevised ?? table.view?.unnest?.isWrapped) === true) return FEATURE_LEVEL.damage
-  if ((table.view?.nullableKeyColumns ?? table.bareKey) !== undefined) return FEATURE_LEVEL.damage
-  if (table.view?.provenClustering !== undefined) return FEATURE_LEVEL.damage
-  if (hasVersions(table)) return FEATURE_LEVEL.damage
+  if ((table.view?.isRevised ?? table.view?.unnest?.isWrapped) === true) return FEATURE_LEVEL.viewVersions
+  if ((table.view?.nullableKeyColumns ?? table.bareKey) !== undefined) return FEATURE_LEVEL.viewVersions
+  if (table.view?.provenClustering !== undefined) return FEATURE_LEVEL.viewVersions
+  if (hasVersions(table)) return FEATURE_LEVEL.viewVersions
   if (!levels.has(table)) levels.set(table, levelOfContents(table))
   return levels.get(table) as number
 }
@@ -67,7 +67,7 @@ function hasVersions({ view }: TableDescriptor): boolean {
 }
 
 function levelOfContents(table: TableDescriptor): number {
-  if (!hasLevel8Syntax(table)) return FEATURE_LEVEL.damage
+  if (!hasLevel8Syntax(table)) return FEATURE_LEVEL.viewVersions
   return isLevel4Table(table) ? earlierLevel(table) : FEATURE_LEVEL.viewSemantics
 }
 

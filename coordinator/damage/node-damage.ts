@@ -6,7 +6,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { ScheduledTask } from "../../runtime/scheduled-task.ts"
 import { type DamageChange, type IncompleteRanges, tablesInGap } from "../cluster/cluster-damage.ts"
 import type { Snapshot, Unsubscribe } from "../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { supports } from "../cluster/features.ts"
 import { isLost } from "../cluster/moves.ts"
 import { type DamageDeps, markedFor, markedTables, suspectViews } from "./damage-deps.ts"
 import { describeDamage, type IncompleteReplica } from "./damage-report.ts"
@@ -114,7 +114,7 @@ export class NodeDamage {
     this.#log()
     const change = this.#change()
     if (change === null || isLost(metadata.current(), self)) return
-    if (metadata.outdatedMember(FEATURE_LEVEL.damage) !== null) return this.#reporting.runAfter(UPGRADE_POLL_MS)
+    if (!supports(metadata, "damage")) return this.#reporting.runAfter(UPGRADE_POLL_MS)
     // The report ends the gaps, so their marks must be durable.
     for (const { table, cause } of this.#ownMarks()) if (cause === "gained") await damage.settle(table.id)
     await metadata.propose(change)

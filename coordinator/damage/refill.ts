@@ -13,7 +13,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { rangeContains, rangesIntersect } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
+import { requireFeature } from "../cluster/features.ts"
 import { Checkpoint, type CheckpointFile } from "../moves/checkpoint.ts"
 import { doubtLanes, reportLoss } from "../moves/lost-writes.ts"
 import { type DamageDeps, markedFor, suspectViews } from "./damage-deps.ts"
@@ -76,8 +76,7 @@ export class Refill {
         table.kind !== "view" || !canRestoreViews(this.#snapshot, table.keyspace) || isProven || isAutomatic,
     )
     if (pieces.length === 0) return []
-    const outdated = metadata.outdatedMember(FEATURE_LEVEL.damage)
-    if (outdated !== null) throw new RefillError(outdatedMessage(outdated, "A refill"))
+    requireFeature(metadata, "damage", "A refill", RefillError)
     const [down] = pieces.flatMap(({ sources }) => sources.awaited)
     if (down !== undefined)
       throw new RefillError(

@@ -10,7 +10,7 @@ import type { ReadCommand } from "../../data/read-command.ts"
 import type { Placement } from "../../data/topology.ts"
 import type { Buffer, MaybePromise } from "../../runtime/pure.ts"
 import { isSerial } from "../cluster/consistency.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { supports } from "../cluster/features.ts"
 import type { ReadExchange } from "../reads/read-exchange.ts"
 import { chooseReplicas } from "../reads/read-replicas.ts"
 import type { Completion } from "../requests/coordinator.ts"
@@ -95,7 +95,7 @@ export class LookupReader {
     if (isSerial(this.#consistency) || this.#consistency === CONSISTENCY.any || this.isLocal(command)) return false
     // Ordinary reads wait for admission.
     if (exchanges.admission.isFullFor(command.table.id)) return false
-    return deps.metadata.outdatedMember(FEATURE_LEVEL.readShortcuts) === null
+    return supports(deps.metadata, "readShortcuts")
   }
 
   #placementOf({ table, target }: ReadCommand): Placement {

@@ -8,7 +8,7 @@ import { kindOfError } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { supports } from "../cluster/features.ts"
 import type { OpenedSegment } from "../requests/block-messages.ts"
 import { BlockRequestError } from "./block-client.ts"
 import type { CopiedRange, CopierDeps, CopyPlan, CopyStats } from "./copy-plan.ts"
@@ -92,8 +92,7 @@ export class BlockCopy {
   #mayCopy({ end }: TokenRange): boolean {
     const { self, metadata } = this.#deps
     const table = this.#plan.currentSchema()
-    if (table === null || !this.#isWanted() || metadata.outdatedMember(FEATURE_LEVEL.largeClusters) !== null)
-      return false
+    if (table === null || !this.#isWanted() || !supports(metadata, "largeClusters")) return false
     // An index cannot be built from a marked range.
     if (table.indexes.length > 0 && this.#deps.damage?.tables.has(table.id) === true) return false
     const isServing = metadata.current().placement(table.keyspace, end.high, end.low).read.includes(self)
@@ -106,7 +105,7 @@ export class BlockCopy {
     const { id: table } = this.#plan.table
     const { format } = this.#streams
     const session = this.#deps.openSession()
-    const usesBaselines = sources.length > 1 && metadata.outdatedMember(FEATURE_LEVEL.streamBaselines) === null
+    const usesBaselines = sources.length > 1 && supports(metadata, "streamBaselines")
     const needed = new NeededSlices()
     let range = rest
     let incoming: IncomingSegment | null = null

@@ -9,7 +9,7 @@ import {
   type Snapshot,
   StaleSchemaError,
 } from "../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { FEATURE_LEVEL, supports } from "../cluster/features.ts"
 import type { Move, MoveChange, MoveStart } from "../cluster/move.ts"
 import { isLost, needsJointChanges, startOfMove, subjectsOf } from "../cluster/moves.ts"
 import { allowsJointChanges } from "../cluster/propose-all.ts"
@@ -58,15 +58,13 @@ export class MoveLeader {
       const areUp = subjectsOf(move).every((node) => liveness.isAlive(node) && this.#reports.hasFinished(move, node))
       return areUp ? { kind: "joinersUp", move: move.epoch } : null
     }
-    const hasOlderMember = metadata.outdatedMember(FEATURE_LEVEL.operations) !== null
+    const hasOlderMember = !supports(metadata, "operations")
     const change = { kind: "nextStep", move: move.epoch, from: move.step } as const
     const waitingFor = awaitedNodes(snapshot, streamingLevel(metadata))
     if (waitingFor === null) {
       const isRevertible =
         needsJointChanges(move) ||
-        (move.kind === "replication"
-          ? metadata.outdatedMember(FEATURE_LEVEL.damage) === null
-          : allowsJointChanges(metadata))
+        (move.kind === "replication" ? supports(metadata, "safeMoves") : allowsJointChanges(metadata))
       if (isRevertible) return this.#afterSwitch(snapshot, move)
       if (!this.#isSwitchApplied(snapshot, move) || needsLeaver() || this.#awaitsKeepers(snapshot)) return null
       return move.kind === "replication" && !hasOlderMember ? { ...change, dropped: droppedReplicas(snapshot) } : change
@@ -146,7 +144,7 @@ export async function tryToPropose(metadata: ClusterMetadata, change: Change): P
 /** The leader waits only for the ranges that every member's release streams. */
 export function streamingLevel(metadata: ClusterMetadata): number {
   return (
-    [FEATURE_LEVEL.damage, FEATURE_LEVEL.operations].find((level) => metadata.outdatedMember(level) === null) ??
+    [FEATURE_LEVEL.safeMoves, FEATURE_LEVEL.operations].find((level) => metadata.outdatedMember(level) === null) ??
     FEATURE_LEVEL.none
   )
 }

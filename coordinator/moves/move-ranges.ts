@@ -58,7 +58,7 @@ function receiversOf(snapshot: Snapshot, keyspace: string, placement: Placement,
   const former = replication.readers
   // The built-in keyspaces hold only logs, and shrink in any small cluster.
   const shrinks = snapshot.move?.kind === "leave" && next.length < read.length && !isBuiltInKeyspace(keyspace)
-  if (former === null) return shrinks && level >= FEATURE_LEVEL.damage ? next : pending
+  if (former === null) return shrinks && level >= FEATURE_LEVEL.safeMoves ? next : pending
   const dataCenters = read.map((owner) => snapshot.nodes.get(owner)?.dataCenter ?? "")
   const dropsReplica = read.some((owner) => !next.includes(owner))
   return dropsReplica || (level >= FEATURE_LEVEL.operations && weakensQuorums(former, replication, dataCenters))
@@ -71,9 +71,9 @@ const knownReceivers = new WeakMap<readonly PlacedRange[], ReadonlySet<NodeId>>(
 /** The nodes that have `missingRanges`. Every node asks at every epoch of a move, so the answer is kept with the ring. */
 function allReceivers(snapshot: Snapshot, keyspace: string, level: number): ReadonlySet<NodeId> {
   const ranges = snapshot.ranges(keyspace)
-  const known = level < FEATURE_LEVEL.damage ? undefined : knownReceivers.get(ranges)
+  const known = level < FEATURE_LEVEL.safeMoves ? undefined : knownReceivers.get(ranges)
   const nodes = known ?? new Set(ranges.flatMap(({ placement }) => receiversOf(snapshot, keyspace, placement, level)))
-  if (level >= FEATURE_LEVEL.damage) knownReceivers.set(ranges, nodes)
+  if (level >= FEATURE_LEVEL.safeMoves) knownReceivers.set(ranges, nodes)
   return nodes
 }
 

@@ -8,7 +8,7 @@ import type { ReadCommand } from "../../data/read-command.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { supports } from "../cluster/features.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, incompleteCodeOf, isIncomplete, localRejection } from "../requests/failure.ts"
 import { type Message, VERB } from "../requests/messages.ts"
@@ -124,7 +124,7 @@ export class Exchanges {
     if (pageBytes === Infinity) return pageBytes
     // An older release ignores the limit and resends all remaining rows with each page, so use as few pages as
     // possible.
-    if (required > 1 && this.#deps.metadata.outdatedMember(FEATURE_LEVEL.operations) !== null) return this.pageBytes
+    if (required > 1 && !supports(this.#deps.metadata, "operations")) return this.pageBytes
     return Math.min(roundedPageBytes(pageBytes), this.pageBytes)
   }
 

@@ -30,7 +30,7 @@ import { type MaybePromise, assert, isPromise } from "../../runtime/pure.ts"
 import { splitAtMarks } from "../cluster/cluster-damage.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { validateForRead } from "../cluster/consistency.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { supports } from "../cluster/features.ts"
 import { caughtUpOr } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
@@ -75,7 +75,7 @@ export class ReadPath {
   read(requested: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     validateForRead(consistency)
     const { omissions } = sink
-    const mayOmit = omissions !== undefined && this.#deps.metadata.outdatedMember(FEATURE_LEVEL.readShortcuts) === null
+    const mayOmit = omissions !== undefined && supports(this.#deps.metadata, "readShortcuts")
     const command = mayOmit ? { ...requested, omissions } : requested
     const { table, target } = command
     if (table.kind === "virtual") {
@@ -316,7 +316,7 @@ export class ReadPath {
    */
   #mustReadWhole(command: ReadCommand, data: ReplicaResponse): boolean {
     if (command.pageBytes !== undefined || data.node !== this.#view.self || !isCutResponse(data.bytes)) return false
-    return this.#deps.metadata.outdatedMember(FEATURE_LEVEL.operations) !== null
+    return !supports(this.#deps.metadata, "operations")
   }
 
   /** Runs a follow-up command for `read`, at the same consistency level or from the same fixed nodes. */

@@ -25,7 +25,7 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { incompleteIn } from "../cluster/cluster-damage.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { supports } from "../cluster/features.ts"
 import { failedReplicaOf } from "../reads/failed-replica.ts"
 import { type ReadPosition, restOfPartition } from "../reads/read-position.ts"
 import { ScanPage } from "../reads/scan-page.ts"
@@ -158,7 +158,7 @@ class RangeRepair {
     const { table, replicas, isSlow, unprovenFrom } = this.#task
     for (let attempt = 1; ; attempt++) {
       this.#check()
-      const hasRowHashes = metadata.outdatedMember(FEATURE_LEVEL.largeClusters) === null
+      const hasRowHashes = supports(metadata, "largeClusters")
       const hashing = hasRowHashes ? { seed: random.uint32(), writtenFrom: this.#writtenFrom } : undefined
       const request = { table, range, leaves: FANOUT, isSlow, unprovenFrom, hashing, timeoutMs: this.#timeoutMs }
       const answers = await this.#options.digests.requestDigests(replicas, request)

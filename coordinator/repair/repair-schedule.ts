@@ -25,7 +25,7 @@ import type { ReportBug } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { ScheduledTask } from "../../runtime/scheduled-task.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { supports } from "../cluster/features.ts"
 import { ownReplicaSet } from "../cluster/replica-set.ts"
 import type { RepairProofs } from "./repair-proofs.ts"
 import { RepairError, type RepairSession, notAlive } from "./range-repair.ts"
@@ -186,7 +186,7 @@ export class RepairSchedule {
     return (
       clock.monotonicMs() - this.#ringSinceMs >= FIRST_AFTER_SECONDS * 1000 &&
       proofs.boundOf(table.id, range) === 0 &&
-      metadata.outdatedMember(FEATURE_LEVEL.purgeProof) === null &&
+      supports(metadata, "purgeProof") &&
       [table, ...table.views].some(({ id }) => hasHeldTombstones(id))
     )
   }

@@ -16,7 +16,7 @@ import { FULL_RANGE } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { supports } from "../cluster/features.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
 import type { DigestResponse } from "./digest-exchange.ts"
 import { rangeText } from "./repair-history.ts"
@@ -133,7 +133,7 @@ export class Repairs {
     const { table, range, replicas } = session
     const { read, since } = metadata.current().placement(table.keyspace, range.end.high, range.end.low)
     const isComplete = session.isPartial !== true && this.#isOwnedBy(session, read)
-    const hasProofs = metadata.outdatedMember(FEATURE_LEVEL.purgeProof) === null
+    const hasProofs = supports(metadata, "purgeProof")
     const proof = isComplete && hasProofs ? new ProofRound(this.#options, session, since, random.uint32()) : null
     const at = Math.floor(clock.nowMicros() / 1e6)
     // Get the counts before reading rows, so that a write that this repair misses changes them for the next one.
@@ -165,13 +165,13 @@ export class Repairs {
   /** A partial repair uses the baseline that its replicas share, without opening a new one. */
   async #partlyAgreedBelow({ table, range, replicas, isPartial }: RepairSession): Promise<bigint | undefined> {
     const { metadata, rows } = this.#options
-    if (isPartial !== true || metadata.outdatedMember(FEATURE_LEVEL.damage) !== null) return undefined
+    if (isPartial !== true || !supports(metadata, "repairingWaits")) return undefined
     return rows.agreedBelow(replicas, table.id, range)
   }
 
   #keepsBaselines({ id }: TableSchema): boolean {
     const { metadata, store, sizes } = this.#options
-    if (metadata.outdatedMember(FEATURE_LEVEL.largeClusters) !== null) return false
+    if (!supports(metadata, "largeClusters")) return false
     if (metadata.current().schema.tableById(id) === null) return false
     const { memtableBytes, diskBytes } = store.stats(id)
     return memtableBytes + diskBytes >= sizes.repairBaselineFromBytes

@@ -6,7 +6,7 @@ import { type PagingKey, rolesPatch } from "../../data/roles.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
 import { type ClusterMetadata, MetadataUnavailableError, StaleSchemaError } from "../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { supports } from "../cluster/features.ts"
 import { asRequestError } from "./schema-execution.ts"
 
 export interface PagingKeyDeps {
@@ -27,7 +27,7 @@ export function newPagingKey(random: Random, plainUntilMicros: number): PagingKe
 
 /** Older releases cannot continue from a sealed state, so there is no key while one of them is a member. */
 export function mayCreatePagingKey(metadata: ClusterMetadata): boolean {
-  return metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
+  return supports(metadata, "viewRules")
 }
 
 /**

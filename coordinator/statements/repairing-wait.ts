@@ -3,7 +3,7 @@
 import { CONSISTENCY, InvalidRequestError } from "../../cql/errors.ts"
 import type { ViewJobPlan } from "../../cql/plan.ts"
 import { rootsOf } from "../../data/stages.ts"
-import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
+import { requireFeature } from "../cluster/features.ts"
 import { TableReconciliation } from "../repair/table-reconciliation.ts"
 import { waitTimeoutError } from "../views/jobs/view-wait.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
@@ -14,8 +14,7 @@ export async function waitWithRepair(
   { view: named, isQuorum }: ViewJobPlan,
   deadlineMs: number,
 ): Promise<void> {
-  const outdated = metadata.outdatedMember(FEATURE_LEVEL.damage)
-  if (outdated !== null) throw new InvalidRequestError(outdatedMessage(outdated, "WAIT FOR VIEW WITH REPAIR"))
+  requireFeature(metadata, "repairingWaits", "WAIT FOR VIEW WITH REPAIR", InvalidRequestError)
   const leftMs = (): number => Math.max(0, deadlineMs - clock.monotonicMs())
   // A view that cannot be waited for fails here, before any table is scanned.
   await viewJobs.waitFor(named, leftMs(), isQuorum)

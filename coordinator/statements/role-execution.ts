@@ -9,7 +9,7 @@ import { rolesPatch } from "../../data/roles.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { StaleSchemaError } from "../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { supports } from "../cluster/features.ts"
 import type { Access } from "./access.ts"
 import { asRequestError } from "./schema-execution.ts"
 import { type CredentialPolicies, generateCredentials } from "../../cql/roles/generated-credentials.ts"
@@ -46,7 +46,7 @@ export async function executeRoleStatement(
     const { roles, rolesEpoch, schema, nodes } = metadata.current()
     const dataCenters = new Set([...nodes.values()].map(({ dataCenter }) => dataCenter))
     const user = access.roleOf(reply.client)
-    const creation = metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null ? { createdAfter: rolesEpoch } : {}
+    const creation = supports(metadata, "viewRules") ? { createdAfter: rolesEpoch } : {}
     return { user, roles, schema, keyspace, hasPermissions, dataCenters, saltedHash, warnings: [], ...creation }
   }
   if (isRoleList(given)) return respond(reply, listRoles(given, contextWith(null)))

@@ -6,7 +6,7 @@
 import type { RoleDescriptor } from "../../data/roles.ts"
 import type { Epoch } from "../../data/schema.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { supports } from "../cluster/features.ts"
 
 export type RoleSource = Pick<ClusterMetadata, "current" | "subscribe" | "outdatedMember">
 
@@ -34,7 +34,7 @@ export class RoleLifetimes {
     this.#seen = now
     if (now.roles === before.roles) return
     // During an upgrade, skipped epochs may hide a DROP and a CREATE whose only sign is a changed password.
-    const isInDoubt = now.epoch > before.epoch + 1 && this.#metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null
+    const isInDoubt = now.epoch > before.epoch + 1 && !supports(this.#metadata, "viewRules")
     const previous = new Map(before.roles.roles.map((role) => [role.name, role]))
     this.#firstEpochs = new Map(
       now.roles.roles.map((role) => {

@@ -15,7 +15,7 @@ import {
   StaleSchemaError,
 } from "../cluster/cluster-metadata.ts"
 import { withPurgeMarks } from "../../data/purge-mark.ts"
-import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
+import { FEATURE_LEVEL, outdatedMessage, requireFeature, supports } from "../cluster/features.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import type { GuardrailSettings } from "../guardrails/guardrail-settings.ts"
 import { guardSchema } from "../guardrails/schema-guardrails.ts"
@@ -199,10 +199,10 @@ function schemaChange(
   outcome: SchemaOutcome,
   owner: string | null,
 ): Change {
-  const isUpgraded = metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
+  const isUpgraded = supports(metadata, "viewRules")
   const before = snapshot.schemaDescriptor
   const upgraded = isUpgraded ? withUpgradedTables(before, outcome.next) : outcome.next
-  const hasMarks = metadata.outdatedMember(FEATURE_LEVEL.purgeProof) === null
+  const hasMarks = supports(metadata, "purgeProof")
   const schema = hasMarks ? withPurgeMarks(before, upgraded, coordinator.purgeClockSeconds()) : upgraded
   return {
     kind: "schema",
@@ -214,7 +214,7 @@ function schemaChange(
 
 function checkUpgraded(metadata: ClusterMetadata, before: Snapshot, outcome: SchemaOutcome): void {
   const { next, needsUpgradeFor, needsLevel9For } = outcome
-  const below9 = metadata.outdatedMember(FEATURE_LEVEL.damage)
+  const below9 = metadata.outdatedMember(FEATURE_LEVEL.viewVersions)
   if (needsLevel9For !== undefined && below9 !== null)
     throw new InvalidRequestError(outdatedMessage(below9, needsLevel9For))
   const { level, view } = requiredRelease(changedParts(before.schemaDescriptor, next)[1])
@@ -225,8 +225,7 @@ function checkUpgraded(metadata: ClusterMetadata, before: Snapshot, outcome: Sch
     if (tooOld !== null) throw new InvalidRequestError(outdatedMessage(tooOld, what))
   }
   if (needsUpgradeFor === undefined) return
-  const outdated = metadata.outdatedMember(FEATURE_LEVEL.viewRules)
-  if (outdated !== null) throw new InvalidRequestError(outdatedMessage(outdated, needsUpgradeFor))
+  requireFeature(metadata, "viewRules", needsUpgradeFor, InvalidRequestError)
 }
 
 function addWarning(reply: Reply, warning: string): void {

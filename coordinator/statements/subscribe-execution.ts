@@ -11,7 +11,7 @@ import { ResponseTooLargeError } from "../../cql/unexpected.ts"
 import { unpooledCopy } from "../../data/bytes.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { isSerial, validateForRead } from "../cluster/consistency.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { supports } from "../cluster/features.ts"
 import type { RequestGuardrails } from "../guardrails/request-guardrails.ts"
 import type { RequestLatencies } from "../requests/request-latencies.ts"
 import { DEFAULT_LIVE_QUERY_LIMITS, LiveQueries } from "../subscriptions/live-queries.ts"
@@ -101,7 +101,7 @@ export class SubscribeExecution {
       { ...options, pageSize, maxResultBytes: MAX_RESULT_BYTES },
       nowSeconds,
     )
-    const select = new TrackedSelect(bound, watch, nowSeconds, metadata.outdatedMember(FEATURE_LEVEL.sqlViews) === null)
+    const select = new TrackedSelect(bound, watch, nowSeconds, supports(metadata, "sqlViews"))
     const result = await this.#run(plan, select, options, notes)
     // Nothing expires in a read as of a fixed time, such as that of a view's last refresh.
     const expirySeconds = nowSeconds === fromSeconds ? select.untilSeconds : Infinity

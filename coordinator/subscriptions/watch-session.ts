@@ -13,7 +13,7 @@
 import { ByteReader } from "../../data/bytes.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Random } from "../../runtime/random.ts"
-import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { supports } from "../cluster/features.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { SESSION_ENDED, type WatchTarget, readWatchNotice, successor, writeWatchRequest } from "./watch-messages.ts"
@@ -116,7 +116,7 @@ export class WatchSession {
   }
 
   get #isSupported(): boolean {
-    return this.#deps.metadata.outdatedMember(FEATURE_LEVEL.sqlViews) === null
+    return supports(this.#deps.metadata, "sqlViews")
   }
 
   #send(): void {

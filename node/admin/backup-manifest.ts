@@ -8,7 +8,7 @@
 // fields, and is written only when a view has newer semantics (`rules` in its descriptor), for which older releases
 // would compute different rows. Format 4 does the same for a view with `needsSqlViews`, format 5 for a schema that
 // uses features of a dialect, format 6 for a schema that needs FEATURE_LEVEL.purgeProof or above, and format 7 for one
-// that needs FEATURE_LEVEL.damage.
+// that needs FEATURE_LEVEL.viewVersions.
 //
 // Drawbacks: a backup holds every replica's copy of the data, and two backups share no files.
 import { dialectUses } from "../../data/dialect-usage.ts"
@@ -66,7 +66,7 @@ export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> &
 /** Returns the lowest format version that is rejected by every release that would misread the backup. */
 export function formatOf(schema: SchemaDescriptor, isPartial: boolean): number {
   const { level } = requiredRelease(schema)
-  if (level >= FEATURE_LEVEL.damage) return LATEST_BACKUP_FORMAT
+  if (level >= FEATURE_LEVEL.viewVersions) return LATEST_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.purgeProof) return SEMANTICS_BACKUP_FORMAT
   if (dialectUses(schema).length > 0) return DIALECT_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.sqlViews) return SQL_VIEWS_BACKUP_FORMAT

@@ -6,7 +6,7 @@
 // that an operator has declared it permanently gone, to be removed or replaced. The change "markLost" sets that field.
 import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
+import { requireFeature, supports } from "../../coordinator/cluster/features.ts"
 import { nodesOnMachine } from "../../coordinator/cluster/machines.ts"
 import { startOfMove, subjectsOf } from "../../coordinator/cluster/moves.ts"
 import type { IncompleteReplica } from "../../coordinator/damage/damage-report.ts"
@@ -210,8 +210,7 @@ function membersNamed({ nodes }: Snapshot, name: string, isMachine: boolean): No
 }
 
 function checkJointLeave({ metadata, isAlive }: MemberParts, leavers: readonly NodeDescriptor[]): void {
-  const outdated = metadata.outdatedMember(FEATURE_LEVEL.largeClusters)
-  if (outdated !== null) throw new OperationError(outdatedMessage(outdated, "Decommissioning several nodes at once"))
+  requireFeature(metadata, "largeClusters", "Decommissioning several nodes at once", OperationError)
   const down = leavers.find(({ node }) => !isAlive(node))
   if (down !== undefined)
     throw new OperationError(
@@ -267,7 +266,7 @@ export async function assassinate({ self, metadata, isAlive }: MemberParts, addr
     )
   if (move?.step === "copy" && subjectsOf(move).includes(found.node))
     await propose(metadata, { kind: "abandonMove", move: move.epoch })
-  const kind = metadata.outdatedMember(FEATURE_LEVEL.damage) === null ? "assassinate" : "remove"
+  const kind = supports(metadata, "safeMoves") ? "assassinate" : "remove"
   if (metadata.current().nodes.has(found.node)) await propose(metadata, { kind, node: found.node })
 }
 

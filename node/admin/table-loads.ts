@@ -5,7 +5,7 @@ import {
   type Snapshot,
   StaleSchemaError,
 } from "../../coordinator/cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
+import { requireFeature, supports } from "../../coordinator/cluster/features.ts"
 import { ownersOf } from "../../coordinator/cluster/range-ownership.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
@@ -32,12 +32,11 @@ export class TableLoads {
   }
 
   get isSupported(): boolean {
-    return this.#node.metadata.outdatedMember(FEATURE_LEVEL.damage) === null
+    return supports(this.#node.metadata, "tableLoads")
   }
 
   checkSupported(what: string): void {
-    const outdated = this.#node.metadata.outdatedMember(FEATURE_LEVEL.damage)
-    if (outdated !== null) throw new OperationError(outdatedMessage(outdated, what))
+    requireFeature(this.#node.metadata, "tableLoads", what, OperationError)
   }
 
   /** Returns the tables that are being loaded from this input. */

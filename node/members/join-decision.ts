@@ -1,6 +1,6 @@
 // Decides what a member does about one join request (join.ts). Deciding changes nothing, so the leader can decide again
 // just before it admits a node that has been waiting.
-import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
+import { FEATURE_LEVEL, outdatedMessage, supports } from "../../coordinator/cluster/features.ts"
 import { nodesOnMachine } from "../../coordinator/cluster/machines.ts"
 import type { MoveChange } from "../../coordinator/cluster/move.ts"
 import { mayBegin, subjectsOf, needsJointChanges } from "../../coordinator/cluster/moves.ts"
@@ -255,7 +255,7 @@ async function makeWayForReplacement(
   const { node, state, lost } = dead
   const { move, nodes } = metadata.state()
   const isBeingRemoved = move?.kind === "remove" && subjectsOf(move).includes(node) && move.step === "copy"
-  if (isBeingRemoved && metadata.outdatedMember(FEATURE_LEVEL.operations) === null) {
+  if (isBeingRemoved && supports(metadata, "operations")) {
     const siblings = slot === null ? [] : nodesOnMachine(nodes, dead)
     const requeued = subjectsOf(move)
       .filter((other) => other !== node && !siblings.some((member) => member.node === other))

@@ -4,7 +4,7 @@
 // all requests that arrived during the previous one. A node that is admitted between two of its requests learns of that
 // with the next.
 import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { FEATURE_LEVEL, supports } from "../../coordinator/cluster/features.ts"
 import { allowsJointChanges, proposeAll } from "../../coordinator/cluster/propose-all.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { type ControlMessage, decodeControl, encodeControl } from "../metadata/control-message.ts"
@@ -93,7 +93,7 @@ class JoinServer {
   async #admit(joiners: readonly Joiner[]): Promise<void> {
     const { metadata, ports, log } = this.#host
     const state = metadata.state()
-    const changes = await changesToAdmit(state, joiners, ports, metadata.outdatedMember(FEATURE_LEVEL.damage) === null)
+    const changes = await changesToAdmit(state, joiners, ports, supports(metadata, "safeMoves"))
     // If the cluster has changed in the meantime, the nodes gather again.
     const { ringEpoch, lastNode } = metadata.state()
     if (ringEpoch !== state.ringEpoch || lastNode !== state.lastNode) return

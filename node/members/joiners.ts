@@ -51,7 +51,7 @@ export async function changesToAdmit(
 
 /** Whether the requester's release understands `Move.awaitsJoiners`. */
 export function knowsJoinersUp({ node }: JoinRequest): boolean {
-  return (node.featureLevel ?? FEATURE_LEVEL.none) >= FEATURE_LEVEL.damage
+  return (node.featureLevel ?? FEATURE_LEVEL.none) >= FEATURE_LEVEL.safeMoves
 }
 
 export function describeJoiner(

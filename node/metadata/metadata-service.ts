@@ -15,7 +15,7 @@ import {
   StaleSchemaError,
   type Unsubscribe,
 } from "../../coordinator/cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { supports } from "../../coordinator/cluster/features.ts"
 import { schemaPatch } from "../../coordinator/cluster/schema-patch.ts"
 import { type MetadataState, buildSnapshot, discardsData } from "../../coordinator/cluster/snapshot.ts"
 import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
@@ -268,7 +268,7 @@ export class MetadataService implements ClusterMetadata {
 
   /** Whether heartbeats go to a few partners instead of all peers. */
   get isLargeCluster(): boolean {
-    return this.#hasManyPeers && this.outdatedMember(FEATURE_LEVEL.largeClusters) === null
+    return this.#hasManyPeers && supports(this, "largeClusters")
   }
   get #hasManyPeers(): boolean {
     // Three nodes would be each other's partners anyway.

@@ -1,7 +1,7 @@
 // Tracks how long the Raft voters have been silent. The leader replaces voters accordingly (raft/choose-voters.ts), and a
 // proposer finds out that a majority is missing.
 import type { ClusterMetadata } from "../../coordinator/cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { supports } from "../../coordinator/cluster/features.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { chooseVoters } from "../raft/choose-voters.ts"
 import type { LogReplica } from "../raft/log-replica.ts"
@@ -88,7 +88,7 @@ export class VoterWatch {
       self: raft.self,
       voters: raft.voters,
       members: [...metadata.current().nodes.values()].filter(({ tokens }) => tokens.length > 0),
-      hasOutdatedMember: metadata.outdatedMember(FEATURE_LEVEL.operations) !== null,
+      hasOutdatedMember: !supports(metadata, "operations"),
       goneMs: (node) => (isAlive(node) ? 0 : this.#silenceMs(node)),
       isCaughtUp: (node) => raft.matchOf(node) > 0 && raft.log.lastIndex - raft.matchOf(node) <= maxLag,
     })

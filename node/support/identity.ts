@@ -20,7 +20,7 @@ const FILE = "identity"
  * - 5: the schema has used a feature of a dialect, such as a constraint, which an earlier release would ignore.
  * - 6: the schema has had a view that needs FEATURE_LEVEL.purgeProof or above, the default semantics 'sql', or a
  *   transactional table.
- * - 7: the schema has had a view that needs FEATURE_LEVEL.damage.
+ * - 7: the schema has had a view that needs FEATURE_LEVEL.viewVersions.
  */
 const FORMAT_VERSION = 7
 const SEMANTICS_FORMAT_VERSION = 6
@@ -106,7 +106,7 @@ export function clusterNameFor(disk: Disk, directory: string, configured: string
 /** Returns the lowest format version that is refused by every release that would misread the schema. */
 export function directoryFormatOf(schema: SchemaDescriptor): number {
   const { level } = requiredRelease(schema)
-  if (level >= FEATURE_LEVEL.damage) return FORMAT_VERSION
+  if (level >= FEATURE_LEVEL.viewVersions) return FORMAT_VERSION
   if (level >= FEATURE_LEVEL.purgeProof) return SEMANTICS_FORMAT_VERSION
   if (dialectUses(schema).length > 0) return DIALECT_FORMAT_VERSION
   if (level >= FEATURE_LEVEL.sqlViews) return SQL_VIEWS_FORMAT_VERSION

@@ -1,7 +1,7 @@
 // Applies --view-semantics. The default for new views is part of the schema, so that every coordinator uses the same
 // one. A node that is started with the option sets it once; a node without the option leaves it as it is.
 import { MetadataUnavailableError, StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
+import { FEATURE_LEVEL, outdatedMessage, supports } from "../../coordinator/cluster/features.ts"
 import type { ViewSemantics } from "../../data/schema.ts"
 import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantics.ts"
 import type { NodeParts } from "./wire-node.ts"
@@ -44,7 +44,7 @@ async function tryToSet({ metadata, log, ports: { clock } }: NodeParts, wanted: 
   const { schemaDescriptor, schemaEpoch } = metadata.current()
   if (defaultSemantics(schemaDescriptor) === wanted) return true
   // An older node would ignore the default when it coordinates CREATE. No such node is a member while it is 'sql'.
-  if (wanted === "sql" && metadata.outdatedMember(FEATURE_LEVEL.viewSemantics) !== null) return false
+  if (wanted === "sql" && !supports(metadata, "viewSemantics")) return false
   const schema = withDefaultSemantics(schemaDescriptor, wanted)
   const epoch = await metadata.propose({ kind: "schema", expected: schemaEpoch, schema })
   log.info(`The cluster's default semantics for new views is now '${wanted}'`)

@@ -26,7 +26,7 @@ import type { ClusterParts } from "./wire-cluster.ts"
 import type { ViewWorkParts } from "./wire-views.ts"
 import type { Transactions } from "../../coordinator/transactions/transactions.ts"
 import type { ClusterMetadata } from "../../coordinator/cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { supports } from "../../coordinator/cluster/features.ts"
 import type { Repairs } from "../../coordinator/repair/repairs.ts"
 
 /** The parts that the statement executor is built on. */
@@ -186,7 +186,7 @@ export function functionContext(
     dialect: dialectNamed(config.dialect),
     hasColumnMasks,
     hasViewExtensions,
-    hasNullEntries: () => metadata.outdatedMember(FEATURE_LEVEL.damage) === null,
+    hasNullEntries: () => supports(metadata, "damage"),
     sizes,
     randomBytes: (count: number) => random.bytes(count),
   }

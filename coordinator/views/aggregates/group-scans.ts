@@ -14,7 +14,7 @@ import { NO_LIMIT, type ReadCommand, copyReadCommand, withReadClauses } from "..
 import type { TableSchema } from "../../../data/schema.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import { validateForRead } from "../../cluster/consistency.ts"
-import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { supports } from "../../cluster/features.ts"
 import { type RingPiece, ringPieces } from "../../cluster/ring-pieces.ts"
 import { overloadedByReads } from "../../reads/read-admission.ts"
 import type { Completion } from "../../requests/coordinator.ts"
@@ -83,7 +83,7 @@ export class GroupScan {
   /** Resolves with true if the sink has taken all groups. */
   async #scan(sink: AggregatesSink, completion: Completion): Promise<boolean> {
     const { deps } = this.#parts
-    while (deps.metadata.outdatedMember(FEATURE_LEVEL.readShortcuts) === null) {
+    while (supports(deps.metadata, "readShortcuts")) {
       if (completion.isUnwanted === true) throw overloadedByReads()
       const rest = this.#rest
       const { table, target } = rest

@@ -23,7 +23,7 @@ import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { BuildWatch } from "../../cluster/build-watch.ts"
 import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { supports } from "../../cluster/features.ts"
 import { type Buckets, partsWithin } from "../../cluster/ring-buckets.ts"
 import { type JobOrder, jobId } from "../../cluster/view-jobs.ts"
 import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
@@ -218,7 +218,7 @@ export class ViewBuilder {
     const { schema, viewJobs } = metadata.current()
     const view = schema.tableById(id)
     if (view === null || maintenanceOf(view).refresh === "immediate") return
-    if (metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return
+    if (!supports(metadata, "viewRules")) return
     const jobs = viewJobs.jobs.filter((job) => job.view === id && job.state === "running")
     const whole = jobs.filter(({ isByRow, kind, scope }) => isByRow === true && kind !== "prune" && scope === undefined)
     // After a range movement the metadata log starts a catch-up that compares each view row on its own. Only a catch-up

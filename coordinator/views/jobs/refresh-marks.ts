@@ -11,7 +11,7 @@ import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import { reportIfBug } from "../../../runtime/bugs.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { supports } from "../../cluster/features.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { ALL_BUCKETS, type Buckets, bucketIndexes, bucketsAt, bucketsText } from "../../cluster/ring-buckets.ts"
 import type { JobOrder, WriteMarks } from "../../cluster/view-jobs.ts"
@@ -106,7 +106,7 @@ export class RefreshMarks {
       if (written !== null) marks[node] = written.mark
       if (written?.since !== undefined) since[node] = written.since
     }
-    const isByToken = !isComplete && metadata.outdatedMember(FEATURE_LEVEL.largeClusters) === null
+    const isByToken = !isComplete && supports(metadata, "largeClusters")
     const atSeconds = Math.floor(nowMs / 1000)
     return { refresh: { atSeconds, marks, ringEpoch, dirty: bucketsText(dirty), ...(isByToken && { since }) } }
   }

@@ -12,7 +12,7 @@ import { isHidden, shownFullName } from "../../../data/logical-schema.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { hasHiddenTables, maintenanceOf } from "../../../data/view-maintenance.ts"
 import { type Snapshot, StaleSchemaError, type Unsubscribe } from "../../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { supports } from "../../cluster/features.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { type JobControl, type JobOrder, MAX_RUNNING_JOBS, jobId } from "../../cluster/view-jobs.ts"
 import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
@@ -134,8 +134,7 @@ export class ViewJobs {
     const startedAtMs = this.#nowMs()
     const dirty =
       request.kind === "refresh" && refresh !== "immediate" ? await this.marks.plan(view, isComplete, startedAtMs) : {}
-    const isByRow =
-      refresh !== "immediate" && !request.isDryRun && metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
+    const isByRow = refresh !== "immediate" && !request.isDryRun && supports(metadata, "viewRules")
     const order: JobOrder = { ...request, ...dirty, ...(isByRow ? { isByRow } : {}), view: view.id, startedAtMs }
     try {
       const control = rowsPerSecond === undefined ? {} : { rowsPerSecond }

@@ -8,7 +8,7 @@ import type { SchemaDescriptor, TableSchema } from "../../../data/schema.ts"
 import { changedTables } from "../../../data/schema-changes.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { supports } from "../../cluster/features.ts"
 import type { TaskDeps } from "./job-task.ts"
 import { type Rebuild, type RebuildStep, isOutdated, nextRebuildStep, openRebuilds } from "./rebuild-steps.ts"
 
@@ -46,7 +46,7 @@ export class ViewRebuilds {
     const { metadata } = this.#deps
     return (
       this.#rebuildsOf(metadata.current()).some((rebuild) => rebuild.current[0]?.id === id && isOutdated(rebuild)) &&
-      metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
+      supports(metadata, "viewRules")
     )
   }
 
@@ -71,7 +71,7 @@ export class ViewRebuilds {
   #nextStep(): RebuildStep | null {
     const { metadata, clock, isLeader } = this.#deps
     const snapshot = metadata.current()
-    if (this.#task.isStopped || !isLeader() || metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return null
+    if (this.#task.isStopped || !isLeader() || !supports(metadata, "viewRules")) return null
     return nextRebuildStep(this.#rebuildsOf(snapshot), {
       snapshot,
       nowSeconds: Math.floor(clock.nowMicros() / 1e6),

@@ -4,7 +4,7 @@ import { collectFromTables } from "../../../data/schema-changes.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 import type { Timer } from "../../../runtime/clock.ts"
-import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { supports } from "../../cluster/features.ts"
 import { chainOf, isResult } from "../../cluster/view-chain.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { isStuck } from "../stages/stage-failures.ts"
@@ -73,8 +73,7 @@ export class ViewStalls {
     this.#behindSinceMs = behindSinceMs
     this.#version = views.lastVersion
     const hasNews = this.#reports.has(self) || Object.keys(causes).length > 0
-    if (hasNews && metadata.outdatedMember(FEATURE_LEVEL.damage) === null)
-      void this.#broadcast.ask({ node: self, causes })
+    if (hasNews && supports(metadata, "viewReports")) void this.#broadcast.ask({ node: self, causes })
     this.#keep({ node: self, causes })
     for (const { node, atMs } of this.#reports.values()) if (nowMs - atMs > REPORT_TTL_MS) this.#reports.delete(node)
   }

@@ -12,7 +12,7 @@ import type {
   TableSchema,
 } from "../../../data/schema.ts"
 import { type Snapshot, StaleSchemaError } from "../../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL, outdatedMessage } from "../../cluster/features.ts"
+import { requireFeature } from "../../cluster/features.ts"
 import { chainOf } from "../../cluster/view-chain.ts"
 import { deferredIn } from "../state/view-state.ts"
 import type { RebuildDeps, ViewRebuilds } from "./view-rebuilds.ts"
@@ -45,8 +45,7 @@ export class ViewVersions {
   /** Resolves with the id of a successor that began after the call. Rejects with a RequestError. */
   async refresh(named: TableSchema, deadlineMs: number): Promise<TableId> {
     const { metadata, clock } = this.#deps
-    const outdated = metadata.outdatedMember(FEATURE_LEVEL.damage)
-    if (outdated !== null) throw new InvalidRequestError(outdatedMessage(outdated, "REFRESH ... CONCURRENTLY"))
+    requireFeature(metadata, "viewVersions", "REFRESH ... CONCURRENTLY", InvalidRequestError)
     await metadata.catchUpToLatest()
     const { nextTableId } = metadata.current().schemaDescriptor
     const isBlocked = (view: TableSchema): boolean => {

@@ -4,7 +4,7 @@ import { canonicalJson } from "../../../data/canonical-json.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { supports } from "../../cluster/features.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
 import { storedChain } from "../state/view-state.ts"
@@ -77,7 +77,7 @@ export class OmissionReports {
       await this.#keep(report)
     }
     if (report === undefined) return true
-    if (metadata.outdatedMember(FEATURE_LEVEL.damage) !== null) return false
+    if (!supports(metadata, "viewReports")) return false
     const payload = Buffer.from(JSON.stringify(report))
     const others = [...metadata.current().nodes.keys()].filter((node) => node !== self && !this.#informed.has(node))
     const inform = async (node: number): Promise<void> => {

@@ -19,7 +19,7 @@ import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { CLOCK_TICK_MS, type Clock, type Timer } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { supports } from "../../cluster/features.ts"
 import type { Completion } from "../../requests/coordinator.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 
@@ -125,7 +125,7 @@ export class ViewPressure {
 
   #broadcast({ level, byTable }: Levels): void {
     const { self, metadata, messages } = this.#options
-    const hasTables = byTable.length > 0 && metadata.outdatedMember(FEATURE_LEVEL.purgeProof) === null
+    const hasTables = byTable.length > 0 && supports(metadata, "purgeProof")
     if (level <= THROTTLE_FROM && !hasTables) return
     const payload = encodeLevels({ level, byTable: hasTables ? byTable : [] })
     for (const node of metadata.current().nodes.keys())

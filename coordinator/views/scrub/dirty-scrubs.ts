@@ -15,7 +15,7 @@ import type { LocalStore } from "../../../data/local-store.ts"
 import type { Epoch, TableId, TableSchema } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { supports } from "../../cluster/features.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { type Buckets, bucketsText } from "../../cluster/ring-buckets.ts"
 import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
@@ -140,7 +140,7 @@ export class DirtyScrubs {
    */
   async #raiseFence(): Promise<boolean> {
     const { metadata, messages, views } = this.#options
-    if (metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return false
+    if (!supports(metadata, "viewRules")) return false
     const fenced = await Promise.all(
       [...metadata.current().nodes.keys()].map(async (node) => {
         const answer = await messages.ask(node, SCRUB_REQUEST.fence, Buffer.alloc(0), REQUEST_TIMEOUT_MS)

@@ -11,7 +11,7 @@
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
-import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { supports } from "../../cluster/features.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { isUnchanged } from "../state/view-state.ts"
@@ -82,7 +82,7 @@ export class ViewDigests {
 
   /** Whether every member can take part in a comparison. */
   get isSupported(): boolean {
-    return this.#deps.metadata.outdatedMember(FEATURE_LEVEL.largeClusters) === null
+    return supports(this.#deps.metadata, "largeClusters")
   }
 
   /** Returns this node's result of the latest comparison, unless the tables or their owners have changed since. */

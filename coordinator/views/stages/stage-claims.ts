@@ -5,7 +5,7 @@
 import type { TableId } from "../../../data/schema.ts"
 import { kindOfError } from "../../../runtime/bugs.ts"
 import { Buffer } from "../../../runtime/pure.ts"
-import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { supports } from "../../cluster/features.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { type RowClaim, RowClaims, type SavedClaims } from "./row-claims.ts"
 import { type StageDeps, isLive } from "./stage-deps.ts"
@@ -137,8 +137,8 @@ export class StageClaims {
   async #ask(node: number, request: ClaimRequest): Promise<unknown> {
     const { self, messages, metadata } = this.#deps
     if (node === self) return this.#answer(request)
-    if (request.action === "open" && metadata.outdatedMember(FEATURE_LEVEL.purgeProof) !== null) return true
-    if (!isLive(this.#deps, node) || metadata.outdatedMember(FEATURE_LEVEL.purgeProof) !== null) return null
+    if (request.action === "open" && !supports(metadata, "purgeProof")) return true
+    if (!isLive(this.#deps, node) || !supports(metadata, "purgeProof")) return null
     const response = await messages.ask(
       node,
       SCRUB_REQUEST.stageClaim,
