@@ -64,6 +64,18 @@ test("a replacement is a job that can be paused and cancelled, and excludes chan
   expect(await session.one("SELECT s FROM k.v WHERE a = 0")).toEqual({ s: 30 })
 })
 
+test("a replaced view keeps its old rows until every replica has the new ones", async () => {
+  const session = await start(define("v", SUMS), "WAIT FOR VIEW k.v")
+  const read = () => session.rows("SELECT s FROM k.v WHERE a = 0", { consistency: CONSISTENCY.one }, 3)
+  const feed = session.starve(3)
+  await session.run(define("v", "SELECT a, -sum(b) AS s FROM k.t GROUP BY a"))
+  await session.cluster.sleep(2000)
+  expect(await read()).toEqual([{ s: 30 }])
+  feed()
+  await session.run("WAIT FOR VIEW k.v")
+  expect(await read()).toEqual([{ s: -30 }])
+})
+
 test("a paged read ends on its version while that is kept and has the same columns", async () => {
   const session = await start(define("v", "SELECT p, a, b FROM k.t"), "CREATE INDEX ON k.v (a)", "WAIT FOR VIEW k.v")
   const before = names(session)

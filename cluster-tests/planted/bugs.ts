@@ -1,10 +1,23 @@
+import { LOAD_BUGS } from "./load-bugs.ts"
+import { NULL_ENTRY_BUGS } from "./null-entry-bugs.ts"
 import { OPERATOR_BUGS } from "./operator-bugs.ts"
 import type { PlantedBug } from "./planted-bug.ts"
+import { REPLACEMENT_BUGS } from "./replacement-bugs.ts"
+import { STAGE_BUGS } from "./stage-bugs.ts"
 import { STORE_BUGS } from "./store-bugs.ts"
 import { TRANSACTION_BUGS } from "./transaction-bugs.ts"
 import { VIEW_BUGS } from "./view-bugs.ts"
 
-export const BUGS: readonly PlantedBug[] = [...STORE_BUGS, ...VIEW_BUGS, ...TRANSACTION_BUGS, ...OPERATOR_BUGS]
+export const BUGS: readonly PlantedBug[] = [
+  ...STORE_BUGS,
+  ...VIEW_BUGS,
+  ...TRANSACTION_BUGS,
+  ...OPERATOR_BUGS,
+  ...STAGE_BUGS,
+  ...NULL_ENTRY_BUGS,
+  ...REPLACEMENT_BUGS,
+  ...LOAD_BUGS,
+]
 
 export function bugNamed(name: string | undefined): PlantedBug {
   const bug = BUGS.find((each) => each.name === name)

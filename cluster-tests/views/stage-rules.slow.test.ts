@@ -68,6 +68,24 @@ test("a change takes one write, and its expiry undoes it", async () => {
   expect(await session.status()).toMatchObject({ base_table_name: "t", backlog_rows: 0, staleness_bound_ms: 0 })
 })
 
+test("a new row that expires before the others of its group leaves on time", async () => {
+  const session = await start()
+  await session.run(`${ADD_TEN} USING TTL 600`)
+  await expectTotals(session, 2000, [1, 2, 10])
+  await session.run("INSERT INTO k.t (p, a, b) VALUES (11, 0, 5) USING TTL 5")
+  await expectTotals(session, 500, [1, 2, 15])
+  await expectTotals(session, 9000, [1, 2, 10])
+})
+
+test("a result that becomes null loses its value", async () => {
+  const session = await ViewSession.start(3, { nodes: 1 }, 1)
+  await session.run("CREATE MATERIALIZED VIEW k.peaks AS SELECT a, max(b) AS total FROM k.t GROUP BY a")
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT total, a FROM k.peaks PRIMARY KEY (total, a)")
+  await expectTotals(session, 5000, [0, 1, 2])
+  await session.run("DELETE b FROM k.t WHERE p = 1")
+  await expectTotals(session, 500, [0, 2])
+})
+
 test("a stale write with a later timestamp is overwritten", async () => {
   const session = await start()
   await deleteResult(session)

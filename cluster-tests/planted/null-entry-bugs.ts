@@ -1,0 +1,26 @@
+// Bugs in the entries at view keys that hold a null.
+import type { PlantedBug } from "./planted-bug.ts"
+
+export const NULL_ENTRY_BUGS: readonly PlantedBug[] = [
+  {
+    name: "stale-null-unretracted",
+    file: "coordinator/views/entries/derive.ts",
+    right: "of staleNullKeys(base, view, incoming, merged)",
+    wrong: "of []",
+    test: ["cluster-tests/views/null-entries.slow.test.ts", "has missed a row"],
+  },
+  {
+    name: "null-before-expiry",
+    file: "data/null-entry.ts",
+    right: "if (fromSeconds === 0 && untilSeconds === Infinity) return",
+    wrong: "if (untilSeconds === Infinity) return",
+    test: ["cluster-tests/views/null-entries.slow.test.ts", "when their key expires"],
+  },
+  {
+    name: "partial-null-entry",
+    file: "storage/apply/row-contexts.ts",
+    right: "(view?.unnest ?? view?.nullableKeyColumns) !== undefined",
+    wrong: "view?.unnest !== undefined",
+    test: ["cluster-tests/views/null-entries.slow.test.ts", "additions to a large row"],
+  },
+]

@@ -1,0 +1,33 @@
+// Bugs in the stages that store a view's intermediate results.
+import type { PlantedBug } from "./planted-bug.ts"
+
+export const STAGE_BUGS: readonly PlantedBug[] = [
+  {
+    name: "later-expiry-wins",
+    file: "coordinator/views/stages/expiry-timers.ts",
+    right: "if (atMs >= (known ?? Infinity)) return",
+    wrong: "if (known !== undefined || atMs === Infinity) return",
+    test: ["cluster-tests/views/stage-rules.slow.test.ts", "expires before"],
+  },
+  {
+    name: "null-result-unwritten",
+    file: "coordinator/views/stages/row-differences.ts",
+    right: "deletion: null, complexDeletions: [], cells }",
+    wrong: "deletion: null, complexDeletions: [], cells: cells.filter(({ value }) => value !== null) }",
+    test: ["cluster-tests/views/stage-rules.slow.test.ts", "becomes null"],
+  },
+  {
+    name: "stale-result-unmarked",
+    file: "coordinator/views/stages/dirty-marks.ts",
+    right: "this.watches.touch(id, timestamp)\n    this.#mark(",
+    wrong: "return this.watches.touch(id, timestamp)\n    this.#mark(",
+    test: ["cluster-tests/views/stage-rules.slow.test.ts", "a stale write"],
+  },
+  {
+    name: "votes-not-compared",
+    file: "coordinator/views/stages/agreed-update.ts",
+    right: "votes.every((vote) => vote[index] === own)",
+    wrong: "votes.every((vote) => vote[index] !== undefined)",
+    test: ["cluster-tests/views/stage-batches.slow.test.ts", "from different inputs"],
+  },
+]
