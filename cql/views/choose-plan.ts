@@ -8,9 +8,26 @@ import { RequestError } from "../errors.ts"
 import { compileView } from "./compile.ts"
 import type { DraftInput, ViewDraft } from "./draft.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
+import { withMatchedKey } from "./written-key/match-key.ts"
+
+type Request = Parameters<typeof compileView>[1]
 
 /** Throws RequestError. */
-export function choosePlan(input: DraftInput, request: Parameters<typeof compileView>[1]): ViewDraft {
+export function choosePlan(input: DraftInput, request: Request): ViewDraft {
+  try {
+    return cheaperPlan(input, request)
+  } catch (error) {
+    if (!(error instanceof RequestError) || request.semantics !== "sql") throw error
+    const { statement } = request
+    const draft = withMatchedKey(statement, (key) =>
+      attempt(() => cheaperPlan(input, { ...request, statement: { ...statement, ...key } })),
+    )
+    if (draft === null) throw error
+    return draft
+  }
+}
+
+function cheaperPlan(input: DraftInput, request: Request): ViewDraft {
   const staged = (): ViewDraft => compileView({ ...input, stagesNullKeys: true }, request)
   const direct = attempt(() => compileView(input, request))
   // During a rolling upgrade, a definition that needs null entries gets the refusal that names the old node.
