@@ -12,7 +12,7 @@ import { createLog } from "../node/support/log.ts"
 import { NODE_COUNT_VARIABLE } from "../node/settings/memory.ts"
 import { onStopSignal } from "../node/process/stop-signals.ts"
 import { formatEndpoint, parseEndpoint } from "../runtime/endpoint.ts"
-import { makeDurableDirectory, readStateFile, writeStateFile } from "../node/support/state-file.ts"
+import { checkStateFile, makeDurableDirectory, readStateFile, writeStateFile } from "../node/support/state-file.ts"
 import { RealDisk } from "../runtime/real/real-disk.ts"
 import { formatSlot } from "./options/node-count.ts"
 
@@ -103,6 +103,8 @@ function seedsOf(config: NodeConfig, options: MachineOptions, placements: readon
 /** Reads the state file `machine`, which holds `{ id }`, and creates it at the first start. */
 async function openMachineId(directory: string): Promise<string> {
   const disk = new RealDisk()
+  const loss = checkStateFile(disk, directory, "machine")
+  if (loss !== null) throw loss
   const saved = readStateFile(disk, `${directory}/machine`) as { readonly id: string } | null
   if (saved !== null) return saved.id
   const id = randomUUID()

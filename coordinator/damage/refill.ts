@@ -12,14 +12,15 @@ import type { TableId } from "../../data/schema-ids.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { rangeContains, rangesIntersect } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
+import type { StateFile } from "../../runtime/state-file.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { requireFeature } from "../cluster/features.ts"
-import { Checkpoint, type CheckpointFile } from "../moves/checkpoint.ts"
+import { Checkpoint } from "../moves/checkpoint.ts"
 import { doubtLanes, reportLoss } from "../moves/lost-writes.ts"
 import { type DamageDeps, markedFor, suspectViews } from "./damage-deps.ts"
 import { planRefill, type RefillPiece } from "./refill-plan.ts"
 
-const NO_CHECKPOINT: CheckpointFile = { read: () => null, write: () => Promise.resolve() }
+const NO_CHECKPOINT: StateFile = { read: () => null, write: () => Promise.resolve() }
 
 /** A refill was refused or interrupted. */
 export class RefillError extends Error {

@@ -7,14 +7,8 @@
 import type { Epoch, TableId } from "../../data/schema.ts"
 import { formatToken, parseToken, unwrap } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
+import type { StateFile } from "../../runtime/state-file.ts"
 import type { CopiedRange } from "./copy-plan.ts"
-
-/** A small file that is replaced as a whole. */
-export interface CheckpointFile {
-  /** The stored value, or null if there is none. */
-  read(): unknown
-  write(value: unknown): Promise<void>
-}
 
 interface SavedRange {
   readonly start: string
@@ -41,7 +35,7 @@ interface Saved {
 }
 
 export class Checkpoint {
-  readonly #file: CheckpointFile
+  readonly #file: StateFile
   readonly #move: Epoch
   readonly #request: string
   readonly #tables: Record<TableId, SavedTable>
@@ -50,7 +44,7 @@ export class Checkpoint {
    * Loads the checkpoint. `move` is the epoch that identifies the move, or 0 for a rebuild. Progress that was saved for
    * another move or another rebuild request is ignored.
    */
-  constructor(file: CheckpointFile, move: Epoch, request = "") {
+  constructor(file: StateFile, move: Epoch, request = "") {
     const saved = file.read() as Saved | null
     this.#file = file
     this.#move = move

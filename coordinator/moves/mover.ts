@@ -8,6 +8,7 @@ import type { Epoch } from "../../data/schema-ids.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import type { StateFile } from "../../runtime/state-file.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import type { Move } from "../cluster/move.ts"
 import { isLost, subjectsOf } from "../cluster/moves.ts"
@@ -19,7 +20,7 @@ import { checkStreamed } from "./lost-writes.ts"
 import { type CleanupOptions, cleanUpAfterMove } from "./move-cleanup.ts"
 import { MoveLeader, type MoveLeaderOptions, tryToPropose } from "./move-leader.ts"
 import { awaitedNodes, isTrueOfQuorums, missingRanges } from "./move-ranges.ts"
-import { Checkpoint, type CheckpointFile } from "./checkpoint.ts"
+import { Checkpoint } from "./checkpoint.ts"
 import { OwnershipCopy, type OwnershipCopyPlan } from "./ownership-copy.ts"
 import { Rebuild, type RebuildOptions, type RebuildOutcome } from "./rebuild.ts"
 import { StepFailure } from "./step-failure.ts"
@@ -42,7 +43,7 @@ export interface MoverOptions
   isLeader(): boolean
   /** Resolves when all writes that this node has begun to apply have ended. */
   writesSettled(): Promise<void>
-  readonly checkpoint: CheckpointFile
+  readonly checkpoint: StateFile
   /** Measures free disk space. If absent, streams write until the disk is full. */
   readonly diskSpace?: () => DiskSpace
 }

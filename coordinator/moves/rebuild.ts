@@ -1,8 +1,9 @@
 // `nodetool rebuild`: streams all ranges that this node owns again, in case it lacks data. Ownership does not change.
 import type { Placement } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import type { StateFile } from "../../runtime/state-file.ts"
 import type { Liveness } from "../cluster/cluster-metadata.ts"
-import { Checkpoint, type CheckpointFile } from "./checkpoint.ts"
+import { Checkpoint } from "./checkpoint.ts"
 import { type Sources, sourcesOfRebuild } from "./copy-sources.ts"
 import { ownedRanges } from "./move-ranges.ts"
 import type { OwnershipCopyDeps, OwnershipCopyPlan } from "./ownership-copy.ts"
@@ -16,7 +17,7 @@ const SOURCE_TIMEOUT_MS = 30_000
 export interface RebuildOptions extends Pick<OwnershipCopyDeps, "metadata" | "clock"> {
   readonly self: NodeId
   /** The checkpoint of a rebuild. */
-  readonly rebuilding: CheckpointFile
+  readonly rebuilding: StateFile
 }
 
 /** "busy" means that another rebuild is running, and "interrupted" that token ownership changed during this one. */

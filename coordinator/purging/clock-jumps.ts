@@ -6,6 +6,7 @@
 // node has run for as long as the step was.
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
+import type { StateFile } from "../../runtime/state-file.ts"
 
 const DAY_SECONDS = 86_400
 /** The largest step that needs no confirmation while the node runs. Suspending the machine looks like such a step. */
@@ -21,21 +22,19 @@ interface SavedClock {
   readonly steppedAtSeconds: number | null
 }
 
-export interface ClockFile {
-  read(): unknown
-  write(value: unknown): Promise<void>
-}
+/** An unconfirmed step from a time at which nothing had expired. It is above 0, because the lag is rounded up. */
+export const UNTRUSTED_CLOCK: SavedClock = { trustedSeconds: DAY_SECONDS, steppedAtSeconds: DAY_SECONDS }
 
 export class ClockJumps {
   readonly #clock: Clock
-  readonly #file: ClockFile
+  readonly #file: StateFile
   /** The trusted time minus the monotonic time. */
   #offsetSeconds: number
   #steppedAtSeconds: number | null
   #saved: SavedClock | null
   #saving: Promise<void> = Promise.resolve()
 
-  constructor(clock: Clock, file: ClockFile) {
+  constructor(clock: Clock, file: StateFile) {
     this.#clock = clock
     this.#file = file
     this.#saved = file.read() as SavedClock | null

@@ -13,9 +13,11 @@ import { ByteReader } from "../../data/bytes.ts"
 import type { TableId } from "../../data/schema.ts"
 import { readRange, writeRange } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
+import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { ScheduledTask } from "../../runtime/scheduled-task.ts"
+import type { StateFile } from "../../runtime/state-file.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { ownReplicaSet } from "../cluster/replica-set.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
@@ -26,7 +28,7 @@ import type { RepairSession } from "./range-repair.ts"
 const WRITE_AFTER_MS = 1000
 
 /** The contents of the `repairs` file. Serialized as JSON; property names are part of the format. */
-export interface SavedRecords {
+interface SavedRecords {
   readonly tables: readonly { readonly id: TableId; readonly parts: readonly RepairedPart[] }[]
 }
 
@@ -35,9 +37,8 @@ export interface RepairRecordsOptions {
   readonly router: MessageRouter
   readonly metadata: ClusterMetadata
   readonly clock: Clock
-  readonly saved: SavedRecords | null
-  /** Writes the file durably. It must handle its own errors and not reject. */
-  save(records: SavedRecords): Promise<void>
+  readonly file: StateFile
+  readonly reportBug: ReportBug
 }
 
 export class RepairRecords {
@@ -48,8 +49,10 @@ export class RepairRecords {
   /** Registers the message handler. REQUIRES: the router has not started yet. */
   constructor(options: RepairRecordsOptions) {
     this.#options = options
-    this.#saving = new ScheduledTask(options.clock, () => this.#save())
-    for (const { id, parts } of options.saved?.tables ?? []) this.#tables.set(id, new RepairedRanges(parts))
+    const policy = { reportBug: options.reportBug, doing: "Saving the repair records" }
+    this.#saving = new ScheduledTask(options.clock, () => this.#save(), policy)
+    const saved = options.file.read() as SavedRecords | null
+    for (const { id, parts } of saved?.tables ?? []) this.#tables.set(id, new RepairedRanges(parts))
     options.router.handle(VERB.repaired, (message) => this.#onRepairedMessage(message))
   }
 
@@ -103,6 +106,8 @@ export class RepairRecords {
   #save(): Promise<void> {
     const { schema } = this.#options.metadata.current()
     for (const id of this.#tables.keys()) if (schema.tableById(id) === null) this.#tables.delete(id)
-    return this.#options.save({ tables: [...this.#tables].map(([id, { parts }]) => ({ id, parts })) })
+    return this.#options.file.write({
+      tables: [...this.#tables].map(([id, { parts }]) => ({ id, parts })),
+    } satisfies SavedRecords)
   }
 }

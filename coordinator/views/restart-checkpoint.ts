@@ -17,12 +17,12 @@ import type { LocalStore } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import { md5 } from "../../runtime/pure.ts"
+import type { StateFile } from "../../runtime/state-file.ts"
 import type { AggregateCache } from "./aggregates/aggregate-cache.ts"
 import type { SavedAggregates } from "./aggregates/saved-aggregates.ts"
 import { type StageDeps, msOf } from "./stages/stage-deps.ts"
 import { inputDepths, sourceOf } from "./stages/stage-inputs.ts"
 import type { SavedStage, Stages } from "./stages/stages.ts"
-import type { CheckpointFile } from "./state/checkpoints.ts"
 
 const VERSION = 1
 /** The room for the stages, and again for the aggregates. What does not fit is left to a scan. */
@@ -45,7 +45,7 @@ interface Content {
 export interface RestartDeps extends Pick<StageDeps, "metadata" | "clock" | "log"> {
   readonly store: Pick<LocalStore, "contentStamp">
   readonly writer: string
-  readonly file: CheckpointFile & { remove(): void }
+  readonly file: StateFile & { remove(): void }
   readonly stages: Stages
   readonly cache: AggregateCache
 }
@@ -93,11 +93,9 @@ export class RestartCheckpoint {
 
   /** The file has keys and values, which must not outlast a DROP or TRUNCATE. */
   #take(): Content | null {
-    try {
-      return this.#deps.file.read() as Content | null
-    } finally {
-      this.#deps.file.remove()
-    }
+    const content = this.#deps.file.read() as Content | null
+    this.#deps.file.remove()
+    return content
   }
 
   #stamped<T>(states: ReadonlyMap<TableId, T>): Stamped<T>[] {

@@ -12,6 +12,7 @@ import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
+import type { StateFile } from "../../runtime/state-file.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
 import type { Buckets } from "../cluster/ring-buckets.ts"
 import { ClusterView } from "../cluster/cluster-view.ts"
@@ -25,13 +26,12 @@ import { BuildAgreement } from "./backfill/build-agreement.ts"
 import { ViewBuilder, type WaitForStage } from "./backfill/builder.ts"
 import { ViewMessenger } from "./outbox/delivery.ts"
 import { ObligationCounter, createDerive } from "./entries/derive.ts"
-import { type DirtyFile, DirtyRanges } from "./outbox/dirty-ranges.ts"
+import { DirtyRanges } from "./outbox/dirty-ranges.ts"
 import { FailedRows } from "./entries/failed-rows.ts"
 import { MAX_OPEN, Outbox, loadOf } from "./outbox/outbox.ts"
 import { PartialEntries } from "./outbox/partial-entries.ts"
 import { nodesLacking } from "./outbox/undelivered.ts"
 import { NO_BACKLOG, type ViewBacklog, backlogByView } from "./outbox/backlog.ts"
-import type { CheckpointFile } from "./state/checkpoints.ts"
 import type { JobProgress } from "./state/job-throttle.ts"
 import { KnownGaps } from "./scrub/known-gaps.ts"
 import { BackfillSender } from "./backfill/backfill-sender.ts"
@@ -63,8 +63,8 @@ export interface ViewManagerOptions {
    * which are token ranges marked for a later repair.
    */
   readonly maxSegments: number
-  readonly dirtyFile: DirtyFile
-  readonly buildFile: CheckpointFile
+  readonly dirtyFile: StateFile
+  readonly buildFile: StateFile
   readonly rateLimiter: RateLimiter
   readonly sizes?: InternalSizes
   /** See IndexSweeperOptions. */

@@ -14,6 +14,7 @@
 import type { LogPosition } from "../../data/local-store.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
+import type { StateFile } from "../../runtime/state-file.ts"
 
 /**
  * The interval between increments of the age. It equals Cassandra's default commitlog_sync_period, the time whose
@@ -21,11 +22,6 @@ import type { Clock, Timer } from "../../runtime/clock.ts"
  */
 export const MARK_MS = 10_000
 const MAX_RUNS = 32
-
-export interface AgeFile {
-  read(): unknown
-  write(value: unknown): Promise<void>
-}
 
 /**
  * One start of the node on this disk. Serialized as JSON in the file `runs` and in the handshake with peers (hello.ts);
@@ -49,13 +45,13 @@ export class DiskAge {
   /** The latest runs on this disk, oldest first. The last one is the current process. */
   readonly runs: readonly DiskRun[]
   readonly run: DiskRun
-  readonly #files: { readonly age: AgeFile; readonly runs: AgeFile }
+  readonly #files: { readonly age: StateFile; readonly runs: StateFile }
   readonly #clock: Clock
   #timer: Timer | null = null
   #isStopped = false
   #marked: LogPosition | null = null
 
-  constructor(files: { readonly age: AgeFile; readonly runs: AgeFile }, clock: Clock, runId: number) {
+  constructor(files: { readonly age: StateFile; readonly runs: StateFile }, clock: Clock, runId: number) {
     this.#files = files
     this.#clock = clock
     this.own = Number(files.age.read() ?? 0)

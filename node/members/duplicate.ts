@@ -6,7 +6,7 @@
 import type { Disk } from "../../runtime/disk.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import type { NodeConfig } from "../settings/config.ts"
-import { readStateFile, writeStateFile } from "../support/state-file.ts"
+import { readStateFile, removeStateFile, writeStateFile } from "../support/state-file.ts"
 import { JoinRefusedError } from "./membership.ts"
 
 const FILE = "duplicate"
@@ -30,7 +30,7 @@ export function recordDuplicate(disk: Disk, directory: string, holder: string): 
 }
 
 export function forgetDuplicate(disk: Disk, directory: string): void {
-  if (disk.exists(`${directory}/${FILE}`)) disk.remove(`${directory}/${FILE}`)
+  removeStateFile(disk, directory, FILE)
 }
 
 /** Throws JoinRefusedError if the directory was refused before, unless it is now restored at the holder's address. */

@@ -9,7 +9,8 @@
 // is not mistaken for an older release.
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
-import type { AgeFile, DiskMoment } from "./disk-age.ts"
+import type { StateFile } from "../../runtime/state-file.ts"
+import type { DiskMoment } from "./disk-age.ts"
 
 /** Serialized as JSON in the file `peer-ages`; property names are part of the format. */
 interface PeerRecord extends DiskMoment {
@@ -20,13 +21,13 @@ interface PeerRecord extends DiskMoment {
 export class PeerAges {
   /** How often an operator has let a peer continue from an older disk since this process started. */
   rollbacks = 0
-  readonly #file: AgeFile
+  readonly #file: StateFile
   readonly #saved: Map<number, PeerRecord>
   readonly #heard = new Map<number, PeerRecord>()
   #isChanged = false
   #isSaving = false
 
-  constructor(file: AgeFile) {
+  constructor(file: StateFile) {
     this.#file = file
     const saved = Object.entries((file.read() ?? {}) as Record<string, PeerRecord>)
     this.#saved = new Map(saved.map(([node, moment]) => [Number(node), moment]))

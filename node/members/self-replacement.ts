@@ -10,16 +10,22 @@ import { type Disk, syncDirectory } from "../../runtime/disk.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import type { Identity } from "../support/identity.ts"
 import type { Log } from "../support/log.ts"
-import { isStateFile, makeDurableDirectory, readStateFile, writeStateFile } from "../support/state-file.ts"
+import { companionOf } from "../support/state-companions.ts"
+import { makeDurableDirectory, readStateFile, writeStateFile } from "../support/state-file.ts"
+import { STATE_FILE_NAMES } from "../support/state-files.ts"
 import { JoinRefusedError, type Membership, readMembership } from "./membership.ts"
 import { withRecordedPlacement } from "./recorded-placement.ts"
 
 const NOTE = "superseded"
 /**
- * The files that belong to the host id, in addition to all state files. Other files stay in place: logs, captured
- * changes and an operator's files.
+ * The files that belong to the host id, in the order in which they are moved. Companions go first, so that no state
+ * file looks lost. Other files stay in place: logs, captured changes and an operator's files.
  */
-const OWN_FILES = ["metadata", "metadata.log", "data", "hints"]
+const OWN_FILES: readonly (readonly string[])[] = [
+  STATE_FILE_NAMES.flatMap((name) => companionOf(name) ?? []),
+  [...STATE_FILE_NAMES.filter((name) => name !== NOTE && name !== "identity"), "metadata.log", "data", "hints"],
+  ["identity"],
+]
 
 /** Serialized as JSON in the file `superseded`; property names are part of the format. */
 interface Note {
@@ -54,10 +60,9 @@ export async function putSupersededAside(disk: Disk, config: NodeConfig, log: Lo
   if ((readStateFile(disk, `${directory}/identity`) as Identity | null)?.hostId === note.hostId) {
     const aside = asideOf(directory, note)
     await makeDurableDirectory(disk, aside)
-    const isOwn = (name: string): boolean => OWN_FILES.includes(name) || isStateFile(disk, `${directory}/${name}`)
-    const own = disk.list(directory).filter((name) => name !== NOTE && name !== "identity" && isOwn(name))
-    for (const names of [own, ["identity"]]) {
-      for (const name of names) disk.rename(`${directory}/${name}`, `${aside}/${name}`)
+    for (const names of OWN_FILES) {
+      for (const name of names)
+        if (disk.exists(`${directory}/${name}`)) disk.rename(`${directory}/${name}`, `${aside}/${name}`)
       await syncDirectory(disk, aside)
       await syncDirectory(disk, directory)
     }

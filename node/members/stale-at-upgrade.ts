@@ -4,7 +4,7 @@
 // exceeded their limit. Such a peer may hold deleted rows, so it is rejected until an operator keeps, replaces or
 // removes it. This release adds nothing to the counts, because it purges nothing that an absent replica lacks.
 import { kindOfError } from "../../runtime/bugs.ts"
-import type { AgeFile } from "./disk-age.ts"
+import type { StateFile } from "../../runtime/state-file.ts"
 
 /**
  * The lowest limit of earlier releases. They allowed more if every table had a longer gc_grace_seconds, but the schema
@@ -13,12 +13,12 @@ import type { AgeFile } from "./disk-age.ts"
 const LIMIT_SECONDS = 9 * 86_400
 
 export class StaleAtUpgrade {
-  readonly #file: AgeFile
+  readonly #file: StateFile
   /** The content of the file: seconds of absence by node number. */
   readonly #seconds: Record<number, number>
   #saving: Promise<void> = Promise.resolve()
 
-  constructor(file: AgeFile) {
+  constructor(file: StateFile) {
     this.#file = file
     this.#seconds = (file.read() ?? {}) as Record<number, number>
   }

@@ -32,9 +32,9 @@ test("a power loss at any disk operation leaves the old or the new content", asy
     let done = ""
     const script = async (): Promise<void> => {
       await makeDurableDirectory(disk, "top/d")
-      await writeStateFile(disk, "top/d", "state", "old")
+      await writeStateFile(disk, "top/d", "metadata", "old")
       done = "old"
-      await writeStateFile(disk, "top/d", "state", "new")
+      await writeStateFile(disk, "top/d", "metadata", "new")
       done = "new"
     }
     disk.crashAt(operation)
@@ -46,8 +46,10 @@ test("a power loss at any disk operation leaves the old or the new content", asy
     )
     await clock.run(() => ended || crashed, { maxMs: 10_000 }).catch(() => (crashed = true))
     disk.powerLoss(new SimulatedRandom(operation))
-    const found = readStateFile(disk, "top/d/state")
+    const found = readStateFile(disk, "top/d/metadata")
     expect([done === "" ? null : "old", done === "" ? "old" : "new", done]).toContain(found)
+    const spare = disk.exists("top/d/metadata.spare") ? disk.contents("top/d/metadata.spare") : null
+    if (done === "new") expect(spare).not.toEqual(encodeStateFile("old"))
     if (ended) return
     expect(operation).toBeLessThan(100)
   }

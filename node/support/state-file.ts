@@ -1,5 +1,5 @@
 // A state file: a small file that is replaced atomically, such as the metadata state or the node's identity.
-// Big-endian.
+// Only the files that state-files.ts declares can be read or written. Big-endian.
 //
 //   offset  field
 //   0       4 bytes  magic      "BVST"
@@ -10,15 +10,28 @@
 //   16      content             JSON, UTF-8
 //
 // It is written under a temporary name, synced and renamed over the old file, and then the directory is synced. A crash
-// leaves the old or the new content, never a mixture. Version 1 is the only version.
+// leaves the old or the new content, never a mixture. Version 1 is the only version. The CRC does not cover it, so
+// later versions must skip the numbers that differ from 1 in a single bit, such as 3 and 5, which count as damage.
 // Drawback: every change rewrites the whole content, which is acceptable at the size of a schema.
-import { Buffer, crc32 } from "../../runtime/pure.ts"
+import { Buffer, assert, crc32 } from "../../runtime/pure.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 import { type Disk, DiskError, readWhole, syncDirectory, syncFile } from "../../runtime/disk.ts"
+import type { StateFile } from "../../runtime/state-file.ts"
+import { DataDirectoryError } from "../../storage/directory/errors.ts"
+import { companionOf, hasCompanion, removeSpare, renewCompanion } from "./state-companions.ts"
+import { STATE_FILES, type StateFileName, hasAnswer } from "./state-files.ts"
 
 const MAGIC = 0x42565354
 const VERSION = 1
 const HEADER_SIZE = 16
+
+/** A state file is damaged or has been removed. The message names the file, and the remedy if it needs one. */
+export class LostStateError extends CorruptionError {
+  constructor(message: string, offset: number) {
+    super(message, offset)
+    this.message = message
+  }
+}
 
 /** A Buffer is taken as content that is already serialized. */
 export function encodeStateFile(value: unknown): Buffer {
@@ -32,74 +45,66 @@ export function encodeStateFile(value: unknown): Buffer {
   return file
 }
 
-/** Throws CorruptionError, also for a version that is newer than this program. */
+/** Throws CorruptionError, or DataDirectoryError for a version that is newer than this program. */
 export function decodeStateFile(file: Buffer): unknown {
-  if (file.length < HEADER_SIZE || file.readUInt32BE(0) !== MAGIC)
-    throw new CorruptionError("expected the header of a state file", 0)
-  if (file.readUInt16BE(4) !== VERSION)
-    throw new CorruptionError(`expected state file version ${VERSION}, found ${file.readUInt16BE(4)}`, 4)
-  const content = file.subarray(HEADER_SIZE, HEADER_SIZE + file.readUInt32BE(8))
-  if (content.length !== file.readUInt32BE(8) || file.length !== HEADER_SIZE + content.length)
-    throw new CorruptionError("the state file is truncated or too long", 8)
-  if (crc32(content) !== file.readUInt32BE(12))
-    throw new CorruptionError("the state file's content does not match its CRC", 12)
-  return JSON.parse(content.toString("utf8"))
+  return parse(verified(file, "the file"))
 }
 
-/** Returns the parsed content, or null if the file does not exist. */
-export function readStateFile(disk: Disk, path: string): unknown {
-  if (!disk.exists(path)) return null
-  try {
-    return decodeStateFile(readWhole(disk, path))
-  } catch (error) {
-    if (error instanceof CorruptionError) throw new Error(`${path}: ${error.message}`, { cause: error })
-    throw error
-  }
+/**
+ * Returns the parsed content. Returns null if the file was never written, or if it is lost and only saved work. Throws
+ * LostStateError for a lost safety record, and DataDirectoryError for a newer version.
+ */
+export function readStateFile(disk: Disk, path: `${string}/${StateFileName}`): unknown {
+  const slash = path.lastIndexOf("/")
+  const name = path.slice(slash + 1) as StateFileName
+  const found = load(disk, path.slice(0, slash), name)
+  if (!(found instanceof LostStateError)) return found && parse(found)
+  if (hasAnswer(name, "repeat")) return null
+  throw found
 }
 
-/** Checks the file's magic number. Returns false for a directory or an unreadable file. */
-export function isStateFile(disk: Disk, path: string): boolean {
-  const head = Buffer.alloc(4)
-  try {
-    const file = disk.readFile(path)
-    try {
-      file.readNow(head, 0)
-    } finally {
-      file.close()
-    }
-  } catch (error) {
-    if (!(error instanceof DiskError)) throw error
-  }
-  return head.readUInt32BE(0) === MAGIC
+/** Returns the error if the file is lost, and otherwise renews its companion. Throws for a newer version. */
+export function checkStateFile(disk: Disk, directory: string, name: StateFileName): LostStateError | null {
+  const found = load(disk, directory, name)
+  if (found instanceof LostStateError) return found
+  if (found !== null) renewCompanion(disk, directory, name, found)
+  return null
 }
 
 /** Resolves once the new content is durable. REQUIRES: one write of the same file at a time. */
-export async function writeStateFile(disk: Disk, directory: string, name: string, value: unknown): Promise<void> {
+export async function writeStateFile(
+  disk: Disk,
+  directory: string,
+  name: StateFileName,
+  value: unknown,
+): Promise<void> {
+  const bytes = encodeStateFile(value)
   const temporary = `${directory}/${name}.tmp`
   if (disk.exists(temporary)) disk.remove(temporary)
   const file = disk.appendFile(temporary)
   try {
-    file.write(encodeStateFile(value))
+    file.write(bytes)
     await syncFile(file)
   } finally {
     file.close()
   }
+  removeSpare(disk, directory, name)
   disk.rename(temporary, `${directory}/${name}`)
   await syncDirectory(disk, directory)
+  renewCompanion(disk, directory, name, bytes)
 }
 
-/** Returns a reader and writer for one state file, for components that have no access to the Disk. */
-export function stateFile(
-  disk: Disk,
-  directory: string,
-  name: string,
-): { read(): unknown; write(value: unknown): Promise<void>; remove(): void } {
+/** The removal is durable once the directory has been synced. */
+export function removeStateFile(disk: Disk, directory: string, name: StateFileName): void {
+  assert(companionOf(name) === null, "a file with a companion is never removed")
+  for (const path of [`${directory}/${name}`, `${directory}/${name}.tmp`]) if (disk.exists(path)) disk.remove(path)
+}
+
+export function stateFile(disk: Disk, directory: string, name: StateFileName): StateFile & { remove(): void } {
   return {
     read: () => readStateFile(disk, `${directory}/${name}`),
     write: (value) => writeStateFile(disk, directory, name, value),
-    remove() {
-      for (const path of [`${directory}/${name}`, `${directory}/${name}.tmp`]) if (disk.exists(path)) disk.remove(path)
-    },
+    remove: () => removeStateFile(disk, directory, name),
   }
 }
 
@@ -112,4 +117,56 @@ export async function makeDurableDirectory(disk: Disk, path: string): Promise<vo
   }
   const top = path.startsWith("/") ? "/" : "."
   await syncDirectory(disk, top)
+}
+
+/** Returns the whole file if it is intact, or null if it was never written. */
+function load(disk: Disk, directory: string, name: StateFileName): Buffer | LostStateError | null {
+  const path = `${directory}/${name}`
+  if (!disk.exists(path) && !hasCompanion(disk, directory, name)) return null
+  const found = readVerified(disk, path)
+  if (!(found instanceof Error)) return found
+  const problem = disk.exists(path) ? `${path}: ${found.message}` : `${path} is missing`
+  const offset = found instanceof CorruptionError ? found.offset : 0
+  if (!hasAnswer(name, "stop")) return new LostStateError(problem, offset)
+  // The remedies do not fit an intact file that cannot be opened, for example for lack of permission.
+  if (found instanceof DiskError && found.code !== "EIO" && found.code !== "ENOENT") throw found
+  const spare = `${directory}/${companionOf(name)}`
+  const advice =
+    hasCompanion(disk, directory, name) && !(readVerified(disk, spare) instanceof Error)
+      ? `Replace the file with its spare copy, ${spare}. That is outdated only if the node last served under a ` +
+        "release before 0.6.0. In that case"
+      : "To recover"
+  return new LostStateError(`${problem}. ${advice}, ${STATE_FILES[name].remedy}`, offset)
+}
+
+function readVerified(disk: Disk, path: string): Buffer | CorruptionError | DiskError {
+  try {
+    return verified(readWhole(disk, path), path)
+  } catch (error) {
+    if (error instanceof CorruptionError || error instanceof DiskError) return error
+    throw error
+  }
+}
+
+function verified(file: Buffer, path: string): Buffer {
+  if (file.length < HEADER_SIZE || file.readUInt32BE(0) !== MAGIC)
+    throw new CorruptionError("expected the header of a state file", 0)
+  const changedBits = file.readUInt16BE(4) ^ VERSION
+  if (changedBits !== 0) {
+    const problem = `expected state file version ${VERSION}, found ${file.readUInt16BE(4)}`
+    if ((changedBits & (changedBits - 1)) === 0) throw new CorruptionError(problem, 4)
+    throw new DataDirectoryError(
+      "newer_format",
+      `${path} was written by a newer release (${problem}). If none has run here, empty the file to mark it as damaged`,
+    )
+  }
+  if (file.length !== HEADER_SIZE + file.readUInt32BE(8))
+    throw new CorruptionError("the state file is truncated or too long", 8)
+  if (crc32(file.subarray(HEADER_SIZE)) !== file.readUInt32BE(12))
+    throw new CorruptionError("the state file's content does not match its CRC", 12)
+  return file
+}
+
+function parse(file: Buffer): unknown {
+  return JSON.parse(file.toString("utf8", HEADER_SIZE))
 }

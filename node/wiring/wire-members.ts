@@ -1,5 +1,6 @@
 // Wires what a node knows about its peers: who is up, whose disk and metadata log may be trusted, and whose clock is
 // off.
+import type { StateFile } from "../../runtime/state-file.ts"
 import type { DialectAgreement } from "../members/dialect-agreement.ts"
 import { changedParts } from "../../data/schema-changes.ts"
 import { minOf } from "../../data/arrays.ts"
@@ -26,6 +27,7 @@ import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { NodePorts } from "../ports.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { stateFile } from "../support/state-file.ts"
+import type { StateFileName } from "../support/state-files.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 
 /**
@@ -132,7 +134,7 @@ export function wireMembers(deps: MemberDeps): MemberParts {
 function wireAdmission(deps: MemberDeps, wired: () => MemberParts): AdmissionParts {
   const { config, log, router, metadata } = deps
   const { clock, disk, random } = deps.ports
-  const file = (name: string): ReturnType<typeof stateFile> => stateFile(disk, config.dataDirectory, name)
+  const file = (name: StateFileName): StateFile => stateFile(disk, config.dataDirectory, name)
   const diskAge = new DiskAge({ age: file("age"), runs: file("runs") }, clock, 1 + random.child("run").below(2 ** 31))
   const peerAges = new PeerAges(file("peer-ages"))
   const staleAtUpgrade = new StaleAtUpgrade(file("absences"))

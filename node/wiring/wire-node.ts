@@ -39,6 +39,7 @@ import { OPEN } from "../settings/security-settings.ts"
 import { Ticker } from "../support/ticker.ts"
 import type { Base } from "./base.ts"
 import { diskSpaceOf, loadBytes } from "./disk-usage.ts"
+import { reviewStateFiles } from "./review-state-files.ts"
 import { type ClusterParts, wireCluster } from "./wire-cluster.ts"
 import { wireDamage } from "./wire-damage.ts"
 import { type RequestParts, wireRequests } from "./wire-requests.ts"
@@ -121,6 +122,7 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
   const cluster = wireCluster(base, membership, failures, wired, (node, change) =>
     events.peerChanged(wired(), node, change),
   )
+  await reviewStateFiles(base, cluster.self, cluster.metadata.current())
   const rateLimiter = new BacklogRateLimiter(ports.clock, config.storage.catchUpRowsPerSecond, () =>
     requestCount(wired()),
   )

@@ -16,7 +16,6 @@ import type { FailurePolicy } from "./failure-policy.ts"
 import type { NodeStore } from "../ports.ts"
 import { stateFile } from "../support/state-file.ts"
 import { storeOptionsOf } from "../settings/storage-settings.ts"
-import { repairsFile } from "./repairs-file.ts"
 import { historyMutation } from "../system-tables/compaction-history.ts"
 import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 import type { Base } from "./base.ts"
@@ -61,7 +60,8 @@ export async function wireStorage(
     router,
     metadata,
     clock,
-    ...repairsFile(disk, config.dataDirectory, log),
+    file: stateFile(disk, config.dataDirectory, "repairs"),
+    reportBug: base.bugs.report,
   })
   const purging = wirePurging(base, cluster, views, () => store)
   const guardrails = new StorageGuardrails(config.guardrails ?? {}, log)

@@ -17,8 +17,9 @@ import { RowRefresh } from "../../coordinator/views/refresh/row-refresh.ts"
 import { Scrubber } from "../../coordinator/views/scrub/scrubber.ts"
 import { Stages } from "../../coordinator/views/stages/stages.ts"
 import type { FunctionContext } from "../../cql/functions/context.ts"
-import type { CheckpointFile } from "../../coordinator/views/state/checkpoints.ts"
+import type { StateFile } from "../../runtime/state-file.ts"
 import { stateFile } from "../support/state-file.ts"
+import type { StateFileName } from "../support/state-files.ts"
 import type { Base } from "./base.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
 import type { StorageParts } from "./wire-storage.ts"
@@ -54,7 +55,7 @@ export function wireViewWork(
     bugs,
   } = base
   const messages = new ScrubMessages({ router, clock, random, reportBug: bugs.report }, () => metadata.current().epoch)
-  const fileOf = (name: string): CheckpointFile => stateFile(disk, config.dataDirectory, name)
+  const fileOf = (name: StateFileName): StateFile => stateFile(disk, config.dataDirectory, name)
   const shared = {
     messages,
     self,

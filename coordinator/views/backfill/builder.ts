@@ -21,6 +21,7 @@ import type { Token, TokenRange } from "../../../data/topology.ts"
 import { isRefreshed, maintenanceOf } from "../../../data/view-maintenance.ts"
 import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
+import type { StateFile } from "../../../runtime/state-file.ts"
 import { BuildWatch } from "../../cluster/build-watch.ts"
 import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { supports } from "../../cluster/features.ts"
@@ -30,7 +31,7 @@ import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
 import { allReplicasSendUpdates } from "../entries/base-replicas.ts"
 import { RangeJob, unwrapPlaced } from "../state/range-job.ts"
 import type { BuildAgreement } from "./build-agreement.ts"
-import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
+import { Checkpoints } from "../state/checkpoints.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
 import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
 import { InFlightUpdates } from "./in-flight-updates.ts"
@@ -55,7 +56,7 @@ export interface ViewBuilderOptions {
   readonly failedRows: FailedRows
   readonly agreement: BuildAgreement
   readonly clock: Clock
-  readonly file: CheckpointFile
+  readonly file: StateFile
   /** The limit on the size of pending updates. See `InFlightUpdatesOptions.maxOpenBytes`. */
   readonly maxOpenBytes: number
   readonly log: (line: string) => void

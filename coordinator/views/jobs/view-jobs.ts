@@ -11,11 +11,12 @@ import {
 import { isHidden, shownFullName } from "../../../data/logical-schema.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { hasHiddenTables, maintenanceOf } from "../../../data/view-maintenance.ts"
+import type { StateFile } from "../../../runtime/state-file.ts"
 import { type Snapshot, StaleSchemaError, type Unsubscribe } from "../../cluster/cluster-metadata.ts"
 import { supports } from "../../cluster/features.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { type JobControl, type JobOrder, MAX_RUNNING_JOBS, jobId } from "../../cluster/view-jobs.ts"
-import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
+import { Checkpoints } from "../state/checkpoints.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { allViews, deferredIn, storedChain, withIndexViews } from "../state/view-state.ts"
 import { JobTask, type TaskCheckpoint } from "./job-task.ts"
@@ -40,7 +41,7 @@ const ATOMIC_TIMEOUT_MS = 10_000
 const PROPAGATION_TIMEOUT_MS = 2000
 
 export interface ViewJobsDeps extends ReportDeps {
-  readonly file: CheckpointFile
+  readonly file: StateFile
   readonly isLeader: () => boolean
   readonly log: (line: string) => void
 }

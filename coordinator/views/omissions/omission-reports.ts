@@ -1,12 +1,14 @@
 // Gives every node each node's counts of omitted rows, so that a read needs no message to warn of them. A node sends its
-// counts until all members have them on disk. A cluster that omits no rows sends nothing.
+// counts until all members have them on disk, and again after each start. They respond with their own counts, if they
+// have any and run 0.6.0 or later. A cluster that omits no rows sends nothing.
 import { canonicalJson } from "../../../data/canonical-json.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
+import type { StateFile } from "../../../runtime/state-file.ts"
 import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
 import { supports } from "../../cluster/features.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
-import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
+import { Checkpoints } from "../state/checkpoints.ts"
 import { storedChain } from "../state/view-state.ts"
 import type { ReplicaCounts } from "./count-bucket.ts"
 
@@ -27,7 +29,7 @@ export interface OmissionReportDeps {
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
   readonly messages: ScrubMessages
-  readonly reportsFile: CheckpointFile
+  readonly reportsFile: StateFile
   readonly log: (line: string) => void
 }
 
@@ -47,7 +49,8 @@ export class OmissionReports {
     this.#listViews()
     deps.messages.answer(SCRUB_REQUEST.omittedRows, async (payload) => {
       await this.#keep(JSON.parse(payload.toString()) as OmissionReport)
-      return Buffer.alloc(0)
+      const own = this.#reports.get(String(deps.self))
+      return Buffer.from(own === undefined ? "" : JSON.stringify(own))
     })
   }
 
@@ -81,7 +84,10 @@ export class OmissionReports {
     const payload = Buffer.from(JSON.stringify(report))
     const others = [...metadata.current().nodes.keys()].filter((node) => node !== self && !this.#informed.has(node))
     const inform = async (node: number): Promise<void> => {
-      if ((await messages.ask(node, SCRUB_REQUEST.omittedRows, payload, TIMEOUT_MS)) !== null) this.#informed.add(node)
+      const response = await messages.ask(node, SCRUB_REQUEST.omittedRows, payload, TIMEOUT_MS)
+      if (response === null) return
+      if (response.payload.length > 0) await this.#keep(JSON.parse(response.payload.toString()) as OmissionReport)
+      this.#informed.add(node)
     }
     await Promise.all(others.filter((node) => liveness.isAlive(node)).map(inform))
     return others.every((node) => this.#informed.has(node))
@@ -112,6 +118,11 @@ export class OmissionReports {
   #listViews(): void {
     this.#views = new Set(this.#reports.entries().flatMap(([, { views }]) => Object.keys(views).map(Number)))
   }
+}
+
+/** Returns the content of a file of reports that makes the node exchange counts with every member. */
+export function unsentReport(self: number, incarnation: number): Record<number, OmissionReport> {
+  return { [self]: { node: self, incarnation, version: 0, views: {} } }
 }
 
 function sumOf(numbers: readonly number[]): number {

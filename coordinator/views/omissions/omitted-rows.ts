@@ -6,10 +6,12 @@ import { allDurable } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import type { ReportBug } from "../../../runtime/bugs.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
+import type { StateFile } from "../../../runtime/state-file.ts"
 import type { Snapshot, Unsubscribe } from "../../cluster/cluster-metadata.ts"
+import { BUCKET_COUNT } from "../../cluster/ring-buckets.ts"
 import { tableEpoch } from "../../requests/mutation-tables.ts"
 import type { OmissionMarks } from "../entries/omission-marks.ts"
-import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
+import { Checkpoints } from "../state/checkpoints.ts"
 import { refreshedAt } from "../state/view-state.ts"
 import { type BucketCount, type CountDeps, type ReplicaCounts, countBucket } from "./count-bucket.ts"
 import { type OmissionReportDeps, OmissionReports } from "./omission-reports.ts"
@@ -24,7 +26,7 @@ const MAX_EXPIRY_WAIT_MS = 60_000
 
 export interface OmittedRowsDeps extends CountDeps, OmissionReportDeps {
   readonly omissions: OmissionMarks
-  readonly bucketsFile: CheckpointFile
+  readonly bucketsFile: StateFile
   readonly reportBug: ReportBug
 }
 
@@ -139,6 +141,12 @@ export class OmittedRows {
       if (buckets.join() !== this.#saved.get(String(view))?.join()) await this.#saved.set(String(view), buckets)
     }
   }
+}
+
+/** Returns the content of a file of buckets that has the views counted from scratch. */
+export function allUncounted(views: readonly TableSchema[]): Record<TableId, readonly number[]> {
+  const buckets = Array.from({ length: BUCKET_COUNT }, (_, bucket) => bucket)
+  return Object.fromEntries(views.map(({ id }) => [id, buckets]))
 }
 
 /** Describes what can change a view's counts, or the nodes that need them, without a write. */

@@ -20,7 +20,9 @@
 import type { Consistency } from "../../../cql/errors.ts"
 import type { Epoch, TableId } from "../../../data/schema.ts"
 import { assert } from "../../../runtime/pure.ts"
+import type { StateFile } from "../../../runtime/state-file.ts"
 import { ALL_BUCKETS, type Buckets, bucketsText } from "../../cluster/ring-buckets.ts"
+import { WAITING_LEVELS } from "./view-quorums.ts"
 
 export interface DirtyState {
   readonly dirty: Buckets
@@ -52,12 +54,6 @@ export interface Owners {
 export interface Claim extends DirtyState, DirtyCauses {
   resent(): Promise<void>
   scrubbed(): Promise<void>
-}
-
-/** A small file that is replaced as a whole. `read` returns null if it does not exist. */
-export interface DirtyFile {
-  read(): unknown
-  write(value: unknown): Promise<void>
 }
 
 interface ViewRecord {
@@ -107,14 +103,14 @@ const CLEAN: DirtyState = { dirty: 0n, untold: 0n }
  * the change is durable, or rejects with a DiskError.
  */
 export class DirtyRanges {
-  readonly #file: DirtyFile
+  readonly #file: StateFile
   readonly #views = new Map<TableId, ViewRecord>()
   readonly #claims = new Map<TableId, ClaimCounts>()
   #saving: Promise<void> = Promise.resolve()
   /** The current content of the file, or null if it is unknown after a failed write. */
   #savedText: string | null
 
-  constructor(file: DirtyFile) {
+  constructor(file: StateFile) {
     this.#file = file
     const saved = (file.read() ?? {}) as Saved
     this.#savedText = JSON.stringify(saved)
@@ -248,4 +244,12 @@ export class DirtyRanges {
     this.#saving = this.#saving.then(write, write)
     return this.#saving
   }
+}
+
+/** Returns the content of a file in which every bucket of the views is dirty for every reason. */
+export function allDirty(views: readonly { readonly id: TableId }[]): Saved {
+  const all = bucketsText(ALL_BUCKETS)
+  const unmet = WAITING_LEVELS.map((level) => [level, all] as const)
+  const view: SavedView = { dirty: all, untold: all, ownersSince: 0, moved: all, marked: all, unmet }
+  return Object.fromEntries(views.map(({ id }) => [id, view]))
 }

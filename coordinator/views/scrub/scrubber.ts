@@ -23,6 +23,7 @@ import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
+import type { StateFile } from "../../../runtime/state-file.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { bucketOf } from "../../cluster/ring-buckets.ts"
 import type { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
@@ -31,7 +32,7 @@ import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
 import type { OmissionMarks } from "../entries/omission-marks.ts"
 import type { DirtyRanges } from "../outbox/dirty-ranges.ts"
-import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
+import { Checkpoints } from "../state/checkpoints.ts"
 import { type JobProgress, JobThrottle } from "../state/job-throttle.ts"
 import type { Throttle } from "../state/range-job.ts"
 import { isUnchanged } from "../state/view-state.ts"
@@ -82,7 +83,7 @@ export interface ScrubberOptions {
   readonly store: () => LocalStore
   readonly read: CoordinatedRead
   /** Keeps the scrub records across restarts, by base table id. */
-  readonly file: CheckpointFile
+  readonly file: StateFile
   readonly omissions: OmissionMarks
   readonly views: {
     readonly dirty: DirtyRanges

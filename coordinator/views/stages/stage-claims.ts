@@ -5,11 +5,14 @@
 import type { TableId } from "../../../data/schema.ts"
 import { kindOfError } from "../../../runtime/bugs.ts"
 import { Buffer } from "../../../runtime/pure.ts"
+import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { supports } from "../../cluster/features.ts"
+import { storedTables } from "../../cluster/schema-follower.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { type RowClaim, RowClaims, type SavedClaims } from "./row-claims.ts"
 import { type StageDeps, isLive } from "./stage-deps.ts"
 import type { GroupId } from "./group-id.ts"
+import { sourceOf } from "./stage-inputs.ts"
 
 const TIMEOUT_MS = 2000
 
@@ -50,12 +53,8 @@ export class StageClaims {
   constructor(deps: StageDeps, voterOf: (result: TableId) => Voter | undefined) {
     this.#voterOf = voterOf
     this.#deps = deps
-    try {
-      for (const [result, saved] of Object.entries((deps.claimsFile.read() ?? {}) as Record<string, SavedClaims>))
-        this.#byResult.set(Number(result), new RowClaims(saved))
-    } catch (error) {
-      this.#failed(error)
-    }
+    for (const [result, saved] of Object.entries((deps.claimsFile.read() ?? {}) as Record<string, SavedClaims>))
+      this.#byResult.set(Number(result), new RowClaims(saved))
     deps.messages.answer(SCRUB_REQUEST.stageClaim, async (payload) =>
       Buffer.from(JSON.stringify(await this.#answer(JSON.parse(payload.toString()) as ClaimRequest))),
     )
@@ -173,4 +172,14 @@ export class StageClaims {
     if (kindOfError(error) === "sharedState") throw error
     this.#deps.log(`The claims of stages are not available: ${String(error)}`)
   }
+}
+
+/**
+ * Returns the content of a file in which every stage has a claim at the timestamp. Its rows are unknown, like those that
+ * row-claims.ts has forgotten, so the stages must also be scanned.
+ */
+export function allClaimed(snapshot: Snapshot, timestamp: number): Record<TableId, SavedClaims> {
+  const claims = { highest: timestamp, rows: [] }
+  const results = storedTables(snapshot).filter((table) => sourceOf(snapshot.schema, table) !== null)
+  return Object.fromEntries(results.map(({ id }) => [id, claims]))
 }

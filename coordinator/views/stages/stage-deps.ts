@@ -6,10 +6,10 @@ import type { ReadCommand } from "../../../data/read-command.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import type { ReportBug } from "../../../runtime/bugs.ts"
 import type { Clock } from "../../../runtime/clock.ts"
+import type { StateFile } from "../../../runtime/state-file.ts"
 import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
 import type { Coordinator } from "../../requests/coordinator.ts"
 import type { ScrubMessages } from "../../requests/scrub-messages.ts"
-import type { CheckpointFile } from "../state/checkpoints.ts"
 import type { MaybePromise } from "../../../runtime/pure.ts"
 
 export interface StageDeps {
@@ -22,7 +22,7 @@ export interface StageDeps {
   readonly sizes: InternalSizes
   readonly functions: FunctionContext
   readonly messages: ScrubMessages
-  readonly claimsFile: CheckpointFile
+  readonly claimsFile: StateFile
   readonly coordinator: Pick<Coordinator, "write"> & {
     readonly maxMutationBytes: number
     readFrom(command: ReadCommand, nodes: readonly number[], sink: RowSink): Promise<void>

@@ -1,27 +1,18 @@
 // Stores the progress of this node's view builds, view jobs or view scrubs in one small file, by id. A checkpoint only
-// avoids repeating work: if the file cannot be read or written, the work resumes from an earlier position.
+// avoids repeating work: if the file cannot be written, the work resumes from an earlier position.
 import { kindOfError } from "../../../runtime/bugs.ts"
-
-/** A small file that is replaced as a whole. `read` returns null if it does not exist. */
-export interface CheckpointFile {
-  read(): unknown
-  write(value: unknown): Promise<void>
-}
+import type { StateFile } from "../../../runtime/state-file.ts"
 
 export class Checkpoints<T> {
-  readonly #file: CheckpointFile
+  readonly #file: StateFile
   readonly #log: (line: string) => void
-  #byJob: Record<string, T> = {}
+  #byJob: Record<string, T>
   #writing: Promise<void> = Promise.resolve()
 
-  constructor(file: CheckpointFile, log: (line: string) => void) {
+  constructor(file: StateFile, log: (line: string) => void) {
     this.#file = file
     this.#log = log
-    try {
-      this.#byJob = (file.read() ?? {}) as Record<string, T>
-    } catch (error) {
-      this.#failed(error)
-    }
+    this.#byJob = (file.read() ?? {}) as Record<string, T>
   }
 
   get(job: string): T | undefined {
