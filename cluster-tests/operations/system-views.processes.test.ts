@@ -237,3 +237,15 @@ test("pending hints and view updates for a node that is down", async () => {
   )
   await cluster.until("view updates delivered", pendingUpdates, (row) => row["pending_updates"] === 0)
 })
+
+test("caches shows the memory of statements, previews and subscriptions", async () => {
+  for (const k of [901, 902]) await client.execute("INSERT INTO ks.t (k, v) VALUES (?, 1)", [k], { prepare: true })
+  await client.execute("PREVIEW SELECT k, v FROM ks.t WHERE k IN (901, 902)", [], { fetchSize: 1 })
+  await client.execute("SUBSCRIBE TO (SELECT v FROM ks.t WHERE k = 901)")
+  const mebibytes = { prepared_statements: 256, regular_statements: 64, previews: 128, subscriptions: 64 }
+  for (const [name, capacity] of Object.entries(mebibytes)) {
+    const row = await named("caches", name)
+    expect(row, name).toMatchObject({ capacity_bytes: capacity << 20, hit_count: null })
+    expect(row["size_bytes"], name).toBeGreaterThan(0)
+  }
+})

@@ -46,7 +46,12 @@ import { PreviewExecution } from "./preview-execution.ts"
 /** Statement statistics since the node started. */
 export interface StatementStats {
   readonly preparedCount: number
+  readonly preparedBytes: number
   readonly preparedEvicted: number
+  /** The unprepared statements that are cached, and their memory. */
+  readonly regularCount: number
+  readonly regularBytes: number
+  readonly previewBytes: number
   /**
    * Executions of prepared statements; `regularExecuted` counts unprepared ones. As in Cassandra, batches are not
    * counted.
@@ -59,7 +64,7 @@ export interface StatementStats {
 }
 
 const MAX_QUERIES = 1_000
-const MAX_QUERIES_BYTES = 64 * 1024 * 1024
+export const MAX_QUERIES_BYTES = 64 * 1024 * 1024
 /** The most bound values that a request can carry in the native protocol. */
 const MAX_MARKERS = 0xffff
 /** Longer QUERY texts are not cached, since they consist mostly of literal data. */
@@ -171,10 +176,14 @@ export class StatementExecutor implements Executor {
   }
 
   get stats(): StatementStats {
-    const { size, evicted } = this.#prepared
+    const { size, bytes, evicted } = this.#prepared
     return {
       preparedCount: size,
+      preparedBytes: bytes,
       preparedEvicted: evicted,
+      regularCount: this.#queries.size,
+      regularBytes: this.#queries.bytes,
+      previewBytes: this.#previews.bytes,
       preparedExecuted: this.#preparedExecuted,
       regularExecuted: this.#regularExecuted,
       subscriptions: this.#reads.liveQueries?.pending ?? 0,

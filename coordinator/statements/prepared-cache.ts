@@ -65,6 +65,10 @@ export class PreparedCache {
     return this.#statements.size
   }
 
+  get bytes(): number {
+    return this.#bytes
+  }
+
   /** The number of statements evicted for lack of space since the node started. */
   get evicted(): number {
     return this.#evicted

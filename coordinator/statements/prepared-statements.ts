@@ -27,7 +27,7 @@ import { schemaEffects } from "./schema-effects.ts"
 
 const MAX_PREPARED = 20_000
 /** Nearly twice the memory of the largest possible statement. */
-const MAX_PREPARED_BYTES = 256 * 1024 * 1024
+export const MAX_PREPARED_BYTES = 256 * 1024 * 1024
 /**
  * A connection counts as up to date this long after it received UNPREPARED, since its client may have prepared again on
  * another connection. By then, no request that was sent before the rejection is still in flight.
@@ -60,6 +60,9 @@ export class PreparedStatements {
 
   get size(): number {
     return this.#cache.size
+  }
+  get bytes(): number {
+    return this.#cache.bytes
   }
   get evicted(): number {
     return this.#cache.evicted

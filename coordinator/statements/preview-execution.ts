@@ -34,6 +34,10 @@ export class PreviewExecution {
     this.#memory = new Workspaces(deps.clock)
   }
 
+  get bytes(): number {
+    return this.#memory.bytes
+  }
+
   stop(): void {
     this.#memory.stop()
   }

@@ -3,7 +3,7 @@
 import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
 import { getHeapStatistics } from "node:v8"
 import { allTimeouts } from "../../coordinator/requests/coordinator-deps.ts"
-import { cachesRows, storedTablesOf, threadPoolsRows } from "../system-tables/stats-rows.ts"
+import { cachesWithHitsRows, storedTablesOf, threadPoolsRows } from "../system-tables/stats-rows.ts"
 import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
 import type { SystemRow } from "../system-tables/virtual-rows.ts"
 import { UsageError } from "./member-operations.ts"
@@ -128,7 +128,7 @@ function info(parts: ReportParts): Report {
     caches:
       system.activity === null
         ? []
-        : cachesRows(system.activity).map((row) => ({
+        : cachesWithHitsRows(system.activity).map((row) => ({
             ...toJsonRow(row),
             hit_ratio: Number.isNaN(row["hit_ratio"]) ? 0 : row["hit_ratio"],
           })),

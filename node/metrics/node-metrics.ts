@@ -8,7 +8,7 @@ import { OPERATION, type OperationHistograms } from "../../coordinator/requests/
 import { ERROR_CODE, type ErrorCode } from "../../cql/errors.ts"
 import { pushAll } from "../../data/arrays.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { cachesRows, storedTablesOf, threadPoolsRows } from "../system-tables/stats-rows.ts"
+import { cachesWithHitsRows, storedTablesOf, threadPoolsRows } from "../system-tables/stats-rows.ts"
 import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
 import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
 import type { SystemRow } from "../system-tables/virtual-rows.ts"
@@ -435,7 +435,7 @@ function workFamilies(activity: NodeActivity): Family[] {
   const of = (rows: readonly SystemRow[], label: string, name: string, column: string): Sample[] =>
     rows.map((row) => ({ labels: { [label]: String(row[name]) }, value: Number(row[column]) }))
   const pools = threadPoolsRows(activity)
-  const caches = cachesRows(activity)
+  const caches = cachesWithHitsRows(activity)
   const dropped = droppedMessagesRows(activity).map((row) => ({
     ...row,
     dropped: Number(row["expired"]) + Number(row["refused"]),

@@ -1,30 +1,32 @@
 // Rows of the system_views tables that show statistics on storage, statements, hints and views.
 import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
-import type { CacheStats } from "../../storage/sstable/block-cache.ts"
 import type { PoolStats } from "../../runtime/real/real-jobs.ts"
+import { type CacheUsage, MEMORY_USES } from "./memory-uses.ts"
 import type { NodeActivity, SystemSource } from "./system-source.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 
 const BYTES_PER_MEBIBYTE = 1024 * 1024
 
-/**
- * Rows of system_views.caches. `chunks` is Cassandra's name for the data block cache; the filter and index block caches
- * have no equivalent there. The rate columns are null, because rates are not sampled.
- */
-export function cachesRows({ storage }: NodeActivity): SystemRow[] {
-  const { blocks, indexBlocks, filterBlocks } = storage.cacheStats()
-  return [cacheRow("chunks", blocks), cacheRow("filter_blocks", filterBlocks), cacheRow("index_blocks", indexBlocks)]
+/** Rows of system_views.caches. What a cache does not count is null, and so are the rates, which are not sampled. */
+export function cachesRows(activity: NodeActivity): SystemRow[] {
+  const all = MEMORY_USES.flatMap(({ caches = {} }) => Object.entries(caches))
+  return all.map(([name, usage]) => cacheRow(name, usage(activity)))
 }
 
-function cacheRow(name: string, { capacityBytes, bytes, entries, hits, requests }: CacheStats): SystemRow {
+/** The rows of the caches that count their hits, for nodetool and the metrics. */
+export function cachesWithHitsRows(activity: NodeActivity): SystemRow[] {
+  return cachesRows(activity).filter((row) => "hit_count" in row)
+}
+
+function cacheRow(name: string, { capacityBytes, bytes, entries, hits, requests }: CacheUsage): SystemRow {
   return {
     name,
     capacity_bytes: BigInt(capacityBytes),
-    entry_count: entries,
-    hit_count: BigInt(hits),
-    hit_ratio: hits / requests,
-    request_count: BigInt(requests),
-    size_bytes: BigInt(bytes),
+    entry_count: entries ?? null,
+    ...(hits === undefined || requests === undefined
+      ? {}
+      : { hit_count: BigInt(hits), hit_ratio: hits / requests, request_count: BigInt(requests) }),
+    size_bytes: BigInt(Math.round(bytes)),
   }
 }
 

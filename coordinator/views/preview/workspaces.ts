@@ -5,7 +5,7 @@ import type { Clock, Timer } from "../../../runtime/clock.ts"
 import type { MemoryTable } from "./memory-table.ts"
 
 export const MAX_PREVIEW_BYTES = 64 << 20
-const MAX_NODE_BYTES = 2 * MAX_PREVIEW_BYTES
+export const MAX_WORKSPACES_BYTES = 2 * MAX_PREVIEW_BYTES
 /** Stands for a preview's plan and pages, and so also bounds the number of previews. */
 const BASE_BYTES = 4 << 20
 const KEPT_MS = 60_000
@@ -31,6 +31,10 @@ export class Workspaces {
     this.#clock = clock
   }
 
+  get bytes(): number {
+    return this.#bytes
+  }
+
   /** The caller must `keep` or `release` the workspace. Throws OverloadedError. */
   open(nowMs: number): Workspace {
     const workspace = { nowMs, tables: new Map(), omittedRows: 0, bytes: 0 }
@@ -51,7 +55,7 @@ export class Workspaces {
   charge(workspace: Workspace, bytes: number): void {
     if (workspace.bytes + bytes > MAX_PREVIEW_BYTES)
       throw new InvalidRequestError(`PREVIEW cannot hold more than ${MAX_PREVIEW_BYTES >> 20} MiB of rows: ${ADVICE}`)
-    while (this.#bytes + bytes > MAX_NODE_BYTES) {
+    while (this.#bytes + bytes > MAX_WORKSPACES_BYTES) {
       const [oldest] = this.#kept.keys()
       if (oldest === undefined)
         throw new OverloadedError("Other previews are using this node's memory for PREVIEW: try again")
