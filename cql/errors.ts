@@ -67,9 +67,17 @@ export class RequestError extends Error {
 }
 
 export class InvalidRequestError extends RequestError {
-  constructor(message: string) {
+  /** The syntax node at fault. The error of a view definition gives its position (language/source-spans.ts). */
+  syntax: object | undefined
+  constructor(message: string, syntax?: object) {
     super(ERROR_CODE.invalid, message)
+    this.syntax = syntax
   }
+}
+/** Returns the error. An InvalidRequestError gets this syntax node, unless it already has an inner one. */
+export function causedBy<Thrown>(syntax: object, error: Thrown): Thrown {
+  if (error instanceof InvalidRequestError) error.syntax ??= syntax
+  return error
 }
 /** A rejected view definition, with a corrected statement. */
 export class CorrectableError extends InvalidRequestError {

@@ -83,7 +83,7 @@ export function checkedType(node: Selectable, table: TableSchema, userFunctions:
   const got = `(got ${expressionCql(node)})`
   for (const each of nodesIn(node)) {
     const rejection = rejectionOf(each, got, userFunctions, table.semantics)
-    if (rejection !== null) throw new InvalidRequestError(rejection)
+    if (rejection !== null) throw new InvalidRequestError(rejection, each)
   }
   const { compiler, expression } = compileExpression(node, table)
   if (compiler.aggregates.length > 0) {

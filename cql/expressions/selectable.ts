@@ -7,7 +7,7 @@ import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnSchema, MaskDescriptor, TableSchema } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import { InvalidRequestError } from "../errors.ts"
+import { InvalidRequestError, causedBy } from "../errors.ts"
 import { COUNT_ROWS } from "../functions/aggregates.ts"
 import { type FunctionArgument, type ScalarFunction, qualifiedName } from "../functions/function.ts"
 import { withOneSign } from "../functions/intervals.ts"
@@ -21,7 +21,7 @@ import { arrayOfOne, listedElements } from "../language/parse-arrays.ts"
 import { isTerm } from "../language/term-nodes.ts"
 import type { BoundValues } from "../request.ts"
 import { NO_VALUES } from "../terms/bind-variables.ts"
-import { compileTerm, constantTerm } from "../terms/compile-term.ts"
+import { compileTerm, constantTerm, calledAt } from "../terms/compile-term.ts"
 import { columnsIn, expressionCql } from "../terms/expression-tree.ts"
 import { type Inherited, inheritedIn } from "../terms/inherited-expressions.ts"
 import { maskArguments } from "../terms/masks.ts"
@@ -131,7 +131,12 @@ export class SelectableCompiler {
     if (isOfView && outer.viewRules !== undefined)
       this.#context = { ...outer, ...outer.viewRules, viewRules: undefined }
     this.#depth++
-    const compiled = this.#compile(node)
+    let compiled: Expression
+    try {
+      compiled = this.#compile(node)
+    } catch (error) {
+      throw causedBy(original, error)
+    }
     this.#context = outer
     const expression = --this.#depth === 0 && node.kind !== "column" ? asDuration(compiled) : compiled
     return isOfView ? ofDefinition(expression, this.#table, outer.semantics ?? "cql") : expression
@@ -426,7 +431,7 @@ export class SelectableCompiler {
       const { type, evaluate } = this.#termExpression(node as Term, found.returnType, "[selection]")
       return { type, name, evaluate }
     }
-    if (found.kind === "scalar") return { ...this.#call(found, operands, name), shownType }
+    if (found.kind === "scalar") return { ...this.#call(calledAt(node, found), operands, name), shownType }
     return { ...this.#aggregate({ node, function: found, arguments: operands }), name, shownType }
   }
 

@@ -3,6 +3,7 @@
 import type { FunctionNode, Selectable } from "../language/ast-terms.ts"
 import { withoutParentheses } from "../language/conditions.ts"
 import { isListCall } from "../language/parse-aggregate-calls.ts"
+import { withSpanOf } from "../language/source-spans.ts"
 
 export type SortedCall = FunctionNode<Selectable> & ({ readonly isDistinct: true } | { readonly orderBy: object })
 
@@ -17,7 +18,10 @@ export function sortedArgument(call: SortedCall): Selectable {
 
 export function withSortedArgument(call: SortedCall, expression: Selectable): SortedCall {
   const [key] = call.orderBy ?? []
-  return key === undefined ? { ...call, arguments: [expression] } : { ...call, orderBy: [{ ...key, expression }] }
+  return withSpanOf(
+    call,
+    key === undefined ? { ...call, arguments: [expression] } : { ...call, orderBy: [{ ...key, expression }] },
+  )
 }
 
 /** `CASE WHEN c THEN x END` counts as x with the filter c. Unlike a key, a filter may test for nulls. */

@@ -16,6 +16,7 @@ import type { TestSymbol } from "./sql-symbols.ts"
 import { arrayOfOne, listedElements } from "./parse-arrays.ts"
 import { isTerm } from "./term-nodes.ts"
 import { skipCatalog } from "./parse-sql-types.ts"
+import { spanned } from "./source-spans.ts"
 
 type Operand = () => Selectable
 
@@ -94,7 +95,7 @@ export function parseTimeZones(stream: TokenStream, operand: Selectable, zone: O
   let time = operand
   while (stream.kind() === TOKEN.word && ["at", "time", "zone"].every((word, at) => stream.isWord(word, at))) {
     stream.reset(stream.at + 3)
-    time = systemCall("timezone", [zone(), time])
+    time = spanned(stream, stream.at, systemCall("timezone", [zone(), time]))
   }
   return time
 }

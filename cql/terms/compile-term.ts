@@ -7,8 +7,8 @@ import { canonicalFormOf } from "../../data/types/canonical-form.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { operationsOf } from "../../data/types/type-operations.ts"
 import { type Buffer, assert } from "../../runtime/pure.ts"
-import { InvalidRequestError } from "../errors.ts"
-import { qualifiedName } from "../functions/function.ts"
+import { InvalidRequestError, causedBy } from "../errors.ts"
+import { qualifiedName, type ScalarFunction } from "../functions/function.ts"
 import { resolveFunction } from "../functions/registry.ts"
 import { isTimeType } from "../functions/time/time-input.ts"
 import type { BindMarker, Constant, FunctionNode, Term } from "../language/ast-terms.ts"
@@ -25,6 +25,7 @@ import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoRecei
 import { functionArguments, functionSite, resolveTypeNode, testAssignment } from "./test-assignment.ts"
 import { boundValueError } from "./value-errors.ts"
 import { isClockFunction } from "../functions/time-functions.ts"
+import { spanOf } from "../language/source-spans.ts"
 
 /** Throws InvalidRequestError when the term cannot be a value of the receiver's type. */
 export function compileTerm(term: Term, receiver: ColumnSpecification, context: TermContext): CompiledTerm {
@@ -47,7 +48,7 @@ export function compileTerm(term: Term, receiver: ColumnSpecification, context: 
     case "tuple":
       return foldConstant(compileCollection(term, receiver, context, compileTerm))
     case "function":
-      return compileFunction(term, receiver, context)
+      return atNode(term, () => compileFunction(term, receiver, context))
     case "typeHint": {
       const type = resolveTypeNode(term.type, context)
       if (testAssignment(term.operand, type, context) === "none")
@@ -65,10 +66,28 @@ export function compileTerm(term: Term, receiver: ColumnSpecification, context: 
       )
     }
     case "cast":
-      return compileCast(term, receiver, context, compileTerm)
+      return atNode(term, () => compileCast(term, receiver, context, compileTerm))
     case "arithmetic":
     case "negation":
       return compileArithmetic(term, receiver, context, compileTerm)
+  }
+}
+
+/** A view definition evaluates its constants after it has compiled them. Their errors then still name the call. */
+export function calledAt(call: object, found: ScalarFunction): ScalarFunction {
+  if (spanOf(call) === undefined) return found
+  return {
+    ...found,
+    execute: (args, context) => atNode(call, () => found.execute(args, context)),
+    ...(found.checkArgument && { checkArgument: (at, value) => atNode(call, () => found.checkArgument?.(at, value)) }),
+  }
+}
+
+function atNode<Result>(syntax: object, work: () => Result): Result {
+  try {
+    return work()
+  } catch (error) {
+    throw causedBy(syntax, error)
   }
 }
 
@@ -141,6 +160,7 @@ function compileFunction(term: FunctionNode<Term>, receiver: ColumnSpecification
       context,
     )
   })
+  const called = calledAt(term, found)
   const call = (values: BoundValues): Buffer | null => {
     const args = parameters.map((parameter) => {
       const argument = parameter.value(values)
@@ -148,7 +168,7 @@ function compileFunction(term: FunctionNode<Term>, receiver: ColumnSpecification
         throw new InvalidRequestError(`Invalid unset value for argument in call to function ${found.name}`)
       return argument
     })
-    return found.execute(args, context.functions) as Buffer | null
+    return called.execute(args, context.functions) as Buffer | null
   }
   if (!found.deterministic) context.variables.isVolatile = true
   const shared = context.allowsSql === true && isClockFunction(found) ? found : call

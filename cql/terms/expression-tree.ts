@@ -13,6 +13,7 @@ import { typeNodeText } from "../values/types.ts"
 import { functionNameCql, negatedCql, termCql, castTypeText } from "./term-text.ts"
 import { bindsLoosely, sqlText } from "./sql-text.ts"
 import { ARRAY_CONCAT } from "../language/sql-symbols.ts"
+import { withSpanOf } from "../language/source-spans.ts"
 
 /** Throws SyntaxError. */
 export function parseExpression(text: string): Selectable {
@@ -53,13 +54,21 @@ export function replaceNodes(node: Selectable, replacement: (node: Selectable) =
     const result: Record<string, unknown> = { ...value }
     // Type nodes also have a `kind` but are not expressions, so they are skipped.
     for (const key in result) if (key !== "type") result[key] = copy(result[key])
-    return result
+    return withSpanOf(value, result)
   }
   return copy(node) as Selectable
 }
 
 export function replaceColumns(node: Selectable, replacement: (name: string) => Selectable): Selectable {
   return replaceNodes(node, (each) => (each.kind === "column" ? replacement(each.name) : null))
+}
+
+/** Returns a copy of a shared expression, if there is one, with all its nodes at the position of `written`. */
+export function inPlaceOf(written: Selectable, shared: Selectable | null = null): Selectable | null {
+  if (shared === null) return null
+  const copy = replaceNodes(shared, () => null)
+  visitNodes(copy, (node) => withSpanOf(written, node))
+  return copy
 }
 
 /** Adds the parentheses that an expression needs in order to replace a column in another one. */

@@ -3,7 +3,7 @@
 import type { CqlType } from "../../data/cql-type.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { InvalidRequestError } from "../errors.ts"
+import { InvalidRequestError, causedBy } from "../errors.ts"
 import { commonType } from "../functions/common-type.ts"
 import type { FunctionArgument, FunctionSite } from "../functions/function.ts"
 import { hasFunctionFactory, resolveFunction } from "../functions/registry.ts"
@@ -146,7 +146,7 @@ function functionReturnType(term: FunctionNode<Term>, receiver: CqlType | null, 
         null
     } catch (error) {
       if (!(error instanceof InvalidRequestError)) throw error
-      outcome = error
+      outcome = causedBy(term, error)
     }
     known.outcomes.set(name, outcome)
   }

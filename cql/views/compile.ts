@@ -213,6 +213,7 @@ class Compilation implements Sources, Stages {
       // A corrected statement would be that of one stage.
       throw new InvalidRequestError(
         this.#stored.reduceRight((text, name) => text.replaceAll(name, "subquery"), problemOf(error)),
+        error.syntax,
       )
     }
   }
@@ -262,7 +263,7 @@ class Compilation implements Sources, Stages {
     // A corrected statement would be that of the stage.
     const compiled = withCorrection(
       () => this.#withBareKey(this.#emit(plan, NO_KEY, true, clock), "stored"),
-      (problem) => new InvalidRequestError(problem),
+      (problem, syntax) => new InvalidRequestError(problem, syntax),
     )
     return this.#addStage(plan, clock?.attach(compiled, this.semantics) ?? compiled)
   }

@@ -45,3 +45,34 @@ test.each([
   expect(message).toMatch(new RegExp(`^(?!line ).* line 2:${marked.indexOf("»")}\\b`))
   expect(message).toContain(name)
 })
+
+// Each has a valid use of the same function, cast or operator before the invalid one.
+test.each([
+  "lower(s) AS x, »lower(n) AS y FROM t",
+  "lower(»lower(n)) FROM t",
+  "lower(»lower(1)) FROM t",
+  "s::uuid AS x, n::»uuid AS y FROM t",
+  "s::jsonb -> 'a' AS x, n »-> 'a' AS y FROM t",
+  "blobasint(0x00000001) AS x, »blobasint(0x01) AS y FROM t",
+  "sum(n) AS x, »sum(s) AS y FROM t GROUP BY k",
+  "sum(n) + »sum(DISTINCT s) FROM t GROUP BY k",
+  "sum(n) AS x FROM t GROUP BY k HAVING x > 0 OR »sum(s) > 0",
+  "sum(n) OVER () AS x, »sum(s) OVER () AS y FROM t",
+  "rank() OVER (ORDER BY n) AS x, »rank() AS y FROM t",
+  "lag(n) OVER (ORDER BY n) AS x, »lag() OVER (ORDER BY n) AS y FROM t",
+  "lower(s) FROM t WHERE »lower(n) = 'a'",
+  "lower(s) FROM t WHERE s = »lower(1)",
+  "lower(s) FROM t JOIN (SELECT n AS m FROM t) u ON s = »lower(m)",
+  "lower(s) FROM t UNION ALL SELECT k, »lower(s) FROM (SELECT k, n AS s FROM t) u",
+  "sum(x) FROM (SELECT k, »sum(s) AS x FROM t GROUP BY k) u GROUP BY k",
+  "string_agg(s, ',') AS x, »string_agg(n, ',') AS y FROM (SELECT * FROM t ORDER BY n) u GROUP BY k",
+  "generate_series(n, 1) AS x, »generate_series(s, 1) AS y FROM t",
+  "to_timestamp(n) < now() AS x, »now() AS y FROM t",
+  "s, to_timestamp(n) AT TIME ZONE »s AS x FROM t",
+])("%s is refused at the invalid use", (marked) => {
+  expect(refusalOf(marked.replace("»", ""))).toContain(`(at line 2:${marked.indexOf("»")})`)
+})
+
+test("a position counts the lines of the statement", () => {
+  expect(refusalOf("lower(s) AS x,\n lower(n) AS y FROM t")).toContain("(at line 3:1)")
+})

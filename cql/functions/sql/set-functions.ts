@@ -7,6 +7,7 @@ import { series, subscripts } from "./series.ts"
 import { type JsonFunction, inBothForms, jsonElements, jsonKeys, jsonMembers } from "../json/read-functions.ts"
 import { allMatches, splitAtMatches } from "./pattern-functions.ts"
 import { stringToArray } from "./text-functions.ts"
+import { withSpanOf } from "../../language/source-spans.ts"
 
 export interface SetFunction {
   /** An expression whose value is a frozen list, with one element for each row. Null means no rows. */
@@ -55,7 +56,7 @@ export function setFunctionOf(call: Selectable): SetFunction | null {
   if (call.kind !== "function" || (call.name.keyspace ?? "system") !== "system") return null
   const columns = DEFINITIONS.get(call.name.name)?.[1]
   if (columns === undefined || call.over !== undefined || call.filter !== undefined) return null
-  return { elements: systemCall(`${call.name.name}$list`, call.arguments), columns }
+  return { elements: withSpanOf(call, systemCall(`${call.name.name}$list`, call.arguments)), columns }
 }
 
 function ofJson(suffix: string, define: JsonFunction, columns: readonly SetColumn[]): [string, Definition][] {

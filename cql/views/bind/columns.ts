@@ -6,7 +6,7 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { clockCall } from "../../language/clock-calls.ts"
 import { isWindowCall } from "../../language/parse-windows.ts"
 import { isNativeAggregate } from "../../select/run/select-having.ts"
-import { columnNode, expressionCql, nodesIn, replaceNodes } from "../../terms/expression-tree.ts"
+import { columnNode, expressionCql, nodesIn, replaceNodes, inPlaceOf } from "../../terms/expression-tree.ts"
 import { undefinedColumn } from "../../terms/find-table.ts"
 import { Join, fullNameOf } from "../plan/join.ts"
 import type { Operator, Replace } from "../plan/operator.ts"
@@ -40,7 +40,7 @@ export function binderOver(input: Operator, lastSide = Infinity): Replace {
       if (isReference(node))
         return columnNode(idOf(input instanceof Join ? fullNameOf(node.operand.name, node.field) : node.field))
       checkCall(node)
-      return node.kind === "column" ? columnNode(idOf(node.name)) : clockCall(node)
+      return node.kind === "column" ? columnNode(idOf(node.name)) : inPlaceOf(node, clockCall(node))
     })
     bound.set(root, result)
     return result
@@ -51,12 +51,14 @@ function checkCall(node: Selectable): void {
   if (isNativeAggregate(node) && nodesIn(node).some(isWindowCall))
     throw new InvalidRequestError(
       `An aggregate cannot contain a window function (got ${expressionCql(withoutTables(node))}): compute the latter in a subquery`,
+      node,
     )
   // Only rewrite/aggregate-first.ts may call the aggregates of partial states.
   if (node.kind === "function" && isStateFunction(node.name))
-    throw new InvalidRequestError(`Unknown function '${node.name.name}'`)
+    throw new InvalidRequestError(`Unknown function '${node.name.name}'`, node)
   if (needsWindow(node) && !isWindowCall(node))
     throw new InvalidRequestError(
       `${expressionCql(withoutTables(node))} needs a window: add OVER (PARTITION BY ... ORDER BY ...)`,
+      node,
     )
 }

@@ -8,6 +8,7 @@ import { isNativeAggregate } from "../../select/run/select-having.ts"
 import { expressionCql, nodesIn } from "../../terms/expression-tree.ts"
 import { reduced, withoutOver } from "../plan/window-functions.ts"
 import { type Ranking, usesWindow } from "../plan/window.ts"
+import { withSpanOf } from "../../language/source-spans.ts"
 
 export interface Level {
   readonly ranking: Ranking
@@ -92,7 +93,7 @@ function forwards(call: WindowCall): WindowCall {
     ...(nullsFirst === undefined ? {} : { nullsFirst: !nullsFirst }),
   }))
   const mirrored: Frame = { unit: frame.unit, start: { side: "preceding" }, end }
-  return { ...call, over: { ...call.over, orderBy: reversed, frame: mirrored } }
+  return withSpanOf(call, { ...call, over: { ...call.over, orderBy: reversed, frame: mirrored } })
 }
 
 function partitionText({ partitionBy }: Over): string {

@@ -3,10 +3,10 @@
 // and any expressions that read only the date. A stage can therefore store them, and find their next change by bisection.
 import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable, SqlNode } from "../../language/ast-terms.ts"
-import { readsClock } from "../../language/clock-calls.ts"
+import { readsClock, CURRENT_TIMESTAMP, clockCall } from "../../language/clock-calls.ts"
 import { sqlNode, withoutParentheses } from "../../language/conditions.ts"
 import { hasAggregate } from "../../select/run/select-having.ts"
-import { asOperand, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
+import { asOperand, expressionCql, replaceNodes, nodesIn } from "../../terms/expression-tree.ts"
 import { usesWindow } from "../plan/window.ts"
 import { type IsInterval, countsDays, growsDaily, trendOf, trendOfComparison } from "./trend.ts"
 
@@ -52,6 +52,7 @@ export function continuousClock(node: Selectable): InvalidRequestError {
   return new InvalidRequestError(
     `A materialized view cannot keep a value that changes continuously with the current time (got ${expressionCql(node).replaceAll(/system\."(\w+)\$list"/g, "$1")}): ` +
       "compare it with a value of the row, use current_date, or compute the value when the view is read",
+    nodesIn(node).find((each) => clockCall(each) === CURRENT_TIMESTAMP),
   )
 }
 

@@ -115,7 +115,7 @@ function partFor({ argument, value, uses }: Sorted, offset: number, input: Disti
     if (!(error instanceof InvalidRequestError)) throw error
     const { filter: _filter, ...call } = (uses[0] as Use).call
     const text = expressionCql(withSortedArgument(call, argument))
-    throw new InvalidRequestError(`${text} makes its argument part of a view's key. ${error.message}`)
+    throw new InvalidRequestError(`${text} makes its argument part of a view's key. ${error.message}`, error.syntax)
   }
 }
 

@@ -20,7 +20,7 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import { allOf } from "../../language/conditions.ts"
 import { isRankingCall, isWindowCall } from "../../language/parse-windows.ts"
 import { checkedType, computationOf } from "../../expressions/computation.ts"
-import { columnNode, expressionCql, parseExpression, replaceNodes } from "../../terms/expression-tree.ts"
+import { columnNode, expressionCql, replaceNodes } from "../../terms/expression-tree.ts"
 import { freeze } from "../../values/types.ts"
 import { checkColumnName, hiddenName } from "../../catalog/columns.ts"
 import type { Layout, Rank } from "../place/layout.ts"
@@ -32,6 +32,7 @@ import { describeCall } from "./window-calls.ts"
 import type { ViewWindowCall } from "../../../data/view-descriptor.ts"
 import { asConjunct, checkBoolean } from "./predicates.ts"
 import { baseWithElements, overBase, userFunctionNames } from "../stored/source.ts"
+import { reparsed } from "../../terms/reparse.ts"
 
 interface RankScope {
   /** The columns of the rows to rank, by their names in resolved expressions. */
@@ -172,7 +173,7 @@ function compilerFor(
       isRank(node) ? columnNode(rankName) : isRankingCall(node) || isWindowCall(node) ? columnNode(nameOf(node)) : null,
     )
     // Nodes evaluate the stored text, so it must fit the parser's limits.
-    const type = checkedType(parseExpression(expressionCql(named)), scope, userFunctions)
+    const type = checkedType(reparsed(named), scope, userFunctions)
     return { type: frozen(type), computed: computationOf(named, scope) }
   }
   return compile

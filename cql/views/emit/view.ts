@@ -59,14 +59,17 @@ export function emitView(layout: Layout, target: Target): CompiledView {
 }
 
 /** If `build` fails and `advise` succeeds, its error is thrown instead. It replaces any earlier advice. */
-export function withCorrection<T>(build: () => T, advise: (problem: string) => InvalidRequestError): T {
+export function withCorrection<T>(
+  build: () => T,
+  advise: (problem: string, syntax?: object) => InvalidRequestError,
+): T {
   try {
     return build()
   } catch (error) {
     if (!(error instanceof InvalidRequestError)) throw error
     let refusal = error instanceof CorrectableError ? new InvalidRequestError(problemOf(error)) : error
     try {
-      refusal = advise(refusal.message)
+      refusal = advise(refusal.message, error.syntax)
     } catch (other) {
       if (!(other instanceof RequestError)) throw other
     }

@@ -11,6 +11,7 @@ import { compileCall } from "../../select/sources/frame-plan.ts"
 import { asOperand, expressionCql, nodesIn, parseExpression } from "../../terms/expression-tree.ts"
 import { numericName } from "../../values/numbers.ts"
 import { distanceOf, withoutOver } from "../plan/window-functions.ts"
+import { reparsed } from "../../terms/reparse.ts"
 
 export interface CallScope {
   /** Has the columns of the rows, by their names in expressions. */
@@ -26,10 +27,10 @@ export function describeCall(node: Selectable, scope: CallScope): Computation & 
   const call = withoutOver(node)
   for (const each of nodesIn(call)) {
     const rejection = rejectionOf(each, `(got ${expressionCql(call)})`, scope.userFunctions, scope.table.semantics)
-    if (rejection !== null) throw new InvalidRequestError(rejection)
+    if (rejection !== null) throw new InvalidRequestError(rejection, each)
   }
   // Nodes evaluate the stored text, so it must fit the parser's limits.
-  const { type } = compileCall(parseExpression(expressionCql(call)), scope.table)
+  const { type } = compileCall(reparsed(call), scope.table)
   return { ...computationOf(call, scope.table), type, frame: frameOf(node, scope) }
 }
 

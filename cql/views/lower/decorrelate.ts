@@ -23,6 +23,7 @@ import {
 import { isIn, keyOf, mapResults, reference, referencesOf, replaceOuter, replaceOwn } from "../query/query.ts"
 import { replaceReferences, selectFrom, selectOf, sourceOf } from "../query/query.ts"
 import { integer } from "./set-operators.ts"
+import { withSpanOf } from "../../language/source-spans.ts"
 
 /** A column of the decorrelated query that must equal an expression of the outer one. */
 export interface Key {
@@ -151,7 +152,7 @@ function keyed(select: Select, names: readonly string[], terms: readonly Selecta
   const partitioned = (root: Selectable): Selectable =>
     replaceOwn(root, (node) =>
       isWindowCall(node)
-        ? { ...node, over: { ...node.over, partitionBy: [...terms, ...node.over.partitionBy] } }
+        ? withSpanOf(node, { ...node, over: { ...node.over, partitionBy: [...terms, ...node.over.partitionBy] } })
         : null,
     )
   const { columns, ranking } = mapResults(select, partitioned)

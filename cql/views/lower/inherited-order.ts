@@ -19,6 +19,7 @@ import {
   mapResults,
 } from "../query/query.ts"
 import { reference, replaceOwn, resultsOf, selectFrom } from "../query/query.ts"
+import { withSpanOf } from "../../language/source-spans.ts"
 
 const LISTS = /^(array_agg|string_agg|jsonb?_(object_)?agg)$/
 const BY_POSITION = /^(row_number|ntile|lag|lead|first_value|last_value|nth_value)$/
@@ -62,9 +63,12 @@ function inheriting(select: Select): Select {
   const ordered = (root: Selectable): Selectable =>
     replaceOwn(root, (node) => {
       if (!needsOrder(node)) return null
-      if (!isWindowCall(node)) return { ...node, orderBy: aggregateOrder(order) }
+      if (!isWindowCall(node)) return withSpanOf(node, { ...node, orderBy: aggregateOrder(order) })
       const frame = node.over.frame?.unit === "rows" ? node.over.frame : WHOLE
-      return { ...node, over: { ...node.over, orderBy: order, ...(!isCallOf(node, "row_number") && { frame }) } }
+      return withSpanOf(node, {
+        ...node,
+        over: { ...node.over, orderBy: order, ...(!isCallOf(node, "row_number") && { frame }) },
+      })
     })
   const result = { ...mapResults(select, ordered), from }
   if (!picksRows) return result

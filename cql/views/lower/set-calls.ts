@@ -28,6 +28,7 @@ import {
 import { integer, integers } from "./set-operators.ts"
 import { unnestItem, withIndependentUnnests } from "./unnests.ts"
 import { ARRAY_ELEMENT } from "../../language/sql-symbols.ts"
+import { withSpanOf } from "../../language/source-spans.ts"
 
 type Call = Extract<Selectable, { kind: "function" }>
 
@@ -62,7 +63,7 @@ export function callItem(item: CallItem, context: Context): CallRows {
     }
   }
   const { name, arguments: args, hasOrdinality, alias = name, columnNames = [alias] } = item
-  const call = callNode(name, args)
+  const call = withSpanOf(item, callNode(name, args))
   if (name === "unnest" && args.length === 1) {
     const names = hasOrdinality && columnNames.length === 1 ? [...columnNames, "ordinality"] : columnNames
     const source = unnestItem({ argument: args[0] as Selectable, hasOrdinality, names }, context)
@@ -71,7 +72,7 @@ export function callItem(item: CallItem, context: Context): CallRows {
   }
   const calls = name === "unnest" ? args.map((each) => callNode(name, [each])) : [call]
   if (calls.length === 0 || !calls.every(isSetCall)) {
-    if (isUnknownCall(call)) throw new InvalidRequestError(`Unknown function '${name}'`)
+    if (isUnknownCall(call)) throw new InvalidRequestError(`Unknown function '${name}'`, call)
     const columns = [
       { name: alias, node: call },
       ...(hasOrdinality ? [{ name: "ordinality", node: asBigint(integer(1)) }] : []),
@@ -130,6 +131,7 @@ export function withCallsInFrom(select: Select, context: Context): Select | null
   if (ofTerms.length === 0 && distinctOn !== undefined)
     throw new InvalidRequestError(
       `Materialized views cannot select ${calls[0]?.name.name}() together with DISTINCT ON: move it to FROM`,
+      calls[0],
     )
   if (ofTerms.length === 0 && isLate) return overComputedRows(select, context)
   const { source, elements } = inStep(calls, context)
@@ -182,6 +184,7 @@ function onlyColumn(call: Call, element: Selectable): Selectable {
   if (other === undefined) return column?.of(element) ?? element
   throw new InvalidRequestError(
     `Materialized views cannot select ${call.name.name}(), which returns several columns: move it to FROM`,
+    call,
   )
 }
 

@@ -32,6 +32,7 @@ import type { Unnest } from "../plan/unnest.ts"
 import { filterOf } from "../rewrite/merge.ts"
 import { aggregating } from "../rewrite/bare-columns.ts"
 import { type Groups, type Layout, type Misfit, type Rows, relationsIn } from "./layout.ts"
+import { copySpans, reparsed } from "../../terms/reparse.ts"
 
 /** Throws InvalidRequestError. */
 export function groupsLayout(aggregate: Aggregate, source: Scan | Unnest, given: Key, view: string): Layout | Misfit {
@@ -47,9 +48,12 @@ export function groupsLayout(aggregate: Aggregate, source: Scan | Unnest, given:
   const textOf = storedTexts(aggregate, table, view)
   const values = aggregate.values.map((output) => {
     const text = textOf(output, [])
-    return { selectable: parseExpression(text), alias: output.name, text }
+    return { selectable: reparsed(output.node, text), alias: output.name, text }
   })
-  const having = aggregate.having.map((term) => textOf(term, aggregate.names))
+  const having = aggregate.having.map((term) => {
+    const text = textOf(term, aggregate.names)
+    return { selectable: reparsed(term.node, text), text }
+  })
   // The stored rows have the terms under their names, so a column of the same name has no place there.
   const isHidden = (name: string): boolean =>
     keys.has(name) && table.columnByName.has(name) && !isSameExpression(keys.get(name) as Selectable, columnNode(name))
@@ -74,7 +78,7 @@ export function checkDeterministic(aggregate: Aggregate, userFunctions: readonly
     for (const each of nodesIn(node)) {
       // The view's stored rows keep the timestamps and TTLs of the base cells, so writetime() and ttl() are allowed.
       const refusal = each.kind === "cellAttribute" ? null : rejectionOf(each, got, userFunctions, semantics)
-      if (refusal !== null) throw new InvalidRequestError(refusal)
+      if (refusal !== null) throw new InvalidRequestError(refusal, each)
     }
   }
 }
@@ -110,10 +114,10 @@ export function rowsOfGroups(
 }
 
 /** Joins the conditions with AND, which binds more tightly than an OR among them. */
-export function havingText(conditions: readonly string[]): string {
+export function havingText(conditions: Groups["having"]): string {
   const isOr = (node: Selectable): boolean => node.kind === "sql" && node.operator === "or"
   return conditions
-    .map((text) => (conditions.length > 1 && isOr(parseExpression(text)) ? `(${text})` : text))
+    .map(({ selectable, text }) => (conditions.length > 1 && isOr(selectable) ? `(${text})` : text))
     .join(" AND ")
 }
 
@@ -125,6 +129,11 @@ export function havingConditions({ values, having }: Pick<Groups, "values" | "ha
     stream.expectEnd()
     return conditions
   })
+  const copies = (parsed.having ?? []).flatMap((condition) => [condition.operand, ...condition.values])
+  copySpans(
+    having.map(({ selectable }) => selectable),
+    copies,
+  )
   return havingOf({ ...parsed, selectors: values })
 }
 

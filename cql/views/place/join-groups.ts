@@ -54,7 +54,9 @@ export function joinGroupsLayout(aggregate: Aggregate, join: Join, written: Key,
     const selectable = overRows(node)
     return [{ selectable, alias: name, text: expressionCql(selectable) }]
   })
-  const having = aggregate.having.map(({ node }) => expressionCql(overRows(node)))
+  const having = aggregate.having
+    .map(({ node }) => overRows(node))
+    .map((selectable) => ({ selectable, text: expressionCql(selectable) }))
   const key = { primaryKey, clusteringOrder: given.clusteringOrder }
   return {
     source: join,

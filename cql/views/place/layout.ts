@@ -5,10 +5,11 @@ import type { Selector } from "../../language/ast-dml.ts"
 import type { Relation } from "../../language/ast-relations.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { relationsOf } from "../../language/conditions.ts"
-import { columnsIn, parseExpression } from "../../terms/expression-tree.ts"
+import { columnsIn } from "../../terms/expression-tree.ts"
 import type { Key } from "../bind/key.ts"
 import type { Filter } from "../plan/filter.ts"
 import type { Source } from "../rewrite/merge.ts"
+import { reparsed } from "../../terms/reparse.ts"
 
 /** A view without aggregates or a ranking. Its key is complete. */
 export interface Rows extends Key {
@@ -36,7 +37,7 @@ export interface Groups {
   readonly key: Key
   /** The other columns and the texts of HAVING, over the stored rows. */
   readonly values: readonly Selector[]
-  readonly having: readonly string[]
+  readonly having: readonly Pick<Selector, "selectable" | "text">[]
   readonly isWhole: boolean
 }
 
@@ -57,7 +58,7 @@ export interface Rank {
 export function relationsIn(filter: Filter, selected: Iterable<string>): Relation[] {
   const known = new Set([...filter.names, ...selected])
   return filter.conditions.flatMap(({ node, spelling }) => {
-    const spelled = spelling === undefined ? node : parseExpression(spelling)
+    const spelled = spelling === undefined ? node : reparsed(node, spelling)
     return relationsOf(spelled === node || columnsIn(spelled).every((name) => known.has(name)) ? spelled : node)
   })
 }

@@ -16,6 +16,7 @@ import { canBeNull } from "../plan/nullable-keys.ts"
 import { nodesOf } from "../plan/operator.ts"
 import { type Source, filterOf, sourceOf, whereOf } from "../rewrite/merge.ts"
 import { type KeyScope, isComputable } from "./stored-keys.ts"
+import { withSpanOf } from "../../language/source-spans.ts"
 
 export function argumentsToStore(aggregate: Aggregate, scope: KeyScope): Selectable[] {
   const [source, filter, keys] = [sourceOf(aggregate) as Source, filterOf(aggregate), nodesOf(aggregate.keys)]
@@ -57,7 +58,10 @@ export function withGuardedArguments(aggregate: Aggregate): Aggregate {
     if (conditions.length === 0 || !canFail(value, table)) return null
     const { filter: _, ...call } = node
     // `splitCall` would turn the other form of CASE into a filter again.
-    return withSortedArgument(call, sqlNode("caseOf", [asOperand(allOf(conditions)), TRUE_NODE, value]))
+    return withSortedArgument(
+      withSpanOf(node, call),
+      sqlNode("caseOf", [asOperand(allOf(conditions)), TRUE_NODE, value]),
+    )
   }
   if (aggregate.expressions.flatMap(nodesIn).every((node) => guarded(node) === null)) return aggregate
   return aggregate.over(aggregate.inputs, (expression) => replaceNodes(expression, guarded))

@@ -14,6 +14,7 @@ import {
   replaceNodes,
 } from "../../terms/expression-tree.ts"
 import { withoutLiteralCast } from "../../language/conditions.ts"
+import { withSpanOf } from "../../language/source-spans.ts"
 
 const MAX_OFFSET = 2 ** 31 - 1
 const WHOLE: Frame = { unit: "rows", start: { side: "preceding" }, end: { side: "following" } }
@@ -45,8 +46,9 @@ export function needsWindow(node: Selectable): boolean {
   return node.kind === "function" && node.name.keyspace === null && WINDOW_ARGUMENTS.has(node.name.name)
 }
 
-export function withoutOver({ over: _, ...call }: WindowCall): Selectable {
-  return call
+export function withoutOver(node: WindowCall): Selectable {
+  const { over: _, ...call } = node
+  return withSpanOf(node, call)
 }
 
 /**
@@ -71,7 +73,7 @@ function reducedCall(node: WindowCall): Selectable {
   const over = (inner: Selectable, each: Frame): Selectable => {
     const hasOffset = each.unit === "range" && (each.start.offset ?? each.end.offset) !== undefined
     const orderBy = hasOffset ? node.over.orderBy : []
-    return { ...inner, over: { partitionBy: [], orderBy, frame: each } } as Selectable
+    return withSpanOf(node, { ...inner, over: { partitionBy: [], orderBy, frame: each } }) as Selectable
   }
   if ("isDistinct" in call || "orderBy" in call)
     throw new InvalidRequestError(
@@ -140,12 +142,12 @@ function frameOf({ over: { orderBy, frame = UP_TO_PEERS } }: WindowCall): Frame 
 function checkedFunction(call: FunctionNode<Selectable>): FunctionNode<Selectable> {
   const got = `(got ${expressionCql(call)})`
   if (!needsWindow(call))
-    throw new InvalidRequestError(`OVER needs a window function or a native aggregate function ${got}`)
-  if (call.filter !== undefined) throw new InvalidRequestError(`FILTER needs an aggregate function ${got}`)
+    throw new InvalidRequestError(`OVER needs a window function or a native aggregate function ${got}`, call)
+  if (call.filter !== undefined) throw new InvalidRequestError(`FILTER needs an aggregate function ${got}`, call)
   const [least, most] = WINDOW_ARGUMENTS.get(call.name.name) as readonly [number, number]
   if (call.arguments.length >= least && call.arguments.length <= most) return call
   const count = least === most ? least : `${least} to ${most}`
-  throw new InvalidRequestError(`${call.name.name} takes ${count} argument${most === 1 ? "" : "s"} ${got}`)
+  throw new InvalidRequestError(`${call.name.name} takes ${count} argument${most === 1 ? "" : "s"} ${got}`, call)
 }
 
 function integerOf(written: Selectable, what: string, least: number): number {

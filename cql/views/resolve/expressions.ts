@@ -24,7 +24,7 @@ import { type Level, type Scope, columnIn, findColumn, qualifierOf, scalarIn } f
 import { withWholeRows } from "./whole-rows.ts"
 import { arrayOfOne } from "../../language/parse-arrays.ts"
 import { withArrayConcatenations } from "./arrays.ts"
-import { nodesIn } from "../../terms/expression-tree.ts"
+import { nodesIn, inPlaceOf } from "../../terms/expression-tree.ts"
 
 export interface Aliases {
   readonly find: (name: string) => Selectable | undefined
@@ -69,7 +69,7 @@ export function resolveExpression(
         (column && { ...column.node }) ??
         aliased(node.name) ??
         scalarIn(scope, node.name) ??
-        clockKeyword(node.name) ??
+        inPlaceOf(node, clockKeyword(node.name)) ??
         open(node, scope, resolver)
       )
     })

@@ -5,7 +5,7 @@ import { InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import type { Aliased, CallItem, FromItem, JoinItem, QueryItem, TableItem } from "../../language/ast-view-query.ts"
 import { TRUE_NODE, conjunctsOf, sqlNode } from "../../language/conditions.ts"
-import { atPosition } from "../../language/source-spans.ts"
+import { atPosition, withSpanOf } from "../../language/source-spans.ts"
 import { callNode, expressionCql } from "../../terms/expression-tree.ts"
 import { callItem } from "../lower/set-calls.ts"
 import { fullNameOf } from "../plan/join.ts"
@@ -146,7 +146,10 @@ export class From {
 
   #call(item: CallItem, before: Level): Part {
     const args = item.arguments.map((node) => resolveExpression(node, [before, ...this.#outer], this.#resolver))
-    const { source, columns, presence } = callItem({ ...item, arguments: args }, this.#resolver.context)
+    const { source, columns, presence } = callItem(
+      withSpanOf(item, { ...item, arguments: args }),
+      this.#resolver.context,
+    )
     const range = {
       alias: source.alias,
       presence: (): Selectable => presence,

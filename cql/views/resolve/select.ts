@@ -5,7 +5,7 @@ import type { Selectable } from "../../language/ast-terms.ts"
 import type { RankingClauses, SelectQuery } from "../../language/ast-view-query.ts"
 import { TRUE_NODE, conditionOf, conjunctsOf } from "../../language/conditions.ts"
 import { joinsOf, starsOf } from "../../language/query-tree.ts"
-import { expressionCql, parseExpression } from "../../terms/expression-tree.ts"
+import { expressionCql } from "../../terms/expression-tree.ts"
 import { flattened } from "../lower/flatten.ts"
 import { type Select, isRow, keyOf } from "../query/query.ts"
 import { mergesSubquery } from "./column-names.ts"
@@ -16,6 +16,7 @@ import { type Level, type Scope, unqualified } from "./scope.ts"
 import { SelectList } from "./select-list.ts"
 import { mayPrintRows } from "./whole-rows.ts"
 import { hasStarAndMore } from "./direct.ts"
+import { reparsed } from "../../terms/reparse.ts"
 
 /** Throws InvalidRequestError. */
 export function resolveSelect(query: SelectQuery, outer: Scope, use: Use, resolver: Resolver): Resolved {
@@ -61,7 +62,7 @@ function usesPositions(query: SelectQuery, { isPositional }: Use): boolean {
 
 /** A condition in CQL's form has its parts apart. */
 function havingOf({ operand, values, text }: GroupCondition): Selectable {
-  return values[0] === TRUE_NODE ? operand : parseExpression(text)
+  return values[0] === TRUE_NODE ? operand : reparsed(operand, text)
 }
 
 function rankingOf(

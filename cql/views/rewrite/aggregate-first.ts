@@ -32,6 +32,7 @@ import { Scan } from "../plan/scan.ts"
 import { takeName } from "../plan/selection.ts"
 import { sourceOf, whereOf } from "./merge.ts"
 import { canFailForSomeRows } from "../../expressions/fallible-expressions.ts"
+import { withSpanOf } from "../../language/source-spans.ts"
 
 type Call = Extract<Selectable, { kind: "function" | "countRows" }>
 /** Stores an aggregate, and returns the Scan of its result. Throws InvalidRequestError. */
@@ -134,7 +135,7 @@ class Facts {
     const overKeys = (nodes: readonly Selectable[]): Selectable[] => nodes.map((node) => this.#overKeys(node))
     // These do not depend on how often a row occurs.
     if (call.kind === "function" && (call.isDistinct === true || (EXTREMES.includes(name) && !isOwn)))
-      return filtered({ ...call, arguments: overKeys(args) }, overKeys(conditions))
+      return withSpanOf(call, filtered({ ...call, arguments: overKeys(args) }, overKeys(conditions)))
     const before = conditions.filter((node) => this.#isOwn(node))
     const after = overKeys(conditions.filter((node) => !before.includes(node)))
     const partial = (named: string, inputs: readonly Selectable[]): Selectable => this.#partial(named, inputs, before)

@@ -25,19 +25,13 @@ import { InvalidRequestError } from "../../errors.ts"
 import { checkedType, computationOf, constructsIn, expressionOf, revisionOf } from "../../expressions/computation.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { conjunctsOf } from "../../language/conditions.ts"
-import {
-  asOperand,
-  columnNode,
-  columnsIn,
-  expressionCql,
-  parseExpression,
-  replaceColumns,
-} from "../../terms/expression-tree.ts"
+import { asOperand, columnNode, columnsIn, parseExpression, replaceColumns } from "../../terms/expression-tree.ts"
 import { inherit, unrevised } from "../../terms/inherited-expressions.ts"
 import { freeze, referencesDuration } from "../../values/types.ts"
 import { isNullableElement, sortsNullsFirst, wrappedIn } from "../plan/nullable-keys.ts"
 import { takeName } from "../plan/selection.ts"
 import { withFailureColumn } from "./failures.ts"
+import { reparsed } from "../../terms/reparse.ts"
 
 /** The UNNEST or windows of a FROM (bind/unnest.ts). */
 export interface Unnesting extends Omit<ViewUnnest, "source"> {
@@ -192,7 +186,7 @@ export class ViewSource {
     if (computed === undefined) {
       // Type-check the expression as parsed back from its text. Nodes evaluate that text, so it must fit the parser's
       // limits.
-      const type = checkedType(parseExpression(expressionCql(node)), this.base, [])
+      const type = checkedType(reparsed(node), this.base, [])
       const { corrections } = constructsIn(node, this.base)
       computed = {
         id: FIRST_COMPUTED_ID + this.#computed.length,
