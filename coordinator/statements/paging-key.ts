@@ -7,7 +7,8 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
 import { type ClusterMetadata, MetadataUnavailableError, StaleSchemaError } from "../cluster/cluster-metadata.ts"
 import { supports } from "../cluster/features.ts"
-import { asRequestError } from "./schema-execution.ts"
+import { throwAsRequestError } from "./schema-execution.ts"
+import { proposeDerived } from "../cluster/propose-derived.ts"
 
 export interface PagingKeyDeps {
   readonly metadata: ClusterMetadata
@@ -18,7 +19,6 @@ export interface PagingKeyDeps {
 const SECRET_BYTES = 32
 /** How long unsealed paging states stay valid after the key is created, so that queries in progress can finish. */
 const GRACE_MICROS = 3600 * 1_000_000
-const MAX_ATTEMPTS = 20
 const POLL_MS = 1000
 
 export function newPagingKey(random: Random, plainUntilMicros: number): PagingKey {
@@ -33,14 +33,8 @@ export function mayCreatePagingKey(metadata: ClusterMetadata): boolean {
 /**
  * Resolves when this node has the key, or finds that an older member prevents creating one. Rejects with RequestErrors.
  */
-export async function ensurePagingKey(deps: PagingKeyDeps): Promise<void> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await proposeIfMissing(deps)
-    } catch (error) {
-      if (!(error instanceof StaleSchemaError) || attempt === MAX_ATTEMPTS) throw asRequestError(error)
-    }
-  }
+export function ensurePagingKey(deps: PagingKeyDeps): Promise<void> {
+  return proposeIfMissing(deps).catch(throwAsRequestError)
 }
 
 /** Resolves when there is a key or the node has stopped. Waits for the first role, the upgrade and a majority. */
@@ -58,8 +52,9 @@ export async function createPagingKeyAfterUpgrade(deps: PagingKeyDeps, isStopped
 
 async function proposeIfMissing({ metadata, clock, random }: PagingKeyDeps): Promise<void> {
   await metadata.catchUpToLatest()
-  const { roles, rolesEpoch } = metadata.current()
-  if (roles.pagingKey !== undefined || !mayCreatePagingKey(metadata)) return
-  const patch = rolesPatch(roles, { ...roles, pagingKey: newPagingKey(random, clock.nowMicros() + GRACE_MICROS) })
-  await metadata.propose({ kind: "roles", expected: rolesEpoch, patch })
+  await proposeDerived({ metadata, clock }, ({ roles, rolesEpoch }) => {
+    if (roles.pagingKey !== undefined || !mayCreatePagingKey(metadata)) return null
+    const patch = rolesPatch(roles, { ...roles, pagingKey: newPagingKey(random, clock.nowMicros() + GRACE_MICROS) })
+    return { kind: "roles", expected: rolesEpoch, patch }
+  })
 }

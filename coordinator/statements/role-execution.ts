@@ -8,12 +8,12 @@ import { type RoleRows, isRoleList, listRoles } from "../../cql/roles/role-lists
 import { rolesPatch } from "../../data/roles.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
-import { StaleSchemaError } from "../cluster/cluster-metadata.ts"
 import { supports } from "../cluster/features.ts"
 import type { Access } from "./access.ts"
-import { asRequestError } from "./schema-execution.ts"
+import { throwAsRequestError } from "./schema-execution.ts"
 import { type CredentialPolicies, generateCredentials } from "../../cql/roles/generated-credentials.ts"
 import type { Random } from "../../runtime/random.ts"
+import { proposeDerived } from "../cluster/propose-derived.ts"
 
 export interface RoleExecutionDeps {
   readonly metadata: ClusterMetadata
@@ -30,8 +30,6 @@ export interface RoleExecutionDeps {
 
 /** How long the response waits for live nodes to apply the change. Until they do, they still accept an old password. */
 const APPLY_TIMEOUT_MS = 10_000
-const MAX_ATTEMPTS = 20
-const RETRY_MS = 20
 
 /** Runs the statement and sends the response. Rejects with RequestErrors. */
 export async function executeRoleStatement(
@@ -55,27 +53,21 @@ export async function executeRoleStatement(
   // Do a dry run first, so that an unauthorized client cannot keep the node busy with password hashing.
   if (password !== null) changeRoles(statement, contextWith(""))
   const saltedHash = password === null ? null : await deps.hashPassword(password)
-  for (let attempt = 1; ; attempt++) {
-    const { roles, rolesEpoch } = metadata.current()
+  const epoch = await proposeDerived(deps, ({ roles, rolesEpoch }) => {
     const context = contextWith(saltedHash)
     const next = changeRoles(statement, context)
     if (context.warnings.length > 0) reply.warnings = context.warnings
-    // A generated password that was not stored must not be reported.
-    if (next === roles) return reply.void()
+    if (next === roles) return null
     reply.audit?.authorized()
-    try {
-      const epoch = await metadata.propose({ kind: "roles", expected: rolesEpoch, patch: rolesPatch(roles, next) })
-      if (!(await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS))) {
-        reply.warnings = [
-          ...(reply.warnings ?? []),
-          "The role change is committed, but not every live node has applied it yet",
-        ]
-      }
-      break
-    } catch (error) {
-      if (!(error instanceof StaleSchemaError) || attempt === MAX_ATTEMPTS) throw asRequestError(error)
-      await clock.sleep(RETRY_MS * attempt)
-    }
+    return { kind: "roles", expected: rolesEpoch, patch: rolesPatch(roles, next) }
+  }).catch(throwAsRequestError)
+  // A generated password that was not stored must not be reported.
+  if (epoch === null) return reply.void()
+  if (!(await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS))) {
+    reply.warnings = [
+      ...(reply.warnings ?? []),
+      "The role change is committed, but not every live node has applied it yet",
+    ]
   }
   respond(reply, result)
 }

@@ -28,6 +28,7 @@ import { clusterShape } from "../cluster/cluster-shape.ts"
 import { requiredRelease, causeOf } from "../cluster/required-release.ts"
 import { resultBy } from "../requests/deadline.ts"
 import { checkReadersKept } from "./replaced-permissions.ts"
+import { proposeDerived } from "../cluster/propose-derived.ts"
 
 export interface SchemaExecutionDeps {
   readonly metadata: ClusterMetadata
@@ -52,7 +53,6 @@ interface Evaluation {
 
 /** How long a DDL response waits for live nodes to apply the change. */
 const APPLY_TIMEOUT_MS = 10_000
-const MAX_ATTEMPTS = 20
 const RETRY_MS = 20
 
 /**
@@ -71,44 +71,34 @@ export async function executeSchema(
   // Catch up first. A stale schema could wrongly make the statement look invalid, or look like a no-op.
   const isNewest = await metadata.catchUpToLatest()
   const startedMs = clock.monotonicMs()
-  for (let attempt = 1; ; attempt++) {
-    const attemptAt = { nowMicros: timestamps.nextMicros(), isNewest }
-    const { snapshot, outcome, guard } = evaluateSchema(deps, plan, reply.client, attemptAt)
-    const owner = access?.ownerFor(reply.client) ?? null
-    const warnings = [...earlierWarnings, ...outcome.warnings, ...guard()]
-    reply.warnings = warnings.length > 0 ? warnings : null
-    if (outcome.event === null) {
-      if (!isNewest) addWarning(reply, "This node could not fetch the newest schema: its local schema needs no change")
-      reply.void()
-      return
+  let event = null as SchemaOutcome["event"]
+  const epoch = await proposeDerived(deps, async () => {
+    for (;;) {
+      const attemptAt = { nowMicros: timestamps.nextMicros(), isNewest }
+      const { snapshot, outcome, guard } = evaluateSchema(deps, plan, reply.client, attemptAt)
+      const owner = access?.ownerFor(reply.client) ?? null
+      const warnings = [...earlierWarnings, ...outcome.warnings, ...guard()]
+      reply.warnings = warnings.length > 0 ? warnings : null
+      event = outcome.event
+      if (event === null) return null
+      reply.audit?.authorized()
+      if (event.target !== "KEYSPACE" || (await prepareReplicationChange(metadata, clock, outcome.next, startedMs)))
+        return schemaChange(deps, snapshot, outcome, owner)
     }
-    reply.audit?.authorized()
-    try {
-      if (
-        outcome.event.target === "KEYSPACE" &&
-        !(await prepareReplicationChange(metadata, clock, outcome.next, startedMs))
-      ) {
-        attempt--
-        continue
-      }
-      const epoch = await metadata.propose(schemaChange(deps, snapshot, outcome, owner))
-      const all = await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
-      if (!all) addWarning(reply, "The schema change is committed, but not every live node has applied it yet")
-      // Replicas that have not applied the drop could still serve reads, and accept writes that will be lost.
-      else if (outcome.event.change === "DROPPED" && !coordinator.isAppliedByQuorums(outcome.event.keyspace, epoch)) {
-        addWarning(reply, "The schema change is committed, but too few replicas are up to have applied it")
-      }
-      if (outcome.event.target === "KEYSPACE")
-        for (const warning of sharedMachineWarnings(metadata.current(), [outcome.event.keyspace]))
-          addWarning(reply, warning)
-      reply.schemaChange(outcome.event)
-      return
-    } catch (error) {
-      if (!(error instanceof StaleSchemaError) || attempt === MAX_ATTEMPTS) throw asRequestError(error)
-      // Back off if the competing change has not been applied on this node yet.
-      if (metadata.current() === snapshot) await clock.sleep(RETRY_MS * attempt)
-    }
+  }).catch(throwAsRequestError)
+  if (epoch === null || event === null) {
+    if (!isNewest) addWarning(reply, "This node could not fetch the newest schema: its local schema needs no change")
+    return reply.void()
   }
+  const all = await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
+  if (!all) addWarning(reply, "The schema change is committed, but not every live node has applied it yet")
+  // Replicas that have not applied the drop could still serve reads, and accept writes that will be lost.
+  else if (event.change === "DROPPED" && !coordinator.isAppliedByQuorums(event.keyspace, epoch)) {
+    addWarning(reply, "The schema change is committed, but too few replicas are up to have applied it")
+  }
+  if (event.target === "KEYSPACE")
+    for (const warning of sharedMachineWarnings(metadata.current(), [event.keyspace])) addWarning(reply, warning)
+  reply.schemaChange(event)
 }
 
 /**
@@ -230,6 +220,10 @@ function checkUpgraded(metadata: ClusterMetadata, before: Snapshot, outcome: Sch
 
 function addWarning(reply: Reply, warning: string): void {
   reply.warnings = [...(reply.warnings ?? []), warning]
+}
+
+export function throwAsRequestError(error: unknown): never {
+  throw asRequestError(error)
 }
 
 export function asRequestError(error: unknown): unknown {

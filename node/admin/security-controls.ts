@@ -7,6 +7,7 @@ import { parseInet } from "../../data/types/inet.ts"
 import { OperationError, UsageError } from "./member-operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import type { Controls } from "./control.ts"
+import { proposeDerived } from "../../coordinator/cluster/propose-derived.ts"
 
 const APPLY_TIMEOUT_MS = 10_000
 
@@ -77,15 +78,12 @@ async function replaceGroup(node: NodeParts, name: string, by: readonly CidrGrou
     ports: { clock },
   } = node
   await metadata.catchUpToLatest()
-  const { roles, rolesEpoch } = metadata.current()
-  const cidrGroups = [...groupsOf(node).filter((group) => group.name !== name), ...by]
   try {
-    const epoch = await metadata.propose({
-      kind: "roles",
-      expected: rolesEpoch,
-      patch: rolesPatch(roles, { ...roles, cidrGroups }),
+    const epoch = await proposeDerived({ metadata, clock }, ({ roles, rolesEpoch }) => {
+      const cidrGroups = [...groupsOf(node).filter((group) => group.name !== name), ...by]
+      return { kind: "roles", expected: rolesEpoch, patch: rolesPatch(roles, { ...roles, cidrGroups }) }
     })
-    await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
+    if (epoch !== null) await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
   } catch (error) {
     throw error instanceof StaleSchemaError || error instanceof MetadataUnavailableError
       ? new OperationError(`Try again: ${error.message}`)

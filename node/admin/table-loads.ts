@@ -1,10 +1,6 @@
 // Begins and ends the loads of tables (data/table-loads.ts), for a restore, `nodetool import` and `import --sstables`.
 import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
-import {
-  MetadataUnavailableError,
-  type Snapshot,
-  StaleSchemaError,
-} from "../../coordinator/cluster/cluster-metadata.ts"
+import { MetadataUnavailableError, type Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { requireFeature, supports } from "../../coordinator/cluster/features.ts"
 import { ownersOf } from "../../coordinator/cluster/range-ownership.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
@@ -18,9 +14,9 @@ import { completed } from "../../runtime/completed.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { OperationError } from "./operation-error.ts"
 import { retriedWrite } from "./retried-write.ts"
+import { proposeDerived } from "../../coordinator/cluster/propose-derived.ts"
 
 const APPLY_TIMEOUT_MS = 30_000
-const MAX_ATTEMPTS = 20
 const ADVICE = "Run the command again when all nodes are up"
 
 /** Methods reject with OperationError. */
@@ -104,21 +100,15 @@ export class TableLoads {
   /** Proposes a schema, and waits until the live nodes have it. */
   async change(schemaAfter: (snapshot: Snapshot) => SchemaDescriptor): Promise<void> {
     const { metadata, ports } = this.#node
-    for (let attempt = 1; ; attempt++) {
-      const snapshot = metadata.current()
-      try {
-        const epoch = await metadata.propose({
-          kind: "schema",
-          expected: snapshot.schemaEpoch,
-          schema: schemaAfter(snapshot),
-        })
-        await metadata.waitForAll(epoch, ports.clock.monotonicMs() + APPLY_TIMEOUT_MS)
-        return
-      } catch (error) {
-        if (error instanceof MetadataUnavailableError) throw new OperationError(`${error.message}. ${ADVICE}`)
-        if (!(error instanceof StaleSchemaError) || attempt === MAX_ATTEMPTS) throw error
-        await metadata.catchUpToLatest()
-      }
+    try {
+      const epoch = await proposeDerived({ metadata, clock: ports.clock }, (snapshot) => ({
+        kind: "schema",
+        expected: snapshot.schemaEpoch,
+        schema: schemaAfter(snapshot),
+      }))
+      if (epoch !== null) await metadata.waitForAll(epoch, ports.clock.monotonicMs() + APPLY_TIMEOUT_MS)
+    } catch (error) {
+      throw error instanceof MetadataUnavailableError ? new OperationError(`${error.message}. ${ADVICE}`) : error
     }
   }
 

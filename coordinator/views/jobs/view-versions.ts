@@ -11,16 +11,16 @@ import type {
   TableId,
   TableSchema,
 } from "../../../data/schema.ts"
-import { type Snapshot, StaleSchemaError } from "../../cluster/cluster-metadata.ts"
+import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { requireFeature } from "../../cluster/features.ts"
 import { chainOf } from "../../cluster/view-chain.ts"
 import { deferredIn } from "../state/view-state.ts"
 import type { RebuildDeps, ViewRebuilds } from "./view-rebuilds.ts"
 import { deferredError, droppedError, waitTimeoutError } from "./view-wait.ts"
 import { isRefreshed, maintenanceOf } from "../../../data/view-maintenance.ts"
+import { proposeDerived } from "../../cluster/propose-derived.ts"
 
 const POLL_MS = 20
-const MAX_ATTEMPTS = 20
 
 export class ViewVersions {
   readonly #deps: RebuildDeps
@@ -132,18 +132,10 @@ export class ViewVersions {
 
   /** `change` returns null if the schema needs none. */
   async #propose(change: (snapshot: Snapshot) => SchemaDescriptor | null): Promise<void> {
-    const { metadata, clock } = this.#deps
-    for (let attempt = 1; ; attempt++) {
-      const snapshot = metadata.current()
+    await proposeDerived(this.#deps, (snapshot) => {
       const schema = change(snapshot)
-      try {
-        if (schema !== null) await metadata.propose({ kind: "schema", expected: snapshot.schemaEpoch, schema })
-        return
-      } catch (error) {
-        if (!(error instanceof StaleSchemaError) || attempt === MAX_ATTEMPTS) throw error
-        await clock.sleep(POLL_MS * attempt)
-      }
-    }
+      return schema && { kind: "schema", expected: snapshot.schemaEpoch, schema }
+    })
   }
 }
 
