@@ -8,6 +8,7 @@ import { WAIT_FOR_ACCOUNT_VIEWS, accountResults, transfer } from "./accounts.ts"
 import { unpack } from "./open-archive.ts"
 import { OUTDATED_RESULTS } from "./outdated-views.ts"
 import { storedDataOf } from "./stored-data.ts"
+import { LAST_ORDER, ORDER_RESULTS, WAIT_FOR_ORDER_VIEWS } from "./unfinished-work.ts"
 
 const RESTORE = ["restore", "-h", FIRST_ADDRESS, "--replication-factor", "1"]
 const SUCCESS = { code: 0, error: "" }
@@ -48,6 +49,13 @@ test("views that 2aff1fc derived under the earlier rules are restored under the 
 test("a transactional table and a staged view of 2a2e6b22 are restored from a directory", async () => {
   expect(await belvedere(...RESTORE, `${unpack("2a2e6b22-transactions")}/backup`)).toMatchObject(SUCCESS)
   await expectWorkingAccounts()
+})
+
+test("null keys, a stage, an index and a pending replacement of e67343f4 are restored", async () => {
+  expect(await belvedere(...RESTORE, `${unpack("e67343f4-unfinished")}/backup`)).toMatchObject(SUCCESS)
+  for (const [query, { before }] of Object.entries(ORDER_RESULTS)) expect(await rowsOf(query), query).toEqual(before)
+  for (const statement of [LAST_ORDER, ...WAIT_FOR_ORDER_VIEWS]) await client.execute(statement)
+  for (const [query, { after }] of Object.entries(ORDER_RESULTS)) expect(await rowsOf(query), query).toEqual(after)
 })
 
 test("the backup that 2a2e6b22 wrote to S3 is verified and restored", async () => {

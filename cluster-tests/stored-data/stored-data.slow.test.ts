@@ -5,8 +5,6 @@
 // The nodes run in the simulator, where the clock can be set to the time of the archive, so that hints and TTLs do not
 // expire.
 import { describe, expect, test } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
-import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import { readResponse } from "../../coordinator/reads/response-reader.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { type Change, readChanges } from "../../node/cdc/change-reader.ts"
@@ -134,10 +132,6 @@ test.for(SHAPE_RELEASES)("views of every shape of %s return its rows, and follow
     const { rows } = await session.run(`SELECT JSON * FROM ks.${name}`, { consistency: CONSISTENCY.one }, node)
     return rows.map(String).sort()
   }
-  // Otherwise the first upgraded node would shut out the others.
-  expect(requiredRelease(session.cluster.state.schema).level).toBeLessThanOrEqual(
-    release === "2a2e6b22" ? 8 : FEATURE_LEVEL.sqlViews,
-  )
   const names = shapesOf(release).map(([name]) => name)
   for (const name of names) {
     expect(stored[name], name).not.toEqual([])

@@ -20,11 +20,11 @@ interface Archive {
   readonly files: Readonly<Record<string, string>>
 }
 
-/** Packs a directory into an archive. Lock files are left out, because they refer to a process. */
+/** Packs a directory into an archive. It omits lock files, which refer to a process, and the disk reserve. */
 export function packDirectory(directory: string, writtenAtMs: number): Buffer {
   const paths = readdirSync(directory, { recursive: true, encoding: "utf8" })
     .sort()
-    .filter((path) => statSync(`${directory}/${path}`).isFile() && !/[/.]lock$/.test(path))
+    .filter((path) => statSync(`${directory}/${path}`).isFile() && !/[/.]lock$|\/reserve$/.test(path))
   const files = Object.fromEntries(paths.map((path) => [path, readFileSync(`${directory}/${path}`, "base64")]))
   return gzipSync(JSON.stringify({ writtenAtMs, files } satisfies Archive), { level: 9 })
 }

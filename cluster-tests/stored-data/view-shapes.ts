@@ -127,6 +127,14 @@ const ADDED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     joined_tags: `SELECT tag, p.category ${SOLD}, UNNEST(o.tags) AS tag`,
     recent: "SELECT shop, count(*) AS n FROM ks.visits WHERE at > now() - interval '30000 days' GROUP BY shop",
   },
+  e67343f4: {
+    bare_key: `SELECT spent, shop, seq FROM ks.visits PRIMARY KEY (spent, shop, seq) ${SQL}`,
+    proven_key: `SELECT o.id, p.category ${SOLD} PRIMARY KEY (id) ${SQL}`,
+    subtotals: `SELECT shop, product, sum(quantity) AS total FROM ks.orders GROUP BY ROLLUP (shop, product) ${SQL}`,
+    documents: `SELECT shop, seq, jsonb_build_object('guest', guest) AS document FROM ks.visits ${SQL}`,
+    letters: `SELECT part, seq FROM ks.visits, UNNEST(string_to_array(guest, 'd')) AS part ${SQL}`,
+    first_marks: `SELECT marks[(1)] AS first, count(*) AS n FROM ks.visits GROUP BY 1 ${SQL}`,
+  },
 }
 
 export const SHAPE_RELEASES = Object.keys(ADDED)

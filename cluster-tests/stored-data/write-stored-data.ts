@@ -14,9 +14,11 @@
 //   --shapes   COMMIT instead writes that release's views of view-shapes.ts, and the rows that they return
 //   --dialect  NAME instead writes that dialect's schema of dialect-schemas.ts
 //   --transactions  instead writes the tables of accounts.ts, two backups and two transactions in flight; needs MinIO
+//   --unfinished    instead writes what unfinished-work.ts describes
+import assert from "node:assert"
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { dirname, join, resolve } from "node:path"
 import { setTimeout } from "node:timers/promises"
@@ -28,16 +30,19 @@ import { OUTDATED_ROWS, OUTDATED_SCHEMA } from "./outdated-views.ts"
 import { SQL_FLUSHED_WRITES, SQL_LOGGED_WRITES, SQL_TABLES, SQL_VIEWS } from "./sql-views.ts"
 import { MANY_PARTITIONS, UNSORTED_VECTOR, packDirectory } from "./stored-data.ts"
 import { ROWS_FILE, SHAPE_TABLES, SHAPE_WRITES, shapesOf } from "./view-shapes.ts"
+import { FINISHED_WORK, LAST_ORDER, REPLACEMENT, WAIT_FOR_ORDER_VIEWS } from "./unfinished-work.ts"
 
 /** Enough tables that the manifest is written with a base. */
 const MANY_TABLES = 130
 /** Long enough for failure detection, the periodic commit log sync and the flush of hints. */
 const SETTLE_MS = 12_000
+/** An offset in an SSTable. */
+const IN_FIRST_BLOCK = 20
 
 const [checkout = "", archive = "", flag, value] = process.argv.slice(2)
 if (checkout === "" || archive === "") {
   throw new Error(
-    "Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors | --sql | --shapes COMMIT | --dialect NAME | --transactions]",
+    "Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors | --sql | --shapes COMMIT | --dialect NAME | --transactions | --unfinished]",
   )
 }
 const isBasic = flag === "--basic" || flag === "--vectors" || flag === "--shapes"
@@ -53,6 +58,7 @@ try {
   else if (flag === "--shapes") await writeShapes()
   else if (flag === "--dialect") for (const each of DIALECT_SCHEMAS[value].statements) await run("all", each)
   else if (flag === "--transactions") await writeTransactions()
+  else if (flag === "--unfinished") await writeUnfinishedWork()
   else await writeFormats()
   await setTimeout(SETTLE_MS)
   await Promise.all(nodes.map(kill))
@@ -75,7 +81,7 @@ async function startNode(node: number): Promise<void> {
     env: { ...process.env, BELVEDERE_BUNDLE: "off" },
     stdio: ["ignore", "ignore", "inherit"],
   })
-  nodes.push(child)
+  nodes[node - 1] = child
   while ((await fetch(`http://${address}:7199/ready`).catch(() => null))?.ok !== true) {
     if (child.exitCode !== null) throw new Error(`node${node} exited with ${child.exitCode}`)
     await setTimeout(100)
@@ -145,6 +151,39 @@ async function writeTransactions(): Promise<void> {
     run("all", statement).catch(() => undefined)
     await setTimeout(SETTLE_MS)
   }
+}
+
+async function writeUnfinishedWork(): Promise<void> {
+  await run("all", ...FINISHED_WORK, ...WAIT_FOR_ORDER_VIEWS)
+  // The build needs every replica, so it cannot end before it is paused.
+  await kill(nodes[1]!)
+  await setTimeout(SETTLE_MS)
+  await run("one", REPLACEMENT)
+  const { rows: jobs } = await client.execute("SELECT view_name, job_id FROM system_views.view_jobs")
+  belvedere("view", "pause", "--host", "127.0.0.1", jobs.find((job) => job["view_name"] === "large$new")!["job_id"])
+  await startNode(2)
+  await setTimeout(SETTLE_MS)
+  for (const host of ["127.0.0.1", "127.0.0.2"]) belvedere("nodetool", "-h", host, "snapshot", "-t", "kept")
+  await run("all", "TRUNCATE thin.loaded")
+  belvedere("nodetool", "import", "thin", "loaded", "kept")
+  belvedere("backup", "backup")
+  await damageDeletion()
+  await run("all", LAST_ORDER, "WAIT FOR VIEW ks.best")
+  await setTimeout(SETTLE_MS)
+  nodes[0]!.kill("SIGTERM")
+  await once(nodes[0]!, "exit")
+}
+
+async function damageDeletion(): Promise<void> {
+  const sstables = (): string[] => globSync(join(directory, "node2/**/*.sst"))
+  const earlier = sstables()
+  await run("all", "DELETE FROM ks.damaged WHERE k = 2")
+  belvedere("nodetool", "-h", "127.0.0.2", "flush", "ks", "damaged")
+  const path = sstables().find((each) => !earlier.includes(each))!
+  const bytes = readFileSync(path)
+  bytes[IN_FIRST_BLOCK] ^= 1
+  writeFileSync(path, bytes)
+  assert.throws(() => belvedere("nodetool", "-h", "127.0.0.2", "verify", "ks", "damaged"))
 }
 
 /** Takes a backup in S3, and copies its objects to the folder s3. */
