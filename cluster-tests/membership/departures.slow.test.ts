@@ -6,10 +6,10 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { errorOf } from "../../cql/protocol/client-side.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import { HEALTHY_LINK } from "../../runtime/simulated/simulated-network.ts"
-import { CqlClient } from "../../simulation/client/cql-client.ts"
+import type { CqlClient } from "../../simulation/client/cql-client.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { hold } from "../simulated/hold-moves.ts"
-import { operate, rowsOf, run, startMembers, startOperation, untilMembers } from "../simulated/members.ts"
+import { connect, operate, rowsOf, run, startMembers, startOperation, untilMembers } from "../simulated/members.ts"
 
 const LEAVER = 4
 const OTHERS = [1, 2, 3]
@@ -24,19 +24,8 @@ function start(joinRing = true): Promise<SimulatedCluster> {
   return startMembers({ seed: 1, nodes: 4, factor: 3, configure })
 }
 
-async function connect(cluster: SimulatedCluster): Promise<CqlClient> {
-  const client: CqlClient = new CqlClient((bytes) => void socket.write(bytes))
-  const socket = cluster.simulation.clients.connect(`10.0.0.${LEAVER}`, 9042, {
-    data: (bytes) => client.received(bytes),
-    drain: () => undefined,
-    close: () => client.closed(),
-  })
-  await client.start()
-  return client
-}
-
 function acceptsClients(cluster: SimulatedCluster): Promise<boolean> {
-  return cluster.wait(connect(cluster).then(Boolean, () => false))
+  return cluster.wait(connect(cluster, LEAVER).then(Boolean, () => false))
 }
 
 /** Keeps the nodes from reporting the copy step, until the returned function is called. */
@@ -82,7 +71,7 @@ function loseRemovalNotice(cluster: SimulatedCluster): void {
 
 test.each(KINDS)("a node $kind that misses its removal times out no request", async ({ joinRing }) => {
   const cluster = await start(joinRing)
-  const client = await cluster.wait(connect(cluster))
+  const client = await cluster.wait(connect(cluster, LEAVER))
   loseRemovalNotice(cluster)
   void startOperation(cluster, LEAVER, "decommission")
   const outcomes: string[] = []
@@ -109,7 +98,7 @@ test.each(KINDS)("a node $kind that misses its removal still finishes its decomm
 
 test.each(KINDS)("a node $kind answers a slow request before it leaves", async ({ joinRing }) => {
   const cluster = await start(joinRing)
-  const client = await cluster.wait(connect(cluster))
+  const client = await cluster.wait(connect(cluster, LEAVER))
   const { coordinator, process, parts } = cluster.node(LEAVER)
   parts.timeouts.writeMs = 60_000
   const write = coordinator.write.bind(coordinator)
@@ -207,7 +196,7 @@ test("a leaving node serves clients while it has hints to deliver", async () => 
 
 test("a statement that waits for the decommission does not block it", async () => {
   const cluster = await start()
-  const client = await cluster.wait(connect(cluster))
+  const client = await cluster.wait(connect(cluster, LEAVER))
   const release = holdReports(cluster)
   await operate(cluster, LEAVER, "decommission")
   const repair = client.query("REPAIR MATERIALIZED VIEW ks.by_v", { consistency: CONSISTENCY.one }).catch(String)
@@ -220,7 +209,7 @@ test("a statement that waits for the decommission does not block it", async () =
 test("a replica gets the hints for the last writes that the leaving node acknowledged", async () => {
   const cluster = await start()
   await run(cluster, 1, "DROP MATERIALIZED VIEW ks.by_v")
-  const client = await cluster.wait(connect(cluster))
+  const client = await cluster.wait(connect(cluster, LEAVER))
   const release = holdReports(cluster)
   await operate(cluster, LEAVER, "decommission")
   await cluster.sleep(5000)
@@ -285,7 +274,7 @@ test("a node rejects clients at the end of its decommission, even after a restar
   await operate(cluster, 1, "abortdecommission")
   release()
   await untilMembers(cluster, 4)
-  expect(await cluster.wait(connect(cluster).then((client) => insert(client, 1)))).toBe("done")
+  expect(await cluster.wait(connect(cluster, LEAVER).then((client) => insert(client, 1)))).toBe("done")
 })
 
 test("a node without tokens serves clients again if its removal is refused", async () => {

@@ -3,6 +3,7 @@ import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import { type OperationResponse, OPERATIONS } from "../../node/admin/operations.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { CqlClient } from "../../simulation/client/cql-client.ts"
 
 /** Runs a statement whose result columns are ints, and returns its rows as sorted lines. */
 export async function run(
@@ -13,6 +14,18 @@ export async function run(
 ): Promise<string[]> {
   const { rows } = await cluster.wait(cluster.client(node).query(text, { consistency }))
   return rows.map((row) => row.map((value) => value?.readIntBE(0, value.length)).join(" ")).sort()
+}
+
+/** Opens a connection to the node's protocol server. */
+export async function connect(cluster: SimulatedCluster, node: number): Promise<CqlClient> {
+  const client: CqlClient = new CqlClient((bytes) => void socket.write(bytes))
+  const socket = cluster.simulation.clients.connect(`10.0.0.${node}`, 9042, {
+    data: (bytes) => client.received(bytes),
+    drain: () => undefined,
+    close: () => client.closed(),
+  })
+  await client.start()
+  return client
 }
 
 export function rowsOf(
