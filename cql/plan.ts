@@ -297,13 +297,8 @@ export interface SchemaOutcome {
   readonly next: SchemaDescriptor
   readonly event: SchemaEvent | null
   readonly warnings: readonly string[]
-  /**
-   * Set if `next` uses a view feature that older releases do not understand (FEATURE_LEVEL.viewRules), so that every
-   * node must have been upgraded first. It is the feature's name, for the error message.
-   */
-  readonly needsUpgradeFor?: string
-  /** Likewise for a change that needs feature level 9, although no descriptor shows that. */
-  readonly needsLevel9For?: string
+  /** A feature that every member must have for this change (coordinator/cluster/features.ts). `what` is for the error. */
+  readonly needs?: { readonly feature: "viewRules" | "viewVersions"; readonly what: string }
 }
 
 /** The topology that keyspace statements need: the number of token-owning nodes and of their racks, by data centre. */

@@ -102,6 +102,11 @@ export interface TableDescriptor {
   readonly options: TableOptions
   /** The view definition if this table is a materialized view, and null otherwise. */
   readonly view: ViewDescriptor | null
+  /**
+   * The feature level of the node that compiled this view or result table. No node below it may be a member. It is absent
+   * from views of Cassandra's own kind, and from those that releases before 0.6.0 compiled.
+   */
+  readonly featureLevel?: number
   /** Set if the table was created WITH COMPACT STORAGE. */
   readonly compact?: true
   /**

@@ -7,6 +7,7 @@ import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
 import { ViewSession, valuesOf } from "../simulated/view-session.ts"
 import { TableReconciliation } from "../../coordinator/repair/table-reconciliation.ts"
 import { isUnchanged } from "../../coordinator/views/state/view-state.ts"
+import { omitStamps, pretendLevel } from "../simulated/older-nodes.ts"
 
 const SUMS = "SELECT a, sum(b) AS s FROM k.t GROUP BY a"
 const PAIRS = "SELECT x.p, y.b FROM k.t x JOIN k.t y ON x.a = y.p"
@@ -194,11 +195,12 @@ test("an atomic view serves serial reads throughout its replacement", async () =
 })
 
 test("statements that need versions are refused while a node is outdated", async () => {
-  const session = await start("CREATE MATERIALIZED VIEW k.v AS SELECT p, count(*) AS n FROM k.t GROUP BY p")
+  const session = await start()
   const { cluster } = session
-  vi.spyOn(cluster.node(1).metadata, "outdatedMember").mockImplementation((level) =>
-    level >= FEATURE_LEVEL.damage ? cluster.state.nodes[1]! : null,
-  )
+  const unstamped = omitStamps(cluster)
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT p, count(*) AS n FROM k.t GROUP BY p")
+  unstamped.mockRestore()
+  pretendLevel(cluster, FEATURE_LEVEL.transactions)
   for (const text of [
     "CREATE OR REPLACE MATERIALIZED VIEW k.v AS SELECT p FROM k.t",
     "CREATE INDEX ON k.v (p)",
@@ -207,7 +209,7 @@ test("statements that need versions are refused while a node is outdated", async
     "ALTER TABLE k.t DROP b",
     `CREATE MATERIALIZED VIEW k.w AS ${PAIRS} WITH NO DATA`,
   ])
-    await expect(session.run(text), text).rejects.toThrow(cluster.state.nodes[1]!.listenAddress)
+    await expect(session.run(text), text).rejects.toThrow(cluster.state.nodes[2]!.listenAddress)
 })
 
 test("a refresh also rebuilds a view that reads one of its inner results", async () => {

@@ -178,7 +178,7 @@ test("a coordinator of an older release is admitted only after a joint move", as
     Buffer.from(
       Buffer.from(bytes)
         .toString("latin1")
-        .replace(/(?<=featureLevel\W+)\d/, "6"),
+        .replace(/(?<=featureLevel\W+)\d+/, (digits) => "6".padEnd(digits.length)),
       "latin1",
     )
   vi.spyOn(SimulatedNetwork.prototype, "requestByAddress").mockImplementation(function (

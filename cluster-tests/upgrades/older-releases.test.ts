@@ -1,4 +1,5 @@
 // Once a view follows rules that an older release does not know, such a release must not take part in the cluster.
+// These views have no stamp, as if release 0.5.0 had created them.
 import { expect, test, vi } from "vitest"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
@@ -11,11 +12,18 @@ import { readStateFile } from "../../node/support/state-file.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 import { whyTooOld } from "../../coordinator/cluster/required-release.ts"
+import { omitStamps } from "../simulated/older-nodes.ts"
 
 const NEW_RULES = "CREATE MATERIALIZED VIEW k.g AS SELECT count(*) FROM k.t WHERE b IS NOT NULL GROUP BY a"
 
+async function start(...args: Parameters<typeof ViewSession.start>): Promise<ViewSession> {
+  const session = await ViewSession.start(...args)
+  omitStamps(session.cluster)
+  return session
+}
+
 test("a node of an older release cannot join", async () => {
-  const session = await ViewSession.start(0)
+  const session = await start(0)
   const { cluster } = session
   await session.run(NEW_RULES)
   const leader = cluster.running.find(({ metadata }) => metadata.isLeader)!.parts.config
@@ -31,7 +39,7 @@ test("a node of an older release cannot join", async () => {
 
 test("a member that was downgraded is shut out until it is upgraded again", async () => {
   const warnings: string[] = []
-  const session = await ViewSession.start(0, { warned: (_, line) => warnings.push(line) })
+  const session = await start(0, { warned: (_, line) => warnings.push(line) })
   const { cluster } = session
   await session.run(NEW_RULES)
   const { peerChecks, heartbeats } = cluster.node(1).parts
@@ -50,7 +58,7 @@ test("a member that was downgraded is shut out until it is upgraded again", asyn
 })
 
 test("the data directory is closed to older releases from then on, and not before", async () => {
-  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  const session = await start(0, { nodes: 1 }, 1)
   const { cluster } = session
   const formatVersion = (): number => {
     const { ports, config } = cluster.node(1).parts
@@ -68,7 +76,7 @@ test("the data directory is closed to older releases from then on, and not befor
 })
 
 test("a backup with such a view has a newer format, and is not restored while an older release is a member", async () => {
-  const source = await ViewSession.start(0, { nodes: 1 }, 1)
+  const source = await start(0, { nodes: 1 }, 1)
   await source.createView()
   const schemaOf = (): SchemaDescriptor => source.cluster.node(1).metadata.current().schemaDescriptor
   expect([formatOf(schemaOf(), false), formatOf(schemaOf(), true)]).toEqual([1, 2])
@@ -86,7 +94,7 @@ test("a backup with such a view has a newer format, and is not restored while an
 })
 
 test("a view with SQL waits for its own feature level, and then shuts out the level below", async () => {
-  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  const session = await start(0, { nodes: 1 }, 1)
   const { cluster } = session
   const { metadata, parts } = cluster.node(1)
   const create = "CREATE MATERIALIZED VIEW k.s AS SELECT * FROM k.t WHERE a IS NULL"
@@ -108,7 +116,7 @@ test.each([
   ["a union with stages", "SELECT a, count(*) AS n FROM k.t GROUP BY a UNION ALL SELECT b, 0 FROM k.t"],
   ["a total that selects no aggregate", "SELECT 1 AS one FROM k.t HAVING count(*) > 0"],
 ])("%s waits until every node can read and describe it", async (_, query) => {
-  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  const session = await start(0, { nodes: 1 }, 1)
   const { cluster } = session
   const create = `CREATE MATERIALIZED VIEW k.s AS ${query}`
   const outdated = vi

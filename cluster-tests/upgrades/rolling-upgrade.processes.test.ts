@@ -11,9 +11,11 @@ import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS, LONG_TIMEOUTS } from "../processes/cluster.ts"
 import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
 import { sampled } from "../tiers/sample.ts"
+import { createChangingViews, createShortcutReads } from "./mixed-views.ts"
 
 /** The version or commit to upgrade from. The default is the previous release. */
-const EARLIER = commitOf(process.env["UPGRADE_FROM"] ?? "0.4.0")
+const EARLIER = commitOf(process.env["UPGRADE_FROM"] ?? "0.5.0")
+const NEW_VIEW = "CREATE MATERIALIZED VIEW ks.later AS SELECT count(*) FROM ks.orders GROUP BY shop"
 const POLL_OPTIONS = { timeout: 120_000, interval: 200 }
 
 /** Looks a version up in the upgrade guide's table of releases. Any other name is returned unchanged. */
@@ -39,51 +41,6 @@ function installEarlier(directory: string): string {
     stdio: "pipe",
   })
   return join(directory, "earlier/node/launch.mjs")
-}
-
-/**
- * Creates views and an index whose reads use newer messages once all nodes are upgraded. Returns a function that checks
- * those reads through every coordinator.
- */
-async function createShortcutReads(client: Client): Promise<() => Promise<void>> {
-  const consistency = types.consistencies.all
-  await client.execute("CREATE TABLE ks.jobs (id int PRIMARY KEY, status text, team int, tags set<int>)")
-  await client.execute("CREATE INDEX ON ks.jobs (team) USING 'sai'")
-  for (const view of [
-    "queue AS SELECT status, id FROM ks.jobs PRIMARY KEY (status, id)",
-    "teams AS SELECT team, sum(id) AS total FROM ks.jobs GROUP BY team",
-  ])
-    await client.execute(`CREATE MATERIALIZED VIEW ks.${view} WITH synchronous_updates = true`)
-  const insert = "INSERT INTO ks.jobs (id, status, team, tags) VALUES (?, ?, ?, {1, 2})"
-  for (const [status, length] of Object.entries({ new: 600, done: 598 })) {
-    const rows = Array.from({ length }, (_, id) => [id, status, id % 300])
-    // A few at a time, so that no write times out on a busy machine.
-    while (rows.length > 0)
-      await Promise.all(rows.splice(0, 20).map((row) => client.execute(insert, row, { prepare: true, consistency })))
-  }
-  const expected = {
-    "SELECT id FROM ks.queue WHERE status = 'new' LIMIT 10": [598, 599],
-    "SELECT total FROM ks.teams ORDER BY total DESC LIMIT 2": [898, 896],
-    "SELECT sum(id) FROM ks.jobs WHERE team = 7": [314],
-    "SELECT team FROM ks.jobs WHERE id = 301": [1],
-  }
-  return async () => {
-    for (const host of client.hosts.values()) {
-      for (const [query, values] of Object.entries(expected)) {
-        const { rows } = await client.execute(query, [], { host, consistency })
-        expect(
-          rows.map((row) => row.get(0)),
-          query,
-        ).toEqual(values)
-      }
-      // After one search for each shard of the index, an upgraded node answers in one local pass.
-      for (let team = 0; team < 70; team++) {
-        const options = { host, consistency: types.consistencies.one }
-        const { rows } = await client.execute(`SELECT id FROM ks.jobs WHERE team = ${team}`, [], options)
-        expect(rows.map(({ id }) => id).sort((a, b) => a - b)).toEqual([team, team + 300])
-      }
-    }
-  }
 }
 
 test("no request fails; DDL, conditional updates, repair and range movements work in a mixed-version cluster", async () => {
@@ -156,6 +113,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
   const sentBefore = await sent()
   if (EARLIER === commitOf("0.2.0")) expect(sentBefore).toBe(2)
   const checkShortcutReads = await createShortcutReads(client)
+  const checkChangingViews = await createChangingViews(client, !["0.2.0", "0.3.0"].map(commitOf).includes(EARLIER))
 
   const failures: string[] = []
   let count = 0
@@ -186,6 +144,11 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
     }
     step("reading the views and the index")
     await checkShortcutReads()
+    await checkChangingViews()
+    const host = client.hosts.get(`${addressAfter(FIRST_ADDRESS, index)}:9042`)
+    expect(await client.execute(NEW_VIEW, [], { host }).then(() => "created", String)).toContain(
+      index < 2 ? `requires every node to be upgraded: ${addressAfter(FIRST_ADDRESS, index + 1)}:7000` : "created",
+    )
     await nodetool(1, "repair", "--full", "ks", "t")
     if (index > 0) continue
     await start(3, LAUNCHER)

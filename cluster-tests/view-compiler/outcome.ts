@@ -48,7 +48,7 @@ export function sandboxFor({ text, hasExtensions }: Definition): SchemaSandbox {
 export function outcomeOf(sandbox: SchemaSandbox, text: string): Outcome {
   const before = new Map(tablesOf(sandbox.descriptor).map((table) => [table.id, table]))
   try {
-    const { event, warnings, needsUpgradeFor } = sandbox.run(text)
+    const { event, warnings, needs } = sandbox.run(text)
     const descriptors = tablesOf(sandbox.descriptor)
       .filter((table) => table !== before.get(table.id) && canonicalJson(table) !== canonicalJson(before.get(table.id)))
       .toSorted((a, b) => a.id - b.id)
@@ -57,7 +57,7 @@ export function outcomeOf(sandbox: SchemaSandbox, text: string): Outcome {
     const describe = plain.filter((line) => !DEFAULTS.lines.has(optionOf(line))).join("\n")
     const shown = new Set(plain.map(optionOf))
     const internals = full.filter((line) => !shown.has(optionOf(line)) && !optionOf(line).startsWith("ID = "))
-    return { descriptors, describe, internals, warnings, needsUpgradeFor }
+    return { descriptors, describe, internals, warnings, needsUpgradeFor: needs?.what }
   } catch (error) {
     if (!(error instanceof RequestError)) return { error: `BUG: ${String(error)}` }
     return { error: `0x${error.code.toString(16)}: ${error.message}` }

@@ -1,6 +1,5 @@
 // Views whose keys hold nulls without a stage, together with the features that assume an entry has a key cell.
-import { expect, test, vi } from "vitest"
-import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { NOTHING_FOUND, ViewSession, valuesOf } from "../simulated/view-session.ts"
 
@@ -123,18 +122,4 @@ test.for([
     "WAIT FOR VIEW k.v",
   )
   expect(await answers("")).toEqual(ofTable)
-})
-
-test("beside a node of release 0.4.0, a new view keeps its nulls in a stage", async () => {
-  const session = await ViewSession.start(5)
-  const { cluster } = session
-  vi.spyOn(cluster.node(1).metadata, "outdatedMember").mockImplementation((level) =>
-    level >= FEATURE_LEVEL.damage ? cluster.state.nodes[1]! : null,
-  )
-  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${GROUPS} WITH semantics = 'sql'`)
-  expect(cluster.table("k", "v").view!.isStaged).toBe(true)
-  expect(cluster.table("k", "v").descriptor.bareKey).toBeUndefined()
-  await expect(
-    session.run(`CREATE MATERIALIZED VIEW k.w REFRESH ON COMMIT AS ${GROUPS} WITH semantics = 'sql'`),
-  ).rejects.toThrow(/older release/)
 })

@@ -7,6 +7,7 @@ import { formatOf } from "../../node/admin/backup-manifest.ts"
 import { directoryFormatOf } from "../../node/support/identity.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { ViewSession } from "../simulated/view-session.ts"
+import { omitStamps } from "../simulated/older-nodes.ts"
 
 const HOUR = "extract(hour FROM to_timestamp(b) AT TIME ZONE 'Asia/Tokyo')::int"
 
@@ -18,6 +19,7 @@ async function create(session: ViewSession, name: string, query: string): Promis
 /** Starts a cluster in which the view k.v has an edited descriptor, and k.t has one row. */
 async function withEdited(query: string, edit: (field: string, value: unknown) => unknown): Promise<ViewSession> {
   const original = await ViewSession.start(0, { nodes: 1 }, 1)
+  omitStamps(original.cluster)
   await create(original, "v", query)
   const schema = original.cluster.node(1).metadata.current().schemaDescriptor
   expect(requiredRelease(schema).level).toBe(FEATURE_LEVEL.damage)

@@ -70,7 +70,7 @@ test("while an older release is a member, views keep their rules, and new views 
   )
   await expect(create("SELECT id AS i FROM ks.orders WHERE tags IS NOT NULL PRIMARY KEY (i)")).rejects.toThrow(refusal)
   await expect(create("SELECT * FROM ks.sent PRIMARY KEY (id, shop)")).rejects.toThrow(refusal)
-  await create("SELECT count(*) FROM ks.orders GROUP BY shop, price")
+  await create("SELECT * FROM ks.orders WHERE shop IS NOT NULL AND id IS NOT NULL PRIMARY KEY (shop, id)")
 })
 
 test("only affected views are rebuilt, and DESCRIBE prints statements that recreate them", async () => {

@@ -82,7 +82,7 @@ test("the default and the option wait until every member is upgraded", async () 
   const configure = (): object => ({ viewSemantics: "sql" })
   const session = await ViewSession.start(0, { nodes: 1, configure, warned: (_, line) => warnings.push(line) }, 1)
   expect(warnings.join()).toContain("--view-semantics sql requires every node to be upgraded: 10.0.0.1")
-  expect(await semanticsOf(session, TOTALS)).toBe("cql")
+  expect(session.cluster.state.schema.viewSemantics).toBeUndefined()
   await expect(semanticsOf(session, `${CASSANDRA} WITH semantics = 'sql'`)).rejects.toThrow(
     "k.v requires every node to be upgraded: 10.0.0.1",
   )

@@ -44,13 +44,15 @@ export const FEATURE_LEVEL = {
   sideAggregates: 9,
   /** The sources of a stream report their repair baselines. */
   streamBaselines: 9,
+  /** A new view that Cassandra would refuse records this level or a later one (`TableDescriptor.featureLevel`). */
+  viewStamps: 10,
 } as const
 
 export type Feature = keyof typeof FEATURE_LEVEL
 
 type Members = Pick<ClusterMetadata, "outdatedMember">
 
-/** The level of this release. */
+/** The level of this release. A release that changes what views can express or how they are stored must raise it. */
 export const OWN_FEATURE_LEVEL: number = Object.values<number>(FEATURE_LEVEL).reduce((a, b) => Math.max(a, b))
 
 /** Whether every member is known to have the feature. */

@@ -4,9 +4,7 @@
 import { shownName } from "../../data/logical-schema.ts"
 import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "./features.ts"
-import { isLevel4Table, isMisreadAtLevel4 } from "./level-4-views.ts"
-import { hasLevel8Syntax } from "./level-8-syntax.ts"
-import { hasHiddenTables, isImmediate } from "../../data/view-maintenance.ts"
+import { unstampedLevel } from "./unstamped/unstamped-level.ts"
 
 export interface RequiredRelease {
   /** The lowest FEATURE_LEVEL at which a node understands every view. */
@@ -14,9 +12,6 @@ export interface RequiredRelease {
   /** The qualified name of a view or transactional table that needs this level. It is empty if none does. */
   readonly view: string
 }
-
-/** A descriptor is immutable, and is shared by the schemas in which it is unchanged. */
-const levels = new WeakMap<TableDescriptor, number>()
 
 export function requiredRelease({ keyspaces, viewSemantics }: SchemaDescriptor): RequiredRelease {
   let required: RequiredRelease = { level: FEATURE_LEVEL.none, view: "" }
@@ -49,30 +44,5 @@ export function causeOf({ level, view }: RequiredRelease): string {
 
 function levelOf(table: TableDescriptor): number {
   if (table.transactionalMode !== undefined) return FEATURE_LEVEL.transactions
-  if ((table.view?.isRevised ?? table.view?.unnest?.isWrapped) === true) return FEATURE_LEVEL.viewVersions
-  if ((table.view?.nullableKeyColumns ?? table.bareKey) !== undefined) return FEATURE_LEVEL.viewVersions
-  if (table.view?.provenClustering !== undefined) return FEATURE_LEVEL.viewVersions
-  if (hasVersions(table)) return FEATURE_LEVEL.viewVersions
-  if (!levels.has(table)) levels.set(table, levelOfContents(table))
-  return levels.get(table) as number
-}
-
-/** Whether the view has indexes or copies (cql/views/stored/versions.ts), or will need a copy. */
-function hasVersions({ view }: TableDescriptor): boolean {
-  if (view === null) return false
-  const isCopy = view.copy !== undefined && view.partOf === undefined
-  return (
-    isCopy || (view.indexes ?? view.needsRebuild) !== undefined || (hasHiddenTables({ view }) && !isImmediate({ view }))
-  )
-}
-
-function levelOfContents(table: TableDescriptor): number {
-  if (!hasLevel8Syntax(table)) return FEATURE_LEVEL.viewVersions
-  return isLevel4Table(table) ? earlierLevel(table) : FEATURE_LEVEL.viewSemantics
-}
-
-function earlierLevel({ view }: TableDescriptor): number {
-  if (view !== null && isMisreadAtLevel4(view)) return FEATURE_LEVEL.purgeProof
-  if (view?.needsSqlViews === true) return FEATURE_LEVEL.sqlViews
-  return view?.rules === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.viewRules
+  return table.featureLevel ?? unstampedLevel(table)
 }

@@ -202,20 +202,14 @@ function schemaChange(
   }
 }
 
-function checkUpgraded(metadata: ClusterMetadata, before: Snapshot, outcome: SchemaOutcome): void {
-  const { next, needsUpgradeFor, needsLevel9For } = outcome
-  const below9 = metadata.outdatedMember(FEATURE_LEVEL.viewVersions)
-  if (needsLevel9For !== undefined && below9 !== null)
-    throw new InvalidRequestError(outdatedMessage(below9, needsLevel9For))
+function checkUpgraded(metadata: ClusterMetadata, before: Snapshot, { next, needs }: SchemaOutcome): void {
   const { level, view } = requiredRelease(changedParts(before.schemaDescriptor, next)[1])
   // Once the schema requires a level, no older node can be a member.
   if (level >= FEATURE_LEVEL.sqlViews && level > requiredRelease(before.schemaDescriptor).level) {
     const tooOld = metadata.outdatedMember(level)
-    const what = `${level === FEATURE_LEVEL.transactions ? "The" : "The SQL in"} ${causeOf({ level, view })}`
-    if (tooOld !== null) throw new InvalidRequestError(outdatedMessage(tooOld, what))
+    if (tooOld !== null) throw new InvalidRequestError(outdatedMessage(tooOld, `The ${causeOf({ level, view })}`))
   }
-  if (needsUpgradeFor === undefined) return
-  requireFeature(metadata, "viewRules", needsUpgradeFor, InvalidRequestError)
+  if (needs !== undefined) requireFeature(metadata, needs.feature, needs.what, InvalidRequestError)
 }
 
 function addWarning(reply: Reply, warning: string): void {

@@ -20,8 +20,8 @@ export interface FunctionContext {
    * (materialized_view_extensions_enabled). Defaults to false.
    */
   readonly hasViewExtensions?: boolean
-  /** Whether every node can store null entries and bare keys (data/null-entry.ts, data/bare-keys.ts). Defaults to true. */
-  hasNullEntries?(): boolean
+  /** The node's feature level, which new views record. Absent outside a node. */
+  readonly featureLevel?: number
   /** True while the expressions of a view's definition are compiled. */
   readonly isViewDefinition?: boolean
   /** Runs the bodies of user-defined functions. If absent, user-defined functions are disabled. */

@@ -60,6 +60,8 @@ function withLevel(transform: Transform): Transform {
     const outcome = transform(...args)
     const keyspace = outcome.event && findKeyspace(outcome.next, outcome.event.keyspace)
     const hasSuch = keyspace?.tables.some(({ stage }) => stage && !isImmediate(tableWithId(keyspace, stage.source)))
-    return hasSuch === true ? { ...outcome, needsLevel9For: "A stage over a refreshed or deferred view" } : outcome
+    return hasSuch === true
+      ? { ...outcome, needs: { feature: "viewVersions", what: "A stage over a refreshed or deferred view" } }
+      : outcome
   }
 }

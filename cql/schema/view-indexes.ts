@@ -35,6 +35,7 @@ import { nullableKey } from "../views/plan/nullable-keys.ts"
 import { columnNode, expressionCql } from "../terms/expression-tree.ts"
 import { isCassandraView } from "../views/plan/cassandra-views.ts"
 import { isHidden } from "../../data/logical-schema.ts"
+import { withStamps } from "../views/stored/stamps.ts"
 
 /** REQUIRES: no index has the name. Throws RequestError. */
 export function createViewIndex(
@@ -163,7 +164,8 @@ function withIndexView(
       ...(at === 0 ? withFields(each, { innerOf: view.id }) : each),
       name: storedName(view, index.name) + each.name.slice(name.length),
     }))
-    return { ...withKeyspace(descriptor, withReplaced(keyed, own, hidden)), nextTableId: nextId }
+    const stamped = withStamps(withReplaced(keyed, own, hidden), input.firstId, functions)
+    return { ...withKeyspace(descriptor, stamped), nextTableId: nextId }
   } catch (error) {
     if (!(error instanceof InvalidRequestError)) throw error
     throw new InvalidRequestError(

@@ -24,6 +24,7 @@ import type { Target } from "../views/emit/rows.ts"
 import { asksForRefreshes, withoutMaintenance } from "../views/stored/maintenance.ts"
 import { givenSemantics, withoutSemantics } from "../views/stored/semantics.ts"
 import { type GivenOptions, newOptions, refuseCdcOfView } from "./options.ts"
+import { withStamps } from "../views/stored/stamps.ts"
 
 /**
  * Names the views that need version 2 of the view rules (views/stored/rules.ts), for the error that a cluster returns until all
@@ -89,10 +90,14 @@ export function createView(
       isRefreshed: asksForRefreshes(statement.properties),
     }
     const draft = choosePlan({ schema, keyspace, firstId, newUuid }, { ...request, nowMicros, functions, storageOf })
-    const next = { ...withKeyspace(descriptor, draft.stored), nextTableId: draft.nextId }
+    const isExtended =
+      functions.hasViewExtensions === true &&
+      (semantics === "sql" || !cassandraAccepts(request.statement, keyspaceName, functions, schema, descriptor))
+    const stored = isExtended ? withStamps(draft.stored, firstId, functions) : draft.stored
+    const next = { ...withKeyspace(descriptor, stored), nextTableId: draft.nextId }
     const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, [...new Set(draft.warnings)])
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)
-    return hasNewRules ? { ...outcome, needsUpgradeFor: NEW_RULES } : outcome
+    return hasNewRules ? { ...outcome, needs: { feature: "viewRules", what: NEW_RULES } } : outcome
   }
 }
 

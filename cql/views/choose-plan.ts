@@ -30,12 +30,7 @@ export function choosePlan(input: DraftInput, request: Request): ViewDraft {
 function cheaperPlan(input: DraftInput, request: Request): ViewDraft {
   const staged = (): ViewDraft => compileView({ ...input, stagesNullKeys: true }, request)
   const direct = attempt(() => compileView(input, request))
-  // During a rolling upgrade, a definition that needs null entries gets the refusal that names the old node.
-  const upgraded = { ...request, functions: { ...request.functions, hasNullEntries: () => true } }
-  if (direct === null)
-    return (
-      (request.functions.hasNullEntries?.() === false ? attempt(() => compileView(input, upgraded)) : null) ?? staged()
-    )
+  if (direct === null) return staged()
   const added = direct.stored.tables.filter(({ id }) => id >= input.firstId)
   const reference = added.some(({ view }) => view?.nullableKeyColumns !== undefined) ? attempt(staged) : null
   const outlineOf = ({ stored }: ViewDraft): string => {

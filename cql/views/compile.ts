@@ -113,7 +113,7 @@ class Compilation implements Sources, Stages {
     this.view = request.statement.view.name
     this.semantics = request.semantics
     this.hidesKey = request.semantics === "sql" && !isGiven(request.statement)
-    this.hasNullEntries = input.stagesNullKeys !== true && (request.functions.hasNullEntries?.() ?? true)
+    this.hasNullEntries = input.stagesNullKeys !== true
     this.#draft = new ViewDraft(input)
     this.#request = request
     const storeOptional: Store = (plan) => {
@@ -183,7 +183,7 @@ class Compilation implements Sources, Stages {
       const binder = new Binder(this, isDirect)
       const { plan, unselected, order } = binder.view(lowering.lower(query))
       for (const [star, { ids, isJoin }] of binder.stars) resolver.text.relist(star, ids, isJoin)
-      const shown = this.#request.functions.hasNullEntries?.() === false ? "stored" : isGiven(key) ? "tokens" : "values"
+      const shown = isGiven(key) ? "tokens" : "values"
       const compiled = this.#withBareKey(this.#emit(plan, key, false), shown)
       const { columnNames } = statement
       const selected = plan.names.filter((name) => !unselected.has(name))

@@ -7,8 +7,8 @@
 // missing, so that older releases reject the backup instead of restoring it without a warning. Format 3 has the same
 // fields, and is written only when a view has newer semantics (`rules` in its descriptor), for which older releases
 // would compute different rows. Format 4 does the same for a view with `needsSqlViews`, format 5 for a schema that
-// uses features of a dialect, format 6 for a schema that needs FEATURE_LEVEL.purgeProof or above, and format 7 for one
-// that needs FEATURE_LEVEL.viewVersions.
+// uses features of a dialect, format 6 for a schema that needs FEATURE_LEVEL.purgeProof or above, format 7 for one
+// that needs FEATURE_LEVEL.viewVersions, and format 8 for FEATURE_LEVEL.viewStamps.
 //
 // Drawbacks: a backup holds every replica's copy of the data, and two backups share no files.
 import { dialectUses } from "../../data/dialect-usage.ts"
@@ -28,7 +28,8 @@ export const VIEW_RULES_BACKUP_FORMAT = 3
 const SQL_VIEWS_BACKUP_FORMAT = 4
 const DIALECT_BACKUP_FORMAT = 5
 const SEMANTICS_BACKUP_FORMAT = 6
-const LATEST_BACKUP_FORMAT = 7
+const VIEW_VERSIONS_BACKUP_FORMAT = 7
+const LATEST_BACKUP_FORMAT = 8
 
 /** The contents of backup.json. Serialized as JSON; property names are part of the format. */
 export interface BackupManifest {
@@ -66,7 +67,8 @@ export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> &
 /** Returns the lowest format version that is rejected by every release that would misread the backup. */
 export function formatOf(schema: SchemaDescriptor, isPartial: boolean): number {
   const { level } = requiredRelease(schema)
-  if (level >= FEATURE_LEVEL.viewVersions) return LATEST_BACKUP_FORMAT
+  if (level >= FEATURE_LEVEL.viewStamps) return LATEST_BACKUP_FORMAT
+  if (level >= FEATURE_LEVEL.viewVersions) return VIEW_VERSIONS_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.purgeProof) return SEMANTICS_BACKUP_FORMAT
   if (dialectUses(schema).length > 0) return DIALECT_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.sqlViews) return SQL_VIEWS_BACKUP_FORMAT

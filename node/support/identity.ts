@@ -21,8 +21,10 @@ const FILE = "identity"
  * - 6: the schema has had a view that needs FEATURE_LEVEL.purgeProof or above, the default semantics 'sql', or a
  *   transactional table.
  * - 7: the schema has had a view that needs FEATURE_LEVEL.viewVersions.
+ * - 8: the schema has had a view that records FEATURE_LEVEL.viewStamps.
  */
-const FORMAT_VERSION = 7
+const FORMAT_VERSION = 8
+const VIEW_VERSIONS_FORMAT_VERSION = 7
 const SEMANTICS_FORMAT_VERSION = 6
 const DIALECT_FORMAT_VERSION = 5
 const SQL_VIEWS_FORMAT_VERSION = 4
@@ -106,7 +108,8 @@ export function clusterNameFor(disk: Disk, directory: string, configured: string
 /** Returns the lowest format version that is refused by every release that would misread the schema. */
 export function directoryFormatOf(schema: SchemaDescriptor): number {
   const { level } = requiredRelease(schema)
-  if (level >= FEATURE_LEVEL.viewVersions) return FORMAT_VERSION
+  if (level >= FEATURE_LEVEL.viewStamps) return FORMAT_VERSION
+  if (level >= FEATURE_LEVEL.viewVersions) return VIEW_VERSIONS_FORMAT_VERSION
   if (level >= FEATURE_LEVEL.purgeProof) return SEMANTICS_FORMAT_VERSION
   if (dialectUses(schema).length > 0) return DIALECT_FORMAT_VERSION
   if (level >= FEATURE_LEVEL.sqlViews) return SQL_VIEWS_FORMAT_VERSION

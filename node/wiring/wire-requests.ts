@@ -39,6 +39,7 @@ export interface RequestParts extends RepairingParts, ViewWorkParts {
   readonly handler: RequestHandler
   readonly protocol: ProtocolServer
   readonly system: SystemSource
+  readonly functions: FunctionContext
   /** The coordinator's timeouts. They may be changed while the node runs. */
   readonly timeouts: Timeouts
   /** Null if authentication is off. */
@@ -79,7 +80,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
   }
   const timeouts = { ...(config.timeouts ?? DEFAULT_TIMEOUTS) }
   const coordinator = wireCoordinator(base, cluster, storage, system, timeouts)
-  const functions = functionContext(base, cluster.metadata)
+  const functions = functionContext(base)
   const repairing = repairingParts(base, cluster, storage, coordinator, functions)
   const { repairs } = repairing
   const viewParts: ViewWorkParts = wireViewWork(base, cluster, storage, coordinator, functions)
@@ -107,6 +108,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     protocol,
     logins,
     system,
+    functions,
     timeouts,
   }
 }

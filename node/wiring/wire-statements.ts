@@ -25,8 +25,7 @@ import { DialectAdvice } from "./dialect-advice.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
 import type { ViewWorkParts } from "./wire-views.ts"
 import type { Transactions } from "../../coordinator/transactions/transactions.ts"
-import type { ClusterMetadata } from "../../coordinator/cluster/cluster-metadata.ts"
-import { supports } from "../../coordinator/cluster/features.ts"
+import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import type { Repairs } from "../../coordinator/repair/repairs.ts"
 
 /** The parts that the statement executor is built on. */
@@ -175,10 +174,7 @@ function withoutExplainedText(prepared: Prepared): Prepared {
  * Returns what CQL functions need from the node: time, randomness, settings and the sandbox for user-defined functions.
  * QuickJS is loaded only when the first user-defined function is called.
  */
-export function functionContext(
-  { ports: { clock, random }, config, sizes }: Base,
-  metadata: ClusterMetadata,
-): FunctionContext {
+export function functionContext({ ports: { clock, random }, config, sizes }: Base): FunctionContext {
   const { userDefinedFunctions = DEFAULT_SCRIPT_LIMITS, hasColumnMasks = false, hasViewExtensions = true } = config
   const nowMicros = (): number => clock.nowMicros()
   const context = {
@@ -186,7 +182,7 @@ export function functionContext(
     dialect: dialectNamed(config.dialect),
     hasColumnMasks,
     hasViewExtensions,
-    hasNullEntries: () => supports(metadata, "damage"),
+    featureLevel: OWN_FEATURE_LEVEL,
     sizes,
     randomBytes: (count: number) => random.bytes(count),
   }

@@ -25,7 +25,6 @@ export const FEATURE: Feature = {
   name: "basic",
   draw: (random, name) => pick(random, [rekeyed, grouped, joined])(random, name),
   examples: EXAMPLES,
-  olderExamples: EXAMPLES.map(({ name }) => name),
 }
 
 function rekeyed(random: Random, name: string): View[] {

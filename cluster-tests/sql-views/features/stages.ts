@@ -32,7 +32,6 @@ export const FEATURE: Feature = {
     return [source, ...middle, last].map(({ view }) => view)
   },
   examples: EXAMPLES,
-  olderExamples: ["totals"],
 }
 
 function grouped(random: Random, name: string): Link {

@@ -47,8 +47,6 @@ export interface Feature {
   draw(random: Random, name: string): readonly View[]
   /** The views for lifecycle.ts and features.processes.test.ts. Each must have rows after `exampleWrites`. */
   readonly examples: readonly View[]
-  /** The examples that may be created while a member lacks FEATURE_LEVEL.sqlViews. */
-  readonly olderExamples?: readonly string[]
   /** Draws a read of a view, in addition to the reads by key that every view gets. */
   drawRead?(random: Random, view: string, columns: readonly Column[]): Read
   /** Replaces SQLite as the oracle. The views are then only scanned, because `*` need not return their keys. */

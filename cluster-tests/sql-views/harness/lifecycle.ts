@@ -1,7 +1,7 @@
 // What must work for every view, from CREATE to DROP. The steps run in order on one cluster of three nodes, and each
 // covers all of a feature's examples.
 import { expect, vi } from "vitest"
-import { FEATURE_LEVEL } from "../../../coordinator/cluster/features.ts"
+import { OWN_FEATURE_LEVEL } from "../../../coordinator/cluster/features.ts"
 import { InvalidRequestError, SyntaxError } from "../../../cql/errors.ts"
 import type { TableId } from "../../../data/schema.ts"
 import { run as password } from "../../../node/security/password-job.ts"
@@ -86,18 +86,12 @@ async function olderNode({ feature, session }: Run): Promise<void> {
   const old = session.cluster.state.nodes[2]!
   using _ = vi
     .spyOn(session.cluster.node(session.nodes[0]!).metadata, "outdatedMember")
-    .mockImplementation((level) => (level > FEATURE_LEVEL.readShortcuts ? old : null))
-  const { examples, olderExamples = [] } = feature
-  const refused = examples.filter(({ name }) => !olderExamples.includes(name))
-  for (const view of examples) {
-    if (refused.some(({ name }) => mentions(view, name))) continue
+    .mockImplementation((level) => (level >= OWN_FEATURE_LEVEL ? old : null))
+  for (const view of feature.examples) {
+    if (feature.examples.some(({ name }) => mentions(view, name))) continue
     const outcome = await session.send(createStatement(view)).then(() => "created", String)
-    expect(outcome, view.name).toMatch(
-      refused.includes(view) ? `requires every node to be upgraded: ${old.listenAddress}` : /^created$/,
-    )
+    expect(outcome, view.name).toMatch(`requires every node to be upgraded: ${old.listenAddress}`)
   }
-  const created = examples.filter((view) => !refused.includes(view))
-  await session.run(created.toReversed().map(({ name }) => `DROP MATERIALIZED VIEW ${name}`))
 }
 
 async function repair({ session, set, storage }: Run): Promise<void> {

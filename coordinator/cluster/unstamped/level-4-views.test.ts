@@ -1,9 +1,9 @@
 import { expect, test } from "vitest"
-import { SchemaSandbox } from "../../cql/schema/testing-schema.ts"
-import type { TableDescriptor } from "../../data/schema.ts"
-import { FEATURE_LEVEL } from "./features.ts"
+import { SchemaSandbox } from "../../../cql/schema/testing-schema.ts"
+import type { TableDescriptor } from "../../../data/schema.ts"
+import { FEATURE_LEVEL } from "../features.ts"
 import { isLevel4Expression, isLevel4Query } from "./level-4-syntax.ts"
-import { requiredRelease } from "./required-release.ts"
+import { requiredRelease } from "../required-release.ts"
 
 test.each([
   "sum(a * 2.5) FILTER (WHERE b NOT BETWEEN 1 AND 2 OR c ILIKE 'a%' ESCAPE '!')",

@@ -2,15 +2,15 @@
 //
 // INVARIANT: the lists describe that release, and never grow. Only when the parser changes the tree that it builds for
 // syntax of 0.3.0 must they follow, or an upgraded node would shut out the members that are not upgraded yet.
-import { SyntaxError } from "../../cql/errors.ts"
-import type { FunctionNode, Selectable } from "../../cql/language/ast-terms.ts"
-import type { FromItem, SelectQuery } from "../../cql/language/ast-view-query.ts"
-import { tokenize } from "../../cql/language/lexer.ts"
-import { parseStored } from "../../cql/language/parse.ts"
-import { attempt } from "../../cql/language/sql-fallback.ts"
-import { TOKEN } from "../../cql/language/tokens.ts"
-import { parseExpression } from "../../cql/terms/expression-tree.ts"
-import { starsOf } from "../../cql/language/query-tree.ts"
+import { SyntaxError } from "../../../cql/errors.ts"
+import type { FunctionNode, Selectable } from "../../../cql/language/ast-terms.ts"
+import type { FromItem, SelectQuery } from "../../../cql/language/ast-view-query.ts"
+import { tokenize } from "../../../cql/language/lexer.ts"
+import { parseStored } from "../../../cql/language/parse.ts"
+import { attempt } from "../../../cql/language/sql-fallback.ts"
+import { TOKEN } from "../../../cql/language/tokens.ts"
+import { parseExpression } from "../../../cql/terms/expression-tree.ts"
+import { starsOf } from "../../../cql/language/query-tree.ts"
 
 export function wordSet(text: string): ReadonlySet<string> {
   return new Set(text.trim().split(/\s+/))

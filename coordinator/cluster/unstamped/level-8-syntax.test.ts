@@ -1,8 +1,8 @@
 import { expect, test } from "vitest"
-import { SchemaSandbox } from "../../cql/schema/testing-schema.ts"
-import { FEATURE_LEVEL } from "./features.ts"
+import { SchemaSandbox } from "../../../cql/schema/testing-schema.ts"
+import { FEATURE_LEVEL } from "../features.ts"
 import { isLevel8Expression } from "./level-8-syntax.ts"
-import { requiredRelease } from "./required-release.ts"
+import { requiredRelease } from "../required-release.ts"
 
 test.each([
   "a = ANY (ARRAY[b]) AND c @> ARRAY['x'] AND d !~* 'a' AND e LIKE ALL (ARRAY['a', $$b$$])",

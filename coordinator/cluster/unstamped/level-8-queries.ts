@@ -1,11 +1,11 @@
 // Decides whether release 0.4.0 knows the clauses of a view's query. level-8-syntax.ts does so for its expressions.
-import type { Selectable } from "../../cql/language/ast-terms.ts"
-import type { JoinItem, ViewQuery } from "../../cql/language/ast-view-query.ts"
-import { joinsOf, leavesOf, queriesIn, starsOf } from "../../cql/language/query-tree.ts"
-import { nodesIn } from "../../cql/terms/expression-tree.ts"
-import { isProduct } from "../../cql/views/resolve/direct.ts"
-import { hasGroupingSets } from "../../cql/views/resolve/grouping-sets.ts"
-import { usesWindow } from "../../cql/views/plan/window.ts"
+import type { Selectable } from "../../../cql/language/ast-terms.ts"
+import type { JoinItem, ViewQuery } from "../../../cql/language/ast-view-query.ts"
+import { joinsOf, leavesOf, queriesIn, starsOf } from "../../../cql/language/query-tree.ts"
+import { nodesIn } from "../../../cql/terms/expression-tree.ts"
+import { isProduct } from "../../../cql/views/resolve/direct.ts"
+import { hasGroupingSets } from "../../../cql/views/resolve/grouping-sets.ts"
+import { usesWindow } from "../../../cql/views/plan/window.ts"
 
 const MAX_TABLES = 8
 

@@ -2,9 +2,9 @@
 // lists name what that release knows, so a field, function or syntax that is added later needs no entry anywhere.
 //
 // INVARIANT: the lists never grow.
-import { hasAggregate } from "../../cql/select/run/select-having.ts"
-import { parseExpression } from "../../cql/terms/expression-tree.ts"
-import type { TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
+import { hasAggregate } from "../../../cql/select/run/select-having.ts"
+import { parseExpression } from "../../../cql/terms/expression-tree.ts"
+import type { TableDescriptor, ViewDescriptor } from "../../../data/schema.ts"
 import { isLevel4Expression, isLevel4Query, wordSet } from "./level-4-syntax.ts"
 
 /** The fields of each object, by the name of the field that holds the object or an array of such objects. */

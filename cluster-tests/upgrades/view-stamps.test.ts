@@ -1,0 +1,94 @@
+// A new view that Cassandra would refuse records its coordinator's feature level. older-releases.test.ts covers the others.
+import { expect, test } from "vitest"
+import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { requiredRelease, whyTooOld } from "../../coordinator/cluster/required-release.ts"
+import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
+import type { SchemaDescriptor } from "../../data/schema.ts"
+import { formatOf } from "../../node/admin/backup-manifest.ts"
+import { directoryFormatOf } from "../../node/support/identity.ts"
+import { omitStamps, pretendLevel } from "../simulated/older-nodes.ts"
+import { ViewSession } from "../simulated/view-session.ts"
+
+const PREVIOUS_LEVEL = OWN_FEATURE_LEVEL - 1
+const REFUSAL = "The materialized view k.v requires every node to be upgraded: 10.0.0.1:7000"
+const CASSANDRA = "SELECT * FROM k.t WHERE a IS NOT NULL AND p IS NOT NULL PRIMARY KEY (a, p)"
+const STAGED = "SELECT a, count(*) AS n FROM k.t GROUP BY a ORDER BY n DESC LIMIT 1 WITH semantics = 'sql'"
+
+/** The stamps of all views and result tables. */
+function stampsIn({ keyspaces }: SchemaDescriptor): (number | undefined)[] {
+  const derived = keyspaces.flatMap(({ tables }) => tables).filter(({ view, stage }) => view ?? stage)
+  return [...new Set(derived.map(({ featureLevel }) => featureLevel))]
+}
+
+test("beside the previous release, only Cassandra's own views are created", async () => {
+  const session = await ViewSession.start(1, { nodes: 1 }, 1)
+  await session.run("ALTER TABLE k.t ADD marks frozen<list<int>>")
+  pretendLevel(session.cluster, PREVIOUS_LEVEL)
+  for (const query of [
+    "SELECT marks[(1)] AS m, count(*) AS n FROM k.t WHERE marks[(1)] IS NOT NULL GROUP BY 1 WITH semantics = 'sql'",
+    "SELECT a, count(*) FROM k.t GROUP BY a",
+    "SELECT * FROM k.t PRIMARY KEY (a, p)",
+    `${CASSANDRA} WITH semantics = 'sql'`,
+    `${CASSANDRA} WITH synchronous_updates = true`,
+    STAGED,
+  ])
+    await expect(session.run(`CREATE MATERIALIZED VIEW k.v AS ${query}`), query).rejects.toThrow(REFUSAL)
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${CASSANDRA}`)
+  await session.run(`CREATE MATERIALIZED VIEW k.w AS ${CASSANDRA} WITH semantics = 'cql'`)
+  expect(requiredRelease(session.cluster.state.schema).level).toBe(0)
+  expect(await session.rows("PREVIEW SELECT a, count(*) AS n FROM k.t GROUP BY a")).toEqual([{ a: 0, n: 1 }])
+})
+
+test("a stamp excludes the previous release, and outlasts schema changes, refreshes and a restore", async () => {
+  const session = await ViewSession.start(1, { nodes: 1 }, 1)
+  for (const text of [
+    "CREATE MATERIALIZED VIEW k.plain AS SELECT * FROM k.t PRIMARY KEY (a, b, p)",
+    "ALTER TABLE k.t RENAME p TO q",
+    "CREATE INDEX ON k.plain (b)",
+    `CREATE MATERIALIZED VIEW k.v AS ${STAGED}`,
+    "CREATE MATERIALIZED VIEW k.pairs AS SELECT x.q, y.b FROM k.t x JOIN k.t y ON x.a = y.a",
+    "ALTER TABLE k.t ADD c int",
+    "ALTER TABLE k.t ALTER a MASKED WITH DEFAULT",
+    "ALTER MATERIALIZED VIEW k.v WITH comment = 'best'",
+    "REFRESH MATERIALIZED VIEW CONCURRENTLY k.v",
+    "ALTER MATERIALIZED VIEW k.v RENAME TO w",
+    "TRUNCATE k.t",
+    `CREATE OR REPLACE MATERIALIZED VIEW k.w AS ${STAGED}`,
+  ]) {
+    await session.run(text)
+    expect(stampsIn(session.cluster.state.schema), text).toEqual([OWN_FEATURE_LEVEL])
+  }
+  const { schema } = session.cluster.state
+  expect(stampsIn(withAllViewsCurrent(schema))).toEqual([OWN_FEATURE_LEVEL])
+  expect(whyTooOld(schema, PREVIOUS_LEVEL)).toContain("requires a newer release")
+  expect([directoryFormatOf(schema), formatOf(schema, false)]).toEqual([8, 8])
+})
+
+test("a stored view is refreshed beside the previous release, and gets a stamp only when it is compiled", async () => {
+  const session = await ViewSession.start(1, { nodes: 1 }, 1)
+  const { cluster } = session
+  const unstamped = omitStamps(cluster)
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${STAGED} AND refresh = {'every': '10s'}`)
+  await session.run("WAIT FOR VIEW k.v")
+  unstamped.mockRestore()
+  const older = pretendLevel(cluster, PREVIOUS_LEVEL)
+  await session.run("INSERT INTO k.t (p, a) VALUES (1, 0)")
+  await cluster.sleep(25_000)
+  expect(await session.one("SELECT n FROM k.v")).toEqual({ n: 2 })
+  for (const text of [
+    "INSERT INTO k.t (p, a) VALUES (2, 0)",
+    "ALTER TABLE k.t ADD c int",
+    "ALTER TABLE k.t DROP b",
+    "ALTER MATERIALIZED VIEW k.v WITH refresh = 'on_demand'",
+    `CREATE MATERIALIZED VIEW IF NOT EXISTS k.v AS ${STAGED}`,
+    "REFRESH MATERIALIZED VIEW k.v",
+  ])
+    await session.run(text)
+  expect(await session.one("SELECT n FROM k.v")).toEqual({ n: 3 })
+  expect(stampsIn(cluster.state.schema)).toEqual([undefined])
+  const replace = `CREATE OR REPLACE MATERIALIZED VIEW k.v AS ${STAGED}`
+  for (const text of [replace, "CREATE INDEX ON k.v (a)"]) await expect(session.run(text)).rejects.toThrow(REFUSAL)
+  older.mockRestore()
+  for (const text of [replace, "WAIT FOR VIEW k.v"]) await session.run(text)
+  expect(cluster.table("k", "v").descriptor.featureLevel).toBe(OWN_FEATURE_LEVEL)
+})
