@@ -24,11 +24,13 @@ async function run() {
 
 /**
  * Sets two flags against needless collections of the whole heap. A code cache is valid for one set of flags, so they are set
- * before ours is opened. The price is that Node.js compiles its built-in modules without its own cache.
+ * before ours is opened, but after Node.js has loaded the large built-in modules from its own.
  */
 function avoidFullCollections() {
   // Other versions may not know the flags.
   if (!process.versions.node.startsWith("24.")) return
+  for (const name of ["child_process", "crypto", "dns/promises", "http", "https", "os", "worker_threads", "zlib"])
+    process.getBuiltinModule(name)
   const { setFlagsFromString } = process.getBuiltinModule("node:v8")
   // V8 collects the whole heap after every 64 MiB of new buffers, but would collect the young generation for their sake only
   // after 128 MiB. That takes 40 % of the CPU time of streaming. This lowers the second figure to 16 MiB, and does not resize

@@ -78,7 +78,8 @@ async function write(name: string, root: string, without?: string): Promise<void
       dynamicImportInCjs: false,
       comments: false,
       // Strip whitespace, because every node keeps the script's text in memory. Names are kept.
-      minify: { compress: false, mangle: false, codegen: { removeWhitespace: true } },
+      // A single character beyond ASCII would double the size of that text, and slow down its decoding.
+      minify: { compress: false, mangle: false, codegen: { removeWhitespace: true, asciiOnly: true } },
       entryFileNames: "[name].cjs",
       chunkFileNames: `${name}-[name].cjs`,
       codeSplitting: { groups: [{ name: "first", tags: ["$initial"] }] },
