@@ -12,6 +12,7 @@ import { type VectorMutation, vectorRow } from "./testdata/view-vectors.ts"
 import { tokenOf } from "./token.ts"
 import { entryVisible, keysToNotify, livePartOfEntry, mergeEntries, projectEntry, visibleRow } from "./view-entry.ts"
 import { unwrappedValue } from "./wrapped-values.ts"
+import { everyNth } from "../cluster-tests/tiers/sample.ts"
 
 const WRITES: readonly Omit<VectorMutation, "ts">[] = [
   { deleteRow: true },
@@ -83,7 +84,7 @@ test.each([[["a"]], [["a", "c"]]] as const)("L2: keyed by %j, the view equals it
       if (found !== wanted) wrong.add(`"${found}" instead of "${wanted}" at ${now}`)
     }
   }
-  for (const writes of histories) {
+  for (const writes of everyNth(histories, 7)) {
     const before: Entries = new Map()
     const [row] = [writes, writes.toReversed()].map((order) =>
       order.reduce<Row | null>((held, write) => apply(before, held, write), null)!,

@@ -15,6 +15,7 @@ import { CommitLogError } from "./directory/errors.ts"
 import type { Store } from "./store.ts"
 import { Machine } from "./testing-machine.ts"
 import { COLUMN, TextSink, commandOf, mutationOf, testTable } from "./testing.ts"
+import { sampled } from "../cluster-tests/tiers/sample.ts"
 
 /**
  * Returns a table with gc_grace_seconds = 1. Its tombstones are purged quickly, so any shadowed data that survives
@@ -330,7 +331,7 @@ const WANTED_KINDS = [
 // long run fails every operation.
 const SWEEPS = Number(process.env["REFUSAL_SWEEPS"] ?? 0)
 const FIRST = Number(process.env["REFUSAL_SWEEP"] ?? 1)
-const TIMES = 4
+const TIMES = sampled(2, 4)
 
 test("a failed disk operation loses no data, resurrects none, and stops at most the commit log", async () => {
   const places = new Map<string, number[]>()

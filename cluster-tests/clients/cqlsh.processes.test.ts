@@ -11,6 +11,7 @@ import { FIRST_ADDRESS, type TestCluster, startCluster } from "../processes/clus
 import { type Output, cqlsh, installPython } from "./python.ts"
 import { PEER, playSession } from "./session.ts"
 import { ROW_OF_VIEW, everyView } from "./every-view.ts"
+import { sampled } from "../tiers/sample.ts"
 
 const ROOT = resolve(import.meta.dirname, "../..")
 const LAUNCHER = join(ROOT, "node/launch.mjs")
@@ -214,15 +215,16 @@ ours("COPY TO and COPY FROM carry every value both ways", async () => {
   expect(readFileSync(exported, "utf8").trimEnd().split("\r\n").toSorted()).toEqual(lines.toSorted())
 })
 
-ours("COPY FROM and COPY TO of 100,000 rows", async () => {
-  const lines = Array.from({ length: 100_000 }, (_, id) => `${id},row ${id},${id % 1000}`)
+ours("COPY FROM and COPY TO of many rows", async () => {
+  const count = sampled(12_000, 100_000)
+  const lines = Array.from({ length: count }, (_, id) => `${id},row ${id},${id % 1000}`)
   const [given, exported] = ["many.csv", "many-exported.csv"].map((name) => join(directory, name)) as [string, string]
   writeFileSync(given, lines.join("\n") + "\n")
   const { stdout } = await shell(
     `CREATE TABLE ks.many (id int PRIMARY KEY, t text, n int);\nCOPY ks.many (id, t, n) FROM '${given}';\nCOPY ks.many (id, t, n) TO '${exported}';\nSELECT count(*) FROM ks.many;\n`,
   )
-  expect(stdout.match(/100000 rows (imported|exported)/g)).toEqual(["100000 rows imported", "100000 rows exported"])
-  expect(stdout).toMatch(/^ +100000$/m)
+  expect(stdout.match(/\d+ rows (imported|exported)/g)).toEqual([`${count} rows imported`, `${count} rows exported`])
+  expect(stdout).toMatch(new RegExp(`^ +${count}$`, "m"))
   expect(readFileSync(exported, "utf8").trimEnd().split("\r\n").toSorted()).toEqual(lines.toSorted())
 })
 

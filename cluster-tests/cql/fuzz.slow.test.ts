@@ -16,10 +16,11 @@ import type { CqlClient } from "../../simulation/client/cql-client.ts"
 import { goldenFiles, statementsOf } from "./golden-file.ts"
 import { SimulatedBackEnd } from "./simulated-back-end.ts"
 import { StatementFuzzer } from "./statement-fuzzer.ts"
+import { sampled } from "../tiers/sample.ts"
 
 const SEED = Number(process.env["CQL_FUZZ_SEED"] ?? 1)
-const PARSES = Number(process.env["CQL_FUZZ_PARSES"] ?? 20_000)
-const STATEMENTS = Number(process.env["CQL_FUZZ_STATEMENTS"] ?? 3000)
+const PARSES = Number(process.env["CQL_FUZZ_PARSES"] ?? sampled(5000, 20_000))
+const STATEMENTS = Number(process.env["CQL_FUZZ_STATEMENTS"] ?? sampled(1000, 3000))
 /** The number of mutated statements sent after each intact one. */
 const DAMAGED_EACH = 4
 const FUZZER = new StatementFuzzer(goldenFiles())

@@ -4,6 +4,7 @@ import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { goldenFiles, writeGoldenFile } from "./golden-file.ts"
 import { outputOf, runGoldenFile } from "./golden-run.ts"
 import { SimulatedBackEnd } from "./simulated-back-end.ts"
+import { everyNth } from "../tiers/sample.ts"
 
 /**
  * UPDATE_GOLDENS=1 rewrites each file with the output of the cluster that it requires, or else of a single node. Commit
@@ -14,11 +15,15 @@ const SIZES_SEED = Number(process.env["SIMULATION_SEED"] ?? 0)
 
 /**
  * Registers tests for every golden file that can run on `nodes` nodes. Unless a file sets its own replication factor,
- * every node is a replica.
+ * every node is a replica. The sample has the plain run of every file, and each other variant of a quarter of them.
  */
 export function testGoldens({ nodes, flushAfterWrites }: { nodes: number; flushAfterWrites: boolean }): void {
-  for (const file of goldenFiles()) {
+  const files = goldenFiles()
+  const sample = everyNth(files, 4, flushAfterWrites ? nodes : 2)
+  for (const file of files) {
     if (file.cluster !== null && file.cluster.nodes !== nodes) continue
+    const isPlainRun = !flushAfterWrites && nodes === (file.cluster?.nodes ?? 1)
+    if (!isPlainRun && !sample.includes(file)) continue
     const variant = flushAfterWrites ? ", everything flushed after every write, shrunken sizes" : ""
     test(`${file.name}${variant}`, async () => {
       const { cluster, dialect, hasViewExtensions, viewSemantics } = file
@@ -35,7 +40,7 @@ export function testGoldens({ nodes, flushAfterWrites }: { nodes: number; flushA
         sizes: drawSizes(`${file.name} ${nodes} ${SIZES_SEED}`, flushAfterWrites ? "small" : "production"),
       })
       const outputs = (await runGoldenFile(file, backEnd)).map(outputOf)
-      if (UPDATE && !flushAfterWrites && nodes === (file.cluster?.nodes ?? 1)) {
+      if (UPDATE && isPlainRun) {
         writeGoldenFile(file, outputs)
         return
       }

@@ -5,6 +5,7 @@ import { DEFAULT_DIALECT, DIALECT_NAMES, type DialectName } from "../../data/dia
 import { type GoldenFile, goldenFiles } from "./golden-file.ts"
 import { outputOf, runGoldenFile } from "./golden-run.ts"
 import { SimulatedBackEnd } from "./simulated-back-end.ts"
+import { everyNth } from "../tiers/sample.ts"
 
 /** The lines of DESCRIBE with the options that a dialect adds to every table. */
 const ADDED_OPTIONS = /\n *AND (fast_path|transactional_mode|transactional_migration_from) = .*/g
@@ -31,7 +32,9 @@ async function outputsIn(dialect: DialectName, file: GoldenFile): Promise<string
   return steps.map((step) => outputOf([step]).replaceAll(ADDED_OPTIONS, ""))
 }
 
-for (const file of goldenFiles().filter((each) => each.hasViewExtensions && each.name.startsWith("view-"))) {
+const FILES = goldenFiles().filter((each) => each.hasViewExtensions && each.name.startsWith("view-"))
+
+for (const file of everyNth(FILES, 3)) {
   test(`${file.name}`, async () => {
     const expected = await outputsIn(DEFAULT_DIALECT.name, file)
     const accepted = (outputs: string[]): string[] => outputs.filter((_, at) => !/^error /m.test(expected[at] ?? ""))

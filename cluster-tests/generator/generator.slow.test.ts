@@ -9,10 +9,11 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { failureText, runCampaign } from "./campaign.ts"
 import { EVERYTHING } from "./choices.ts"
 import { signaturesFor, uncalledFunctions } from "./signatures.ts"
+import { sampled } from "../tiers/sample.ts"
 
 const SEED = Number(process.env["GENERATOR_SEED"] ?? 1)
-const STATEMENTS = Number(process.env["GENERATOR_STATEMENTS"] ?? 3000)
-const CLUSTER_STATEMENTS = Number(process.env["GENERATOR_CLUSTER_STATEMENTS"] ?? 600)
+const STATEMENTS = Number(process.env["GENERATOR_STATEMENTS"] ?? sampled(1500, 3000))
+const CLUSTER_STATEMENTS = Number(process.env["GENERATOR_CLUSTER_STATEMENTS"] ?? sampled(300, 600))
 /** Shrinking a failure takes time. */
 const MIN_TIMEOUT_MS = 600_000
 /**

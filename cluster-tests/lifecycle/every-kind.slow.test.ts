@@ -19,7 +19,7 @@ const JUMP_SECONDS = 20_000
 
 forSeeds(
   "every kind of view can be indexed, replaced, renamed and refreshed",
-  { all: 48, sample: [1, 2, 3, 6, 7, 9] },
+  { all: 48, sample: [2, 3, 7] },
   async (seed, environment) => {
     const configure = () => ({ hasViewExtensions: true, tokensPerNode: 1 })
     const cluster = await environment.start({ warned: () => undefined, configure })

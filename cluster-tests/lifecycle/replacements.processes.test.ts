@@ -4,6 +4,7 @@ import { type QueryOptions, errors, types } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
 import { startCluster } from "../processes/cluster.ts"
 import * as workload from "./workload.ts"
+import { sampled } from "../tiers/sample.ts"
 
 const { readTimeout, writeTimeout, readFailure, writeFailure, unavailableException } = types.responseErrorCodes
 const FAULT_CODES: number[] = [readTimeout, writeTimeout, readFailure, writeFailure, unavailableException]
@@ -17,7 +18,7 @@ test("a view is replaced again and again while nodes crash", async () => {
   for (const text of [workload.KEYSPACE, "USE ks", ...workload.SETUP]) await run(text)
   const state = { isRunning: true, reads: 0, copy: [] as types.Row[], page: {} }
   const repeat = async (request: (count: number) => Promise<unknown>): Promise<void> => {
-    for (let count = 0; state.isRunning; await sleep(20))
+    for (let count = 0; state.isRunning; await sleep(sampled(100, 20)))
       await request(count++).catch(
         (error: unknown) =>
           (error instanceof errors.ResponseError && FAULT_CODES.includes(error.code)) || Promise.reject(error),
@@ -39,7 +40,8 @@ test("a view is replaced again and again while nodes crash", async () => {
     state.reads++
   }
   const replace = async (): Promise<void> => {
-    for (let version = 1; version <= 4; version++) {
+    // Version 2 is refreshed on demand, so it must not be the last.
+    for (const version of sampled([2, 3], [1, 2, 3, 4])) {
       await run(workload.definition(version, version, version === 2))
       await cluster.kill(1 + (version % 2))
       await cluster.restart(1 + (version % 2))

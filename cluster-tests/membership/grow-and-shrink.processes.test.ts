@@ -10,9 +10,10 @@ import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS, LONG_TIMEOUTS } from "../processes/cluster.ts"
 import { belvedere, launch, temporaryDirectory } from "../processes/launcher.ts"
 import { sampled } from "../tiers/sample.ts"
+import { throttle } from "../processes/throttle.ts"
 
 const MAX_NODES = Number(process.env["GROW_TO"] ?? 4)
-const ROWS = Number(process.env["GROW_ROWS"] ?? 2000)
+const ROWS = Number(process.env["GROW_ROWS"] ?? sampled(500, 2000))
 const IS_WHOLE = process.env["GROW_TO"] !== undefined
 const WRITERS = 4
 /** The keys of a table that is written only before the first range movement. */
@@ -38,6 +39,7 @@ class Load {
 
   async #run(): Promise<void> {
     while (!this.#isEnded) {
+      await throttle(50)
       const id = this.written++
       try {
         await insert(this.#client, id)

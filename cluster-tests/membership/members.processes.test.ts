@@ -4,8 +4,9 @@ import { expect, test } from "vitest"
 import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { belvedere, launch, temporaryDirectory } from "../processes/launcher.ts"
+import { sampled } from "../tiers/sample.ts"
 
-const ROWS = 2000
+const ROWS = sampled(500, 2000)
 
 test("the table and its view stay complete when a node is added, one is replaced and one is decommissioned", async () => {
   const directory = temporaryDirectory()

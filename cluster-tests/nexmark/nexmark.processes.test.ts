@@ -8,6 +8,7 @@ import { startCluster } from "../processes/cluster.ts"
 import { type Row, expectRows } from "../sql-views/harness/rows.ts"
 import { SCHEMA, VIEWS } from "./scripts.ts"
 import { QUERIES, openSqlite } from "./sqlite-queries.ts"
+import { sampled } from "../tiers/sample.ts"
 
 const EVENTS = 600
 const INTERVAL_MS = 100
@@ -25,10 +26,13 @@ test("the Nexmark views equal SQLite's results after inserts, updates, deletions
 
   await both.insert(stream.slice(0, 400))
   await both.compare("inserts")
-  await both.update(2)
-  await both.compare("updates")
-  await both.delete(5)
-  await both.compare("deletions")
+  // The round with the killed node has updates and deletions too.
+  if (sampled(false, true)) {
+    await both.update(2)
+    await both.compare("updates")
+    await both.delete(5)
+    await both.compare("deletions")
+  }
 
   // The node is killed while it has view updates to deliver, and misses writes of every kind.
   await both.insert(stream.slice(400, 500))

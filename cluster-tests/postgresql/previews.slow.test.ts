@@ -25,7 +25,7 @@ import { isProvablyUnique } from "../../cql/views/unique-keys.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 
-const QUERIES = Number(process.env["POSTGRESQL_PREVIEWS"] ?? sampled(40, 500))
+const QUERIES = Number(process.env["POSTGRESQL_PREVIEWS"] ?? sampled(10, 500))
 const FIRST_SEED = Number(process.env["POSTGRESQL_SEED"] ?? 0)
 const PER_SEED = 10
 const SEEDS = Array.from({ length: QUERIES / PER_SEED }, (_, at) => FIRST_SEED + at)

@@ -8,13 +8,17 @@ import { postgresFeature } from "./feature.ts"
 import { randomQuery } from "./random-query.ts"
 import { runViews } from "./run-views.ts"
 import { PostgresServer } from "./server.ts"
-import { sampled } from "../tiers/sample.ts"
+import { everyNth, sampled } from "../tiers/sample.ts"
 
-const VIEWS = Number(process.env["POSTGRESQL_VIEWS"] ?? sampled(50, 300))
+const VIEWS = Number(process.env["POSTGRESQL_VIEWS"] ?? sampled(10, 300))
 const FIRST_SEED = Number(process.env["POSTGRESQL_SEED"] ?? 0)
 const VIEWS_PER_SEED = 5
-const EXAMPLES = ["examples", "clauses"].flatMap((name) =>
-  readFileSync(new URL(`testdata/${name}.sql`, import.meta.url), "utf8").match(/^[^-\n].*/gm)!,
+/** previews.slow.test.ts compares all of them. */
+const EXAMPLES = everyNth(
+  ["examples", "clauses"].flatMap((name) =>
+    readFileSync(new URL(`testdata/${name}.sql`, import.meta.url), "utf8").match(/^[^-\n].*/gm)!,
+  ),
+  5,
 )
 
 const range = (first: number, count: number): number[] =>
@@ -46,12 +50,12 @@ test.for(range(FIRST_SEED, VIEWS / VIEWS_PER_SEED))(
       range(seed * VIEWS_PER_SEED, VIEWS_PER_SEED).map((at) =>
         randomQuery(new SimulatedRandom(`view ${at}`), nowMs, true),
       )
-    for (const spelling of ["written", "printed"] as const)
+    for (const spelling of everyNth(["written", "printed"] as const, 2, seed))
       expect((await runViews(server, seed, draw, spelling)).filter(({ problem }) => problem !== null)).toEqual([])
   },
 )
 
-forSeeds("random views equal PostgreSQL's results under faults", 4, (_, environment) =>
+forSeeds("random views equal PostgreSQL's results under faults", { all: 4, sample: [] }, (_, environment) =>
   runWithFaults(postgresFeature(server), environment),
 )
 

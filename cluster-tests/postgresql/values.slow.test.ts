@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { runViews } from "./run-views.ts"
 import { PostgresServer } from "./server.ts"
+import { everyNth } from "../tiers/sample.ts"
 
 const SECTIONS = ["values", "expressions"].flatMap((name) =>
   readFileSync(new URL(`testdata/${name}.sql`, import.meta.url), "utf8")
@@ -10,16 +11,22 @@ const SECTIONS = ["values", "expressions"].flatMap((name) =>
     .slice(1)
     .map((section) => section.trim().split("\n")),
 )
+const RUNS = [
+  ["written", 1],
+  ["printed", 1],
+  ["printed", 2],
+] as const
 
 let server: PostgresServer
 beforeAll(() => void (server = new PostgresServer()))
 afterAll(() => server.stop())
 
-test.for(SECTIONS)("views equal PostgreSQL's results: %s", async ([, ...queries]) => {
-  const outcomes = [
-    ...(await runViews(server, 1, () => queries)),
-    ...(await runViews(server, 1, () => queries, "printed")),
-    ...(await runViews(server, 2, () => queries, "printed")),
-  ]
-  expect(outcomes.filter(({ problem, hadRows }) => problem !== null || !hadRows)).toEqual([])
-})
+for (const [at, [title, ...queries]] of SECTIONS.entries()) {
+  test.for(everyNth(RUNS, RUNS.length, at))(
+    `views equal PostgreSQL's results: ${title}, %s, data %i`,
+    async ([spelling, seed]) => {
+      const outcomes = await runViews(server, seed, () => queries, spelling)
+      expect(outcomes.filter(({ problem, hadRows }) => problem !== null || !hadRows)).toEqual([])
+    },
+  )
+}

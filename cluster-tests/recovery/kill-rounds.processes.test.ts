@@ -8,8 +8,9 @@ import { connectTo } from "../../bench/cql-connection.ts"
 import type { Connection } from "../../cli/client/connection.ts"
 import type { Result } from "../../cli/client/response.ts"
 import { type TestCluster, startCluster } from "../processes/cluster.ts"
+import { sampled } from "../tiers/sample.ts"
 
-const ROUNDS = Number(process.env["KILL_ROUNDS"] ?? 3)
+const ROUNDS = Number(process.env["KILL_ROUNDS"] ?? sampled(2, 3))
 const SEED = Number(process.env["SEED"] ?? 1)
 const SYNC = process.env["KILL_SYNC"] ?? "periodic"
 const WRITERS = 32

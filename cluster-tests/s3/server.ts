@@ -13,6 +13,7 @@ import type { ObjectStore } from "../../cli/backup/s3/object-store.ts"
 import { openStore } from "../../cli/backup/s3/s3-store.ts"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { LAUNCHER, temporaryDirectory } from "../processes/launcher.ts"
+import { tmpdir } from "node:os"
 
 const KEYS = { accessKeyId: "test-user", secretAccessKey: "test-password" }
 
@@ -111,7 +112,7 @@ export class S3Server {
       HOME: this.#directory.path,
       // No temporary file can be created here.
       TMPDIR: "/dev/null",
-      NODE_COMPILE_CACHE: `${this.#directory.path}/compiled`,
+      NODE_COMPILE_CACHE: `${tmpdir()}/node-compile-cache`,
       AWS_ENDPOINT_URL: this.#endpoint,
       AWS_REGION: "us-east-1",
       AWS_ACCESS_KEY_ID: KEYS.accessKeyId,

@@ -3,7 +3,7 @@ import { expect, test } from "vitest"
 import { belvedere } from "./command.ts"
 import { sampled } from "../tiers/sample.ts"
 
-const SEEDS = sampled(4, 30)
+const SEEDS = sampled(1, 30)
 
 test.for(["operator", "operator --no-damage"])(`${SEEDS} seeds of the workload %s`, async (workload) => {
   const { code, output } = await belvedere(`simulate --workload ${workload} --seeds ${SEEDS}`)

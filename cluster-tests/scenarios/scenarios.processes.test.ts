@@ -4,11 +4,20 @@ import { expect, test } from "vitest"
 import { parseScenario } from "../../simulation/scenario/parse-scenario.ts"
 import { runForReal } from "../../simulation/scenario/run-for-real.ts"
 import { ROOT } from "./command.ts"
+import { sampled } from "../tiers/sample.ts"
 
 const FOLDER = join(ROOT, "scenarios")
 /** The container tests run the excluded scenarios. */
 const FILES = readdirSync(FOLDER).filter((file) => !/blackhole|disconnect|rolling-restart|replace/.test(file))
+/** All run on the simulator. These few use each kind of step that the container tests lack. */
+const SAMPLE = [
+  "partition",
+  "power-loss",
+  "quorum-overlap",
+  "removed-during-build",
+  "tombstone-outlives-compaction",
+].map((name) => `${name}.txt`)
 
-test.each(FILES)("on processes: %s", async (file) => {
+test.each(sampled(SAMPLE, FILES))("on processes: %s", async (file) => {
   expect((await runForReal(parseScenario(readFileSync(join(FOLDER, file), "utf8")), 1)).failure).toBeNull()
 })

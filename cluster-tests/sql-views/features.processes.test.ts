@@ -10,6 +10,7 @@ import { type Row, type Value, expectRows } from "./harness/rows.ts"
 import { Sqlite, readBase } from "./harness/sqlite.ts"
 import { createTable } from "./harness/tables.ts"
 import { exampleWrites } from "./harness/writes.ts"
+import { everyNth, sampled } from "../tiers/sample.ts"
 
 test("the examples work with a driver, verify, backup and restore", async () => {
   const features = await loadFeatures()
@@ -30,7 +31,7 @@ test("the examples work with a driver, verify, backup and restore", async () => 
     ])
       await client.execute(text)
     before.set(feature, await check(client, feature))
-    for (const { name } of feature.examples) {
+    for (const { name } of sampled(feature.examples.slice(-1), feature.examples)) {
       const verified = await belvedere("view", "verify", `${keyspace}.${name}`, "--host", FIRST_ADDRESS)
       expect(verified, name).toMatchObject({ code: 0, out: "" })
     }
@@ -58,7 +59,8 @@ async function loadFeatures(): Promise<Feature[]> {
     .flatMap(({ FEATURE }) => FEATURE ?? [])
     .filter(({ name }) => name === (process.env["SQL_VIEWS_FEATURE"] ?? name))
   expect(features).not.toEqual([])
-  return features
+  // The crossed test also takes every kind of view through these tools.
+  return [...everyNth(features, 3)]
 }
 
 function keyspaceOf({ name }: Feature): string {

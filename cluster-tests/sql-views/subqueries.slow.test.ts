@@ -32,7 +32,7 @@ async function compare(session: Session, semantics: string): Promise<void> {
   }
 }
 
-test.for([...Array(sampled(10, 40)).keys()])("a view agrees with SQLite, seed %i", async (seed) => {
+test.for([...Array(sampled(6, 40)).keys()])("a view agrees with SQLite, seed %i", async (seed) => {
   const cluster = await SimulatedCluster.start({ seed, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
   await cluster.wait(compare(new Session(cluster), seed % 2 === 0 ? "sql" : "cql"))
 })

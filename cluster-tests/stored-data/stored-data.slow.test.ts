@@ -18,7 +18,15 @@ import { install, open, startBoth, unpack } from "./open-archive.ts"
 import { OUTDATED_RESULTS, UNAFFECTED_VIEWS } from "./outdated-views.ts"
 import { SQL_LATER_WRITES, SQL_VIEWS } from "./sql-views.ts"
 import { MANY_PARTITIONS, UNSORTED_VECTOR, storedDataOf } from "./stored-data.ts"
-import { ROWS_FILE, SHAPE_LATER_WRITES, SHAPE_RELEASES, type ShapeRows, shapesOf } from "./view-shapes.ts"
+import {
+  ROWS_FILE,
+  SHAPE_LATER_WRITES,
+  SHAPE_RELEASES,
+  type ShapeRows,
+  shapesAddedBy,
+  shapesOf,
+} from "./view-shapes.ts"
+import { sampled } from "../tiers/sample.ts"
 
 const DAY_MS = 86_400_000
 /** The expected rows of ks.t, as "k c v". */
@@ -138,8 +146,8 @@ test.for(SHAPE_RELEASES)("views of every shape of %s return its rows, and follow
     for (const node of [1, 2]) expect(await rowsOf(name, node), `${name} on node ${node}`).toEqual(stored[name])
   }
   for (const statement of SHAPE_LATER_WRITES) await session.run(statement)
-  // Each view must equal one that the current release builds from its description.
-  for (const name of names) {
+  // Each view must equal one that the current release builds from its description. The releases share most shapes.
+  for (const name of sampled(shapesAddedBy(release), names)) {
     const described = String((await session.one(`DESCRIBE MATERIALIZED VIEW ks.${name}`))["create_statement"])
     await session.run(described.replace(`ks.${name} `, "ks.again "))
     for (const each of [name, "again"]) await session.run(`WAIT FOR VIEW ks.${each}`)

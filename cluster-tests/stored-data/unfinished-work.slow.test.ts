@@ -7,6 +7,7 @@ import { ViewSession } from "../simulated/view-session.ts"
 import { install, startBoth } from "./open-archive.ts"
 import { storedDataOf } from "./stored-data.ts"
 import { LOADED_KEYS, ORDER_RESULTS, WAIT_FOR_ORDER_VIEWS } from "./unfinished-work.ts"
+import { runControl } from "../../node/admin/controls.ts"
 
 const ARCHIVE = "e67343f4-unfinished"
 
@@ -59,7 +60,7 @@ test("the marked range hides its deleted row until it is refilled", async () => 
   const select = "SELECT k FROM ks.damaged"
   expect(await run(cluster, 2, select, CONSISTENCY.one)).toEqual(["1"])
   await expect(run(cluster, 2, select, CONSISTENCY.all)).rejects.toThrow("incomplete on 127.0.0.2")
-  await operate(cluster, 2, "refill")
+  await cluster.wait(runControl(cluster.node(2).parts, "refill", new URLSearchParams(), Buffer.alloc(0)))
   await cluster.sleep(1000)
   expect(await run(cluster, 2, select, CONSISTENCY.all)).toEqual(["1"])
 })

@@ -144,3 +144,7 @@ export function shapesOf(release: string): [name: string, query: string][] {
   const releases = SHAPE_RELEASES.slice(0, SHAPE_RELEASES.indexOf(release) + 1)
   return releases.flatMap((each) => Object.entries(ADDED[each]!))
 }
+
+export function shapesAddedBy(release: string): string[] {
+  return Object.keys(ADDED[release]!)
+}

@@ -18,6 +18,7 @@ const sstableOracle = (version: string, java: string, ...args: string[]): FixedP
 export const FIXED_PARTS: readonly FixedPart[] = [
   { name: "all seeds in simulations", args: vitest("--project=quick", "--project=slow") },
   { name: "all seeds on processes", args: vitest("--project=processes") },
+  { name: "the main job with all its data", args: vitest("cluster-tests/local-cluster/main-job.long.test.ts") },
   { name: "planted bugs under their tests", args: ["cluster-tests/planted/catch-bugs.ts"] },
   {
     name: "planted bugs under the operator workload",

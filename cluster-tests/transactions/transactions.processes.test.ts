@@ -8,6 +8,7 @@ import { Transactions } from "../../simulation/workloads/transactions.ts"
 import type { Session } from "../../simulation/workloads/workload.ts"
 import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
 import { temporaryDirectory } from "../processes/launcher.ts"
+import { sampled } from "../tiers/sample.ts"
 
 const NODES = [1, 2, 3]
 const { invalid, syntaxError, serverError } = types.responseErrorCodes
@@ -54,7 +55,7 @@ test("transactions under kill -9, and a backup of them", async () => {
     const done = (): number => workload.steps - workload.unknown
     await expect.poll(done, RETRIED).toBeGreaterThan(done() + 30)
   }
-  for (const node of NODES) {
+  for (const node of sampled([1], NODES)) {
     await progress()
     await cluster.kill(node)
     await progress()

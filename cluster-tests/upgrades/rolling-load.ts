@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs"
 import { Client, types } from "cassandra-driver"
 import { expect, onTestFinished } from "vitest"
 import type { Certificates } from "../../runtime/testdata/certificates.ts"
+import { throttle } from "../processes/throttle.ts"
 
 const POLL_OPTIONS = { timeout: 120_000 }
 
@@ -48,6 +49,7 @@ export async function restartUnderLoad(
   let isDone = false
   const load = Array.from({ length: 8 }, async (_, k) => {
     while (!isDone && failures.length < 20) {
+      await throttle(80)
       const v = count++
       await client
         .execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [k, v])

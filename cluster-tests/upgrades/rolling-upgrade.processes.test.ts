@@ -3,8 +3,8 @@
 //   UPGRADE_FROM=0.2.0 npx vitest run cluster-tests/upgrades/rolling-upgrade.processes.test.ts
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
-import { readFileSync } from "node:fs"
-import { join } from "node:path"
+import { readFileSync, symlinkSync } from "node:fs"
+import { join, resolve } from "node:path"
 import { Client, types } from "cassandra-driver"
 import { expect, onTestFailed, onTestFinished, test } from "vitest"
 import { addressAfter } from "../../node/local/local-cluster.ts"
@@ -12,6 +12,7 @@ import { FIRST_ADDRESS, LONG_TIMEOUTS } from "../processes/cluster.ts"
 import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
 import { sampled } from "../tiers/sample.ts"
 import { createChangingViews, createShortcutReads } from "./mixed-views.ts"
+import { throttle } from "../processes/throttle.ts"
 
 /** The version or commit to upgrade from. The default is the previous release. */
 const EARLIER = commitOf(process.env["UPGRADE_FROM"] ?? "0.5.0")
@@ -32,14 +33,19 @@ function recordSteps(): (name: string) => void {
   return (name) => void steps.push(`${Math.round((performance.now() - begunMs) / 1000)} s: ${name}`)
 }
 
+function dependenciesOf(checkout: string): string {
+  return JSON.stringify(JSON.parse(readFileSync(join(checkout, "package.json"), "utf8")).dependencies)
+}
+
 /** Installs the earlier commit into `directory`, and returns the path of its launcher. */
 function installEarlier(directory: string): string {
   execFileSync("git", ["archive", "--prefix=earlier/", "--output", join(directory, "earlier.tar"), EARLIER])
   execFileSync("tar", ["xf", "earlier.tar"], { cwd: directory })
-  execFileSync("npm", ["ci", "--ignore-scripts", "--prefer-offline"], {
-    cwd: join(directory, "earlier"),
-    stdio: "pipe",
-  })
+  const earlier = join(directory, "earlier")
+  // The link is above the checkout, so that each release caches its own bundle.
+  if (dependenciesOf(earlier) === dependenciesOf("."))
+    symlinkSync(resolve("node_modules"), join(directory, "node_modules"))
+  else execFileSync("npm", ["ci", "--ignore-scripts", "--prefer-offline"], { cwd: earlier, stdio: "pipe" })
   return join(directory, "earlier/node/launch.mjs")
 }
 
@@ -120,6 +126,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
   let isDone = false
   const load = Array.from({ length: 2 }, async () => {
     while (!isDone && failures.length < 20) {
+      await throttle(50)
       const k = count++
       await client
         .execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [k, k], { prepare: true })

@@ -20,7 +20,7 @@ import { type Definition, generatedDefinitions } from "./definitions.ts"
 import { sandboxFor } from "./outcome.ts"
 import { sampled } from "../tiers/sample.ts"
 
-const DEFINITIONS = generatedDefinitions().slice(0, sampled(400, 2000))
+const DEFINITIONS = generatedDefinitions().slice(0, sampled(200, 2000))
 
 function created(query: string): SchemaSandbox {
   const text = `CREATE MATERIALIZED VIEW mv AS ${query}`

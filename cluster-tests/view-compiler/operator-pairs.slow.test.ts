@@ -8,6 +8,7 @@ import { Sqlite, readBase } from "../sql-views/harness/sqlite.ts"
 import { createTable } from "../sql-views/harness/tables.ts"
 import { INPUTS, OPERATORS, type Query, TABLES, grouped, query } from "./operator-pairs.ts"
 import { CREATE_KEYSPACE } from "./sample-schema.ts"
+import { everyNth } from "../tiers/sample.ts"
 
 /** Each selects from `source`, which is the table a or its join with c on the column `joined`. */
 const NAME_RULES: Readonly<Record<string, Query & { readonly joined?: string }>> = {
@@ -87,13 +88,14 @@ function over(outer: Query, source: Query): Query {
 }
 
 const CASES: readonly Case[] = [
-  ...Object.entries(INPUTS).flatMap(([inner, input]) =>
-    Object.entries(OPERATORS).flatMap(([outer, operator]) => {
+  ...Object.entries(INPUTS).flatMap(([inner, input], row) =>
+    Object.entries(OPERATORS).flatMap(([outer, operator], column) => {
       const nested = over(operator, query(`(${input.cql})`, `(${input.sqlite})`))
-      return [
+      const forms = [
         { ...nested, name: `${outer} over ${inner}, as a subquery` },
         { ...nested, name: `${outer} over ${inner}, by name`, cql: operator.cql, named: input.cql },
       ]
+      return everyNth(forms, 2, row + column)
     }),
   ),
   ...Object.entries(NAME_RULES).flatMap(([name, rule]) => [

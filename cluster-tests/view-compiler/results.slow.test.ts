@@ -7,7 +7,7 @@ import { type Result, resultsOf } from "./results.ts"
 import { sampled } from "../tiers/sample.ts"
 
 const RECORDING = "results.txt"
-const SAMPLE_STEP = process.env["ALL_VIEWS"] === "1" ? 1 : sampled(45, 15)
+const SAMPLE_STEP = process.env["ALL_VIEWS"] === "1" ? 1 : sampled(90, 15)
 const VIEWS_PER_TEST = 120
 
 function lineOf({ index, text, error, failure, built, changed }: Result): string {

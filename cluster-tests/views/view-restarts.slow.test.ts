@@ -175,7 +175,7 @@ test("the file has its golden layout", async () => {
   await expect(text).toMatchFileSnapshot("testdata/view-checkpoint.txt")
 })
 
-const SEEDS = Array.from({ length: sampled(3, 60) }, (_, seed) => seed)
+const SEEDS = Array.from({ length: sampled(1, 60) }, (_, seed) => seed)
 
 test.for(SEEDS)("restarts amid writes, expiry and flushes keep the views right (seed %i)", async (seed) => {
   const random = new SimulatedRandom(seed)

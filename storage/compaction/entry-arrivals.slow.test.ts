@@ -11,11 +11,12 @@ import { tokenOf } from "../../data/token.ts"
 import { isWitnessed, projectEntry } from "../../data/view-entry.ts"
 import { StoreRig, strategyOf } from "../testing-store.ts"
 import { TextSink, commandOf } from "../testing.ts"
+import { sampled } from "../../cluster-tests/tiers/sample.ts"
 
 /** Short days keep the simulation cheap. */
 const DAY = 7200
 const STRATEGIES = ["SizeTiered", "Leveled", "TimeWindow", "Unified"]
-const SEEDS = Number(process.env["ARRIVAL_SEEDS"] ?? 15)
+const SEEDS = Number(process.env["ARRIVAL_SEEDS"] ?? sampled(5, 15))
 
 /** A view with the key (game, score, player). Every entry repeats the old timestamp of its `game` cell. */
 class Board {
