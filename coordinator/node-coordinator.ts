@@ -291,6 +291,11 @@ export class NodeCoordinator implements Coordinator {
     return this.#groupReads.deps.purging?.trustedSeconds() ?? Math.floor(this.clock.nowMicros() / 1e6)
   }
 
+  /** The latest time by which any node may have purged, even if this node does not trust its own clock. */
+  slowestClockSeconds(): number {
+    return this.#groupReads.deps.purging?.slowestClockSeconds() ?? Math.floor(this.clock.nowMicros() / 1e6)
+  }
+
   /** Adds the cause to a read's error if the table's tombstones cannot be purged. */
   explainRead(error: RequestError, table: TableId): void {
     if (error instanceof ReadTimeoutError || error instanceof ReadFailureError)

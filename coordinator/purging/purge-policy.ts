@@ -70,13 +70,19 @@ export class PurgePolicy {
     this.#options = options
   }
 
-  /** The time of the slowest clock in the cluster, without any jump that is not confirmed. */
-  trustedSeconds(): number {
-    const { clock, jumpSeconds, leadSeconds } = this.#options
+  /** The time of the slowest clock in the cluster. No node has purged by a later one. */
+  slowestClockSeconds(): number {
+    const { clock, leadSeconds } = this.#options
     const lead = leadSeconds()
+    return Math.floor(clock.nowMicros() / 1e6) - (lead === Infinity ? 0 : Math.max(0, lead))
+  }
+
+  /** The same, without any jump that is not confirmed on this node. */
+  trustedSeconds(): number {
+    const { clock, jumpSeconds } = this.#options
     const jump = jumpSeconds()
     assert(jump >= 0, "the trusted time is never ahead of the wall clock")
-    return Math.floor(clock.nowMicros() / 1e6) - Math.max(jump, lead === Infinity ? 0 : lead)
+    return Math.min(this.slowestClockSeconds(), Math.floor(clock.nowMicros() / 1e6) - jump)
   }
 
   /** Implements `StoreEvents.purgeableBefore`. */

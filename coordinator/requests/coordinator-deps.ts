@@ -85,6 +85,8 @@ export interface PurgeChecks {
   arriving(mutation: Buffer): void
   /** See PurgePolicy.trustedSeconds. */
   trustedSeconds(): number
+  /** See PurgePolicy.slowestClockSeconds. */
+  slowestClockSeconds(): number
   /** See HeldTombstones.adviceFor. */
   adviceFor(table: TableId): string
 }

@@ -40,7 +40,7 @@ export interface SchemaExecutionDeps {
   readonly guardrails?: GuardrailSettings
   readonly coordinator: Pick<
     NodeCoordinator,
-    "quorumUnavailable" | "isAppliedByQuorums" | "purgeClockSeconds" | "timeouts"
+    "quorumUnavailable" | "isAppliedByQuorums" | "slowestClockSeconds" | "timeouts"
   >
 }
 
@@ -193,7 +193,7 @@ function schemaChange(
   const before = snapshot.schemaDescriptor
   const upgraded = isUpgraded ? withUpgradedTables(before, outcome.next) : outcome.next
   const hasMarks = supports(metadata, "purgeProof")
-  const schema = hasMarks ? withPurgeMarks(before, upgraded, coordinator.purgeClockSeconds()) : upgraded
+  const schema = hasMarks ? withPurgeMarks(before, upgraded, coordinator.slowestClockSeconds()) : upgraded
   return {
     kind: "schema",
     expected: snapshot.schemaEpoch,

@@ -62,6 +62,7 @@ export function wirePurging(
     admit: (mutation, sender, beganMicros, kind) => delayedWrites.check(mutation, sender, beganMicros, kind),
     arriving: (mutation) => proofs.arriving(mutation),
     trustedSeconds: () => policy.trustedSeconds(),
+    slowestClockSeconds: () => policy.slowestClockSeconds(),
     adviceFor: (table) => held.adviceFor(table),
     events: {
       purgeableBefore: (table) => policy.purgeableBefore(table),
