@@ -1,6 +1,5 @@
 // The entry point of the `belvedere` command line. Each command imports its heavy modules lazily.
 import { DIALECT_NAMES, type DialectName } from "../data/dialect.ts"
-import { existsSync } from "node:fs"
 import { availableParallelism } from "node:os"
 import { Command, InvalidArgumentError, Option } from "commander"
 import type { GuardrailSettings } from "../coordinator/guardrails/guardrail-settings.ts"
@@ -26,6 +25,7 @@ import { type SecurityOptions, addSecurityOptions, securitySettings } from "../n
 import { type StorageOptions, addStorageOptions, storageSettings } from "../node/settings/storage-settings.ts"
 import { formatEndpoint } from "../runtime/endpoint.ts"
 import type { ViewSemantics } from "../data/view-descriptor.ts"
+import { isMemberDirectory } from "../node/support/member-directory.ts"
 
 /** Runs the command in `argv`, which has the form of process.argv, and sets the exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -329,10 +329,10 @@ async function runNodes(given: NodeOptions, args: readonly string[]): Promise<vo
   const { data, addresses } = options
   const resources = { cores: availableParallelism(), memoryBytes: availableMemory() }
   const nodes = options.nodes === "auto" ? automaticNodeCount(options, resources) : options.nodes
-  const isSingleNodeDirectory = nodes === 1 && existsSync(`${data}/metadata`)
-  if (!isSingleNodeDirectory && existsSync(`${data}/node${nodes + 1}/metadata`))
+  const isSingleNodeDirectory = nodes === 1 && isMemberDirectory(data)
+  if (!isSingleNodeDirectory && isMemberDirectory(`${data}/node${nodes + 1}`))
     throw new Error(`${data} has the data of more nodes than ${nodes}: set --nodes to their number`)
-  if ((options.nodes !== 1 || existsSync(`${data}/node1/metadata`)) && !isSingleNodeDirectory)
+  if ((options.nodes !== 1 || isMemberDirectory(`${data}/node1`)) && !isSingleNodeDirectory)
     return (await import("./several-nodes.ts")).runSeveralNodes(config, { ...options, nodes }, args)
   if (addresses?.includes(config.address) === false) throw new Error("--addresses requires --nodes greater than 1")
   await (await import("../node/process/node-process.ts")).runNodeProcess(config)

@@ -5,7 +5,6 @@
 // the machine's memory and are in the same rack. They start and stop together, so that a supervisor of this process
 // supervises all of them. They also share a machine id, by which the cluster admits, replaces and removes them together.
 import { randomUUID } from "node:crypto"
-import { existsSync } from "node:fs"
 import type { NodeConfig } from "../node/settings/config.ts"
 import { LocalNode, type NodeIpcMessage } from "../node/local/local-node.ts"
 import { createLog } from "../node/support/log.ts"
@@ -15,6 +14,7 @@ import { formatEndpoint, parseEndpoint } from "../runtime/endpoint.ts"
 import { checkStateFile, makeDurableDirectory, readStateFile, writeStateFile } from "../node/support/state-file.ts"
 import { RealDisk } from "../runtime/real/real-disk.ts"
 import { formatSlot } from "./options/node-count.ts"
+import { isMemberDirectory } from "../node/support/member-directory.ts"
 
 export interface MachineOptions {
   readonly nodes: number
@@ -115,7 +115,7 @@ async function openMachineId(directory: string): Promise<string> {
 
 function placementsOf(config: NodeConfig, { nodes, addresses }: MachineOptions): NodePlacement[] {
   const { dataDirectory } = config
-  if (existsSync(`${dataDirectory}/metadata`))
+  if (isMemberDirectory(dataDirectory))
     throw new Error(
       `${dataDirectory} is the data directory of a single node: move its contents into the subdirectory node1`,
     )

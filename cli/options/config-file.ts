@@ -6,6 +6,7 @@ import { encryptionWarnings } from "../../node/settings/encryption-settings.ts"
 import type { SecurityOptions } from "../../node/settings/security-settings.ts"
 import { type StorageOptions, storageWarnings } from "../../node/settings/storage-settings.ts"
 import { variableWarnings } from "./security-variables.ts"
+import { isMemberDirectory } from "../../node/support/member-directory.ts"
 
 export interface ConfigFileOptions {
   readonly config?: string
@@ -78,8 +79,7 @@ export function settingWarnings(options: ConfigFileOptions & SecurityOptions & S
 export function settingErrors({ configError, data }: ConfigFileOptions & { readonly data: string }): string[] {
   const faults = [...new Set(configError)]
   // A node that is replacing its stale data has only the file `superseded`.
-  const hasData = (): boolean =>
-    ["metadata", "superseded", "node1/metadata"].some((name) => existsSync(`${data}/${name}`))
+  const hasData = (): boolean => [data, `${data}/node1`].some(isMemberDirectory) || existsSync(`${data}/superseded`)
   if (faults.length > 0 && !hasData()) throw new Error(faults.join("\n"))
   return faults.map((fault) => `${fault}. This node starts anyway because it has data; a new node would not`)
 }

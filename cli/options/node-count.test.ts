@@ -11,6 +11,7 @@ test.each([
   { cores: 192, gibibytes: 512, files: [], count: 100 },
   { cores: 32, gibibytes: 128, files: ["node1", "node3"], count: 3 },
   { cores: 32, gibibytes: 128, files: ["metadata"], count: 1 },
+  { cores: 32, gibibytes: 128, files: ["metadata.spare"], count: 1 },
 ])("--nodes auto with $cores cores, $gibibytes GiB and $files runs $count", ({ cores, gibibytes, files, count }) => {
   const data = mkdtempSync(join(tmpdir(), "belvedere-count-"))
   onTestFinished(() => rmSync(data, { recursive: true }))

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs"
 import { InvalidArgumentError } from "commander"
 import type { MachineSlot } from "../../node/settings/config.ts"
 import { integer } from "./integer-option.ts"
+import { isMemberDirectory } from "../../node/support/member-directory.ts"
 
 const MAX_NODES = 100
 /** The least memory that `--nodes auto` leaves to each node. */
@@ -22,7 +23,7 @@ export function automaticNodeCount(
   { data, addresses }: { readonly data: string; readonly addresses?: readonly string[] },
   { cores, memoryBytes }: MachineResources,
 ): number {
-  if (existsSync(`${data}/metadata`)) return 1
+  if (isMemberDirectory(data)) return 1
   if (addresses !== undefined) return addresses.length
   for (let count = MAX_NODES; count > 0; count--) if (existsSync(`${data}/node${count}`)) return count
   return Math.max(1, Math.min(MAX_NODES, cores, Math.floor(memoryBytes / NODE_MEMORY_BYTES)))

@@ -216,3 +216,31 @@ test.for(["copied", "clock", "age"] as const)("a newer version of %s is refused,
   await expect(cluster.wait(start(1))).rejects.toThrow(`node1/${name} was written by a newer release`)
   expect(disk.contents(`node1/${name}`)).toEqual(newer)
 })
+
+test("a grace that is raised while the clock is not trusted still marks what may have been purged", async () => {
+  const operated = await withRow({ nodes: 1 })
+  const { cluster, start } = operated
+  await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 200")
+  const purgedSeconds = Math.floor(cluster.simulation.clock.nowMicros() / 1e6) - 200
+  await lose(operated, "clock", flip)
+  await cluster.wait(start(1))
+  await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 864000")
+  expect(cluster.table("ks", "t").descriptor.purgeMark).toBeGreaterThanOrEqual(purgedSeconds)
+})
+
+test("no spare is recommended after an earlier release has run", async () => {
+  const operated = await withRow({ nodes: 1 })
+  const { identity } = operated.cluster.node(1).parts
+  await lose(operated, "metadata", flip)
+  put(operated.disk, "node1/identity", encodeStateFile({ ...identity, incarnation: identity.incarnation + 1 }))
+  for (let starts = 0; starts < 2; starts++) expect(await refusal(operated)).toContain("Do not use")
+})
+
+test("a damaged or removed metadata log stops the node, and names the remedy", async () => {
+  const { cluster, disk, start } = await withRow({ nodes: 1 })
+  cluster.kill(1)
+  disk.corrupt("node1/metadata.log", 40)
+  await expect(cluster.wait(start(1))).rejects.toThrow(/metadata.log: .*CRC.*--replace/)
+  disk.remove("node1/metadata.log")
+  await expect(cluster.wait(start(1))).rejects.toThrow(/metadata.log is missing.*--replace/)
+})

@@ -10,6 +10,7 @@ import { DEFAULTS } from "../settings/config.ts"
 import { ClusterFaults } from "../faults/cluster-faults.ts"
 import { LocalNode, type NodeEnd } from "./local-node.ts"
 import { type Layout, placementArgs } from "../members/local-layout.ts"
+import { isMemberDirectory } from "../support/member-directory.ts"
 
 export interface LocalClusterOptions {
   /**
@@ -241,5 +242,5 @@ function removeData({ dataDirectory }: LocalNode): void {
 
 /** True if none of the nodes has joined a cluster yet. */
 export function isNew(nodes: readonly Pick<LocalNode, "dataDirectory">[]): boolean {
-  return !nodes.some(({ dataDirectory }) => existsSync(`${dataDirectory}/metadata`))
+  return !nodes.some(({ dataDirectory }) => isMemberDirectory(dataDirectory))
 }

@@ -15,6 +15,7 @@ import { makeDurableDirectory, readStateFile, writeStateFile } from "../support/
 import { STATE_FILE_NAMES } from "../support/state-files.ts"
 import { JoinRefusedError, type Membership, readMembership } from "./membership.ts"
 import { withRecordedPlacement } from "./recorded-placement.ts"
+import { LOG_COMPANION } from "../raft/log-file.ts"
 
 const NOTE = "superseded"
 /**
@@ -22,7 +23,7 @@ const NOTE = "superseded"
  * file looks lost. Other files stay in place: logs, captured changes and an operator's files.
  */
 const OWN_FILES: readonly (readonly string[])[] = [
-  STATE_FILE_NAMES.flatMap((name) => companionOf(name) ?? []),
+  [...STATE_FILE_NAMES.flatMap((name) => companionOf(name) ?? []), LOG_COMPANION],
   [...STATE_FILE_NAMES.filter((name) => name !== NOTE && name !== "identity"), "metadata.log", "data", "hints"],
   ["identity"],
 ]

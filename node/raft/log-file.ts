@@ -21,8 +21,12 @@ import { type AppendFile, type Disk, readWhole, syncDirectory, syncFile } from "
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import type { LogStart } from "./raft-log.ts"
 import { type LogRecord, type SavedLog, addRecord, reconcileWithState } from "./saved-log.ts"
+import { writeCompanion } from "../support/state-companions.ts"
+import { REPLACE_NODE } from "../support/state-files.ts"
 
 const NAME = "metadata.log"
+/** An empty file that shows that the log has existed. */
+export const LOG_COMPANION = `${NAME}.expected`
 const MAGIC = 0x42564d4c
 const VERSION = 1
 const HEADER_SIZE = 8
@@ -56,6 +60,7 @@ export class LogFile<Data> {
    */
   static open<Data>(disk: Disk, directory: string, state: LogStart): LogFile<Data> {
     const { saved, end } = readLog<Data>(disk, directory, state)
+    if (LogFile.exists(disk, directory)) writeCompanion(disk, `${directory}/${LOG_COMPANION}`, null)
     return new LogFile(
       disk,
       directory,
@@ -121,6 +126,7 @@ export class LogFile<Data> {
     }
     this.#file = file
     this.#firstSize = file.size
+    writeCompanion(this.#disk, `${this.#directory}/${LOG_COMPANION}`, null)
   }
 
   /** Closes the file. A later write opens it again. */
@@ -153,13 +159,17 @@ export function readLog<Data>(
     entries: [],
     commit: state.index,
   }
-  if (!disk.exists(path)) return { saved: empty, end: null }
+  if (!disk.exists(path)) {
+    if (disk.exists(`${directory}/${LOG_COMPANION}`)) throw new Error(`${path} is missing. To recover, ${REPLACE_NODE}`)
+    return { saved: empty, end: null }
+  }
   try {
     const { saved, end } = decodeLog(readWhole(disk, path), empty)
     const fitting = reconcileWithState(saved, state)
     return { saved: fitting, end: fitting.start === saved.start ? end : null }
   } catch (error) {
-    if (error instanceof CorruptionError) throw new Error(`${path}: ${error.message}`, { cause: error })
+    if (error instanceof CorruptionError)
+      throw new Error(`${path}: ${error.message}. To recover, ${REPLACE_NODE}`, { cause: error })
     throw error
   }
 }

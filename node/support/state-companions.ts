@@ -33,13 +33,19 @@ export function renewCompanion(disk: Disk, directory: string, name: StateFileNam
   const companion = companionOf(name)
   if (companion === null) return
   const path = `${directory}/${companion}`
-  const isSpare = STATE_FILES[name].answer === "stop"
+  writeCompanion(disk, path, STATE_FILES[name].answer === "stop" ? record : null)
+}
+
+/** Writes a spare with this content, or an empty file if it is null. */
+export function writeCompanion(disk: Disk, path: string, content: Buffer | null): void {
   try {
-    if (disk.exists(path) && (!isSpare || readWhole(disk, path).equals(record))) return
-    removeSpare(disk, directory, name)
+    if (disk.exists(path)) {
+      if (content === null || readWhole(disk, path).equals(content)) return
+      disk.remove(path)
+    }
     const file = disk.appendFile(path)
     try {
-      if (isSpare) file.write(record)
+      if (content !== null) file.write(content)
     } finally {
       file.close()
     }

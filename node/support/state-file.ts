@@ -130,13 +130,21 @@ function load(disk: Disk, directory: string, name: StateFileName): Buffer | Lost
   if (!hasAnswer(name, "stop")) return new LostStateError(problem, offset)
   // The remedies do not fit an intact file that cannot be opened, for example for lack of permission.
   if (found instanceof DiskError && found.code !== "EIO" && found.code !== "ENOENT") throw found
+  return new LostStateError(`${problem}. ${spareAdvice(disk, directory, name)}, ${STATE_FILES[name].remedy}`, offset)
+}
+
+/** Releases before 0.6.0 keep no spares, and rewrite the identity at every start. Its spare thus shows whether one ran. */
+function spareAdvice(disk: Disk, directory: string, name: StateFileName): string {
   const spare = `${directory}/${companionOf(name)}`
-  const advice =
-    hasCompanion(disk, directory, name) && !(readVerified(disk, spare) instanceof Error)
-      ? `Replace the file with its spare copy, ${spare}. That is outdated only if the node last served under a ` +
-        "release before 0.6.0. In that case"
-      : "To recover"
-  return new LostStateError(`${problem}. ${advice}, ${STATE_FILES[name].remedy}`, offset)
+  if (!hasCompanion(disk, directory, name) || readVerified(disk, spare) instanceof Error) return "To recover"
+  const identity = readVerified(disk, `${directory}/identity`)
+  const spareIdentity = readVerified(disk, `${directory}/${companionOf("identity")}`)
+  const use = `Replace the file with its spare copy, ${spare}`
+  if (identity instanceof Error || spareIdentity instanceof Error)
+    return `${use}, unless the node last ran a release before 0.6.0. That could lose data, so in that case`
+  return identity.equals(spareIdentity)
+    ? `${use}. If that is not possible`
+    : `Do not use ${spare}, which is outdated because an earlier release has run since. To recover`
 }
 
 function readVerified(disk: Disk, path: string): Buffer | CorruptionError | DiskError {

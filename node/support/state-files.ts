@@ -16,7 +16,7 @@ export type Declaration =
       readonly isRemovable?: true
     }
 
-const REPLACE_NODE =
+export const REPLACE_NODE =
   "keep this directory, which may have the only copy of some rows. If every keyspace has other replicas, start the " +
   "node on an empty directory with --replace and its address. If not, restore the whole directory or a backup"
 const DELETE = "delete the file and any spare copy"

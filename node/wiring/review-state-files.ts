@@ -12,8 +12,21 @@ import { isImmediate } from "../../data/view-maintenance.ts"
 import { checkStateFile, removeStateFile, writeStateFile } from "../support/state-file.ts"
 import { type NameWith, STATE_FILES, STATE_FILE_NAMES, hasAnswer } from "../support/state-files.ts"
 import type { Base } from "./base.ts"
+import { type Disk, syncDirectory } from "../../runtime/disk.ts"
 
-/** Rejects if a file stops the node. REQUIRES: the directory has been synced, and no state file is being written. */
+/**
+ * Throws if a file stops the node. The identity's spare is renewed last, because it shows whether the others are current.
+ * REQUIRES: the directory has been synced, and this start has not written the identity.
+ */
+export function checkVitalFiles(disk: Disk, directory: string): void {
+  const others = STATE_FILE_NAMES.filter((name) => name !== "identity" && hasAnswer(name, "stop"))
+  for (const name of [...others, "identity"] as const) {
+    const loss = checkStateFile(disk, directory, name)
+    if (loss !== null) throw loss
+  }
+}
+
+/** Handles the other files. REQUIRES: the directory has been synced, and no state file is being written. */
 export async function reviewStateFiles(base: Base, self: number, snapshot: Snapshot): Promise<void> {
   const { disk, clock } = base.ports
   const { dataDirectory: directory } = base.config
@@ -25,13 +38,14 @@ export async function reviewStateFiles(base: Base, self: number, snapshot: Snaps
     "stage-claims": () => allClaimed(snapshot, clock.nowMicros() + CLOCK_ERROR_SECONDS * 1e6),
   }
   for (const name of STATE_FILE_NAMES) {
+    if (hasAnswer(name, "stop")) continue
     const loss = checkStateFile(disk, directory, name)
     if (loss === null) continue
-    if (hasAnswer(name, "stop")) throw loss
     base.log.warn(`${loss.message}. ${STATE_FILES[name].effect}`)
     if (hasAnswer(name, "assume")) {
       // The checkpoint lets views skip their scans, which is sound only with the records that it was saved with.
       removeStateFile(disk, directory, "view-checkpoint")
+      await syncDirectory(disk, directory)
       await writeStateFile(disk, directory, name, worst[name]())
     } else removeStateFile(disk, directory, name)
   }

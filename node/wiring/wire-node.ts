@@ -39,7 +39,7 @@ import { OPEN } from "../settings/security-settings.ts"
 import { Ticker } from "../support/ticker.ts"
 import type { Base } from "./base.ts"
 import { diskSpaceOf, loadBytes } from "./disk-usage.ts"
-import { reviewStateFiles } from "./review-state-files.ts"
+import { checkVitalFiles, reviewStateFiles } from "./review-state-files.ts"
 import { type ClusterParts, wireCluster } from "./wire-cluster.ts"
 import { wireDamage } from "./wire-damage.ts"
 import { type RequestParts, wireRequests } from "./wire-requests.ts"
@@ -87,6 +87,7 @@ export async function wireNode(
   const clusterName = clusterNameFor(disk, initialConfig.dataDirectory, initialConfig.clusterName)
   refuseKnownDuplicate(disk, initialConfig)
   const given = await putSupersededAside(disk, { ...initialConfig, clusterName }, log)
+  checkVitalFiles(disk, given.dataDirectory)
   const identity = await openIdentity(disk, given.dataDirectory, given.clusterName, ports, given.onStaleData)
   const saved = await openMembership(disk, given.dataDirectory)
   const config = withRecordedPlacement(given, saved, log)

@@ -1,7 +1,8 @@
 // Infers the feature level of a view without `featureLevel`: one of a release up to 0.5.0, or of Cassandra's own kind.
 //
 // INVARIANT: this folder is frozen, and a stored view keeps its level. A higher one would shut out the members that are
-// not upgraded yet, and a lower one would admit releases that misread the view. New syntax needs nothing here.
+// not upgraded yet, and a lower one would admit releases that misread the view. New syntax needs nothing here,
+// but a new option that ALTER sets without compiling the view must name its feature in `SchemaOutcome.needs`.
 import type { TableDescriptor } from "../../../data/schema.ts"
 import { hasHiddenTables, isImmediate } from "../../../data/view-maintenance.ts"
 import { FEATURE_LEVEL } from "../features.ts"
