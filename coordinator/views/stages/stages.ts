@@ -4,8 +4,8 @@
 // A stage begins by comparing everything. It is therefore simply replaced when its tables are altered or truncated, or
 // this node's token ranges change. Only its claims (stage-claims.ts) outlast it. After a clean restart, it resumes
 // from a checkpoint instead (../restart-checkpoint.ts).
-import type { TableId, TableSchema } from "../../../data/schema.ts"
-import { collectFromTables } from "../../../data/schema-changes.ts"
+import type { TableDescriptor, TableId, TableSchema } from "../../../data/schema.ts"
+import { collectFromTables, memoized } from "../../../data/schema-changes.ts"
 import { rootsOf } from "../../../data/stages.ts"
 import { CLOCK_TICK_MS, type Timer } from "../../../runtime/clock.ts"
 import { Buffer, md5 } from "../../../runtime/pure.ts"
@@ -204,10 +204,10 @@ export class Stages {
     const { schema } = snapshot
     const source = sourceOf(schema, result) as TableSchema
     const ranges = rangesOf(snapshot, result.keyspace, (owners) => owners.includes(self))
-    const tables = [result.id, ...inputDepths(schema, source).keys()].map((id) => {
-      const { columns, droppedColumns, view } = (schema.tableById(id) as TableSchema).descriptor
-      return [id, columns, droppedColumns, { ...view, ...WITHOUT_EFFECT }, snapshot.truncationEpoch(id)]
-    })
+    const tables = [result.id, ...inputDepths(schema, source).keys()].map((id) => [
+      definitionDigest((schema.tableById(id) as TableSchema).descriptor),
+      snapshot.truncationEpoch(id),
+    ])
     const signature = md5(canonicalJson([ranges, tables, sizes.stageMarkBytes])).toString("hex")
     if (this.#running.get(result.id)?.signature === signature) return
     this.of(result.id)?.stop()
@@ -233,3 +233,8 @@ export class Stages {
 }
 
 const resultsOf = collectFromTables((table) => (isResult(table) ? [table] : []))
+
+/** Cached, because every metadata change needs it for each stage that the table feeds. */
+const definitionDigest = memoized(({ id, columns, droppedColumns, view }: TableDescriptor) =>
+  md5(canonicalJson([id, columns, droppedColumns, { ...view, ...WITHOUT_EFFECT }])).toString("hex"),
+)
