@@ -103,16 +103,15 @@ export class CqlClient {
   }
 
   #openSegments(): void {
+    const parts = [this.#payload]
     for (;;) {
       const size = this.#decoder.size(this.#received, 0, this.#received.length)
-      if (size === 0 || size > this.#received.length) return
+      if (size === 0 || size > this.#received.length) break
       this.#decoder.open(this.#received, 0, size)
-      this.#payload = Buffer.concat([
-        this.#payload,
-        this.#decoder.payload.subarray(this.#decoder.from, this.#decoder.to),
-      ])
+      parts.push(Buffer.from(this.#decoder.payload.subarray(this.#decoder.from, this.#decoder.to)))
       this.#received = this.#received.subarray(size)
     }
+    this.#payload = Buffer.concat(parts)
   }
 
   #request(frame: Buffer): Promise<ResponseFrame> {
