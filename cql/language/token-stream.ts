@@ -31,7 +31,7 @@ export class TokenStream {
   parseSubquery: ((stream: TokenStream) => object) | null = null
   /** Whether the query of a view has started, whose parts record their positions (source-spans.ts). */
   isInView = false
-  /** Set by the rules that release 0.4.0 lacks and that leave no trace in the tree (coordinator/cluster/unstamped). New rules need not. */
+  /** Set by the rules that release 0.5.0 added and that leave no trace in the tree (coordinator/cluster/unstamped). */
   hasLevel9Syntax = false
   /** The types of SQL's casts, as their tokens joined by spaces, for the same purpose. */
   readonly castTypes: string[] = []
