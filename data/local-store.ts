@@ -143,6 +143,8 @@ export interface RowSink {
    * Reports, for metrics, how many SSTables may hold data for a single-partition read. It is called before the rows.
    */
   merged?(sstables: number): void
+  /** Called after each chunk of a local read, with the rows that it added to `LocalStore.rowsMerged`. */
+  examined?(rows: number): void
   /** Begins a partition that has data or tombstones. `deletion` is the partition deletion, or null. */
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void
   /**
@@ -419,6 +421,11 @@ export interface LocalStore {
   close(): Promise<void>
   /** Returns the table's statistics, for metrics and system tables. */
   stats(table: TableId): TableStats
+  /**
+   * The number of stored rows, live or dead, that reads, scans and reads before writes have examined since the store was
+   * opened, in one table or in all. The versions of a row count once. Jobs on worker threads are not included.
+   */
+  rowsMerged?(table?: TableId): number
 }
 
 /** A compaction in progress. */

@@ -87,6 +87,7 @@ export class Store implements LocalStore {
   readonly damage: StoreDamage
   /** Includes the listeners of tables that this node has not created yet. */
   readonly #listeners = new Map<TableId, TableListeners>()
+  #rowsMergedInDropped = 0
   #isClosed = false
   #areFilesClosed = false
   readonly operations: StoreOperations
@@ -338,6 +339,7 @@ export class Store implements LocalStore {
       const table = this.#tables.get(id)
       if (table === undefined || ids.has(id)) continue
       this.#tables.delete(id)
+      this.#rowsMergedInDropped += table.rowsMerged
       this.#nearestReader.forget(table)
       this.#files.drop(table)
     }
@@ -414,6 +416,11 @@ export class Store implements LocalStore {
       sstablesBehind,
       diskBytes: sstables.reduce((sum, sstable) => sum + sstable.bytes, 0),
     }
+  }
+
+  rowsMerged(table?: TableId): number {
+    if (table !== undefined) return this.#tables.get(table)?.rowsMerged ?? 0
+    return [...this.#tables.values()].reduce((sum, { rowsMerged }) => sum + rowsMerged, this.#rowsMergedInDropped)
   }
 
   #loaded(waiting: Promise<void>): Promise<void> {

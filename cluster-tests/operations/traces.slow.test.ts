@@ -128,6 +128,7 @@ test("a read traces the SSTables, rows and tombstones of each replica", async ()
     received("READ_REQ", 1),
     "Executing single-partition query on t",
     "Merged data from memtables and 1 sstables",
+    "Examined 3 stored rows",
     "Read 2 live rows and 1 tombstone cells",
     "Enqueuing response",
   ])

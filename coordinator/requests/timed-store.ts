@@ -36,7 +36,7 @@ import { LatencyHistogram } from "./latency-histogram.ts"
 import { PendingWork } from "./pending-work.ts"
 import { OPERATION, type OperationHistograms } from "./request-latencies.ts"
 import { CurrentTrace } from "./trace.ts"
-import { type ReadCounts, tracedApply, tracedDerive, tracedRead } from "./traced-store.ts"
+import { type ReadCounts, traceExamined, tracedApply, tracedDerive, tracedRead } from "./traced-store.ts"
 
 /** Sampling intervals; both are powers of two. */
 const OPERATIONS_PER_TIMING = 16
@@ -117,7 +117,12 @@ export class TimedStore implements LocalStore {
     if (trace === null) return this.#apply(bytes, source, derive, timeoutMs)
     const tables = tablesOf(bytes).map((id) => this.#tableById(id))
     const traced = derive === null ? null : tracedDerive(trace, derive, this.#tableById)
-    return tracedApply(trace, tables, derive !== null, () => this.#apply(bytes, source, traced, timeoutMs))
+    return tracedApply(trace, tables, derive !== null, () => {
+      const before = this.rowsMerged()
+      const applied = this.#apply(bytes, source, traced, timeoutMs)
+      traceExamined(trace, this.rowsMerged() - before)
+      return applied
+    })
   }
 
   #apply(bytes: Buffer, source: ApplySource, derive: Derive | null, timeoutMs: number): MaybePromise<LogPosition> {
@@ -305,6 +310,9 @@ export class TimedStore implements LocalStore {
   stats(table: TableId): TableStats {
     return this.#store.stats(table)
   }
+  rowsMerged(table?: TableId): number {
+    return this.#store.rowsMerged?.(table) ?? 0
+  }
 }
 
 /** Forwards a read to a sink, and counts its rows, tombstones and SSTables. */
@@ -312,6 +320,7 @@ class ReadCounter implements RowSink, ReadCounts {
   rows = 0
   tombstones = 0
   sstables = 0
+  storedRows = 0
   readonly ignoresRangeTombstones: boolean
   readonly maxBytes: number | undefined
   readonly #sink: RowSink
@@ -325,6 +334,10 @@ class ReadCounter implements RowSink, ReadCounts {
   merged(sstables: number): void {
     this.sstables = sstables
     this.#sink.merged?.(sstables)
+  }
+  examined(rows: number): void {
+    this.storedRows += rows
+    this.#sink.examined?.(rows)
   }
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
     if (deletion !== null) this.tombstones++

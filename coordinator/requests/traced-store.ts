@@ -15,6 +15,8 @@ export interface ReadCounts {
   readonly tombstones: number
   /** The number of SSTables that contained part of the partition. */
   readonly sstables: number
+  /** The rows examined, including those that a deletion covers and those that the response omits. */
+  readonly storedRows: number
 }
 
 /**
@@ -68,8 +70,13 @@ export function tracedRead(
   else trace.event(`Executing seq scan across ${sstables} sstables on ${table.name}${rangeText(table, target.range)}`)
   return whenDone(read(), () => {
     if (target.kind === "partition") trace.event(`Merged data from memtables and ${counts.sstables} sstables`)
+    traceExamined(trace, counts.storedRows)
     trace.event(`Read ${counts.rows} live rows and ${counts.tombstones} tombstone cells`)
   })
+}
+
+export function traceExamined(trace: Trace, rows: number): void {
+  if (rows > 0) trace.event(`Examined ${rows} stored rows`)
 }
 
 /** Calls `onSuccess` once `work` has succeeded. A failure is traced by the code that responds to the request. */

@@ -357,6 +357,12 @@ function tableFamilies(
       samples: one(labelled.reduce((sum, { stats }) => sum + stats.diskBytes, 0)),
     },
     {
+      name: "belvedere_rows_merged_total",
+      type: "counter",
+      help: "Stored rows, live or dead, examined by reads, scans and reads before writes.",
+      samples: one(local.rowsMerged()),
+    },
+    {
       name: "cassandra_table_operation_latency_seconds",
       type: "summary",
       help: "Latency of local reads and writes of the table.",

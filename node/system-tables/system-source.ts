@@ -43,7 +43,7 @@ export interface NodeActivity {
   requests(): Pick<RequestLatencies, "of" | "conditional" | "slow">
   batchSizes(): StatementExecutor["batchSizes"]
   /** Statistics on reads and writes of this node's own store, for any coordinator. */
-  readonly local: Pick<TimedStore, "of">
+  readonly local: Pick<TimedStore, "of" | "rowsMerged">
 }
 
 export interface SizeEstimator {

@@ -90,7 +90,10 @@ export class FlatDerivation {
     const { dropped } = table.schema
     if (dropped !== null && dropped.hidden.touches(bytes, item)) return false
     const found = this.#findInMemtable(bytes, item, table)
-    if (found === FOUND.usual) return this.#derive(this.#existing, bytes, table, derive, out)
+    if (found === FOUND.usual) {
+      table.rowsMerged++
+      return this.#derive(this.#existing, bytes, table, derive, out)
+    }
     if (found === FOUND.nothing) return this.#derive(null, bytes, table, derive, out)
     const clustering = bytes.subarray(incoming.clusteringStart, incoming.clusteringEnd)
     merge.open(table.schema)
@@ -100,11 +103,7 @@ export class FlatDerivation {
       readUint32(bytes, MUTATION_TOKEN_AT + 4),
       bytes.subarray(MUTATION_KEY_AT, keyEnd(bytes, 0)),
     )
-    merge.begin(
-      [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }],
-      false,
-      table.tombstones,
-    )
+    merge.begin([{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }], false, table)
     try {
       if (merge.deletion !== null || merge.tombstones.length > 0) return false
       if (!merge.next()) return this.#derive(null, bytes, table, derive, out)

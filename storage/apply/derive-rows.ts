@@ -396,7 +396,7 @@ class UpdateDerivation {
   #open(slices: readonly ClusteringSlice[]): void {
     this.#merge.open(this.#table.schema)
     this.#table.addStored(this.#merge, this.#token.high, this.#token.low, this.#key)
-    this.#merge.begin(slices, false, this.#table.tombstones)
+    this.#merge.begin(slices, false, this.#table)
   }
 
   /** Returns the stored row with any covering range or partition tombstone applied. REQUIRES: the merge is open. */
@@ -449,7 +449,7 @@ class UpdateDerivation {
     const merge = this.#out.deferredMerge
     merge.open(this.#table.schema)
     if (!this.#table.addDeferred(merge, this.#token.high, this.#token.low, this.#key)) return null
-    merge.begin([], false, this.#table.tombstones)
+    merge.begin([], false, this.#table)
     const cover = merge.covering(clustering, 0, clustering.length)
     merge.close()
     return cover

@@ -29,7 +29,8 @@ export function isKnownEntry(bytes: Buffer, tables: ReadonlyMap<TableId, TableSt
   if (readUint16(bytes, MUTATION_UPDATES_AT) !== 1 || hasPartitionDeletion(bytes, update)) return false
   const items = itemsAt(bytes, update)
   if (readUint32(bytes, items) !== 1) return false
-  const { active } = tables.get(readUint32(bytes, update)) as TableStore
+  const table = tables.get(readUint32(bytes, update)) as TableStore
+  const { active } = table
   const partition = active.find(
     readInt32(bytes, MUTATION_TOKEN_AT),
     readUint32(bytes, MUTATION_TOKEN_AT + 4),
@@ -41,6 +42,7 @@ export function isKnownEntry(bytes: Buffer, tables: ReadonlyMap<TableId, TableSt
   const item = items + 4
   const position = active.rows.search(partition, bytes, clusteringStart(item), clusteringEnd(bytes, item))
   if (!active.rows.found) return false
+  table.rowsMerged++
   const { arena } = active
   const size = itemSize(bytes, item)
   for (let fragment = active.rows.row(partition, position); fragment !== 0;) {

@@ -37,6 +37,12 @@ export type Step = (typeof STEP)[keyof typeof STEP]
 /** The cost of merging a row, relative to returning one in place. */
 const MERGED_ROW = 2
 
+/** The table that a read merges. Flushes and compactions have none. */
+export interface ReadTable {
+  readonly tombstones: RangeTombstoneCache
+  rowsMerged: number
+}
+
 /**
  * A reusable merging iterator. For each partition, call `open`, `add`, `begin`, then `next` or `step` repeatedly, and
  * `close`.
@@ -75,6 +81,7 @@ export class PartitionMerge {
   placeBytes: Buffer = NO_BYTES
   placeAt = 0
   #started = false
+  #read: ReadTable | null = null
   #slices: readonly ClusteringSlice[] = EVERY_ROW
   #reversed = false
   readonly #fragments = new Fragments()
@@ -120,11 +127,12 @@ export class PartitionMerge {
   }
 
   /**
-   * Sets the slices to read, and merges the partition deletions and range tombstones. Range tombstones go through
-   * `cache` if it is given.
+   * Sets the slices to read, and merges the partition deletions and range tombstones. If `read` is given, it caches
+   * the range tombstones and counts the rows.
    */
-  begin(slices: readonly ClusteringSlice[], reversed: boolean, cache: RangeTombstoneCache | null = null): void {
+  begin(slices: readonly ClusteringSlice[], reversed: boolean, read: ReadTable | null = null): void {
     const table = this.#table as TableSchema
+    this.#read = read
     this.#slices = slices
     this.#reversed = reversed
     this.#started = false
@@ -139,7 +147,9 @@ export class PartitionMerge {
       (source) => source.hasRangeTombstones,
     )
     this.tombstones =
-      cache === null ? disjointTombstonesOf(sources, this.deletion, table) : cache.of(sources, this.deletion, table)
+      read === null
+        ? disjointTombstonesOf(sources, this.deletion, table)
+        : read.tombstones.of(sources, this.deletion, table)
   }
 
   /** Makes the static row the current row. Returns false if there is none. Call this before `next`. */
@@ -147,7 +157,9 @@ export class PartitionMerge {
     const fragments = this.#fragments
     fragments.clear()
     for (let index = 0; index < this.#allCount; index++) (this.#all[index] as PartitionSource).addStatic(fragments)
-    return fragments.count > 0 && this.#emit(this.deletion)
+    if (fragments.count === 0) return false
+    if (this.#read !== null) this.#read.rowsMerged++
+    return this.#emit(this.deletion)
   }
 
   /** Advances to the next surviving row, skipping any number of deleted ones. Returns false at the end. */
@@ -162,6 +174,7 @@ export class PartitionMerge {
   step(): Step {
     if (!this.#started) this.#start()
     if (this.#count === 0) return STEP.end
+    if (this.#read !== null) this.#read.rowsMerged++
     const found = this.#count === 1 ? this.#stepSingleSource(0) : this.#mergeNext()
     return found ? STEP.row : STEP.nothing
   }
@@ -180,6 +193,7 @@ export class PartitionMerge {
       this.#all[index] = null
       this.#sources[index] = null
     }
+    this.#read = null
     this.#allCount = 0
     this.#count = 0
   }

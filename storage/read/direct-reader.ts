@@ -77,7 +77,7 @@ export class DirectReader {
     try {
       store.addStored(merge, read.tokenHigh, read.tokenLow, read.key, walk === null ? read.slices : slices)
       if (merge.isEmpty) return true
-      merge.begin(slices, read.reversed, store.tombstones)
+      merge.begin(slices, read.reversed, store)
       if (store.schema.statics.length > 0 && merge.static()) return false
       merge.work = 0
       for (;;) {
@@ -160,6 +160,7 @@ function readRow(
     return false
   if (!source.isSingle || hasHiddenCells(store, bytes, at)) return false
   if (!isNewerThanFiles(store, older, read, bytes, at, sink) && isInFiles(store, older, read)) return false
+  store.rowsMerged++
   if (isLiveRow(bytes, at, read.nowSeconds)) sink.directRow(bytes, at)
   return true
 }

@@ -89,7 +89,7 @@ export class ObservedEntries implements EntryStore {
         const order = compareTokens(token, end.token) || (end.key === null ? 0 : key.compare(end.key))
         if (order > 0 || (order === 0 && end.prefix.length === 0 && end.side < 0)) return
         walk.open(merge, table.schema)
-        merge.begin([sliceBetween(start, end, key)], false, table.tombstones)
+        merge.begin([sliceBetween(start, end, key)], false, table)
         while (merge.next()) if (!visit(token, key, merge.bytes, merge.at)) return
         merge.close()
       }
@@ -208,7 +208,7 @@ function begin(
 ): void {
   merge.open(table.schema)
   table.addSources(merge, token.high, token.low, key, slices)
-  merge.begin(slices, false, table.tombstones)
+  merge.begin(slices, false, table)
 }
 
 /** Returns the part of a partition that lies between two positions. REQUIRES: neither excludes the whole partition. */

@@ -127,11 +127,13 @@ export class ReadRun {
   run(store: TableStore): boolean {
     const command = this.#command as ReadCommand
     const { target } = command
+    const { rowsMerged } = store
     this.#merge.work = 0
     this.#isPaused = false
     if (target.kind === "range") this.#range(store, target.range)
     else if (this.#position === null || this.#position.clustering !== null)
       this.#onePartition(store, target.token, target.key)
+    this.#sink?.examined?.(store.rowsMerged - rowsMerged)
     if (this.#isPaused) return false
     this.#command = null
     this.#sink = null
@@ -223,11 +225,7 @@ export class ReadRun {
     const walk =
       omissions?.kind === "hiddenEntries" && slices.length === 1 ? (this.#walk ??= this.#caches.newWalk()) : null
     const maxWork = merge.work + this.#rowsPerChunk
-    merge.begin(
-      walk?.begin(store, token.high, asBuffer(key), slices, command) ?? slices,
-      command.reversed,
-      store.tombstones,
-    )
+    merge.begin(walk?.begin(store, token.high, asBuffer(key), slices, command) ?? slices, command.reversed, store)
     if (!this.#isInPartition) this.#beginPartition(token, key, slices)
     this.#isInPartition = false
     this.#rows(token, key, maxWork, walk)

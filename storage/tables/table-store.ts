@@ -86,6 +86,8 @@ export class TableStore {
   listeners: TableListeners | null = null
   /** Incremented by each applied update, and when data is ingested, truncated or quarantined. */
   changes = 0
+  /** See `LocalStore.rowsMerged`. A path that reads a row without a PartitionMerge counts it here. */
+  rowsMerged = 0
   /** Tracks where on the ring the table was written. Null until one of its views is refreshed. */
   marks: WriteMarks | null = null
   /** Large deletions that reads must apply, although they are in no regular memtable or SSTable yet. */
