@@ -89,6 +89,9 @@ forSeeds("no request fails or stalls in a rolling restart", 20, (seed) =>
       cluster.kill(node)
       await cluster.sleep([10, 500, 5000][(seed + node) % 3]!)
       await cluster.restart(node)
+      // Without a lease, this node's reads would wait for an election if the leader stopped next.
+      const { metadata, ports } = cluster.node(node).parts
+      expect(metadata.mayBeStale(ports.clock.monotonicMs())).toBe(false)
       await cluster.simulation.run(() => cluster.isStable, { maxMs: 10_000 })
     }
   }),

@@ -94,6 +94,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
     )
   }
   await applyViewSemantics(parts)
+  await acquireLease(parts)
   await watch.checkAdmitted()
   await openBinary(parts)
   parts.isReady = true
@@ -276,6 +277,16 @@ async function untilPeersSeen({ ports: { clock }, metadata, heartbeats, self }: 
   const isComplete = (): boolean =>
     [...metadata.current().nodes.keys()].every((node) => node === self || heartbeats.isAlive(node))
   while (!isComplete() && clock.monotonicMs() < deadlineMs) await clock.sleep(10)
+}
+
+/**
+ * Gets a metadata lease before the node reports that it is ready. A rolling restart may stop the leader next, and
+ * without a lease every read would wait for the election. There is no leader to wait for while most voters are down.
+ */
+async function acquireLease({ ports: { clock }, metadata, heartbeats, self }: NodeParts): Promise<void> {
+  const live = metadata.voters.filter((node) => node === self || heartbeats.isAlive(node))
+  if (2 * live.length > metadata.voters.length && metadata.mayBeStale(clock.monotonicMs()))
+    await metadata.catchUpToLatest()
 }
 
 function peerChanged(
