@@ -20,7 +20,6 @@ class Load {
   readonly failures: string[] = []
   rows = FIRST_ROWS
   readonly #cluster: SimulatedCluster
-  readonly #clients = new Map<number, CqlClient>()
   readonly #ended: Promise<unknown>
   #turn = 0
   #isStopped = false
@@ -37,11 +36,13 @@ class Load {
 
   async #run(): Promise<void> {
     const { clock } = this.#cluster.simulation
+    // A connection carries one request at a time, so the loops cannot share them.
+    const clients = new Map<number, CqlClient>()
     while (!this.#isStopped) {
       const k = this.rows++
       for (const text of [`INSERT INTO ks.t (k, v) VALUES (${k}, ${k})`, `SELECT v FROM ks.t WHERE k = ${k}`]) {
         const startMs = clock.monotonicMs()
-        const error = await this.#send(text)
+        const error = await this.#send(clients, text)
         const ms = clock.monotonicMs() - startMs
         if (error !== null || ms > MAX_REQUEST_MS) this.failures.push(`${text}: ${error ?? "done"} after ${ms} ms`)
         await clock.sleep(PAUSE_MS)
@@ -49,11 +50,11 @@ class Load {
     }
   }
 
-  async #send(text: string): Promise<string | null> {
+  async #send(clients: Map<number, CqlClient>, text: string): Promise<string | null> {
     const { nodes } = this.#cluster.state
     const first = this.#turn++ % nodes.length
     for (const { node } of [...nodes.slice(first), ...nodes.slice(0, first)]) {
-      const response = await this.#clientOf(node)
+      const response = await this.#clientOf(clients, node)
         .then((client) => client.query(text, { consistency: CONSISTENCY.quorum }))
         .catch(() => null)
       if (response !== null) return response.opcode === OPCODE.error ? errorOf(response).message : null
@@ -61,9 +62,9 @@ class Load {
     return "no node answered"
   }
 
-  async #clientOf(node: number): Promise<CqlClient> {
-    if (this.#clients.get(node)?.isClosed !== false) this.#clients.set(node, await connect(this.#cluster, node))
-    return this.#clients.get(node)!
+  async #clientOf(clients: Map<number, CqlClient>, node: number): Promise<CqlClient> {
+    if (clients.get(node)?.isClosed !== false) clients.set(node, await connect(this.#cluster, node))
+    return clients.get(node)!
   }
 }
 
