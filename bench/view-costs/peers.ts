@@ -82,27 +82,29 @@ export function startTurso(): Engine {
 export function startPostgres(): Engine {
   const server = new PostgresServer()
   let refresh = ""
-  const measured = (script: string, warmUp = ""): { lines: string[]; cpuUs: number } => {
-    // One process does all the work, and reports its own time.
-    const clock = "SELECT split_part(pg_read_file('/proc/self/schedstat'), ' ', 1);"
-    const setUp = `SET max_parallel_workers_per_gather = 0;\n\\o /dev/null\n${clock} ${warmUp}\n\\o`
-    const lines = server.run([setUp, clock, script, clock].join("\n")).trim().split("\n")
-    return { lines: lines.slice(1, -1), cpuUs: (Number(lines.at(-1)) - Number(lines[0])) / 1000 }
-  }
   return {
     load: async (workload, rows) => void server.run(`${schemaOf(workload)} ${scriptOf(rows)} VACUUM ANALYZE;`),
     createView: async (query) => {
       refresh = "REFRESH MATERIALIZED VIEW v;"
-      return measured(`CREATE MATERIALIZED VIEW v AS ${query};`).cpuUs
+      return measured(server, `CREATE MATERIALIZED VIEW v AS ${query};`).cpuUs
     },
     dropView: async () => void server.run("DROP MATERIALIZED VIEW IF EXISTS v"),
-    change: async (changes) => measured(`${scriptOf(changes)} ${refresh}`).cpuUs,
+    change: async (changes) => measured(server, `${scriptOf(changes)} ${refresh}`).cpuUs,
     read: async () => {
-      const { lines, cpuUs } = measured("SELECT * FROM v;", "SELECT * FROM v LIMIT 0;")
+      const { lines, cpuUs } = measured(server, "SELECT * FROM v;", "SELECT * FROM v LIMIT 0;")
       return { rows: lines.map((line) => line.split("|")), cpuUs }
     },
     stop: async () => server.stop(),
   }
+}
+
+/** Runs a script after its warm-up, and returns its output and CPU time. */
+export function measured(server: PostgresServer, script: string, warmUp = ""): { lines: string[]; cpuUs: number } {
+  // One process does all the work, and reports its own time.
+  const clock = "SELECT split_part(pg_read_file('/proc/self/schedstat'), ' ', 1);"
+  const setUp = `SET max_parallel_workers_per_gather = 0;\n\\o /dev/null\n${clock} ${warmUp}\n\\o`
+  const lines = server.run([setUp, clock, script, clock].join("\n")).trim().split("\n")
+  return { lines: lines.slice(1, -1), cpuUs: (Number(lines.at(-1)) - Number(lines[0])) / 1000 }
 }
 
 /** `\;` makes psql send 64 statements at a time. */

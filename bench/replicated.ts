@@ -1,0 +1,88 @@
+// Measures aggregate views over a large table on three nodes, at replication factor 3 and QUORUM, beside PostgreSQL.
+// Linux only.
+//
+//   .ci/postgresql npm run bench -- replicated [--rows 1000000,5000000] [--views none,status,top10,summary,category]
+//     [--forms entries,totals] [--engines belvedere,postgres] [--steps burst,steady,missed,crash,join]
+//     [--changes 15000] [--profile DIRECTORY]
+//
+// Each view and form starts from a copy of the same loaded cluster, with the view scrub paused. The view "none" stands
+// for the tables alone. A cost is the CPU time of all nodes until they are idle again, and the stored rows that they
+// examined. Every step ends by comparing the view with a model.
+//
+//   build    CREATE, a flush and the first read; PostgreSQL runs REFRESH on its one copy
+//   burst    each of --changes changes with 256 in flight, after as many to warm up
+//   steady   each change at 1,000 a second; then the elapsed time of reads during such changes
+//   missed   a node that was stopped cleanly for --changes changes: the first read through it, and all from its start
+//   crash    the same for a node that was killed, and has missed nothing
+//   join     adding a fourth node, and the next read
+import { cpSync, mkdtempSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { parseArgs } from "node:util"
+import { postgresRefreshSeconds } from "./replicated/postgres.ts"
+import { ShopNodes } from "./replicated/shop-nodes.ts"
+import { Shop, VIEWS, definitionOf } from "./replicated/shop.ts"
+import { type Figures, STEPS, ViewRun } from "./replicated/view-run.ts"
+import { printTable } from "./report.ts"
+
+const OPTIONS = {
+  rows: { type: "string", default: "1000000" },
+  views: { type: "string", default: "none,status,top10" },
+  forms: { type: "string", default: "entries,totals" },
+  engines: { type: "string", default: "belvedere,postgres" },
+  steps: { type: "string", default: STEPS.join() },
+  changes: { type: "string", default: "15000" },
+  profile: { type: "string" },
+} as const
+
+export async function benchReplicated(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({ args: [...args], options: OPTIONS })
+  const views = chosen(values.views, ["none", ...Object.keys(VIEWS)])
+  const forms = chosen(values.forms, ["entries", "totals"])
+  const engines = chosen(values.engines, ["belvedere", "postgres"])
+  const steps = chosen(values.steps, STEPS)
+  for (const rows of values.rows.split(",").map(Number)) {
+    const columns = new Map<string, Figures>()
+    const directory = mkdtempSync(join(tmpdir(), "belvedere-bench-"))
+    const [loaded, copy] = [join(directory, "loaded"), join(directory, "copy")]
+    const measure = async (view: string, form: string): Promise<void> => {
+      rmSync(copy, { recursive: true, force: true })
+      cpSync(loaded, copy, { recursive: true })
+      await ShopNodes.use(copy, values.profile ?? null, async (nodes) => {
+        const run = new ViewRun(nodes, new Shop(rows), VIEWS[view], Number(values.changes))
+        columns.set(`${view} ${form}`.trim(), run.figures)
+        await run.measure(view === "none" ? null : definitionOf(view, form), steps)
+        console.log(JSON.stringify({ rows, view, form, ...run.figures }))
+      })
+    }
+    try {
+      if (engines.includes("postgres"))
+        for (const [view, seconds] of postgresRefreshSeconds(rows, views))
+          columns.set(`${view} postgres`, { "build s": seconds })
+      if (!engines.includes("belvedere")) continue
+      await ShopNodes.use(loaded, null, (nodes) => nodes.load(new Shop(rows)))
+      for (const view of views) for (const form of view === "none" ? [""] : forms) await measure(view, form)
+    } finally {
+      rmSync(directory, { recursive: true })
+      print(rows, columns)
+    }
+  }
+}
+
+/** Returns the names in a list that is separated by commas, in the order of `known`. */
+function chosen<T extends string>(list: string, known: readonly T[]): T[] {
+  const names = list.split(",").filter((name) => name !== "")
+  for (const name of names) if (!known.includes(name as T)) throw new Error(`unknown ${name}: choose among ${known}`)
+  return known.filter((name) => names.includes(name))
+}
+
+function print(rows: number, columns: ReadonlyMap<string, Figures>): void {
+  const longestFirst = [...columns.values()].map(Object.keys).sort((a, b) => b.length - a.length)
+  printTable(
+    [...new Set(longestFirst.flat())].map((figure) => ({
+      figure,
+      rows,
+      ...Object.fromEntries([...columns].map(([name, figures]) => [name, figures[figure] ?? null])),
+    })),
+  )
+}

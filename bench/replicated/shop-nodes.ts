@@ -1,0 +1,190 @@
+// The node processes of ../replicated.ts. Nodes 1 and 2 coordinate the writes, so that node 3 can be stopped.
+import { existsSync } from "node:fs"
+import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
+import type { Connection } from "../../cli/client/connection.ts"
+import type { Prepared } from "../../cli/client/response.ts"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { encodeInt32 } from "../../data/types/integers.ts"
+import { decodeValue } from "../../data/types/type-operations.ts"
+import { pauseScrubs } from "../cluster.ts"
+import { connectTo } from "../cql-connection.ts"
+import { residentMiB, scheduledUs } from "../process-cpu.ts"
+import { type ServerProcess, startNode } from "../server-process.ts"
+import type { Change, Rows } from "../view-costs/workload.ts"
+import { type Shop, TABLES } from "./shop.ts"
+
+const NETWORK = "127.64.10"
+const OPTIONS = `--seeds ${NETWORK}.1:7000 --view-semantics sql --no-auto-snapshot --read-timeout 60000 --range-timeout 60000 --write-timeout 60000`
+/** Longer than the delays after which nodes begin background work. */
+const QUIET_MS = 1500
+const IDLE_FRACTION_OF_CORE = 0.04
+
+/** The totals of all running nodes. */
+export interface Usage {
+  readonly cpuUs: number
+  readonly rows: number
+}
+
+interface Member {
+  readonly server: ServerProcess
+  readonly connection: Connection
+  readonly prepared: Map<string, Promise<Prepared>>
+}
+
+export class ShopNodes {
+  readonly #directory: string
+  readonly #profile: string | null
+  readonly #members = new Map<number, Member>()
+  #lastMicros = 0
+
+  /** Runs `work` with three nodes. They form a new cluster unless the directory exists. */
+  static async use(
+    directory: string,
+    profile: string | null,
+    work: (nodes: ShopNodes) => Promise<void>,
+  ): Promise<void> {
+    const nodes = new ShopNodes(directory, profile)
+    try {
+      const isNew = !existsSync(directory)
+      if (isNew) await nodes.start(1, ["--begin"])
+      const starts = (isNew ? [2, 3] : [1, 2, 3]).map((node) => nodes.start(node))
+      await Promise.allSettled(starts)
+      await Promise.all(starts)
+      await work(nodes)
+    } finally {
+      await Promise.all([...nodes.#members.keys()].map((node) => nodes.stop(node)))
+    }
+  }
+
+  private constructor(directory: string, profile: string | null) {
+    this.#directory = directory
+    this.#profile = profile
+  }
+
+  async start(node: number, more: readonly string[] = []): Promise<void> {
+    const address = `${NETWORK}.${node}`
+    const server = await startNode(
+      address,
+      this.#profile,
+      [...OPTIONS.split(" "), ...more],
+      join(this.#directory, address),
+    )
+    const connection = await connectTo(address, server.port)
+    this.#members.set(node, { server, connection, prepared: new Map() })
+    if (more.includes("--begin"))
+      await connection.query(
+        "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
+      )
+    await connection.query("USE bench")
+  }
+
+  async stop(node: number, isCrash = false): Promise<void> {
+    const { server, connection } = this.#member(node)
+    this.#members.delete(node)
+    connection.close()
+    if (isCrash) process.kill(server.pid, "SIGKILL")
+    await server.stop()
+  }
+
+  async load(shop: Shop): Promise<void> {
+    for (const table of TABLES) await this.query(`CREATE TABLE ${table}`)
+    await this.write(shop.rows(), 2048)
+    await this.flush()
+    await this.untilIdle()
+  }
+
+  /** Sends the changes in batches. With a period, one batch is due that often. */
+  async write(changes: Iterable<Change>, batchSize: number, periodMs = 0): Promise<void> {
+    const batch: Promise<unknown>[] = []
+    let dueMs = performance.now()
+    for (const change of changes) {
+      if (batch.push(this.#send(change, 1 + (batch.length % 2))) < batchSize) continue
+      await Promise.all(batch.splice(0))
+      dueMs += periodMs
+      const earlyMs = dueMs - performance.now()
+      if (earlyMs > 0) await sleep(earlyMs)
+    }
+    await Promise.all(batch)
+  }
+
+  async query(text: string, node = 1): Promise<Rows> {
+    const { rows, columns } = await this.#member(node).connection.query(text, { consistency: CONSISTENCY.quorum })
+    return rows.map((row) => columns.map(({ type }, at) => row[at] && decodeValue(type, row[at])))
+  }
+
+  async flush(): Promise<void> {
+    await this.#askAll("operations/flush?keyspace=bench", "POST")
+  }
+
+  pauseScrubs(): Promise<void> {
+    return pauseScrubs(this.#member(1).server.address)
+  }
+
+  /** Returns the sum of a metric over the nodes. */
+  async metric(name: string): Promise<number> {
+    const samples = (await this.#askAll("metrics", "GET")).join("").matchAll(new RegExp(`^${name}\\b.* (\\S+)$`, "gm"))
+    return [...samples].reduce((sum, [, value]) => sum + Number(value), 0)
+  }
+
+  /** Measures `work`, during which no node may stop. If it returns a CPU time, the measurement ends there. */
+  async usageOf(work: () => Promise<number | void>): Promise<Usage> {
+    const rows = (): Promise<number> => this.metric("belvedere_rows_merged_total")
+    const rowsBefore = await rows()
+    const beforeUs = await this.#cpuUs()
+    const cpuUs = ((await work()) ?? (await this.#cpuUs())) - beforeUs
+    return { cpuUs, rows: (await rows()) - rowsBefore }
+  }
+
+  /** Returns the nodes' CPU time at the start of the first quiet period without hints. */
+  async untilIdle(): Promise<number> {
+    for (let left = 2400; left > 0; left--) {
+      const beforeUs = await this.#cpuUs()
+      await sleep(QUIET_MS)
+      const fraction = ((await this.#cpuUs()) - beforeUs) / (1000 * QUIET_MS * this.#members.size)
+      if (fraction < IDLE_FRACTION_OF_CORE && (await this.metric("cassandra_storage_hints_bytes")) === 0)
+        return beforeUs
+    }
+    throw new Error("the nodes did not become idle")
+  }
+
+  get largestMiB(): number {
+    return [...this.#members.values()].reduce((most, { server }) => Math.max(most, residentMiB(server.pid)), 0)
+  }
+
+  async #cpuUs(): Promise<number> {
+    // The kernel adds a thread's latest time when it stops running.
+    await sleep(1)
+    return [...this.#members.values()].reduce((sum, { server }) => sum + scheduledUs(server.pid), 0)
+  }
+
+  async #send({ text, values }: Change, node: number): Promise<unknown> {
+    const { connection, prepared } = this.#member(node)
+    // A batch may change a row twice, through different coordinators.
+    const micros = (this.#lastMicros = Math.max(this.#lastMicros + 1, 1000 * Date.now()))
+    const statement = prepared.get(text) ?? connection.prepare(text)
+    prepared.set(text, statement)
+    return connection.execute(await statement, {
+      values: values.map((value) => (typeof value === "number" ? encodeInt32(value) : Buffer.from(value))),
+      consistency: CONSISTENCY.quorum,
+      timestamp: [Math.floor(micros / 2 ** 32), micros % 2 ** 32],
+    })
+  }
+
+  #askAll(path: string, method: string): Promise<string[]> {
+    return Promise.all(
+      [...this.#members.values()].map(async ({ server }) => {
+        const response = await fetch(`http://${server.address}:7199/${path}`, {
+          method,
+          headers: { connection: "close" },
+        })
+        if (!response.ok) throw new Error(`${path}: ${await response.text()}`)
+        return response.text()
+      }),
+    )
+  }
+
+  #member(node: number): Member {
+    return this.#members.get(node) as Member
+  }
+}
