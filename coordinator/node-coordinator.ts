@@ -31,7 +31,8 @@ import type { TruncationBarrier } from "./cluster/truncation-barrier.ts"
 import { BatchLog, type BatchPart } from "./batchlog/batch-log.ts"
 import { BatchTracker } from "./batchlog/batch-tracker.ts"
 import { CounterWrites } from "./counters/counter-writes.ts"
-import { GroupRead, type GroupReadParts } from "./views/aggregates/group-reads.ts"
+import { GroupRead } from "./views/aggregates/group-reads.ts"
+import { type GroupReadParts, GroupReplicas } from "./views/aggregates/group-replicas.ts"
 import { GroupScan } from "./views/aggregates/group-scans.ts"
 import { GROUP_LEVEL, SCAN_LEVEL } from "../data/view-groups.ts"
 import { AggregateCache } from "./views/aggregates/aggregate-cache.ts"
@@ -270,7 +271,7 @@ export class NodeCoordinator implements Coordinator {
     const isScan = command.aggregateLevel === SCAN_LEVEL
     const isSide = command.table.view?.join !== undefined || command.table.view?.groups === undefined
     if (!isSide || supports(this.#metadata, "sideAggregates"))
-      return new (isScan ? GroupScan : GroupRead)(parts, command, level).start(sink, completion)
+      return new (isScan ? GroupScan : GroupRead)(new GroupReplicas(parts, level), command).start(sink, completion)
     if (isScan) sink.scanEnded(false)
     else sink.aggregates(null)
     completion.done(null)

@@ -4,7 +4,7 @@
 import type { Buffer } from "../runtime/pure.ts"
 import type { ClusteringSlice } from "./read-command.ts"
 import type { ColumnSchema, TableId, TableSchema } from "./schema.ts"
-import type { Token } from "./topology.ts"
+import type { Token, TokenRange } from "./topology.ts"
 import { keyFormOf } from "./types/key-form.ts"
 
 const INDISTINCT: ReadonlySet<string> = new Set(["boolean", "float", "double"])
@@ -95,8 +95,10 @@ export interface EntryObserver {
   changing(key: Buffer, clustering: Buffer): EntryChange | null
   /** Reports that compaction has purged deleted or expired data. This affects only reads as of an earlier time. */
   purged(): void
+  /** Reports that a stream or a cleanup may have changed any entry in these ranges. */
+  replaced(ranges: readonly TokenRange[]): void
   /**
-   * Reports that any entry may have changed, because SSTables were added or removed, or the view was truncated or
+   * Reports that any entry may have changed, for example because an SSTable is damaged, or the view was truncated or
    * dropped. The observer gets no further calls.
    */
   lost(): void

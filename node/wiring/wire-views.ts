@@ -23,6 +23,7 @@ import type { StateFileName } from "../support/state-files.ts"
 import type { Base } from "./base.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
 import type { StorageParts } from "./wire-storage.ts"
+import { CacheWarmer } from "../../coordinator/views/aggregates/cache-warmer.ts"
 import { RestartCheckpoint, type RestartDeps } from "../../coordinator/views/restart-checkpoint.ts"
 import { ownVersion } from "../support/own-version.ts"
 import { ViewStalls } from "../../coordinator/views/jobs/view-stalls.ts"
@@ -34,6 +35,7 @@ export interface ViewWorkParts {
   readonly dirtyWork: DirtyRangeRepair
   readonly stages: Stages
   readonly viewCheckpoint: RestartCheckpoint
+  readonly cacheWarmer: CacheWarmer
   readonly omittedRows: OmittedRows
   readonly viewStalls: ViewStalls
   readonly viewJobs: ViewJobs
@@ -99,6 +101,7 @@ export function wireViewWork(
     scrubber,
     stages,
     viewCheckpoint: wireCheckpoint({ ...shared, store: local, stages, cache: coordinator.aggregateCache }, base),
+    cacheWarmer: new CacheWarmer(jobDeps),
     dirtyWork: new DirtyRangeRepair({ ...shared, scrubs: scrubber.dirty }),
     viewStalls: new ViewStalls(jobDeps),
     viewJobs: new ViewJobs({ ...jobDeps, file: fileOf("view-jobs"), isLeader: () => metadata.isLeader }),

@@ -7,7 +7,7 @@ import type { ClusteringSlice } from "../../data/read-command.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
 import type { TableId } from "../../data/schema.ts"
 import { compareTokens, tokenOf } from "../../data/token.ts"
-import type { Token } from "../../data/topology.ts"
+import type { Token, TokenRange } from "../../data/topology.ts"
 import type { EntryChange, EntryObserver, EntryStore, ScanPosition } from "../../data/view-groups.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -122,6 +122,9 @@ class ObservedTable implements Observation {
 
   purged(): void {
     this.#observer.purged()
+  }
+  replaced(ranges: readonly TokenRange[]): void {
+    this.#observer.replaced(ranges)
   }
   lost(): void {
     this.#table.observed = null

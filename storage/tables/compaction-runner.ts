@@ -8,6 +8,7 @@
 // 4. One atomic manifest change replaces the inputs with the outputs, and only then are the inputs removed. A crash
 //    before it leaves the outputs as orphans, and a crash after it the inputs. The next start removes orphans.
 import type { CompactionRecord } from "../../data/local-store.ts"
+import { complementOf } from "../../data/range-set.ts"
 import { toBigInt } from "../../data/timestamp.ts"
 import type { Background } from "./background.ts"
 import type { Flushes } from "./flushes.ts"
@@ -237,8 +238,8 @@ export class CompactionRunner {
     })
     if (!isLive) return false
     for (const entry of added) table.manifestEntries.set(entry.number, entry)
-    if (choice.owned !== undefined || choice.forgotten !== undefined || (purged !== null && mayRevealOldWrite(purged)))
-      table.invalidateCaches()
+    if (choice.owned !== undefined) table.invalidateCaches(complementOf(choice.owned))
+    if (choice.forgotten !== undefined || (purged !== null && mayRevealOldWrite(purged))) table.invalidateCaches()
     else if (purged !== null) table.observed?.purged()
     table.sstables = replace(table.sstables, (other) => inputs.includes(other), opened)
     if (choice.owned !== undefined) table.watches.touchAll()

@@ -119,7 +119,7 @@ export class Ingests {
       return false
     for (const entry of entries) table.manifestEntries.set(entry.number, entry)
     table.sstables = [...sstables, ...table.sstables]
-    table.dataChanged()
+    table.dataChanged(sstables.map(({ span }) => span))
     table.tombstones.clear()
     table.marks?.allWritten()
     for (const cache of table.vectors) cache.release()

@@ -35,7 +35,7 @@ import type { WriteMarks } from "./write-marks.ts"
 const LOG_START: LogPosition = { segment: 0, offset: 0 }
 
 /** Notifies the cache of an aggregate view's partial results when its stored rows change (read/observed-entries.ts). */
-export interface Observation extends Pick<EntryObserver, "purged" | "lost"> {
+export interface Observation extends Pick<EntryObserver, "purged" | "replaced" | "lost"> {
   /** Called instead of `putUpdate` to write to the active memtable. */
   put(bytes: Buffer, mutation: number, update: number, part: Part): void
 }
@@ -122,15 +122,16 @@ export class TableStore {
   }
 
   /** Forgets what is cached about the rows and tells the listeners, after a change other than a write. */
-  invalidateCaches(): void {
+  invalidateCaches(within?: readonly TokenRange[]): void {
     this.listeners?.anythingChanged()
-    this.observed?.lost()
+    if (within === undefined) this.observed?.lost()
+    else this.observed?.replaced(within)
     this.#forgetHiddenRanges()
   }
   /** Tells everything that follows the rows that any of them may have appeared or vanished. */
-  dataChanged(): void {
+  dataChanged(within?: readonly TokenRange[]): void {
     this.changes++
-    this.invalidateCaches()
+    this.invalidateCaches(within)
     this.watches.touchAll()
   }
 

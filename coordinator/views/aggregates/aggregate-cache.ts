@@ -1,5 +1,5 @@
-// A replica's cache of partial aggregates for the groups of GROUP BY views that have been read
-// (docs/views/aggregates.md). Such a view stores one row, called an entry, for each base row. A partial aggregate
+// A replica's cache of partial aggregates for the groups of GROUP BY views (docs/views/aggregates.md), which reads and
+// cache-warmer.ts fill. Such a view stores one row, called an entry, for each base row. A partial aggregate
 // is the state of the aggregate functions over a span, which is a run of consecutive entries of one group. Spans form
 // levels, from short ones up to the whole group (spans.ts). The cache is in memory and has a size limit.
 //
@@ -9,9 +9,12 @@
 // Scans over groups have a second, more compact cache, with the results of whole groups (group-blocks.ts).
 import { prefixOf } from "../../../cql/select/run/select-groups.ts"
 import type { RowSink } from "../../../data/local-store.ts"
+import { overlaps } from "../../../data/range-set.ts"
 import type { ReadCommand } from "../../../data/read-command.ts"
 import { itemSize } from "../../../data/row-format.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { rangeContains, tokenBefore, tokenOf } from "../../../data/token.ts"
+import type { TokenRange } from "../../../data/topology.ts"
 import {
   type EntryChange,
   type AggregateSizes,
@@ -20,16 +23,16 @@ import {
   SCAN_LEVEL,
   groupDepth,
 } from "../../../data/view-groups.ts"
-import type { Buffer } from "../../../runtime/pure.ts"
+import { Buffer } from "../../../runtime/pure.ts"
 import type { CoordinatorDeps } from "../../requests/coordinator-deps.ts"
 import { FAILURE, Refusal } from "../../requests/failure.ts"
 import { type EntryRange, sendSpans, entryRangeOf } from "./aggregate-messages.ts"
 import { GroupBlocks } from "./group-blocks.ts"
 import { GroupPageWalk, type PageWalkParts } from "./group-page-walk.ts"
-import { sendPage } from "./group-records.ts"
+import { type GroupPage, sendPage } from "./group-records.ts"
 import { EntryAggregator, type PartialAggregate } from "./partial-aggregate.ts"
 import { SpanWalk } from "./span-walk.ts"
-import { DEFAULT_AGGREGATE_SIZES, GroupSpans, type Span, rankOf } from "./spans.ts"
+import { type Boundary, DEFAULT_AGGREGATE_SIZES, GroupSpans, type Span, rankOf } from "./spans.ts"
 import type { GroupPosition } from "./group-position.ts"
 import { type SavedAggregates, loadBlock, loadGroup, saveBlock, saveGroup, sumUpperSpans } from "./saved-aggregates.ts"
 
@@ -65,6 +68,8 @@ export class AggregateCache {
   bytes = 0
   /** The number of entries that were read from storage to serve requests, since the node started. */
   entriesCounted = 0
+  /** Called when aggregates of a view are discarded for another reason than a write, an expiry or lack of room. */
+  onLost: (view: TableId) => void = () => undefined
   readonly blocks: GroupBlocks
   readonly #deps: CoordinatorDeps
   readonly #sizes: AggregateSizes
@@ -107,6 +112,22 @@ export class AggregateCache {
     return end === null && aggregate.failures === 0 ? view.aggregator.copy(aggregate) : null
   }
 
+  /** Whether groups may be cached before any read needs them. */
+  get hasSpareRoom(): boolean {
+    return this.#deps.store.entries !== undefined && Math.max(this.bytes, this.blocks.bytes) < this.#sizes.maxBytes / 2
+  }
+
+  /** Caches and returns one page of groups. REQUIRES: `hasSpareRoom`. */
+  warmPage(command: ReadCommand): GroupPage {
+    return this.#pageWalk(this.#deps.store.entries as EntryStore, this.#viewOf(command.table), command).page()
+  }
+
+  /** Caches as much of the range as one request would, and returns the position reached. REQUIRES: `hasSpareRoom`. */
+  warmGroup({ table, nowSeconds }: ReadCommand, range: EntryRange): Boundary {
+    const entries = this.#deps.store.entries as EntryStore
+    return (this.#walkSpans(entries, this.#viewOf(table), range, GROUP_LEVEL, nowSeconds).spans[0] as Span).end
+  }
+
   /** Returns the blocks and groups that `fits` accepts. Views with fewer groups come first. */
   saved(fits: (part: unknown) => boolean): Map<TableId, SavedAggregates> {
     const { schema } = this.#deps.metadata.current()
@@ -136,7 +157,13 @@ export class AggregateCache {
   }
 
   #readPage(store: EntryStore, view: CachedView, command: ReadCommand, sink: RowSink): void {
-    const { router } = this.#deps
+    const walk = this.#pageWalk(store, view, command)
+    sendPage(walk.page(), sink)
+    this.entriesCounted += walk.counted
+    this.#deps.router.tracing.trace?.event(`Read the aggregates of a page of groups, scanning ${walk.counted} entries`)
+  }
+
+  #pageWalk(store: EntryStore, view: CachedView, command: ReadCommand): GroupPageWalk {
     const recount: PageWalkParts["recount"] = ({ token, key, prefix }) => {
       const range = { token, key, prefix, start: null, end: null }
       const { spans, counted } = this.#walkSpans(store, view, range, GROUP_LEVEL, command.nowSeconds)
@@ -146,13 +173,10 @@ export class AggregateCache {
       if (view.aggregator.isIncremental && this.#hasRoomForTotal(entries))
         this.#keepTotal(view, group, view.aggregator.copy(aggregate), command.nowSeconds)
     }
-    const walk = new GroupPageWalk(
+    return new GroupPageWalk(
       { store, aggregator: view.aggregator, blocks: this.blocks, sizes: this.#sizes, recount, counted },
       command,
     )
-    sendPage(walk.page(), sink)
-    this.entriesCounted += walk.counted
-    router.tracing.trace?.event(`Read the aggregates of a page of groups, scanning ${walk.counted} entries`)
   }
 
   #walkSpans(
@@ -217,6 +241,7 @@ export class AggregateCache {
     this.#deps.store.entries?.observe(table.id, {
       changing: (key, clustering) => this.#changing(view, key, clustering),
       purged: () => this.#dropExpired(view),
+      replaced: (ranges) => this.#forgetRanges(view, ranges),
       lost: () => this.forgetView(table.id),
     })
     this.#views.set(table.id, view)
@@ -327,10 +352,20 @@ export class AggregateCache {
     return this.#groups.delete(group)
   }
 
+  #forgetRanges({ checked: { id }, groups, depth }: CachedView, ranges: readonly TokenRange[]): void {
+    for (const group of groups.values()) {
+      const name = Buffer.from(group.name, "latin1")
+      const { high, low } = tokenOf(name.subarray(prefixOf(name, 0, depth).length))
+      if (ranges.some((range) => rangeContains(range, high, low))) this.#forget(group)
+    }
+    this.blocks.drop(id, ({ start, end }) => overlaps(ranges, { start: tokenBefore(start.token), end: end.token }))
+    this.onLost(id)
+  }
+
   forgetView(id: TableId): void {
     for (const group of this.#views.get(id)?.groups.values() ?? []) this.#forget(group)
     this.blocks.drop(id, () => true)
-    this.#views.delete(id)
+    if (this.#views.delete(id)) this.onLost(id)
   }
 }
 

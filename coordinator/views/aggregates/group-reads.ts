@@ -5,7 +5,7 @@
 // (spans.ts).
 //
 // 1. The coordinator asks as many replicas as the consistency level needs for the spans of a range. The first request
-//    is for the whole group as one span.
+//    is for the whole group as one span. It prefers replicas that agree (group-replicas.ts).
 // 2. If all replicas return a span with the same fingerprint, its partial aggregate is added to the total (see law L8
 //    in partial-aggregate.ts).
 // 3. The ranges between such spans are requested again, one level lower. Below level 0, the entries themselves are read
@@ -15,7 +15,7 @@
 // that arrive between the rounds do no harm.
 //
 // A command with a lower level starts there, covers only its slice, and gets the parts instead of their total.
-import { type Consistency, ReadFailureError, type RequestError, UnavailableError } from "../../../cql/errors.ts"
+import { ReadFailureError } from "../../../cql/errors.ts"
 import type { AggregatesSink, GroupAggregates } from "../../../cql/select/run/view-aggregates.ts"
 import { clientErrorOf } from "../../../cql/unexpected.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
@@ -23,18 +23,9 @@ import { clusteringEnd, clusteringStart } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { GROUP_LEVEL } from "../../../data/view-groups.ts"
 import { Buffer } from "../../../runtime/pure.ts"
-import type { ClusterView } from "../../cluster/cluster-view.ts"
-import { validateForRead } from "../../cluster/consistency.ts"
-import type { Exchanges } from "../../reads/exchanges.ts"
-import type { ReadExchange } from "../../reads/read-exchange.ts"
-import type { ReadPath } from "../../reads/read-path.ts"
-import { chooseReplicas } from "../../reads/read-replicas.ts"
-import type { ReplicaLatency } from "../../reads/replica-latency.ts"
-import { caughtUpOr } from "../../requests/catch-up.ts"
 import type { Completion } from "../../requests/coordinator.ts"
-import type { CoordinatorDeps } from "../../requests/coordinator-deps.ts"
-import type { Trace } from "../../requests/trace.ts"
 import { type SentSpan, type EntryRange, receivedSpans, sliceOf, entryRangeOf } from "./aggregate-messages.ts"
+import type { GroupReadParts, GroupReplicas } from "./group-replicas.ts"
 import { EntryAggregator, FINGERPRINT_BYTES } from "./partial-aggregate.ts"
 import { SpanTotal } from "./span-total.ts"
 import { type Boundary, type Span, compareEnds } from "./spans.ts"
@@ -43,16 +34,6 @@ import { NO_ROWS } from "../../../cql/select/sources/cached-groups.ts"
 /** The pseudo-level below level 0, at which entries are read instead of spans. */
 const ENTRIES = -1
 
-export interface GroupReadParts {
-  readonly deps: CoordinatorDeps
-  readonly view: ClusterView
-  readonly exchanges: Exchanges
-  readonly latency: ReplicaLatency
-  readonly reads: ReadPath
-  /** If set, exactly these replicas are read, whatever the consistency level. */
-  readonly nodes?: readonly number[]
-}
-
 interface SpanRequest extends EntryRange {
   readonly level: number
 }
@@ -60,9 +41,8 @@ interface SpanRequest extends EntryRange {
 export class GroupRead {
   readonly #parts: GroupReadParts
   readonly #command: ReadCommand
-  readonly #consistency: Consistency
+  readonly #replicas: GroupReplicas
   readonly #aggregator: EntryAggregator
-  readonly #trace: Trace | null
   readonly #total: SpanTotal
   /** Takes the place of `#total` if the command asks for spans. */
   readonly #spans: Span[] | null
@@ -72,22 +52,12 @@ export class GroupRead {
    */
   readonly #pendingRanges: SpanRequest[]
 
-  /**
-   * REQUIRES: the command asks for aggregates within one group. Throws InvalidRequestError if the consistency level
-   * is not valid for reads.
-   */
-  constructor(
-    parts: GroupReadParts,
-    command: ReadCommand,
-    consistency: Consistency,
-    trace: Trace | null = parts.deps.router.tracing.trace,
-  ) {
-    validateForRead(consistency)
-    this.#parts = parts
+  /** REQUIRES: the command asks for aggregates within one group. */
+  constructor(replicas: GroupReplicas, command: ReadCommand) {
+    this.#replicas = replicas
+    this.#parts = replicas.parts
     this.#command = command
-    this.#consistency = consistency
-    this.#aggregator = EntryAggregator.of(command.table, parts.view.snapshot().schema)
-    this.#trace = trace
+    this.#aggregator = EntryAggregator.of(command.table, this.#parts.view.snapshot().schema)
     this.#total = new SpanTotal(command.table)
     const level = command.aggregateLevel ?? GROUP_LEVEL
     this.#spans = level < GROUP_LEVEL ? [] : null
@@ -165,8 +135,13 @@ export class GroupRead {
    * replica has newer metadata.
    */
   async #requestSpans(request: SpanRequest): Promise<SentSpan[][]> {
-    const responses = await askReplicas(this.#parts, this.#commandFor(request), this.#consistency, this.#trace)
-    return responses?.map(receivedSpans) ?? this.#requestSpans(request)
+    const { table } = this.#command
+    const responses = await this.#replicas.ask(this.#commandFor(request), {
+      decode: receivedSpans,
+      isCold: (spans) => compareEnds(table, (spans.at(-1) as SentSpan).end, request.end) < 0,
+      differences: (a, b) => [...align(table, [a, b])].filter(({ aggregate }) => aggregate === null).length,
+    })
+    return responses ?? this.#requestSpans(request)
   }
 
   /**
@@ -174,7 +149,7 @@ export class GroupRead {
    */
   async #merge(request: SpanRequest): Promise<void> {
     const { deps, reads, nodes } = this.#parts
-    this.#trace?.event("Fingerprint mismatch: replicas differ in a span of the group, reading its entries")
+    this.#replicas.trace?.event("Fingerprint mismatch: replicas differ in a span of the group, reading its entries")
     const aggregate = this.#aggregator.empty()
     let { end } = request
     let rows = 0
@@ -189,9 +164,9 @@ export class GroupRead {
     const sink = { ...NO_ROWS, ignoresRangeTombstones: true, row }
     await new Promise<void>((resolve, reject) => {
       const completion: Completion = { done: (error) => (error === null ? resolve() : reject(error)), holdsPart: true }
-      deps.router.tracing.run(this.#trace, () =>
+      deps.router.tracing.run(this.#replicas.trace, () =>
         nodes === undefined
-          ? reads.read(this.#commandFor(request), this.#consistency, sink, completion)
+          ? reads.read(this.#commandFor(request), this.#replicas.consistency, sink, completion)
           : reads.readFrom(this.#commandFor(request), nodes, sink, completion),
       )
     })
@@ -221,45 +196,15 @@ export class GroupRead {
 }
 
 /**
- * Resolves with the response of each replica that the consistency level needs. If a replica has newer metadata, resolves
- * with null once this node has caught up, and the caller must retry. REQUIRES: the target has one set of live replicas.
- */
-export async function askReplicas(
-  { deps, view, exchanges, latency, nodes }: GroupReadParts,
-  command: ReadCommand,
-  consistency: Consistency,
-  trace: Trace | null,
-): Promise<Buffer[] | null> {
-  const { keyspace } = command.table
-  const { high, low } = command.target.kind === "partition" ? command.target.token : command.target.range.end
-  const snapshot = view.snapshot()
-  const owners = snapshot.placement(keyspace, high, low).read
-  const replicas =
-    nodes === undefined
-      ? chooseReplicas(view, latency, keyspace, owners, consistency)
-      : { required: nodes.length, contacts: [...nodes], spares: [] }
-  if (replicas instanceof UnavailableError) throw replicas
-  const [exchange, error] = await new Promise<[ReadExchange, RequestError | null]>((resolve) => {
-    deps.router.tracing.run(trace, () => {
-      exchanges.start(command, consistency, replicas, false, { exchanged: (...outcome) => resolve(outcome) })
-    })
-  })
-  if (error === null) return exchange.answers.map(({ bytes }) => bytes)
-  if (exchange.staleEpoch <= snapshot.epoch || nodes !== undefined) throw error
-  await caughtUpOr(deps, exchange.staleEpoch, error)
-  return null
-}
-
-/**
  * Lines up the replicas' responses. It yields a part wherever all responses have a common boundary, and a last part
  * where the shortest response ends. The part's `aggregate` is set if the part is a single span with the same
- * fingerprint on every replica, and is null otherwise. Consumes the arrays in `answers`.
+ * fingerprint on every replica, and is null otherwise.
  */
 function* align(
   view: TableSchema,
-  answers: SentSpan[][],
+  responses: readonly (readonly SentSpan[])[],
 ): Generator<{ readonly end: Boundary; readonly aggregate: Buffer | null }> {
-  for (const spans of answers) spans.reverse()
+  const answers = responses.map((spans) => spans.toReversed())
   for (let startsTogether = true, isLast = false; !isLast;) {
     const heads = answers.map((spans) => spans.at(-1) as SentSpan)
     const { end, aggregate } = heads.reduce((least, head) =>

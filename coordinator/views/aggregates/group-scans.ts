@@ -7,20 +7,17 @@
 // - Any other group is read by itself (group-reads.ts).
 //
 // The scan may give up between any two groups. The SELECT then continues after the last group by reading rows.
-import { type Consistency, ReadFailureError } from "../../../cql/errors.ts"
+import { ReadFailureError } from "../../../cql/errors.ts"
 import { type AggregatesSink, type GroupAggregates, aggregateCommand } from "../../../cql/select/run/view-aggregates.ts"
 import { clientErrorOf } from "../../../cql/unexpected.ts"
 import { NO_LIMIT, type ReadCommand, copyReadCommand, withReadClauses } from "../../../data/read-command.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import type { Buffer } from "../../../runtime/pure.ts"
-import { validateForRead } from "../../cluster/consistency.ts"
 import { supports } from "../../cluster/features.ts"
 import { type RingPiece, ringPieces } from "../../cluster/ring-pieces.ts"
 import { overloadedByReads } from "../../reads/read-admission.ts"
 import type { Completion } from "../../requests/coordinator.ts"
-import type { Trace } from "../../requests/trace.ts"
 import { type GroupPosition, comparePositions } from "./group-position.ts"
-import { GroupRead, type GroupReadParts, askReplicas } from "./group-reads.ts"
+import { GroupRead } from "./group-reads.ts"
 import {
   type GroupPage,
   type GroupRecord,
@@ -29,6 +26,8 @@ import {
   receivedPage,
   resultsOf,
 } from "./group-records.ts"
+import type { GroupReadParts, GroupReplicas } from "./group-replicas.ts"
+import { DEFAULT_AGGREGATE_SIZES } from "./spans.ts"
 
 /** Merging this many entries costs about as much as a round trip. */
 const ROUND_TRIP_ROWS = 50
@@ -45,26 +44,22 @@ interface ComparedGroup {
 
 interface RequestedPage {
   /** Null if the request must be repeated with newer metadata. */
-  readonly responses: Buffer[] | null
+  readonly pages: GroupPage[] | null
   /** The part of the ring after the one that was requested. */
   readonly following: RingPiece | undefined
 }
 
 export class GroupScan {
   readonly #parts: GroupReadParts
-  readonly #consistency: Consistency
-  readonly #trace: Trace | null
+  readonly #replicas: GroupReplicas
   /** The part of the scan that is still to be read. */
   #rest: ReadCommand
   #hasReadPage = false
 
-  /** Throws InvalidRequestError if the consistency level is not valid for reads. */
-  constructor(parts: GroupReadParts, command: ReadCommand, consistency: Consistency) {
-    validateForRead(consistency)
-    this.#parts = parts
+  constructor(replicas: GroupReplicas, command: ReadCommand) {
+    this.#replicas = replicas
+    this.#parts = replicas.parts
     this.#rest = copyReadCommand(command)
-    this.#consistency = consistency
-    this.#trace = parts.deps.router.tracing.trace
   }
 
   start(sink: AggregatesSink, completion: Completion): void {
@@ -89,10 +84,9 @@ export class GroupScan {
       const { table, target } = rest
       const requested = await this.#requestWhenAdmitted(completion)
       if (requested === null) return false
-      const { responses, following } = requested
-      if (responses === null) continue
+      const { pages, following } = requested
+      if (pages === null) continue
       this.#hasReadPage = true
-      const pages = responses.map(receivedPage)
       const last = earliest(
         table,
         pages.map((page) => page.last),
@@ -116,7 +110,7 @@ export class GroupScan {
   #requestWhenAdmitted(completion: Completion): Promise<RequestedPage | null> {
     const { admission } = this.#parts.exchanges
     if (!admission.isFullFor(this.#rest.table.id)) return this.#request()
-    this.#trace?.event("Waiting for other large reads")
+    this.#replicas.trace?.event("Waiting for other large reads")
     return new Promise((resolve, refuse) =>
       admission.wait({
         get isUnwanted() {
@@ -132,13 +126,21 @@ export class GroupScan {
 
   /** Requests the next page from its current replicas. Resolves with null if the ring has no part of the range. */
   async #request(): Promise<RequestedPage | null> {
-    const { view } = this.#parts
+    const { view, deps } = this.#parts
     const rest = this.#rest
     const ring = view.snapshot().ranges(rest.table.keyspace)
     const [piece, following] = ringPieces(rest, ring, (node) => view.isAlive(node))
     if (rest.target.kind === "range" && piece === undefined) return null
     const command: ReadCommand = piece === undefined ? rest : { ...rest, target: { kind: "range", range: piece.range } }
-    return { responses: await askReplicas(this.#parts, command, this.#consistency, this.#trace), following }
+    const { pageBytes } = deps.aggregateSizes ?? DEFAULT_AGGREGATE_SIZES
+    const pages = await this.#replicas.ask(command, {
+      decode: receivedPage,
+      // Only the work limit ends a page before it is full.
+      isCold: ({ records, last }) =>
+        last !== null && records.length < pageBytes && readRecords(records).length < command.limit,
+      differences: (a, b) => countDifferences(command.table, a, b),
+    })
+    return { pages, following }
   }
 
   /** Passes the groups to the sink. Resolves with false if the scan must end. */
@@ -147,7 +149,7 @@ export class GroupScan {
     if (differing.length > FEW_GROUPS) {
       const rows = groups.reduce((sum, group) => sum + group.rows, 0)
       if (rows < differing.length * ROUND_TRIP_ROWS) {
-        this.#trace?.event("Fingerprint mismatch: replicas differ in many small groups, reading their entries")
+        this.#replicas.trace?.event("Fingerprint mismatch: replicas differ in many small groups, reading their entries")
         return false
       }
     }
@@ -165,10 +167,15 @@ export class GroupScan {
   async #resolve(compared: ComparedGroup): Promise<void> {
     const { table, nowSeconds, wantsExpiry } = this.#rest
     const command = withReadClauses({ ...aggregateCommand(table, compared.group, nowSeconds), wantsExpiry }, this.#rest)
-    const read = new GroupRead(this.#parts, command, this.#consistency, this.#trace)
+    const read = new GroupRead(this.#replicas, command)
     // Narrowing down a difference takes a round trip for each of the four levels of spans.
     compared.results = await (compared.rows < 4 * ROUND_TRIP_ROWS ? read.mergeEntries() : read.read())
   }
+}
+
+function countDifferences(view: TableSchema, a: GroupPage, b: GroupPage): number {
+  if (a.records.equals(b.records)) return 0
+  return comparePages(view, [a, b], earliest(view, [a.last, b.last])).filter(({ results }) => results === null).length
 }
 
 /** Returns the groups that any page lists, up to and including `last`. */

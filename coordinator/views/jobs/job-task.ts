@@ -194,8 +194,8 @@ export class JobTask {
     if (this.#position.ringEpoch !== snapshot.ringEpoch || (this.#position.names ?? names) !== names) {
       this.#position = { ...beginning(snapshot.ringEpoch, steps), names }
       this.#clearFindings()
-      // Cached sums outlast restarts, so a repair has them counted again.
-      if (this.#job.kind === "repair" && !this.#job.isDryRun)
+      // Cached sums outlast restarts, so an operator's repair has them counted again.
+      if (this.#job.kind === "repair" && !this.#job.isDryRun && this.#job.isCatchUp !== true)
         for (const { id } of views) this.#deps.cache.forgetView(id)
     }
     const shouldContinue = (): boolean =>
