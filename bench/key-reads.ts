@@ -23,10 +23,10 @@ const OPTIONS = {
   reads: { type: "string", default: "500" },
   tokens: { type: "string", default: "16" },
 } as const
-const FIGURES = ["messages", "bytes", "rows", "cpu us"] as const
+const COSTS = ["messages", "bytes", "rows", "cpu us"] as const
 const SETTLE_MS = 3000
 
-type Totals = Record<(typeof FIGURES)[number], number>
+type Totals = Record<(typeof COSTS)[number], number>
 
 export async function benchKeyReads(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
@@ -60,7 +60,7 @@ export async function benchKeyReads(args: readonly string[]): Promise<void> {
       const busy = totals()
       await cluster.sleep(cluster.simulation.clock.monotonicMs() - startMs)
       const idle = totals()
-      const costs = FIGURES.map((name) => [name, (busy[name] - before[name] - (idle[name] - busy[name])) / reads])
+      const costs = COSTS.map((name) => [name, (busy[name] - before[name] - (idle[name] - busy[name])) / reads])
       table.push({ form, nodes: String(nodes), ...Object.fromEntries(costs) })
       console.log(JSON.stringify(table.at(-1)))
       await session.run("DROP MATERIALIZED VIEW k.v")

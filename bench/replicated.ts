@@ -22,7 +22,7 @@ import { parseArgs } from "node:util"
 import { postgresRefreshSeconds } from "./replicated/postgres.ts"
 import { ShopNodes } from "./replicated/shop-nodes.ts"
 import { Shop, VIEWS, definitionOf } from "./replicated/shop.ts"
-import { type Figures, STEPS, ViewRun } from "./replicated/view-run.ts"
+import { type Stats, STEPS, ViewRun } from "./replicated/view-run.ts"
 import { printTable } from "./report.ts"
 
 const OPTIONS = {
@@ -42,7 +42,7 @@ export async function benchReplicated(args: readonly string[]): Promise<void> {
   const engines = chosen(values.engines, ["belvedere", "postgres"])
   const steps = chosen(values.steps, STEPS)
   for (const rows of values.rows.split(",").map(Number)) {
-    const columns = new Map<string, Figures>()
+    const columns = new Map<string, Stats>()
     const directory = mkdtempSync(join(tmpdir(), "belvedere-bench-"))
     const [loaded, copy] = [join(directory, "loaded"), join(directory, "copy")]
     const measure = async (view: string, form: string): Promise<void> => {
@@ -50,9 +50,9 @@ export async function benchReplicated(args: readonly string[]): Promise<void> {
       cpSync(loaded, copy, { recursive: true })
       await ShopNodes.use(copy, values.profile ?? null, async (nodes) => {
         const run = new ViewRun(nodes, new Shop(rows), VIEWS[view], Number(values.changes))
-        columns.set(`${view} ${form}`.trim(), run.figures)
+        columns.set(`${view} ${form}`.trim(), run.stats)
         await run.measure(view === "none" ? null : definitionOf(view, form), steps)
-        console.log(JSON.stringify({ rows, view, form, ...run.figures }))
+        console.log(JSON.stringify({ rows, view, form, ...run.stats }))
       })
     }
     try {
@@ -76,13 +76,13 @@ function chosen<T extends string>(list: string, known: readonly T[]): T[] {
   return known.filter((name) => names.includes(name))
 }
 
-function print(rows: number, columns: ReadonlyMap<string, Figures>): void {
+function print(rows: number, columns: ReadonlyMap<string, Stats>): void {
   const longestFirst = [...columns.values()].map(Object.keys).sort((a, b) => b.length - a.length)
   printTable(
-    [...new Set(longestFirst.flat())].map((figure) => ({
-      figure,
+    [...new Set(longestFirst.flat())].map((measure) => ({
+      measure,
       rows,
-      ...Object.fromEntries([...columns].map(([name, figures]) => [name, figures[figure] ?? null])),
+      ...Object.fromEntries([...columns].map(([name, stats]) => [name, stats[measure] ?? null])),
     })),
   )
 }

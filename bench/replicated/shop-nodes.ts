@@ -19,6 +19,8 @@ const OPTIONS = `--seeds ${NETWORK}.1:7000 --view-semantics sql --no-auto-snapsh
 /** Longer than the delays after which nodes begin background work. */
 const QUIET_MS = 1500
 const IDLE_FRACTION_OF_CORE = 0.04
+/** The profiler keeps sampling an idle node. */
+const PROFILED_IDLE_FRACTION_OF_CORE = 0.12
 
 /** The totals of all running nodes. */
 export interface Usage {
@@ -138,12 +140,12 @@ export class ShopNodes {
 
   /** Returns the nodes' CPU time at the start of the first quiet period without hints. */
   async untilIdle(): Promise<number> {
+    const idleFraction = this.#profile === null ? IDLE_FRACTION_OF_CORE : PROFILED_IDLE_FRACTION_OF_CORE
     for (let left = 2400; left > 0; left--) {
       const beforeUs = await this.#cpuUs()
       await sleep(QUIET_MS)
       const fraction = ((await this.#cpuUs()) - beforeUs) / (1000 * QUIET_MS * this.#members.size)
-      if (fraction < IDLE_FRACTION_OF_CORE && (await this.metric("cassandra_storage_hints_bytes")) === 0)
-        return beforeUs
+      if (fraction < idleFraction && (await this.metric("cassandra_storage_hints_bytes")) === 0) return beforeUs
     }
     throw new Error("the nodes did not become idle")
   }

@@ -6,7 +6,7 @@ import type { ShopNodes, Usage } from "./shop-nodes.ts"
 import type { Shop, ShopView } from "./shop.ts"
 
 export const STEPS = ["burst", "steady", "missed", "crash", "join"] as const
-export type Figures = Record<string, number>
+export type Stats = Record<string, number>
 
 const READ = "SELECT * FROM v"
 const BURST_BATCH = 256
@@ -16,7 +16,7 @@ const READ_PAUSE_MS = 37
 const US_PER_UNIT = { s: 1e6, ms: 1000, us: 1 } as const
 
 export class ViewRun {
-  readonly figures: Figures = {}
+  readonly stats: Stats = {}
   readonly #nodes: ShopNodes
   readonly #shop: Shop
   readonly #view: ShopView | undefined
@@ -32,7 +32,7 @@ export class ViewRun {
   async measure(definition: string | null, steps: readonly (typeof STEPS)[number][]): Promise<void> {
     await this.#nodes.untilIdle()
     if (definition !== null) await this.#build(definition)
-    this.figures["disk MiB"] = (await this.#nodes.metric("cassandra_storage_load_bytes")) / 2 ** 20
+    this.stats["disk MiB"] = (await this.#nodes.metric("cassandra_storage_load_bytes")) / 2 ** 20
     await this.#check()
     for (const step of steps) {
       if (step === "burst") await this.#burst()
@@ -78,9 +78,9 @@ export class ViewRun {
     }
     const startMs = performance.now()
     await Promise.all([write().finally(() => written.abort()), keepReading()])
-    this.figures["busy changes a second"] = (1000 * STEADY_CHANGES) / (performance.now() - startMs)
-    this.figures["busy read p50 ms"] = latencies.quantile(0.5)
-    this.figures["busy read p99 ms"] = latencies.quantile(0.99)
+    this.stats["busy changes a second"] = (1000 * STEADY_CHANGES) / (performance.now() - startMs)
+    this.stats["busy read p50 ms"] = latencies.quantile(0.5)
+    this.stats["busy read p99 ms"] = latencies.quantile(0.99)
     await this.#settle()
   }
 
@@ -104,7 +104,7 @@ export class ViewRun {
     const usage = await this.#nodes.usageOf(async () => {
       const startMs = performance.now()
       await this.#nodes.query(READ, node)
-      this.figures[`${name} elapsed ms`] = performance.now() - startMs
+      this.stats[`${name} elapsed ms`] = performance.now() - startMs
     })
     this.#record(name, "ms", 1, usage)
   }
@@ -114,13 +114,13 @@ export class ViewRun {
   }
 
   #record(name: string, unit: keyof typeof US_PER_UNIT, count: number, { cpuUs, rows }: Usage): void {
-    this.figures[`${name} ${unit}`] = cpuUs / US_PER_UNIT[unit] / count
-    this.figures[`${name} rows`] = rows / count
+    this.stats[`${name} ${unit}`] = cpuUs / US_PER_UNIT[unit] / count
+    this.stats[`${name} rows`] = rows / count
   }
 
   async #settle(): Promise<number> {
     await this.#waitForView()
-    this.figures["largest node MiB"] = Math.max(this.figures["largest node MiB"] ?? 0, this.#nodes.largestMiB)
+    this.stats["largest node MiB"] = Math.max(this.stats["largest node MiB"] ?? 0, this.#nodes.largestMiB)
     return this.#nodes.untilIdle()
   }
 
