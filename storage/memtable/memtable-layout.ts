@@ -13,7 +13,7 @@
 //   vector      int 0    capacity; followed by the addresses of the rows in clustering order
 //   directory   int 0    capacity
 //               int 1    number of chunks; followed by their addresses
-//   chunk       int 0    number of rows; followed by up to CHUNK_ROWS addresses
+//   chunk       int 0    number of rows; followed by room for CHUNK_ROWS addresses, and for as many abbreviated keys
 //   extras      int 0    static row
 //               int 1    first range tombstone
 //               int 2    number of range tombstones
@@ -54,7 +54,7 @@ export const EXTRAS = {
   bytes: 40,
 } as const
 
-/** The maximum number of rows in a chunk. With the count, a chunk is exactly 1 KiB. */
+/** The maximum number of rows in a chunk. A chunk takes 2 KiB. */
 export const CHUNK_ROWS = 255
 /** A row's fragments are merged when a write would bring their number to this. */
 export const MAX_FRAGMENTS = 4

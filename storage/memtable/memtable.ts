@@ -36,6 +36,7 @@ import type { MemorySpace } from "./memory-space.ts"
 import { EXTRAS, MAX_FRAGMENTS, PARTITION, ROW, SMALL_FRAGMENT_BYTES } from "./memtable-layout.ts"
 import { PartitionIndex } from "./partition-index.ts"
 import { Fragments, mayShadowItself, mergeToBytes, replaces } from "../merge/row-merge.ts"
+import { abbreviationOf } from "./abbreviated-keys.ts"
 import { RowVector } from "./row-vector.ts"
 import { SlabArena, byteOf, intOf, slabOf } from "./slab.ts"
 import type { LogPosition } from "../../data/local-store.ts"
@@ -70,7 +71,7 @@ export class Memtable {
     this.table = table
     this.arena = new SlabArena(space)
     this.index = new PartitionIndex(space)
-    this.rows = new RowVector(this.arena, table.compareClustering)
+    this.rows = new RowVector(this.arena, table.compareClustering, abbreviationOf(table.clustering))
   }
 
   /**
@@ -79,7 +80,7 @@ export class Memtable {
    */
   setTable(table: TableSchema): void {
     this.table = table
-    this.rows.compare = table.compareClustering
+    this.rows.setTable(table)
   }
 
   get totalBytes(): number {

@@ -1,13 +1,15 @@
-// Keeps the rows of a memtable partition in clustering order. It stores only addresses, and compares clusterings in the
-// slabs.
+// Keeps the rows of a memtable partition in clustering order. It stores addresses, and compares clusterings in the
+// slabs. Chunks also store abbreviated keys (abbreviated-keys.ts), which decide most comparisons.
 //
 // A single row is stored as a plain address. Up to 255 rows are one vector that grows by doubling. More are split into
-// chunks of up to 255 under a directory, so that an insert into a partition of a million rows moves at most a kilobyte.
+// chunks of up to 255 under a directory, so that an insert into a partition of a million rows moves at most 2 KiB.
 //
 // A row's position (`place` in the code) is chunk * 256 + its index in the chunk; a vector counts as chunk 0. Positions
 // are in clustering order but have gaps, and are valid until the next insert.
 import type { Buffer } from "../../runtime/pure.ts"
+import { clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
+import { type Abbreviation, abbreviatedKey, abbreviationOf } from "./abbreviated-keys.ts"
 import { CHUNK, CHUNK_ROWS, DIRECTORY, PARTITION, ROW, VECTOR } from "./memtable-layout.ts"
 import { type SlabArena, byteOf, intOf, slabOf } from "./slab.ts"
 
@@ -18,8 +20,9 @@ const NO_RUN = new Int32Array(0)
 
 export class RowVector {
   readonly #arena: SlabArena
-  /** May be replaced by a comparator that agrees with it on the rows already stored. */
-  compare: TableSchema["compareClustering"]
+  #compare: TableSchema["compareClustering"]
+  /** While this is null, the keys in the chunks are neither maintained nor used. */
+  #abbreviation: Abbreviation | null
   /** The result of `runFrom` and `runBefore`. A run is a sequence of row addresses that are contiguous in memory. */
   run: Int32Array = NO_RUN
   runAt = 0
@@ -30,9 +33,16 @@ export class RowVector {
   #lastPartition = 0
   #lastPlace = 0
 
-  constructor(arena: SlabArena, compare: TableSchema["compareClustering"]) {
+  constructor(arena: SlabArena, compare: TableSchema["compareClustering"], abbreviation: Abbreviation | null = null) {
     this.#arena = arena
-    this.compare = compare
+    this.#compare = compare
+    this.#abbreviation = abbreviation
+  }
+
+  /** REQUIRES: the table's comparator agrees with the previous one on the rows already stored. */
+  setTable(table: TableSchema): void {
+    this.#compare = table.compareClustering
+    if (abbreviationOf(table.clustering) !== this.#abbreviation) this.#abbreviation = null
   }
 
   /** Returns the position of the row with this clustering, or the position at which to insert it. Sets `found`. */
@@ -67,11 +77,12 @@ export class RowVector {
     const rows = ints[at + PARTITION.rows] as number
     if (count === 1) return this.#isBefore(rows, clustering, from, to, after) ? 1 : 0
     if (((ints[at + PARTITION.key] as number) & PARTITION.chunkedBit) === 0) {
-      return this.#boundIn(rows, VECTOR.rows, count, clustering, from, to, after)
+      return this.#boundIn(rows, VECTOR.rows, count, null, clustering, from, to, after)
     }
     const directory = this.#ints(rows)
     const directoryAt = intOf(rows)
     const chunks = directory[directoryAt + DIRECTORY.count] as number
+    const key = this.#abbreviation === null || from === to ? null : abbreviatedKey(this.#abbreviation, clustering, from)
     if (partition === this.#lastPartition) {
       const place = this.#boundAtLastPlace(rows, clustering, from, to, after)
       if (place >= 0) return place
@@ -82,14 +93,14 @@ export class RowVector {
     while (low < high) {
       const middle = (low + high) >>> 1
       const chunk = directory[directoryAt + DIRECTORY.chunks + middle] as number
-      const first = this.#ints(chunk)[intOf(chunk) + CHUNK.rows] as number
-      if (this.#isBefore(first, clustering, from, to, after)) low = middle + 1
+      if (this.#isBeforeAt(this.#ints(chunk), intOf(chunk) + CHUNK.rows, key, clustering, from, to, after))
+        low = middle + 1
       else high = middle
     }
     const index = Math.max(low - 1, 0)
     const chunk = directory[directoryAt + DIRECTORY.chunks + index] as number
     const inChunk = this.#ints(chunk)[intOf(chunk) + CHUNK.count] as number
-    const found = this.#boundIn(chunk, CHUNK.rows, inChunk, clustering, from, to, after)
+    const found = this.#boundIn(chunk, CHUNK.rows, inChunk, key, clustering, from, to, after)
     this.#lastPartition = partition
     this.#lastPlace = (index << CHUNK_SHIFT) + found
     return found === inChunk && index < chunks - 1 ? (index + 1) << CHUNK_SHIFT : (index << CHUNK_SHIFT) + found
@@ -266,13 +277,15 @@ export class RowVector {
     partition[at + PARTITION.rows] = vector
   }
 
-  /** Converts a full vector to the chunked form. It has the size of a chunk, and becomes the first one. */
+  /** Converts a full vector to the chunked form. */
   #makeChunks(partition: Int32Array, at: number, vector: number): void {
+    const chunk = this.#newChunk()
+    for (let index = 0; index < CHUNK_ROWS; index++)
+      this.#insertAt(chunk, index, this.#ints(vector)[intOf(vector) + VECTOR.rows + index] as number)
     const directory = this.#newDirectory(6)
     const ints = this.#ints(directory)
     ints[intOf(directory) + DIRECTORY.count] = 1
-    ints[intOf(directory) + DIRECTORY.chunks] = vector
-    this.#ints(vector)[intOf(vector) + CHUNK.count] = CHUNK_ROWS
+    ints[intOf(directory) + DIRECTORY.chunks] = chunk
     partition[at + PARTITION.rows] = directory
     partition[at + PARTITION.key] = (partition[at + PARTITION.key] as number) | PARTITION.chunkedBit
   }
@@ -286,20 +299,40 @@ export class RowVector {
     const chunkAt = intOf(chunk)
     const count = ints[chunkAt + CHUNK.count] as number
     if (count < CHUNK_ROWS) {
-      insertAt(ints, chunkAt, index, address)
+      this.#insertAt(chunk, index, address)
       return
     }
-    const newChunk = this.#arena.allocate((CHUNK.rows + CHUNK_ROWS) * 4)
+    const newChunk = this.#newChunk()
     const newInts = this.#ints(newChunk)
     const newAt = intOf(newChunk)
     // Appending starts an empty chunk, so that rows arriving in order fill every chunk; otherwise the chunk is halved.
     const kept = index === count ? count : count >>> 1
-    newInts.set(ints.subarray(chunkAt + CHUNK.rows + kept, chunkAt + CHUNK.rows + count), newAt + CHUNK.rows)
+    for (const part of [CHUNK.rows, CHUNK.rows + CHUNK_ROWS])
+      newInts.set(ints.subarray(chunkAt + part + kept, chunkAt + part + count), newAt + part)
     newInts[newAt + CHUNK.count] = count - kept
     ints[chunkAt + CHUNK.count] = kept
-    if (index < kept || (index === kept && kept < count)) insertAt(ints, chunkAt, index, address)
-    else insertAt(newInts, newAt, index - kept, address)
+    if (index < kept || (index === kept && kept < count)) this.#insertAt(chunk, index, address)
+    else this.#insertAt(newChunk, index - kept, address)
     partition[at + PARTITION.rows] = this.#addChunk(directory, chunkIndex + 1, newChunk)
+  }
+
+  #insertAt(chunk: number, index: number, address: number): void {
+    const ints = this.#ints(chunk)
+    const count = (ints[intOf(chunk) + CHUNK.count] as number)++
+    const rows = intOf(chunk) + CHUNK.rows
+    moveUp(ints, rows + index, rows + count)
+    ints[rows + index] = address
+    if (this.#abbreviation === null) return
+    const keys = rows + CHUNK_ROWS
+    const bytes = this.#arena.buffers[slabOf(address)] as Buffer
+    moveUp(ints, keys + index, keys + count)
+    ints[keys + index] = abbreviatedKey(this.#abbreviation, bytes, clusteringStart(byteOf(address) + ROW.byte))
+  }
+
+  #newChunk(): number {
+    const chunk = this.#arena.allocate((CHUNK.rows + 2 * CHUNK_ROWS) * 4)
+    this.#ints(chunk)[intOf(chunk) + CHUNK.count] = 0
+    return chunk
   }
 
   #addChunk(directory: number, index: number, chunk: number): number {
@@ -338,6 +371,7 @@ export class RowVector {
     record: number,
     first: number,
     count: number,
+    key: number | null,
     clustering: Uint8Array,
     from: number,
     to: number,
@@ -349,10 +383,24 @@ export class RowVector {
     let high = count
     while (low < high) {
       const middle = (low + high) >>> 1
-      if (this.#isBefore(ints[at + middle] as number, clustering, from, to, after)) low = middle + 1
+      if (this.#isBeforeAt(ints, at + middle, key, clustering, from, to, after)) low = middle + 1
       else high = middle
     }
     return low
+  }
+
+  /** Like `#isBefore`, for the address in `ints[at]`. In a chunk, `key` may be the bound's abbreviated key. */
+  #isBeforeAt(
+    ints: Int32Array,
+    at: number,
+    key: number | null,
+    clustering: Uint8Array,
+    from: number,
+    to: number,
+    after: boolean,
+  ): boolean {
+    if (key !== null && ints[at + CHUNK_ROWS] !== key) return (ints[at + CHUNK_ROWS] as number) < key
+    return this.#isBefore(ints[at] as number, clustering, from, to, after)
   }
 
   #isBefore(row: number, clustering: Uint8Array, from: number, to: number, after: boolean): boolean {
@@ -366,7 +414,7 @@ export class RowVector {
     // Decode the clustering by hand (u24 size at offset 5, bytes at offset 8), because this is the innermost loop of
     // every search.
     const size = ((bytes[at + 5] as number) << 16) | ((bytes[at + 6] as number) << 8) | (bytes[at + 7] as number)
-    return this.compare(bytes, at + 8, at + 8 + size, clustering, from, to)
+    return this.#compare(bytes, at + 8, at + 8 + size, clustering, from, to)
   }
 
   #ints(address: number): Int32Array {
@@ -377,12 +425,4 @@ export class RowVector {
 /** Shifts `ints[from, to)` up by one element. On shared memory, `copyWithin` is three times slower than this loop. */
 function moveUp(ints: Int32Array, from: number, to: number): void {
   for (let at = to; at > from; at--) ints[at] = ints[at - 1] as number
-}
-
-function insertAt(ints: Int32Array, chunkAt: number, index: number, address: number): void {
-  const count = ints[chunkAt + CHUNK.count] as number
-  const from = chunkAt + CHUNK.rows + index
-  moveUp(ints, from, chunkAt + CHUNK.rows + count)
-  ints[from] = address
-  ints[chunkAt + CHUNK.count] = count + 1
 }
