@@ -3,6 +3,9 @@
 import { expect, test, vi } from "vitest"
 import { DEFAULT_AGGREGATE_SIZES } from "../../coordinator/views/aggregates/spans.ts"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
+import { tokenBefore, tokenOf } from "../../data/token.ts"
+import { encodeInt32 } from "../../data/types/integers.ts"
+import type { Store } from "../../storage/store.ts"
 import { untilMembers } from "../simulated/members.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 import { writeRows } from "./counted-views.ts"
@@ -80,6 +83,19 @@ test.each(SIZES)("with %i rows, a range movement leaves the groups counted", asy
   for (let group = 0; group < 5; group++) await cost(session, 4, all, group)
   expect(counted()).toBe(0)
   await cost(session, 4, all)
+})
+
+test("a cleanup discards the cached groups of the ranges that it removes", async () => {
+  const session = await createView(await ViewSession.start(50, { nodes: 1 }, 1))
+  const { cluster } = session
+  const { id } = cluster.table("k", "v")
+  const store = cluster.node(1).store as Store
+  const kept = tokenOf(encodeInt32(1))
+  await cluster.wait(store.flush())
+  await cluster.wait(store.operations.cleanUp(id, () => [{ start: tokenBefore(kept), end: kept }]))
+  expect(await cost(session, 1, one, 1)).toBe(0)
+  expect(await session.rows("SELECT a FROM k.v WHERE a = 2")).toEqual([])
+  expect(await session.rows("SELECT a FROM k.v")).toEqual([{ a: 1 }])
 })
 
 test("an agreeing set must meet the level in each data centre", async () => {

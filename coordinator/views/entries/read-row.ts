@@ -1,16 +1,18 @@
 // Reads one base row together with the partition and range deletions that cover it. The rows of materialized views are
 // built from the result.
-import { ByteReader } from "../../../data/bytes.ts"
+import { ByteReader, asBuffer, copyOf } from "../../../data/bytes.ts"
+import type { FlatRow } from "../../../data/flat-row.ts"
+import { readFlatRow } from "../../../data/flat-row-format.ts"
 import type { LocalStore, RowSink, KeyedRow } from "../../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
 import { copyTombstone } from "../../../data/range-tombstones.ts"
 import { coveringDeletion, mergeRows } from "../../../data/reconcile.ts"
 import type { Deletion, RangeTombstone, Row } from "../../../data/row.ts"
-import { decodeRow } from "../../../data/row-format.ts"
+import { FLAG, decodeRow, itemFlags } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
 import type { Token } from "../../../data/topology.ts"
-import { Buffer, type MaybePromise, isPromise } from "../../../runtime/pure.ts"
+import { type Buffer, type MaybePromise, isPromise } from "../../../runtime/pure.ts"
 
 /**
  * Reads a row from the local store. Its `deletion` is the newest deletion that covers it. Returns null if there is
@@ -22,9 +24,20 @@ export function readRowView(
   key: Uint8Array,
   clustering: Uint8Array,
 ): MaybePromise<KeyedRow | null> {
+  const read = readStoredRow(store, table, key, clustering)
+  return isPromise(read) ? read.then((sink) => sink.result()) : read.result()
+}
+
+/** Like `readRowView`, but leaves the decoding to the caller. */
+export function readStoredRow(
+  store: LocalStore,
+  table: TableSchema,
+  key: Uint8Array,
+  clustering: Uint8Array,
+): MaybePromise<OneRowSink> {
   const sink = new OneRowSink(table, key, tokenOf(key), clustering)
   const reading = store.read(readOneRow(table, key, clustering, 0), sink)
-  return isPromise(reading) ? reading.then(() => sink.result()) : sink.result()
+  return isPromise(reading) ? reading.then(() => sink) : sink
 }
 
 /** Returns the command that reads one row. Its result is meant for a `OneRowSink`. */
@@ -57,7 +70,7 @@ export class OneRowSink implements RowSink {
   readonly #clustering: Uint8Array
   #partitionDeletion: Deletion | null = null
   readonly #tombstones: RangeTombstone[] = []
-  #row: Row | null = null
+  #bytes: Buffer | null = null
 
   constructor(table: TableSchema, key: Uint8Array, token: Token, clustering: Uint8Array) {
     this.#table = table
@@ -74,15 +87,26 @@ export class OneRowSink implements RowSink {
   }
   row(bytes: Uint8Array, from: number, to: number): boolean {
     // Copy the bytes. They belong to the store, and the row is used after this call returns.
-    const row = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
-    if (!row.isStatic) this.#row = row
+    const copy = copyOf(bytes, from, to)
+    if ((itemFlags(copy, 0) & FLAG.static) === 0) this.#bytes = copy
     return true
   }
   partitionEnd(): void {}
 
+  /** Like `result`, without an object for each cell. Returns false unless there is either a flat row or a deletion. */
+  flatResult(into: FlatRow): boolean {
+    const covering = this.#covering()
+    if (this.#bytes !== null) return covering === null && readFlatRow(into, this.#bytes, 0)
+    if (covering === null) return false
+    into.clear(asBuffer(this.#clustering), 0, this.#clustering.length)
+    into.setDeletion(covering.timestampHigh, covering.timestampLow | 0, covering.localDeletionTime | 0)
+    return true
+  }
+
   result(): KeyedRow | null {
-    const covering = coveringDeletion(this.#table, this.#clustering, this.#partitionDeletion, this.#tombstones)
-    if (this.#row === null && covering === null) return null
+    const covering = this.#covering()
+    const stored = this.#bytes === null ? null : decodeRow(new ByteReader(this.#bytes))
+    if (stored === null && covering === null) return null
     const empty: Row = {
       isStatic: false,
       clustering: this.#clustering,
@@ -91,8 +115,12 @@ export class OneRowSink implements RowSink {
       complexDeletions: [],
       cells: [],
     }
-    const rows = this.#row === null ? [empty] : covering === null ? [this.#row] : [this.#row, empty]
+    const rows = stored === null ? [empty] : covering === null ? [stored] : [stored, empty]
     const row = mergeRows(rows, null)
     return row === null ? null : { row, key: this.#key, token: this.#token }
+  }
+
+  #covering(): Deletion | null {
+    return coveringDeletion(this.#table, this.#clustering, this.#partitionDeletion, this.#tombstones)
   }
 }

@@ -51,6 +51,14 @@ function built(
   return entry === null ? null : Buffer.from(entry)
 }
 
+/** A read that waits always takes the general path. */
+async function builtFromObjects(store: FakeStore, metadata: TestMetadata, obligation: Buffer): Promise<Buffer | null> {
+  store.reading = Promise.resolve()
+  const entry = await new EntryBuilder(() => store).build(obligation, metadata.base, metadata.view)
+  store.reading = null
+  return entry
+}
+
 const row: fc.Arbitrary<Row> = fc
   .record({
     deletion: fc.constantFrom(null, null, null, 2),
@@ -93,13 +101,13 @@ describe("an entry", () => {
   test.each([
     { keys: ["a"] as const, select: ["b", "c"] as const },
     { keys: [] as const, select: ["b"] as const },
-  ])("is the same whichever way its row is read: %o", (definition) => {
+  ])("is the same whichever way its row is read: %o", async (definition) => {
     const metadata = new TestMetadata(definition)
     const reused = new Map<FakeStore, EntryBuilder>()
     const [short, long] = [new FakeStore(), new LongWayStore()]
     for (const store of [short, long]) reused.set(store, new EntryBuilder(() => store))
-    fc.assert(
-      fc.property(row, fc.constantFrom("x", "y", ""), (each, a) => {
+    await fc.assert(
+      fc.asyncProperty(row, fc.constantFrom("x", "y", ""), async (each, a) => {
         const obligation = obligationFor(definition.keys.length > 0 ? [a, "p", Q] : [Q, "p"])
         for (const store of [short, long]) {
           store.put("p", each)
@@ -107,6 +115,7 @@ describe("an entry", () => {
         }
         const entries = [short, long].map((store) => built(store, metadata, obligation, reused.get(store)))
         expect(entries[0]).toEqual(entries[1])
+        expect(entries[0]).toEqual(await builtFromObjects(long, metadata, obligation))
         expect(entries[0]).not.toBeNull()
       }),
       { numRuns: 500 },
@@ -128,12 +137,14 @@ describe("an entry", () => {
     expect(store.reads).toBe(2)
   })
 
-  test("is a retraction for a row that has only a deletion, and absent for an unknown row", () => {
+  test("is a retraction for a row that has only a deletion, and absent for an unknown row", async () => {
     const metadata = new TestMetadata()
     const store = new FakeStore()
     expect(built(store, metadata, obligationFor(["x", "p", Q]))).toBeNull()
     store.partition("p").deletion = deletionAt(9)
     expect(built(store, metadata, obligationFor(["x", "p", Q]))).not.toBeNull()
+    const obligation = obligationFor(["x", "p", Q])
+    expect(built(store, metadata, obligation)).toEqual(await builtFromObjects(store, metadata, obligation))
   })
 
   test("gets its own buffer when its row is read from disk", async () => {

@@ -2,8 +2,8 @@
 // consecutively (the old key and the new key, for each view), so each path reads the row once for all of them.
 //
 // 1. The fast path reads and projects simple rows of simple views without allocating objects (flat-entry.ts).
-// 2. The general path decodes the row into objects. It handles collections, rows covered by a deletion, and reads that
-//    must wait for the disk.
+// 2. The general path decodes the row into objects. It handles collections, rows written after a covering deletion, and
+//    reads that must wait for the disk.
 import type { DirectRead, DirectSink } from "../../../data/direct-read.ts"
 import { readInt32 } from "../../../data/bytes.ts"
 import { FlatEntryWriter, type FlatView, KeyParts, flatViewOf } from "../../../data/flat-entry.ts"
@@ -28,7 +28,7 @@ import {
   baseOf,
   viewOf,
 } from "../entries/obligation.ts"
-import { readRowView } from "../entries/read-row.ts"
+import { type OneRowSink, readStoredRow } from "../entries/read-row.ts"
 
 const FIRST_ROW_BYTES = 1024
 const NO_BYTES = Buffer.alloc(0)
@@ -38,6 +38,12 @@ const NO_BYTES = Buffer.alloc(0)
  * row.
  */
 export type BuiltEntry = Buffer | null
+
+interface MergedRow {
+  readonly obligation: Buffer
+  readonly read: MaybePromise<OneRowSink>
+  decoded?: MaybePromise<KeyedRow | null>
+}
 
 export class EntryBuilder {
   readonly #store: () => LocalStore
@@ -50,8 +56,8 @@ export class EntryBuilder {
   readonly #reader = new DirectRowReader()
   /** The obligation whose base row is cached in `#row`, or null after `newRound`. */
   #rowOf: Buffer | null = null
-  /** The general path's last row in this round. With UNNEST, a row has an obligation for each element. */
-  #decoded: { readonly obligation: Buffer; readonly row: MaybePromise<KeyedRow | null> } | null = null
+  /** The last row in this round that no direct read served. With UNNEST, a row has an obligation for each element. */
+  #merged: MergedRow | null = null
 
   constructor(store: () => LocalStore) {
     this.#store = store
@@ -60,7 +66,7 @@ export class EntryBuilder {
   /** Discards the cached base row. Call it whenever rows may have changed since the last entry was built. */
   newRound(): void {
     this.#rowOf = null
-    this.#decoded = null
+    this.#merged = null
   }
 
   /**
@@ -87,12 +93,18 @@ export class EntryBuilder {
   }
 
   #decodedRow(obligation: Buffer, base: TableSchema): MaybePromise<KeyedRow | null> {
-    if (this.#decoded === null || !isSameRow(this.#decoded.obligation, obligation)) {
+    const merged = this.#mergedRow(obligation, base)
+    const { read } = merged
+    return (merged.decoded ??= isPromise(read) ? read.then((sink) => sink.result()) : read.result())
+  }
+
+  #mergedRow(obligation: Buffer, base: TableSchema): MergedRow {
+    if (this.#merged === null || !isSameRow(this.#merged.obligation, obligation)) {
       const key = obligation.subarray(keyStart, keyEndOf(obligation))
       const clustering = obligation.subarray(clusteringStartOf(obligation), viewAt(obligation))
-      this.#decoded = { obligation, row: readRowView(this.#store(), base, key, clustering) }
+      this.#merged = { obligation, read: readStoredRow(this.#store(), base, key, clustering) }
     }
-    return this.#decoded.row
+    return this.#merged
   }
 
   #write(obligation: Buffer, base: TableSchema, view: TableSchema, row: KeyedRow | null): BuiltEntry {
@@ -106,7 +118,11 @@ export class EntryBuilder {
     if (this.#rowOf !== null && isSameRow(this.#rowOf, obligation)) return true
     this.#rowOf = null
     const row = this.#reader.read(this.#store(), base, obligation)
-    if (row === null || !readFlatRow(this.#row, row, 0)) return false
+    if (row === null) {
+      // An updated or deleted row usually has versions in a memtable and in an SSTable.
+      const { read } = this.#mergedRow(obligation, base)
+      if (isPromise(read) || !read.flatResult(this.#row)) return false
+    } else if (!readFlatRow(this.#row, row, 0)) return false
     this.#parts.set(base, obligation, keyStart, keyEndOf(obligation), this.#row)
     this.#rowOf = obligation
     return true
