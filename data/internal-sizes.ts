@@ -30,6 +30,8 @@ export const DEFAULT_SIZES = {
   maxBlockBytes: 64 << 10,
   /** A replica remembers a run of at least this many hidden view entries, so that later reads seek past it. */
   hiddenRunEntries: 32,
+  /** A replica remembers hidden partitions in 2^this buckets of the token ring. */
+  hiddenBucketBits: 20,
 
   /** A node with more peers than this exchanges regular heartbeats with only a few of them. */
   smallClusterPeers: 15,

@@ -110,6 +110,11 @@ export function writtenClustering(view: TableSchema, key: readonly Buffer[]): Bu
   return written.length <= MAX_KEY_SIZE ? written : encodeClustering(clustering)
 }
 
+/** Returns a row's clustering as the bound of a slice, which must not have the extra component. */
+export function clusteringBound({ keyForms }: TableSchema, clustering: Uint8Array): Uint8Array {
+  return keyForms.partition === null ? clustering : (keyForms.clustering?.(clustering) ?? clustering)
+}
+
 /**
  * Returns the partition key of a view row as the client wrote it, restoring values from the clustering's extra
  * component.

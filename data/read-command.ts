@@ -29,7 +29,8 @@ export interface IndexSearch {
  * What replicas leave out of a response, because a SELECT has no use for it. Such responses are never the basis of a
  * read repair.
  *
- * - `hiddenEntries`: the entries of a view that are not visible on the replica, and will not become so with time.
+ * - `hiddenEntries`: the entries of a view that are not visible on the replica, and will not become so with time. For
+ *   a table that a view joins, its dead rows and its range and partition deletions.
  * - `collections`: these multi-cell columns of a table, from each row that is live without them.
  */
 export type ReadOmissions =

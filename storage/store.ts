@@ -96,7 +96,7 @@ export class Store implements LocalStore {
 
   constructor(state: StoreState, files: TableFiles, replayHolds: SegmentHold[]) {
     this.#state = state
-    this.#readCaches = new ReadCaches(state.options.hiddenRunEntries)
+    this.#readCaches = new ReadCaches(state.options.hiddenRunEntries, state.options.hiddenBucketBits)
     this.#directReader = new DirectReader(state.options.rowsPerChunk, this.#readCaches)
     this.#log = state.log
     this.#tables = state.tables

@@ -2,10 +2,12 @@
 //
 // An entry that every replica omitted is hidden, because hidden versions never merge into a visible one (law L8 of
 // docs/internals/views.md). An entry that only some replicas sent is disputed: the others may have its retraction. The
-// disputed keys are looked up without omissions.
+// disputed keys are looked up without omissions. The same holds for the dead rows of a joined table, where the lookup
+// also performs the read repair.
 //
 // INVARIANT: a retraction is applied only to responses that were requested after it was found. Its row may have just
 // moved to another key of the partition, which earlier responses lack.
+import { clusteringBound } from "../../data/key-forms.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { MergedRow } from "./merged-partition.ts"
 import type { MergeResult } from "./read-merge.ts"
@@ -15,7 +17,7 @@ const MAX_LOOKUP_BYTES = 256 << 10
 const MAX_ATTEMPTS = 4
 
 /** Merges the responses to a command, always from the same replicas. */
-type MergingRead = (command: ReadCommand) => Promise<MergeResult>
+export type MergingRead = (command: ReadCommand) => Promise<MergeResult>
 
 /**
  * Returns the command's merged result with its disputed entries settled. Returns null if they do not fit in one lookup,
@@ -29,11 +31,11 @@ export async function readSettled(command: ReadCommand, read: MergingRead): Prom
     const merged = await read(command)
     const [partition] = merged.partitions
     if (partition === undefined) return merged
-    const disputed = partition.rows.filter((row) => row.live && !row.isFromAll && !retracted.has(versionOf(row)))
+    const disputed = partition.rows.filter((row) => row.isDisputed && !retracted.has(versionOf(row)))
     const visible = await lookUpVisible(command, disputed, read)
     if (visible === null) return null
     if (visible.length === disputed.length) {
-      const rows = partition.rows.filter(({ isFromAll, live }) => isFromAll || !live).concat(visible)
+      const rows = partition.rows.filter(({ isDisputed }) => !isDisputed).concat(visible)
       return { ...merged, partitions: [{ ...partition, rows: rows.sort(order) }] }
     }
     let next = 0
@@ -58,7 +60,7 @@ async function lookUpVisible(
   read: MergingRead,
 ): Promise<MergedRow[] | null> {
   if (rows.length === 0) return []
-  const keys = rows.map(({ row }) => row.clustering)
+  const keys = rows.map(({ row }) => clusteringBound(command.table, row.clustering))
   if (keys.reduce((sum, key) => sum + key.length, 0) > MAX_LOOKUP_BYTES) return null
   if (command.reversed) keys.reverse()
   const found = await read({

@@ -9,8 +9,8 @@ export interface MergedRow {
   readonly row: Row
   readonly bytes: Buffer
   readonly live: boolean
-  /** Whether every response had a version of the row. */
-  readonly isFromAll: boolean
+  /** Whether the row is live, but a replica may have omitted data that changes it (ReadOmissions). */
+  readonly isDisputed: boolean
 }
 
 export interface MergedPartition {

@@ -17,7 +17,7 @@
 //                 any clustering)
 //   [aggregates]  u8 level, plus 64 to ask for expiry times (FEATURE_LEVEL.sqlViews); only with slices
 //   [omissions]   if bytes remain: u8 1 (hidden entries), or u8 2 (collections), u16 count, u16 column × count.
-//                 Sent only once every member has FEATURE_LEVEL.readShortcuts
+//                 Sent only once every member has the feature level (allowed-omissions.ts)
 //
 // A batch of lookups has the flags 32 and 128, which no single command combines. They are followed only by each lookup's
 // u32 size and its complete encoding.
@@ -172,7 +172,8 @@ function encodeOmissions(omissions: ReadOmissions, out: ByteWriter): void {
 
 function decodeOmissions(table: TableSchema, reader: ByteReader): ReadOmissions {
   const kind = reader.uint8("omissions")
-  if (kind === OMITTED.hiddenEntries && table.kind === "view") return { kind: "hiddenEntries" }
+  if (kind === OMITTED.hiddenEntries && (table.kind === "view" || table.kind === "table"))
+    return { kind: "hiddenEntries" }
   if (kind !== OMITTED.collections || table.kind !== "table") reader.fail("the end of a read command")
   const columns = Array.from({ length: reader.uint16("omitted columns") }, () => reader.uint16("column"))
   return { kind: "collections", columns }

@@ -157,7 +157,7 @@ class Merger {
     end: Bound | null,
     repairs: PartitionRepair[],
   ): MergedPartition {
-    const { table } = this.#command
+    const { table, omissions } = this.#command
     let deletion: Deletion | null = null
     const tombstones: RangeTombstone[] = []
     for (const version of versions) {
@@ -178,7 +178,7 @@ class Merger {
     }
     const replicaVersions = versions.map((version) => ({ version, rows: new Map<MergedRow, Row>() }))
     this.#mergeRows(versions, merged, end, replicaVersions)
-    if (table.kind === "view" || table.options.readRepair === "NONE") return merged
+    if (table.kind === "view" || table.options.readRepair === "NONE" || omissions !== undefined) return merged
     replicaVersions.forEach(({ version, rows }, index) => {
       const { node } = answers[index] as DecodedResponse
       for (const mutation of repairsOf(this.#command, merged, version, rows)) repairs.push({ node, mutation })
@@ -201,15 +201,18 @@ class Merger {
       if (lowest === null) return
       if (end !== null && !lowest.isStatic && this.#isPast(rowClustering(lowest.bytes), end)) return
       const group: { readonly index: number; readonly row: Row }[] = []
+      let agreeing = 0
       next.forEach((row, index) => {
         if (row === null || this.#compareRows(row, lowest) !== 0) return
+        // An entry carries its deletions. A table's row may differ by an omitted one, and needs a read repair anyway.
+        if (this.#command.table.kind === "view" || row.bytes.equals(lowest.bytes)) agreeing++
         group.push({ index, row: decodeRow(new ByteReader(row.bytes)) })
         next[index] = (versions[index] as ResponsePartition).rows[++(at[index] as number)] ?? null
       })
       const row = this.#mergeRow(
         group.map((member) => member.row),
         merged,
-        group.length === versions.length,
+        agreeing === versions.length,
       )
       if (row === null) continue
       merged.rows.push(row)
@@ -222,7 +225,7 @@ class Merger {
     return this.#compareClusterings(rowClustering(a.bytes), rowClustering(b.bytes))
   }
 
-  #mergeRow(versions: Row[], merged: MergedPartition, isFromAll: boolean): MergedRow | null {
+  #mergeRow(versions: Row[], merged: MergedPartition, isAgreed: boolean): MergedRow | null {
     const { table, nowSeconds } = this.#command
     const first = versions[0] as Row
     const { clustering } = first
@@ -236,9 +239,9 @@ class Merger {
         versions.push({ ...first, marker: null, deletion: covering, complexDeletions: [], cells: [] })
       row = mergeEntries(table, versions)
     } else row = mergeRows(versions, covering)
-    return row === null
-      ? null
-      : { row, bytes: rowBytes(row), live: isRowLive(table, merged.key, row, nowSeconds), isFromAll }
+    if (row === null) return null
+    const live = isRowLive(table, merged.key, row, nowSeconds)
+    return { row, bytes: rowBytes(row), live, isDisputed: live && !isAgreed }
   }
 }
 

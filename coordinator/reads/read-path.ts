@@ -35,6 +35,7 @@ import { caughtUpOr } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Trace } from "../requests/trace.ts"
+import { mayOmit } from "./allowed-omissions.ts"
 import { CountingSink } from "./counting-sink.ts"
 import type { Exchanges } from "./exchanges.ts"
 import { isSoundHere } from "./incomplete-reads.ts"
@@ -75,8 +76,8 @@ export class ReadPath {
   read(requested: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     validateForRead(consistency)
     const { omissions } = sink
-    const mayOmit = omissions !== undefined && supports(this.#deps.metadata, "readShortcuts")
-    const command = mayOmit ? { ...requested, omissions } : requested
+    const omits = omissions !== undefined && mayOmit(requested, omissions, this.#deps.metadata)
+    const command = omits ? { ...requested, omissions } : requested
     const { table, target } = command
     if (table.kind === "virtual") {
       this.#readVirtual(command, consistency, sink, completion)

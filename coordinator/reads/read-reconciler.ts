@@ -28,6 +28,7 @@ import { caughtUpOr } from "../requests/catch-up.ts"
 import { type Completion, ORIGIN, type WriteOrigin } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { readSettled } from "./disputed-entries.ts"
+import { settlePartitions } from "./disputed-partitions.ts"
 import type { Exchanges } from "./exchanges.ts"
 import { failedReplicaOf, withFailedReplica } from "./failed-replica.ts"
 import { VERB } from "../requests/messages.ts"
@@ -123,7 +124,7 @@ export class ReadReconciler {
     return read.filter((other) => view.isAlive(other) && view.dataCenterOf(other) === view.dataCenterOf(node))
   }
 
-  /** Reads one round. Only a read of one view partition keeps its omissions: a read repair must write whole rows. */
+  /** Reads one round. Hidden rows stay omitted, but not collections: a read repair must write whole rows. */
   async #round(
     command: ReadCommand,
     replicas: ReadReplicas,
@@ -131,11 +132,13 @@ export class ReadReconciler {
     trace: Trace | null,
   ): Promise<MergeResult> {
     const read = (part: ReadCommand): Promise<MergeResult> => this.#mergeAndRepair(part, replicas, consistency, trace)
-    if (command.omissions?.kind === "hiddenEntries" && command.target.kind === "partition") {
-      const settled = await readSettled(command, read)
-      if (settled !== null) return settled
+    const round = (part: ReadCommand): Promise<MergeResult> => this.#round(part, replicas, consistency, trace)
+    let settled: MergeResult | null = null
+    if (command.omissions?.kind === "hiddenEntries") {
+      if (command.target.kind === "range") settled = await settlePartitions(command, await read(command), round)
+      else if (command.table.clustering.length > 0) settled = await readSettled(command, read)
     }
-    return read({ ...command, omissions: undefined })
+    return settled ?? read({ ...command, omissions: undefined })
   }
 
   async #mergeAndRepair(

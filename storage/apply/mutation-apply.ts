@@ -2,7 +2,7 @@
 // place. A mutation has one update per table, and an update consists of items: rows and range tombstones. Variables
 // with those names are offsets. data/mutation.ts describes the layout.
 import type { Buffer } from "../../runtime/pure.ts"
-import { ByteReader, readUint16, readUint32 } from "../../data/bytes.ts"
+import { ByteReader, readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
 import { itemClusteringSize } from "../../data/clustering-size.ts"
 import type { LogPosition } from "../../data/local-store.ts"
 import { MUTATION_VERSION } from "../../data/mutation.ts"
@@ -143,6 +143,7 @@ export function putInMemtable(
   if (table.observed === null) putUpdate(memtable, bytes, mutation, update, part)
   else table.observed.put(bytes, mutation, update, part)
   table.hiddenRanges?.written(bytes, mutation, update)
+  table.hiddenBuckets.marks?.unmark(readInt32(bytes, mutation + MUTATION_TOKEN_AT))
   table.changes++
   if (!table.watches.isEmpty) table.watches.reached(table.schema, bytes, mutation, update)
   // A transaction repeats the unchanged cells of a row with their old timestamps, but never adds an old one.

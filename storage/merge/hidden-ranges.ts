@@ -1,15 +1,18 @@
 // Caches the clustering ranges of a view's partitions in which a read found only hidden entries, so that later reads
-// seek past them. In a queue or a leaderboard, every change leaves a retraction just where readers look.
+// seek past them. In a queue or a leaderboard, every change leaves a retraction just where readers look. In a table
+// that a view joins, the dead rows count as hidden.
 //
 // INVARIANT: no entry inside a range is visible on this replica at `sinceSeconds` or later.
 //
 // - A read adds only what it saw within one synchronous chunk (read/hidden-walk.ts).
-// - A written entry with a witness splits its range. Retractions and deletions cannot make anything visible.
+// - A written entry with a witness splits its range. Retractions and deletions cannot make anything visible. In a
+//   table, every written row splits its range.
 // - Any other change of the contents or schema forgets the table's ranges (TableStore.hiddenRanges).
 //
 // Forgetting a range is always safe: the next read walks its entries and adds it again.
 import { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
+import { clusteringBound } from "../../data/key-forms.ts"
 import { type Bound, compareBounds, compareToBound } from "../../data/range-tombstones.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize, someCell } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -94,13 +97,14 @@ export class HiddenRanges {
   readonly #space: HiddenRangeSpace
   /** Keyed by half of the token, which a write can look up without allocating. A colliding partition replaces the other. */
   readonly #partitions = new Map<number, CachedPartition>()
-  readonly #isWitness: (column: number) => boolean
+  /** Null for a table. */
+  readonly #isWitness: ((column: number) => boolean) | null
 
   constructor(view: TableSchema, space: HiddenRangeSpace) {
-    const { witness } = viewShape(view)
+    const witness = view.kind === "view" ? viewShape(view).witness : null
     this.#view = view
     this.#space = space
-    this.#isWitness = (column) => column === witness
+    this.#isWitness = witness === null ? null : (column) => column === witness
   }
 
   get(tokenHigh: number, key: Uint8Array): readonly HiddenRange[] {
@@ -127,9 +131,9 @@ export class HiddenRanges {
     for (let left = readUint32(bytes, items), item = items + 4; left > 0; left--, item += itemSize(bytes, item)) {
       if ((itemFlags(bytes, item) & FLAG.range) !== 0) continue
       const index = this.#indexOf(partition.ranges, bytes, item)
-      if (index < 0 || !someCell(bytes, item, this.#isWitness)) continue
+      if (index < 0 || (this.#isWitness !== null && !someCell(bytes, item, this.#isWitness))) continue
       if (partition.key.compare(bytes, mutation + MUTATION_KEY_AT, keyEnd(bytes, mutation)) !== 0) return
-      this.#split(partition, index, unpooled(bytes.subarray(clusteringStart(item), clusteringEnd(bytes, item))))
+      this.#split(partition, index, prefixAt(this.#view, bytes, item))
     }
   }
 
@@ -160,8 +164,13 @@ export class HiddenRanges {
   }
 }
 
+/** Returns a copy of a row's clustering, for the bound of a range. */
+export function prefixAt(table: TableSchema, bytes: Buffer, at: number): Buffer {
+  return unpooled(clusteringBound(table, bytes.subarray(clusteringStart(at), clusteringEnd(bytes, at))))
+}
+
 /** Copies bytes for long keeping. A copy from Buffer's shared pool would retain the whole pool. */
-export function unpooled(bytes: Uint8Array): Buffer {
+function unpooled(bytes: Uint8Array): Buffer {
   const copy = Buffer.alloc(bytes.length)
   copy.set(bytes)
   return copy

@@ -72,7 +72,12 @@ export class DirectReader {
     if (omissions?.kind === "collections") merge.narrowing = this.#narrowing.begin(omissions.columns, read.nowSeconds)
     const wanted = read.after === null ? read.slices : slicesAfter(read.slices, read.after, read.reversed, read.table)
     const walk =
-      omissions?.kind === "hiddenEntries" && wanted.length === 1 && sink.count !== undefined ? this.#walk : null
+      omissions?.kind === "hiddenEntries" &&
+      wanted.length === 1 &&
+      store.schema.clustering.length > 0 &&
+      sink.count !== undefined
+        ? this.#walk
+        : null
     const slices = walk?.begin(store, read.tokenHigh, read.key, wanted, read) ?? wanted
     try {
       store.addStored(merge, read.tokenHigh, read.tokenLow, read.key, walk === null ? read.slices : slices)

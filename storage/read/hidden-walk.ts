@@ -8,12 +8,14 @@
 import { Buffer } from "../../runtime/pure.ts"
 import { type Bound, compareBounds, sliceEnd, sliceStart } from "../../data/range-tombstones.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
-import { FLAG, clusteringEnd, clusteringStart, itemFlags, someCell } from "../../data/row-format.ts"
+import { FLAG, itemFlags, someCell } from "../../data/row-format.ts"
+import type { TableSchema } from "../../data/schema.ts"
 import { viewShape } from "../../data/view-shape.ts"
 import { ViewVisibility } from "../../data/view-visibility.ts"
 import { type PartitionMerge, STEP, type Step } from "../merge/partition-merge.ts"
+import { isLiveRow } from "../merge/row-merge.ts"
 import type { TableStore } from "../tables/table-store.ts"
-import { type HiddenRange, type HiddenRangeSpace, HiddenRanges, NO_RANGES, unpooled } from "../merge/hidden-ranges.ts"
+import { type HiddenRange, type HiddenRangeSpace, HiddenRanges, NO_RANGES, prefixAt } from "../merge/hidden-ranges.ts"
 
 /** An expired entry joins a range only after this long, so that coordinators whose clocks lag can still use the range. */
 const CLOCK_SKEW_SECONDS = 2
@@ -28,12 +30,14 @@ class Place {
     this.bytes = placeBytes
     this.at = placeAt
   }
-  bound(side: number): Bound {
-    return { prefix: unpooled(this.bytes.subarray(clusteringStart(this.at), clusteringEnd(this.bytes, this.at))), side }
+  bound(table: TableSchema, side: number): Bound {
+    return { prefix: prefixAt(table, this.bytes, this.at), side }
   }
 }
 
 export class HiddenWalk {
+  /** The time from which the whole slice has been hidden, or -1 if it is not, or the walk did not reach its end. */
+  allSinceSeconds = -1
   readonly #space: HiddenRangeSpace
   readonly #minEntries: number
   #store: TableStore | null = null
@@ -75,6 +79,7 @@ export class HiddenWalk {
     this.#reversed = reversed
     this.#nowSeconds = nowSeconds
     this.#entries = 0
+    this.allSinceSeconds = -1
     this.#previous.bytes = NO_BYTES
     this.#ranges = store.hiddenRanges?.get(tokenHigh, key) ?? NO_RANGES
     if (this.#ranges.length === 0) return slices
@@ -85,6 +90,10 @@ export class HiddenWalk {
   /** Reports a step of the merge, and whether it produced a visible entry. Returns true if the entry stays hidden. */
   stepped(merge: PartitionMerge, step: Step, isVisible: boolean): boolean {
     if (step === STEP.end) {
+      if (this.#previous.bytes === NO_BYTES) {
+        this.allSinceSeconds = this.#entries > 0 ? this.#sinceSeconds : 0
+        for (const range of this.#ranges) this.allSinceSeconds = Math.max(this.allSinceSeconds, range.sinceSeconds)
+      }
       if (this.#entries > 0) this.#endRun(null)
       return false
     }
@@ -95,10 +104,7 @@ export class HiddenWalk {
         this.#endRun(this.#next)
       }
       this.#previous.take(merge)
-      return (
-        !isVisible &&
-        !(this.#visibility as ViewVisibility).isEverVisible(this.#key, merge.bytes, merge.at, this.#nowSeconds)
-      )
+      return !isVisible && !this.#isEverVisible(merge.bytes, merge.at, this.#nowSeconds)
     }
     if (this.#entries++ === 0) {
       this.#first.take(merge)
@@ -133,31 +139,38 @@ export class HiddenWalk {
   /** Returns a time from which a hidden entry has been hidden, or -1 if it has only just expired or will appear. */
   #hiddenSince(bytes: Buffer, at: number): number {
     if ((itemFlags(bytes, at) & FLAG.simple) !== 0) return 0
+    if (!this.#isEverVisible(bytes, at, 0)) return 0
+    const sinceSeconds = this.#nowSeconds - CLOCK_SKEW_SECONDS
+    return this.#isEverVisible(bytes, at, sinceSeconds) ? -1 : sinceSeconds
+  }
+
+  #isEverVisible(bytes: Buffer, at: number, fromSeconds: number): boolean {
     const { schema } = this.#store as TableStore
+    if (schema.kind !== "view") return isLiveRow(bytes, at, fromSeconds)
     if (this.#visibility?.view !== schema) {
       this.#visibility = new ViewVisibility(schema)
       this.#witness = viewShape(schema).witness
     }
-    if (!someCell(bytes, at, this.#isWitness) || !this.#visibility.isEverVisible(this.#key, bytes, at, 0)) return 0
-    const sinceSeconds = this.#nowSeconds - CLOCK_SKEW_SECONDS
-    return this.#visibility.isEverVisible(this.#key, bytes, at, sinceSeconds) ? -1 : sinceSeconds
+    return someCell(bytes, at, this.#isWitness) && this.#visibility.isEverVisible(this.#key, bytes, at, fromSeconds)
   }
 
   /** Nothing is visible between `#previous` and `reached`, which is null for the end of the slice. */
   #endRun(reached: Place | null): void {
     const isLong = this.#entries >= this.#minEntries
     this.#entries = 0
-    if (!isLong && this.#ranges.length === 0) return
+    const store = this.#store as TableStore
+    const { schema } = store
+    if ((!isLong && this.#ranges.length === 0) || schema.clustering.length === 0) return
     const reversed = this.#reversed
     const slice = this.#slice as ClusteringSlice
     const previous = this.#previous.bytes === NO_BYTES ? null : this.#previous
-    const low = (reversed ? reached : previous)?.bound(1) ?? sliceStart(slice)
-    const high = (reversed ? previous : reached)?.bound(-1) ?? sliceEnd(slice)
+    const low = (reversed ? reached : previous)?.bound(schema, 1) ?? sliceStart(slice)
+    const high = (reversed ? previous : reached)?.bound(schema, -1) ?? sliceEnd(slice)
     const from = this.#countWhile(({ end }) => this.#isBefore(end, low))
     const to = this.#countWhile(({ start }) => !this.#isBefore(high, start))
     if (!isLong && from === to) return
-    let start = (reversed ? this.#last : this.#first).bound(-1)
-    let end = (reversed ? this.#first : this.#last).bound(1)
+    let start = (reversed ? this.#last : this.#first).bound(schema, -1)
+    let end = (reversed ? this.#first : this.#last).bound(schema, 1)
     let sinceSeconds = this.#sinceSeconds
     for (const joined of this.#ranges.slice(from, to)) {
       if (this.#isBefore(joined.start, start)) start = joined.start
@@ -166,8 +179,7 @@ export class HiddenWalk {
     }
     // `#ranges` must keep every range that this read skips, even if the cache drops some: a run takes their times.
     this.#ranges = this.#ranges.toSpliced(from, to - from, { start, end, sinceSeconds })
-    const store = this.#store as TableStore
-    store.hiddenRanges ??= new HiddenRanges(store.schema, this.#space)
+    store.hiddenRanges ??= new HiddenRanges(schema, this.#space)
     store.hiddenRanges.set(this.#tokenHigh, this.#key, this.#ranges, reversed)
   }
 

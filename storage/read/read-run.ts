@@ -39,6 +39,7 @@ import { SSTableSource } from "../sstable/sstable-source.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import { asBuffer } from "../../data/bytes.ts"
 import type { RowNarrowing } from "../merge/row-narrowing.ts"
+import type { HiddenScan } from "./hidden-scan.ts"
 import type { HiddenWalk } from "./hidden-walk.ts"
 import { ReadCaches } from "./read-caches.ts"
 
@@ -68,6 +69,7 @@ export class ReadRun {
   readonly #output = new PartitionOutput()
   readonly #caches: ReadCaches
   #walk: HiddenWalk | null = null
+  #scan: HiddenScan | null = null
   #narrowing: RowNarrowing | null = null
   #command: ReadCommand | null = null
   #sink: RowSink | null = null
@@ -121,6 +123,7 @@ export class ReadRun {
     this.#position = command.after
     this.#isInPartition = false
     this.#ownsCommand = false
+    this.#scan = null
   }
 
   /** Runs one chunk of the command. Returns true if the read is complete, and false if `run` must be called again. */
@@ -159,7 +162,9 @@ export class ReadRun {
 
   #range(store: TableStore, range: TokenRange): void {
     this.#begunMs = this.#clock?.monotonicMs() ?? 0
-    const cursors = store.cursors(this.#command?.writtenFrom)
+    const { writtenFrom, omissions, nowSeconds } = this.#command as ReadCommand
+    if (omissions?.kind === "hiddenEntries") this.#scan ??= this.#caches.newScan(store.hiddenBuckets, nowSeconds)
+    const cursors = store.cursors(writtenFrom)
     this.#checkAt = MIN_ROWS_PER_SOURCE * cursors.length
     const walk = new PartitionWalk(cursors)
     try {
@@ -181,28 +186,35 @@ export class ReadRun {
     // included.
     if (after === null) walk.seek(part.start.high, part.start.low, null, !equalTokens(part.start, MIN_TOKEN))
     else walk.seek(after.token.high, after.token.low, asBuffer(after.key), after.clustering === null)
-    while (!this.#stopped && walk.next()) {
+    const scan = this.#scan
+    scan?.resume((after?.token ?? part.start).high)
+    while (walk.next()) {
       const { tokenHigh, tokenLow, key } = walk
       const isResumedPartition =
         after !== null && after.token.high === tokenHigh && after.token.low === tokenLow && key.equals(after.key)
       // The previous chunk paused inside a partition that no longer exists.
       if (this.#isInPartition && !isResumedPartition) this.#endPartition(this.#live)
-      if (this.#stopped || compareInt64(tokenHigh, tokenLow, part.end.high, part.end.low) > 0) return
+      if (this.#stopped) return
+      if (compareInt64(tokenHigh, tokenLow, part.end.high, part.end.low) > 0) break
+      this.#merge.work += PARTITION_WORK
+      // A chunk can end only after a partition that it has examined.
+      if (!isResumedPartition && this.#merge.work < this.#rowsPerChunk && scan?.skip(walk) === true) continue
+      const token = { high: tokenHigh, low: tokenLow }
       walk.open(this.#merge, store.schema)
-      this.#partition(
+      const hiddenSeconds = this.#partition(
         store,
-        { high: tokenHigh, low: tokenLow },
+        token,
         key,
         isResumedPartition ? (after as Position).clustering : null,
       )
       this.#merge.close()
-      if (this.#isPaused) return
-      this.#merge.work += PARTITION_WORK + this.#merge.tombstones.length + (key.length >>> ROW_BYTES_SHIFT)
-      if (!this.#stopped && (this.#merge.work >= this.#rowsPerChunk || this.#isOverdue())) {
-        this.#pause({ high: tokenHigh, low: tokenLow }, Buffer.from(key), null)
-        return
-      }
+      scan?.examined(tokenHigh, hiddenSeconds)
+      this.#merge.work += this.#merge.tombstones.length + (key.length >>> ROW_BYTES_SHIFT)
+      if (!this.#stopped && !this.#isPaused && (this.#merge.work >= this.#rowsPerChunk || this.#isOverdue()))
+        this.#pause(token, Buffer.from(key), null)
+      if (this.#stopped || this.#isPaused) return scan?.endRun(tokenHigh)
     }
+    scan?.endRun(part.end.high)
     if (this.#isInPartition) this.#endPartition(this.#live)
   }
 
@@ -212,7 +224,8 @@ export class ReadRun {
     return isTurnOver(this.#clock, this.#begunMs, this.#command?.table.kind === "index" ? INDEX_TURN_MS : 0)
   }
 
-  #partition(store: TableStore, token: Token, key: Uint8Array, after: Uint8Array | null): void {
+  /** Returns the time from which all rows of the partition have been hidden, or -1 if that is not known. */
+  #partition(store: TableStore, token: Token, key: Uint8Array, after: Uint8Array | null): number {
     const command = this.#command as ReadCommand
     const merge = this.#merge
     const slices =
@@ -230,6 +243,8 @@ export class ReadRun {
     this.#isInPartition = false
     this.#rows(token, key, maxWork, walk)
     walk?.end()
+    const isWhole = slices[0]?.start.length === 0 && slices[0].end.length === 0
+    return walk !== null && isWhole ? walk.allSinceSeconds : -1
   }
 
   /** Sends the rows of the open partition, until it ends, a limit is reached or the merge has done `maxWork`. */
@@ -297,15 +312,18 @@ export class ReadRun {
 
   /** Sends the sink what precedes the rows: the partition deletion, the range tombstones and the static row. */
   #beginPartition(token: Token, key: Uint8Array, slices: readonly ClusteringSlice[]): void {
-    const { table } = this.#command as ReadCommand
+    const { table, omissions } = this.#command as ReadCommand
     const sink = this.#sink as RowSink
     const merge = this.#merge
     const output = this.#output
-    output.start(sink, token, key, merge.deletion)
+    // A table's digest covers its deletions, and must not depend on which partitions a replica has skipped.
+    const omitsDeletions = omissions?.kind === "hiddenEntries" && table.kind !== "view"
+    output.start(sink, token, key, omitsDeletions ? null : merge.deletion)
     this.#headBytes = OVERHEAD_BYTES + key.length
     this.#tombstonesEnd = null
-    if (merge.deletion !== null) output.announce()
-    if (sink.ignoresRangeTombstones !== true && merge.tombstones.length > 0) this.#sendTombstones(sink, slices)
+    if (!omitsDeletions && merge.deletion !== null) output.announce()
+    if (!omitsDeletions && sink.ignoresRangeTombstones !== true && merge.tombstones.length > 0)
+      this.#sendTombstones(sink, slices)
     this.#staticIsLive = table.statics.length > 0 && merge.static() && this.#staticRow(key)
     this.#live = 0
   }

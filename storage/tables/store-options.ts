@@ -20,6 +20,7 @@ type StoreSizes = Pick<
   | "maxBlockBytes"
   | "largeRowBytes"
   | "hiddenRunEntries"
+  | "hiddenBucketBits"
   | "refreshBucketTokens"
 >
 
@@ -122,6 +123,7 @@ export function storeSizes(sizes: InternalSizes): StoreSizes {
     maxBlockBytes,
     largeRowBytes,
     hiddenRunEntries: sizes.hiddenRunEntries,
+    hiddenBucketBits: sizes.hiddenBucketBits,
     refreshBucketTokens: sizes.refreshBucketTokens,
   }
 }

@@ -16,6 +16,7 @@ import type { MemorySpace } from "../memtable/memory-space.ts"
 import { MemtableCursor, MemtableSource } from "../memtable/memtable-source.ts"
 import { Memtable } from "../memtable/memtable.ts"
 import type { Part } from "../memtable/put-update.ts"
+import type { HiddenBucketSlot } from "../merge/hidden-buckets.ts"
 import type { HiddenRanges } from "../merge/hidden-ranges.ts"
 import type { PartitionMerge } from "../merge/partition-merge.ts"
 import type { PartitionCursor } from "../merge/partition-source.ts"
@@ -80,8 +81,10 @@ export class TableStore {
    * write must call `invalidateCaches`.
    */
   observed: Observation | null = null
-  /** Set for a view in which reads have met long runs of hidden entries. The same rule applies. */
+  /** Set once reads have met long runs of hidden rows. The same rule applies. */
   hiddenRanges: HiddenRanges | null = null
+  /** Filled once a scan has met many hidden partitions. The same rule applies. */
+  readonly hiddenBuckets: HiddenBucketSlot = { marks: null }
   /** Set while anything listens for changes of the table. The same rule applies. */
   listeners: TableListeners | null = null
   /** Incremented by each applied update, and when data is ingested, truncated or quarantined. */
@@ -113,7 +116,7 @@ export class TableStore {
   setSchema(schema: TableSchema): void {
     // The cells of a dropped column disappear from the view's entries without a write.
     if (schema.descriptor.droppedColumns.length !== this.schema.descriptor.droppedColumns.length) this.observed?.lost()
-    this.#forgetHiddenRanges()
+    this.#forgetHiddenRows()
     // Frees the tokens that only a refresh needs.
     if (schema.views.length === schema.immediateViews.length) this.marks?.allWritten()
     this.schema = schema
@@ -126,7 +129,7 @@ export class TableStore {
     this.listeners?.anythingChanged()
     if (within === undefined) this.observed?.lost()
     else this.observed?.replaced(within)
-    this.#forgetHiddenRanges()
+    this.#forgetHiddenRows()
   }
   /** Tells everything that follows the rows that any of them may have appeared or vanished. */
   dataChanged(within?: readonly TokenRange[]): void {
@@ -135,9 +138,10 @@ export class TableStore {
     this.watches.touchAll()
   }
 
-  #forgetHiddenRanges(): void {
+  #forgetHiddenRows(): void {
     this.hiddenRanges?.clear()
     this.hiddenRanges = null
+    this.hiddenBuckets.marks = null
   }
 
   /** Freezes the active memtable, moves it to `flushing`, and returns it. A new memtable becomes active. */

@@ -5,14 +5,9 @@ import { viewShape } from "../../../data/view-shape.ts"
 import type { SelectDefinition } from "./select-definition.ts"
 
 export function omissionsOf({ table, source, selection, filterColumns }: SelectDefinition): ReadOmissions | undefined {
-  if (table.view?.join !== undefined) return undefined
-  if (table.kind === "view") {
-    // With a normalized partition key, clusterings have an extra component and cannot serve as bounds. With conditions
-    // on two collections, two hidden versions of an entry can merge into a visible one.
-    const maySkip =
-      table.clustering.length > 0 &&
-      table.keyForms.partition === null &&
-      source.tables.every((each) => viewShape(each).nonEmpty.length <= 1)
+  if (table.view !== null) {
+    // With conditions on two collections, two hidden versions of an entry can merge into a visible one.
+    const maySkip = source.tables.every((each) => each.view === null || viewShape(each).nonEmpty.length <= 1)
     return maySkip ? { kind: "hiddenEntries" } : undefined
   }
   // Where equal clusterings can have different bytes, a fragment with only a collection may decide which are shown.

@@ -148,7 +148,7 @@ export class SelectRun implements SourceReader, SourceSink {
   start(values: BoundValues, options: QueryOptions, nowSeconds: number, fixed?: FixedTarget): void {
     const definition = this.#definition
     // A recording needs every cell that keeps a table's row alive, to tell whether the read was stale.
-    const isRecorded = options.observer !== undefined && definition.table.kind === "table"
+    const isRecorded = options.observer !== undefined && definition.source.tables.some(({ kind }) => kind === "table")
     this.omissions = isRecorded ? undefined : this.#possibleOmissions
     this.#nowSeconds = nowSeconds
     this.#command = null
