@@ -37,6 +37,7 @@ import { GroupScan } from "./views/aggregates/group-scans.ts"
 import { GROUP_LEVEL, SCAN_LEVEL } from "../data/view-groups.ts"
 import { AggregateCache } from "./views/aggregates/aggregate-cache.ts"
 import type { DeliverHint } from "./hints/hint-delivery.ts"
+import { withOmissions } from "./reads/allowed-omissions.ts"
 import { Exchanges } from "./reads/exchanges.ts"
 import { IndexReads } from "./indexes/index-reads.ts"
 import { serveLookups } from "./indexes/lookup-response.ts"
@@ -253,7 +254,8 @@ export class NodeCoordinator implements Coordinator {
   readHere(command: ReadCommand, sink: RowSink): MaybePromise<void> {
     const { table, target, aggregateLevel, lookups, pageBytes } = command
     if (target.kind === "partition" && lookups === undefined && !this.isIncompleteHere(table)) {
-      if (aggregateLevel === undefined && pageBytes === sink.maxBytes) return this.#readLocally(command, sink)
+      if (aggregateLevel === undefined && pageBytes === sink.maxBytes)
+        return this.#readLocally(withOmissions(command, sink.omissions, this.#groupReads.deps.metadata), sink)
       const whole = aggregateLevel === GROUP_LEVEL ? this.aggregateCache.wholeGroup(command) : null
       if (whole !== null) return (sink as RowSink & AggregatesSink).aggregates(whole)
     }

@@ -91,6 +91,7 @@ function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   // A branch of a union has further constants in its key.
   const isComputed = shape.computed.size > Number(view.view?.groups?.isWhole === true) + Number(wrapper !== undefined)
   if (shape.filters.length > 0 || isComputed || shape.newKeys.length > 1 || shape.unnest !== null) return null
+  if (view.view?.absentColumns !== undefined) return null
   const keyIndex = shape.newKeys[0]?.keyIndex ?? -1
   if (view.keyForms.partition?.some((form, index) => form !== null && index !== keyIndex) === true) return null
   if (new Set(shape.keyColumns).size < shape.keyColumns.length) return null

@@ -44,8 +44,14 @@ const rowOf = (write: Omit<VectorMutation, "ts">, ts: number) => vectorRow({ ...
 
 type Entries = Map<string, { key: readonly Buffer[]; entry: Row }>
 
-function modelOf(keys: readonly BaseColumn[], filters: ViewDefinition["filters"] = []) {
-  const view = makeView({ keys, filters, nullable: keys, select: ["b"] })
+function modelOf(
+  keys: readonly BaseColumn[],
+  filters: ViewDefinition["filters"] = [],
+  absent: readonly BaseColumn[] = [],
+) {
+  // A view with IS NULL needs no wrapper for its null entries.
+  const nullable = absent.length === 0 ? keys : []
+  const view = makeView({ keys, filters, nullable, absent, select: ["b"] })
   /** Returns the replica's next version of the row. */
   const apply = (entries: Entries, row: Row | null, write: Row): Row => {
     const merged = mergeRows(row === null ? [write] : [row, write], null)!
@@ -60,13 +66,21 @@ function modelOf(keys: readonly BaseColumn[], filters: ViewDefinition["filters"]
     [...entries.values()]
       .flatMap(({ key, entry }) => {
         const row = visibleRow(view, entry, key, now)
-        return row === null ? [] : [...key.slice(0, keys.length).map(unwrappedValue), row.cells[0]?.value].join()
+        return row === null
+          ? []
+          : [
+              "row",
+              ...key.slice(0, keys.length).map((each) => (nullable.length > 0 ? unwrappedValue(each) : each)),
+              row.cells[0]?.value,
+            ].join()
       })
       .join(" and ")
   const queried = (row: Row, now: number): string => {
     const valueOf = (name: BaseColumn) =>
       row.cells.find((cell) => cell.column === BASE_ID[name] && isLiveCell(cell, now))?.value
-    return isLive(row, now) ? [...keys, "b" as const].map(valueOf).join() : ""
+    const hasKey = keys.every((name) => nullable.includes(name) || valueOf(name) !== undefined)
+    const passes = hasKey && absent.every((name) => valueOf(name) === undefined)
+    return isLive(row, now) && passes ? ["row", ...[...keys, "b" as const].map(valueOf)].join() : ""
   }
   return { view, apply, shown, queried }
 }
@@ -75,8 +89,13 @@ const histories = STAMPS.flatMap((stamps) =>
   stamps.reduce<Row[][]>((all, ts) => all.flatMap((rows) => WRITES.map((write) => [...rows, rowOf(write, ts)])), [[]]),
 )
 
-test.each([[["a"]], [["a", "c"]]] as const)("L2: keyed by %j, the view equals its query whoever has purged", (keys) => {
-  const { view, apply, shown, queried } = modelOf(keys)
+test.each([
+  [["a"], []],
+  [["a", "c"], []],
+  [[], ["a"]],
+  [["c"], ["a"]],
+] as const)("L2: keyed by %j and without %j, the view equals its query whoever has purged", (keys, absent) => {
+  const { view, apply, shown, queried } = modelOf(keys, [], absent)
   const wrong = new Set<string>()
   const check = (entries: Entries, writes: Row[], times: number[]) => {
     for (const now of times) {

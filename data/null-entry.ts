@@ -1,4 +1,5 @@
-// Null entries: the entries at a view key that holds a null (docs/internals/views.md, 3.7).
+// Null entries: the entries at a view key that holds a null, and all entries of a view with `absentColumns`
+// (docs/internals/views.md, 3.7).
 //
 // Other entries are ordered by the cells of their key. A null has no such cell, or loses it in a purge. So a null entry
 // holds one replica's whole version of the row, also as a retraction, and a merge keeps the greatest version
@@ -39,7 +40,7 @@ export const ALWAYS: Interval = { fromSeconds: 0, untilSeconds: Infinity }
 const LASTING_MARKER: Marker = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expiresAt: 0 }
 
 export function isNullKey({ nulls }: ViewShape, key: readonly Buffer[]): boolean {
-  return nulls !== null && nulls.wrappers.some((wrapper) => holdsNull(key, wrapper))
+  return nulls !== null && (nulls.absent.length > 0 || nulls.wrappers.some((wrapper) => holdsNull(key, wrapper)))
 }
 
 /** Returns the null keys at which this version of a row is at any time. */
@@ -187,7 +188,8 @@ function staysOf(base: TableSchema, view: TableSchema, keyed: KeyedRow): Stay[] 
       return value === null ? null : asBuffer(value)
     }
     if (!matchesFilters(base, shape, primaryKey, valueOf)) break
-    const written = keyOf(base, shape, primaryKey, valueOf)
+    const isExcluded = (shape.nulls as NullsShape).absent.some((id) => valueOf(id) !== null)
+    const written = isExcluded ? null : keyOf(base, shape, primaryKey, valueOf)
     const key = written === null ? null : normalizeViewKey(view, written)
     if (written !== null && key !== null && isNullKey(shape, key)) {
       const continued = equalKeys(stays.at(-1)?.key ?? [], key) ? stays.pop() : undefined

@@ -46,6 +46,8 @@ export interface ViewDescriptor extends Revision {
   readonly newKeyColumns: readonly ColumnId[]
   /** Those of them that a row of the view may lack. Its key then holds a null (null-entry.ts). */
   readonly nullableKeyColumns?: readonly ColumnId[]
+  /** The context columns that every row of the view lacks, because of IS NULL. All its entries are then null entries. */
+  readonly absentColumns?: readonly ColumnId[]
   /** Maps each selected regular base column to its view column. Key columns are not included. */
   readonly selected: readonly { readonly base: ColumnId; readonly view: ColumnId }[]
   /**

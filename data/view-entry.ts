@@ -90,8 +90,9 @@ export function keysToNotify(
   const primaryKey = baseKeyValues(base, merged)
   if (shape.nulls !== null) {
     const keys = new KeySet(view)
-    for (const key of keysOfRow(base, view, primaryKey, existing, incoming, merged))
-      if (!isNullKey(shape, key)) keys.add(key)
+    if (shape.nulls.absent.length === 0)
+      for (const key of keysOfRow(base, view, primaryKey, existing, incoming, merged))
+        if (!isNullKey(shape, key)) keys.add(key)
     for (const row of [existing, merged])
       for (const key of row === null ? [] : nullKeysOf(base, view, row)) keys.add(key)
     return keys.keys

@@ -72,8 +72,10 @@ export interface Projection {
 
 /** Describes the entries at keys that hold a null (null-entry.ts). */
 export interface NullsShape {
-  /** The new key columns that may be null. */
+  /** The new key columns that may be null, and then `absent`. */
   readonly inputs: ReadonlySet<ColumnId>
+  /** The columns that must be null. They act like a part of the key of which only the null is stored. */
+  readonly absent: readonly ColumnId[]
   /** The parts of the key that are computed from them: tuples (wrapped-values.ts), with a bit for each input used. */
   readonly wrappers: readonly { readonly keyIndex: number; readonly fields: number; readonly inputBits: number }[]
   /** Replaces the view's `virtualOf`, because without a key cell any other can keep the row alive. */
@@ -177,12 +179,14 @@ function buildShape(view: TableSchema): ViewShape {
   }
 }
 
-function nullsShape(
-  view: TableSchema,
-  { nullableKeyColumns, keyColumns, computed, virtual, unnest }: ViewDescriptor,
-): NullsShape | null {
-  if (nullableKeyColumns === undefined) return null
-  const inputs = new Set(nullableKeyColumns)
+export function hasNullEntries(view: ViewDescriptor | null): boolean {
+  return (view?.nullableKeyColumns ?? view?.absentColumns) !== undefined
+}
+
+function nullsShape(view: TableSchema, descriptor: ViewDescriptor): NullsShape | null {
+  if (!hasNullEntries(descriptor)) return null
+  const { nullableKeyColumns = [], absentColumns: absent = [], keyColumns, computed, virtual, unnest } = descriptor
+  const inputs = new Set([...nullableKeyColumns, ...absent])
   assert(unnest === undefined, "the elements of a row have no null entries")
   const wrappers = keyColumns.flatMap((id, keyIndex) => {
     const column = computed?.find((each) => each.id === id)
@@ -195,7 +199,7 @@ function nullsShape(
     return { keyIndex, fields: column.type.elements.length, inputBits }
   })
   const interval = view.hidden.find(({ hidden }) => hidden === "interval")?.id ?? -1
-  return { inputs, wrappers, virtualOf: columnMap(virtual), interval }
+  return { inputs, absent, wrappers, virtualOf: columnMap(virtual), interval }
 }
 
 /** Whether this column of an entry holds copies of base cells. */

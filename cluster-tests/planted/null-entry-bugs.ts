@@ -19,7 +19,7 @@ export const NULL_ENTRY_BUGS: readonly PlantedBug[] = [
   {
     name: "partial-null-entry",
     file: "storage/apply/row-contexts.ts",
-    right: "(view?.unnest ?? view?.nullableKeyColumns) !== undefined",
+    right: "view?.unnest !== undefined || hasNullEntries(view)",
     wrong: "view?.unnest !== undefined",
     test: ["cluster-tests/views/null-entries.slow.test.ts", "additions to a large row"],
   },

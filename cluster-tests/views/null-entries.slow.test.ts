@@ -37,6 +37,49 @@ test("a replica that has missed a row does not put its next update into the null
   expect(await session.rows(NULLS)).toEqual([])
 })
 
+test("a view with IS NULL stores only its rows, and a replica that has missed a value brings none back", async () => {
+  const session = await start("SELECT p FROM k.t WHERE a IS NULL", "synchronous_updates = false", 50)
+  const { cluster } = session
+  const shownAfter = async (...texts: string[]): Promise<unknown[]> => {
+    await run(session, ...texts, "WAIT FOR VIEW k.v")
+    return (await session.rows("SELECT p FROM k.v")).map(({ p }) => p)
+  }
+  expect(await shownAfter()).toEqual([])
+  expect(cluster.node(1).store.rowsMerged(cluster.table("k", "v").id)).toBe(0)
+  expect(JSON.stringify(await session.rows("EXPLAIN SELECT * FROM k.v"))).not.toContain("rows that fail")
+  expect(await shownAfter("ALTER TABLE k.t ADD c int", "UPDATE k.t SET c = 1 WHERE p = 70")).toEqual([70])
+  expect(await session.one("REPAIR MATERIALIZED VIEW k.v DRY RUN")).toMatchObject(NOTHING_FOUND)
+  for (const { parts } of cluster.running) parts.hints.isEnabled = false
+  cluster.kill(3)
+  await session.run("UPDATE k.t SET a = 1 WHERE p = 70", { consistency: CONSISTENCY.quorum })
+  await cluster.restart(3)
+  await cluster.sleep(3000)
+  expect(await shownAfter("UPDATE k.t SET b = 2 WHERE p = 70", "UPDATE k.t USING TTL 9 SET a = 1 WHERE p = 1")).toEqual(
+    [],
+  )
+  await cluster.sleep(10_000)
+  expect(await shownAfter()).toEqual([1])
+})
+
+test("a synchronous view with IS NULL reflects writes of which each replica has missed one", async () => {
+  const session = await start("SELECT p FROM k.t WHERE a IS NULL")
+  const { cluster } = session
+  await session.run("ALTER TABLE k.t ADD c int")
+  for (const { parts } of cluster.running) parts.hints.isEnabled = false
+  for (const [column, missing, ...others] of [
+    ["a", 1, 2, 3],
+    ["b", 2, 1, 3],
+    ["c", 3, 1, 2],
+  ] as const) {
+    cluster.partition([missing], others)
+    await cluster.sleep(15_000)
+    await session.run(`UPDATE k.t SET ${column} = 1 WHERE p = 7`, { consistency: CONSISTENCY.quorum }, others[0])
+    cluster.heal()
+  }
+  await cluster.sleep(5000)
+  expect(await session.rows("SELECT p FROM k.v")).toEqual([])
+})
+
 test.for([GROUPS, ROWS])("readers and subscribers see rows arrive when their key expires: %s", async (query) => {
   const session = await start(query, undefined, 100)
   for (let p = 0; p < 100; p++) await session.run(`UPDATE k.t USING TTL 20 SET a = 1 WHERE p = ${p}`)

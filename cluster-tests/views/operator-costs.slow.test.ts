@@ -1,7 +1,7 @@
 // Counts the rows that a node reads from storage for one write and for one read of a view, at two sizes of its table. The
-// views' results keep their size, so a count that grows with the table is a cost cliff.
+// views' results keep their size, so a count that grows with the table is a cost cliff. The history grows too: most rows
+// that enter a view leave it again.
 import { expect, test } from "vitest"
-import type { RowSink } from "../../data/local-store.ts"
 import { DEFAULT_AGGREGATE_SIZES } from "../../coordinator/views/aggregates/spans.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { SimulatedClient } from "../../simulation/cluster/simulated-client.ts"
@@ -10,6 +10,8 @@ import { ViewSession, valuesOf } from "../simulated/view-session.ts"
 const SIZES = [200, 1600] as const
 /** Spans end at random rows, so counts vary a little. A rescan of one of the four shops adds 350 rows. */
 const MAX_GROWTH_ROWS = 100
+/** One sale in this many brings rows that are deleted again. */
+const PASSING_EVERY = 4
 
 const TABLES = [
   "sales (id int PRIMARY KEY, shop int, amount int, stars int, tags set<int>)",
@@ -34,10 +36,7 @@ interface Case {
 const CASES: Readonly<Record<string, string | Case>> = {
   project: "SELECT shop, id, amount * 2 AS twice FROM sales PRIMARY KEY (shop, id)",
   filter: "SELECT id, amount FROM sales WHERE amount < 5",
-  "is null": {
-    query: "SELECT id, amount FROM sales WHERE stars IS NULL",
-    grows: { in: "read", explained: "reads step over the rows that fail IS NULL" },
-  },
+  "is null": "SELECT id, amount FROM sales WHERE stars IS NULL",
   "a null key": { query: "SELECT stars, id, amount FROM sales PRIMARY KEY (stars, id)", where: "WHERE stars IS NULL" },
   unnest: "SELECT tag, id, amount FROM sales, UNNEST(tags) AS tag",
   "union all": "SELECT id, amount FROM sales UNION ALL SELECT id, city FROM shops",
@@ -123,7 +122,6 @@ class Shop {
   readonly #session: ViewSession
   readonly #client: SimulatedClient
   #sales = 0
-  #rowsRead = 0
 
   static async start(): Promise<Shop> {
     // Small spans give these groups as many levels as large ones have.
@@ -142,52 +140,54 @@ class Shop {
   private constructor(session: ViewSession) {
     this.#session = session
     this.#client = session.cluster.client(1)
-    const { store } = session.cluster.node(1)
-    const read = store.read.bind(store)
-    store.read = (command, sink) => read(command, command.table.keyspace === "k" ? this.#counting(sink) : sink)
   }
 
   async run(text: string): Promise<unknown> {
     return valuesOf(await this.#session.cluster.wait(this.#client.query(text)))
   }
 
-  /** The costs come first. A sale that NOT EXISTS showed for a moment would leave a tombstone, as in any table. */
+  /**
+   * A sale arrives without its amount, stars and cost, so it passes through the views that select by those. Some bring
+   * rows with negative ids, which are then deleted.
+   */
   async growTo(size: number): Promise<void> {
-    const inserts = [
-      (id: number) => `INSERT INTO costs (shop, sale, cost) VALUES (${id % 4}, ${id}, 0);`,
-      (id: number) =>
-        `INSERT INTO sales (id, shop, amount, stars, tags) VALUES (${id}, ${id % 4}, ${id}, ${id % 3}, {${id % 2}});`,
-    ]
-    for (const insert of inserts) {
-      for (let first = this.#sales; first < size; first += 50) {
-        const statements = Array.from({ length: 50 }, (_, at) => insert(first + at))
-        await this.run(`BEGIN UNLOGGED BATCH ${statements.join(" ")} APPLY BATCH`)
-      }
-      await this.run("WAIT FOR VIEW v")
-    }
+    const sale = "INSERT INTO sales (id, shop, amount, stars, tags) VALUES"
+    const cost = "INSERT INTO costs (shop, sale, cost) VALUES"
+    await this.#forNewSales(size, (id) => [
+      `${sale} (${id}, ${id % 4}, 0, null, {${id % 2}})`,
+      ...(id % PASSING_EVERY === 0
+        ? [
+            `${sale} (${~id}, ${id % 8 === 0 ? 1 : ~id}, ${id + size}, 0, {${~id}})`,
+            `${cost} (${~id}, ${~id}, 0)`,
+            `INSERT INTO shops (id, city, name) VALUES (${~id}, ${id % 2}, '${~id}')`,
+          ]
+        : []),
+    ])
+    await this.#forNewSales(size, (id) => [
+      `UPDATE sales SET amount = ${id}, stars = ${id % 3} WHERE id = ${id}`,
+      `${cost} (${id % 4}, ${id}, 0)`,
+      ...(id % PASSING_EVERY === 0
+        ? ["sales WHERE id", "costs WHERE shop", "shops WHERE id"].map((rows) => `DELETE FROM ${rows} = ${~id}`)
+        : []),
+    ])
     this.#sales = size
   }
 
-  /** Includes the entries that the aggregate cache counts, and the work that stages do after the statements. */
-  async rowsReadBy(...statements: string[]): Promise<number> {
-    const { cluster } = this.#session
-    const count = (): number => this.#rowsRead + cluster.node(1).parts.coordinator.aggregateCache.entriesCounted
-    const before = count()
-    for (const statement of statements) await this.run(statement)
-    await cluster.sleep(500)
-    return count() - before
+  async #forNewSales(size: number, statementsOf: (id: number) => string[]): Promise<void> {
+    for (let first = this.#sales; first < size; first += 50) {
+      const statements = Array.from({ length: 50 }, (_, at) => statementsOf(first + at)).flat()
+      await this.run(`BEGIN UNLOGGED BATCH ${statements.join("; ")} APPLY BATCH`)
+    }
+    await this.run("WAIT FOR VIEW v")
   }
 
-  #counting(sink: RowSink): RowSink {
-    return new Proxy(sink, {
-      get: (target, name: keyof RowSink) => {
-        const member: unknown = target[name]
-        if (typeof member !== "function") return member
-        return (...args: unknown[]): unknown => {
-          if (name === "row") this.#rowsRead++
-          return member.apply(target, args)
-        }
-      },
-    })
+  /** Includes dead rows, and the work that stages do after the statements. */
+  async rowsReadBy(...statements: string[]): Promise<number> {
+    const { cluster } = this.#session
+    const { store } = cluster.node(1)
+    const before = store.rowsMerged()
+    for (const statement of statements) await this.run(statement)
+    await cluster.sleep(500)
+    return store.rowsMerged() - before
   }
 }

@@ -28,7 +28,9 @@ forSeeds("read conditions apply to merged rows", { all: 3, sample: [1, 2, 3] }, 
     sums: `SELECT p, g, sum(c) AS total FROM k.s WHERE ${condition} GROUP BY p, g`,
   }
   for (const [name, query] of Object.entries(views)) {
-    await session.run(`CREATE MATERIALIZED VIEW k.${name} AS ${query}`)
+    // IS NULL is a read condition only in a view that was created as a synchronous one, or by an earlier release.
+    await session.run(`CREATE MATERIALIZED VIEW k.${name} AS ${query} WITH synchronous_updates = true`)
+    await session.run(`ALTER MATERIALIZED VIEW k.${name} WITH synchronous_updates = false`)
     await session.run(`WAIT FOR VIEW k.${name}`)
   }
   for (const node of [1, 2, 3]) {

@@ -18,6 +18,7 @@ import { FAULT_FREE_KNOBS } from "../../simulation/cluster/environment.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts"
 import { ColumnRuns } from "../../storage/merge/column-runs.ts"
+import { HiddenBuckets } from "../../storage/merge/hidden-buckets.ts"
 import { HiddenRangeSpace, HiddenRanges } from "../../storage/merge/hidden-ranges.ts"
 import { PartitionMerge } from "../../storage/merge/partition-merge.ts"
 import { commandOf } from "../../storage/testing.ts"
@@ -128,9 +129,10 @@ forSeeds(
       }
       await session.cluster.sleep(2000)
       await disturbFiles(session, random, "v")
-      for (let count = 0; count < 5; count++) {
+      for (let count = 0; count < 6; count++) {
         const slice = pick("", `AND ${order} ${pick("<", "<=", "=", ">=", ">")} ${random.below(30)}`)
-        const where = `WHERE ${partition} = 0 ${slice} ORDER BY ${order} ${pick("ASC", "DESC")}`
+        const several = `AND ${order} IN (${Array.from({ length: 12 }, (_, at) => (round + 7 * at) % 30).join()})`
+        const where = `WHERE ${partition} = 0 ${count === 5 ? several : slice} ORDER BY ${order} ${pick("ASC", "DESC")}`
         await expectSameRows(
           session,
           random,
@@ -142,6 +144,75 @@ forSeeds(
   },
   KNOBS,
 )
+
+const SCANNED_VIEWS = [
+  "SELECT * FROM k.o WHERE a IS NULL",
+  "SELECT o.p, q.c, q.b FROM k.o o LEFT JOIN k.q q ON q.p = o.p WHERE o.a = 0",
+  "SELECT * FROM k.q WHERE a = 0 PRIMARY KEY (c, p)",
+  "SELECT * FROM k.q PRIMARY KEY (b, p, c)",
+  "SELECT q.p, q.c, o.b FROM k.q q JOIN k.o o ON q.p = o.p",
+]
+
+forSeeds(
+  "scans that skip hidden partitions",
+  { all: 10, sample: [1, 2] },
+  async (seed, environment) => {
+    const random = new SimulatedRandom(`partitions ${seed}`)
+    const pick = (...choices: string[]): string => choices[random.below(choices.length)]!
+    const hidden = { hiddenRunEntries: 1, hiddenBucketBits: 5 + random.below(4), rowsPerChunk: 8 + random.below(60) }
+    const sizes = { ...drawSizes(seed, "mixed"), ...hidden }
+    const session = await ViewSession.start(0, environment.clusterOptions({ ...seededOptions(seed), sizes }))
+    await session.run("CREATE TABLE k.o (p int PRIMARY KEY, a int, b int)")
+    await session.run("CREATE TABLE k.q (p int, c decimal, a int, b int, PRIMARY KEY (p, c))")
+    await session.run(`CREATE MATERIALIZED VIEW k.v AS ${SCANNED_VIEWS[seed % SCANNED_VIEWS.length]}`)
+    const skips = vi.spyOn(HiddenBuckets.prototype, "isMarked")
+    let feed = (): void => undefined
+    for (let round = 0; round < 18; round++) {
+      if (round % 6 === 0) {
+        feed()
+        await session.run("WAIT FOR VIEW k.v")
+      } else if (round % 6 === 2) feed = isolateWrites(session, 2 + random.below(2))
+      for (let count = round === 0 ? 80 : 14; count > 0; count--) {
+        const [p, b, c] = [random.below(20), random.below(30), `${random.below(12)}.${pick("5", "50")}`]
+        const ttl = `USING TTL ${pick("0", "2", "9")}`
+        const text = pick(
+          `INSERT INTO k.q (p, c, a, b) VALUES (${p}, ${c}, ${pick("0", "1")}, ${b}) ${ttl}`,
+          `UPDATE k.o ${ttl} SET ${pick("a = 0", "a = 0", "a = 1", "a = null", `b = ${b}`)} WHERE p = ${p}`,
+          `DELETE FROM ${pick("k.o WHERE", "k.q WHERE", `k.q WHERE c ${pick("=", "<")} ${c} AND`)} p = ${p}`,
+        )
+        await session.run(text, QUORUM)
+      }
+      await session.cluster.sleep(2000)
+      await disturbFiles(session, random, pick("v", "q"))
+      for (const limit of ["", "LIMIT 1", "PER PARTITION LIMIT 1 LIMIT 4"])
+        await expectSameRows(session, random, `SELECT * FROM k.v ${limit}`)
+    }
+    expect(skips.mock.results.some(({ value }) => value === true)).toBe(true)
+  },
+  KNOBS,
+)
+
+test("a scan at QUORUM examines no history, even if a replica still shows a row that has left", async () => {
+  const session = await ViewSession.start(0, { sizes: DEFAULT_SIZES })
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT p FROM k.t WHERE a IS NULL")
+  const examined = (): number => session.cluster.running.reduce((sum, { store }) => sum + store.rowsMerged(), 0)
+  const costOf = async (rows: number): Promise<number> => {
+    const before = examined()
+    expect(await session.rows("SELECT * FROM k.v", QUORUM, 3)).toHaveLength(rows)
+    return examined() - before
+  }
+  for (const size of [100, 800]) {
+    await session.run(`UPDATE k.t SET a = null, b = 1 WHERE p IN (-1, -2, -3, ${numbers(size)})`)
+    await session.run(`UPDATE k.t SET a = 1 WHERE p IN (${numbers(size)})`)
+    await session.run("WAIT FOR VIEW k.v")
+    for (let count = 0; count < 2; count++) await session.rows("SELECT * FROM k.v")
+    expect(await costOf(3)).toBeLessThanOrEqual(3 * 3)
+  }
+  isolateWrites(session, 3)
+  await session.run("UPDATE k.t SET a = 1 WHERE p = -1", QUORUM)
+  await session.cluster.sleep(100)
+  expect(await costOf(2)).toBeLessThan(25)
+})
 
 forSeeds(
   "reads that omit collections",
@@ -278,10 +349,10 @@ test("reads other than SELECT still see every retraction", async () => {
   expect(await countEntries(session, 0, { kind: "hiddenEntries" })).toBe(500)
 })
 
-test("a read with an earlier clock sees entries that had expired for a later one", async () => {
+test.for([1, 10])("an earlier clock sees entries that had expired for a later one, in %i partitions", async (count) => {
   const session = await ViewSession.start(0, { sizes: { ...DEFAULT_SIZES, hiddenRunEntries: 2 } })
   await session.createView()
-  for (let p = 0; p < 10; p++) await session.run(`INSERT INTO k.t (p, a) VALUES (${p}, 0) USING TTL 100`)
+  for (let p = 0; p < 10; p++) await session.run(`INSERT INTO k.t (p, a) VALUES (${p}, ${p % count}) USING TTL 100`)
   for (const aheadSeconds of [200, 0, 103, 102, 101, 100, 99, 98]) {
     const plain = await countEntries(session, aheadSeconds, undefined, true)
     expect(await countEntries(session, aheadSeconds, { kind: "hiddenEntries" })).toBe(plain)
@@ -309,6 +380,7 @@ async function countEntries(
 /** Streaming and scrubs also write the entry, which would split its range and conceal a missing invalidation. */
 function disableSplits(): void {
   vi.spyOn(HiddenRanges.prototype, "written").mockReturnValue()
+  vi.spyOn(HiddenBuckets.prototype, "unmark").mockReturnValue()
 }
 
 test("an entry that is streamed into a hidden range is shown", async () => {
@@ -318,6 +390,19 @@ test("an entry that is streamed into a hidden range is shown", async () => {
   disableSplits()
   await operate(session.cluster, 3, "rebuild")
   expect(await session.rows(HEAD, ONE, 3)).toEqual([{ p: 100 }, { p: 490 }])
+})
+
+test("an entry that is streamed into a hidden bucket is shown", async () => {
+  const session = await ViewSession.start(50, { sizes: DEFAULT_SIZES })
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT p FROM k.t WHERE a >= 0")
+  await session.run(`UPDATE k.t SET a = -1 WHERE p IN (${numbers(50)})`)
+  await session.run("WAIT FOR VIEW k.v")
+  expect(await session.rows("SELECT p FROM k.v", ONE, 3)).toEqual([])
+  isolateWrites(session, 3)
+  await session.run("UPDATE k.t SET a = 0 WHERE p = 7", QUORUM)
+  disableSplits()
+  await operate(session.cluster, 3, "rebuild")
+  expect(await session.rows("SELECT p FROM k.v", ONE, 3)).toEqual([{ p: 7 }])
 })
 
 test("a row is shown again after a scrub has removed the retraction that hid it", async () => {

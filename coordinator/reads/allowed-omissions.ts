@@ -3,7 +3,18 @@ import type { ReadCommand, ReadOmissions } from "../../data/read-command.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { supports } from "../cluster/features.ts"
 
-export function mayOmit({ table, target }: ReadCommand, { kind }: ReadOmissions, metadata: ClusterMetadata): boolean {
+type Members = Pick<ClusterMetadata, "outdatedMember">
+
+/** Returns the command with the omissions, or unchanged if they are of no use to it or a member is too old. */
+export function withOmissions(
+  command: ReadCommand,
+  omissions: ReadOmissions | undefined,
+  metadata: Members,
+): ReadCommand {
+  return omissions !== undefined && mayOmit(command, omissions, metadata) ? { ...command, omissions } : command
+}
+
+function mayOmit({ table, target }: ReadCommand, { kind }: ReadOmissions, metadata: Members): boolean {
   if (!supports(metadata, "readShortcuts")) return false
   if (kind === "collections") return true
   const isClustered = table.clustering.length > 0

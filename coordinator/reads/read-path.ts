@@ -35,7 +35,7 @@ import { caughtUpOr } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Trace } from "../requests/trace.ts"
-import { mayOmit } from "./allowed-omissions.ts"
+import { withOmissions } from "./allowed-omissions.ts"
 import { CountingSink } from "./counting-sink.ts"
 import type { Exchanges } from "./exchanges.ts"
 import { isSoundHere } from "./incomplete-reads.ts"
@@ -75,9 +75,7 @@ export class ReadPath {
   /** Implements Coordinator.read for plain partition and range reads. */
   read(requested: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     validateForRead(consistency)
-    const { omissions } = sink
-    const omits = omissions !== undefined && mayOmit(requested, omissions, this.#deps.metadata)
-    const command = omits ? { ...requested, omissions } : requested
+    const command = withOmissions(requested, sink.omissions, this.#deps.metadata)
     const { table, target } = command
     if (table.kind === "virtual") {
       this.#readVirtual(command, consistency, sink, completion)
@@ -98,7 +96,8 @@ export class ReadPath {
    * Reads from exactly these nodes, merging and repairing where they differ. There is no retry if one of them fails or
    * has newer metadata.
    */
-  readFrom(command: ReadCommand, nodes: readonly number[], sink: RowSink, completion: Completion): void {
+  readFrom(requested: ReadCommand, nodes: readonly number[], sink: RowSink, completion: Completion): void {
+    const command = withOmissions(requested, sink.omissions, this.#deps.metadata)
     const replicas = { required: nodes.length, contacts: [...nodes], spares: [] }
     new DigestRead(this, command, CONSISTENCY.all, sink, completion, replicas, Infinity).start(this.#exchanges)
   }

@@ -15,7 +15,7 @@ import { columnList, counted, explainRow } from "./explain-rows.ts"
 import { Scan } from "../views/plan/scan.ts"
 import { Window } from "../views/plan/window.ts"
 import { operatorsOf } from "./view-plan.ts"
-import { conditionColumn } from "../../data/view-shape.ts"
+import { storesFailingRows } from "./failing-rows.ts"
 
 export interface ReadAccess {
   readonly rows: readonly ExplainRow[]
@@ -44,8 +44,8 @@ export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: nu
     rows.push(explainRow("index", { keyspace: table.keyspace, name: searched.name }, detail))
   }
   if (
-    (table.view?.join === undefined ? definition.source.tables : [table]).some(
-      ({ descriptor }) => conditionColumn(descriptor) !== null,
+    (table.view?.join === undefined ? definition.source.tables : [table]).some(({ descriptor }) =>
+      storesFailingRows(descriptor),
     )
   )
     rows.push(

@@ -3,7 +3,7 @@ import { joinSides } from "../../data/join-sides.ts"
 import type { Schema, TableDescriptor, TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { type TableLookup, lookupIn } from "../../data/stages.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
-import { conditionColumn } from "../../data/view-shape.ts"
+import { storesFailingRows } from "./failing-rows.ts"
 import { conjunctsOf } from "../language/conditions.ts"
 import type { ExplainRow } from "../plan.ts"
 import { type SortedCall, isSortedCall } from "../expressions/sorted-calls.ts"
@@ -94,7 +94,7 @@ function contentOf(stored: TableSchema, schema: Schema): string {
   const parts = [
     `one row for each ${element}row of ${qualifiedName(byId(baseTable))}${filters.length > 0 ? " that meets its conditions" : ""}`,
   ]
-  if (conditionColumn(descriptor) !== null) parts.push("part of WHERE is tested only when reading")
+  if (storesFailingRows(descriptor)) parts.push("part of WHERE is tested only when reading")
   if (side !== undefined) parts.push(`joined as ${quoteIdentifier(side.alias)} when reading`)
   if (side !== undefined && partOf === undefined && isProduct(operators))
     parts.push(
@@ -109,15 +109,15 @@ function contentOf(stored: TableSchema, schema: Schema): string {
 
 /** Says why readers of the visible view go through rows or groups that it does not return. */
 function discardedRows(table: TableDescriptor, operators: readonly Operator[]): string[] {
-  const { innerOf, partOf, isStaged, join, groups } = table.view as ViewDescriptor
+  const { innerOf, partOf, isStaged, join, groups, absentColumns } = table.view as ViewDescriptor
   if ((innerOf ?? partOf) !== undefined) return []
   if (groups?.having !== undefined)
     return ["a read also computes the groups that fail HAVING: a view on this one stores the others"]
   const where = operators.flatMap((each) => (each instanceof Filter ? each.expressions.flatMap(conjunctsOf) : []))
-  if (conditionColumn(table) === null) return []
+  if (!storesFailingRows(table)) return []
   if (join === undefined) {
     const seeksNull = where.some((node) => node.kind === "sql" && node.operator === "isNull" && node.isNegated !== true)
-    return seeksNull && groups === undefined
+    return seeksNull && (groups ?? absentColumns) === undefined
       ? [
           "reads step over the rows that fail IS NULL, because a value can expire without a write: under 'sql', key the view by that column, and test it in the read",
         ]

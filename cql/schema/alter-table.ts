@@ -4,6 +4,7 @@
 // whose key has no regular base column gets a virtual column for it: a hidden column that stores the cells without
 // their values, because any live base cell keeps the view row alive. Renaming a key column updates the views too
 // (cql/views/stored/renames.ts).
+import { hasNullEntries } from "../../data/view-shape.ts"
 import type {
   ColumnDescriptor,
   DroppedColumn,
@@ -280,11 +281,7 @@ const FIXED_SIZES: Readonly<Partial<Record<NativeTypeName, number>>> = {
 function viewWithColumns(table: TableDescriptor, added: readonly ColumnDescriptor[]): TableDescriptor {
   const view = table.view as ViewDescriptor
   const { includeAllColumns } = view
-  if (
-    added.length === 0 ||
-    (!includeAllColumns && view.newKeyColumns.length > 0 && view.nullableKeyColumns === undefined)
-  )
-    return table
+  if (added.length === 0 || (!includeAllColumns && view.newKeyColumns.length > 0 && !hasNullEntries(view))) return table
   const pairs = added.map(({ id }, index) => ({ base: id, view: table.nextColumnId + index }))
   const columns = added.map(({ constraints: _ofBase, ...column }, index): ColumnDescriptor => {
     const copy = { ...column, id: table.nextColumnId + index }

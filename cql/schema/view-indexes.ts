@@ -11,7 +11,7 @@ import type {
 import { shownTable } from "../../data/shown-table.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { ViewIndex } from "../../data/view-descriptor.ts"
-import { weakensGuarantee } from "../../data/view-maintenance.ts"
+import { weakensGuarantee, maintenanceOf } from "../../data/view-maintenance.ts"
 import { semanticsOf } from "../../data/view-semantics.ts"
 import { changed, findKeyspace, findTable, unchanged, withKeyspace, withTables } from "../catalog/edit.ts"
 import { ConfigurationError, InvalidRequestError, problemOf } from "../errors.ts"
@@ -153,7 +153,13 @@ function withIndexView(
   const name = takeName(index.name, "index", new Set(keyspace.tables.map((each) => each.name)))
   const schema = resolvedFor(descriptor, keyspace.name, context)
   const storageOf = (): Pick<TableDescriptor, "options" | "uuid"> => ({ options: view.options, uuid: newUuid() })
-  const request = { semantics: semanticsOf(view.view), nowMicros, functions, storageOf }
+  const request = {
+    semantics: semanticsOf(view.view),
+    isSynchronous: maintenanceOf(view).isSynchronous,
+    nowMicros,
+    functions,
+    storageOf,
+  }
   try {
     const input = { schema, keyspace, firstId: descriptor.nextTableId, newUuid, indexed: view.id }
     const source = resolveTable(new ViewDraft(input).source(view.name))

@@ -21,7 +21,7 @@ import { tablesIn } from "../language/query-tree.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { choosePlan } from "../views/choose-plan.ts"
 import type { Target } from "../views/emit/rows.ts"
-import { asksForRefreshes, withoutMaintenance } from "../views/stored/maintenance.ts"
+import { asksForRefreshes, asksForSynchrony, withoutMaintenance } from "../views/stored/maintenance.ts"
 import { givenSemantics, withoutSemantics } from "../views/stored/semantics.ts"
 import { type GivenOptions, newOptions, refuseCdcOfView } from "./options.ts"
 import { withStamps } from "../views/stored/stamps.ts"
@@ -87,6 +87,7 @@ export function createView(
     const request = {
       statement: hasOption ? withoutSemantics(statement) : statement,
       semantics,
+      isSynchronous: functions.hasViewExtensions === true && asksForSynchrony(statement.properties),
       isRefreshed: asksForRefreshes(statement.properties),
     }
     const draft = choosePlan({ schema, keyspace, firstId, newUuid }, { ...request, nowMicros, functions, storageOf })

@@ -41,6 +41,8 @@ export interface ViewDefinition {
   readonly keys: readonly BaseColumn[]
   /** The keys that may be null. The view holds them wrapped. */
   readonly nullable?: readonly BaseColumn[]
+  /** The columns that must be null. */
+  readonly absent?: readonly BaseColumn[]
   readonly select: readonly BaseColumn[]
   readonly filters?: readonly { readonly column: BaseColumn; readonly operator: ViewFilter["operator"]; readonly value: string }[]
 }
@@ -49,7 +51,7 @@ export interface ViewDefinition {
  * Builds a view with the layout that CREATE MATERIALIZED VIEW would give it. The first key column is the partition key.
  */
 export function makeView(definition: ViewDefinition, id = 1001, name = "view", keyType: KeyType = "text"): TableSchema {
-  const { keys, select, filters = [], nullable = [] } = definition
+  const { keys, select, filters = [], nullable = [], absent = [] } = definition
   const keyNames: BaseColumn[] = keys.length > 0 ? [...keys, "p", "q"] : ["q", "p"]
   const columns: ColumnDescriptor[] = keyNames.map((name, index) => column(keyType, index, name, index === 0 ? "partition_key" : "clustering", index === 0 ? 0 : index - 1))
   const computed = nullable.map((name) => {
@@ -64,17 +66,18 @@ export function makeView(definition: ViewDefinition, id = 1001, name = "view", k
       columns.push({ ...column(keyType, view, name, "regular", -1, role), name: prefix + name })
       return { base: BASE_ID[name], view }
     })
-  const filterColumns = [...new Set(filters.map((filter) => filter.column))].filter((name) => !keyNames.includes(name))
+  const filterColumns = [...new Set([...filters.map((filter) => filter.column), ...absent])].filter((name) => !keyNames.includes(name))
   const selected = add(select, "", null)
   const context = add([...keys, ...filterColumns], "context ", "context")
-  const virtual = keys.length > 0 && nullable.length === 0 ? [] : add(REGULARS.filter((name) => ![...select, ...keys].includes(name) && (keys.length === 0 || !filterColumns.includes(name))), "virtual ", "virtual")
+  const virtual = keys.length > 0 && nullable.length + absent.length === 0 ? [] : add(REGULARS.filter((name) => ![...select, ...keys, ...absent].includes(name) && (keys.length === 0 || !filterColumns.includes(name))), "virtual ", "virtual")
   const witness = columns.length
   columns.push({ ...column(keyType, witness, "witness", "regular", -1, "witness"), type: nativeType("blob") })
-  if (nullable.length > 0) columns.push({ ...column(keyType, witness + 1, "interval", "regular", -1, "interval"), type: nativeType("blob") })
+  if (nullable.length + absent.length > 0) columns.push({ ...column(keyType, witness + 1, "interval", "regular", -1, "interval"), type: nativeType("blob") })
   const view: ViewDescriptor = {
     baseTable: 1000, includeAllColumns: false, whereClause: "", keyColumns: keyNames.map((name) => BASE_ID[name] + (nullable.includes(name) ? FIRST_COMPUTED_ID : 0)), newKeyColumns: keys.map((name) => BASE_ID[name]),
     selected, context, virtual, witness,
     ...(nullable.length === 0 ? {} : { computed, nullableKeyColumns: nullable.map((name) => BASE_ID[name]) }),
+    ...(absent.length === 0 ? {} : { absentColumns: absent.map((name) => BASE_ID[name]) }),
     ...viewEqualForms(columns.slice(0, keyNames.length), keyNames.map((name) => baseDescriptor(keyType).columns[BASE_ID[name]] as ColumnDescriptor)),
     filters: filters.map((filter) => ({ column: BASE_ID[filter.column], operator: filter.operator, value: Buffer.from(filter.value).toString("base64") })),
   }

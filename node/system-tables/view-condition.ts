@@ -20,6 +20,7 @@ const EXPORTED: ReadonlySet<string> = new Set<keyof ViewDescriptor>([
   "virtual",
   "witness",
   "filters",
+  "absentColumns",
   "computed",
   "maintenance",
   "rules",

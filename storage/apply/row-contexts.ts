@@ -15,7 +15,7 @@ import { FLAG, decodeRow, itemFlags, rowBytes, someCell } from "../../data/row-f
 import type { ColumnId, TableSchema } from "../../data/schema.ts"
 import { compareInt64 } from "../../data/timestamp.ts"
 import type { Token } from "../../data/topology.ts"
-import { viewShape } from "../../data/view-shape.ts"
+import { hasNullEntries, viewShape } from "../../data/view-shape.ts"
 import { MUTATION_UPDATES_AT, hasPartitionDeletion, itemsAt, keyEnd, updateEnd } from "../merge/mutation-layout.ts"
 import type { TableStore } from "../tables/table-store.ts"
 
@@ -105,7 +105,7 @@ export class RowContexts {
     const { table, token } = location
     if (size < this.#largeRowBytes || !this.#addsOnly(mutation, table)) return
     // A view with UNNEST ignores some writes, so this one might not send its whole rows. A null entry needs them.
-    if (table.schema.immediateViews.some(({ view }) => (view?.unnest ?? view?.nullableKeyColumns) !== undefined)) return
+    if (table.schema.immediateViews.some(({ view }) => view?.unnest !== undefined || hasNullEntries(view))) return
     const name = nameOf(location)
     this.#forget(name)
     const cells = existing.cells.filter(({ column }) => isContext(table.schema, column))

@@ -30,6 +30,8 @@ const VIEWS: Readonly<Record<string, ViewDefinition>> = {
   "a nullable key column": { keys: ["a"], nullable: ["a"], select: ["b"] },
   "two nullable key columns": { keys: ["a", "c"], nullable: ["a", "c"], select: ["b"] },
   "a nullable and a required key column": { keys: ["a", "c"], nullable: ["c"], select: ["b"] },
+  "an absent column": { keys: [], absent: ["a"], select: ["b"] },
+  "a key column and an absent one": { keys: ["a"], absent: ["c"], select: ["b"] },
   "a nullable key column and a filter": {
     keys: ["a"],
     nullable: ["a"],
@@ -275,6 +277,7 @@ class History {
     const key = this.#definition.keys.map((name) =>
       this.#definition.nullable?.includes(name) === true ? wrapped(value(name)) : value(name),
     )
+    if (this.#definition.absent?.some((name) => value(name) !== null) === true) return ""
     if (key.includes(null) || (this.#definition.filters ?? []).some((filter) => value(filter.column) !== filter.value))
       return ""
     if (!isLive(base, now)) return ""

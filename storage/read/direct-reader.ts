@@ -72,10 +72,7 @@ export class DirectReader {
     if (omissions?.kind === "collections") merge.narrowing = this.#narrowing.begin(omissions.columns, read.nowSeconds)
     const wanted = read.after === null ? read.slices : slicesAfter(read.slices, read.after, read.reversed, read.table)
     const walk =
-      omissions?.kind === "hiddenEntries" &&
-      wanted.length === 1 &&
-      store.schema.clustering.length > 0 &&
-      sink.count !== undefined
+      omissions?.kind === "hiddenEntries" && store.schema.clustering.length > 0 && sink.count !== undefined
         ? this.#walk
         : null
     const slices = walk?.begin(store, read.tokenHigh, read.key, wanted, read) ?? wanted

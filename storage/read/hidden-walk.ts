@@ -1,5 +1,5 @@
 // One read's use of the hidden ranges (merge/hidden-ranges.ts) of a view partition. It cuts the known ranges out of the read's
-// slice, and adds the runs of hidden entries that the read still meets.
+// slices, and adds the runs of hidden entries that the read still meets.
 //
 // A range reaches from a run's first entry to its last, not to the visible neighbours, so appending to a queue does not
 // split it. A run is joined with all known ranges between those neighbours, which also heals splits.
@@ -7,8 +7,8 @@
 // REQUIRES: everything from `begin` to `end` is synchronous, and every entry that the merge examines is reported.
 import { Buffer } from "../../runtime/pure.ts"
 import { type Bound, compareBounds, sliceEnd, sliceStart } from "../../data/range-tombstones.ts"
-import type { ClusteringSlice } from "../../data/read-command.ts"
-import { FLAG, itemFlags, someCell } from "../../data/row-format.ts"
+import { type ClusteringSlice, isInSlice } from "../../data/read-command.ts"
+import { FLAG, clusteringEnd, clusteringStart, itemFlags, someCell } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { viewShape } from "../../data/view-shape.ts"
 import { ViewVisibility } from "../../data/view-visibility.ts"
@@ -36,7 +36,7 @@ class Place {
 }
 
 export class HiddenWalk {
-  /** The time from which the whole slice has been hidden, or -1 if it is not, or the walk did not reach its end. */
+  /** For a single slice, the time from which all of it has been hidden. It is -1 if the walk has not shown that. */
   allSinceSeconds = -1
   readonly #space: HiddenRangeSpace
   readonly #minEntries: number
@@ -46,7 +46,9 @@ export class HiddenWalk {
   readonly #isWitness = (column: number): boolean => column === this.#witness
   #tokenHigh = 0
   #key: Buffer = NO_BYTES
-  #slice: ClusteringSlice | null = null
+  #slices: readonly ClusteringSlice[] = []
+  /** The index of the slice that the walk is in. */
+  #index = 0
   #reversed = false
   #nowSeconds = 0
   #ranges = NO_RANGES
@@ -64,7 +66,7 @@ export class HiddenWalk {
     this.#minEntries = minEntries
   }
 
-  /** Returns the parts of the slice that must be read. REQUIRES: there is exactly one slice. */
+  /** Returns the parts of the slices that must be read. */
   begin(
     store: TableStore,
     tokenHigh: number,
@@ -75,7 +77,8 @@ export class HiddenWalk {
     this.#store = store
     this.#tokenHigh = tokenHigh
     this.#key = key
-    this.#slice = slices[0] as ClusteringSlice
+    this.#slices = slices
+    this.#index = reversed ? slices.length - 1 : 0
     this.#reversed = reversed
     this.#nowSeconds = nowSeconds
     this.#entries = 0
@@ -84,7 +87,7 @@ export class HiddenWalk {
     this.#ranges = store.hiddenRanges?.get(tokenHigh, key) ?? NO_RANGES
     if (this.#ranges.length === 0) return slices
     this.#ranges = this.#ranges.filter(({ sinceSeconds }) => sinceSeconds <= nowSeconds)
-    return this.#outsideRanges(this.#slice)
+    return slices.flatMap((slice) => this.#outsideRanges(slice))
   }
 
   /** Reports a step of the merge, and whether it produced a visible entry. Returns true if the entry stays hidden. */
@@ -97,6 +100,7 @@ export class HiddenWalk {
       if (this.#entries > 0) this.#endRun(null)
       return false
     }
+    if (this.#slices.length > 1) this.#enterSliceOf(merge)
     const sinceSeconds = isVisible ? -1 : step === STEP.row ? this.#hiddenSince(merge.bytes, merge.at) : 0
     if (sinceSeconds < 0) {
       if (this.#entries > 0) {
@@ -120,6 +124,17 @@ export class HiddenWalk {
     if (this.#entries > 0) this.#endRun(this.#last)
     this.#store = null
     this.#first.bytes = this.#last.bytes = this.#previous.bytes = this.#next.bytes = NO_BYTES
+  }
+
+  /** A run ends with its slice, because the walk does not see the entries between two slices. */
+  #enterSliceOf({ placeBytes, placeAt }: PartitionMerge): void {
+    const { schema } = this.#store as TableStore
+    const clustering = placeBytes.subarray(clusteringStart(placeAt), clusteringEnd(placeBytes, placeAt))
+    while (!isInSlice(schema, clustering, this.#slices[this.#index] as ClusteringSlice)) {
+      if (this.#entries > 0) this.#endRun(null)
+      this.#previous.bytes = NO_BYTES
+      this.#index += this.#reversed ? -1 : 1
+    }
   }
 
   #outsideRanges(slice: ClusteringSlice): ClusteringSlice[] {
@@ -162,7 +177,7 @@ export class HiddenWalk {
     const { schema } = store
     if ((!isLong && this.#ranges.length === 0) || schema.clustering.length === 0) return
     const reversed = this.#reversed
-    const slice = this.#slice as ClusteringSlice
+    const slice = this.#slices[this.#index] as ClusteringSlice
     const previous = this.#previous.bytes === NO_BYTES ? null : this.#previous
     const low = (reversed ? reached : previous)?.bound(schema, 1) ?? sliceStart(slice)
     const high = (reversed ? previous : reached)?.bound(schema, -1) ?? sliceEnd(slice)

@@ -235,8 +235,7 @@ export class ReadRun {
     const { omissions } = command
     if (omissions?.kind === "collections")
       merge.narrowing = (this.#narrowing ??= this.#caches.newNarrowing()).begin(omissions.columns, command.nowSeconds)
-    const walk =
-      omissions?.kind === "hiddenEntries" && slices.length === 1 ? (this.#walk ??= this.#caches.newWalk()) : null
+    const walk = omissions?.kind === "hiddenEntries" ? (this.#walk ??= this.#caches.newWalk()) : null
     const maxWork = merge.work + this.#rowsPerChunk
     merge.begin(walk?.begin(store, token.high, asBuffer(key), slices, command) ?? slices, command.reversed, store)
     if (!this.#isInPartition) this.#beginPartition(token, key, slices)

@@ -26,6 +26,7 @@ import { viewPartitionKey, writeEntry } from "./entry-mutation.ts"
 import { FailedRows } from "./failed-rows.ts"
 import { FlatObligations, encodeObligation } from "./obligation.ts"
 import type { OmissionMarks } from "./omission-marks.ts"
+import { hasNullEntries } from "../../../data/view-shape.ts"
 import { staleNullKeys } from "../../../data/null-entry.ts"
 import { equalKeys } from "../../../data/view-key.ts"
 import type { Token } from "../../../data/topology.ts"
@@ -122,7 +123,7 @@ class ObjectDerivation {
     for (const view of base.immediateViews) {
       const viewKeys = this.#failedRows.keysToNotify(base, view, existing, incoming, merged)
       for (const viewKey of viewKeys) this.#notify(base, view, merged, viewKey, out)
-      if (view.view?.nullableKeyColumns === undefined || !isReplicated(snapshot, base, merged.token)) continue
+      if (!hasNullEntries(view.view) || !isReplicated(snapshot, base, merged.token)) continue
       const notified = [...viewKeys]
       for (const viewKey of staleNullKeys(base, view, incoming, merged)) {
         if (!notified.some((known) => equalKeys(known, viewKey))) this.#notify(base, view, merged, viewKey, out)

@@ -26,7 +26,7 @@ export function isOmitted(schema: Schema, base: TableSchema, view: TableSchema, 
     const value = valueOf(filter.baseColumn)
     return value === null || !filter.accepts(value)
   })
-  if (isExcluded) return false
+  if (isExcluded || shape.nulls?.absent.some((id) => valueOf(id) !== null) === true) return false
   const excesses = excessCount()
   keysToNotify(base, view, null, keyed, keyed)
   if (excessCount() > excesses) return true

@@ -1,5 +1,6 @@
 // A view's read condition: the part of its WHERE clause that a null can satisfy, such as `a IS NULL` or
-// `a = 1 OR b = 2`, or that reads a non-frozen column. The view stores rows whether or not they meet it.
+// `a = 1 OR b = 2`, or that reads a non-frozen column. The view stores rows whether or not they meet it, except for
+// the tests of its `absentColumns`.
 //
 // The condition is applied to merged rows, like a query's own filter, and is not part of an entry's visibility. Two
 // versions that fail it can merge into one that passes, and a row can start to pass when a cell expires. Digests,

@@ -4,8 +4,8 @@
 // followed by hidden columns, which CQL cannot name (docs/internals/views.md, docs/reference/glossary.md):
 //
 // - a context column for each regular base column in the view's key or filters, which holds a copy of its cell;
-// - if the key has no regular base column, or a nullable one, a virtual column for each unselected regular column, which
-//   holds its cells without values so that they keep the view row alive;
+// - if the key has no regular base column, or the view has null entries, a virtual column for each unselected regular
+//   column, which holds its cells without values so that they keep the view row alive;
 // - the witness, a flag stating that a base replica had a row with exactly these context cells.
 //
 // A non-frozen column with IS NOT NULL gets no context column. Unless it is selected, it gets a virtual column. A
@@ -56,7 +56,7 @@ export class ViewColumns {
     const { columns, written, inputs } = this.#selection
     this.#addElementKey()
     const keyColumns = this.#key.map(({ id }) => id)
-    const filtered = new Set(where.filters.map(({ column }) => column))
+    const filtered = new Set([...where.filters.map(({ column }) => column), ...where.absent])
     const newKeyColumns = source.contextColumnsOf(source.keyInputs(keyColumns))
     const keySources = new Set(newKeyColumns)
     const filterColumns = base.regulars.filter(
@@ -95,7 +95,8 @@ export class ViewColumns {
     }
     const unselected = base.regulars.filter(
       ({ id }) =>
-        !viewIdByBaseId.has(id) && (newKeyColumns.length === 0 || where.nullable.length > 0 || filtered.has(id)),
+        !viewIdByBaseId.has(id) &&
+        (newKeyColumns.length === 0 || where.nullable.length + where.absent.length > 0 || filtered.has(id)),
     )
     const computed = [...new Set([...source.keyInputs(keyColumns), ...filtered])].flatMap(
       (id) => source.computation(id) ?? [],
@@ -119,10 +120,13 @@ export class ViewColumns {
     }
   }
 
-  #addNullEntries({ nullable }: ViewWhere): Pick<ViewDescriptor, "nullableKeyColumns"> {
-    if (nullable.length === 0) return {}
+  #addNullEntries({ nullable, absent }: ViewWhere): Pick<ViewDescriptor, "nullableKeyColumns" | "absentColumns"> {
+    if (nullable.length + absent.length === 0) return {}
     this.#add({ name: `${HIDDEN_NAME_PREFIX}interval`, type: nativeType("blob"), hidden: "interval" })
-    return { nullableKeyColumns: nullable }
+    return {
+      ...(nullable.length === 0 ? {} : { nullableKeyColumns: nullable }),
+      ...(absent.length === 0 ? {} : { absentColumns: absent }),
+    }
   }
 
   /** Lists the columns of a result table that only the argument of UNNEST reads. A parent view may have listed others. */

@@ -14,6 +14,7 @@ import { type RowConditions, keepsNull, presenceIn } from "../stored/key-inputs.
 import type { ViewSource } from "../stored/source.ts"
 import { canFail } from "../../expressions/fallible-expressions.ts"
 import { FAILURE_COLUMN, evaluationCheck, failureCheck, storesFailures } from "../stored/failures.ts"
+import { absentColumns } from "./absent-columns.ts"
 
 const TRUE_BASE64 = "AQ=="
 
@@ -23,12 +24,16 @@ export interface ViewConditions {
   readonly readCondition: ColumnSchema | null
   /** The base columns that the key reads, and that may be null. */
   readonly nullable: readonly ColumnId[]
+  /** The base columns that must be null for a row to be stored. */
+  readonly absent: readonly ColumnId[]
 }
 
 export interface PredicateInput extends RowConditions {
   readonly key: readonly Pick<ColumnSchema, "id" | "name">[]
   /** True for a side of a join, whose failures are raised by the read condition of the joined rows. */
   readonly isSide: boolean
+  /** Whether IS NULL may be applied when rows are written. */
+  readonly allowsAbsentColumns: boolean
   /** The table's alias, for error messages. */
   readonly alias: string | undefined
 }
@@ -57,7 +62,8 @@ export function placePredicates(input: PredicateInput): ViewConditions {
     // A filter keeps the rows for which it fails, and the read condition then raises the error.
     if (!isFilter || (!input.isSide && canFail(node, source.base))) deferred.push(node)
   }
-  return { filters, nullable, readCondition: deferred.length === 0 ? null : source.compute(allOf(deferred)) }
+  const absent = input.allowsAbsentColumns && !input.isSide ? absentColumns(input, nullable) : []
+  return { filters, nullable, absent, readCondition: deferred.length === 0 ? null : source.compute(allOf(deferred)) }
 }
 
 /** Whether a base or computed column depends on values that an earlier stage may have failed to compute. */

@@ -52,11 +52,13 @@ export interface ViewWhere extends ViewConditions {
   readonly text: string
 }
 
-/** The context in which the constants in the WHERE clause are evaluated. */
+/** The context in which the WHERE clause is compiled and its constants are evaluated. */
 export interface WhereScope {
   readonly schema: Schema
   readonly nowMicros: number
   readonly functions: FunctionContext
+  /** Set if the view is created with synchronous updates. */
+  readonly isSynchronous?: boolean
 }
 
 /**
@@ -69,7 +71,6 @@ export function viewWhere(
   selection: ViewSelection,
   scope: WhereScope,
 ): ViewWhere {
-  const { from } = source
   const keyNames = [...rows.primaryKey.partitionKey, ...rows.primaryKey.clustering]
   const isExtended = scope.functions.hasViewExtensions === true
   const withEquality = new Set<string>()
@@ -107,7 +108,7 @@ export function viewWhere(
     // Cassandra allows comparisons only on the base table's key, so this includes a regular column in the view's key.
     else if (column.position < 0) illegal.add(column.name)
     filtered.add(column.name)
-    const { filter, text } = viewFilter(relation, from, column, scope)
+    const { filter, text } = viewFilter(relation, source.from, column, scope)
     filters.push(filter)
     texts.push(text)
   }
@@ -128,9 +129,18 @@ export function viewWhere(
     predicates: [...source.inheritedPredicates(), ...predicates.map((node) => predicateId(node, rows, source))],
     alias: rows.alias,
     isSide: rows.isSide === true,
+    allowsAbsentColumns: allowsAbsentColumns(scope),
   })
   const keyIds = key.map(({ id }) => id)
   return { ...placed, text: texts.join(" AND "), filters: neededFilters(placed.filters, keyIds, source) }
+}
+
+/**
+ * Null entries do not combine the replicas' cells, which would weaken the guarantee of a synchronous view. Only a stamp
+ * keeps the view from the releases that would misread it.
+ */
+function allowsAbsentColumns({ isSynchronous, functions }: WhereScope): boolean {
+  return isSynchronous !== true && functions.featureLevel !== undefined
 }
 
 /** Returns the conditions, such as `!=`, that the dialect accepts without view extensions and no filter can state. */

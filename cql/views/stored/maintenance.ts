@@ -70,6 +70,12 @@ export function withMaintenance(
   return { ...table, view: { ...table.view, maintenance } }
 }
 
+/** Whether the options turn `synchronous_updates` on. Throws SyntaxError. */
+export function asksForSynchrony(properties: readonly Property[]): boolean {
+  const given = properties.find(({ name, value }) => name === "synchronous_updates" && value.kind === "text")
+  return given !== undefined && new Properties([given], MAINTENANCE_OPTIONS).boolean(given.name) === true
+}
+
 /** Whether the options have the view refreshed on demand or on a schedule. */
 export function asksForRefreshes(properties: readonly Property[]): boolean {
   return properties.some(
