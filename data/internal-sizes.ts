@@ -146,6 +146,11 @@ export const DEFAULT_SIZES = {
   stageYieldRows: 100,
   /** The memory for a stage's marks. Its expiry timers and its back-offs may each take as much again. */
   stageMarkBytes: 8 << 20,
+  /** The rows that a replica counts into totals in one turn, and its copies of the rows of one view that expire next. */
+  totalsStepRows: 1000,
+  totalsExpiryBytes: 24 << 20,
+  /** A read of totals compares a leaf with more rows several times, before it reads those rows. */
+  totalsLeafRows: 200,
   /** The rows that a view scrub hashes or skips in one step, and those of one node that share a digest. */
   scrubDigestRows: 500,
   scrubLeafRows: 4,

@@ -18,6 +18,7 @@ import type { TableListener } from "./table-changes.ts"
 import type { Token, TokenRange } from "./topology.ts"
 import type { NearestCandidate, Nearest } from "./vector-similarity.ts"
 import type { EntryStore } from "./view-groups.ts"
+import type { ObservableRows, RowObserver } from "./row-observer.ts"
 
 /**
  * Bytes that start with a complete encoded mutation (mutation.ts). The mutation holds its own size, and any bytes after
@@ -206,6 +207,8 @@ export interface StoreEvents {
    * during commit log replay before `open` resolves (`replayed` is true). The callee may keep `bytes`.
    */
   obligation(bytes: Uint8Array, position: LogPosition, replayed: boolean): void
+  /** Returns the observer that continues a stored summary, or null. It is called before the commit log is replayed. */
+  restoreObserver?(table: TableId, summary: Buffer): RowObserver | null
   /** Reports that background work (a flush, a compaction, removing files) failed. The store retries a failed flush. */
   failed?(error: Error): void
   /**
@@ -408,6 +411,8 @@ export interface LocalStore {
   readonly scrub?: ScrubStore | undefined
   /** Absent if the store does not support the cache of partial aggregates for aggregate views. */
   readonly entries?: EntryStore | undefined
+  /** Absent if the store cannot report changed rows, so that reads of totals scan. */
+  readonly rows?: ObservableRows | undefined
   /**
    * Names the SSTables and commit log records that hold the table's rows, also after `close`. Equal stamps mean equal
    * rows, even across restarts. Returns null if the table is unknown or damaged, or has a deferred deletion.
@@ -469,6 +474,8 @@ export interface TableStats {
    */
   readonly sstablesBehind: number
   readonly diskBytes: number
+  /** The rows of all SSTables, live or dead. */
+  readonly diskRows?: number
 }
 
 /** Resolves once everything that the store has applied is durable. It never settles if the commit log has failed. */

@@ -25,6 +25,7 @@ import { keyFormsOf } from "./key-forms.ts"
 import { SASI_CLASS, sasiIndex } from "./sasi-index.ts"
 import { formatUuid } from "./types/uuids.ts"
 import { isImmediate } from "./view-maintenance.ts"
+import { isUnstored } from "./view-totals.ts"
 
 /** Compiles the expression of a view's computed column. It is null if the schema only serves to store rows. */
 type EvaluatorOf = TableSchema["evaluatorOf"]
@@ -63,7 +64,8 @@ export function resolveTable(
     )
     columnById[column.id] = column
   }
-  const sortedViews = views.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+  const definedViews = views.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+  const sortedViews = definedViews.filter((view) => !isUnstored(view))
   return {
     descriptor,
     id: descriptor.id,
@@ -83,6 +85,7 @@ export function resolveTable(
     view: descriptor.view,
     semantics: descriptor.view?.semantics ?? "cql",
     views: sortedViews,
+    definedViews,
     // The views that every write updates, synchronously or not. The others are updated only by a refresh.
     immediateViews: sortedViews.filter(isImmediate),
     indexes: (descriptor.indexes ?? []).map((index) => resolveIndex(descriptor, index)),
@@ -132,7 +135,7 @@ export function resolveKeyspace(
   const outdated = new Set(
     [...(before ? changedBases : [])]
       .flatMap((id) => previous?.tableById(id) ?? [])
-      .flatMap((base) => [base, ...base.views]),
+      .flatMap((base) => [base, ...base.definedViews]),
   )
   const unresolved = new Set([
     ...added,

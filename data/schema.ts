@@ -107,6 +107,11 @@ export interface TableDescriptor {
    * from views of Cassandra's own kind, and from those that releases before 0.6.0 compiled.
    */
   readonly featureLevel?: number
+  /**
+   * Set on all tables of a view with aggregation = 'totals', which hold no rows. A read takes the groups of those marked
+   * "totals" from the replicas of a user's table, and computes the others (docs/internals/totals.md).
+   */
+  readonly unstored?: "totals" | "computed"
   /** Set if the table was created WITH COMPACT STORAGE. */
   readonly compact?: true
   /**
@@ -321,8 +326,10 @@ export interface TableSchema {
    * tables that it reads have those of the new view (`underSemantics`).
    */
   readonly semantics: ViewSemantics
-  /** The views of this table, sorted by name. */
+  /** The views of this table that store entries, sorted by name. */
   readonly views: readonly TableSchema[]
+  /** The same, with those that keep totals instead. */
+  readonly definedViews: readonly TableSchema[]
   /** The views that every write updates. The others are updated only by a refresh. */
   readonly immediateViews: readonly TableSchema[]
   /** The secondary indexes, sorted by name. */

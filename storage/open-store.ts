@@ -26,6 +26,8 @@ import { Store } from "./store.ts"
 import { TableFiles, withoutTable } from "./tables/table-files.ts"
 import type { StoreState } from "./tables/store-state.ts"
 import { TableStore } from "./tables/table-store.ts"
+import { restoreObservers } from "./read/observed-rows.ts"
+import { SUMMARY_FILE } from "./tables/summary-file.ts"
 
 export interface StoreParts {
   readonly disk: Disk
@@ -69,6 +71,7 @@ export async function openStore(parts: StoreParts): Promise<Store> {
     const log = openCommitLog(opening, scanned, expected, () => files)
     const state = { ...opening, jobs, createVectorGraph, log, space, tombstoneSpace }
     const files: TableFiles = new TableFiles(state)
+    restoreObservers(state)
     const pendingHolds = new Map<number, SegmentHold>()
     await replayCommitLog(disk, scanned, {
       mutation(bytes, at, position, kind) {
@@ -182,7 +185,7 @@ function removeOrphans(
   manifest: Manifest,
   onFailure: (error: DiskError) => void,
 ): void {
-  const live = new Map(manifest.state.tables.map((table) => [String(table.id), filesOf(table)]))
+  const live = new Map(manifest.state.tables.map((table) => [String(table.id), table]))
   const remove = (how: "remove" | "removeTree", path: string): void => {
     try {
       disk[how](path)
@@ -194,12 +197,13 @@ function removeOrphans(
   for (const name of disk.list(tablesPath)) {
     const path = `${tablesPath}/${name}`
     if (path === expectedSegmentsPath) continue
-    const numbers = live.get(name)
-    if (numbers === undefined) {
+    const table = live.get(name)
+    if (table === undefined) {
       remove("removeTree", path)
       continue
     }
-    const wanted = new Set(numbers.map((number) => sstablePath(path, number)))
+    const wanted = new Set(filesOf(table).map((number) => sstablePath(path, number)))
+    if (table.summary !== undefined) wanted.add(`${path}/${SUMMARY_FILE}`)
     for (const file of disk.list(path)) if (!wanted.has(`${path}/${file}`)) remove("remove", `${path}/${file}`)
   }
 }

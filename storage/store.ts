@@ -63,6 +63,7 @@ import type { TableFiles } from "./tables/table-files.ts"
 import { TableListeners } from "./tables/table-listeners.ts"
 import { TableStore } from "./tables/table-store.ts"
 import { TurnBudget } from "../runtime/turn-budget.ts"
+import { ObservedRows } from "./read/observed-rows.ts"
 
 interface WaitingMutation {
   readonly copy: Buffer
@@ -93,6 +94,7 @@ export class Store implements LocalStore {
   readonly operations: StoreOperations
   readonly scrub: ScrubbedRows
   readonly entries: ObservedEntries
+  readonly rows: ObservedRows
 
   constructor(state: StoreState, files: TableFiles, replayHolds: SegmentHold[]) {
     this.#state = state
@@ -109,6 +111,7 @@ export class Store implements LocalStore {
     this.#writes = new DerivedWrites(state, files, this.damage)
     this.operations = new StoreOperations(state, files)
     this.entries = new ObservedEntries(state, this.damage, (view) => this.#table(view, "a read of partial aggregates"))
+    this.rows = new ObservedRows(state, files, (table) => this.#table(table, "a count of rows"))
     this.scrub = new ScrubbedRows(state, files, (mutation) => this.apply(mutation, "view", null), this.#writes.contexts)
   }
 
@@ -414,6 +417,7 @@ export class Store implements LocalStore {
       flushing: flushing.length,
       sstables: sstables.length,
       sstablesBehind,
+      diskRows: sstables.reduce((sum, { statistics }) => sum + statistics.rows, 0),
       diskBytes: sstables.reduce((sum, sstable) => sum + sstable.bytes, 0),
     }
   }

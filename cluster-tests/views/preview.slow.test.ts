@@ -1,6 +1,6 @@
 // The consistency, paging and limits of PREVIEW.
 import { afterEach, expect, test, vi } from "vitest"
-import { MemoryTable } from "../../coordinator/views/preview/memory-table.ts"
+import { MemoryTable } from "../../coordinator/views/computed/memory-table.ts"
 import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"

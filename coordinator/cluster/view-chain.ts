@@ -6,16 +6,17 @@ import { viewParts } from "../../data/view-parts.ts"
 export function chainOf(schema: Schema, last: TableSchema): TableSchema[] {
   const chain = new Map<TableId, TableSchema>()
   const visit = (table: TableSchema | null): void => {
-    if (table === null || chain.has(table.id) || (table.view === null && !isResult(table))) return
+    if (table === null || chain.has(table.id) || (table.view === null && table.descriptor.stage === undefined)) return
     for (const id of dependenciesOf(table)) visit(schema.tableById(id))
     chain.set(table.id, table)
   }
   visit(last)
-  return [...chain.values()]
+  return [...chain.values()].filter((table) => table.view !== null || isResult(table))
 }
 
+/** Whether a stage maintains the table. The results within a view with totals have none. */
 export function isResult({ descriptor }: TableSchema): boolean {
-  return descriptor.stage !== undefined
+  return descriptor.stage !== undefined && descriptor.unstored === undefined
 }
 
 function dependenciesOf({ view, descriptor: { stage } }: TableSchema): TableId[] {

@@ -11,7 +11,7 @@ import { counted } from "../../cql/explain/explain-rows.ts"
 import type { ReadAccess } from "../../cql/explain/read-access.ts"
 import type { QueryOptions } from "../../cql/request.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { tokenOf } from "../../data/token.ts"
+import { FULL_RANGE, tokenOf } from "../../data/token.ts"
 import type { Placement } from "../../data/topology.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -24,6 +24,7 @@ import { participantsOf, quorumOf } from "../paxos/voters.ts"
 import { chooseReplicas } from "../reads/read-replicas.ts"
 import { unavailableForWrite } from "../writes/write-availability.ts"
 import type { Explanation } from "./explanation.ts"
+import { isUnstored } from "../../data/view-totals.ts"
 
 /** Which replicas a read prefers changes with their latency, so EXPLAIN lists them all. */
 const UNSORTED = { sort: (): void => undefined }
@@ -46,7 +47,8 @@ export class ReplicaRows {
     const [first] = targets
     if (isSerial(consistency) && targets.length > 1) throw new InvalidRequestError(SERIAL_PARTITIONS)
     if (first === undefined || this.#addIfLocal()) return
-    const placements = targets.flatMap((target) =>
+    const needed: typeof targets = isUnstored(this.#table) ? [{ kind: "range", range: FULL_RANGE }] : targets
+    const placements = needed.flatMap((target) =>
       target.kind === "key"
         ? [this.#placementOf(target.key)]
         : ringPieces({ target, after: null }, cluster.snapshot().ranges(keyspace), () => true).map(

@@ -19,9 +19,12 @@ import { viewParts } from "../../data/view-parts.ts"
 import { inputDepths } from "../views/stages/stage-inputs.ts"
 import { reachOf } from "../views/stages/window-reach.ts"
 import { DETERMINISTIC_CONTEXT } from "../../cql/functions/context.ts"
+import { totalsCosts } from "../../cql/explain/totals-costs.ts"
+import { isUnstored } from "../../data/view-totals.ts"
 
 /** Returns the rows in the order in which a change passes the tables. They include stages that other views share. */
 export function viewCosts(view: TableSchema, schema: Schema): ExplainRow[] {
+  if (isUnstored(view)) return totalsCosts(view, schema)
   const tableOf = (id: TableId): TableSchema => schema.tableById(id) as TableSchema
   const chain = upstreamOf(view.descriptor, lookupIn(schema)).map(({ id }) => tableOf(id))
   const costs = chain.flatMap((reader) => {

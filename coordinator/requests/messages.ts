@@ -73,6 +73,8 @@ export const VERB = {
   viewAck: 33,
   buildDigest: 34,
   buildDigestAnswer: 35,
+  totals: 38,
+  totalsAnswer: 39,
   scrub: 40,
   scrubAnswer: 41,
   heartbeat: 64,

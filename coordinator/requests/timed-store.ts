@@ -286,6 +286,9 @@ export class TimedStore implements LocalStore {
   contentStamp(table: TableId): string | null {
     return this.#store.contentStamp?.(table) ?? null
   }
+  get rows(): LocalStore["rows"] {
+    return this.#store.rows
+  }
   get entries(): LocalStore["entries"] {
     return this.#store.entries
   }

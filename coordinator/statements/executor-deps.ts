@@ -20,6 +20,9 @@ import type { RoleExecutionDeps } from "./role-execution.ts"
 import type { FunctionContext } from "../../cql/functions/context.ts"
 import type { Repairs } from "../repair/repairs.ts"
 import type { ViewStalls } from "../views/jobs/view-stalls.ts"
+import type { TotalsCalls } from "../views/totals/totals-calls.ts"
+import type { Workspaces } from "../views/computed/workspaces.ts"
+import type { TotalsAdvice } from "../views/totals/totals-advice.ts"
 
 export interface ExecutorDeps {
   readonly self: NodeId
@@ -33,6 +36,9 @@ export interface ExecutorDeps {
   readonly viewJobs: ViewJobs
   readonly viewStalls: ViewStalls
   readonly viewPressure: ViewPressure
+  readonly totalsCalls: TotalsCalls
+  readonly totalsAdvice: TotalsAdvice
+  readonly workspaces: Workspaces
   readonly repairs: Repairs
   readonly omittedRows: OmittedRows
   /** Compiles a statement (cql/compile.ts). Throws a RequestError if it is invalid. */

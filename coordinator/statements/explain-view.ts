@@ -7,7 +7,7 @@ import type { QueryOptions, Reply } from "../../cql/request.ts"
 import { evaluatorOf } from "../../cql/expressions/computation.ts"
 import { encodedRows } from "../../cql/terms/result-metadata.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
-import type { KeyspaceSchema, TableDescriptor, TableSchema } from "../../data/schema.ts"
+import type { KeyspaceDescriptor, KeyspaceSchema, TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { Explanation } from "../explain/explanation.ts"
 import { viewCosts } from "../explain/view-costs.ts"
 import type { ExplainParts } from "./explain-execution.ts"
@@ -57,6 +57,8 @@ export async function explainView(
     out.addAll(viewCosts(view, schema))
     const guarantee = guaranteeOf(view, schema)
     out.add("guarantee", view, `${guarantee}: ${PROMISES[guarantee]}`)
+    const advice = deps.totalsAdvice.of(view, schema, keyspaces[0] as KeyspaceDescriptor)
+    if (advice !== null) out.add("warning", null, advice)
   }
   for (const warning of warnings) out.add("warning", null, warning)
   out.check(null, (checked) => guardrails?.statement(prepared, options, checked))

@@ -1,4 +1,4 @@
-// Executes PREVIEW: builds the plan's tables in memory (views/preview/), and reads a page of its view from them.
+// Executes PREVIEW: builds the plan's tables in memory (views/computed/), and reads a page of its view from them.
 //
 // A paging state is 16 random bytes that name the workspace, followed by the state of that SELECT. It needs no sealing,
 // because a client that is subject to masks cannot preview a query that has masked values in a key.
@@ -9,17 +9,25 @@ import { unauthorized } from "../../cql/roles/role-changes.ts"
 import { rootsOf } from "../../data/stages.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { isSerial, validateForRead } from "../cluster/consistency.ts"
-import { completed } from "../../runtime/completed.ts"
-import { fillTables } from "../views/preview/fill-tables.ts"
-import { type PreviewRequest, PreviewRun } from "../views/preview/preview-run.ts"
-import { MAX_PREVIEW_BYTES, Workspaces } from "../views/preview/workspaces.ts"
+import { ComputedReader } from "../views/computed/computed-reader.ts"
+import type { ComputingOptions } from "../views/computed/computing-request.ts"
+import { MAX_WORKSPACE_BYTES, type WorkspaceUse, type Workspaces } from "../views/computed/workspaces.ts"
+import { computingOptions } from "./computed-reads.ts"
 import type { Access } from "./access.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { copyOptions } from "./prior-reads.ts"
 import { invalidPagingState } from "./sealed-paging-state.ts"
 import { type ViewReads, omissionWarning } from "./view-reads.ts"
+import { filledTable } from "../views/computed/fill-tables.ts"
 
 const ID_BYTES = 16
+/** Below the default timeout of cqlsh, so that users see this error instead. */
+const MAX_SECONDS = 8
+const USE: WorkspaceUse = {
+  what: "PREVIEW",
+  advice: "restrict the partition keys of its tables with = or IN, or create the view",
+  baseBytes: 4 << 20,
+}
 
 export class PreviewExecution {
   readonly #deps: ExecutorDeps
@@ -31,7 +39,7 @@ export class PreviewExecution {
     this.#deps = deps
     this.#access = access
     this.#viewReads = viewReads
-    this.#memory = new Workspaces(deps.clock)
+    this.#memory = deps.workspaces
   }
 
   get bytes(): number {
@@ -55,16 +63,17 @@ export class PreviewExecution {
     await this.#admitViews(plan, options, nowMs, reply)
     const id = pagingState?.subarray(0, ID_BYTES) ?? this.#deps.functions.randomBytes(ID_BYTES)
     const name = [id.toString("hex"), prepared.id.toString("hex"), plan.schema.version, consistency].join()
-    const workspace = this.#memory.take(name) ?? this.#memory.open(nowMs)
+    const workspace = this.#memory.take(name) ?? this.#memory.open(USE, nowMs)
     let page: ReturnType<Select["result"]> | undefined
+    const run = new ComputedReader(request, workspace)
     try {
-      const run = new PreviewRun(request, workspace)
-      const resumed = { pagingState: pagingState?.subarray(ID_BYTES) ?? null, maxResultBytes: MAX_PREVIEW_BYTES }
+      const resumed = { pagingState: pagingState?.subarray(ID_BYTES) ?? null, maxResultBytes: MAX_WORKSPACE_BYTES }
       const select = plan.select.bind({ ...options, ...resumed }, run.nowSeconds)
-      await fillTables(run, this.#memory)
+      for (const table of plan.tables) await filledTable(run, table)
       for (let command = select.next(); command !== null; command = select.next()) await run.read(command, select)
       page = select.result()
     } finally {
+      run.close()
       if (page === undefined || page.pagingState === null) this.#memory.release(workspace)
       else this.#memory.keep(name, workspace)
     }
@@ -106,11 +115,17 @@ export class PreviewExecution {
     }
   }
 
-  #requestOf(plan: PreviewPlan, { consistency }: QueryOptions, client: ClientState): PreviewRequest {
-    const { coordinator, clock, functions } = this.#deps
-    const { trace } = coordinator.tracing
-    const readStored: PreviewRequest["readStored"] = (command, sink) =>
-      completed((done) => coordinator.tracing.run(trace, () => coordinator.read(command, consistency, sink, { done })))
-    return { plan, clock, functions, client, readStored }
+  #requestOf({ schema, tables }: PreviewPlan, { consistency }: QueryOptions, client: ClientState): ComputingOptions {
+    const { coordinator, clock } = this.#deps
+    return computingOptions(this.#deps, {
+      schema,
+      tables,
+      client,
+      consistency,
+      trace: coordinator.tracing.trace,
+      deadlineMs: clock.monotonicMs() + MAX_SECONDS * 1000,
+      timeoutError: () =>
+        new InvalidRequestError(`PREVIEW cannot run for more than ${MAX_SECONDS} seconds: ${USE.advice}`),
+    })
   }
 }

@@ -23,6 +23,8 @@ import type { RequestClock } from "./request-clock.ts"
 import { hasReadClauses } from "../../data/read-command.ts"
 import type { TransactionExecution } from "./transaction-execution.ts"
 import { readsInTransaction } from "./transaction-levels.ts"
+import { isUnstored } from "../../data/view-totals.ts"
+import { TotalsReader } from "./computed-reads.ts"
 
 export class ReadExecution {
   readonly #deps: ExecutorDeps
@@ -134,9 +136,13 @@ export class ReadExecution {
     }
     const plan = this.#guardrails?.read(requestedPlan, reply) ?? requestedPlan
     const hasClauses = hasReadClauses(options)
-    const direct = session === null && !hasClauses && checkedAgainst === undefined ? plan.direct : null
+    const direct =
+      session === null && !hasClauses && checkedAgainst === undefined && !isUnstored(table) ? plan.direct : null
     if (direct !== null && this.#readDirect(direct, options, nowSeconds, reply, metadataChanged)) return
     const select = plan.bind(options, nowSeconds)
+    const reader = isUnstored(table)
+      ? new TotalsReader(this.#deps, table, options, nowSeconds, { client: reply.client, trace: session })
+      : null
     const run = ReadRun.take(this.#readRuns, this.#deps.coordinator, this.#latencies)
     run.table = plan.table.id
     run.reply = reply
@@ -146,7 +152,7 @@ export class ReadExecution {
     run.consistency = options.consistency
     run.skipMetadata = options.skipMetadata
     run.metadataChanged = metadataChanged
-    if (checkedAgainst !== undefined) run.checked = new CheckedRead(this.#deps.coordinator, checkedAgainst)
+    run.reader = checkedAgainst === undefined ? reader : new CheckedRead(this.#deps.coordinator, checkedAgainst)
     if (hasClauses) run.clauses = options
     run.run()
   }

@@ -10,6 +10,7 @@ import { isSerial } from "../cluster/consistency.ts"
 import { buildState, isCatchingUp } from "../views/state/view-state.ts"
 import type { TraceSession } from "./tracing.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
+import { isUnstored } from "../../data/view-totals.ts"
 
 type ChoiceDeps = Pick<ExecutorDeps, "metadata" | "omittedRows">
 
@@ -71,6 +72,7 @@ function obstacleOf(
  */
 function levelObstacle(view: TableSchema, consistency: Consistency): string | null {
   if (consistency === CONSISTENCY.one || consistency === CONSISTENCY.localOne) return null
+  if (isUnstored(view)) return null
   if (!isSynchronous(view)) return "above ONE it needs synchronous_updates = true"
   return (view.view?.context.length ?? 0) > 1
     ? "above ONE its key and WHERE may have one column outside the table's primary key"

@@ -29,6 +29,8 @@ import { requiredRelease, causeOf } from "../cluster/required-release.ts"
 import { resultBy } from "../requests/deadline.ts"
 import { checkReadersKept } from "./replaced-permissions.ts"
 import { proposeDerived } from "../cluster/propose-derived.ts"
+import type { TotalsAdvice } from "../views/totals/totals-advice.ts"
+import { findKeyspace } from "../../cql/catalog/edit.ts"
 
 export interface SchemaExecutionDeps {
   readonly metadata: ClusterMetadata
@@ -38,6 +40,7 @@ export interface SchemaExecutionDeps {
   readonly access: Access | null
   /** Absent if no guardrails are configured. */
   readonly guardrails?: GuardrailSettings
+  readonly totalsAdvice?: TotalsAdvice
   readonly coordinator: Pick<
     NodeCoordinator,
     "quorumUnavailable" | "isAppliedByQuorums" | "slowestClockSeconds" | "timeouts"
@@ -98,7 +101,16 @@ export async function executeSchema(
   }
   if (event.target === "KEYSPACE")
     for (const warning of sharedMachineWarnings(metadata.current(), [event.keyspace])) addWarning(reply, warning)
+  const advice =
+    event.change === "CREATED" && event.target === "TABLE" ? adviceFor(deps, event.keyspace, event.name ?? "") : null
+  if (advice !== null) addWarning(reply, advice)
   reply.schemaChange(event)
+}
+
+function adviceFor({ metadata, totalsAdvice }: SchemaExecutionDeps, keyspaceName: string, name: string): string | null {
+  const { schema, schemaDescriptor } = metadata.current()
+  const [table, keyspace] = [schema.table(keyspaceName, name), findKeyspace(schemaDescriptor, keyspaceName)]
+  return (table && keyspace && totalsAdvice?.of(table, schema, keyspace)) ?? null
 }
 
 /**

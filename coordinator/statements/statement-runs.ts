@@ -19,7 +19,6 @@ import type { Completion } from "../requests/coordinator.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import { OPERATION, type RequestLatencies } from "../requests/request-latencies.ts"
 import type { TraceSession } from "./tracing.ts"
-import type { CheckedRead } from "../views/scrub/checked-read.ts"
 import { INDEX_TURN_MS, isTurnOver } from "../../runtime/turn-budget.ts"
 
 const MAX_POOLED = 4096
@@ -82,6 +81,12 @@ export interface ReadReply extends Pick<Reply, "warnings" | "statement" | "rows"
   readonly client: Pick<ClientState, "acceptsResponses">
 }
 
+/** Takes the commands of one page in place of the coordinator: for SELECT WITH CHECK, or for a view with totals. */
+export interface ViewReader extends Pick<NodeCoordinator, "read"> {
+  readonly warnings: readonly string[]
+  close?(): void
+}
+
 /** Runs the read commands of a Select in sequence, and responds with the resulting page. */
 export class ReadRun implements Completion {
   reply: ReadReply | null = null
@@ -90,11 +95,7 @@ export class ReadRun implements Completion {
   warnings: readonly string[] = []
   session: TraceSession | null = null
   consistency: Consistency = 1
-  /**
-   * Set for a SELECT WITH CHECK, which verifies view rows against the base table. The read commands then go through it
-   * rather than straight to the coordinator.
-   */
-  checked: CheckedRead | null = null
+  reader: ViewReader | null = null
   clauses: ReadClauses | null = null
   skipMetadata = false
   metadataChanged = false
@@ -190,9 +191,9 @@ export class ReadRun implements Completion {
 
   #read(given: ReadCommand, select: Select): void {
     const coordinator = this.#coordinator
-    const acceptsIncomplete = coordinator.knowsOfDamage && !isSerial(this.consistency) && this.checked === null
+    const acceptsIncomplete = coordinator.knowsOfDamage && !isSerial(this.consistency) && this.reader === null
     const command = acceptsIncomplete ? { ...given, acceptsIncomplete } : given
-    const reader = this.checked ?? coordinator
+    const reader = this.reader ?? coordinator
     if (this.session === null) {
       reader.read(command, this.consistency, select, this)
       return
@@ -231,8 +232,8 @@ export class ReadRun implements Completion {
     const { skipMetadata, metadataChanged, session } = this
     // This can still throw, because the final functions of aggregates run here.
     const { metadata, count, rows, pagingState, warnings } = select.result()
-    if (this.checked !== null && this.checked.warnings.length > 0)
-      reply.warnings = [...(reply.warnings ?? []), ...this.checked.warnings]
+    if (this.reader !== null && this.reader.warnings.length > 0)
+      reply.warnings = [...(reply.warnings ?? []), ...this.reader.warnings]
     const incomplete = this.#coordinator.incompleteReads.warningSince(this.table, this.#incompleteReadsBefore)
     if (incomplete !== null) reply.warnings = [...(reply.warnings ?? []), incomplete]
     this.#release()
@@ -261,7 +262,8 @@ export class ReadRun implements Completion {
     this.holdsPart = false
     this.#turnBegunMs = null
     this.#serialKey = null
-    this.checked = null
+    this.reader?.close?.()
+    this.reader = null
     this.clauses = null
     this.reply = null
     this.select = null

@@ -24,6 +24,10 @@ import type { ReadPlans } from "./read-plans.ts"
 import { chooseRewrite } from "./rewrite-choice.ts"
 import { type ReadReply, ReadRun } from "./statement-runs.ts"
 import type { ViewReads } from "./view-reads.ts"
+import { isUnstored } from "../../data/view-totals.ts"
+import { TotalsReader } from "./computed-reads.ts"
+import { rootsOf } from "../../data/stages.ts"
+import { FULL_RANGE } from "../../data/token.ts"
 
 export interface SubscribeParts {
   readonly deps: ExecutorDeps
@@ -33,6 +37,8 @@ export interface SubscribeParts {
   readonly viewReads: ViewReads
 }
 
+/** A run serves many clients, so none of them cancels it. */
+const CLIENT = { acceptsResponses: true }
 const MAX_ROWS = 10_000
 const MAX_RESULT_MEBIBYTES = 4
 const MAX_RESULT_BYTES = MAX_RESULT_MEBIBYTES << 20
@@ -102,9 +108,15 @@ export class SubscribeExecution {
       nowSeconds,
     )
     const select = new TrackedSelect(bound, watch, nowSeconds, supports(metadata, "sqlViews"))
-    const result = await this.#run(plan, select, options, notes)
+    const reader = isUnstored(plan.table)
+      ? new TotalsReader(deps, plan.table, options, nowSeconds, { client: CLIENT, trace: null })
+      : null
+    for (const table of reader === null ? [] : rootsOf(plan.table, metadata.current().schema))
+      watch.add({ table, target: { kind: "range", range: FULL_RANGE }, slices: null })
+    const result = await this.#run(plan, select, reader, options, notes)
     // Nothing expires in a read as of a fixed time, such as that of a view's last refresh.
-    const expirySeconds = nowSeconds === fromSeconds ? select.untilSeconds : Infinity
+    const expirySeconds =
+      nowSeconds === fromSeconds ? Math.min(select.untilSeconds, reader?.untilSeconds ?? Infinity) : Infinity
     const { isVolatile, readsCellTimes } = requested.subscription as Subscription
     const followsClock = isVolatile || (readsCellTimes && expirySeconds !== Infinity)
     return { ...result, fromSeconds, untilSeconds: followsClock ? fromSeconds + 1 : expirySeconds }
@@ -113,13 +125,14 @@ export class SubscribeExecution {
   #run(
     { table }: ReadPlan,
     select: Select,
+    reader: TotalsReader | null,
     { consistency }: QueryOptions,
     notes: Pick<Reply, "statement" | "warnings">,
   ): Promise<Pick<QueryResult, "rows" | "warnings">> {
     return new Promise((resolve, reject) => {
       const reply: ReadReply = {
         ...notes,
-        client: { acceptsResponses: true },
+        client: CLIENT,
         error: (error) => reject(error instanceof ResponseTooLargeError ? tooLarge() : error),
         rows: (...[, , , pagingState, count, rows]) => {
           if (pagingState !== null || count > MAX_ROWS || rows.length > MAX_RESULT_BYTES) reject(tooLarge())
@@ -130,6 +143,7 @@ export class SubscribeExecution {
       run.table = table.id
       run.reply = reply
       run.select = select
+      run.reader = reader
       run.consistency = consistency
       run.run()
     })

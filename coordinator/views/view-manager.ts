@@ -37,6 +37,7 @@ import { KnownGaps } from "./scrub/known-gaps.ts"
 import { BackfillSender } from "./backfill/backfill-sender.ts"
 import { SynchronousViews } from "./outbox/synchronous-views.ts"
 import { ViewQuorums } from "./outbox/view-quorums.ts"
+import type { NodeTotals } from "./totals/node-totals.ts"
 
 export interface ViewManagerOptions {
   readonly self: number
@@ -65,6 +66,7 @@ export interface ViewManagerOptions {
   readonly maxSegments: number
   readonly dirtyFile: StateFile
   readonly buildFile: StateFile
+  readonly totals: Pick<NodeTotals, "counted">
   readonly rateLimiter: RateLimiter
   readonly sizes?: InternalSizes
   /** See IndexSweeperOptions. */

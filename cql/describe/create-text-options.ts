@@ -4,7 +4,6 @@ import { DEFAULT_DIALECT } from "../../data/dialect.ts"
 import { pushAll } from "../../data/arrays.ts"
 import type { TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
-import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { formatDouble } from "../catalog/properties.ts"
 import { maintenanceTexts } from "../views/stored/maintenance.ts"
 import { quoteString } from "../terms/term-text.ts"
@@ -52,7 +51,7 @@ export function withScyllaTexts(texts: readonly string[], scylla: ScyllaOptions 
 
 /** Returns the options that only views have. */
 export function viewOptions(table: TableSchema): string[] {
-  const texts = maintenanceTexts(maintenanceOf(table))
+  const texts = maintenanceTexts(table.descriptor)
   // A view applies IS NOT NULL on a non-key column only if it uses a feature that Cassandra lacks
   // (cql/views/stored/not-null-conditions.ts). Its only such feature may be an option set to its default, which is normally
   // not printed. Print one in that case, or the recreated view would ignore the condition.

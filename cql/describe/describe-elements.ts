@@ -105,7 +105,11 @@ export function indexElements(table: TableSchema): SchemaElement[] {
  * Returns the elements for a table: the table, its indexes, and those of `views` that depend on it. For a view, the
  * result is the view and its indexes.
  */
-export function tableElements(keyspace: KeyspaceSchema, table: TableSchema, views = table.views): SchemaElement[] {
+export function tableElements(
+  keyspace: KeyspaceSchema,
+  table: TableSchema,
+  views = table.definedViews,
+): SchemaElement[] {
   return [
     tableElement(keyspace, table),
     ...indexElements(table),
@@ -126,7 +130,7 @@ function viewsOn({ id }: TableSchema, views: readonly TableSchema[]): TableSchem
 export function tableAndAllViews(keyspace: KeyspaceSchema, table: TableSchema): SchemaElement[] {
   const byId = lookupInKeyspace(keyspace)
   const staged = stagedViews(keyspace).filter(({ descriptor }) => rootTables(descriptor, byId)[0]?.id === table.id)
-  const direct = table.views.filter((view) => !staged.includes(view))
+  const direct = table.definedViews.filter((view) => !staged.includes(view))
   return [...tableElements(keyspace, table, direct), ...staged.flatMap((view) => tableElements(keyspace, view))]
 }
 
@@ -164,7 +168,7 @@ export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
       tableElements(
         keyspace,
         table,
-        table.views.filter((view) => !last.includes(view)),
+        table.definedViews.filter((view) => !last.includes(view)),
       ),
     ),
     ...last.flatMap((view) => tableElements(keyspace, view)),

@@ -16,6 +16,9 @@ import { Scan } from "../views/plan/scan.ts"
 import { Window } from "../views/plan/window.ts"
 import { operatorsOf } from "./view-plan.ts"
 import { storesFailingRows } from "./failing-rows.ts"
+import { pushAll } from "../../data/arrays.ts"
+import { totalsReadSteps } from "./totals-costs.ts"
+import { isUnstored } from "../../data/view-totals.ts"
 
 export interface ReadAccess {
   readonly rows: readonly ExplainRow[]
@@ -44,6 +47,7 @@ export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: nu
     rows.push(explainRow("index", { keyspace: table.keyspace, name: searched.name }, detail))
   }
   if (
+    !isUnstored(table) &&
     (table.view?.join === undefined ? definition.source.tables : [table]).some(({ descriptor }) =>
       storesFailingRows(descriptor),
     )
@@ -57,7 +61,8 @@ export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: nu
     )
   const operators = table.view === null ? [] : operatorsOf(table.descriptor, lookupIn(schema))
   if (operators[0] instanceof Window) rows.push(explainRow("step", table, rankingStep(operators[0], command)))
-  if (operators.some((each) => each instanceof Scan && each.table.descriptor.stage !== undefined))
+  if (isUnstored(table)) pushAll(rows, totalsReadSteps(table, schema))
+  else if (operators.some((each) => each instanceof Scan && each.table.descriptor.stage !== undefined))
     rows.push(explainRow("step", table, "Reads stored results, which follow writes in stages"))
   if (definition.filterColumns.length > 0)
     rows.push(explainRow("filter", table, `Tests ${columnList(definition.filterColumns)} in every row that is read`))

@@ -21,6 +21,7 @@ import { Union } from "../views/plan/union.ts"
 import { Unnest } from "../views/plan/unnest.ts"
 import { Window } from "../views/plan/window.ts"
 import { columnList, explainRow, qualifiedName } from "./explain-rows.ts"
+import { isUnstored } from "../../data/view-totals.ts"
 
 /** `created` are the new tables and views of `schema`, each after those that it reads. */
 export function viewPlan(created: readonly TableSchema[], schema: Schema): ExplainRow[] {
@@ -30,7 +31,9 @@ export function viewPlan(created: readonly TableSchema[], schema: Schema): Expla
     ...views.flatMap((view) =>
       planLines(decodeView(view.descriptor, byId)).map((line) => explainRow("plan", view, line)),
     ),
-    ...created.map((table) => explainRow("stored", table, `${keyText(table)}: ${contentOf(table, schema)}`)),
+    ...created
+      .filter((table) => !isUnstored(table))
+      .map((table) => explainRow("stored", table, `${keyText(table)}: ${contentOf(table, schema)}`)),
   ]
 }
 

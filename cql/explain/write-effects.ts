@@ -13,6 +13,8 @@ import type { Buffer } from "../../runtime/pure.ts"
 import type { ModificationStatement } from "../language/ast-dml.ts"
 import type { ExplainRow } from "../plan.ts"
 import { counted, explainRow } from "./explain-rows.ts"
+import { TOTALS_WRITE, countedTables } from "./totals-costs.ts"
+import { isUnstored } from "../../data/view-totals.ts"
 
 export function distinctKeys(updates: readonly PartitionUpdate[]): Buffer[] {
   return [...new Map(updates.map(({ key }) => [key.toString("latin1"), key])).values()]
@@ -71,9 +73,14 @@ export function retryHazard(statement: ModificationStatement, table: TableSchema
 /** A hidden view, such as the right side of a join, is listed as the view that it belongs to. */
 function viewEffects(table: TableSchema, schema: Schema): ExplainRow[] {
   const byId = lookupIn(schema)
-  const staged = viewsFedBy(schema, table).filter(({ view }) => view?.isStaged === true)
+  const fed = viewsFedBy(schema, table)
+  const staged = fed.filter((each) => each.view?.isStaged === true && !isUnstored(each))
+  const counting = fed.filter(
+    (each) => isUnstored(each) && countedTables(each, schema).some(({ id }) => id === table.id),
+  )
   return [
     ...table.views.map((view) => explainRow("view", ownerOf(view.descriptor, byId), viewEffect(view))),
+    ...counting.map((view) => explainRow("view", view, TOTALS_WRITE)),
     ...staged.map((view) => explainRow("view", view, "Updated in stages, if a result that it reads changes")),
   ]
 }

@@ -12,6 +12,8 @@ import { alterByReplacing, replaceView } from "./replace-view.ts"
 import { findKeyspace } from "../catalog/edit.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import { tableWithId } from "../views/stored/dependencies.ts"
+import { changeAggregation } from "./change-aggregation.ts"
+import { checkTotals } from "../schema/view-aggregation.ts"
 
 type Transform = SchemaPlan["transform"]
 
@@ -26,15 +28,24 @@ export function compileDdl(
       statement.kind === "createView" && statement.orReplace === true
         ? replaceView(statement, keyspace, functions, plan.transform)
         : statement.kind === "alterView"
-          ? alterByReplacing(functions, plan.transform)
+          ? changeAggregation(statement, keyspace, functions, alterByReplacing(functions, plan.transform))
           : plan.transform
     return {
       ...plan,
-      transform: withLevel(despitePredecessors(withValidSuccessors(transform))),
+      transform: withLevel(despitePredecessors(withValidTotals(withValidSuccessors(transform)))),
       withoutProperties: (names) => extend(plan.withoutProperties(names)),
     }
   }
   return extend(compileSchemaStatement(statement, keyspace, functions))
+}
+
+function withValidTotals(transform: Transform): Transform {
+  return (...args) => {
+    const outcome = transform(...args)
+    const keyspace = outcome.event && findKeyspace(outcome.next, outcome.event.keyspace)
+    if (keyspace !== null) checkTotals(keyspace)
+    return outcome
+  }
 }
 
 /** A former version must not keep a user from dropping what only it has used. */

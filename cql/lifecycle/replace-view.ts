@@ -175,7 +175,7 @@ function isUnfilled(keyspace: KeyspaceDescriptor, view: TableDescriptor): boolea
 /** The statement means what it would mean without the old view, so it inherits no option. */
 function lostOptions({ properties }: CreateViewStatement, old: TableDescriptor, created: TableDescriptor): string[] {
   const optionsOf = (table: TableDescriptor): string[] => [
-    ...maintenanceTexts({ ...maintenanceOf(table), isDeferred: false }),
+    ...maintenanceTexts(table).filter((text) => !text.startsWith("build")),
     `semantics = '${semanticsOf(table.view)}'`,
   ]
   const lost = optionsOf(old).filter(

@@ -51,7 +51,7 @@ interface Original {
 export function compileWithRewrites(statement: SelectStatement, context: CompileContext): SelectPlan {
   const table = findTable(statement.table, context)
   if (table.view?.indexes !== undefined) return compileWithIndexes(statement, table, context)
-  const views = table.views.filter((view) => maintenanceOf(view).rewritesQueries === true && !isHidden(view))
+  const views = table.definedViews.filter((view) => maintenanceOf(view).rewritesQueries === true && !isHidden(view))
   if (views.length === 0 || hasSqlOrder(statement) || !isRewritable(statement, table))
     return compileSelect(statement, context)
   if (dialectOf(context.functions).hasLengthAndFormatFunctions && callsLength(statement))

@@ -136,9 +136,9 @@ function writeNeeds(plan: WritePlan, schema: Schema): TableNeed[] {
   const needs: TableNeed[] = [{ permission: "MODIFY", table }]
   // SELECT is required because a conditional update returns existing values, and view updates read the existing row.
   const isConditional = plan instanceof ModificationPlan && (plan.definition.conditions ?? null) !== null
-  if (isConditional || table.views.length > 0) needs.push({ permission: "SELECT", table })
+  if (isConditional || table.definedViews.length > 0) needs.push({ permission: "SELECT", table })
   // An internal view, such as the right side of a join, is authorized as the visible view that it belongs to.
-  const views = table.views.map(
+  const views = table.definedViews.map(
     ({ descriptor }) => schema.tableById(ownerOf(descriptor, lookupIn(schema)).id) as TableSchema,
   )
   return [...needs, ...views.map((view): TableNeed => ({ permission: "MODIFY", table: view }))]

@@ -25,6 +25,7 @@ import { asksForRefreshes, asksForSynchrony, withoutMaintenance } from "../views
 import { givenSemantics, withoutSemantics } from "../views/stored/semantics.ts"
 import { type GivenOptions, newOptions, refuseCdcOfView } from "./options.ts"
 import { withStamps } from "../views/stored/stamps.ts"
+import { withGivenAggregation } from "./view-aggregation.ts"
 
 /**
  * Names the views that need version 2 of the view rules (views/stored/rules.ts), for the error that a cluster returns until all
@@ -94,9 +95,13 @@ export function createView(
     const isExtended =
       functions.hasViewExtensions === true &&
       (semantics === "sql" || !cassandraAccepts(request.statement, keyspaceName, functions, schema, descriptor))
-    const stored = isExtended ? withStamps(draft.stored, firstId, functions) : draft.stored
+    const formed = withGivenAggregation(draft.stored, statement)
+    const stored = isExtended ? withStamps(formed.keyspace, firstId, functions) : formed.keyspace
     const next = { ...withKeyspace(descriptor, stored), nextTableId: draft.nextId }
-    const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, [...new Set(draft.warnings)])
+    const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, [
+      ...new Set(draft.warnings),
+      ...formed.warnings,
+    ])
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)
     return hasNewRules ? { ...outcome, needs: { feature: "viewRules", what: NEW_RULES } } : outcome
   }

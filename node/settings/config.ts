@@ -148,6 +148,7 @@ export interface Tuning {
    * Overrides the sizes of partial aggregates: the cached results of a view's aggregate functions over part of a group.
    */
   readonly aggregateSizes?: AggregateSizes
+  readonly maxTotalsBytes?: number
 }
 
 const MEBIBYTE = 1024 * 1024

@@ -3,9 +3,10 @@
 import { MAX_QUERIES_BYTES } from "../../coordinator/statements/execute.ts"
 import { MAX_PREPARED_BYTES } from "../../coordinator/statements/prepared-statements.ts"
 import { DEFAULT_LIVE_QUERY_LIMITS } from "../../coordinator/subscriptions/live-queries.ts"
-import { MAX_WORKSPACES_BYTES } from "../../coordinator/views/preview/workspaces.ts"
+import { MAX_WORKSPACES_BYTES } from "../../coordinator/views/computed/workspaces.ts"
 import type { CacheStats } from "../../storage/sstable/block-cache.ts"
 import type { NodeActivity } from "./system-source.ts"
+import { MAX_TOTALS_BYTES } from "../../coordinator/views/totals/node-totals.ts"
 
 type Usage = Pick<CacheStats, "bytes"> & Partial<CacheStats>
 export type CacheUsage = Usage & Pick<CacheStats, "capacityBytes">
@@ -51,12 +52,18 @@ export const MEMORY_USES: readonly MemoryUse[] = [
     bytes: statements().regularBytes,
     entries: statements().regularCount,
   })),
-  fixedCache("Rows of `PREVIEW`", "previews", MAX_WORKSPACES_BYTES, ({ statements }) => ({
+  fixedCache("Rows of `PREVIEW`, and of reads of totals", "previews", MAX_WORKSPACES_BYTES, ({ statements }) => ({
     bytes: statements().previewBytes,
   })),
   fixedCache("Results of `SUBSCRIBE`", "subscriptions", DEFAULT_LIVE_QUERY_LIMITS.maxBytes, ({ statements }) => ({
     bytes: statements().subscriptionCacheBytes,
   })),
+  {
+    ...fixedCache("[Totals](../views/totals.md#limits)", "totals", MAX_TOTALS_BYTES, ({ totals }) => ({
+      bytes: totals.bytes,
+    })),
+    limit: "fixed; each view may add 42 MiB for hashes, expiring rows and recent changes",
+  },
   { use: "Cached results of aggregate views", limit: "fixed", byDefault: "128 MiB" },
   { use: "Ranges of hidden view entries", limit: "fixed", byDefault: "16 MiB" },
   { use: "Filters of secondary indexes", limit: "fixed; up to 2.4 bytes per entry", byDefault: "32 MiB" },

@@ -19,6 +19,7 @@ import type { RealJobs } from "../../runtime/real/real-jobs.ts"
 import type { WsNetwork } from "../../runtime/real/ws-network.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
 import type { Transactions } from "../../coordinator/transactions/transactions.ts"
+import type { NodeTotals } from "../../coordinator/views/totals/node-totals.ts"
 
 export const NATIVE_PROTOCOL_VERSION = "5"
 export const PARTITIONER = "org.apache.cassandra.dht.Murmur3Partitioner"
@@ -37,6 +38,7 @@ export interface NodeActivity {
   readonly hints: Pick<Hints, "pendingFiles" | "pendingBytes" | "refused">
   readonly network: Pick<WsNetwork, "linkStats">
   readonly views: Pick<ViewManager, "pendingByView">
+  readonly totals: Pick<NodeTotals, "bytes">
   readonly waiting: Pick<WaitingRequests, "droppedByVerb" | "droppedOf">
   statements(): StatementStats
   /** The latencies of the client requests that this node coordinated. */

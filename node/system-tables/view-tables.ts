@@ -15,6 +15,8 @@ export const VIEW_TABLES: readonly SystemTableDefinition[] = [
     partitionKey: { keyspace_name: TEXT },
     clustering: { view_name: TEXT },
     regular: {
+      advice: TEXT,
+      aggregation: TEXT,
       backlog_bytes: BIGINT,
       backlog_rows: BIGINT,
       backlog_rows_in_log: BIGINT,
@@ -35,6 +37,7 @@ export const VIEW_TABLES: readonly SystemTableDefinition[] = [
       stage_error: TEXT,
       staleness_bound_ms: BIGINT,
       state: TEXT,
+      totals_bytes: BIGINT,
       unreachable_nodes: INT,
     },
   },

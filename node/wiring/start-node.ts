@@ -60,6 +60,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
   const waitMs = hasMoved ? MOVED_WAIT_MS : parts.dialectAgreement.isConfirmed ? REJECTION_WAIT_MS : PEERS_WAIT_MS
   await Promise.race([asking, ports.clock.sleep(waitMs)])
   await watch.checkAdmitted()
+  parts.totals.start()
   router.start()
   metadata.start()
   serveJoinRequests(parts)
@@ -374,6 +375,7 @@ export async function stopNode(parts: NodeParts): Promise<void> {
   parts.repairs.stop()
   parts.repairRecords.stop()
   parts.views.stop()
+  parts.totals.stop()
   parts.hints.stop()
   parts.diskAge.stop()
   parts.heartbeats.stop()

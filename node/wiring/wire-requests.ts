@@ -95,7 +95,8 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     random: random.child("transactions"),
     reportBug: bugs.report,
   })
-  const executor = wireExecutor(base, cluster, { coordinator, transactions, repairs, viewParts, functions, logins })
+  const parts = { coordinator, transactions, repairs, storage, viewParts, functions, logins }
+  const executor = wireExecutor(base, cluster, parts)
   const { handler, protocol } = wireProtocol(base, cluster, { executor, coordinator, store, functions, logins })
   return {
     coordinator,
@@ -168,6 +169,7 @@ function nodeActivity(
         views,
         waiting,
         local,
+        totals: storage.totals,
         statements: () => executor().stats,
         requests: () => executor().latencies,
         batchSizes: () => executor().batchSizes,
@@ -247,6 +249,7 @@ function wireMover(
     readFrom: (command, nodes, sink) => coordinator.readFrom(command, nodes, sink),
     reconcile: (command, nodes, sink) => coordinator.reconcile(command, nodes, sink),
     writesSettled: () => local.writesSettled(),
+    totalsCounted: () => storage.totals.allCounted(),
     openSession: () => coordinator.openCopySession(),
     files: operations ?? null,
     blockClient: new BlockClient({

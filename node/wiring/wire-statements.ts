@@ -27,12 +27,16 @@ import type { ViewWorkParts } from "./wire-views.ts"
 import type { Transactions } from "../../coordinator/transactions/transactions.ts"
 import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import type { Repairs } from "../../coordinator/repair/repairs.ts"
+import { Workspaces } from "../../coordinator/views/computed/workspaces.ts"
+import { TotalsCalls } from "../../coordinator/views/totals/totals-calls.ts"
+import type { StorageParts } from "./wire-storage.ts"
 
 /** The parts that the statement executor is built on. */
 interface ExecutorParts {
   readonly coordinator: NodeCoordinator
   readonly transactions: Transactions
   readonly repairs: Repairs
+  readonly storage: StorageParts
   readonly viewParts: ViewWorkParts
   readonly functions: FunctionContext
   readonly logins: Logins | null
@@ -74,6 +78,19 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
     onRejected: (text, keyspace) => advice.rejected(text, keyspace),
     viewJobs: viewParts.viewJobs,
     omittedRows: viewParts.omittedRows,
+    totalsCalls: new TotalsCalls({
+      totals: parts.storage.totals,
+      router: cluster.router,
+      metadata,
+      clock,
+      random,
+      cluster: coordinator.clusterView,
+      store: () => parts.storage.local,
+      sizes: base.sizes,
+      reportBug: bugs.report,
+    }),
+    totalsAdvice: parts.storage.totals.advice,
+    workspaces: new Workspaces(clock),
     viewStalls: viewParts.viewStalls,
     viewPressure: viewParts.viewPressure,
     markActive: heartbeats.quiescence.markActive,

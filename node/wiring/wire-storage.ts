@@ -21,6 +21,8 @@ import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 import type { Base } from "./base.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
 import { type PurgingParts, wirePurging } from "./wire-purging.ts"
+import { MAX_TOTALS_BYTES, NodeTotals } from "../../coordinator/views/totals/node-totals.ts"
+import { ownVersion } from "../support/own-version.ts"
 
 export interface StorageParts {
   readonly failures: FailurePolicy
@@ -28,6 +30,7 @@ export interface StorageParts {
   /** The same store, wrapped to record latencies and counts. All work on behalf of requests uses this one. */
   readonly local: TimedStore
   readonly views: ViewManager
+  readonly totals: NodeTotals
   readonly hints: Hints
   readonly changes: ChangeLog
   readonly rateLimiter: RateLimiter
@@ -37,7 +40,7 @@ export interface StorageParts {
 }
 
 /** The parts that the store reports to or consults, starting with the replay of its commit log. */
-type StoreListeners = Pick<StorageParts, "failures" | "views" | "purging" | "guardrails">
+type StoreListeners = Pick<StorageParts, "failures" | "views" | "totals" | "purging" | "guardrails">
 
 export async function wireStorage(
   base: Base,
@@ -48,10 +51,11 @@ export async function wireStorage(
   const { self, router, metadata, truncationBarrier, storeHealth } = cluster
   const { ports, config, log } = base
   const { clock, disk } = ports
+  const totals: NodeTotals = wireTotals(base, cluster, () => local)
   const views: ViewManager = wireViewManager(
     base,
     cluster,
-    rateLimiter,
+    { rateLimiter, totals },
     () => local,
     () => purging.clockJumps.lagSeconds,
   )
@@ -66,7 +70,7 @@ export async function wireStorage(
   const purging = wirePurging(base, cluster, views, () => store)
   const guardrails = new StorageGuardrails(config.guardrails ?? {}, log)
   let isOpen = false
-  const listeners = { failures, views, purging, guardrails }
+  const listeners = { failures, views, totals, purging, guardrails }
   const store: NodeStore = await openNodeStore(base, cluster, listeners, {
     compacted: (record) => recordCompaction(store, record, clock.nowMicros()),
     logFailed: (error) => {
@@ -90,7 +94,7 @@ export async function wireStorage(
     dataDirectory: config.dataDirectory,
     settings: config.storage,
   })
-  return { failures, store, changes, local, views, hints, rateLimiter, guardrails, repairRecords, purging }
+  return { failures, store, changes, local, views, totals, hints, rateLimiter, guardrails, repairRecords, purging }
 }
 
 /** `ownEvents` are the handlers that use the store itself, which exists only once the promise resolves. */
@@ -100,7 +104,7 @@ function openNodeStore(
   listeners: StoreListeners,
   ownEvents: Required<Pick<StoreEvents, "compacted" | "logFailed">>,
 ): Promise<NodeStore> {
-  const { failures, views, purging, guardrails } = listeners
+  const { failures, views, totals, purging, guardrails } = listeners
   const { metadata } = cluster
   const { ports, config, log, identity } = base
   const { clock, disk, jobs } = ports
@@ -123,6 +127,7 @@ function openNodeStore(
       /** An obligation is a pending view update that is recorded in the commit log. */
       obligation: (bytes, position) => views.obligation(bytes, position),
       pendingViewTokens: (table) => views.pendingTokens(table),
+      restoreObserver: (table, summary) => totals.restore(table, summary),
       refreshedAt: (view) => refreshedAt(metadata.current(), view),
       writesSlowed: ({ keyspace, name }, behind) =>
         log.warn(`Writes to ${keyspace}.${name} are slowed: compaction is ${behind} SSTables behind`),
@@ -135,10 +140,30 @@ function openNodeStore(
   })
 }
 
+function wireTotals(
+  { ports, config, sizes, log, bugs }: Base,
+  { self, metadata }: ClusterParts,
+  store: () => LocalStore,
+): NodeTotals {
+  return new NodeTotals({
+    self,
+    metadata,
+    store,
+    sizes,
+    clock: ports.clock,
+    random: ports.random.child("totals"),
+    // Time zones and the case of letters come from Node.js.
+    release: `${ownVersion()} ${process.version}`,
+    maxBytes: config.tuning?.maxTotalsBytes ?? MAX_TOTALS_BYTES,
+    warn: (line) => log.warn(line),
+    reportBug: bugs.report,
+  })
+}
+
 function wireViewManager(
   base: Base,
   cluster: ClusterParts,
-  rateLimiter: RateLimiter,
+  { rateLimiter, totals }: Pick<StorageParts, "rateLimiter" | "totals">,
   store: () => LocalStore,
   clockLagSeconds: () => number,
 ): ViewManager {
@@ -150,6 +175,7 @@ function wireViewManager(
     dirtyFile: stateFile(disk, config.dataDirectory, "dirty"),
     buildFile: stateFile(disk, config.dataDirectory, "view-builds"),
     rateLimiter,
+    totals,
     self,
     incarnation: identity.incarnation,
     router,

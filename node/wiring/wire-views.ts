@@ -45,7 +45,7 @@ export interface ViewWorkParts {
 export function wireViewWork(
   base: Base,
   cluster: ClusterParts,
-  { local, views, rateLimiter }: StorageParts,
+  { local, views, totals, rateLimiter }: StorageParts,
   coordinator: NodeCoordinator,
   functions: FunctionContext,
 ): ViewWorkParts {
@@ -66,6 +66,7 @@ export function wireViewWork(
     liveness: heartbeats,
     clock,
     views,
+    totals,
     omissions: views.failedRows.omissions,
     log: (line: string) => base.log.info(line),
     reportBug: bugs.report,

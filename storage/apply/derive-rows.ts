@@ -42,6 +42,7 @@ import { slicesAfter } from "../read/read-run.ts"
 import type { MissingBlock } from "../sstable/sstable.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import type { DeferredDeletion } from "../tables/deferred-deletions.ts"
+import { partitionDeletionOf } from "../memtable/put-update.ts"
 
 const MAX_RETAINED_BYTES = 1 << 20
 
@@ -227,7 +228,7 @@ export function addMissingForDerive(
   let update = keyEnd(bytes, 0)
   for (let left = bytes.readUInt16BE(MUTATION_UPDATES_AT); left > 0; left--) {
     const table = tables.get(bytes.readUInt32BE(update)) as TableStore
-    if (table.schema.immediateViews.length > 0 && table.sstables.length > 0) {
+    if (table.readsBeforeWrites && table.sstables.length > 0) {
       const { deletion, rows, tombstones } = decodeUpdate(bytes, update, table)
       const written = rows.map(({ clustering }) => ({
         start: clustering,
@@ -288,13 +289,7 @@ function decodeUpdate(bytes: Buffer, update: number, table: TableStore): Decoded
       if (row !== null) rows.push(row)
     }
   }
-  const deletion = hasPartitionDeletion(bytes, update)
-    ? {
-        timestampHigh: bytes.readInt32BE(update + 10),
-        timestampLow: bytes.readUInt32BE(update + 14),
-        localDeletionTime: bytes.readUInt32BE(update + 18),
-      }
-    : null
+  const deletion = hasPartitionDeletion(bytes, update) ? partitionDeletionOf(bytes, update) : null
   return { deletion, rows, tombstones: disjointRangeTombstones(tombstones, deletion, table.schema.compareClustering) }
 }
 

@@ -25,6 +25,7 @@ import {
 import { PART, type Part, putUpdate } from "../memtable/put-update.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import { isTransactional } from "../../data/transactional.ts"
+import { rangeContains } from "../../data/token.ts"
 
 /**
  * Checks that the mutation at `at` is well formed and that its tables are known, before any of it is stored. Returns
@@ -43,7 +44,7 @@ export function checkMutation(bytes: Buffer, at: number, tables: ReadonlyMap<Tab
       new ByteReader(bytes, update).fail("an update within its mutation")
     const table = tables.get(readUint32(bytes, update))
     if (table === undefined) throw new UnknownTableError(readUint32(bytes, update), "a mutation")
-    if (table.schema.immediateViews.length > 0) hasViews = true
+    if (table.readsBeforeWrites) hasViews = true
     checkItems(bytes, itemsAt(bytes, update), updateEnd(bytes, update))
     update = updateEnd(bytes, update)
   }
@@ -119,9 +120,10 @@ function applyUpdate(
   if (table.marks !== null) table.marks.written(bytes.readInt32BE(mutation + MUTATION_TOKEN_AT))
   if (table.listeners !== null) table.listeners.written(bytes, mutation, update)
   const isDeferred = defersDeletions && table.schema.views.length > 0 && hasDeletions(bytes, update)
-  if (isDeferred) table.deferred.add(table.schema, bytes, mutation, update, position)
-  if (!isDeferred) putInMemtable(table, bytes, mutation, update, position, part)
-  else if (part === PART.all) putInMemtable(table, bytes, mutation, update, position, PART.rows)
+  if (!isDeferred) return putInMemtable(table, bytes, mutation, update, position, part)
+  const { high, low } = table.deferred.add(table.schema, bytes, mutation, update, position).token
+  table.observed?.rows?.lost((range) => rangeContains(range, high, low))
+  if (part === PART.all) putInMemtable(table, bytes, mutation, update, position, PART.rows)
 }
 
 /**

@@ -88,6 +88,8 @@ export interface ManifestTable {
    * first change of the table, so they never become stale.
    */
   readonly baselines?: readonly ManifestBaseline[]
+  /** The digest of the table's summary (tables/summary-file.ts). Older releases drop it like the baselines. */
+  readonly summary?: string
   /** Present while the table has incomplete ranges. */
   readonly damage?: ManifestDamage
 }

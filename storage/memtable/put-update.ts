@@ -12,6 +12,7 @@ import {
   keyEnd,
 } from "../merge/mutation-layout.ts"
 import type { Memtable } from "./memtable.ts"
+import type { Deletion } from "../../data/row.ts"
 
 /** Selects what to apply from an update: its rows, its partition and range deletions, or both. */
 export const PART = { rows: 1, deletions: 2, all: 3 } as const
@@ -29,14 +30,8 @@ export function putUpdate(memtable: Memtable, bytes: Buffer, mutation: number, u
     mutation + MUTATION_KEY_AT,
     keyEnd(bytes, mutation),
   )
-  if ((part & PART.deletions) !== 0 && hasPartitionDeletion(bytes, update)) {
-    const from = update + UPDATE_HEADER_BYTES
-    memtable.putPartitionDeletion(partition, {
-      timestampHigh: readInt32(bytes, from),
-      timestampLow: readUint32(bytes, from + 4),
-      localDeletionTime: readUint32(bytes, from + 8),
-    })
-  }
+  if ((part & PART.deletions) !== 0 && hasPartitionDeletion(bytes, update))
+    memtable.putPartitionDeletion(partition, partitionDeletionOf(bytes, update))
   const items = itemsAt(bytes, update)
   let item = items + 4
   for (let left = readUint32(bytes, items); left > 0; left--) {
@@ -44,5 +39,15 @@ export function putUpdate(memtable: Memtable, bytes: Buffer, mutation: number, u
       if ((part & PART.rows) !== 0) memtable.putRow(partition, bytes, item)
     } else if ((part & PART.deletions) !== 0) memtable.putRangeTombstone(partition, bytes, item)
     item += readUint32(bytes, item)
+  }
+}
+
+/** REQUIRES: the update has a partition deletion. */
+export function partitionDeletionOf(bytes: Buffer, update: number): Deletion {
+  const from = update + UPDATE_HEADER_BYTES
+  return {
+    timestampHigh: readInt32(bytes, from),
+    timestampLow: readUint32(bytes, from + 4),
+    localDeletionTime: readUint32(bytes, from + 8),
   }
 }

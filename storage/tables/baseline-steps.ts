@@ -9,7 +9,7 @@ import { DiskError } from "../../runtime/disk.ts"
 import { ScheduledTask } from "../../runtime/scheduled-task.ts"
 import { MAX_TIMESTAMP, lower } from "./baselines.ts"
 import type { Flushes } from "./flushes.ts"
-import type { SSTableFiles } from "./sstable-files.ts"
+import { SAME_ROWS, type SSTableFiles } from "./sstable-files.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 
@@ -76,7 +76,7 @@ export class BaselineSteps implements BaselineStore {
       this.#unsaved.delete(table)
       if (!table.isTruncationDurable || !this.#state.tables.has(table.id)) continue
       try {
-        await this.#files.commit(table, table.generation, { sstables: (old) => old, arrived: [] })
+        await this.#files.commit(table, table.generation, { sstables: (old) => old, arrived: [], ...SAME_ROWS })
       } catch (error) {
         if (!(error instanceof DiskError)) throw error
         this.#state.events.failed?.(error)

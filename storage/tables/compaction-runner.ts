@@ -8,13 +8,12 @@
 // 4. One atomic manifest change replaces the inputs with the outputs, and only then are the inputs removed. A crash
 //    before it leaves the outputs as orphans, and a crash after it the inputs. The next start removes orphans.
 import type { CompactionRecord } from "../../data/local-store.ts"
-import { complementOf } from "../../data/range-set.ts"
-import { toBigInt } from "../../data/timestamp.ts"
+import { highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
 import type { Background } from "./background.ts"
 import type { Flushes } from "./flushes.ts"
 import { sstablePath } from "../directory/data-directory.ts"
 import type { ManifestSSTable } from "../directory/manifest.ts"
-import type { SSTableFiles } from "./sstable-files.ts"
+import { SAME_ROWS, type SSTableFiles } from "./sstable-files.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
@@ -26,6 +25,7 @@ import { hasPendingViewUpdates, retractionWaitSeconds, takeFence } from "./purge
 import type { PurgeResult } from "../compaction/purger.ts"
 import { TokenSet } from "../compaction/token-set.ts"
 import type { CompactResult, CompactSpec } from "../jobs/compact.ts"
+import { WHOLE_RING, complementOf } from "../../data/range-set.ts"
 
 /** The interval and the maximum number of waits for pending view updates that block a purge. */
 const PENDING_WAIT_MS = 100
@@ -230,16 +230,19 @@ export class CompactionRunner {
       ...(arrivals === undefined ? {} : { arrivals }),
     }))
     const chosen = new Set(choice.inputs)
+    const removesData = (choice.owned ?? choice.forgotten) !== undefined && choice.isRewrite !== true
+    const changesRows = (): boolean => removesData || (purged !== null && mayRevealOldWrite(purged))
     const isLive = await this.#files.commit(table, generation, {
+      ...(!changesRows() && SAME_ROWS),
       sstables: (old) => replace(old, ({ number }) => chosen.has(number), added),
       arrived: [],
-      removesData: (choice.owned ?? choice.forgotten) !== undefined && choice.isRewrite !== true,
+      removesData,
       purgedUpTo: purged === null ? null : toBigInt(purged.maxHigh, purged.maxLow),
     })
     if (!isLive) return false
     for (const entry of added) table.manifestEntries.set(entry.number, entry)
-    if (choice.owned !== undefined) table.invalidateCaches(complementOf(choice.owned))
-    if (choice.forgotten !== undefined || (purged !== null && mayRevealOldWrite(purged))) table.invalidateCaches()
+    if (changesRows())
+      table.invalidateCaches(choice.forgotten === undefined ? choice.owned && complementOf(choice.owned) : undefined)
     else if (purged !== null) table.observed?.purged()
     table.sstables = replace(table.sstables, (other) => inputs.includes(other), opened)
     if (choice.owned !== undefined) table.watches.touchAll()
@@ -269,7 +272,10 @@ export class CompactionRunner {
       -(2n ** 63n),
     )
     if (table.schema.views.length > 0) table.late.raise(purgedUpTo)
+    const newest = { maxHigh: highOfBigInt(purgedUpTo), maxLow: lowOfBigInt(purgedUpTo) }
+    const mayRevealOldWrite = (): boolean => mayHavePurgeConflicts(table, newest, new Set(inputs))
     const wasCommitted = await this.#files.commit(table, generation, {
+      ...(!mayRevealOldWrite() && SAME_ROWS),
       sstables: (old) => old.filter(({ number }) => !chosen.has(number)),
       arrived: [],
       purgedUpTo,
@@ -277,7 +283,7 @@ export class CompactionRunner {
     if (!wasCommitted) return
     table.sstables = table.sstables.filter((other) => !inputs.includes(other))
     table.watches.touchAll()
-    table.invalidateCaches()
+    table.invalidateCaches(WHOLE_RING, mayRevealOldWrite)
     this.#files.remove(table, inputs)
     this.#report(task, 0, [])
   }
@@ -288,7 +294,10 @@ export class CompactionRunner {
     const chosen = new Set(choice.inputs)
     const moved = (entry: ManifestSSTable): ManifestSSTable =>
       chosen.has(entry.number) ? { ...entry, level: choice.level } : entry
-    if (!(await this.#files.commit(table, generation, { sstables: (old) => old.map(moved), arrived: [] }))) return
+    if (
+      !(await this.#files.commit(table, generation, { sstables: (old) => old.map(moved), arrived: [], ...SAME_ROWS }))
+    )
+      return
     for (const [number, entry] of table.manifestEntries) table.manifestEntries.set(number, moved(entry))
   }
 

@@ -30,6 +30,7 @@ import type {} from "../jobs/flush.ts"
 import { PERIODS_PER_WAIT } from "../compaction/entry-arrivals.ts"
 import { retractionWaitSeconds } from "./purge-fence.ts"
 import { parseCompactionOptions } from "../compaction/compaction-options.ts"
+import { PendingSummary } from "./summary-file.ts"
 
 /** The delay before retrying an operation that failed with a disk error. */
 export const RETRY_MS = 1000
@@ -58,6 +59,7 @@ interface FlushTask {
   sstables: readonly SSTable[]
   /** See FlushFiles. */
   readonly windowSize: number | null
+  readonly summary: PendingSummary | null
 }
 
 export class Flushes {
@@ -89,8 +91,8 @@ export class Flushes {
   }
 
   /** Flushes the table's active memtable. Resolves when that flush and the table's earlier ones are complete. */
-  flush(table: TableStore): Promise<void> {
-    if (table.active.isEmpty) {
+  flush(table: TableStore, when?: "even if empty"): Promise<void> {
+    if (table.active.isEmpty && when === undefined) {
       const last = this.#queue.findLast((task) => task.table === table)
       return last === undefined ? Promise.resolve() : last.done.promise
     }
@@ -109,6 +111,7 @@ export class Flushes {
       done,
       sstables: [],
       windowSize: loadedWindowSize(table),
+      summary: PendingSummary.of(table),
     })
     this.#flushNext()
     return done.promise
@@ -300,14 +303,17 @@ export class Flushes {
     table.sstables = [...sstables, ...table.sstables]
     table.releaseMemtable(memtable)
     this.recycle()
+    if (task.summary !== null) await task.summary.write(this.#state)
   }
 
   async #commit(task: FlushTask): Promise<boolean> {
-    const { table, generation, position, deferred, sstables } = task
+    const { table, generation, position, deferred, sstables, summary } = task
+    const digest = summary === null ? undefined : await summary.digest()
     try {
       return await this.#files.commit(table, generation, {
         sstables: (old) => [...sstables.map((sstable) => manifestEntryOf(task, sstable)), ...old],
         arrived: sstables,
+        summary: () => (summary?.isCurrent === true ? digest : undefined),
         replayFrom: position,
         deferred,
       })

@@ -14,6 +14,10 @@ import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 
 import type {} from "../jobs/ingest.ts"
+import { hasPartitionsIn } from "../compaction/cleanup.ts"
+import { DiskError } from "../../runtime/disk.ts"
+import { CorruptFileError } from "../directory/errors.ts"
+import type { TokenRange } from "../../data/topology.ts"
 
 const TRUNCATION_WAIT_MS = 10
 
@@ -119,11 +123,23 @@ export class Ingests {
       return false
     for (const entry of entries) table.manifestEntries.set(entry.number, entry)
     table.sstables = [...sstables, ...table.sstables]
-    table.dataChanged(sstables.map(({ span }) => span))
+    table.dataChanged(
+      sstables.map(({ span }) => span),
+      (range) => sstables.some((sstable) => mayHaveRange(sstable, table, range)),
+    )
     table.tombstones.clear()
     table.marks?.allWritten()
     for (const cache of table.vectors) cache.release()
     table.vectors = []
     return true
+  }
+}
+
+function mayHaveRange(sstable: SSTable, { schema }: TableStore, range: TokenRange): boolean {
+  try {
+    return hasPartitionsIn(sstable, schema, [range])
+  } catch (error) {
+    if (error instanceof DiskError || error instanceof CorruptFileError) return true
+    throw error
   }
 }

@@ -79,7 +79,7 @@ export async function saveMarks({ tables, manifest }: Opening): Promise<void> {
   if (marked.length === 0) return
   for (const { baselines } of marked) baselines.clear()
   const withMarks = (state: ManifestState, { id, damage, manifestEntries }: TableStore): ManifestState =>
-    withTable(state, id, ({ baselines: _, ...old }) => {
+    withTable(state, id, ({ baselines: _, summary: _summary, ...old }) => {
       const sstables = old.sstables.filter(({ number }) => manifestEntries.has(number))
       return { ...old, sstables, ...damage.afterChange(sstables, sstables) }
     })

@@ -93,13 +93,17 @@ async function hasEntryConflicts(
 /** A conservative check for conflicts that compares only the sources' lowest timestamps and reads no data. */
 export function mayHavePurgeConflicts(
   table: TableStore,
-  purged: PurgeResult,
+  purged: Pick<PurgeResult, "maxHigh" | "maxLow">,
   sstablesAtStart: ReadonlySet<SSTable>,
 ): boolean {
   return newerSourcesOf(table, purged, sstablesAtStart).length > 0
 }
 
-function newerSourcesOf(table: TableStore, purged: PurgeResult, sstablesAtStart: ReadonlySet<SSTable>): NewerSource[] {
+function newerSourcesOf(
+  table: TableStore,
+  purged: Pick<PurgeResult, "maxHigh" | "maxLow">,
+  sstablesAtStart: ReadonlySet<SSTable>,
+): NewerSource[] {
   const memtables = [table.active, ...table.flushing].map((memtable): NewerSource => ({
     high: memtable.lowest.high,
     low: memtable.lowest.low,

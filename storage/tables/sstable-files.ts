@@ -16,6 +16,7 @@ import { SSTable } from "../sstable/sstable.ts"
 import { Removals } from "./removals.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
+import { removeSummary } from "./summary-file.ts"
 
 /** The change that a flush or a compaction makes to a table's manifest entry. */
 export interface TableChange {
@@ -24,6 +25,8 @@ export interface TableChange {
   readonly arrived: readonly SSTable[]
   /** Whether the change removes data other than by purging. */
   readonly removesData?: boolean
+  /** Returns the digest of the summary that describes the SSTables after the change. By default there is none. */
+  readonly summary?: (old: string | undefined) => string | undefined
   readonly replayFrom?: LogPosition
   /**
    * Commit log records before `replayFrom` that hold a large deletion which is in no SSTable yet
@@ -33,6 +36,9 @@ export interface TableChange {
   /** The highest timestamp that was purged, if anything was. */
   readonly purgedUpTo?: bigint | null
 }
+
+/** The part of a change that leaves the live rows as they are. */
+export const SAME_ROWS: Pick<TableChange, "summary"> = { summary: (old) => old }
 
 export class SSTableFiles {
   readonly #state: StoreState
@@ -90,7 +96,12 @@ export class SSTableFiles {
       if (change === null) return null
       generation = table.generation
       updateBaselines(table, change)
-      const changed = withTable(state, table.id, (old) => changeTable(old, table, change))
+      if (change.summary === undefined) table.unreportedChanges++
+      const changed = withTable(state, table.id, (old) => {
+        const summary = change.summary?.(old.summary)
+        if (summary === undefined && old.summary !== undefined) removeSummary(this.#state, table.id)
+        return { ...changeTable(old, table, change), ...(summary !== undefined && { summary }) }
+      })
       return { ...changed, nextNumber: Math.max(state.nextNumber, this.#nextNumber) }
     })
     if (generation !== null) table.markTruncationDurable(generation)

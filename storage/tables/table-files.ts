@@ -59,8 +59,8 @@ export class TableFiles {
   }
 
   /** Flushes the table's active memtable. Resolves when that flush and the table's earlier ones are complete. */
-  flush(table: TableStore): Promise<void> {
-    return this.#flushes.flush(table)
+  flush(table: TableStore, when?: "even if empty"): Promise<void> {
+    return this.#flushes.flush(table, when)
   }
   makeRoom(): void {
     this.#flushes.makeRoom()

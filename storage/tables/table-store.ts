@@ -32,11 +32,15 @@ import type { TermFilters } from "./term-filters.ts"
 import { isWholeRow } from "./whole-row.ts"
 import { DeferredDeletions } from "./deferred-deletions.ts"
 import type { WriteMarks } from "./write-marks.ts"
+import type { RangeTest, RowObserver } from "../../data/row-observer.ts"
 
 const LOG_START: LogPosition = { segment: 0, offset: 0 }
 
-/** Notifies the cache of an aggregate view's partial results when its stored rows change (read/observed-entries.ts). */
-export interface Observation extends Pick<EntryObserver, "purged" | "replaced" | "lost"> {
+/** Reports changes of a view's entries (read/observed-entries.ts) or of a table's rows (read/observed-writes.ts). */
+export interface Observation extends Pick<EntryObserver, "purged" | "lost"> {
+  readonly rows?: RowObserver
+  /** Rows may have changed within these ranges. No live row has changed in a range that fails the test. */
+  replaced(within: readonly TokenRange[], isAffected?: RangeTest): void
   /** Called instead of `putUpdate` to write to the active memtable. */
   put(bytes: Buffer, mutation: number, update: number, part: Part): void
 }
@@ -77,10 +81,12 @@ export class TableStore {
   /** Detect whether individual rows are written or purged, for the view scrub and apply/row-contexts.ts. */
   readonly watches = new RowWatches()
   /**
-   * Set for an aggregate view with cached partial aggregates. Code that changes the table's contents other than by a
-   * write must call `invalidateCaches`.
+   * Set for a view with cached partial aggregates, and for a table with totals. Code that changes the table's contents
+   * other than by a write must call `invalidateCaches`.
    */
   observed: Observation | null = null
+  /** Grows with each such change. */
+  unreportedChanges = 0
   /** Set once reads have met long runs of hidden rows. The same rule applies. */
   hiddenRanges: HiddenRanges | null = null
   /** Filled once a scan has met many hidden partitions. The same rule applies. */
@@ -113,6 +119,10 @@ export class TableStore {
     this.active = new Memtable(schema, space)
   }
 
+  get readsBeforeWrites(): boolean {
+    return this.schema.immediateViews.length > 0 || this.observed?.rows !== undefined
+  }
+
   setSchema(schema: TableSchema): void {
     // The cells of a dropped column disappear from the view's entries without a write.
     if (schema.descriptor.droppedColumns.length !== this.schema.descriptor.droppedColumns.length) this.observed?.lost()
@@ -125,16 +135,17 @@ export class TableStore {
   }
 
   /** Forgets what is cached about the rows and tells the listeners, after a change other than a write. */
-  invalidateCaches(within?: readonly TokenRange[]): void {
+  invalidateCaches(within?: readonly TokenRange[], isAffected?: RangeTest): void {
+    this.unreportedChanges++
     this.listeners?.anythingChanged()
     if (within === undefined) this.observed?.lost()
-    else this.observed?.replaced(within)
+    else this.observed?.replaced(within, isAffected)
     this.#forgetHiddenRows()
   }
   /** Tells everything that follows the rows that any of them may have appeared or vanished. */
-  dataChanged(within?: readonly TokenRange[]): void {
+  dataChanged(within?: readonly TokenRange[], isAffected?: RangeTest): void {
     this.changes++
-    this.invalidateCaches(within)
+    this.invalidateCaches(within, isAffected)
     this.watches.touchAll()
   }
 

@@ -149,7 +149,11 @@ export function receivedPage(response: Buffer): GroupPage {
   return pages[0] ?? new ByteReader(response).fail("a page of groups")
 }
 
-function valuesOf({ failures, states }: PartialAggregate): (Uint8Array | null)[] | null {
+/** Returns the results, or null if one of them fails. */
+export function valuesOf({
+  failures,
+  states,
+}: Pick<PartialAggregate, "failures" | "states">): (Uint8Array | null)[] | null {
   try {
     return failures > 0 ? null : states.map((state) => state.compute())
   } catch {

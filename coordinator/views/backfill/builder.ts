@@ -38,7 +38,9 @@ import { InFlightUpdates } from "./in-flight-updates.ts"
 import type { Outbox } from "../outbox/outbox.ts"
 import { walkRows } from "../entries/row-walk.ts"
 import type { BackfillSender } from "./backfill-sender.ts"
-import { allViews, baseTableOf, isUnchanged } from "../state/view-state.ts"
+import { allDefinedViews, baseTableOf, isUnchanged } from "../state/view-state.ts"
+import { isUnstored } from "../../../data/view-totals.ts"
+import type { NodeTotals } from "../totals/node-totals.ts"
 
 /**
  * The scan waits while more obligations than this are pending. The limit is low enough that the outbox, which delivers
@@ -52,6 +54,7 @@ export interface ViewBuilderOptions {
   readonly store: () => LocalStore
   readonly metadata: ClusterMetadata
   readonly outbox: Outbox
+  readonly totals: Pick<NodeTotals, "counted">
   readonly batchSender: BackfillSender
   readonly failedRows: FailedRows
   readonly agreement: BuildAgreement
@@ -149,6 +152,7 @@ export class ViewBuilder {
     const view = snapshot.schema.tableById(viewId)
     const base = view === null ? null : baseTableOf(snapshot, view)
     if (view === null || base === null) return false
+    if (isUnstored(view)) return this.#options.totals.counted(viewId, throttle).then(() => this.#isWanted(viewId))
     const id = jobId("build", viewId)
     const saved = this.#checkpoints.get(id)
     const from = saved !== undefined && isUnchanged(snapshot, [view], saved.epoch) ? saved : null
@@ -287,7 +291,7 @@ export class ViewBuilder {
 }
 
 function viewsOf(snapshot: Snapshot): TableId[] {
-  return allViews(snapshot)
+  return allDefinedViews(snapshot)
     .filter((view) => !maintenanceOf(view).isDeferred)
     .map(({ id }) => id)
 }

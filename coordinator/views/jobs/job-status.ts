@@ -10,10 +10,11 @@ import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { type JobCounts, type ViewJob, jobId, sumCounts } from "../../cluster/view-jobs.ts"
 import type { OmittedRows } from "../omissions/omitted-rows.ts"
 import { SCRUB_ROWS_PER_SECOND } from "../scrub/scrubber.ts"
-import { allViews, buildState } from "../state/view-state.ts"
+import { allDefinedViews, buildState } from "../state/view-state.ts"
 import type { TaskReport } from "./job-task.ts"
 import type { NodeReport, Responses } from "./node-reports.ts"
 import { successorTables } from "./view-versions.ts"
+import { isUnstored } from "../../../data/view-totals.ts"
 
 /**
  * A row of system_views.view_jobs. Times are milliseconds since the Unix epoch. Serialized as JSON; property names are
@@ -59,11 +60,13 @@ export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>, 
   const build = (view: TableSchema): JobStatus => {
     const id = jobId("build", view.id)
     if (view.view?.rebuild !== undefined) {
-      const all = successorTables(snapshot, view.id).flatMap((each) =>
-        tasksOf(jobId("build", each.id), (node) =>
-          snapshot.viewBuilds.get(each.id)?.get(node) === "SUCCESS" ? FINISHED : null,
-        ),
-      )
+      const all = successorTables(snapshot, view.id)
+        .filter((each) => each.view !== null || each.unstored === undefined)
+        .flatMap((each) =>
+          tasksOf(jobId("build", each.id), (node) =>
+            snapshot.viewBuilds.get(each.id)?.get(node) === "SUCCESS" ? FINISHED : null,
+          ),
+        )
       const status = statusOf(snapshot, view, { id, kind: "build", state: "running" }, all)
       const isBuilt = status.state === "running" && status.progress_percent === 100
       return isBuilt ? { ...status, remaining_seconds: null, waits_for: "the new version is catching up" } : status
@@ -105,9 +108,9 @@ export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>, 
     }
   }
 
-  return allViews(snapshot).flatMap((view) => [
+  return allDefinedViews(snapshot).flatMap((view) => [
     build(view),
-    ...(isImmediate(view) ? [scrub(view)] : []),
+    ...(isImmediate(view) && !isUnstored(view) ? [scrub(view)] : []),
     ...snapshot.viewJobs.jobs.filter((job) => job.view === view.id).map((job) => startedJob(view, job)),
   ])
 }

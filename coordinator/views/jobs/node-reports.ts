@@ -12,6 +12,7 @@ import type { StageReport } from "../stages/stages.ts"
 import { allViews } from "../state/view-state.ts"
 import type { ViewManager } from "../view-manager.ts"
 import type { TaskDeps, TaskReport } from "./job-task.ts"
+import type { NodeTotals, TotalsReport } from "../totals/node-totals.ts"
 
 const REQUEST_TIMEOUT_MS = 2000
 
@@ -40,6 +41,8 @@ export interface NodeReport {
   readonly views: Readonly<Record<TableId, ViewReport>>
   /** By the id of the result table. Older releases omit it. */
   readonly stages?: Readonly<Record<TableId, StageReport>>
+  /** Older releases omit it. */
+  readonly totals?: Readonly<Record<TableId, TotalsReport>>
   /** How far the node has counted the rows that views omit. Older releases omit it. */
   readonly omissions?: CountProgress
   /** The progress of the node's task in each job, by job id. */
@@ -52,10 +55,11 @@ export type Responses<T> = ReadonlyMap<number, T | null>
 export interface ReportDeps extends TaskDeps {
   readonly incarnation: number
   readonly views: ViewManager
+  readonly totals: NodeTotals
 }
 
 export function ownReport(
-  { incarnation, metadata, views, scrubber, stages, omittedRows }: ReportDeps,
+  { incarnation, metadata, views, scrubber, stages, totals, omittedRows }: ReportDeps,
   tasks: NodeReport["shares"],
   hasLostFiles: (view: TableId) => boolean = () => false,
 ): NodeReport {
@@ -71,6 +75,7 @@ export function ownReport(
     lastVersion: views.lastVersion,
     views: Object.fromEntries(reports),
     stages: stages.reports(),
+    totals: totals.reports(),
     omissions: omittedRows.progress,
     shares: { ...stages.progress(), ...views.buildProgress(), ...scrubber.progress(), ...tasks },
   }

@@ -18,7 +18,7 @@ import { ownersOf } from "../../cluster/range-ownership.ts"
 import { type JobControl, type JobOrder, MAX_RUNNING_JOBS, jobId } from "../../cluster/view-jobs.ts"
 import { Checkpoints } from "../state/checkpoints.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
-import { allViews, deferredIn, storedChain, withIndexViews } from "../state/view-state.ts"
+import { allDefinedViews, allViews, deferredIn, storedChain, withIndexViews } from "../state/view-state.ts"
 import { JobTask, type TaskCheckpoint } from "./job-task.ts"
 import { type JobStatus, isOpen, jobStatuses } from "./job-status.ts"
 import { type NodeReport, type ReportDeps, type Responses, Broadcast, ownReport } from "./node-reports.ts"
@@ -27,13 +27,14 @@ import { QuorumWait } from "./quorum-wait.ts"
 import { RefreshMarks } from "./refresh-marks.ts"
 import { RefreshSchedule } from "./refresh-schedule.ts"
 import { ViewRebuilds } from "./view-rebuilds.ts"
-import { viewStatus } from "./view-status.ts"
-import { deferredError, waitForView, waitTimeoutError } from "./view-wait.ts"
+import { aggregationStatus, viewStatus } from "./view-status.ts"
+import { deferredError, waitForBuild, waitForView, waitTimeoutError } from "./view-wait.ts"
 import { featureWithParts, hasParts } from "../../../data/view-parts.ts"
 import type { WaitRequest, WaitResponse } from "../stages/stages.ts"
 import { isAtomicView } from "../../../data/transactional.ts"
 import { ViewSwitches } from "./view-switches.ts"
 import { ViewVersions, successorIn, successorTables } from "./view-versions.ts"
+import { isUnstored } from "../../../data/view-totals.ts"
 
 const MAX_FINDINGS_PER_RESPONSE = 500
 const MAX_FINDINGS_BYTES_PER_RESPONSE = 1 << 20
@@ -128,6 +129,10 @@ export class ViewJobs {
   async begin(view: TableSchema, { isComplete = false, rowsPerSecond, ...request }: JobRequest): Promise<string> {
     const { metadata } = this.#deps
     const { isDeferred, refresh } = maintenanceOf(view)
+    if (isUnstored(view))
+      throw new InvalidRequestError(
+        `Materialized view ${shownFullName(view)} keeps totals, and has no entries to compare: repair its table, or count its rows again with REFRESH MATERIALIZED VIEW`,
+      )
     if (isDeferred && (request.kind !== "refresh" || request.isDryRun)) throw deferredError(view)
     if (refresh !== "immediate" && hasHiddenTables(view) && !request.isDryRun)
       throw new InvalidRequestError(`Only REFRESH MATERIALIZED VIEW changes the rows of ${shownFullName(view)}`)
@@ -187,6 +192,8 @@ export class ViewJobs {
     }
     const view = this.#deps.metadata.current().schema.table(job.keyspace_name, job.view_name)?.view
     if (job.kind === "build" && view?.copy !== undefined) return this.#versions.cancel(builtBy(id))
+    if (this.#deps.metadata.current().schema.tableById(builtBy(id))?.descriptor.unstored !== undefined)
+      throw new InvalidRequestError("A view with totals cannot be deferred: pause its build, or drop the view")
     const owner = this.#deps.metadata.current().schema.tableById(view?.partOf ?? 0)?.view ?? view ?? null
     if (job.kind === "build" && owner !== null && hasParts(owner)) {
       throw new InvalidRequestError(
@@ -265,6 +272,7 @@ export class ViewJobs {
   async caughtUp(table: TableSchema, timeoutMs: number = Infinity, isQuorum = false): Promise<void> {
     const deferred = deferredIn(this.#deps.metadata.current(), table)
     if (deferred !== null) throw deferredError(deferred)
+    if (isUnstored(table)) return waitForBuild(this.#deps, table, timeoutMs, () => this.#isStopped)
     if (isQuorum)
       return new QuorumWait(
         this.#deps,
@@ -294,11 +302,12 @@ export class ViewJobs {
   async viewStatuses(): Promise<ReturnType<typeof viewStatus>[]> {
     const snapshot = this.#deps.metadata.current()
     const reports = await this.#reports.ask(null)
-    return allViews(snapshot)
+    return allDefinedViews(snapshot)
       .filter((view) => !isHidden(view))
       .map((view) => ({
         ...viewStatus(snapshot, view, reports, this.#nowMs()),
-        omitted_rows: this.#deps.omittedRows.of(view),
+        ...aggregationStatus(snapshot, view, reports, this.#deps.totals.advice),
+        omitted_rows: isUnstored(view) ? null : this.#deps.omittedRows.of(view),
       }))
   }
 

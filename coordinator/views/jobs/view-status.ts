@@ -1,17 +1,21 @@
 // Computes a view's cluster-wide health (backlog, staleness and mismatches with the base table) from the metadata and
 // the reports of all nodes (node-reports.ts). docs/reference/glossary.md defines the terms in the column names.
 import { secondsText } from "../../../cql/views/stored/maintenance.ts"
-import { shownName } from "../../../data/logical-schema.ts"
+import { shownFullName, shownName } from "../../../data/logical-schema.ts"
 import { maxOf, minOf } from "../../../data/arrays.ts"
-import type { TableSchema } from "../../../data/schema.ts"
+import type { KeyspaceDescriptor, TableSchema } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { sumCounts } from "../../cluster/view-jobs.ts"
 import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedChain } from "../state/view-state.ts"
 import type { Responses, NodeReport } from "./node-reports.ts"
-import { isResult } from "../../cluster/view-chain.ts"
+import { chainOf, isResult } from "../../cluster/view-chain.ts"
 import { semanticsOf } from "../../../data/view-semantics.ts"
 import { guaranteeOf } from "../../../data/view-guarantee.ts"
+import { isUnstored } from "../../../data/view-totals.ts"
+import { findKeyspace } from "../../../cql/catalog/edit.ts"
+import { TOO_MANY_GROUPS } from "../totals/view-counting.ts"
+import type { TotalsAdvice } from "../totals/totals-advice.ts"
 
 /**
  * Returns a row of system_views.view_status (docs/views/monitoring.md). Times are milliseconds since the Unix
@@ -34,7 +38,9 @@ export function viewStatus(
   const { missing, ghost, stale, hiding } = sumCounts(reports.map(({ mismatches }) => mismatches))
   const { refresh } = maintenanceOf(view)
   const state = buildState(snapshot, view)
-  const unreachableNodes = answers.size - reports.length / stored.length
+  const unreachableNodes = isUnstored(view)
+    ? [...answers.values()].filter((answer) => answer === null).length
+    : answers.size - reports.length / stored.length
   const oldestMs = Math.ceil(
     maxOf(
       [...reports, ...stages].map(({ oldestAgeMs }) => oldestAgeMs),
@@ -45,7 +51,7 @@ export function viewStatus(
   // The age of the oldest pending update bounds the staleness only if the view cannot be wrong for any other reason.
   const isBounded =
     state === "built" &&
-    unreachableNodes === 0 &&
+    (unreachableNodes === 0 || isUnstored(view)) &&
     sum("held") + dirtyRanges === 0 &&
     // An update does not record how long it has spent in the earlier steps of a chain.
     (stages.length === 0 || rows === 0) &&
@@ -54,7 +60,9 @@ export function viewStatus(
   const isAsRefreshed = !isCatchingUp(snapshot, view) && !reports.some(({ hasLostFiles }) => hasLostFiles === true)
   const sinceRefreshMs = refreshed !== null && isAsRefreshed ? Math.max(0, nowMs - refreshed * 1000) : null
   const scrubbedMs =
-    unreachableNodes > 0 ? 0 : Math.floor(minOf(reports.map(({ scrubbedAtMicros }) => scrubbedAtMicros)) / 1000)
+    unreachableNodes > 0 || isUnstored(view)
+      ? 0
+      : Math.floor(minOf(reports.map(({ scrubbedAtMicros }) => scrubbedAtMicros)) / 1000)
   return {
     keyspace_name: view.keyspace,
     view_name: view.name,
@@ -78,6 +86,30 @@ export function viewStatus(
     stage_error: stageError(snapshot, chain, answers),
     staleness_bound_ms: refreshed !== null ? sinceRefreshMs : isBounded ? oldestMs : null,
     unreachable_nodes: unreachableNodes,
+  }
+}
+
+/** Returns the columns of the same row that concern entries and totals. */
+export function aggregationStatus(
+  { schema, schemaDescriptor }: Snapshot,
+  view: TableSchema,
+  answers: Responses<NodeReport>,
+  advice: TotalsAdvice,
+): Record<string, string | number | null> {
+  const keyspace = findKeyspace(schemaDescriptor, view.keyspace) as KeyspaceDescriptor
+  if (!isUnstored(view))
+    return { aggregation: "entries", totals_bytes: null, advice: advice.of(view, schema, keyspace) }
+  const chain = chainOf(schema, view)
+  const byNode = [...answers.values()].map((answer) => chain.flatMap(({ id }) => answer?.totals?.[id] ?? []))
+  return {
+    aggregation: "totals",
+    totals_bytes: maxOf(
+      byNode.map((reports) => reports.reduce((sum, { bytes }) => sum + bytes, 0)),
+      0,
+    ),
+    advice: byNode.flat().some(({ hasOverflowed }) => hasOverflowed)
+      ? `Materialized view ${shownFullName(view)} ${TOO_MANY_GROUPS}`
+      : null,
   }
 }
 

@@ -74,6 +74,26 @@ export async function waitForView(
   }
 }
 
+/** The wait for a view with totals, which is as current as its table once it is built. Rejects like `waitForView`. */
+export async function waitForBuild(
+  { metadata, clock }: Pick<TaskDeps, "metadata" | "clock">,
+  view: TableSchema,
+  timeoutMs: number,
+  isStopped: () => boolean,
+): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + timeoutMs
+  for (
+    let pauseMs = FIRST_PAUSE_MS;
+    buildState(metadata.current(), view) !== "built";
+    pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
+  ) {
+    const leftMs = deadlineMs - clock.monotonicMs()
+    if (metadata.current().schema.tableById(view.id) === null) throw droppedError(view)
+    if (leftMs < 1 || isStopped()) throw waitTimeoutError(view, CONSISTENCY.all, "it is being built")
+    await clock.sleep(Math.min(pauseMs, leftMs))
+  }
+}
+
 /** Whether the nodes have counted the omitted rows that they had marked in `baselines`, to which it adds first reports. */
 function haveCounted(reports: Responses<NodeReport>, baselines: Map<number, NodeReport>): boolean {
   for (const [node, report] of reports)

@@ -9,9 +9,16 @@ import { chainOf, isResult } from "../../cluster/view-chain.ts"
 import { definitionEpoch } from "../../cluster/table-epochs.ts"
 
 const viewsOf = collectFromTables(({ views }) => views)
+const definedViewsOf = collectFromTables(({ definedViews }) => definedViews)
 
+/** Returns the views that store entries. */
 export function allViews({ schema }: Snapshot): readonly TableSchema[] {
   return viewsOf(schema)
+}
+
+/** Also returns those of views with totals. */
+export function allDefinedViews({ schema }: Snapshot): readonly TableSchema[] {
+  return definedViewsOf(schema)
 }
 
 export function baseTableOf({ schema }: Snapshot, { view }: TableSchema): TableSchema | null {
@@ -26,7 +33,7 @@ export function storedViews({ schema }: Snapshot, view: TableSchema): TableSchem
 /** Like `storedViews`, preceded by the views and result tables of the stages below the view. */
 export function storedChain(snapshot: Snapshot, view: TableSchema): TableSchema[] {
   const chain = chainOf(snapshot.schema, view)
-  return chain.some(isResult) ? chain : storedViews(snapshot, view)
+  return chain.some(isResult) || view.view?.isStaged === true ? chain : storedViews(snapshot, view)
 }
 
 /** Returns the view, followed by the hidden views of its indexes. */

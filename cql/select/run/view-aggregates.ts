@@ -28,6 +28,7 @@ import { columnsIn, expressionCql, nodesIn } from "../../terms/expression-tree.t
 import type { CompileContext } from "../../terms/term.ts"
 import { bareColumns, hasAggregate, havingOf, isViewFunctionCall } from "./select-having.ts"
 import { type SummarizedSide, findSummarizedSide } from "./summarized-side.ts"
+import { hasTotals } from "../../../data/view-totals.ts"
 
 export interface Group {
   readonly token: Token
@@ -43,6 +44,8 @@ export interface GroupAggregates {
   readonly rows: number
   /** One state for each aggregate of `viewAggregates`. */
   readonly states: readonly AggregateResult[]
+  /** Only for totals: a row that has the key of the group as it was written. */
+  readonly firstRow?: Buffer
   /** A hash of the visible entries. It is absent with `spans`. */
   readonly fingerprint?: readonly number[]
   /** The next time at which a cell of the group expires. It is reliable only with `ReadCommand.wantsExpiry`. */
@@ -184,6 +187,7 @@ export function collectsRows(node: Selectable): boolean {
 
 /** Returns false if partial aggregates would be wrong, or no faster than reading rows. */
 export function hasPartialAggregates(view: TableSchema): boolean {
+  if (hasTotals(view)) return true
   // The replicas cache no placeholders.
   if (view.view?.toleratesFailures === true) return false
   // Each group has one row, so reading it is just as fast.
@@ -205,10 +209,9 @@ export function aggregateIndexes(
   querySelection: Selection,
   { schema, hidesMasked, tokenTable }: CompileContext,
 ): readonly number[] | null {
-  const depth = groupDepth(view)
   if (!hasPartialAggregates(view)) return null
   // The group shows the key of its first row that meets the read condition, which only reading its rows can find.
-  if (conditionColumn(view.descriptor) !== null && showsWrittenKey(view)) return null
+  if (conditionColumn(view.descriptor) !== null && showsWrittenKey(view) && !hasTotals(view)) return null
   // This client must get aggregates of the masked values, but the replicas aggregate the real ones.
   if (hidesMasked === true && querySelection.fetched.some(({ mask }) => mask !== undefined)) return null
   // In a query that was rewritten from the base table, token() is that table's, but the replicas compute the view's.
@@ -216,11 +219,15 @@ export function aggregateIndexes(
   if (tokenTable !== undefined && nodes.some((node) => node.kind === "function" && node.name.name === "token"))
     return null
   const cached = viewAggregates(view, schema).aggregates.map(({ node }) => node)
-  // A view created by an earlier release may have `sum(a) + b`, which needs the b of the group's first row.
-  const key = new Set([...view.partitionKey, ...view.clustering.slice(0, depth)].map(({ name }) => name))
-  if ([...groupsDefinition(view).selectors.values()].flatMap(bareColumns).some((name) => !key.has(name))) return null
+  if (hasBareColumns(view)) return null
   const indexes = querySelection.aggregates.map(({ node }) => cached.map(expressionCql).indexOf(expressionCql(node)))
   return querySelection.aggregates.some(({ node }, at) => indexes[at] === -1 && !isSortedCall(node)) ? null : indexes
+}
+
+/** A view created by an earlier release may have `sum(a) + b`, which needs the b of the group's first row. */
+export function hasBareColumns(view: TableSchema): boolean {
+  const key = new Set([...view.partitionKey, ...view.clustering.slice(0, groupDepth(view))].map(({ name }) => name))
+  return [...groupsDefinition(view).selectors.values()].flatMap(bareColumns).some((name) => !key.has(name))
 }
 
 /** Returns null unless the view has groups of a join, which the cached aggregates of one side can supply. */

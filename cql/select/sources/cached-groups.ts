@@ -22,6 +22,7 @@ import {
 import { prefixOf } from "../run/select-groups.ts"
 import { readPage } from "./source-pages.ts"
 import { type Group, type GroupAggregates, aggregateCommand } from "../run/view-aggregates.ts"
+import { hasTotals } from "../../../data/view-totals.ts"
 
 export interface CachePlan {
   /** For each aggregate of the SELECT, its index among the cached ones (`viewAggregates`), or -1. */
@@ -107,7 +108,7 @@ export class CachedGroups implements RowSource {
         slices: slices ?? [WHOLE_PARTITION],
         // A page ends between groups, but its position may be the last row of one.
         after: after && { ...after, clustering: clustering && prefixOf(Buffer.from(clustering), 0, depth) },
-        limit: Math.min(groups as number, NO_LIMIT),
+        limit: Math.min(groups ?? NO_LIMIT, NO_LIMIT),
         aggregateLevel: SCAN_LEVEL,
       },
       sink: {
@@ -146,7 +147,8 @@ export class CachedGroups implements RowSource {
     return left <= 0
   }
 
-  #whole({ token, key, prefix }: Group, { rows, states, bytes = 0 }: GroupAggregates, firstRow?: Buffer): WholeGroup {
+  #whole({ token, key, prefix }: Group, stored: GroupAggregates, firstRow = stored.firstRow): WholeGroup {
+    const { rows, states, bytes = 0 } = stored
     const results = this.#plan.indexes.map((index) => (index < 0 ? undefined : states[index]))
     const isEmpty = this.#plan.hasCondition
       ? states
@@ -159,8 +161,9 @@ export class CachedGroups implements RowSource {
 }
 
 function isScannable({ table, target, slices, after, reversed, index, groups }: SourceCommand, depth: number): boolean {
-  if (groups === undefined || reversed || index !== undefined) return false
-  if (slices !== null && (slices.length > 1 || target.kind === "range")) return false
+  const isOneInterval = slices === null || (slices.length <= 1 && target.kind === "partition")
+  // The coordinator holds totals in memory, where it can read them in any way.
+  if (!hasTotals(table) && (groups === undefined || reversed || index !== undefined || !isOneInterval)) return false
   if (after === null || after.clustering === null) return true
   const columns = componentCount(after.clustering, 0, after.clustering.length)
   // A page can end after the first rows of a group, if they fail the view's read condition.

@@ -24,6 +24,7 @@ import type { SourceQuery } from "../run/select-definition.ts"
 import { UnionBranch, branchTables } from "./union-branch.ts"
 import { UnionRows } from "./union-rows.ts"
 import { aggregateIndexes, sideAggregateIndexes } from "../run/view-aggregates.ts"
+import { hasTotals } from "../../../data/view-totals.ts"
 
 /** Plans the source of a SELECT on `stored`, which may be a table. */
 export function planSource(stored: TableSchema, query: SourceQuery, context: CompileContext): SourcePlan {
@@ -86,7 +87,7 @@ function ranked(input: SourcePlan, query: SourceQuery, context: CompileContext):
 function aggregated(input: SourcePlan, stored: TableSchema, query: SourceQuery, context: CompileContext): SourcePlan {
   const { table, selection, distinct, sizes } = query
   // SELECT DISTINCT returns only partition keys.
-  if (distinct) return input
+  if (distinct && !(hasTotals(stored) && input.open === null)) return input
   const ofSide = stored.view?.join === undefined ? null : sideAggregateIndexes(stored, selection, context)
   if (ofSide !== null) {
     const plan = {
@@ -101,8 +102,15 @@ function aggregated(input: SourcePlan, stored: TableSchema, query: SourceQuery, 
   const indexes = input.open === null ? aggregateIndexes(table, selection, context) : null
   if (indexes === null) return { ...input, steps: [...input.steps, "Aggregates the rows on the coordinator"] }
   const hasCondition = conditionColumn(table.descriptor) !== null
-  const plan = { indexes, hasCondition, firstRows: sizes.groupFirstRows, needsFirstRow: showsWrittenKey(table) }
-  const step = "Aggregates each group, from cached partial aggregates where possible"
+  const plan = {
+    indexes,
+    hasCondition,
+    firstRows: sizes.groupFirstRows,
+    needsFirstRow: showsWrittenKey(table) && !hasTotals(stored),
+  }
+  const step = hasTotals(stored)
+    ? "Takes each group from the totals"
+    : "Aggregates each group, from cached partial aggregates where possible"
   return over([input], [step], () => new CachedGroups(plan))
 }
 

@@ -21,6 +21,7 @@ import type { CompileContext } from "../../terms/term.ts"
 import { hasParts } from "../../../data/view-parts.ts"
 import { guaranteeOf } from "../../../data/view-guarantee.ts"
 import { hasHiddenTables, isImmediate, maintenanceOf } from "../../../data/view-maintenance.ts"
+import { isUnstored } from "../../../data/view-totals.ts"
 
 const WAIT_TIMEOUT_MS = 60_000
 const JOB_TIMEOUT_MS = 3_600_000
@@ -97,7 +98,9 @@ function buildsVersion(
   view: TableSchema,
 ): boolean {
   const changesRows = !isDryRun && (action === "refresh" || (action !== "wait" && !maintenanceOf(view).isDeferred))
-  if (isConcurrent !== true && !(changesRows && hasHiddenTables(view) && !isImmediate(view))) return false
+  const isRecounted = isUnstored(view) && action === "refresh" && !isDryRun
+  if (isConcurrent !== true && !isRecounted && !(changesRows && hasHiddenTables(view) && !isImmediate(view)))
+    return false
   if (!isDryRun && where.length === 0 && limits.concurrency === undefined) return true
   throw new InvalidRequestError(
     `This statement builds a new version of ${view.keyspace}.${view.name}, so it cannot have WHERE, CONCURRENCY or DRY RUN`,

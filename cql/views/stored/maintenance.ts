@@ -1,5 +1,6 @@
 // The view options that Cassandra lacks. `synchronous_updates`, `refresh`, `max_staleness` and `build` control when a
-// view is updated, and `query_rewrite` controls whether it may serve queries on its base table.
+// view is updated, and `query_rewrite` controls whether it may serve queries on its base table. `aggregation`
+// applies to the finished plan (cql/schema/view-aggregation.ts).
 import type { TableDescriptor, ViewDescriptor, ViewMaintenance } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import { ConfigurationError } from "../../errors.ts"
@@ -16,6 +17,7 @@ export const MAINTENANCE_OPTIONS: ReadonlySet<string> = new Set([
   "max_staleness",
   "build",
   "query_rewrite",
+  "aggregation",
 ])
 const UNITS = [
   ["d", 86_400],
@@ -42,8 +44,8 @@ export function withMaintenance(
   nowMicros: number,
 ): TableDescriptor {
   const maintenanceProperties = properties.filter(({ name }) => MAINTENANCE_OPTIONS.has(name))
-  if (maintenanceProperties.length === 0 || table.view === null) return table
   const given = new Properties(maintenanceProperties, MAINTENANCE_OPTIONS)
+  if (maintenanceProperties.every(({ name }) => name === "aggregation") || table.view === null) return table
   const before = maintenanceOf(table)
   const refresh = refreshOption(maintenanceProperties.find(({ name }) => name === "refresh")) ?? before.refresh
   const staleness = given.text("max_staleness")
@@ -110,14 +112,9 @@ function checkRewritable(table: TableDescriptor): void {
 }
 
 /** Returns the options that differ from their defaults, as DESCRIBE prints them. */
-export function maintenanceTexts({
-  refresh,
-  isSynchronous,
-  isDeferred,
-  maxStalenessSeconds,
-  rewritesQueries,
-}: ViewMaintenance): string[] {
-  const texts: string[] = []
+export function maintenanceTexts(table: TableDescriptor): string[] {
+  const { refresh, isSynchronous, isDeferred, maxStalenessSeconds, rewritesQueries } = maintenanceOf(table)
+  const texts = table.unstored === undefined ? [] : ["aggregation = 'totals'"]
   if (isDeferred) texts.push("build = 'deferred'")
   if (maxStalenessSeconds > 0) texts.push(`max_staleness = '${secondsText(maxStalenessSeconds)}'`)
   if (rewritesQueries === true) texts.push("query_rewrite = true")

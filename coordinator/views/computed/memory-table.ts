@@ -1,4 +1,4 @@
-// The live rows of one table of a preview. They are added in any order, sorted once, and then read like a stored table.
+// The live rows of one computed table. They are added in any order, sorted once, and then read like a stored table.
 //
 // The records share one buffer, because an object for each would take several times the memory:
 //

@@ -1,18 +1,25 @@
-// The memory of a node's previews. A workspace is kept briefly for the next page, which can also compute it again.
+// The memory of the tables that a node's requests compute. A preview keeps its workspace briefly for the next page, which
+// can also compute it again.
 import { InvalidRequestError, OverloadedError } from "../../../cql/errors.ts"
 import type { TableId } from "../../../data/schema.ts"
 import type { Clock, Timer } from "../../../runtime/clock.ts"
 import type { MemoryTable } from "./memory-table.ts"
 
-export const MAX_PREVIEW_BYTES = 64 << 20
-export const MAX_WORKSPACES_BYTES = 2 * MAX_PREVIEW_BYTES
-/** Stands for a preview's plan and pages, and so also bounds the number of previews. */
-const BASE_BYTES = 4 << 20
+export const MAX_WORKSPACE_BYTES = 64 << 20
+export const MAX_WORKSPACES_BYTES = 2 * MAX_WORKSPACE_BYTES
 const KEPT_MS = 60_000
 
-export const ADVICE = "restrict the partition keys of its tables with = or IN, or create the view"
+/** Describes a kind of request. */
+export interface WorkspaceUse {
+  readonly what: string
+  /** What to do about an exceeded limit. */
+  readonly advice: string
+  /** Stands for the request's plan and pages, and so also bounds the number of requests. */
+  readonly baseBytes: number
+}
 
 export interface Workspace {
+  readonly use: WorkspaceUse
   /** The time as of which cells expire and the clock is read. */
   readonly nowMs: number
   readonly tables: Map<TableId, MemoryTable>
@@ -36,9 +43,9 @@ export class Workspaces {
   }
 
   /** The caller must `keep` or `release` the workspace. Throws OverloadedError. */
-  open(nowMs: number): Workspace {
-    const workspace = { nowMs, tables: new Map(), omittedRows: 0, bytes: 0 }
-    this.charge(workspace, BASE_BYTES)
+  open(use: WorkspaceUse, nowMs: number): Workspace {
+    const workspace = { use, nowMs, tables: new Map(), omittedRows: 0, bytes: 0 }
+    this.charge(workspace, use.baseBytes)
     return workspace
   }
 
@@ -53,12 +60,14 @@ export class Workspaces {
 
   /** Throws RequestError if there is no room. */
   charge(workspace: Workspace, bytes: number): void {
-    if (workspace.bytes + bytes > MAX_PREVIEW_BYTES)
-      throw new InvalidRequestError(`PREVIEW cannot hold more than ${MAX_PREVIEW_BYTES >> 20} MiB of rows: ${ADVICE}`)
+    if (workspace.bytes + bytes > MAX_WORKSPACE_BYTES)
+      throw new InvalidRequestError(
+        `${workspace.use.what} cannot hold more than ${MAX_WORKSPACE_BYTES >> 20} MiB of rows: ${workspace.use.advice}`,
+      )
     while (this.#bytes + bytes > MAX_WORKSPACES_BYTES) {
       const [oldest] = this.#kept.keys()
       if (oldest === undefined)
-        throw new OverloadedError("Other previews are using this node's memory for PREVIEW: try again")
+        throw new OverloadedError("Other requests are using this node's memory for PREVIEW and totals: try again")
       this.#evict(oldest)
     }
     workspace.bytes += bytes

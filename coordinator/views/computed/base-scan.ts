@@ -1,4 +1,4 @@
-// Reads the live rows of a base table for a preview, in pages of bounded size.
+// Reads the live rows of a table, in pages of bounded size.
 import { ByteReader } from "../../../data/bytes.ts"
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { KeyedRow, RowSink } from "../../../data/local-store.ts"
@@ -19,6 +19,8 @@ export interface ScanSource {
   readonly sizes: InternalSizes
   readonly nowSeconds: number
   read(command: ReadCommand, sink: RowSink): Promise<void>
+  /** Is told when each cell expires, or 0. */
+  expires(seconds: number): void
 }
 
 const MAX_PARTITIONS = 10_000
@@ -64,6 +66,10 @@ export async function* livePages(
     for (let after: ReadCommand["after"] = null; ;) {
       const page = new LivePage(nowSeconds, sizes.stagePageBytes)
       await source.read({ ...whole, target, after }, page)
+      for (const { row } of page.rows) {
+        source.expires(row.marker?.expiresAt ?? 0)
+        for (const cell of row.cells) source.expires(cell.expiresAt)
+      }
       yield page.rows
       after = page.last
       if (page.count < whole.limit && page.bytesLeft > 0) break

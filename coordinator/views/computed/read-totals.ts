@@ -1,0 +1,75 @@
+// Gets the totals of a view at a consistency level. The replicas supply them wherever they agree. All other ranges are read
+// as a SELECT would read them, with its read repair and its errors, and are counted here.
+import { rowBytes } from "../../../data/row-format.ts"
+import type { TokenRange } from "../../../data/topology.ts"
+import { reportIfBug } from "../../../runtime/bugs.ts"
+import { backoffMs } from "../../../runtime/scheduled-task.ts"
+import { caughtUp } from "../../requests/catch-up.ts"
+import type { GroupName, GroupTotals } from "../totals/group-totals.ts"
+import type { RowCounter } from "../totals/row-counter.ts"
+import { TotalsAttempt } from "../totals/totals-attempt.ts"
+import { TOO_MANY_GROUPS } from "../totals/view-counting.ts"
+import { livePages } from "./base-scan.ts"
+import type { ComputingRequest } from "./computing-request.ts"
+
+const CONCURRENT_READS = 32
+const FIRST_PAUSE_MS = 2
+const MAX_PAUSE_MS = 100
+
+/** Only the groups whose names begin with `prefix` are complete. Rejects with a RequestError. */
+export async function readTotals(
+  request: ComputingRequest,
+  counter: RowCounter,
+  prefix: GroupName,
+): Promise<GroupTotals> {
+  const { clock, totalsCalls, consistency, trace } = request.options
+  const query = { counter, prefix, consistency, nowSeconds: request.nowSeconds }
+  // Replicas count faster than this node could scan, but their count may be paused, or be lost again and again.
+  const scanBelowMs = request.leftMs / 3
+  for (let failures = 1; ; failures++) {
+    request.check()
+    const attempt = new TotalsAttempt(totalsCalls, query, Math.ceil(request.leftMs / 2))
+    await attempt.chooseReplicas()
+    const uncounted = attempt.sections.filter(({ agreement }) => agreement === null)
+    const states = new Set(uncounted.flatMap((section) => [...section.states.values()]))
+    if (states.has("later")) request.delay = "its replicas are counting their rows"
+    if (states.has("overflowed")) {
+      request.warnings.add(TOO_MANY_GROUPS)
+      request.delay = `it ${TOO_MANY_GROUPS}`
+    }
+    if (request.leftMs < scanBelowMs || !uncounted.some(({ isWorthWaiting }) => isWorthWaiting)) {
+      const isComplete = await attempt.collect()
+      const ranges = attempt.unmatched.concat(isComplete ? uncounted.map(({ range }) => range) : [])
+      trace?.event(
+        `Read totals of ${attempt.sections.length - uncounted.length} of ${attempt.sections.length} sections of the ring; reading the rows of ${ranges.length} ranges`,
+      )
+      // Even after a failure, so that read repair leaves less to the next attempt.
+      await addRows(request, counter, ranges, attempt.totals)
+      request.expires(attempt.untilSeconds)
+      if (isComplete) return attempt.totals
+    }
+    await clock.sleep(backoffMs(failures, FIRST_PAUSE_MS, MAX_PAUSE_MS))
+    await Promise.resolve(caughtUp(totalsCalls.deps, attempt.latestEpoch, MAX_PAUSE_MS)).catch((error: unknown) =>
+      reportIfBug(error, totalsCalls.deps.reportBug, "a read of totals"),
+    )
+  }
+}
+
+async function addRows(
+  request: ComputingRequest,
+  counter: RowCounter,
+  ranges: TokenRange[],
+  totals: GroupTotals,
+): Promise<void> {
+  const work = async (): Promise<void> => {
+    for (let range = ranges.pop(); range !== undefined; range = ranges.pop()) {
+      for await (const rows of livePages(request, counter.base, [{ kind: "range", range }])) {
+        const { bytes } = totals
+        for (const { token, key, row } of rows)
+          counter.count(totals, { ...token, key: key as Buffer, bytes: rowBytes(row), at: 0 }, request.nowSeconds, 1)
+        request.charge(totals.bytes - bytes)
+      }
+    }
+  }
+  await Promise.all(Array.from({ length: Math.min(ranges.length, CONCURRENT_READS) }, work))
+}

@@ -1,0 +1,53 @@
+// A scan of token ranges that runs beside writes. Its owner applies the writes to rows that the scan has passed, and
+// ignores the others, which the scan will find as they are then. Each row thus counts exactly once.
+import type { ObservableRows, RowPosition, StoredRow } from "../../../data/row-observer.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { compareTokens, rangeContains } from "../../../data/token.ts"
+import type { Token, TokenRange } from "../../../data/topology.ts"
+import { clusteringOf } from "./live-row.ts"
+
+/** Returns the index of the range that has the token, or -1. REQUIRES: the ranges ascend, and none wraps around. */
+export function indexOfRange(ranges: readonly TokenRange[], token: Token): number {
+  let low = 0
+  for (let high = ranges.length; low < high;) {
+    const middle = (low + high) >>> 1
+    if (compareTokens((ranges[middle] as TokenRange).end, token) < 0) low = middle + 1
+    else high = middle
+  }
+  const range = ranges[low]
+  return range !== undefined && rangeContains(range, token.high, token.low) ? low : -1
+}
+
+export class RangeScan {
+  readonly #table: TableSchema
+  readonly #ranges: readonly TokenRange[]
+  #index = 0
+  #after: RowPosition | null = null
+
+  constructor(table: TableSchema, ranges: readonly TokenRange[]) {
+    this.#table = table
+    this.#ranges = ranges
+  }
+
+  /** Where the next step begins, or null at the end. */
+  get token(): Token | null {
+    return this.#after ?? this.#ranges[this.#index]?.start ?? null
+  }
+
+  /** Throws the errors of `ObservableRows.scan`, after which the scan is useless. REQUIRES: it has not ended. */
+  step(rows: ObservableRows, limit: number, visit: (row: StoredRow) => void): void {
+    this.#after = rows.scan(this.#table.id, this.#ranges[this.#index] as TokenRange, this.#after, limit, visit)
+    if (this.#after === null) this.#index++
+  }
+
+  hasPassed(row: StoredRow): boolean {
+    const [index, after] = [indexOfRange(this.#ranges, row), this.#after]
+    if (index !== this.#index || after === null) return index >= 0 && index < this.#index
+    const order = compareTokens(row, after) || row.key.compare(after.key)
+    if (order !== 0 || after.clustering === null) return order <= 0
+    const clustering = clusteringOf(row)
+    return (
+      this.#table.compareClustering(clustering, 0, clustering.length, after.clustering, 0, after.clustering.length) <= 0
+    )
+  }
+}

@@ -1,0 +1,127 @@
+// Adds a row of a user's table to the totals of a view, or subtracts it.
+//
+// INVARIANT: the effect depends only on the row's live part, so subtracting a row undoes adding it.
+import type { AggregateCall, Scope } from "../../../cql/expressions/select-expression.ts"
+import { bindTerms } from "../../../cql/expressions/selection.ts"
+import type { Accumulator, Sign } from "../../../cql/functions/accumulators.ts"
+import { RowReader } from "../../../cql/select/run/select-row-reader.ts"
+import { viewAggregates } from "../../../cql/select/run/view-aggregates.ts"
+import { NO_VALUES } from "../../../cql/terms/bind-variables.ts"
+import type { StoredRow } from "../../../data/row-observer.ts"
+import type { ColumnSchema, Schema, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
+import { groupDepth } from "../../../data/view-groups.ts"
+import type { CellValue } from "../../../data/view-values.ts"
+import { rowPathOf } from "../../../data/view-totals.ts"
+import type { Buffer } from "../../../runtime/pure.ts"
+import { GroupTotals, type Total, groupName } from "./group-totals.ts"
+import { decoded, livePart } from "./live-row.ts"
+import { type InputRow, RowStep } from "./row-step.ts"
+
+const FAILED: Omit<Total, "bytes"> = { rows: 1, failures: 1, states: [] }
+
+const counters = new WeakMap<TableSchema, RowCounter>()
+
+export class RowCounter {
+  readonly view: TableSchema
+  readonly base: TableSchema
+  readonly #calls: readonly AggregateCall[]
+  readonly #reader: RowReader
+  readonly #cell: CellValue
+  readonly #first: RowStep
+  readonly #last: RowStep
+  readonly #scope: Scope
+  readonly #groupColumns: number
+  readonly #one: Omit<Total, "bytes">
+  #totals: GroupTotals
+  #sign: Sign = 1
+
+  /** REQUIRES: the view is among the `counted` of its TotalsPlan. */
+  static of(view: TableSchema, schema: Schema): RowCounter {
+    const path = rowPathOf(view, schema) as TableSchema[]
+    if (counters.get(view)?.base !== path[0]) counters.set(view, new RowCounter(path, schema))
+    return counters.get(view) as RowCounter
+  }
+
+  private constructor(path: readonly TableSchema[], schema: Schema) {
+    const at = (index: number): TableSchema => path.at(index) as TableSchema
+    this.view = at(-1)
+    this.base = at(0)
+    this.#first = this.#last = new RowStep(schema, at(-2), this.view, () => this.#aggregate())
+    for (let index = path.length - 4; index >= 0; index -= 2) {
+      const next = this.#first
+      const step: RowStep = new RowStep(schema, at(index), at(index + 1), () => {
+        if (step.meetsCondition) this.#run(next, step.resultRow(at(index + 2)))
+      })
+      this.#first = step
+    }
+    const columns = inputColumns(this.base, at(1).view as ViewDescriptor)
+    const slots = new Map(columns.map(({ id }, slot) => [id, slot]))
+    this.#reader = new RowReader(this.base, columns, false)
+    this.#cell = (id) => (slots.has(id) ? this.#reader.value(slots.get(id) as number) : null)
+    const selection = viewAggregates(this.view, schema)
+    const row = { value: (slot: number) => this.#last.value(selection.fetched[slot] as ColumnSchema), cells: () => [] }
+    this.#scope = { row, terms: bindTerms(selection, NO_VALUES), aggregates: [], nowSeconds: 0 }
+    this.#calls = selection.aggregates
+    this.#groupColumns = this.view.partitionKey.length + groupDepth(this.view)
+    this.#one = { rows: 1, failures: 0, states: this.#newStates() }
+    this.#totals = this.empty()
+  }
+
+  empty(): GroupTotals {
+    return new GroupTotals(this.#newStates)
+  }
+
+  /** Counts the part of the row that is live at `nowSeconds`, and returns that part. It does not throw. */
+  count(totals: GroupTotals, stored: StoredRow, nowSeconds: number, sign: Sign): StoredRow | null {
+    const row = livePart(this.base, stored, nowSeconds)
+    if (row === null) return null
+    const [reader, idle] = [this.#reader, this.#totals]
+    this.#totals = totals
+    this.#sign = sign
+    try {
+      reader.partition(row.key)
+      reader.row(row.bytes, row.at, 0)
+      const primaryKey: Buffer[] = []
+      for (let left = this.base.partitionKey.length + this.base.clustering.length; left > 0; left--)
+        primaryKey.push(reader.value(primaryKey.length) as Buffer)
+      this.#run(this.#first, {
+        primaryKey,
+        cell: this.#cell,
+        keyed: () => ({ token: row, key: row.key, row: decoded(row) }),
+      })
+    } catch {
+      // An expression must not fail a write. Reads find the count, and raise the error from the row itself.
+      totals.addUngrouped(0, sign)
+    }
+    this.#totals = idle
+    return row
+  }
+
+  #run(step: RowStep, input: InputRow): void {
+    if (step.run(input)) this.#totals.addUngrouped(this.#sign, 0)
+  }
+
+  #aggregate(): void {
+    let part = this.#one
+    try {
+      if (!this.#last.meetsCondition) return
+      this.#scope.row.unpacked = undefined
+      for (let index = 0; index < this.#calls.length; index++) {
+        const state = part.states[index] as Accumulator
+        state.reset()
+        state.add((this.#calls[index] as AggregateCall).arguments.map((each) => each.evaluate(this.#scope)))
+      }
+    } catch {
+      part = FAILED
+    }
+    this.#totals.add(groupName(this.#last.key, this.#groupColumns), part, this.#sign)
+  }
+
+  readonly #newStates = (): Accumulator[] => this.#calls.map((call) => call.function.newState() as Accumulator)
+}
+
+/** Returns the primary key, followed by the other columns that the view reads. */
+function inputColumns(base: TableSchema, { selected, context, filters }: ViewDescriptor): ColumnSchema[] {
+  const ids = new Set([...[...selected, ...context].map((each) => each.base), ...filters.map(({ column }) => column)])
+  return [...base.partitionKey, ...base.clustering, ...base.regulars.filter(({ id }) => ids.has(id))]
+}

@@ -1,0 +1,106 @@
+// Evaluates one view on one live row of its base table: the values that readers would find in its entries, without
+// building those. Totals therefore need none of the context by which entries converge.
+import { evaluatorOf, failedComputations } from "../../../cql/expressions/computation.ts"
+import { isTrue } from "../../../cql/expressions/sql-logic.ts"
+import { excessCount } from "../../../data/excess-count.ts"
+import { normalizePartitionKey } from "../../../data/key-forms.ts"
+import type { KeyedRow } from "../../../data/local-store.ts"
+import { partitionKeyOf } from "../../../data/partition-key.ts"
+import { encodeClustering } from "../../../data/row-format.ts"
+import type { ColumnSchema, Schema, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
+import { MIN_TOKEN } from "../../../data/token.ts"
+import { RowElements, elementTable } from "../../../data/view-elements.ts"
+import { keyOf, matchesFilters } from "../../../data/view-key.ts"
+import { type ViewShape, baseColumnOf, conditionColumn, isElement, viewShape } from "../../../data/view-shape.ts"
+import { type CellValue, keyValue } from "../../../data/view-values.ts"
+import type { Buffer } from "../../../runtime/pure.ts"
+import { isOmitted } from "../entries/omission.ts"
+import { plainRow } from "../entries/plain-row.ts"
+
+export interface InputRow {
+  readonly primaryKey: readonly Buffer[]
+  readonly cell: CellValue
+  /** Decodes the whole row, which few rows need. */
+  keyed(): KeyedRow
+}
+
+export class RowStep {
+  /** The view key of the current row. */
+  key: readonly Buffer[] = []
+  #cell: CellValue = () => null
+  readonly #schema: Schema
+  readonly #base: TableSchema
+  readonly #view: TableSchema
+  readonly #shape: ViewShape
+  readonly #condition: ColumnSchema | null
+  readonly #emit: () => void
+
+  /** `emit` is called while each row of the view is the current one. */
+  constructor(schema: Schema, base: TableSchema, view: TableSchema, emit: () => void) {
+    this.#schema = schema
+    this.#base = base
+    this.#view = view
+    this.#shape = viewShape(view)
+    this.#condition = conditionColumn(view.descriptor)
+    this.#emit = emit
+  }
+
+  /** Returns true if the view omits the row. */
+  run(input: InputRow): boolean {
+    const problems = excessCount() + failedComputations()
+    const { unnest } = this.#shape
+    if (unnest === null) this.#project(this.#base, input.primaryKey, input.cell)
+    else {
+      const elements = new RowElements(this.#base, this.#shape, input.keyed())
+      for (const path of elements.paths()) {
+        const { row } = elements.at(path)
+        const cell: CellValue = (id) => (isElement(id) ? keyValue(row, null, id) : input.cell(id))
+        this.#project(elementTable(this.#base, unnest), input.primaryKey, cell)
+      }
+    }
+    return (
+      excessCount() + failedComputations() > problems && isOmitted(this.#schema, this.#base, this.#view, input.keyed())
+    )
+  }
+
+  /** Tests the view's read condition. Like the next two methods, it throws the error of an expression. */
+  get meetsCondition(): boolean {
+    return this.#condition === null || isTrue(this.value(this.#condition))
+  }
+
+  value({ id, computed }: ColumnSchema): Buffer | null {
+    const view = this.#view
+    if (computed === undefined) return this.key[id] ?? this.#cell(baseColumnOf(view.view as ViewDescriptor, id) ?? -1)
+    return evaluatorOf(
+      view,
+      computed,
+    )(computed.sources.map((source) => this.value(view.columnById[source] as ColumnSchema)))
+  }
+
+  /** Returns the current row as a stage would store it. */
+  resultRow(result: TableSchema): InputRow {
+    const valueOf = ({ name }: ColumnSchema): Buffer | null =>
+      this.value(this.#view.columnByName.get(name) as ColumnSchema)
+    const partition = normalizePartitionKey(this.#view.keyForms.partition, result.partitionKey.map(valueOf) as Buffer[])
+    const clustering = result.clustering.map(valueOf) as Buffer[]
+    const row = plainRow(encodeClustering(clustering), result.regulars, result.regulars.map(valueOf))
+    return {
+      primaryKey: [...partition, ...clustering],
+      cell: (id) => keyValue(row, null, id),
+      keyed: () => ({ token: MIN_TOKEN, key: partitionKeyOf(result, partition), row }),
+    }
+  }
+
+  #project(base: TableSchema, primaryKey: readonly Buffer[], cell: CellValue): void {
+    const shape = this.#shape
+    if (!matchesFilters(base, shape, primaryKey, cell)) return
+    if (shape.nulls !== null) for (const id of shape.nulls.absent) if (cell(id) !== null) return
+    for (const id of shape.nonEmpty)
+      if (shape.projections.some((each) => each.view === id && cell(each.base) === null)) return
+    const key = keyOf(base, shape, primaryKey, cell)
+    if (key === null) return
+    this.key = key
+    this.#cell = cell
+    this.#emit()
+  }
+}

@@ -1,0 +1,84 @@
+// The views with totals of one table, which the store sees as one observer. Its summary is a list of saved ranges:
+//
+//   u32 view, 16 signature, u32 size, range (range-totals.ts)
+//
+// The signature covers the release, so the layout needs no other version: any other release counts the rows again.
+import { readSized, writeSized } from "../../../cql/functions/accumulators.ts"
+import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
+import { canonicalJson } from "../../../data/canonical-json.ts"
+import type { RangeTest, RowObserver, StoredRow } from "../../../data/row-observer.ts"
+import type { TableId } from "../../../data/schema.ts"
+import type { Token } from "../../../data/topology.ts"
+import type { Clock } from "../../../runtime/clock.ts"
+import { type Buffer, md5 } from "../../../runtime/pure.ts"
+import { RangeTotals } from "./range-totals.ts"
+import type { RowCounter } from "./row-counter.ts"
+import type { ViewCounting } from "./view-counting.ts"
+
+const SIGNATURE_BYTES = 16
+
+export class TableTotals implements RowObserver {
+  readonly views = new Map<TableId, ViewCounting>()
+  readonly #clock: Clock
+  readonly #release: string
+
+  constructor(clock: Clock, release: string) {
+    this.#clock = clock
+    this.#release = release
+  }
+
+  follows(token: Token): boolean {
+    for (const { ranges } of this.views.values()) if (ranges.follows(token)) return true
+    return false
+  }
+
+  changed(before: StoredRow | null, after: StoredRow | null): void {
+    for (const { ranges } of this.views.values()) ranges.changed(before, after)
+  }
+
+  lost(isAffected: RangeTest): void {
+    for (const { ranges } of this.views.values()) ranges.lost(isAffected)
+  }
+
+  /** Covers what can change a row's contribution without a write: dropped columns, and the fields of user types. */
+  signatureOf({ base: { descriptor, columnById } }: RowCounter): Buffer {
+    const dropped = descriptor.droppedColumns.map(({ id, droppedAtMicros }) => [
+      id,
+      droppedAtMicros,
+      columnById[id] === null,
+    ])
+    const types = descriptor.columns.map(({ type }) => canonicalJson(type)).filter((text) => text.includes('"fields"'))
+    return md5(JSON.stringify([this.#release, dropped, types]))
+  }
+
+  async save(): Promise<Buffer> {
+    const snapshots = [...this.views].flatMap(([id, { ranges }]) => {
+      const signature = this.signatureOf(ranges.counter)
+      return [...ranges.all].flatMap((each) => (each.scan === null ? { id, signature, steps: each.snapshot() } : []))
+    })
+    const out = new ByteWriter()
+    let startMs = this.#clock.monotonicMs()
+    for (const { id, signature, steps } of snapshots) {
+      let step = steps.next()
+      for (; step.done !== true; step = steps.next()) {
+        if (!this.#clock.isSliceOver(startMs)) continue
+        await this.#clock.nextSlice()
+        startMs = this.#clock.monotonicMs()
+      }
+      out.uint32(id)
+      out.bytes(signature)
+      writeSized(step.value, out)
+    }
+    return out.view()
+  }
+
+  load(summary: Buffer): void {
+    for (const reader = new ByteReader(summary); reader.remaining > 0;) {
+      const ranges = this.views.get(reader.uint32("view"))?.ranges
+      const [signature, saved] = [reader.bytes(SIGNATURE_BYTES, "signature"), readSized(reader)]
+      if (ranges !== undefined && signature.equals(this.signatureOf(ranges.counter)))
+        ranges.add(RangeTotals.load(ranges, saved))
+    }
+    for (const view of this.views.values()) view.advance()
+  }
+}

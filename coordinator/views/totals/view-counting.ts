@@ -1,0 +1,197 @@
+// Keeps this node's ranges of one view counted. A build, a range movement, a lost range, the end of a window of expiries
+// and the daily recount are all the same step: a range without fresh totals is scanned once.
+import type { InternalSizes } from "../../../data/internal-sizes.ts"
+import type { LocalStore } from "../../../data/local-store.ts"
+import { shownFullName } from "../../../data/logical-schema.ts"
+import { overlaps } from "../../../data/range-set.ts"
+import type { ObservableRows } from "../../../data/row-observer.ts"
+import type { TokenRange } from "../../../data/topology.ts"
+import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
+import type { Clock } from "../../../runtime/clock.ts"
+import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
+import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
+import type { JobThrottle } from "../state/job-throttle.ts"
+import type { RangeScan } from "./range-scan.ts"
+import { RangeTotals } from "./range-totals.ts"
+import type { ViewRanges } from "./view-ranges.ts"
+import { unwrapPlaced } from "../state/range-job.ts"
+
+const DOING = "Counting totals"
+const PERIOD_MS = 1000
+/** The pause between the steps of a range that still has usable totals. */
+const RENEWAL_PAUSE_MS = 10
+/** A checkpoint flushes the table, so frequent recounts wait for a common one. */
+const CHECKPOINT_INTERVAL_MS = 60_000
+const OVERFLOW_RETRY_MS = 600_000
+
+export interface CountingDeps {
+  readonly self: number
+  readonly metadata: ClusterMetadata
+  readonly store: () => LocalStore
+  readonly clock: Clock
+  readonly sizes: InternalSizes
+  readonly warn: (line: string) => void
+  readonly reportBug: ReportBug
+}
+
+export class ViewCounting {
+  readonly ranges: ViewRanges
+  readonly #deps: CountingDeps
+  readonly #checkMemory: () => void
+  readonly #task: ScheduledTask
+  /** Those who wait for a whole pass, oldest first. */
+  readonly #waiting: { readonly resolve: () => void; readonly throttle: JobThrottle | undefined }[] = []
+  #isHurried = false
+  #isUnsaved = false
+  #savedMs = -Infinity
+  #overflowUntilMs = -Infinity
+
+  constructor(deps: CountingDeps, ranges: ViewRanges, checkMemory: () => void) {
+    this.ranges = ranges
+    this.#deps = deps
+    this.#checkMemory = checkMemory
+    this.#task = new ScheduledTask(deps.clock, () => this.#pass(), {
+      reportBug: deps.reportBug,
+      doing: DOING,
+      periodMs: PERIOD_MS,
+    })
+    this.#divideRoom()
+  }
+
+  /** Whether the groups have outgrown their memory, so that reads must scan. */
+  get hasOverflowed(): boolean {
+    return this.#deps.clock.monotonicMs() < this.#overflowUntilMs
+  }
+
+  overflow(): void {
+    this.#overflowUntilMs = this.#deps.clock.monotonicMs() + OVERFLOW_RETRY_MS
+    this.ranges.removeIf(() => true)
+    this.#deps.warn(`Materialized view ${shownFullName(this.ranges.counter.view)} ${TOO_MANY_GROUPS}`)
+  }
+
+  /** Looks for uncounted ranges now. */
+  hurry(): void {
+    this.#isHurried = true
+    this.#task.runAfter(0)
+  }
+
+  /** Resolves once each range that this node has or is gaining has been counted, if it can be, and the result is saved. */
+  counted(throttle?: JobThrottle): Promise<void> {
+    this.hurry()
+    return new Promise((resolve) => (this.#task.isStopped ? resolve() : this.#waiting.push({ resolve, throttle })))
+  }
+
+  stop(): void {
+    this.#task.stop()
+    this.ranges.removeIf(({ scan }) => scan !== null)
+    for (const { resolve } of this.#waiting.splice(0)) resolve()
+  }
+
+  /** Follows the clock. Call it before using the ranges. */
+  advance(): void {
+    const { clock } = this.#deps
+    this.ranges.advance(this.#nowSeconds)
+    this.ranges.changes.release(clock.monotonicMs())
+  }
+
+  isDamaged(range: TokenRange): boolean {
+    const { base } = this.ranges.counter
+    return this.#deps.store().damage?.affects({ table: base, target: { kind: "range", range }, after: null }) === true
+  }
+
+  async #pass(): Promise<void> {
+    const waiting = this.#waiting.length
+    this.#isHurried = false
+    this.advance()
+    this.#checkMemory()
+    this.#divideRoom()
+    // A range that is being streamed is counted afterwards, when the move asks for it.
+    const wanted = this.#owned(waiting > 0 ? "write" : "read").filter((range) => !this.isDamaged(range))
+    const missing = wanted.filter((range) => this.ranges.tiling(range) === null)
+    for (const [index, range] of missing.entries()) {
+      this.#throttle?.reached(index / missing.length)
+      if (await this.#count(range, false)) this.#isUnsaved = true
+    }
+    this.#removeUnused()
+    if (waiting > 0 || this.#deps.clock.monotonicMs() >= this.#savedMs + CHECKPOINT_INTERVAL_MS) await this.#save()
+    for (const { resolve } of this.#waiting.splice(0, waiting)) resolve()
+    for (const range of wanted) {
+      if (this.#isHurried) return
+      if (this.ranges.tiling(range)?.some(({ isDue }) => isDue) === true && (await this.#count(range, true)))
+        this.#removeUnused()
+    }
+  }
+
+  /** Resolves with false if the range was lost meanwhile. */
+  async #count(range: TokenRange, isRenewal: boolean): Promise<boolean> {
+    const { clock, sizes } = this.#deps
+    if (this.#task.isStopped || this.hasOverflowed) return false
+    const counting = new RangeTotals(this.ranges, range, this.#nowSeconds)
+    const scan = counting.scan as RangeScan
+    const isWanted = (): boolean => this.ranges.all.has(counting)
+    this.ranges.add(counting)
+    try {
+      for (let from = scan.token; from !== null && isWanted(); from = scan.token) {
+        await this.#rows.prefetch(this.ranges.counter.base.id, from, sizes.totalsStepRows)
+        this.advance()
+        let rows = 0
+        if (isWanted())
+          scan.step(this.#rows, sizes.totalsStepRows, (row) => {
+            rows++
+            counting.add(row)
+          })
+        this.#checkMemory()
+        await (isRenewal && !this.#isHurried
+          ? clock.sleep(RENEWAL_PAUSE_MS)
+          : (this.#throttle?.wait(rows, isWanted) ?? clock.nextSlice()))
+      }
+      counting.scan = null
+      return isWanted()
+    } finally {
+      this.ranges.removeIf((each) => each.scan === scan)
+    }
+  }
+
+  /** Keeps what makes up the owned ranges, and what overlaps one that is not counted yet. */
+  #removeUnused(): void {
+    if (this.#task.isStopped) return
+    const owned = this.#owned("write")
+    const tilings = owned.map((range) => this.ranges.tiling(range))
+    const used = new Set(tilings.flat())
+    const missing = owned.filter((_, index) => tilings[index] === null)
+    this.ranges.removeIf((each) => !used.has(each) && !overlaps(missing, each.range))
+  }
+
+  async #save(): Promise<void> {
+    if (!this.#isUnsaved || this.#task.isStopped) return
+    this.#savedMs = this.#deps.clock.monotonicMs()
+    this.#isUnsaved = false
+    // The store retries a failed flush.
+    await this.#rows
+      .checkpoint(this.ranges.counter.base.id)
+      .catch((error: unknown) => reportIfBug(error, this.#deps.reportBug, DOING))
+  }
+
+  #divideRoom(): void {
+    this.ranges.expiryBytes = this.#deps.sizes.totalsExpiryBytes / Math.max(1, this.#owned("write").length)
+  }
+
+  #owned(role: "read" | "write"): TokenRange[] {
+    const { self, metadata } = this.#deps
+    const ranges = metadata.current().ranges(this.ranges.counter.base.keyspace)
+    return ranges.filter(({ placement }) => placement[role].includes(self)).flatMap(unwrapPlaced)
+  }
+
+  get #throttle(): JobThrottle | undefined {
+    return this.#waiting.find(({ throttle }) => throttle !== undefined)?.throttle
+  }
+  get #rows(): ObservableRows {
+    return this.#deps.store().rows as ObservableRows
+  }
+  get #nowSeconds(): number {
+    return Math.floor(this.#deps.clock.nowMicros() / 1e6)
+  }
+}
+
+export const TOO_MANY_GROUPS =
+  "has too many groups for the memory of totals, so reads scan its table: use ALTER MATERIALIZED VIEW with aggregation = 'entries'"

@@ -1,0 +1,28 @@
+// Accessors for views with aggregation = 'totals' (docs/internals/totals.md).
+import type { Schema, TableSchema } from "./schema.ts"
+
+export type Aggregation = "entries" | "totals"
+
+/** Whether the table belongs to a view with totals, and so is computed for each read. */
+export function isUnstored({ descriptor }: Pick<TableSchema, "descriptor">): boolean {
+  return descriptor.unstored !== undefined
+}
+
+/** Whether replicas keep totals for the groups of this very table. */
+export function hasTotals({ descriptor }: TableSchema): boolean {
+  return descriptor.unstored === "totals"
+}
+
+/**
+ * Returns the tables through which a row reaches the view: a user's table, a view of it, that view's result, and so on up
+ * to the view itself. Returns null if one of those results depends on several rows or on the clock.
+ */
+export function rowPathOf(view: TableSchema, schema: Schema): TableSchema[] | null {
+  const base = schema.tableById(view.view?.baseTable ?? 0) as TableSchema
+  const source = base.descriptor.stage && (schema.tableById(base.descriptor.stage.source) as TableSchema)
+  if (source === undefined) return [base, view]
+  const { groups, join, union, ranking, clock } = source.view ?? {}
+  return (groups ?? join ?? union ?? ranking ?? clock) === undefined
+    ? (rowPathOf(source, schema)?.concat(base, view) ?? null)
+    : null
+}
