@@ -48,6 +48,10 @@ export interface ObservableRows {
     limit: number,
     visit: (row: StoredRow) => void,
   ): RowPosition | null
+  /** Whether a large deletion from before the restart, which may have been acknowledged, has yet to be reported. */
+  isBehind(table: TableId): boolean
+  /** Whether a restart would find a summary. */
+  isSaved(table: TableId): boolean
   /** Stores the summary now, which flushes the table. */
   checkpoint(table: TableId): Promise<void>
 }

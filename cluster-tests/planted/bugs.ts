@@ -5,6 +5,7 @@ import type { PlantedBug } from "./planted-bug.ts"
 import { REPLACEMENT_BUGS } from "./replacement-bugs.ts"
 import { STAGE_BUGS } from "./stage-bugs.ts"
 import { STORE_BUGS } from "./store-bugs.ts"
+import { TOTALS_BUGS } from "./totals-bugs.ts"
 import { TRANSACTION_BUGS } from "./transaction-bugs.ts"
 import { VIEW_BUGS } from "./view-bugs.ts"
 
@@ -17,6 +18,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...NULL_ENTRY_BUGS,
   ...REPLACEMENT_BUGS,
   ...LOAD_BUGS,
+  ...TOTALS_BUGS,
 ]
 
 export function bugNamed(name: string | undefined): PlantedBug {

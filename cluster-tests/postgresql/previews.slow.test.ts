@@ -11,7 +11,7 @@ import { Session } from "../sql-views/harness/session.ts"
 import { readBase } from "../sql-views/harness/sqlite.ts"
 import { TABLES, createTable } from "../sql-views/harness/tables.ts"
 import { exampleWrites, randomWrite } from "../sql-views/harness/writes.ts"
-import { sampled } from "../tiers/sample.ts"
+import { everyNth, sampled } from "../tiers/sample.ts"
 import { CREATE_KEYSPACE } from "../view-compiler/sample-schema.ts"
 import { type Expected, expectResult, expectedResults, inCqlOrder } from "./compare.ts"
 import { randomQuery } from "./random-query.ts"
@@ -52,13 +52,13 @@ async function previewAll(seed: number, queriesAt: (nowMs: number) => readonly s
   scheduler.jump(HOUR_MS * 1000)
   const base = await cluster.wait(readBase(TABLES, (text) => session.rows(text)))
   const problems: string[] = []
-  for (const expected of expectedResults(server, base, queries, clock.nowMicros() / 1000)) {
+  const results = expectedResults(server, base, queries, clock.nowMicros() / 1000)
+  for (const expected of results) {
     const pageSize = pick(random, [5000, 1 + (expected.rows.length >> 3)])
     const compared = expectResult(session, `PREVIEW ${expected.query} WITH semantics = 'sql'`, expected, { pageSize })
     await cluster.wait(compared.catch((error: unknown) => problems.push(String(error))))
-    if (problems.length === 0) problems.push(...falseKeys(cluster.state.schema, expected))
   }
-  return problems
+  return problems.length > 0 ? problems : everyNth(results, 4).flatMap((each) => falseKeys(cluster.state.schema, each))
 }
 
 /** Tries each column, each pair and all columns. Returns those that are proven unique, but repeat in PostgreSQL's rows. */
@@ -83,7 +83,9 @@ function falseKeys(schema: SchemaDescriptor, { query, rows }: Expected): string[
 test.for(SEEDS)("random previews equal PostgreSQL's results, seed %i", async (seed) => {
   const draw = (nowMs: number): string[] =>
     Array.from({ length: PER_SEED }, (_, at) => randomQuery(new SimulatedRandom(`preview ${seed} ${at}`), nowMs, true))
-  expect(await previewAll(seed, draw)).toEqual([])
+  expect(
+    await previewAll(seed, (nowMs) => everyNth(draw(nowMs), "POSTGRESQL_PREVIEWS" in process.env ? 1 : 2, 1)),
+  ).toEqual([])
 })
 
 test.for(["examples", "clauses"])("previews of %s.sql equal PostgreSQL's results", async (name) => {

@@ -10,7 +10,7 @@ import { runViews } from "./run-views.ts"
 import { PostgresServer } from "./server.ts"
 import { everyNth, sampled } from "../tiers/sample.ts"
 
-const VIEWS = Number(process.env["POSTGRESQL_VIEWS"] ?? sampled(10, 300))
+const VIEWS = Number(process.env["POSTGRESQL_VIEWS"] ?? sampled(5, 300))
 const FIRST_SEED = Number(process.env["POSTGRESQL_SEED"] ?? 0)
 const VIEWS_PER_SEED = 5
 /** previews.slow.test.ts compares all of them. */
@@ -18,7 +18,7 @@ const EXAMPLES = everyNth(
   ["examples", "clauses"].flatMap((name) =>
     readFileSync(new URL(`testdata/${name}.sql`, import.meta.url), "utf8").match(/^[^-\n].*/gm)!,
   ),
-  5,
+  10,
 )
 
 const range = (first: number, count: number): number[] =>

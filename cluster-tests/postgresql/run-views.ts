@@ -14,6 +14,7 @@ import { exampleWrites, randomWrite } from "../sql-views/harness/writes.ts"
 import { CREATE_KEYSPACE } from "../view-compiler/sample-schema.ts"
 import { baseText, expectView, expectedResults, inCqlOrder, printedQueries } from "./compare.ts"
 import type { PostgresServer } from "./server.ts"
+import type { Aggregation } from "../../data/view-totals.ts"
 
 export interface Outcome {
   readonly query: string
@@ -33,6 +34,7 @@ export async function runViews(
   seed: number,
   queriesAt: (nowMs: number) => readonly string[],
   spelling: Spelling = "written",
+  aggregation: Aggregation = "entries",
 ): Promise<Outcome[]> {
   const cluster = await SimulatedCluster.start({ seed, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
   const { clock, scheduler } = cluster.simulation
@@ -60,7 +62,11 @@ export async function runViews(
   }
 
   await cluster.wait(session.run([CREATE_KEYSPACE, ...TABLES.map(inCqlOrder).map(createTable), ...exampleWrites(seed)]))
-  await forEachView((at) => session.send(`CREATE MATERIALIZED VIEW v${at} AS ${texts[at]} WITH semantics = 'sql'`))
+  await forEachView((at) =>
+    session.send(
+      `CREATE MATERIALIZED VIEW v${at} AS ${texts[at]} WITH semantics = 'sql' AND aggregation = '${aggregation}'`,
+    ),
+  )
   await compare()
   for (let round = 0; round < ROUNDS; round++) {
     const options = { nowMicros: clock.nowMicros(), tieMicros: 1000, ttlsSeconds: [1800, 5400] }
@@ -69,7 +75,7 @@ export async function runViews(
     scheduler.jump(HOUR_MS * 1000)
     await compare()
   }
-  await forEachView((at) => expectMaintainable(session, `v${at}`))
+  await forEachView((at) => expectMaintainable(session, `v${at}`, aggregation))
   return outcomes
 }
 
@@ -93,9 +99,11 @@ async function expectLookups(session: Session, view: string, random: Random): Pr
 }
 
 /** Checks that REPAIR finds nothing, that SUBSCRIBE starts with every row, and that DESCRIBE's statement is valid. */
-async function expectMaintainable(session: Session, view: string): Promise<void> {
-  const [job] = await session.rows(`REPAIR MATERIALIZED VIEW ${view} DRY RUN`)
-  deepStrictEqual(job, { ...job, ...NOTHING_FOUND })
+async function expectMaintainable(session: Session, view: string, aggregation: Aggregation): Promise<void> {
+  if (aggregation === "entries") {
+    const [job] = await session.rows(`REPAIR MATERIALIZED VIEW ${view} DRY RUN`)
+    deepStrictEqual(job, { ...job, ...NOTHING_FOUND })
+  }
   const { rows } = await session.allPages(`SELECT * FROM ${view}`)
   const changes = await session.send(`SUBSCRIBE TO (SELECT * FROM ${view})`, { pageSize: 100 })
   const upserts = changes.rows.filter(([op]) => op?.toString() === "upsert")

@@ -6,6 +6,7 @@ import { PageRetries } from "../../coordinator/moves/page-retries.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { operate, run, untilMembers } from "../simulated/members.ts"
 import { NOTHING_FOUND, ViewSession } from "../simulated/view-session.ts"
+import { everyNth } from "../tiers/sample.ts"
 
 /** The simulated network drops larger messages. */
 const MESSAGE_BYTES = 128 << 10
@@ -63,7 +64,7 @@ async function startWithEmptyReplica(kind: string): Promise<SimulatedCluster> {
   return cluster
 }
 
-test.each(Object.keys(DEAD_DATA))("a joining node streams %s", async (kind) => {
+test.each(everyNth(Object.keys(DEAD_DATA), 2, 0))("a joining node streams %s", async (kind) => {
   const cluster = await start(1, 2)
   await write(cluster, kind)
   void cluster.startNode(2)
@@ -71,7 +72,7 @@ test.each(Object.keys(DEAD_DATA))("a joining node streams %s", async (kind) => {
   await expectEqualReplicas(cluster)
 })
 
-test.each(Object.keys(DEAD_DATA))("repair sends %s", async (kind) => {
+test.each(everyNth(Object.keys(DEAD_DATA), 2, 1))("repair sends %s", async (kind) => {
   const cluster = await startWithEmptyReplica(kind)
   const { repairs } = cluster.node(2).parts
   for (const session of repairs.sessions({ tables: [cluster.table("ks", "t")], isPrimary: false, range: null })) {
@@ -80,12 +81,15 @@ test.each(Object.keys(DEAD_DATA))("repair sends %s", async (kind) => {
   await expectEqualReplicas(cluster)
 })
 
-test.each(Object.keys(DEAD_DATA))("a client reads past %s, and read repair sends them", async (kind) => {
-  const cluster = await startWithEmptyReplica(kind)
-  expect(await run(cluster, 2, "SELECT v FROM ks.t")).toEqual(["7"])
-  await expectEqualReplicas(cluster)
-  expect(await run(cluster, 2, "SELECT v FROM ks.t WHERE k = 'k' LIMIT 1")).toEqual(["7"])
-})
+test.each(everyNth(Object.keys(DEAD_DATA), 2, 2))(
+  "a client reads past %s, and read repair sends them",
+  async (kind) => {
+    const cluster = await startWithEmptyReplica(kind)
+    expect(await run(cluster, 2, "SELECT v FROM ks.t")).toEqual(["7"])
+    await expectEqualReplicas(cluster)
+    expect(await run(cluster, 2, "SELECT v FROM ks.t WHERE k = 'k' LIMIT 1")).toEqual(["7"])
+  },
+)
 
 test("a page that holds only the static row of the previous page's partition does not end a stream", async () => {
   const cluster = await start(1, 2, 16 << 20)

@@ -117,3 +117,16 @@ test("expiry examines no rows while its copies last, and a recount then renews t
   expect(examined[0]).toEqual(NONE)
   expect(Math.max(...examined.flat())).toBeGreaterThan(0)
 })
+
+test("a deletion that a view with entries defers needs no recount, and survives a crash", async () => {
+  const sales = await Sales.start(900, { nodes: 1 }, 1)
+  await sales.session.run("CREATE MATERIALIZED VIEW k.stored AS SELECT * FROM sales PRIMARY KEY (id, shop)")
+  await sales.session.run("WAIT FOR VIEW k.stored")
+  await sales.create()
+  await sales.session.run("DELETE FROM k.sales WHERE shop = 0 AND id < 500")
+  for (let id = 0; id < 500; id++) sales.amounts.delete(id)
+  expect(await sales.examined(() => sales.check())).toEqual([0])
+  sales.cluster.kill(1)
+  await sales.cluster.restart(1)
+  await sales.check()
+})

@@ -5,6 +5,8 @@ import { securedNode } from "../simulated/secured-node.ts"
 import { SubscriberCopy } from "../simulated/subscriber-copy.ts"
 import { valuesOf } from "../simulated/view-session.ts"
 import { BY_STATUS, QUORUM, Sales, TOTALS } from "./sales.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
+import { startOperation, untilMembers } from "../simulated/members.ts"
 
 const TOP = "SELECT status, sum(amount) AS spent FROM sales GROUP BY status ORDER BY spent DESC LIMIT 2"
 
@@ -129,6 +131,14 @@ test("the view with too many groups scans and warns, and the others keep their t
     { advice: null },
   ])
   expect(await sales.examined(() => sales.check())).toEqual([0])
+  await sales.session.run("ALTER MATERIALIZED VIEW k.many WITH aggregation = 'entries'")
+  await sales.session.run("WAIT FOR VIEW k.many")
+  await sales.session.run("ALTER MATERIALIZED VIEW k.many WITH aggregation = 'totals'")
+  await sales.cluster.sleep(5000)
+  expect(await sales.session.one("SELECT aggregation, advice FROM system_views.view_status")).toEqual({
+    aggregation: "entries",
+    advice: expect.stringContaining("cancel job build-"),
+  })
 })
 
 test("EXPLAIN, CREATE and view_status recommend totals only for large groups", async () => {
@@ -147,4 +157,16 @@ test("EXPLAIN, CREATE and view_status recommend totals only for large groups", a
     expect(await explained(query)).not.toContain("totals")
   expect((await session.run(create(BY_STATUS))).warnings.join()).toMatch(advice)
   expect((await session.status())["advice"]).toMatch(advice)
+})
+
+test("a slowed build does not hold up a range movement", async () => {
+  const sales = await Sales.start(600, { nodes: 4, sizes: { ...DEFAULT_SIZES, totalsStepRows: 1 } })
+  await sales.create()
+  // Otherwise the build would end before its rate is set.
+  for (const { store } of sales.cluster.running) store.rows!.prefetch = () => sales.cluster.simulation.clock.sleep(2)
+  await sales.session.run("REFRESH MATERIALIZED VIEW k.v USING RATE 1 AND TIMEOUT 1s")
+  void startOperation(sales.cluster, 4, "decommission")
+  await untilMembers(sales.cluster, 3)
+  expect(sales.cluster.table("k", "v$new")).toBeDefined()
+  await sales.check()
 })

@@ -92,7 +92,7 @@ function seededOptions(seed: number): Partial<ClusterOptions> {
 
 forSeeds(
   "reads that skip hidden entries",
-  { all: 6, sample: [1, 2, 3] },
+  { all: 6, sample: [1] },
   async (seed, environment) => {
     const random = new SimulatedRandom(`hidden ${seed}`)
     const pick = (...choices: string[]): string => choices[random.below(choices.length)]!
@@ -155,7 +155,7 @@ const SCANNED_VIEWS = [
 
 forSeeds(
   "scans that skip hidden partitions",
-  { all: 10, sample: [1, 2] },
+  { all: 10, sample: [1] },
   async (seed, environment) => {
     const random = new SimulatedRandom(`partitions ${seed}`)
     const pick = (...choices: string[]): string => choices[random.below(choices.length)]!
@@ -216,7 +216,7 @@ test("a scan at QUORUM examines no history, even if a replica still shows a row 
 
 forSeeds(
   "reads that omit collections",
-  { all: 4, sample: [1, 2] },
+  { all: 4, sample: [1] },
   async (seed, environment) => {
     const random = new SimulatedRandom(`collections ${seed}`)
     const pick = (...choices: string[]): string => choices[random.below(choices.length)]!

@@ -44,7 +44,7 @@ export interface MoverOptions
   /** Resolves when all writes that this node has begun to apply have ended. */
   writesSettled(): Promise<void>
   /** Resolves when the totals of views cover the ranges that this node gains. */
-  totalsCounted?(): Promise<void>
+  totalsCounted?(shouldContinue: () => boolean): Promise<void>
   readonly checkpoint: StateFile
   /** Measures free disk space. If absent, streams write until the disk is full. */
   readonly diskSpace?: () => DiskSpace
@@ -222,7 +222,7 @@ export class Mover {
     })
     this.#copied = copying.catch(() => undefined)
     await copying
-    if (shouldContinue()) await this.#options.totalsCounted?.()
+    if (shouldContinue()) await this.#options.totalsCounted?.(shouldContinue)
     if (shouldContinue()) await checkStreamed(this.#options, metadata.current(), self)
   }
 

@@ -98,10 +98,8 @@ export function createView(
     const formed = withGivenAggregation(draft.stored, statement)
     const stored = isExtended ? withStamps(formed.keyspace, firstId, functions) : formed.keyspace
     const next = { ...withKeyspace(descriptor, stored), nextTableId: draft.nextId }
-    const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, [
-      ...new Set(draft.warnings),
-      ...formed.warnings,
-    ])
+    const warnings = [...new Set(draft.warnings), ...formed.warnings]
+    const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, warnings)
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)
     return hasNewRules ? { ...outcome, needs: { feature: "viewRules", what: NEW_RULES } } : outcome
   }

@@ -249,7 +249,7 @@ function wireMover(
     readFrom: (command, nodes, sink) => coordinator.readFrom(command, nodes, sink),
     reconcile: (command, nodes, sink) => coordinator.reconcile(command, nodes, sink),
     writesSettled: () => local.writesSettled(),
-    totalsCounted: () => storage.totals.allCounted(),
+    totalsCounted: (shouldContinue) => storage.totals.allCounted(shouldContinue),
     openSession: () => coordinator.openCopySession(),
     files: operations ?? null,
     blockClient: new BlockClient({

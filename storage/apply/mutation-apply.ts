@@ -25,7 +25,6 @@ import {
 import { PART, type Part, putUpdate } from "../memtable/put-update.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import { isTransactional } from "../../data/transactional.ts"
-import { rangeContains } from "../../data/token.ts"
 
 /**
  * Checks that the mutation at `at` is well formed and that its tables are known, before any of it is stored. Returns
@@ -120,10 +119,9 @@ function applyUpdate(
   if (table.marks !== null) table.marks.written(bytes.readInt32BE(mutation + MUTATION_TOKEN_AT))
   if (table.listeners !== null) table.listeners.written(bytes, mutation, update)
   const isDeferred = defersDeletions && table.schema.views.length > 0 && hasDeletions(bytes, update)
-  if (!isDeferred) return putInMemtable(table, bytes, mutation, update, position, part)
-  const { high, low } = table.deferred.add(table.schema, bytes, mutation, update, position).token
-  table.observed?.rows?.lost((range) => rangeContains(range, high, low))
-  if (part === PART.all) putInMemtable(table, bytes, mutation, update, position, PART.rows)
+  if (isDeferred) table.deferred.add(table.schema, bytes, mutation, update, position)
+  if (!isDeferred) putInMemtable(table, bytes, mutation, update, position, part)
+  else if (part === PART.all) putInMemtable(table, bytes, mutation, update, position, PART.rows)
 }
 
 /**

@@ -30,12 +30,26 @@ export class ObservedRows implements ObservableRows {
   readonly #state: StoreState
   readonly #files: TableFiles
   readonly #table: (id: TableId) => TableStore
+  readonly #behind = new Set<TableId>()
   readonly #merge = new PartitionMerge()
 
   constructor(state: StoreState, files: TableFiles, table: (id: TableId) => TableStore) {
     this.#state = state
     this.#files = files
     this.#table = table
+    for (const { id, deferred } of state.tables.values()) {
+      if (deferred.all.length === 0) continue
+      this.#behind.add(id)
+      void deferred.settled().then(() => this.#behind.delete(id))
+    }
+  }
+
+  isBehind(id: TableId): boolean {
+    return this.#behind.has(id)
+  }
+
+  isSaved(id: TableId): boolean {
+    return this.#state.manifest.state.tables.some((table) => table.id === id && table.summary !== undefined)
   }
 
   observe(id: TableId, observer: RowObserver | null): void {
@@ -56,7 +70,7 @@ export class ObservedRows implements ObservableRows {
     const table = this.#table(id)
     const { schema } = table
     const merge = this.#merge
-    const walk = new PartitionWalk(table.cursors())
+    const walk = new PartitionWalk(table.storedCursors())
     try {
       if (after === null) walk.seek(range.start.high, range.start.low, null, !equalTokens(range.start, MIN_TOKEN))
       else walk.seek(after.high, after.low, after.key, after.clustering === null)

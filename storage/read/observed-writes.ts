@@ -1,5 +1,5 @@
 // Applies writes to a table that has a RowObserver, and reports each row that they change. It reads the old row once, and
-// merges the new one in memory.
+// merges the new one in memory. A deferred deletion counts from when it enters the memtable, as it does for a flush.
 //
 // A write never fails for the observer's sake. If its rows are unreadable or too many, their range is reported as lost.
 import { ByteReader, ByteWriter, readInt32, readUint32 } from "../../data/bytes.ts"
@@ -27,12 +27,16 @@ import type { Observation, TableStore } from "../tables/table-store.ts"
 import { overlaps } from "../../data/range-set.ts"
 import type { TokenRange } from "../../data/topology.ts"
 
+/** The cost of passing a row that an earlier deletion covers, relative to reporting one. */
+const SHADOWED_ROW = 1 / 16
+
 type Partition = Omit<StoredRow, "bytes" | "at">
 
 export class ObservedWrites implements Observation {
   readonly rows: RowObserver
   readonly #table: TableStore
   readonly #maxDeletedRows: number
+  #deletedRows = 0
   readonly #merge = new PartitionMerge()
   readonly #fragments = new Fragments()
   readonly #merged = new ByteWriter(256)
@@ -62,7 +66,7 @@ export class ObservedWrites implements Observation {
     const partition = { high, low, key }
     if (!this.rows.follows(partition)) return putUpdate(active, bytes, mutation, update, part)
     const address = active.findOrCreate(high, low, key, 0, key.length)
-    this.#merge.work = 0
+    this.#deletedRows = 0
     if ((part & PART.deletions) !== 0 && hasPartitionDeletion(bytes, update)) {
       const deletion = partitionDeletionOf(bytes, update)
       this.#read(partition, EVERY_ROW, () => this.#reportDeletion(partition, deletion))
@@ -97,7 +101,8 @@ export class ObservedWrites implements Observation {
   #reportDeletion(partition: Partition, deletion: Deletion): void {
     const merge = this.#merge
     for (let step = merge.step(); step !== STEP.end; step = merge.step()) {
-      if (merge.work > this.#maxDeletedRows) return this.#lose(partition)
+      this.#deletedRows += step === STEP.row ? 1 : SHADOWED_ROW
+      if (this.#deletedRows > this.#maxDeletedRows) return this.#lose(partition)
       this.#fragments.clear()
       if (step === STEP.row) this.#report(partition, true, deletion)
     }
@@ -128,7 +133,7 @@ export class ObservedWrites implements Observation {
     try {
       merge.open(this.#table.schema)
       // Given the slices, it would skip older deletions, which can still shadow this write.
-      this.#table.addSources(merge, partition.high, partition.low, partition.key)
+      this.#table.addStored(merge, partition.high, partition.low, partition.key)
       merge.begin(slices, false, this.#table)
       report()
     } catch (error) {

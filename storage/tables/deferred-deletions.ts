@@ -70,13 +70,12 @@ export class DeferredDeletions {
    * Defers the deletions of the update at offset `update`, in the mutation at offset `mutation`. `position` is that of
    * its commit log record.
    */
-  add(table: TableSchema, bytes: Buffer, mutation: number, update: number, position: LogPosition): DeferredDeletion {
+  add(table: TableSchema, bytes: Buffer, mutation: number, update: number, position: LogPosition): void {
     const copy = Buffer.from(bytes.subarray(mutation, mutation + readUint32(bytes, mutation)))
     const deletion = new DeferredDeletion(copy, update - mutation, position)
     this.#deferred.add(deletion)
     this.memtable ??= new Memtable(table, null)
     putUpdate(this.memtable, copy, 0, deletion.update, PART.deletions)
-    return deletion
   }
 
   /** Ends the deferral of a deletion. REQUIRES: it has been applied to the table's active memtable. */

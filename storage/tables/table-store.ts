@@ -320,8 +320,13 @@ export class TableStore {
 
   /** A cursor over each memtable and SSTable, newest first. */
   cursors(writtenFrom?: bigint): PartitionCursor[] {
+    const [{ memtable }, stored] = [this.deferred, this.storedCursors(writtenFrom)]
+    return memtable === null ? stored : [new MemtableCursor(memtable), ...stored]
+  }
+
+  /** Like `cursors`, but without deferred deletions. */
+  storedCursors(writtenFrom?: bigint): PartitionCursor[] {
     const memtables = [this.active, ...this.flushing].filter((memtable) => !memtable.isEmpty)
-    if (this.deferred.memtable !== null) memtables.unshift(this.deferred.memtable)
     return [
       ...memtables.map((memtable) => new MemtableCursor(memtable)),
       ...this.sstablesFrom(writtenFrom).map((sstable) => new SSTableCursor(sstable, this.schema)),

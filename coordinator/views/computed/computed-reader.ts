@@ -44,7 +44,6 @@ export class ComputedReader extends ComputingRequest {
     if (known !== undefined && wanted.startsWith(known.prefix)) return known.table
     const prefix = known === undefined ? wanted : ""
     const totals = await readTotals(this, RowCounter.of(view, this.options.schema), prefix)
-    this.charge(totals.bytes)
     if (known === undefined) this.workspace.omittedRows += totals.omitted
     const table = new GroupTable(view)
     await this.drive(table.fill(totals))

@@ -7,7 +7,7 @@ import { backoffMs } from "../../../runtime/scheduled-task.ts"
 import { caughtUp } from "../../requests/catch-up.ts"
 import type { GroupName, GroupTotals } from "../totals/group-totals.ts"
 import type { RowCounter } from "../totals/row-counter.ts"
-import { TotalsAttempt } from "../totals/totals-attempt.ts"
+import { TotalsAttempt, type TotalsQuery } from "../totals/totals-attempt.ts"
 import { TOO_MANY_GROUPS } from "../totals/view-counting.ts"
 import { livePages } from "./base-scan.ts"
 import type { ComputingRequest } from "./computing-request.ts"
@@ -16,7 +16,7 @@ const CONCURRENT_READS = 32
 const FIRST_PAUSE_MS = 2
 const MAX_PAUSE_MS = 100
 
-/** Only the groups whose names begin with `prefix` are complete. Rejects with a RequestError. */
+/** Returns the groups whose names begin with `prefix`, and charges their memory. Rejects with a RequestError. */
 export async function readTotals(
   request: ComputingRequest,
   counter: RowCounter,
@@ -44,9 +44,11 @@ export async function readTotals(
         `Read totals of ${attempt.sections.length - uncounted.length} of ${attempt.sections.length} sections of the ring; reading the rows of ${ranges.length} ranges`,
       )
       // Even after a failure, so that read repair leaves less to the next attempt.
-      await addRows(request, counter, ranges, attempt.totals)
+      request.charge(attempt.totals.bytes)
+      await addRows(request, query, ranges, attempt.totals)
       request.expires(attempt.untilSeconds)
       if (isComplete) return attempt.totals
+      request.charge(-attempt.totals.bytes)
     }
     await clock.sleep(backoffMs(failures, FIRST_PAUSE_MS, MAX_PAUSE_MS))
     await Promise.resolve(caughtUp(totalsCalls.deps, attempt.latestEpoch, MAX_PAUSE_MS)).catch((error: unknown) =>
@@ -57,16 +59,17 @@ export async function readTotals(
 
 async function addRows(
   request: ComputingRequest,
-  counter: RowCounter,
+  { counter, prefix }: TotalsQuery,
   ranges: TokenRange[],
   totals: GroupTotals,
 ): Promise<void> {
   const work = async (): Promise<void> => {
     for (let range = ranges.pop(); range !== undefined; range = ranges.pop()) {
       for await (const rows of livePages(request, counter.base, [{ kind: "range", range }])) {
-        const { bytes } = totals
+        const [{ bytes }, page] = [totals, counter.empty()]
         for (const { token, key, row } of rows)
-          counter.count(totals, { ...token, key: key as Buffer, bytes: rowBytes(row), at: 0 }, request.nowSeconds, 1)
+          counter.count(page, { ...token, key: key as Buffer, bytes: rowBytes(row), at: 0 }, request.nowSeconds, 1)
+        totals.addAll(page, prefix)
         request.charge(totals.bytes - bytes)
       }
     }

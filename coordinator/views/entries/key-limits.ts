@@ -49,7 +49,7 @@ export function checkDerivedKeys(mutations: Buffer, count: number, schema: Pick<
         if (
           table === null ||
           (itemFlags(bytes, from) & FLAG.range) !== 0 ||
-          (mayHaveLongKeys ? table.views.length + table.indexes.length === 0 : !table.views.some(unnests))
+          (mayHaveLongKeys ? table.definedViews.length + table.indexes.length === 0 : !table.definedViews.some(unnests))
         )
           return
         const row = decodeRow(new ByteReader(bytes, from, to))
@@ -92,11 +92,11 @@ function checkIndexes(table: TableSchema, key: Buffer, row: Row): void {
 }
 
 function checkViews(table: TableSchema, key: Buffer, row: Row): void {
-  if (table.views.length === 0) return
+  if (table.definedViews.length === 0) return
   const primaryKey = [...partitionKeyValues(table, key), ...decodeClustering(row.clustering)]
   const columns = [...table.partitionKey, ...table.clustering]
   const values = new Map<number, Uint8Array | undefined>(columns.map(({ id }, index) => [id, primaryKey[index]]))
-  for (const view of table.views) {
+  for (const view of table.definedViews) {
     // An index omits such a row instead, and reads then use the view.
     if (isOfViewIndex(view)) continue
     const shape = viewShape(view)

@@ -16,6 +16,8 @@ import { isUnstored } from "../../../data/view-totals.ts"
 import { findKeyspace } from "../../../cql/catalog/edit.ts"
 import { TOO_MANY_GROUPS } from "../totals/view-counting.ts"
 import type { TotalsAdvice } from "../totals/totals-advice.ts"
+import { successorIn } from "./view-versions.ts"
+import type { TotalsReport } from "../totals/node-totals.ts"
 
 /**
  * Returns a row of system_views.view_status (docs/views/monitoring.md). Times are milliseconds since the Unix
@@ -91,25 +93,32 @@ export function viewStatus(
 
 /** Returns the columns of the same row that concern entries and totals. */
 export function aggregationStatus(
-  { schema, schemaDescriptor }: Snapshot,
+  snapshot: Snapshot,
   view: TableSchema,
   answers: Responses<NodeReport>,
   advice: TotalsAdvice,
 ): Record<string, string | number | null> {
+  const { schema, schemaDescriptor } = snapshot
   const keyspace = findKeyspace(schemaDescriptor, view.keyspace) as KeyspaceDescriptor
-  if (!isUnstored(view))
-    return { aggregation: "entries", totals_bytes: null, advice: advice.of(view, schema, keyspace) }
-  const chain = chainOf(schema, view)
-  const byNode = [...answers.values()].map((answer) => chain.flatMap(({ id }) => answer?.totals?.[id] ?? []))
+  const reportsOf = (version: TableSchema | null): TotalsReport[][] =>
+    [...answers.values()].map((answer) =>
+      (version === null ? [] : chainOf(schema, version)).flatMap(({ id }) => answer?.totals?.[id] ?? []),
+    )
+  const overflows = (version: TableSchema | null): boolean =>
+    reportsOf(version)
+      .flat()
+      .some(({ hasOverflowed }) => hasOverflowed)
+  const successor = successorIn(snapshot, view)
+  const bytes = reportsOf(view).map((reports) => reports.reduce((sum, report) => sum + report.bytes, 0))
+  const stuck = `The new version of ${shownFullName(view)} has too many groups for the memory of totals: cancel job build-${successor?.id}`
   return {
-    aggregation: "totals",
-    totals_bytes: maxOf(
-      byNode.map((reports) => reports.reduce((sum, { bytes }) => sum + bytes, 0)),
-      0,
-    ),
-    advice: byNode.flat().some(({ hasOverflowed }) => hasOverflowed)
-      ? `Materialized view ${shownFullName(view)} ${TOO_MANY_GROUPS}`
-      : null,
+    aggregation: isUnstored(view) ? "totals" : "entries",
+    totals_bytes: isUnstored(view) ? maxOf(bytes, 0) : null,
+    advice: overflows(successor)
+      ? stuck
+      : overflows(view)
+        ? `Materialized view ${shownFullName(view)} ${TOO_MANY_GROUPS}`
+        : advice.of(view, schema, keyspace),
   }
 }
 

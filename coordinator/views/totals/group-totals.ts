@@ -52,8 +52,8 @@ export class GroupTotals {
   omitted = 0
   failures = 0
   bytes = 0
-  /** A sum that includes these totals, and gets every change of them. */
-  sum: GroupTotals | null = null
+  /** The sums that include these totals, and get every change of them. */
+  sums: GroupTotals[] = []
   readonly #newStates: () => Accumulator[]
   /** For each snapshot in progress, the records that the changed groups had at its start. */
   #snapshots: Map<GroupName, Buffer | null>[] = []
@@ -82,13 +82,13 @@ export class GroupTotals {
       this.groups.delete(name)
       this.bytes -= total.bytes
     }
-    this.sum?.add(name, part, sign)
+    for (const sum of this.sums) sum.add(name, part, sign)
   }
 
   addUngrouped(omitted: number, failures: number): void {
     this.omitted += omitted
     this.failures += failures
-    this.sum?.addUngrouped(omitted, failures)
+    for (const sum of this.sums) sum.addUngrouped(omitted, failures)
   }
 
   /** Adds the groups of `other` whose names begin with `prefix`. With `isWhole`, that is a whole name. */

@@ -15,6 +15,8 @@ import { ViewRanges } from "./view-ranges.ts"
 import { TotalsAdvice } from "./totals-advice.ts"
 
 export const MAX_TOTALS_BYTES = 256 << 20
+const POLL_MS = 20
+const EVICTION_ORDER = ["predecessor", "successor", undefined] as const
 
 export interface NodeTotalsDeps extends CountingDeps {
   readonly random: Random
@@ -85,8 +87,13 @@ export class NodeTotals {
   async counted(view: TableId, throttle: JobThrottle): Promise<void> {
     await this.of(view)?.counted(throttle)
   }
-  async allCounted(): Promise<void> {
-    await Promise.all(this.#views.map((view) => view.counted()))
+
+  /** Like `counted`, for a range movement, which does not wait for the views whose builds cannot go on. */
+  async allCounted(shouldContinue: () => boolean): Promise<void> {
+    const awaited = new Set(this.#views)
+    for (const view of awaited) void view.counted().then(() => awaited.delete(view))
+    while (shouldContinue() && [...awaited].some((view) => !view.isHeldBack && !view.hasOverflowed))
+      await this.#deps.clock.sleep(POLL_MS)
   }
 
   #follow(): void {
@@ -104,11 +111,11 @@ export class NodeTotals {
   }
 
   #addViews(): void {
-    const { metadata, clock, random, release } = this.#deps
+    const { metadata, clock, random, release, reportBug } = this.#deps
     const { schema } = metadata.current()
     for (const view of countedViews(schema)) {
       const counter = RowCounter.of(view, schema)
-      const table = this.#tables.get(counter.base.id) ?? new TableTotals(clock, release)
+      const table = this.#tables.get(counter.base.id) ?? new TableTotals(clock, release, reportBug)
       this.#tables.set(counter.base.id, table)
       const ranges = table.views.get(view.id)?.ranges
       if (ranges === undefined) {
@@ -121,11 +128,12 @@ export class NodeTotals {
     }
   }
 
-  /** The largest view gives way, so that a view with too many groups does not slow the others. */
+  /** Hidden versions give way first, and then the largest view, so that one with too many groups does not slow the others. */
   #checkMemory(): void {
-    const sizes = this.#views.map((view) => ({ view, bytes: view.ranges.groupBytes }))
-    if (sizes.reduce((sum, { bytes }) => sum + bytes, 0) > this.#deps.maxBytes)
-      sizes.reduce((a, b) => (b.bytes > a.bytes ? b : a)).view.overflow()
+    const sizes = this.#views.map((view) => ({ view, bytes: view.ranges.groupBytes })).filter(({ bytes }) => bytes > 0)
+    if (sizes.reduce((sum, { bytes }) => sum + bytes, 0) <= this.#deps.maxBytes) return
+    const rankOf = ({ ranges }: ViewCounting): number => EVICTION_ORDER.indexOf(ranges.counter.view.view?.copy)
+    sizes.sort((a, b) => rankOf(a.view) - rankOf(b.view) || b.bytes - a.bytes)[0]?.view.overflow()
   }
 
   get #views(): ViewCounting[] {

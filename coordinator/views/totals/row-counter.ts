@@ -13,7 +13,7 @@ import { groupDepth } from "../../../data/view-groups.ts"
 import type { CellValue } from "../../../data/view-values.ts"
 import { rowPathOf } from "../../../data/view-totals.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
-import { GroupTotals, type Total, groupName } from "./group-totals.ts"
+import { GroupTotals, type Total } from "./group-totals.ts"
 import { decoded, livePart } from "./live-row.ts"
 import { type InputRow, RowStep } from "./row-step.ts"
 
@@ -25,12 +25,12 @@ export class RowCounter {
   readonly view: TableSchema
   readonly base: TableSchema
   readonly #calls: readonly AggregateCall[]
+  readonly #arguments: (Uint8Array | null)[][]
   readonly #reader: RowReader
   readonly #cell: CellValue
   readonly #first: RowStep
   readonly #last: RowStep
   readonly #scope: Scope
-  readonly #groupColumns: number
   readonly #one: Omit<Total, "bytes">
   #totals: GroupTotals
   #sign: Sign = 1
@@ -46,7 +46,8 @@ export class RowCounter {
     const at = (index: number): TableSchema => path.at(index) as TableSchema
     this.view = at(-1)
     this.base = at(0)
-    this.#first = this.#last = new RowStep(schema, at(-2), this.view, () => this.#aggregate())
+    const groupColumns = this.view.partitionKey.length + groupDepth(this.view)
+    this.#first = this.#last = new RowStep(schema, at(-2), this.view, () => this.#aggregate(), groupColumns)
     for (let index = path.length - 4; index >= 0; index -= 2) {
       const next = this.#first
       const step: RowStep = new RowStep(schema, at(index), at(index + 1), () => {
@@ -55,14 +56,14 @@ export class RowCounter {
       this.#first = step
     }
     const columns = inputColumns(this.base, at(1).view as ViewDescriptor)
-    const slots = new Map(columns.map(({ id }, slot) => [id, slot]))
+    const slots = this.base.columnById.map((column) => columns.indexOf(column as ColumnSchema))
     this.#reader = new RowReader(this.base, columns, false)
-    this.#cell = (id) => (slots.has(id) ? this.#reader.value(slots.get(id) as number) : null)
+    this.#cell = (id) => ((slots[id] ?? -1) < 0 ? null : this.#reader.value(slots[id] as number))
     const selection = viewAggregates(this.view, schema)
     const row = { value: (slot: number) => this.#last.value(selection.fetched[slot] as ColumnSchema), cells: () => [] }
     this.#scope = { row, terms: bindTerms(selection, NO_VALUES), aggregates: [], nowSeconds: 0 }
     this.#calls = selection.aggregates
-    this.#groupColumns = this.view.partitionKey.length + groupDepth(this.view)
+    this.#arguments = this.#calls.map((call) => call.arguments.map(() => null))
     this.#one = { rows: 1, failures: 0, states: this.#newStates() }
     this.#totals = this.empty()
   }
@@ -75,7 +76,8 @@ export class RowCounter {
   count(totals: GroupTotals, stored: StoredRow, nowSeconds: number, sign: Sign): StoredRow | null {
     const row = livePart(this.base, stored, nowSeconds)
     if (row === null) return null
-    const [reader, idle] = [this.#reader, this.#totals]
+    const reader = this.#reader
+    const idle = this.#totals
     this.#totals = totals
     this.#sign = sign
     try {
@@ -109,12 +111,15 @@ export class RowCounter {
       for (let index = 0; index < this.#calls.length; index++) {
         const state = part.states[index] as Accumulator
         state.reset()
-        state.add((this.#calls[index] as AggregateCall).arguments.map((each) => each.evaluate(this.#scope)))
+        const call = this.#calls[index] as AggregateCall
+        const values = this.#arguments[index] as (Uint8Array | null)[]
+        for (let at = 0; at < values.length; at++) values[at] = call.arguments[at]?.evaluate(this.#scope) ?? null
+        state.add(values)
       }
     } catch {
       part = FAILED
     }
-    this.#totals.add(groupName(this.#last.key, this.#groupColumns), part, this.#sign)
+    this.#totals.add(this.#last.groups.name, part, this.#sign)
   }
 
   readonly #newStates = (): Accumulator[] => this.#calls.map((call) => call.function.newState() as Accumulator)

@@ -10,12 +10,13 @@ import { encodeClustering } from "../../../data/row-format.ts"
 import type { ColumnSchema, Schema, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
 import { MIN_TOKEN } from "../../../data/token.ts"
 import { RowElements, elementTable } from "../../../data/view-elements.ts"
-import { keyOf, matchesFilters } from "../../../data/view-key.ts"
+import { matchesFilters } from "../../../data/view-key.ts"
 import { type ViewShape, baseColumnOf, conditionColumn, isElement, viewShape } from "../../../data/view-shape.ts"
 import { type CellValue, keyValue } from "../../../data/view-values.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import { isOmitted } from "../entries/omission.ts"
 import { plainRow } from "../entries/plain-row.ts"
+import { GroupKeys } from "./group-keys.ts"
 
 export interface InputRow {
   readonly primaryKey: readonly Buffer[]
@@ -25,8 +26,8 @@ export interface InputRow {
 }
 
 export class RowStep {
-  /** The view key of the current row. */
-  key: readonly Buffer[] = []
+  readonly groups: GroupKeys
+  #key: readonly Buffer[] = []
   #cell: CellValue = () => null
   readonly #schema: Schema
   readonly #base: TableSchema
@@ -36,13 +37,14 @@ export class RowStep {
   readonly #emit: () => void
 
   /** `emit` is called while each row of the view is the current one. */
-  constructor(schema: Schema, base: TableSchema, view: TableSchema, emit: () => void) {
+  constructor(schema: Schema, base: TableSchema, view: TableSchema, emit: () => void, groupColumns = 0) {
     this.#schema = schema
     this.#base = base
     this.#view = view
     this.#shape = viewShape(view)
     this.#condition = conditionColumn(view.descriptor)
     this.#emit = emit
+    this.groups = new GroupKeys(this.#shape, groupColumns)
   }
 
   /** Returns true if the view omits the row. */
@@ -70,7 +72,7 @@ export class RowStep {
 
   value({ id, computed }: ColumnSchema): Buffer | null {
     const view = this.#view
-    if (computed === undefined) return this.key[id] ?? this.#cell(baseColumnOf(view.view as ViewDescriptor, id) ?? -1)
+    if (computed === undefined) return this.#key[id] ?? this.#cell(baseColumnOf(view.view as ViewDescriptor, id) ?? -1)
     return evaluatorOf(
       view,
       computed,
@@ -97,9 +99,9 @@ export class RowStep {
     if (shape.nulls !== null) for (const id of shape.nulls.absent) if (cell(id) !== null) return
     for (const id of shape.nonEmpty)
       if (shape.projections.some((each) => each.view === id && cell(each.base) === null)) return
-    const key = keyOf(base, shape, primaryKey, cell)
+    const key = this.groups.of(base, primaryKey, cell)
     if (key === null) return
-    this.key = key
+    this.#key = key
     this.#cell = cell
     this.#emit()
   }

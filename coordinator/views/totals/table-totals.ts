@@ -10,10 +10,11 @@ import type { RangeTest, RowObserver, StoredRow } from "../../../data/row-observ
 import type { TableId } from "../../../data/schema.ts"
 import type { Token } from "../../../data/topology.ts"
 import type { Clock } from "../../../runtime/clock.ts"
-import { type Buffer, md5 } from "../../../runtime/pure.ts"
+import { Buffer, md5 } from "../../../runtime/pure.ts"
 import { RangeTotals } from "./range-totals.ts"
 import type { RowCounter } from "./row-counter.ts"
 import type { ViewCounting } from "./view-counting.ts"
+import type { ReportBug } from "../../../runtime/bugs.ts"
 
 const SIGNATURE_BYTES = 16
 
@@ -21,8 +22,10 @@ export class TableTotals implements RowObserver {
   readonly views = new Map<TableId, ViewCounting>()
   readonly #clock: Clock
   readonly #release: string
+  readonly #reportBug: ReportBug
 
-  constructor(clock: Clock, release: string) {
+  constructor(clock: Clock, release: string, reportBug: ReportBug) {
+    this.#reportBug = reportBug
     this.#clock = clock
     this.#release = release
   }
@@ -33,7 +36,11 @@ export class TableTotals implements RowObserver {
   }
 
   changed(before: StoredRow | null, after: StoredRow | null): void {
-    for (const { ranges } of this.views.values()) ranges.changed(before, after)
+    try {
+      for (const { ranges } of this.views.values()) ranges.changed(before, after)
+    } catch (error) {
+      this.#failed(error)
+    }
   }
 
   lost(isAffected: RangeTest): void {
@@ -51,7 +58,28 @@ export class TableTotals implements RowObserver {
     return md5(JSON.stringify([this.#release, dropped, types]))
   }
 
-  async save(): Promise<Buffer> {
+  save(): Promise<Buffer> {
+    return this.#encode().catch((error: unknown) => {
+      this.#failed(error)
+      return Buffer.alloc(0)
+    })
+  }
+
+  load(summary: Buffer): void {
+    try {
+      this.#decode(summary)
+    } catch (error) {
+      this.#failed(error)
+    }
+  }
+
+  /** Totals can be counted again, so a bug in them must not stop a write, a flush or a start. */
+  #failed(error: unknown): void {
+    this.lost(() => true)
+    this.#reportBug(error, "keeping totals")
+  }
+
+  async #encode(): Promise<Buffer> {
     const snapshots = [...this.views].flatMap(([id, { ranges }]) => {
       const signature = this.signatureOf(ranges.counter)
       return [...ranges.all].flatMap((each) => (each.scan === null ? { id, signature, steps: each.snapshot() } : []))
@@ -72,7 +100,7 @@ export class TableTotals implements RowObserver {
     return out.view()
   }
 
-  load(summary: Buffer): void {
+  #decode(summary: Buffer): void {
     for (const reader = new ByteReader(summary); reader.remaining > 0;) {
       const ranges = this.views.get(reader.uint32("view"))?.ranges
       const [signature, saved] = [reader.bytes(SIGNATURE_BYTES, "signature"), readSized(reader)]

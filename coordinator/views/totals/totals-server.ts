@@ -46,7 +46,7 @@ export async function serveTotals(deps: ServerDeps, request: TotalsRequest): Pro
 }
 
 /** The totals are as of the request's time, until the next `await`. */
-function sectionsOf({ metadata }: ServerDeps, view: ViewCounting, request: TotalsRequest): Section[] {
+function sectionsOf({ metadata, store }: ServerDeps, view: ViewCounting, request: TotalsRequest): Section[] {
   const snapshot = metadata.current()
   const { id, keyspace } = view.ranges.counter.base
   const isStale =
@@ -54,7 +54,7 @@ function sectionsOf({ metadata }: ServerDeps, view: ViewCounting, request: Total
     request.epoch < Math.max(snapshot.ownersEpoch(keyspace), snapshot.truncationEpoch(id))
   view.advance()
   return request.sections.map(({ range }) => {
-    if (isStale) return "later"
+    if (isStale || store().rows?.isBehind(id) === true) return "later"
     if (view.hasOverflowed) return "overflowed"
     if (view.isDamaged(range)) return "unable"
     const parts = view.ranges.tiling(range)
@@ -106,6 +106,12 @@ async function sum(deps: ServerDeps, view: ViewCounting, request: TotalsRequest 
       await clock.nextSlice()
       if ((startMs = clock.monotonicMs()) > deadlineMs) return refusal(request, "later")
     }
+    const parts = request.prefix === "" ? request.sections.flatMap(({ range }) => view.ranges.tiling(range) ?? []) : []
+    for (const _ of view.ranges.sums.prepare(parts.map(({ totals }) => totals))) {
+      if (!clock.isSliceOver(startMs)) continue
+      await clock.nextSlice()
+      startMs = clock.monotonicMs()
+    }
     return sumWithout(unmatched, deps, view, request)
   } finally {
     listeners.delete(listener)
@@ -132,7 +138,7 @@ function sumWithout(
   }
   const terms =
     request.prefix === ""
-      ? [ranges.sumOf(all), plus, minus]
+      ? [ranges.sums.of(all.map(({ totals }) => totals)), plus, minus]
       : [all.map(({ totals }) => totals), [plus], [minus]].map(wanted)
   const parts = terms.map((totals) => totals.encoded())
   if (parts.reduce((bytes, { length }) => bytes + length, 0) > MAX_MESSAGE_SIZE / 2) {

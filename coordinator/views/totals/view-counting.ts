@@ -63,10 +63,17 @@ export class ViewCounting {
     return this.#deps.clock.monotonicMs() < this.#overflowUntilMs
   }
 
+  /** Whether an operator has paused or slowed the build. */
+  get isHeldBack(): boolean {
+    return this.#throttle !== undefined && (this.#throttle.isPaused || this.#throttle.rate > 0)
+  }
+
   overflow(): void {
     this.#overflowUntilMs = this.#deps.clock.monotonicMs() + OVERFLOW_RETRY_MS
     this.ranges.removeIf(() => true)
-    this.#deps.warn(`Materialized view ${shownFullName(this.ranges.counter.view)} ${TOO_MANY_GROUPS}`)
+    this.#deps.warn(
+      `The totals of ${shownFullName(this.ranges.counter.view)} exceed their memory: see system_views.view_status`,
+    )
   }
 
   /** Looks for uncounted ranges now. */
@@ -110,10 +117,13 @@ export class ViewCounting {
     const missing = wanted.filter((range) => this.ranges.tiling(range) === null)
     for (const [index, range] of missing.entries()) {
       this.#throttle?.reached(index / missing.length)
-      if (await this.#count(range, false)) this.#isUnsaved = true
+      await this.#count(range, false)
     }
     this.#removeUnused()
-    if (waiting > 0 || this.#deps.clock.monotonicMs() >= this.#savedMs + CHECKPOINT_INTERVAL_MS) await this.#save()
+    // A new version that cannot hold its groups must not replace one that works.
+    if (this.hasOverflowed && this.ranges.counter.view.view?.copy === "successor") return
+    if (waiting > 0) await this.#save()
+    else if (this.#deps.clock.monotonicMs() >= this.#savedMs + CHECKPOINT_INTERVAL_MS) void this.#save()
     for (const { resolve } of this.#waiting.splice(0, waiting)) resolve()
     for (const range of wanted) {
       if (this.#isHurried) return
@@ -146,6 +156,7 @@ export class ViewCounting {
           : (this.#throttle?.wait(rows, isWanted) ?? clock.nextSlice()))
       }
       counting.scan = null
+      this.#isUnsaved ||= isWanted()
       return isWanted()
     } finally {
       this.ranges.removeIf((each) => each.scan === scan)
@@ -163,7 +174,8 @@ export class ViewCounting {
   }
 
   async #save(): Promise<void> {
-    if (!this.#isUnsaved || this.#task.isStopped) return
+    if (this.#task.isStopped || this.ranges.all.size === 0) return
+    if (!this.#isUnsaved && this.#rows.isSaved(this.ranges.counter.base.id)) return
     this.#savedMs = this.#deps.clock.monotonicMs()
     this.#isUnsaved = false
     // The store retries a failed flush.

@@ -3,7 +3,7 @@
 import type { RangeTest, StoredRow } from "../../../data/row-observer.ts"
 import { compareTokens, equalTokens, rangeContains } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
-import type { GroupTotals } from "./group-totals.ts"
+import { KeptSums } from "./kept-sums.ts"
 import { FANOUT, branchOf, branchesOf } from "./hash-tree.ts"
 import type { RangeOwner, RangeTotals } from "./range-totals.ts"
 import type { RecentChanges } from "./recent-changes.ts"
@@ -17,8 +17,7 @@ export class ViewRanges implements RangeOwner {
   readonly listeners = new Set<RangeTotals["changed"]>()
   readonly #all = new Set<RangeTotals>()
   readonly #byBranch = Array.from({ length: FANOUT }, (): RangeTotals[] => [])
-  /** The sum that was last read. Writes keep it current, so that the next read need not add up its ranges again. */
-  #sum: { readonly totals: GroupTotals; readonly parts: number } | null = null
+  readonly sums = new KeptSums(() => this.counter.empty())
 
   constructor(counter: RowCounter, changes: RecentChanges) {
     this.counter = counter
@@ -30,13 +29,13 @@ export class ViewRanges implements RangeOwner {
   }
 
   get groupBytes(): number {
-    let bytes = 0
+    let { bytes } = this.sums
     for (const { totals } of this.#all) bytes += totals.bytes
     return bytes
   }
 
   get bytes(): number {
-    let bytes = this.groupBytes + this.changes.bytes + (this.#sum?.totals.bytes ?? 0)
+    let bytes = this.groupBytes + this.changes.bytes
     for (const { hashes, expiring } of this.#all) bytes += hashes.bytes + expiring.bytes
     return bytes
   }
@@ -49,7 +48,7 @@ export class ViewRanges implements RangeOwner {
   removeIf(test: (each: RangeTotals) => boolean): void {
     for (const removed of this.#all) {
       if (!test(removed)) continue
-      if (removed.totals.sum !== null) this.#forgetSum()
+      this.sums.forget(removed.totals)
       this.#all.delete(removed)
       for (const branch of branchesOf(removed.range))
         this.#byBranch[branch] = this.#at(branch).filter((each) => each !== removed)
@@ -98,25 +97,6 @@ export class ViewRanges implements RangeOwner {
       }
     }
     return null
-  }
-
-  /** The result is valid until the next write. */
-  sumOf(parts: readonly RangeTotals[]): GroupTotals {
-    const known = this.#sum
-    if (known?.parts === parts.length && parts.every(({ totals }) => totals.sum === known.totals)) return known.totals
-    this.#forgetSum()
-    const sum = this.counter.empty()
-    for (const { totals } of parts) {
-      sum.addAll(totals)
-      totals.sum = sum
-    }
-    this.#sum = { totals: sum, parts: parts.length }
-    return sum
-  }
-
-  #forgetSum(): void {
-    this.#sum = null
-    for (const { totals } of this.#all) totals.sum = null
   }
 
   #at(branch: number): RangeTotals[] {
