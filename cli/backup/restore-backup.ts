@@ -38,7 +38,7 @@ export interface RestoreResult {
   readonly rows: number
   readonly manifest: BackupManifest
   /** The restored views that every write updates. */
-  readonly views: readonly { readonly keyspace: string; readonly name: string }[]
+  readonly views: readonly Pick<TableDescriptor, "keyspace" | "name" | "unstored">[]
   /** Whether the restore left out replicas that the backup lists as intact. */
   readonly hasFoundDamage: boolean
 }
@@ -110,7 +110,7 @@ export async function restoreTables(
     if (part === null) return { rows, views: immediateViews(manifest) }
     process.stderr.write(omittedViewsWarning(manifest, part, omitted as TableId[]))
     const views = immediateViews(manifest).filter(({ id }) => (added as TableId[]).includes(id))
-    return { rows, views: views.map(({ name }) => ({ keyspace: part.toKeyspace, name })) }
+    return { rows, views: views.map((each) => ({ ...each, keyspace: part.toKeyspace })) }
   } catch (cause) {
     throw new UnfinishedRestoreError((cause as Error).message, { cause })
   }
@@ -146,9 +146,12 @@ function immediateViews({ schema }: BackupManifest): TableDescriptor[] {
   )
 }
 
-/** Waits for each view to be built, verifies it, and yields its name. Throws if a view differs from its base table. */
+/**
+ * Waits for each view to be built. Verifies those that store rows, and yields their names. Throws if a view differs from
+ * its base table.
+ */
 export async function* verifyViews(target: Target, views: RestoreResult["views"]): AsyncGenerator<string> {
-  for (const { keyspace, name } of views) {
+  for (const { keyspace, name, unstored } of views) {
     while (
       (
         await askNode(target, "viewbuildstatus", [
@@ -158,6 +161,7 @@ export async function* verifyViews(target: Target, views: RestoreResult["views"]
       )["isBuilt"] !== true
     )
       await setTimeout(POLL_MS)
+    if (unstored !== undefined) continue
     const view = `${keyspace}.${name}`
     const id = String((await askNode(target, "viewverify", [["view", view]]))["job"])
     let job: JobStatus

@@ -69,8 +69,11 @@ export const CONSOLE_TOOLS: readonly Tool[] = [
           const shown = [own.map(({ key }) => key), lines.map(({ label }) => label), values]
           expect(JSON.stringify(shown)).not.toMatch(INTERNAL_NAME)
           expect(values.filter(({ isStale }) => isStale)).toEqual([])
-          // The join reads this table itself.
-          if (["joined", "with_index"].includes(kind.name) && source === "shops")
+          // The join reads this table itself, and totals store no rows.
+          if (
+            (["joined", "with_index"].includes(kind.name) && source === "shops") ||
+            ["totalled", "joined_totals"].includes(kind.name)
+          )
             expect(notes.join()).toContain(kind.name)
           else
             expect(

@@ -16,6 +16,7 @@ export const KEYSPACE = "crossed"
 const CLASSIC = "SELECT id, shop FROM sales WHERE shop IS NOT NULL AND id IS NOT NULL PRIMARY KEY (shop, id)"
 const JOINED = "SELECT s.id, h.region FROM sales s JOIN shops h ON s.shop = h.id"
 const CQL = "WITH semantics = 'cql'"
+const TOTALS = "WITH aggregation = 'totals'"
 
 /** Each follows those that it selects from. The cluster's default semantics is 'sql'. */
 export const KINDS: readonly Kind[] = [
@@ -71,6 +72,12 @@ export const KINDS: readonly Kind[] = [
     "regrouped",
     "SELECT h.region, avg(s.amount)::int AS mean FROM shops h JOIN sales s ON s.shop = h.id GROUP BY h.region",
     "region,mean 7,23",
+  ),
+  view("totalled", `SELECT paid, count(*) AS n FROM sales GROUP BY paid ${TOTALS}`, "paid,n ,2 5,1"),
+  view(
+    "joined_totals",
+    `SELECT h.region, sum(s.amount) AS total FROM shops h JOIN sales s ON s.shop = h.id GROUP BY h.region ${TOTALS}`,
+    "region,total 7,70",
   ),
   view("united", "SELECT id FROM sales WHERE amount < 20 UNION ALL SELECT id FROM shops", "id 1 1 2"),
   view("subquery", "SELECT id FROM shops WHERE id IN (SELECT shop FROM sales WHERE amount < 20)", "id 1"),

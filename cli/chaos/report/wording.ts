@@ -51,7 +51,8 @@ export function convergenceText(convergence: Convergence): string {
   if (state === "diverged") return `The cluster did not converge: ${problems.join("; ")}.`
   const repair = repairedMutations === 0 ? "" : ` after a repair of ${counted(repairedMutations, "mutation")}`
   const verified = verifiedViews === 0 ? "" : `; ${counted(verifiedViews, "view")} verified`
-  const skipped = skippedViews === 0 ? "" : `; ${counted(skippedViews, "view")} skipped (updated only by REFRESH)`
+  const skipped =
+    skippedViews === 0 ? "" : `; ${counted(skippedViews, "view")} skipped (updated only by REFRESH, or kept as totals)`
   return `Replicas converged${repair}${verified}${skipped}.`
 }
 
