@@ -2,10 +2,11 @@
 // Linux only.
 //
 //   .ci/postgresql npm run bench -- replicated [--rows 1000000,5000000] [--views none,status,top10,summary,category]
-//     [--forms entries,totals] [--engines belvedere,postgres] [--steps burst,steady,missed,crash,join]
+//     [--entries status,top10] [--engines belvedere,postgres] [--steps burst,steady,missed,crash,join]
 //     [--changes 15000] [--profile DIRECTORY]
 //
-// Each view and form starts from a copy of the same loaded cluster, with the view scrub paused. The view "none" stands
+// --views are measured with totals, and --entries with entries.
+// Each starts from a copy of the same loaded cluster, with the view scrub paused. The view "none" stands
 // for the tables alone. A cost is the CPU time of all nodes until they are idle again, and the stored rows that they
 // examined. Every step ends by comparing the view with a model.
 //
@@ -28,7 +29,7 @@ import { printTable } from "./report.ts"
 const OPTIONS = {
   rows: { type: "string", default: "1000000" },
   views: { type: "string", default: "none,status,top10" },
-  forms: { type: "string", default: "entries,totals" },
+  entries: { type: "string", default: "status" },
   engines: { type: "string", default: "belvedere,postgres" },
   steps: { type: "string", default: STEPS.join() },
   changes: { type: "string", default: "15000" },
@@ -38,7 +39,7 @@ const OPTIONS = {
 export async function benchReplicated(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
   const views = chosen(values.views, ["none", ...Object.keys(VIEWS)])
-  const forms = chosen(values.forms, ["entries", "totals"])
+  const withEntries = chosen(values.entries, Object.keys(VIEWS))
   const engines = chosen(values.engines, ["belvedere", "postgres"])
   const steps = chosen(values.steps, STEPS)
   for (const rows of values.rows.split(",").map(Number)) {
@@ -61,7 +62,8 @@ export async function benchReplicated(args: readonly string[]): Promise<void> {
           columns.set(`${view} postgres`, { "build s": seconds })
       if (!engines.includes("belvedere")) continue
       await ShopNodes.use(loaded, null, (nodes) => nodes.load(new Shop(rows)))
-      for (const view of views) for (const form of view === "none" ? [""] : forms) await measure(view, form)
+      for (const view of views) await measure(view, view === "none" ? "" : "totals")
+      for (const view of withEntries) await measure(view, "entries")
     } finally {
       rmSync(directory, { recursive: true })
       print(rows, columns)
