@@ -118,6 +118,11 @@ export const KINDS: readonly Kind[] = [
 export const TABLES = KINDS.filter(({ type }) => type === "TABLE")
 export const VIEWS = KINDS.filter(({ type }) => type !== "TABLE")
 
+/** Such a view stores no copy of its tables' rows. */
+export function hasTotals({ create }: Kind): boolean {
+  return create.some((statement) => statement.endsWith(TOTALS))
+}
+
 export function script(statements: readonly string[]): string {
   return statements.map((statement) => `${statement};\n`).join("")
 }
