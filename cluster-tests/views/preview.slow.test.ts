@@ -75,7 +75,7 @@ test("memory is bounded, and failed or abandoned previews give it back", async (
     )
     const outcomes = await cluster.wait(Promise.all(all))
     expect(outcomes).toContain("ok")
-    expect(outcomes.at(-1)).toContain("Other previews")
+    expect(outcomes.at(-1)).toContain("Other requests are using this node's memory")
   }
 })
 
