@@ -56,12 +56,12 @@ test.each(SIZES)("builds, changes, crashes and a new node, with %i rows", async 
     [...sales.amounts.keys()]
       .map((id) => tokenOf(Buffer.from([0, 0, id >> 8, id])))
       .filter(({ high, low }) => ranges.some((range) => rangeContains(range, high, low))).length
-  const before = rangesOf(1).map((range) => JSON.stringify(range))
+  const oldEnds = rangesOf(1).map(({ end }) => JSON.stringify(end))
   const counted = [1, 2, 3].map((node) => {
     const observable = cluster.node(node).store.rows!
     const [scan, ranges] = [observable.scan.bind(observable), [] as string[]]
     observable.scan = (table, range, after, ...rest) => {
-      if (after === null) ranges.push(JSON.stringify(range))
+      if (after === null) ranges.push(JSON.stringify(range.end))
       return scan(table, range, after, ...rest)
     }
     return ranges
@@ -69,8 +69,8 @@ test.each(SIZES)("builds, changes, crashes and a new node, with %i rows", async 
   const joining = await sales.examined(() => cluster.restart(4).then(() => untilMembers(cluster, 4)))
   expect(joining[3]).toBeLessThanOrEqual(rowsIn(rangesOf(4)))
   for (const ranges of counted) {
-    // The other nodes count only the parts of the ranges that the new tokens have split, once.
-    expect(ranges.filter((range) => before.includes(range))).toEqual([])
+    // The other nodes count only the ranges that end at a new token, once.
+    expect(ranges.filter((end) => oldEnds.includes(end))).toEqual([])
     expect(new Set(ranges).size).toBe(ranges.length)
   }
   expect(await sales.examined(() => sales.check(4, { consistency: CONSISTENCY.all }))).toEqual([0, 0, 0, 0])

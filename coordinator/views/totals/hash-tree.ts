@@ -108,16 +108,16 @@ export class HashTree {
     return bytesOfInts(ints.subarray(0, length))
   }
 
-  load(encoded: Buffer): void {
+  addEncoded(encoded: Buffer, sign: Sign): void {
     const ints = intsOfBytes(encoded)
     for (let at = 0; at < ints.length; at += NODE_INTS + 1) {
       const place = ints[at] as number
       addNode(
         this.#nodesOf(place >> 16),
         place & 0xffff,
-        ints[at + 1] as number,
-        ints[at + 2] as number,
-        ints[at + 3] as number,
+        sign * (ints[at + 1] as number),
+        sign * (ints[at + 2] as number),
+        sign * (ints[at + 3] as number),
       )
     }
   }

@@ -6,7 +6,7 @@
 import { type Sign, readSized, writeSized } from "../../../cql/functions/accumulators.ts"
 import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
 import type { StoredRow } from "../../../data/row-observer.ts"
-import { readRange, writeRange } from "../../../data/token.ts"
+import { rangeContains, readRange, writeRange } from "../../../data/token.ts"
 import type { TokenRange } from "../../../data/topology.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import { ExpiringRows } from "./expiring-rows.ts"
@@ -56,7 +56,7 @@ export class RangeTotals {
     loaded.scan = null
     loaded.expiring.fromSeconds = reader.uint32("start of the window")
     loaded.expiring.untilSeconds = reader.uint32("end of the window") || Infinity
-    loaded.hashes.load(readSized(reader))
+    loaded.hashes.addEncoded(readSized(reader), 1)
     loaded.totals.addEncoded(readSized(reader), 1)
     while (reader.remaining > 0)
       loaded.expiring.add({
@@ -67,6 +67,22 @@ export class RangeTotals {
         at: 0,
       })
     return loaded
+  }
+
+  /** Returns the totals of `range`, which is this range without `parts`. REQUIRES: all are counted, and were just advanced. */
+  without(parts: readonly RangeTotals[], range: TokenRange): RangeTotals {
+    const rest = new RangeTotals(this.#owner, range, this.#countedSeconds, this.#nowSeconds)
+    rest.scan = null
+    for (const term of [this, ...parts]) {
+      term.moveTo(this.#nowSeconds)
+      rest.totals.addEncoded(term.totals.encoded(), term === this ? 1 : -1)
+      rest.hashes.addEncoded(term.hashes.encoded(), term === this ? 1 : -1)
+    }
+    rest.expiring.fromSeconds = this.expiring.fromSeconds
+    rest.expiring.untilSeconds = this.expiring.untilSeconds
+    for (const copy of this.expiring.copies)
+      if (rangeContains(range, copy.high, copy.low)) rest.expiring.add(rowOfCopy(copy))
+    return rest
   }
 
   get isDue(): boolean {

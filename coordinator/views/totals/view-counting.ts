@@ -15,6 +15,7 @@ import type { RangeScan } from "./range-scan.ts"
 import { RangeTotals } from "./range-totals.ts"
 import type { ViewRanges } from "./view-ranges.ts"
 import { unwrapPlaced } from "../state/range-job.ts"
+import { compareTokens } from "../../../data/token.ts"
 
 const DOING = "Counting totals"
 const PERIOD_MS = 1000
@@ -115,9 +116,12 @@ export class ViewCounting {
     // A range that is being streamed is counted afterwards, when the move asks for it.
     const wanted = this.#owned(waiting > 0 ? "write" : "read").filter((range) => !this.isDamaged(range))
     const missing = wanted.filter((range) => this.ranges.tiling(range) === null)
+    missing.sort((a, b) => compareTokens(a.start, b.start))
     for (const [index, range] of missing.entries()) {
       this.#throttle?.reached(index / missing.length)
-      await this.#count(range, false)
+      this.advance()
+      if (this.ranges.addRest(range)) this.#isUnsaved = true
+      else await this.#count(range, false)
     }
     this.#removeUnused()
     // A new version that cannot hold its groups must not replace one that works.

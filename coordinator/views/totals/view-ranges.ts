@@ -99,6 +99,18 @@ export class ViewRanges implements RangeOwner {
     return null
   }
 
+  /** Adds the last part of a split range by subtraction. Returns false unless the whole and its other parts are counted. */
+  addRest(range: TokenRange): boolean {
+    for (const whole of this.#at(branchOf(range.end))) {
+      if (whole.scan !== null || !equalTokens(whole.range.end, range.end)) continue
+      const parts = this.tiling({ start: whole.range.start, end: range.start })
+      if (parts === null) continue
+      this.add(whole.without(parts, range))
+      return true
+    }
+    return false
+  }
+
   #at(branch: number): RangeTotals[] {
     return this.#byBranch[branch] as RangeTotals[]
   }
