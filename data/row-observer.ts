@@ -48,8 +48,8 @@ export interface ObservableRows {
     limit: number,
     visit: (row: StoredRow) => void,
   ): RowPosition | null
-  /** Whether a large deletion from before the restart, which may have been acknowledged, has yet to be reported. */
-  isBehind(table: TableId): boolean
+  /** A large deletion may be acknowledged before it is reported. If there are any, resolves once the present ones are. */
+  unreported(table: TableId): Promise<void> | null
   /** Whether a restart would find a summary. */
   isSaved(table: TableId): boolean
   /** Stores the summary now, which flushes the table. */

@@ -10,6 +10,7 @@ import { compact, pass, repair } from "../simulated/purging.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { ModelledClient, QUERY, TABLE, attempt, insist } from "./modelled-client.ts"
 import { Sales, TOTALS } from "./sales.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 
 const GRACE_SECONDS = 3600
 const STEPS = 10
@@ -129,4 +130,29 @@ test("a row that arrives between the comparison and the sum does not come back w
   expect(held).toHaveLength(2)
   for (const release of held) release()
   expect((await cluster.wait(reading)).rows[0]![0]!.readInt32BE()).toBe(10)
+})
+
+test("a read sees a large deletion that was acknowledged before its view updates were derived", async () => {
+  const sales = await Sales.start(1500, { nodes: 1, sizes: { ...DEFAULT_SIZES, rowsPerChunk: 1 } }, 1)
+  await sales.session.run("CREATE MATERIALIZED VIEW k.stored AS SELECT * FROM sales PRIMARY KEY (id, shop)")
+  await sales.create()
+  await sales.session.run("DELETE FROM k.sales WHERE shop = 0")
+  expect(sales.cluster.node(1).store.deferredDeletionCount!()).toBe(1)
+  sales.amounts.clear()
+  await sales.check()
+})
+
+test("a row that one replica purges after the read's second counts once", async () => {
+  const sales = await Sales.start(2, {}, 1)
+  const { session, cluster } = sales
+  await session.run("ALTER TABLE k.sales WITH gc_grace_seconds = 1")
+  await sales.create()
+  await sales.write(2, 3, "USING TTL 2")
+  const nowSeconds = Math.floor(cluster.simulation.clock.nowMicros() / 1e6)
+  await pass(cluster, 300, 2)
+  await operate(cluster, 1, "repair", { keyspace: "k" })
+  await cluster.sleep(10_000)
+  await operate(cluster, 1, "compact", { keyspace: "k" })
+  await session.writeBypassingViews(sales.insert(3), [2, 3])
+  await sales.check(1, { consistency: CONSISTENCY.all, nowSeconds })
 })

@@ -1,5 +1,5 @@
 // What users can do with a view that has totals, and what they are told.
-import { expect, test } from "vitest"
+import { expect, onTestFinished, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { securedNode } from "../simulated/secured-node.ts"
 import { SubscriberCopy } from "../simulated/subscriber-copy.ts"
@@ -7,6 +7,7 @@ import { valuesOf } from "../simulated/view-session.ts"
 import { BY_STATUS, QUORUM, Sales, TOTALS } from "./sales.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { startOperation, untilMembers } from "../simulated/members.ts"
+import { TotalsAdvice } from "../../coordinator/views/totals/totals-advice.ts"
 
 const TOP = "SELECT status, sum(amount) AS spent FROM sales GROUP BY status ORDER BY spent DESC LIMIT 2"
 
@@ -169,4 +170,38 @@ test("a slowed build does not hold up a range movement", async () => {
   await untilMembers(sales.cluster, 3)
   expect(sales.cluster.table("k", "v$new")).toBeDefined()
   await sales.check()
+})
+
+test("the advice, which counts groups, goes only to a role that sees the rows", async () => {
+  const { ask } = await securedNode({}, { hasViewExtensions: true })
+  const advice = vi.spyOn(TotalsAdvice.prototype, "of").mockReturnValue("about 2 groups")
+  onTestFinished(() => advice.mockRestore())
+  for (const text of [
+    "CREATE KEYSPACE m WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+    "CREATE TABLE m.sales (id int PRIMARY KEY, status int, amount int)",
+    "CREATE ROLE designer WITH LOGIN = true",
+    "GRANT ALTER ON KEYSPACE m TO designer",
+  ])
+    await ask("cassandra", text)
+  const told = async (name: string): Promise<boolean[]> => {
+    const create = `CREATE MATERIALIZED VIEW m.${name} AS ${BY_STATUS}`
+    const answers = [valuesOf(await ask("designer", `EXPLAIN ${create}`)), (await ask("designer", create)).warnings]
+    return answers.map((each) => JSON.stringify(each).includes("2 groups"))
+  }
+  expect(await told("v")).toEqual([false, false])
+  await ask("cassandra", "GRANT SELECT ON KEYSPACE m TO designer")
+  expect(await told("w")).toEqual([true, true])
+})
+
+test("the limit of memory holds while a count is stuck", async () => {
+  const sales = await Sales.start(0, { nodes: 1, configure: () => ({ tuning: { maxTotalsBytes: 3000 } }) })
+  let ranges = 0
+  sales.cluster.node(1).store.rows!.prefetch = () => (++ranges > 2 ? new Promise(() => {}) : undefined)
+  await sales.session.run(
+    `CREATE MATERIALIZED VIEW k.v AS SELECT amount, count(*) FROM sales GROUP BY amount ${TOTALS}`,
+  )
+  await sales.cluster.simulation.run(() => ranges > 2, { maxMs: 10_000 })
+  await sales.write(0, 100)
+  await sales.cluster.sleep(2000)
+  expect((await sales.session.status())["advice"]).toContain("too many groups")
 })

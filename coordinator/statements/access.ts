@@ -100,6 +100,15 @@ export class Access {
     return true
   }
 
+  /** Whether the client may learn figures that derive from the tables' real values. */
+  seesRows(client: ClientState, tables: readonly TableSchema[]): boolean {
+    const role = this.roleOf(client)
+    const sees = (table: TableSchema): boolean =>
+      role.mayOnTable("SELECT", table) &&
+      (role.mayOnTable("UNMASK", table) || table.columns.every(({ mask }) => mask === undefined))
+    return !this.#deps.hasPermissions || role.isSuper || tables.every(sees)
+  }
+
   /** Like `check`, for a schema statement. */
   checkSchema(client: ClientState, plan: SchemaPlan, { schema, schemaDescriptor }: Snapshot): void {
     const role = this.roleOf(client)

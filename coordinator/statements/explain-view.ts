@@ -15,6 +15,7 @@ import { evaluateSchema } from "./schema-execution.ts"
 import { type ViewGuarantee, guaranteeOf } from "../../data/view-guarantee.ts"
 import { successorOf, withSwitched } from "../../cql/views/stored/versions.ts"
 import { findTable } from "../../cql/catalog/edit.ts"
+import { rootsOf } from "../../data/stages.ts"
 
 const PROMISES: Readonly<Record<ViewGuarantee, string>> = {
   asynchronous: "a read may miss recent writes, unless it follows WAIT FOR VIEW",
@@ -58,7 +59,8 @@ export async function explainView(
     const guarantee = guaranteeOf(view, schema)
     out.add("guarantee", view, `${guarantee}: ${PROMISES[guarantee]}`)
     const advice = deps.totalsAdvice.of(view, schema, keyspaces[0] as KeyspaceDescriptor)
-    if (advice !== null) out.add("warning", null, advice)
+    if (advice !== null && access?.seesRows(reply.client, rootsOf(view, schema)) !== false)
+      out.add("warning", null, advice)
   }
   for (const warning of warnings) out.add("warning", null, warning)
   out.check(null, (checked) => guardrails?.statement(prepared, options, checked))

@@ -31,6 +31,7 @@ import { checkReadersKept } from "./replaced-permissions.ts"
 import { proposeDerived } from "../cluster/propose-derived.ts"
 import type { TotalsAdvice } from "../views/totals/totals-advice.ts"
 import { findKeyspace } from "../../cql/catalog/edit.ts"
+import { rootsOf } from "../../data/stages.ts"
 
 export interface SchemaExecutionDeps {
   readonly metadata: ClusterMetadata
@@ -102,15 +103,23 @@ export async function executeSchema(
   if (event.target === "KEYSPACE")
     for (const warning of sharedMachineWarnings(metadata.current(), [event.keyspace])) addWarning(reply, warning)
   const advice =
-    event.change === "CREATED" && event.target === "TABLE" ? adviceFor(deps, event.keyspace, event.name ?? "") : null
+    event.change === "CREATED" && event.target === "TABLE"
+      ? adviceFor(deps, reply, event.keyspace, event.name ?? "")
+      : null
   if (advice !== null) addWarning(reply, advice)
   reply.schemaChange(event)
 }
 
-function adviceFor({ metadata, totalsAdvice }: SchemaExecutionDeps, keyspaceName: string, name: string): string | null {
+function adviceFor(
+  { metadata, totalsAdvice, access }: SchemaExecutionDeps,
+  { client }: Reply,
+  keyspaceName: string,
+  name: string,
+): string | null {
   const { schema, schemaDescriptor } = metadata.current()
   const [table, keyspace] = [schema.table(keyspaceName, name), findKeyspace(schemaDescriptor, keyspaceName)]
-  return (table && keyspace && totalsAdvice?.of(table, schema, keyspace)) ?? null
+  const advice = table && keyspace && totalsAdvice?.of(table, schema, keyspace)
+  return advice && access?.seesRows(client, rootsOf(table, schema)) !== false ? advice : null
 }
 
 /**

@@ -30,22 +30,17 @@ export class ObservedRows implements ObservableRows {
   readonly #state: StoreState
   readonly #files: TableFiles
   readonly #table: (id: TableId) => TableStore
-  readonly #behind = new Set<TableId>()
   readonly #merge = new PartitionMerge()
 
   constructor(state: StoreState, files: TableFiles, table: (id: TableId) => TableStore) {
     this.#state = state
     this.#files = files
     this.#table = table
-    for (const { id, deferred } of state.tables.values()) {
-      if (deferred.all.length === 0) continue
-      this.#behind.add(id)
-      void deferred.settled().then(() => this.#behind.delete(id))
-    }
   }
 
-  isBehind(id: TableId): boolean {
-    return this.#behind.has(id)
+  unreported(id: TableId): Promise<void> | null {
+    const { deferred } = this.#table(id)
+    return deferred.memtable && deferred.settled()
   }
 
   isSaved(id: TableId): boolean {

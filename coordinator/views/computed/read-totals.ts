@@ -23,7 +23,7 @@ export async function readTotals(
   prefix: GroupName,
 ): Promise<GroupTotals> {
   const { clock, totalsCalls, consistency, trace } = request.options
-  const query = { counter, prefix, consistency, nowSeconds: request.nowSeconds }
+  const query = { counter, prefix, consistency, nowSeconds: request.nowSeconds, charge: request.charge.bind(request) }
   // Replicas count faster than this node could scan, but their count may be paused, or be lost again and again.
   const scanBelowMs = request.leftMs / 3
   for (let failures = 1; ; failures++) {
@@ -44,7 +44,6 @@ export async function readTotals(
         `Read totals of ${attempt.sections.length - uncounted.length} of ${attempt.sections.length} sections of the ring; reading the rows of ${ranges.length} ranges`,
       )
       // Even after a failure, so that read repair leaves less to the next attempt.
-      request.charge(attempt.totals.bytes)
       await addRows(request, query, ranges, attempt.totals)
       request.expires(attempt.untilSeconds)
       if (isComplete) return attempt.totals

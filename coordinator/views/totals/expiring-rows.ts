@@ -66,6 +66,10 @@ export class ExpiringRows {
     if (this.bytes > this.#maxBytes) this.#halve()
   }
 
+  has(row: StoredRow): boolean {
+    return this.#copies.size > 0 && this.#copies.has(this.#nameOf(row))
+  }
+
   /** Removes the copy that has this row's primary key, and returns it. It may have cells that were purged since. */
   take(row: StoredRow): StoredRow | null {
     if (this.#copies.size === 0) return null

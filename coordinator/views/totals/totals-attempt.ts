@@ -30,6 +30,8 @@ export interface TotalsQuery {
   readonly prefix: GroupName
   readonly consistency: Consistency
   readonly nowSeconds: number
+  /** Accounts for memory, or gives it back. Throws a RequestError at the limit. */
+  charge(bytes: number): void
 }
 
 export class TotalsAttempt {
@@ -108,9 +110,12 @@ export class TotalsAttempt {
       })
       if (!isReady(response)) return false
       for (const [index, each] of own.entries()) leaves.get(each)?.push(intsOfBytes(response.parts[index] as Buffer))
+      for (const { length } of response.parts) this.#query.charge(length)
       return true
     }
-    if (!(await Promise.all([...byReplica(agreements)].map(ask))).every(Boolean)) return false
+    const answered = await Promise.all([...byReplica(agreements)].map(ask))
+    for (const { byteLength } of [...leaves.values()].flat()) this.#query.charge(-byteLength)
+    if (!answered.every(Boolean)) return false
     for (const [agreement, all] of leaves) agreement.compare(round, all)
     return true
   }
@@ -125,7 +130,9 @@ export class TotalsAttempt {
       prefix: this.#query.prefix,
     })
     if (!isReady(response)) return false
+    const { bytes } = this.totals
     for (const [index, part] of response.parts.entries()) this.totals.addEncoded(part, index < 2 ? 1 : -1)
+    this.#query.charge(this.totals.bytes - bytes)
     this.untilSeconds = Math.min(this.untilSeconds, response.untilSeconds ?? Infinity)
     return true
   }

@@ -1,6 +1,6 @@
 // A replica's side of a read of totals (totals-messages.ts).
 import { minOf } from "../../../data/arrays.ts"
-import type { ObservableRows, StoredRow } from "../../../data/row-observer.ts"
+import type { ObservableRows } from "../../../data/row-observer.ts"
 import { groupDepth } from "../../../data/view-groups.ts"
 import { MAX_MESSAGE_SIZE } from "../../../runtime/network.ts"
 import { Buffer } from "../../../runtime/pure.ts"
@@ -19,12 +19,14 @@ import {
 } from "./hash-tree.ts"
 import { type RowCopy, livePart, rowOfCopy } from "./live-row.ts"
 import type { NodeTotals } from "./node-totals.ts"
-import { RangeScan, indexOfRange } from "./range-scan.ts"
+import { indexOfRange } from "./range-scan.ts"
 import type { RangeTotals } from "./range-totals.ts"
 import type { Change } from "./recent-changes.ts"
 import type { RowCounter } from "./row-counter.ts"
 import type { HashRequest, Readiness, SumRequest, TotalsRequest, TotalsResponse } from "./totals-messages.ts"
 import type { CountingDeps, ViewCounting } from "./view-counting.ts"
+import { resultWithin } from "../../../runtime/clock.ts"
+import { UnmatchedCount } from "./unmatched-count.ts"
 
 export type ServerDeps = Pick<CountingDeps, "metadata" | "store" | "clock" | "sizes"> & { readonly totals: NodeTotals }
 
@@ -42,11 +44,18 @@ export async function serveTotals(deps: ServerDeps, request: TotalsRequest): Pro
   await caughtUp(deps, request.epoch, request.timeoutMs)
   const view = deps.totals.of(request.view)
   if (view === null) return refusal(request, "unable")
-  return request.kind === "hashes" ? hashes(deps, view, request) : sum(deps, view, request)
+  if (request.kind === "sum") return sum(deps, view, request)
+  const reporting = deps
+    .store()
+    .rows?.unreported(view.ranges.counter.base.id)
+    ?.then(() => true)
+  if (reporting && !(await resultWithin(deps.clock, request.timeoutMs / 2, reporting, false)))
+    return refusal(request, "later")
+  return hashes(deps, view, request)
 }
 
 /** The totals are as of the request's time, until the next `await`. */
-function sectionsOf({ metadata, store }: ServerDeps, view: ViewCounting, request: TotalsRequest): Section[] {
+function sectionsOf({ metadata }: ServerDeps, view: ViewCounting, request: TotalsRequest): Section[] {
   const snapshot = metadata.current()
   const { id, keyspace } = view.ranges.counter.base
   const isStale =
@@ -54,7 +63,7 @@ function sectionsOf({ metadata, store }: ServerDeps, view: ViewCounting, request
     request.epoch < Math.max(snapshot.ownersEpoch(keyspace), snapshot.truncationEpoch(id))
   view.advance()
   return request.sections.map(({ range }) => {
-    if (isStale || store().rows?.isBehind(id) === true) return "later"
+    if (isStale) return "later"
     if (view.hasOverflowed) return "overflowed"
     if (view.isDamaged(range)) return "unable"
     const parts = view.ranges.tiling(range)
@@ -87,14 +96,14 @@ async function sum(deps: ServerDeps, view: ViewCounting, request: TotalsRequest 
   const { clock, sizes } = deps
   const { counter, listeners } = view.ranges
   const rows = deps.store().rows as ObservableRows
-  const unmatched = counter.empty()
-  const scan = new RangeScan(counter.base, request.sections.flatMap(unmatchedRanges))
-  const add = (row: StoredRow): void => void counter.count(unmatched, row, request.nowSeconds, 1)
-  const listener: RangeTotals["changed"] = (before, after) => {
-    if (!scan.hasPassed((before ?? after) as StoredRow)) return
-    if (after !== null) add(after)
-    if (before !== null) counter.count(unmatched, before, request.nowSeconds, -1)
-  }
+  const partsNow = (): RangeTotals[] => request.sections.flatMap(({ range }) => view.ranges.tiling(range) ?? [])
+  const unmatched = new UnmatchedCount(
+    counter,
+    request.sections.flatMap(unmatchedRanges),
+    partsNow(),
+    request.nowSeconds,
+  )
+  const { scan, add, changed: listener } = unmatched
   let startMs = clock.monotonicMs()
   const deadlineMs = startMs + request.timeoutMs
   listeners.add(listener)
@@ -106,13 +115,13 @@ async function sum(deps: ServerDeps, view: ViewCounting, request: TotalsRequest 
       await clock.nextSlice()
       if ((startMs = clock.monotonicMs()) > deadlineMs) return refusal(request, "later")
     }
-    const parts = request.prefix === "" ? request.sections.flatMap(({ range }) => view.ranges.tiling(range) ?? []) : []
+    const parts = request.prefix === "" ? partsNow() : []
     for (const _ of view.ranges.sums.prepare(parts.map(({ totals }) => totals))) {
       if (!clock.isSliceOver(startMs)) continue
       await clock.nextSlice()
       startMs = clock.monotonicMs()
     }
-    return sumWithout(unmatched, deps, view, request)
+    return sumWithout(unmatched.totals, deps, view, request)
   } finally {
     listeners.delete(listener)
   }

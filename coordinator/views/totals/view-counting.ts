@@ -7,7 +7,7 @@ import { overlaps } from "../../../data/range-set.ts"
 import type { ObservableRows } from "../../../data/row-observer.ts"
 import type { TokenRange } from "../../../data/topology.ts"
 import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
-import type { Clock } from "../../../runtime/clock.ts"
+import type { Clock, Timer } from "../../../runtime/clock.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import type { JobThrottle } from "../state/job-throttle.ts"
@@ -40,6 +40,8 @@ export class ViewCounting {
   readonly #deps: CountingDeps
   readonly #checkMemory: () => void
   readonly #task: ScheduledTask
+  /** Apart from the task, because writes add groups even while a build is paused. */
+  readonly #upkeep: Timer
   /** Those who wait for a whole pass, oldest first. */
   readonly #waiting: { readonly resolve: () => void; readonly throttle: JobThrottle | undefined }[] = []
   #isHurried = false
@@ -55,6 +57,10 @@ export class ViewCounting {
       reportBug: deps.reportBug,
       doing: DOING,
       periodMs: PERIOD_MS,
+    })
+    this.#upkeep = deps.clock.every(PERIOD_MS, () => {
+      this.advance()
+      checkMemory()
     })
     this.#divideRoom()
   }
@@ -91,6 +97,7 @@ export class ViewCounting {
 
   stop(): void {
     this.#task.stop()
+    this.#deps.clock.cancel(this.#upkeep)
     this.ranges.removeIf(({ scan }) => scan !== null)
     for (const { resolve } of this.#waiting.splice(0)) resolve()
   }
@@ -111,7 +118,6 @@ export class ViewCounting {
     const waiting = this.#waiting.length
     this.#isHurried = false
     this.advance()
-    this.#checkMemory()
     this.#divideRoom()
     // A range that is being streamed is counted afterwards, when the move asks for it.
     const wanted = this.#owned(waiting > 0 ? "write" : "read").filter((range) => !this.isDamaged(range))
