@@ -214,6 +214,21 @@ test("a scan at QUORUM examines no history, even if a replica still shows a row 
   expect(await costOf(2)).toBeLessThan(25)
 })
 
+test("a join repairs a row that each replica shows, but that their deletions remove together", async () => {
+  const session = await ViewSession.start(1, { nodes: 2 }, 2)
+  await session.run("CREATE TABLE k.q (p int, c int, a int, b int, PRIMARY KEY (p, c))")
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT q.p, q.c, t.b FROM k.t t JOIN k.q q ON q.p = t.p")
+  await session.run("WAIT FOR VIEW k.v")
+  for (const read of ["SELECT * FROM k.v", "SELECT * FROM k.v WHERE p = 0"]) {
+    await session.run("UPDATE k.q SET a = 1, b = 1 WHERE p = 0 AND c = 0")
+    await session.writeBypassingViews("DELETE a FROM k.q WHERE p = 0 AND c = 0", [1])
+    await session.writeBypassingViews("DELETE b FROM k.q WHERE p = 0 AND c = 0", [2])
+    expect(await session.rows(read, ONE)).toHaveLength(1)
+    expect(await session.rows(read)).toEqual([])
+    for (const node of [1, 2]) expect(await session.rows(read, ONE, node)).toEqual([])
+  }
+})
+
 forSeeds(
   "reads that omit collections",
   { all: 4, sample: [1] },

@@ -9,7 +9,7 @@ export interface MergedRow {
   readonly row: Row
   readonly bytes: Buffer
   readonly live: boolean
-  /** Whether the row is live, but a replica may have omitted data that changes it (ReadOmissions). */
+  /** Whether omitted data (ReadOmissions) may change what the row shows, or be needed for its read repair. */
   readonly isDisputed: boolean
 }
 

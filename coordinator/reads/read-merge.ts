@@ -241,7 +241,8 @@ class Merger {
     } else row = mergeRows(versions, covering)
     if (row === null) return null
     const live = isRowLive(table, merged.key, row, nowSeconds)
-    return { row, bytes: rowBytes(row), live, isDisputed: live && !isAgreed }
+    // Live versions of a table's row can merge into a dead one, and only the lookup repairs them.
+    return { row, bytes: rowBytes(row), live, isDisputed: !isAgreed && (live || table.kind !== "view") }
   }
 }
 
