@@ -1,9 +1,10 @@
 // Compares SELECTs whose replicas omit hidden view entries or unselected collections with the same SELECTs without
 // omissions, while replicas differ, data expires, and files are flushed, compacted and lost.
-import { afterEach, expect, test, vi } from "vitest"
+import { afterEach, beforeEach, expect, test, vi } from "vitest"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { ReadReconciler } from "../../coordinator/reads/read-reconciler.ts"
 import { VERB } from "../../coordinator/requests/messages.ts"
+import { Scrubber } from "../../coordinator/views/scrub/scrubber.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { CommandSink, RequestObserver } from "../../cql/request-observer.ts"
 import { SelectPlan } from "../../cql/select/run/select-plan.ts"
@@ -34,6 +35,8 @@ const SETS = "CREATE TABLE k.s (p int, c int, a int, e set<int>, m map<int, int>
 /** The comparisons need requests that succeed, so these histories inject their own faults. */
 const { diskReads: _reads, sizes: _sizes, sync: _sync, ...KNOBS } = FAULT_FREE_KNOBS
 
+// A background scrub could repair a replica between two reads that are compared, so the histories run their own.
+beforeEach(() => void vi.spyOn(Scrubber.prototype, "start").mockReturnValue())
 afterEach(() => void vi.restoreAllMocks())
 
 const numbers = (count: number): string => Array.from({ length: count }, (_, index) => index).join()
@@ -116,6 +119,7 @@ forSeeds(
       if (round % 6 === 5) {
         feed()
         await session.run("WAIT FOR VIEW k.v")
+        if (round > 6) await scrub(session.cluster, "v", true)
         feed = isolateWrites(session, 2 + random.below(2))
       }
       for (let count = round === 0 ? 60 : 8; count > 0; count--) {
@@ -171,6 +175,7 @@ forSeeds(
       if (round % 6 === 0) {
         feed()
         await session.run("WAIT FOR VIEW k.v")
+        if (round > 6) await scrub(session.cluster, "v", true)
       } else if (round % 6 === 2) feed = isolateWrites(session, 2 + random.below(2))
       for (let count = round === 0 ? 80 : 14; count > 0; count--) {
         const [p, b, c] = [random.below(20), random.below(30), `${random.below(12)}.${pick("5", "50")}`]
