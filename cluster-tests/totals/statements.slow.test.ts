@@ -183,14 +183,14 @@ test("the advice, which counts groups, goes only to a role that sees the rows", 
     "GRANT ALTER ON KEYSPACE m TO designer",
   ])
     await ask("cassandra", text)
-  const told = async (name: string): Promise<boolean[]> => {
+  const notified = async (name: string): Promise<boolean[]> => {
     const create = `CREATE MATERIALIZED VIEW m.${name} AS ${BY_STATUS}`
     const answers = [valuesOf(await ask("designer", `EXPLAIN ${create}`)), (await ask("designer", create)).warnings]
     return answers.map((each) => JSON.stringify(each).includes("2 groups"))
   }
-  expect(await told("v")).toEqual([false, false])
+  expect(await notified("v")).toEqual([false, false])
   await ask("cassandra", "GRANT SELECT ON KEYSPACE m TO designer")
-  expect(await told("w")).toEqual([true, true])
+  expect(await notified("w")).toEqual([true, true])
 })
 
 test("the limit of memory holds while a count is stuck", async () => {
