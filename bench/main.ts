@@ -9,6 +9,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   growth: async (args) => (await import("./growth.ts")).benchGrowth(args),
   import: async (args) => (await import("./import.ts")).benchImport(args),
   join: async (args) => (await import("./join.ts")).benchJoin(args),
+  "current-reads": async (args) => (await import("./current-reads.ts")).benchCurrentReads(args),
   "key-reads": async (args) => (await import("./key-reads.ts")).benchKeyReads(args),
   large: async (args) => (await import("./large.ts")).benchLarge(args),
   machines: async (args) => (await import("./machines.ts")).benchMachines(args),

@@ -68,6 +68,7 @@ const TYPES: Readonly<Record<Statement["kind"], readonly [string, AuditCategory]
   explain: ["EXPLAIN", "OTHER"],
   preview: ["PREVIEW", "QUERY"],
   viewJob: ["VIEW_JOB", "OTHER"],
+  viewWait: ["VIEW_JOB", "OTHER"],
 }
 
 /** `keyspace` is the session's current keyspace. */
@@ -99,6 +100,8 @@ function targetsOf(statement: Statement): readonly AuditTarget[] {
       const { query, view } = statement.definition
       return tablesIn(query).map(({ keyspace, name }) => ({ keyspace: keyspace ?? view.keyspace, name }))
     }
+    case "viewWait":
+      return statement.views ?? [{ keyspace: statement.keyspace }]
     case "describe":
       return "keyspace" in statement.target ? [statement.target] : []
     case "annotate":

@@ -32,6 +32,7 @@ import { qualifiesColumns } from "./select/sql-reads.ts"
 import { compileTransaction } from "./transactions/compile-transaction.ts"
 import { compilePreview } from "./preview/compile-preview.ts"
 import { whyClosed } from "../data/table-loads.ts"
+import { compileViewWait } from "./views/stored/wait-plan.ts"
 
 /**
  * Compiles one statement against a schema. Throws SyntaxError, InvalidRequestError or another RequestError.
@@ -106,6 +107,8 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
       return compilePreview(statement, context)
     case "truncate":
       return compileTruncate(statement, context)
+    case "viewWait":
+      return compileViewWait(statement, context)
     case "viewJob":
       return compileViewJob(statement, context)
     case "use":

@@ -63,6 +63,7 @@ export type Plan =
   | PreviewPlan
   | RolePlan
   | ViewJobPlan
+  | ViewWaitPlan
 
 /** Generates the cell paths that determine the position of new list elements. */
 export interface ListPaths {
@@ -395,20 +396,22 @@ export interface TruncatePlan {
   readonly table: TableSchema
 }
 
-/**
- * A statement that runs a view job, a cluster-wide repair, prune or refresh of a materialized view, or that waits for a
- * view.
- */
+export interface ViewWaitPlan {
+  readonly kind: "viewWait"
+  readonly views: readonly TableSchema[]
+  readonly isQuorum: boolean
+  /** True for WITH REPAIR. */
+  readonly repairsBase: boolean
+  readonly timeoutMs: number
+}
+
+/** A statement that runs a view job: a cluster-wide repair, prune or refresh of a materialized view. */
 export interface ViewJobPlan {
   readonly kind: "viewJob"
   readonly action: ViewJobStatement["action"]
   readonly view: TableSchema
   /** True if the statement builds a new version of the view, instead of changing its rows in place. */
   readonly buildsVersion: boolean
-  /** True for WAIT FOR VIEW ... USING CONSISTENCY QUORUM. */
-  readonly isQuorum: boolean
-  /** True for WAIT FOR VIEW ... WITH REPAIR. */
-  readonly repairsBase: boolean
   /** How long the statement waits for the job. The job keeps running after the timeout. */
   readonly timeoutMs: number
   readonly settings: {

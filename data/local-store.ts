@@ -386,7 +386,7 @@ export interface LocalStore {
    */
   obligationsTaken(derive: Derive): void
   /** Returns the number of deferred deletions: large deletions whose view updates are not all derived yet. */
-  deferredDeletionCount?(): number
+  deferredDeletionCount?(table?: TableId): number
   /** Whether the partition has a deferred deletion. */
   isDeletionDeferred?(table: TableId, key: Uint8Array): boolean
   /**

@@ -1,5 +1,5 @@
 // Accessors for the options that control when a view is updated (docs/views/refresh.md).
-import type { ViewDescriptor, ViewMaintenance } from "./schema.ts"
+import type { TableSchema, ViewDescriptor, ViewMaintenance } from "./schema.ts"
 import { hasParts } from "./view-parts.ts"
 
 /** A TableDescriptor or a TableSchema, which may or may not be a view. */
@@ -28,9 +28,14 @@ export function isImmediate(view: MaybeView): boolean {
   return refresh === "immediate" && !isDeferred
 }
 
-/** Returns true if a write to the base table is acknowledged only after the view has been updated. */
+/** Returns true if the view has REFRESH ON COMMIT. A write to a user's table then waits for its entries in the view. */
 export function isSynchronous(view: MaybeView): boolean {
   return maintenanceOf(view).isSynchronous && isImmediate(view)
+}
+
+/** Whether the view has REFRESH ON COMMIT and stages. Those stay outside commits, so its readers wait for them. */
+export function readersWait(table: TableSchema): boolean {
+  return table.view?.isStaged === true && isSynchronous(table) && table.descriptor.unstored === undefined
 }
 
 /** Returns true if the view is refreshed on demand or on a schedule. */

@@ -313,7 +313,8 @@ export class Store implements LocalStore {
     return this.#state.tables.get(table)?.deferred.all.some((deletion) => deletion.key.equals(key)) ?? false
   }
 
-  deferredDeletionCount(): number {
+  deferredDeletionCount(table?: TableId): number {
+    if (table !== undefined) return this.#state.tables.get(table)?.deferred.all.length ?? 0
     return this.#writes.largeDeletions.size
   }
 

@@ -4,7 +4,7 @@ import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { Connection } from "../../cli/client/connection.ts"
 import type { Prepared } from "../../cli/client/response.ts"
-import { CONSISTENCY } from "../../cql/errors.ts"
+import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { encodeInt32 } from "../../data/types/integers.ts"
 import { decodeValue } from "../../data/types/type-operations.ts"
 import { pauseScrubs } from "../cluster.ts"
@@ -101,7 +101,7 @@ export class ShopNodes {
     const batch: Promise<unknown>[] = []
     let dueMs = performance.now()
     for (const change of changes) {
-      if (batch.push(this.#send(change, 1 + (batch.length % 2))) < batchSize) continue
+      if (batch.push(this.send(change, 1 + (batch.length % 2))) < batchSize) continue
       await Promise.all(batch.splice(0))
       dueMs += periodMs
       const earlyMs = dueMs - performance.now()
@@ -160,7 +160,7 @@ export class ShopNodes {
     return [...this.#members.values()].reduce((sum, { server }) => sum + scheduledUs(server.pid), 0)
   }
 
-  async #send({ text, values }: Change, node: number): Promise<unknown> {
+  async send({ text, values }: Change, node: number, consistency: Consistency = CONSISTENCY.quorum): Promise<unknown> {
     const { connection, prepared } = this.#member(node)
     // A batch may change a row twice, through different coordinators.
     const micros = (this.#lastMicros = Math.max(this.#lastMicros + 1, 1000 * Date.now()))
@@ -168,7 +168,7 @@ export class ShopNodes {
     prepared.set(text, statement)
     return connection.execute(await statement, {
       values: values.map((value) => (typeof value === "number" ? encodeInt32(value) : Buffer.from(value))),
-      consistency: CONSISTENCY.quorum,
+      consistency,
       timestamp: [Math.floor(micros / 2 ** 32), micros % 2 ** 32],
     })
   }

@@ -175,6 +175,15 @@ test("it waits for a build and for dirty ranges", async () => {
   await expect(wait(session, "v", "1s")).rejects.toThrow("10.0.0.2 has dirty ranges")
 })
 
+test("it does not wait for an index that cannot be built", async () => {
+  const session = await startWithoutRepair("WITH semantics = 'sql'")
+  await kill(session, 3)
+  await session.run("CREATE INDEX ON k.v (b)")
+  await session.run("INSERT INTO k.t (p, a, b) VALUES (1, 1, 5)", QUORUM)
+  await wait(session, "v", "1s")
+  expect(await session.shown("v", QUORUM)).toEqual(["1 1 5"])
+})
+
 test("it is refused until every node is upgraded", async () => {
   const session = await start()
   const { cluster } = session

@@ -2,7 +2,6 @@
 import { afterEach, expect, test, vi } from "vitest"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { readOneRow } from "../../coordinator/views/entries/read-row.ts"
-import { Broadcast } from "../../coordinator/views/jobs/node-reports.ts"
 import { DirtyScrubs } from "../../coordinator/views/scrub/dirty-scrubs.ts"
 import { allViews } from "../../coordinator/views/state/view-state.ts"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
@@ -16,6 +15,7 @@ import { ReadRun } from "../../storage/read/read-run.ts"
 import { operate } from "../simulated/members.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { ViewSession } from "../simulated/view-session.ts"
+import { Broadcast } from "../../coordinator/views/state/broadcast.ts"
 
 const { one, quorum, all } = CONSISTENCY
 const WARNED = [expect.stringContaining("has lost a file")]

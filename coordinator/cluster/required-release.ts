@@ -5,6 +5,7 @@ import { shownName } from "../../data/logical-schema.ts"
 import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "./features.ts"
 import { unstampedLevel } from "./unstamped/unstamped-level.ts"
+import { maintenanceOf } from "../../data/view-maintenance.ts"
 
 export interface RequiredRelease {
   /** The lowest FEATURE_LEVEL at which a node understands every view. */
@@ -44,5 +45,8 @@ export function causeOf({ level, view }: RequiredRelease): string {
 
 function levelOf(table: TableDescriptor): number {
   if (table.transactionalMode !== undefined) return FEATURE_LEVEL.transactions
-  return table.featureLevel ?? unstampedLevel(table)
+  const level = table.featureLevel ?? unstampedLevel(table)
+  // ALTER can give an older view this option.
+  const hasWaitingReaders = table.view?.isStaged === true && maintenanceOf(table).isSynchronous
+  return hasWaitingReaders ? Math.max(level, FEATURE_LEVEL.currentReads) : level
 }

@@ -14,6 +14,19 @@ export function chainOf(schema: Schema, last: TableSchema): TableSchema[] {
   return [...chain.values()].filter((table) => table.view !== null || isResult(table))
 }
 
+/** Groups a chain by the number of stages up to and including each table. */
+export function layersOf(chain: readonly TableSchema[]): TableSchema[][] {
+  const depths = new Map<TableId, number>()
+  const layers: TableSchema[][] = [[]]
+  for (const table of chain) {
+    const before = dependenciesOf(table).reduce((most, id) => Math.max(most, depths.get(id) ?? 0), 0)
+    const depth = before + Number(isResult(table))
+    depths.set(table.id, depth)
+    layers[depth] = [...(layers[depth] ?? []), table]
+  }
+  return layers
+}
+
 /** Whether a stage maintains the table. The results within a view with totals have none. */
 export function isResult({ descriptor }: TableSchema): boolean {
   return descriptor.stage !== undefined && descriptor.unstored === undefined

@@ -24,7 +24,7 @@
 //   stage       JSON: the id of a result table              JSON (stages/stage-replicas.ts)
 //   stageWait   JSON                                        JSON (stages/stages.ts)
 //   stageClaim  JSON                                        JSON (stages/stage-claims.ts)
-//   delivered   JSON                                        JSON (jobs/quorum-steps.ts)
+//   delivered   JSON                                        JSON (waits/delivery-step.ts)
 //   dirtyRound  JSON (dirty-scrubs.ts; feature level 7)     "open", "done" or "failed"
 //   omittedRows JSON (omission-reports.ts; feature level 9) empty
 //   stalls      JSON (jobs/view-stalls.ts; feature level 9) null as JSON

@@ -274,8 +274,8 @@ export class TimedStore implements LocalStore {
   isDeletionDeferred(table: TableId, key: Uint8Array): boolean {
     return this.#store.isDeletionDeferred?.(table, key) ?? false
   }
-  deferredDeletionCount(): number {
-    return this.#store.deferredDeletionCount?.() ?? 0
+  deferredDeletionCount(table?: TableId): number {
+    return this.#store.deferredDeletionCount?.(table) ?? 0
   }
   obligationsIn(segment: number, visit: (bytes: Uint8Array) => void): Promise<void> {
     return this.#store.obligationsIn(segment, visit)

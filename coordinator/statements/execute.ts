@@ -42,6 +42,7 @@ import { withClauses } from "./clause-options.ts"
 import { TransactionExecution } from "./transaction-execution.ts"
 import { isTransactional } from "../../data/transactional.ts"
 import { PreviewExecution } from "./preview-execution.ts"
+import { executeWait } from "./wait-execution.ts"
 
 /** Statement statistics since the node started. */
 export interface StatementStats {
@@ -398,12 +399,12 @@ export class StatementExecutor implements Executor {
         return finishAsync(this.#schema(prepared, plan, reply), reply, session)
       case "role":
         return finishAsync(this.#roles(plan, reply), reply, session)
-      case "viewJob":
-        return finishAsync(
-          executeViewJob(this.#deps, plan, options.values, reply, clauses?.timeoutMs(options.values)),
-          reply,
-          session,
-        )
+      case "viewWait":
+        return finishAsync(executeWait(this.#deps, plan, reply, clauses?.timeoutMs(options.values)), reply, session)
+      case "viewJob": {
+        const timeoutMs = clauses?.timeoutMs(options.values)
+        return finishAsync(executeViewJob(this.#deps, plan, options.values, reply, timeoutMs), reply, session)
+      }
       case "truncate":
         return finishAsync(
           executeTruncate({ ...this.#deps, access: this.#access }, plan, reply, options.deadlineMs),

@@ -19,6 +19,7 @@ import { copyOptions } from "./prior-reads.ts"
 import { invalidPagingState } from "./sealed-paging-state.ts"
 import { type ViewReads, omissionWarning } from "./view-reads.ts"
 import { filledTable } from "../views/computed/fill-tables.ts"
+import { untilCurrent } from "./current-reads.ts"
 
 const ID_BYTES = 16
 /** Below the default timeout of cqlsh, so that users see this error instead. */
@@ -102,14 +103,10 @@ export class PreviewExecution {
   }
 
   /** Waits for short builds of the views in FROM, and adds the warnings that a SELECT on them would get. */
-  async #admitViews(
-    { sources }: PreviewPlan,
-    { consistency }: QueryOptions,
-    nowMs: number,
-    reply: Reply,
-  ): Promise<void> {
+  async #admitViews({ sources }: PreviewPlan, options: QueryOptions, nowMs: number, reply: Reply): Promise<void> {
     for (const view of new Set(sources.filter(({ kind }) => kind === "view"))) {
-      const admit = (): Promise<void> | null => this.#viewReads.admit(view, consistency)
+      await untilCurrent(this.#deps, view, options)
+      const admit = (): Promise<void> | null => this.#viewReads.admit(view, options.consistency)
       for (let wait = admit(); wait !== null; wait = admit()) await wait
       this.#viewReads.begin(view, Math.floor(nowMs / 1000), reply)
     }

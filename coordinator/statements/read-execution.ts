@@ -25,6 +25,7 @@ import type { TransactionExecution } from "./transaction-execution.ts"
 import { readsInTransaction } from "./transaction-levels.ts"
 import { isUnstored } from "../../data/view-totals.ts"
 import { TotalsReader } from "./computed-reads.ts"
+import { untilCurrent } from "./current-reads.ts"
 
 export class ReadExecution {
   readonly #deps: ExecutorDeps
@@ -98,7 +99,12 @@ export class ReadExecution {
     if (readsInTransaction(chosenPlan, options.consistency, this.#deps.metadata))
       return finishAsync(this.#transactions.page(chosenPlan, options, reply, isChanged), reply, session)
     const viewPlan = chosenPlan.rewriting && chooseRewrite(chosenPlan.rewriting, options, this.#deps, session)
-    this.#read(viewPlan ?? chosenPlan, options, reply, isChanged, session)
+    const usedPlan = viewPlan ?? chosenPlan
+    const wait = untilCurrent(this.#deps, usedPlan.table, options)
+    if (wait === null) return this.#read(usedPlan, options, reply, isChanged, session)
+    session?.event("Waiting for the stages of the view")
+    const read = this.#read.bind(this, usedPlan, copyOptions(options), reply, isChanged, session)
+    replyOnFailure(wait.then(read), reply, session)
   }
 
   /**

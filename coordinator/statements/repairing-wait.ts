@@ -1,17 +1,18 @@
 // Runs WAIT FOR VIEW ... WITH REPAIR (docs/internals/views.md, 4.10). After the repair, a quorum has all acknowledged
 // cells of each base row, as if one write had set them. The plain wait then carries that state into the view.
 import { CONSISTENCY, InvalidRequestError } from "../../cql/errors.ts"
-import type { ViewJobPlan } from "../../cql/plan.ts"
+import type { TableSchema } from "../../data/schema.ts"
 import { rootsOf } from "../../data/stages.ts"
 import { requireFeature } from "../cluster/features.ts"
 import { TableReconciliation } from "../repair/table-reconciliation.ts"
-import { waitTimeoutError } from "../views/jobs/view-wait.ts"
+import { waitTimeoutError } from "../views/waits/wait-errors.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 
 /** Rejects like the plain wait. */
 export async function waitWithRepair(
   { viewJobs, repairs, coordinator, metadata, clock }: ExecutorDeps,
-  { view: named, isQuorum }: ViewJobPlan,
+  named: TableSchema,
+  isQuorum: boolean,
   deadlineMs: number,
 ): Promise<void> {
   requireFeature(metadata, "repairingWaits", "WAIT FOR VIEW WITH REPAIR", InvalidRequestError)

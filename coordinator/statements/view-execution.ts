@@ -1,15 +1,13 @@
-// Runs WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a view job (a cluster-wide
+// Runs REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. They start a view job (a cluster-wide
 // operation on the view), and return one row with its status when it has ended or the statement times out. The job
 // continues even if the client disconnects or this node stops.
-import { ReadTimeoutError, CONSISTENCY } from "../../cql/errors.ts"
+import { ReadTimeoutError } from "../../cql/errors.ts"
 import type { ViewJobPlan } from "../../cql/plan.ts"
 import type { BoundValues, Reply } from "../../cql/request.ts"
 import { encodedRows } from "../../cql/terms/result-metadata.ts"
 import { JOB_RESULT } from "../../cql/views/stored/job-plan.ts"
 import { type JobStatus, isOpen } from "../views/jobs/job-status.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
-import { isAtomicView } from "../../data/transactional.ts"
-import { waitWithRepair } from "./repairing-wait.ts"
 import { asRequestError } from "./schema-execution.ts"
 
 const CHAIN_TIMEOUT_MS = 2000
@@ -22,18 +20,8 @@ export async function executeViewJob(
   reply: Reply,
   timeoutMs: number = plan.timeoutMs,
 ): Promise<void> {
-  const { viewJobs: jobs, transactions, metadata, clock } = deps
+  const { viewJobs: jobs } = deps
   const { action, view, settings } = plan
-  if (action === "wait") {
-    const deadlineMs = clock.monotonicMs() + timeoutMs
-    await (plan.repairsBase ? waitWithRepair(deps, plan, deadlineMs) : jobs.waitFor(view, timeoutMs, plan.isQuorum))
-    if (isAtomicView(view, metadata.current().schema) && !(await transactions.views.waitFor(view, deadlineMs))) {
-      const message = `Materialized view ${view.keyspace}.${view.name} is built, but is still being checked for use in transactions`
-      throw new ReadTimeoutError(CONSISTENCY.all, 0, 1, false, message)
-    }
-    reply.void()
-    return
-  }
   const scope = plan.scope(values)
   const run = async (): Promise<JobStatus> =>
     plan.buildsVersion

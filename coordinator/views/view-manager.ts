@@ -30,7 +30,7 @@ import { DirtyRanges } from "./outbox/dirty-ranges.ts"
 import { FailedRows } from "./entries/failed-rows.ts"
 import { MAX_OPEN, Outbox, loadOf } from "./outbox/outbox.ts"
 import { PartialEntries } from "./outbox/partial-entries.ts"
-import { nodesLacking } from "./outbox/undelivered.ts"
+import { nodesLacking, sending } from "./outbox/undelivered.ts"
 import { NO_BACKLOG, type ViewBacklog, backlogByView } from "./outbox/backlog.ts"
 import type { JobProgress } from "./state/job-throttle.ts"
 import { KnownGaps } from "./scrub/known-gaps.ts"
@@ -163,7 +163,11 @@ export class ViewManager {
    * until all of its updates have been derived.
    */
   get pending(): number {
-    const deferredDeletions = this.#open ? (this.#options.store().deferredDeletionCount?.() ?? 0) : 0
+    return this.#pending()
+  }
+
+  #pending(base?: TableId): number {
+    const deferredDeletions = this.#open ? (this.#options.store().deferredDeletionCount?.(base) ?? 0) : 0
     return this.#outbox.size + this.#replayed.length + this.#replayedSegments.size + deferredDeletions
   }
 
@@ -184,7 +188,7 @@ export class ViewManager {
     const byView = backlogByView(this.#outbox.obligations)
     return (view) => {
       const kept = byView.get(view.id) ?? NO_BACKLOG
-      const inLog = isImmediate(view) ? this.pending - this.#outbox.kept : 0
+      const inLog = isImmediate(view) ? this.#pending(view.view?.baseTable) - this.#outbox.kept : 0
       const dirty = this.dirty.of(view.id).dirty | (this.#open ? this.gaps.of(view) : 0n)
       const dirtyBuckets = dirty.toString(2).replaceAll("0", "").length
       const age = this.#outbox.times.ageOf(kept.oldestVersion, inLog > 0, this.#options.clock.monotonicMs())
@@ -195,6 +199,11 @@ export class ViewManager {
   /** Returns the nodes that may lack an update of the view with an outbox version up to `version`. */
   nodesLacking(view: TableSchema, version: number): number[] {
     return nodesLacking(this.#outbox, this.#options.metadata.current(), view, version)
+  }
+
+  sending(views: readonly TableId[], version: number): () => boolean {
+    const { self, liveness } = this.#options
+    return sending(this.#outbox, views, version, (node) => node === self || liveness.isAlive(node))
   }
 
   /** The latest version that the outbox has assigned to an obligation. */

@@ -178,11 +178,20 @@ export interface UseStatement {
   readonly keyspace: string
 }
 
-/** WAIT FOR VIEW, or REPAIR, PRUNE or REFRESH MATERIALIZED VIEW. Cassandra has none of these statements. */
+export interface ViewWaitStatement extends Pick<ViewJobStatement, "timeout" | "limits"> {
+  readonly kind: "viewWait"
+  /** Null for WAIT FOR ALL VIEWS. */
+  readonly views: readonly TableName[] | null
+  /** The keyspace that WAIT FOR ALL VIEWS names, or null. */
+  readonly keyspace: string | null
+  readonly repairsBase: boolean
+}
+
+/** REPAIR, PRUNE or REFRESH MATERIALIZED VIEW. Cassandra has none of these statements. */
 export interface ViewJobStatement {
   readonly kind: "viewJob"
   readonly isConcurrent?: true
-  readonly action: "wait" | "repair" | "prune" | "refresh"
+  readonly action: "repair" | "prune" | "refresh"
   /** The marker of `USING TIMEOUT ?`. A literal is in `limits`. */
   readonly timeout?: Term
   readonly view: TableName
@@ -194,8 +203,6 @@ export interface ViewJobStatement {
     readonly rate?: string
     readonly consistency?: string
   }
-  /** True for WAIT FOR VIEW ... WITH REPAIR. */
-  readonly repairsBase?: boolean
   /** True for REFRESH ... COMPLETE, which covers the whole base table instead of only the changed parts. */
   readonly isComplete: boolean
   readonly isDryRun: boolean

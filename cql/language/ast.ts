@@ -7,6 +7,7 @@ import type {
   TruncateStatement,
   UseStatement,
   ViewJobStatement,
+  ViewWaitStatement,
 } from "./ast-dml.ts"
 import type { RoleStatement } from "./ast-roles.ts"
 import type { CreateViewStatement, DescribeStatement, SchemaStatement } from "./ast-schema.ts"
@@ -22,6 +23,7 @@ export type Statement =
   | TruncateStatement
   | UseStatement
   | ViewJobStatement
+  | ViewWaitStatement
   | SchemaStatement
   | DescribeStatement
   | RoleStatement

@@ -1,13 +1,14 @@
 // Parses the view maintenance statements, which Cassandra does not have:
 //
-//   WAIT FOR [MATERIALIZED] VIEW v [WITH REPAIR] [USING option [AND option]]
+//   WAIT FOR [MATERIALIZED] VIEW[S] v [, v]... [WITH REPAIR] [USING option [AND option]]
+//   WAIT FOR ALL [MATERIALIZED] VIEWS [IN [KEYSPACE] k] [WITH REPAIR] [USING option [AND option]]
 //   REPAIR | PRUNE MATERIALIZED VIEW v [WHERE ...] [USING setting [AND setting]...] [DRY RUN]
 //   REFRESH MATERIALIZED VIEW [CONCURRENTLY] v [COMPLETE] [WITH DATA] [USING setting [AND setting]...] [DRY RUN]
 //
 //   option:  TIMEOUT duration | CONSISTENCY level
 //   setting: TIMEOUT duration | CONCURRENCY integer | RATE integer
 import { SyntaxError } from "../errors.ts"
-import type { ViewJobStatement } from "./ast-dml.ts"
+import type { ViewJobStatement, ViewWaitStatement } from "./ast-dml.ts"
 import { parseWhere } from "./parse-relations.ts"
 import { parseQualifiedName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
@@ -19,35 +20,42 @@ const SETTINGS = ["timeout", "concurrency", "rate"] as const
 const WAIT_OPTIONS = ["timeout", "consistency"] as const
 
 /** Parses a view maintenance statement. Returns null, consuming nothing, for any other statement. */
-export function parseViewJob(stream: TokenStream): ViewJobStatement | null {
-  const action = stream.takeWords("wait", "for") ? "wait" : JOBS.find((word) => stream.takeWords(word, "materialized"))
+export function parseViewJob(stream: TokenStream): ViewJobStatement | ViewWaitStatement | null {
+  if (stream.takeWords("wait", "for")) return parseWait(stream)
+  const action = JOBS.find((word) => stream.takeWords(word, "materialized"))
   if (action === undefined) return null
-  if (action === "wait") stream.takeWord("materialized")
   stream.expectWord("view")
   const isConcurrent = action === "refresh" && takeConcurrently(stream)
   const view = parseQualifiedName(stream, "table")
   const isComplete = action === "refresh" && stream.takeWord("complete")
   if (action === "refresh") stream.takeWords("with", "data")
   const where = (action === "repair" || action === "prune") && stream.takeWord("where") ? parseWhere(stream) : []
-  const takeDryRun = (): boolean => action !== "wait" && stream.takeWords("dry", "run")
-  const takeRepair = (): boolean => action === "wait" && stream.takeWords("with", "repair")
-  const isRepairFirst = takeRepair()
-  const isDryFirst = takeDryRun()
-  const using = stream.takeWord("using")
-    ? parseSettings(stream, action === "wait" ? WAIT_OPTIONS : SETTINGS)
-    : { limits: {} }
-  const repair = isRepairFirst || takeRepair() ? { repairsBase: true } : {}
+  const isDryFirst = stream.takeWords("dry", "run")
+  const using = stream.takeWord("using") ? parseSettings(stream, SETTINGS) : { limits: {} }
   return {
     kind: "viewJob",
     action,
     view,
     where,
     ...using,
-    ...repair,
     ...(isConcurrent && { isConcurrent }),
     isComplete,
-    isDryRun: isDryFirst || takeDryRun(),
+    isDryRun: isDryFirst || stream.takeWords("dry", "run"),
   }
+}
+
+function parseWait(stream: TokenStream): ViewWaitStatement {
+  const isAll = stream.takeWord("all")
+  stream.takeWord("materialized")
+  if (!stream.takeWord("views")) stream.expectWord(isAll ? "views" : "view")
+  const views = isAll ? null : [parseQualifiedName(stream, "table")]
+  while (views !== null && stream.takeSymbol(",")) views.push(parseQualifiedName(stream, "table"))
+  const hasKeyspace = isAll && (stream.takeWords("in", "keyspace") || stream.takeWord("in"))
+  const keyspace = hasKeyspace ? stream.nameOf("keyspace") : null
+  const isRepairFirst = stream.takeWords("with", "repair")
+  const using = stream.takeWord("using") ? parseSettings(stream, WAIT_OPTIONS) : { limits: {} }
+  const repairsBase = isRepairFirst || stream.takeWords("with", "repair")
+  return { kind: "viewWait", views, keyspace, ...using, repairsBase }
 }
 
 /** A view may be called `concurrently`. */

@@ -14,6 +14,7 @@ import { isImmediate } from "../../data/view-maintenance.ts"
 import { tableWithId } from "../views/stored/dependencies.ts"
 import { changeAggregation } from "./change-aggregation.ts"
 import { checkTotals } from "../schema/view-aggregation.ts"
+import { checkCommitSources } from "../views/stored/stage-checks.ts"
 
 type Transform = SchemaPlan["transform"]
 
@@ -32,18 +33,18 @@ export function compileDdl(
           : plan.transform
     return {
       ...plan,
-      transform: withLevel(despitePredecessors(withValidTotals(withValidSuccessors(transform)))),
+      transform: withLevel(despitePredecessors(withValidViews(withValidSuccessors(transform)))),
       withoutProperties: (names) => extend(plan.withoutProperties(names)),
     }
   }
   return extend(compileSchemaStatement(statement, keyspace, functions))
 }
 
-function withValidTotals(transform: Transform): Transform {
+function withValidViews(transform: Transform): Transform {
   return (...args) => {
     const outcome = transform(...args)
     const keyspace = outcome.event && findKeyspace(outcome.next, outcome.event.keyspace)
-    if (keyspace !== null) checkTotals(keyspace)
+    if (keyspace !== null) for (const check of [checkTotals, checkCommitSources]) check(keyspace)
     return outcome
   }
 }

@@ -89,15 +89,14 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
     }
     case "preview":
       return plan.sources.flatMap((source) => rootsOf(source, schema)).map((table) => ({ permission: "SELECT", table }))
+    case "viewWait":
+      return plan.views.flatMap((view) => rootsOf(view, schema)).map((table) => ({ permission: "SELECT", table }))
     case "viewJob":
       return rootsOf(plan.view, schema).flatMap((table) => {
-        const isReading = plan.action === "wait" || plan.settings.isDryRun
+        const isReading = plan.settings.isDryRun
         // The row counts that REPAIR, PRUNE and REFRESH return reveal information about the rows, including masked
         // values.
-        const unmask =
-          table.columns.some(({ mask }) => mask !== undefined) && plan.action !== "wait"
-            ? ["SELECT_MASKED" as const]
-            : []
+        const unmask = table.columns.some(({ mask }) => mask !== undefined) ? ["SELECT_MASKED" as const] : []
         return ["SELECT" as const, ...(isReading ? [] : ["MODIFY" as const]), ...unmask].map((permission) => ({
           permission,
           table,

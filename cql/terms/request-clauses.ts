@@ -50,6 +50,8 @@ function timeoutsOf(statement: Statement): WrittenTimeout[] {
     case "select":
     case "truncate":
       return given(statement.timeout, statement.table)
+    case "viewWait":
+      return given(statement.timeout, statement.views?.[0])
     case "viewJob":
       return given(statement.timeout, statement.view)
     case "insert":

@@ -38,6 +38,8 @@ export function tablesOf(plan: Plan): readonly TableSchema[] {
       return [plan.table]
     case "preview":
       return plan.sources
+    case "viewWait":
+      return plan.views
     case "viewJob":
       return [plan.view]
     case "batch":

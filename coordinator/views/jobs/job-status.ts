@@ -12,9 +12,10 @@ import type { OmittedRows } from "../omissions/omitted-rows.ts"
 import { SCRUB_ROWS_PER_SECOND } from "../scrub/scrubber.ts"
 import { allDefinedViews, buildState } from "../state/view-state.ts"
 import type { TaskReport } from "./job-task.ts"
-import type { NodeReport, Responses } from "./node-reports.ts"
 import { successorTables } from "./view-versions.ts"
 import { isUnstored } from "../../../data/view-totals.ts"
+import type { Responses } from "../state/broadcast.ts"
+import type { NodeReport } from "./node-reports.ts"
 
 /**
  * A row of system_views.view_jobs. Times are milliseconds since the Unix epoch. Serialized as JSON; property names are

@@ -18,7 +18,8 @@ import type { JobOrder, WriteMarks } from "../../cluster/view-jobs.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { DirtyTokens } from "../refresh/dirty-tokens.ts"
 import { allViews, isCatchingUp } from "../state/view-state.ts"
-import { Broadcast, type ReportDeps } from "./node-reports.ts"
+import { Broadcast } from "../state/broadcast.ts"
+import type { ReportDeps } from "./node-reports.ts"
 
 const BUCKETS_PER_REQUEST = 256
 

@@ -18,23 +18,23 @@ import { ownersOf } from "../../cluster/range-ownership.ts"
 import { type JobControl, type JobOrder, MAX_RUNNING_JOBS, jobId } from "../../cluster/view-jobs.ts"
 import { Checkpoints } from "../state/checkpoints.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
-import { allDefinedViews, allViews, deferredIn, storedChain, withIndexViews } from "../state/view-state.ts"
+import { allDefinedViews, allViews, storedChain, withIndexViews } from "../state/view-state.ts"
 import { JobTask, type TaskCheckpoint } from "./job-task.ts"
 import { type JobStatus, isOpen, jobStatuses } from "./job-status.ts"
-import { type NodeReport, type ReportDeps, type Responses, Broadcast, ownReport } from "./node-reports.ts"
-import { type DeliveryRequest, type StepResponse, deliveryState } from "./quorum-steps.ts"
-import { QuorumWait } from "./quorum-wait.ts"
 import { RefreshMarks } from "./refresh-marks.ts"
 import { RefreshSchedule } from "./refresh-schedule.ts"
 import { ViewRebuilds } from "./view-rebuilds.ts"
 import { aggregationStatus, viewStatus } from "./view-status.ts"
-import { deferredError, waitForBuild, waitForView, waitTimeoutError } from "./view-wait.ts"
+import { deferredError, waitTimeoutError } from "../waits/wait-errors.ts"
 import { featureWithParts, hasParts } from "../../../data/view-parts.ts"
-import type { WaitRequest, WaitResponse } from "../stages/stages.ts"
 import { isAtomicView } from "../../../data/transactional.ts"
 import { ViewSwitches } from "./view-switches.ts"
 import { ViewVersions, successorIn, successorTables } from "./view-versions.ts"
 import { isUnstored } from "../../../data/view-totals.ts"
+import { type Responses, Broadcast } from "../state/broadcast.ts"
+import { type NodeReport, type ReportDeps, ownReport } from "./node-reports.ts"
+import { type BacklogReport, backlogReport } from "../waits/backlog-step.ts"
+import { ViewWaits } from "../waits/view-waits.ts"
 
 const MAX_FINDINGS_PER_RESPONSE = 500
 const MAX_FINDINGS_BYTES_PER_RESPONSE = 1 << 20
@@ -61,26 +61,27 @@ export type KnownFindings = Readonly<Record<string, number>>
 
 export class ViewJobs {
   readonly marks: RefreshMarks
+  readonly waits: ViewWaits
   readonly #deps: ViewJobsDeps
   readonly #checkpoints: Checkpoints<TaskCheckpoint>
   /** This node's tasks by job id. It includes jobs that have ended, for as long as the metadata lists them. */
   readonly #tasks = new Map<string, JobTask>()
-  readonly #reports: Broadcast<null, NodeReport>
+  /** A request that lists views asks only for their backlogs. Releases before 0.6.0 always send the whole report. */
+  readonly #reports: Broadcast<readonly TableId[] | null, BacklogReport>
   readonly #findings: Broadcast<{ readonly id: string; readonly known: KnownFindings }, string[]>
-  readonly #stageWaits: Broadcast<WaitRequest, WaitResponse>
-  readonly #deliveries: Broadcast<DeliveryRequest, StepResponse>
   readonly #schedule: RefreshSchedule
   readonly #rebuilds: ViewRebuilds
   readonly #versions: ViewVersions
   #switches: ViewSwitches | null = null
-  #isStopped = false
   #unsubscribe: Unsubscribe | null = null
 
   /** Registers request handlers, so it must run before the router starts. */
   constructor(deps: ViewJobsDeps) {
     this.#deps = deps
     this.#checkpoints = new Checkpoints(deps.file, deps.log)
-    this.#reports = new Broadcast(deps, SCRUB_REQUEST.report, () => this.ownReport())
+    this.#reports = new Broadcast(deps, SCRUB_REQUEST.report, (views) =>
+      views === null ? this.ownReport() : backlogReport(deps, views),
+    )
     this.#findings = new Broadcast(deps, SCRUB_REQUEST.findings, ({ id, known }) => {
       const from = known[deps.self] ?? 0
       let bytes = 0
@@ -88,8 +89,7 @@ export class ViewJobs {
       return lines.filter(({ length }, index) => (bytes += length) <= MAX_FINDINGS_BYTES_PER_RESPONSE || index === 0)
     })
     this.marks = new RefreshMarks(deps)
-    this.#stageWaits = new Broadcast(deps, SCRUB_REQUEST.stageWait, (request) => deps.stages.wait(request))
-    this.#deliveries = new Broadcast(deps, SCRUB_REQUEST.delivered, (request) => deliveryState(deps, request))
+    this.waits = new ViewWaits(deps, (node, views) => this.#reports.askOne(node, views))
     this.#rebuilds = new ViewRebuilds(deps)
     this.#versions = new ViewVersions(deps, this.#rebuilds)
     this.#schedule = new RefreshSchedule(deps, (view) =>
@@ -118,7 +118,7 @@ export class ViewJobs {
     this.#schedule.stop()
     this.#rebuilds.stop()
     this.#switches?.stop()
-    this.#isStopped = true
+    this.waits.stop()
     for (const task of this.#tasks.values()) task.stop()
   }
 
@@ -162,7 +162,7 @@ export class ViewJobs {
     await this.#versions.switched(view, id, deadlineMs).catch((error: unknown) => {
       if (!(error instanceof ReadTimeoutError)) throw error
     })
-    const reports = await this.#reports.ask(null)
+    const reports = await this.#allReports()
     const [snapshot, current] = [this.#deps.metadata.current(), this.#versions.current(view)]
     const version = current.id >= id ? current : successorIn(snapshot, current)
     const job = findJob(jobStatuses(snapshot, reports, this.#deps.omittedRows), jobId("build", (version ?? current).id))
@@ -229,7 +229,7 @@ export class ViewJobs {
     // Wait until all nodes know that the job has ended. The client's next read may go to any node, and that node must
     // evaluate TTLs as of this refresh.
     if (!isRunning()) await metadata.waitForAll(snapshot.epoch, clock.monotonicMs() + PROPAGATION_TIMEOUT_MS)
-    return findJob(jobStatuses(snapshot, await this.#reports.ask(null), this.#deps.omittedRows), id)
+    return findJob(jobStatuses(snapshot, await this.#allReports(), this.#deps.omittedRows), id)
   }
 
   /**
@@ -255,8 +255,11 @@ export class ViewJobs {
     const { clock, metadata } = this.#deps
     const deadlineMs = clock.monotonicMs() + timeoutMs
     if (!isQuorum) await metadata.catchUpToLatest()
-    const view = await this.#versions.settled(named, deadlineMs, isQuorum)
+    // An index cannot be built while a replica is down, and reads do not use it until it is.
+    const awaitsIndexes = (): boolean => !isQuorum || this.#unavailable(named) === null
+    const view = await this.#versions.settled(named, deadlineMs, isQuorum, awaitsIndexes)
     for (const each of withIndexViews(metadata.current(), view)) {
+      if (view.view?.indexes?.some(({ table, isBuilding }) => table === each.id && isBuilding) === true) continue
       try {
         await this.caughtUp(each, deadlineMs - clock.monotonicMs(), isQuorum)
       } catch (error) {
@@ -268,40 +271,19 @@ export class ViewJobs {
     }
   }
 
-  /** Waits for one stored view or result table and its chain (view-wait.ts and quorum-wait.ts). */
-  async caughtUp(table: TableSchema, timeoutMs: number = Infinity, isQuorum = false): Promise<void> {
-    const deferred = deferredIn(this.#deps.metadata.current(), table)
-    if (deferred !== null) throw deferredError(deferred)
-    if (isUnstored(table)) return waitForBuild(this.#deps, table, timeoutMs, () => this.#isStopped)
-    if (isQuorum)
-      return new QuorumWait(
-        this.#deps,
-        { deliveries: this.#deliveries, stages: this.#stageWaits },
-        table,
-        timeoutMs,
-      ).run()
-    const ask = <Request, Response>(
-      all: Broadcast<Request, Response>,
-      request: Request,
-    ): Promise<Responses<Response>> =>
-      this.#isStopped ? Promise.reject(new UnavailableError(CONSISTENCY.all, 1, 0)) : all.ask(request)
-    return waitForView(
-      this.#deps,
-      () => ask(this.#reports, null),
-      (request) => ask(this.#stageWaits, request),
-      table,
-      timeoutMs,
-    )
+  /** Waits for one stored view or result table and its chain. */
+  caughtUp(table: TableSchema, timeoutMs: number = Infinity, isQuorum = false): Promise<void> {
+    return this.waits.caughtUp(table, timeoutMs, isQuorum)
   }
 
   async jobStatuses(): Promise<JobStatus[]> {
-    const reports = await this.#reports.ask(null)
+    const reports = await this.#allReports()
     return jobStatuses(this.#deps.metadata.current(), reports, this.#deps.omittedRows)
   }
 
   async viewStatuses(): Promise<ReturnType<typeof viewStatus>[]> {
     const snapshot = this.#deps.metadata.current()
-    const reports = await this.#reports.ask(null)
+    const reports = await this.#allReports()
     return allDefinedViews(snapshot)
       .filter((view) => !isHidden(view))
       .map((view) => ({
@@ -314,6 +296,10 @@ export class ViewJobs {
   ownReport(): NodeReport {
     const tasks = Object.fromEntries([...this.#tasks].map(([id, task]) => [id, task.report]))
     return ownReport(this.#deps, tasks, (view) => this.marks.hasLostFiles(view))
+  }
+
+  #allReports(): Promise<Responses<NodeReport>> {
+    return this.#reports.ask(null) as Promise<Responses<NodeReport>>
   }
 
   #follow(snapshot: Snapshot): void {
@@ -336,11 +322,16 @@ export class ViewJobs {
     this.#switches?.follow(snapshot)
   }
 
-  #checkReplicasUp({ keyspace }: TableSchema): void {
+  #checkReplicasUp(view: TableSchema): void {
+    const error = this.#unavailable(view)
+    if (error !== null) throw error
+  }
+
+  #unavailable({ keyspace }: TableSchema): UnavailableError | null {
     const { self, metadata, liveness } = this.#deps
     const owners = ownersOf(metadata.current(), keyspace)
     const alive = owners.filter((node) => node === self || liveness.isAlive(node)).length
-    if (alive < owners.length) throw new UnavailableError(CONSISTENCY.all, owners.length, alive)
+    return alive < owners.length ? new UnavailableError(CONSISTENCY.all, owners.length, alive) : null
   }
 
   /** The builds of a group of successors are controlled together. */

@@ -8,7 +8,8 @@ import { supports } from "../../cluster/features.ts"
 import { chainOf, isResult } from "../../cluster/view-chain.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { isStuck } from "../stages/stage-failures.ts"
-import { Broadcast, type ReportDeps } from "./node-reports.ts"
+import { Broadcast } from "../state/broadcast.ts"
+import type { ReportDeps } from "./node-reports.ts"
 
 const CHECK_MS = 5000
 /** A node's report outlasts two lost messages, but not the node. */

@@ -8,7 +8,6 @@ import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { sumCounts } from "../../cluster/view-jobs.ts"
 import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedChain } from "../state/view-state.ts"
-import type { Responses, NodeReport } from "./node-reports.ts"
 import { chainOf, isResult } from "../../cluster/view-chain.ts"
 import { semanticsOf } from "../../../data/view-semantics.ts"
 import { guaranteeOf } from "../../../data/view-guarantee.ts"
@@ -18,6 +17,8 @@ import { TOO_MANY_GROUPS } from "../totals/view-counting.ts"
 import type { TotalsAdvice } from "../totals/totals-advice.ts"
 import { successorIn } from "./view-versions.ts"
 import type { TotalsReport } from "../totals/node-totals.ts"
+import type { Responses } from "../state/broadcast.ts"
+import type { NodeReport } from "./node-reports.ts"
 
 /**
  * Returns a row of system_views.view_status (docs/views/monitoring.md). Times are milliseconds since the Unix

@@ -16,7 +16,7 @@ import { requireFeature } from "../../cluster/features.ts"
 import { chainOf } from "../../cluster/view-chain.ts"
 import { deferredIn } from "../state/view-state.ts"
 import type { RebuildDeps, ViewRebuilds } from "./view-rebuilds.ts"
-import { deferredError, droppedError, waitTimeoutError } from "./view-wait.ts"
+import { deferredError, droppedError, waitTimeoutError } from "../waits/wait-errors.ts"
 import { isRefreshed, maintenanceOf } from "../../../data/view-maintenance.ts"
 import { proposeDerived } from "../../cluster/propose-derived.ts"
 
@@ -80,7 +80,12 @@ export class ViewVersions {
   }
 
   /** Waits for the rebuilds and index builds that the view and its sources have now. Rejects with a RequestError. */
-  async settled(named: TableSchema, deadlineMs: number, isQuorum: boolean): Promise<TableSchema> {
+  async settled(
+    named: TableSchema,
+    deadlineMs: number,
+    isQuorum: boolean,
+    awaitsIndexes: () => boolean,
+  ): Promise<TableSchema> {
     const { metadata } = this.#deps
     for (const each of usersViewsIn(metadata.current(), this.current(named))) {
       await this.#until(each, deadlineMs, (view) => {
@@ -92,7 +97,7 @@ export class ViewVersions {
         if (deferredIn(metadata.current(), view) !== null) return null
         if (view.view?.needsRebuild === true) return "it is being rebuilt"
         const isIndexing = view.name === named.name && view.view?.indexes?.some(({ isBuilding }) => isBuilding)
-        return isIndexing === true ? "an index is being built" : null
+        return isIndexing === true && awaitsIndexes() ? "an index is being built" : null
       })
     }
     return this.current(named)

@@ -72,7 +72,8 @@ export class SynchronousViews implements ViewWaits {
     const views = new Map<TableId, TableSchema>()
     for (const view of allViews(snapshot).filter(isSynchronous)) {
       const base = baseTableOf(snapshot, view)
-      if (base !== null) views.set(view.id, base)
+      // Stages stay outside commits: the readers of such a view wait instead.
+      if (base !== null && base.descriptor.stage === undefined) views.set(view.id, base)
     }
     outbox.byRow.follow(views, outbox.obligations)
     this.#bases = new Map([...views.values()].map((base) => [base.id, base]))

@@ -1,10 +1,11 @@
 // Finds the view replicas that may still lack a write which this base replica had at an earlier time. It serves the wait
-// for a quorum (jobs/quorum-wait.ts), which cannot wait for obligations to complete, because that needs all replicas.
-import type { TableSchema } from "../../../data/schema.ts"
+// for a quorum (waits/delivery-step.ts), which cannot wait for obligations to complete, because that needs all replicas.
+import type { TableId, TableSchema } from "../../../data/schema.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { tokenHighOf, tokenLowOf, viewOf } from "../entries/obligation.ts"
 import type { Outbox } from "./outbox.ts"
+import type { Obligation } from "./outbox-obligation.ts"
 
 /** Returns the nodes that have not acknowledged all of the view's obligations up to the outbox version `version`. */
 export function nodesLacking(outbox: Outbox, snapshot: Snapshot, view: TableSchema, version: number): number[] {
@@ -18,4 +19,22 @@ export function nodesLacking(outbox: Outbox, snapshot: Snapshot, view: TableSche
       if (obligation.versionAt(owner) < Math.min(obligation.version, upTo)) lacking.add(owner)
   }
   return [...lacking]
+}
+
+/** Returns a test of whether such obligations are still on their way to live nodes. It is cheap to repeat, but no proof. */
+export function sending(
+  outbox: Outbox,
+  views: readonly TableId[],
+  version: number,
+  isAlive: (node: number) => boolean,
+): () => boolean {
+  const isSent = (each: Obligation): boolean =>
+    !each.isOpen ||
+    each.oldestUnacknowledged > version ||
+    (!each.isUnresolved && each.missing.every((node) => !isAlive(node) || each.versionAt(node) >= version))
+  const open = [...outbox.obligations].filter(({ bytes }) => views.includes(viewOf(bytes)))
+  return () => {
+    while (open.length > 0 && isSent(open.at(-1) as Obligation)) open.pop()
+    return open.length > 0
+  }
 }

@@ -1,11 +1,19 @@
 // An exhaustive model of agreed updates (agreed-update.ts) for one group on two replicas. The inputs are a set of
 // changes, and the result is their parity, so different inputs can have equal results. Each replica proposes once, and
-// any step can be delayed forever.
+// any step can be delayed forever. A wait takes its ticket on each replica when that receives the second change.
 import { expect, test } from "vitest"
 
-const RULES = ["input fingerprints", "evaluating again", "input touches", "foreign touches", "settling last"] as const
+const RULES = [
+  "input fingerprints",
+  "evaluating again",
+  "input touches",
+  "foreign touches",
+  "settling last",
+  "renumbering by the evaluation",
+] as const
 type Rule = (typeof RULES)[number]
 type Pair<T> = [T, T]
+const AWAITED_CHANGE = 2
 const LATE_TIMESTAMP = 100
 const NODES = [0, 1] as const
 type Node = (typeof NODES)[number]
@@ -87,11 +95,16 @@ const overwrite: Step = ({ replicas: [own], updates }, _proposer, _node, without
   if (without !== "foreign touches") for (const { parts } of updates) parts[0].isTouched = true
 }
 
-const settle: Step = ({ replicas, updates }, proposer, node, without) => {
+const settle: Step = (state, proposer, node, without) => {
+  const { replicas, updates } = state
   const part = updates[proposer].parts[node]
   if (part.step !== (without === "settling last" ? "voted" : "written")) return
   part.step = "ended"
   if (!part.isTouched) replicas[node].isMarked = false
+  // A mark that stays gets a number above the tickets from before the evaluation.
+  const { inputs } = without === "renumbering by the evaluation" ? replicas[node] : part
+  const written = updates[proposer].parts[proposer].inputs
+  if ((inputs & ~written & AWAITED_CHANGE) !== 0) state.violation = "a wait ends before its change is written"
 }
 
 function* successors(text: string, without: Rule | null): Generator<State> {

@@ -11,12 +11,11 @@ import { PartitionWatches } from "./partition-watches.ts"
 
 /** The delay of the first live replica. Each later one waits three times this much longer. */
 const DELAY_MS = 100
-/** Replaces DELAY_MS for marks that a WAIT FOR VIEW has asked about in the last AWAITED_MS. */
+/** Replaces DELAY_MS for marks that a wait has asked about in the last AWAITED_MS. */
 const AWAITED_DELAY_MS = 5
 const AWAITED_MS = 2000
 /** The work of other replicas postpones a mark only until it is this old. */
 const MAX_RESTART_MS = 2000
-const MAX_AWAITED_DEFERRAL_MS = 500
 const MAX_PAUSE_MS = 10_000
 /** An idle stage runs this many batches without a delay, and regains one in every DELAY_MS. */
 const PROMPT_BATCHES = 3
@@ -71,7 +70,8 @@ export class DirtyMarks {
   #pausesBytes = 0
   #waitingBuckets = NO_BUCKETS
   #takenBuckets = NO_BUCKETS
-  #awaited = { number: 0, untilMs: 0 }
+  /** The highest awaited numbers. `others` applies to the groups of which another replica is the first. */
+  #awaited = { number: 0, others: 0, untilMs: 0 }
   /** When prompt marks are next due. It lags behind the clock while the stage is idle. */
   #promptMs = -Infinity
   #otherWorkedMs = -Infinity
@@ -172,6 +172,12 @@ export class DirtyMarks {
     this.#failures.delete(id)
   }
 
+  /** Keeps the group marked, but ends the waits for lower numbers. REQUIRES: an update has covered their changes. */
+  renumber(id: GroupId, number: number): void {
+    const mark = this.#waiting.get(id)
+    if (mark !== undefined) mark.number = Math.max(mark.number, number)
+  }
+
   /** Marks a group again after an update, and doubles its back-off. */
   differed(id: GroupId): void {
     this.#mark(id, () => {})
@@ -250,11 +256,19 @@ export class DirtyMarks {
     return true
   }
 
+  /** Whether such a mark is on a group of which this is the first live replica, and has not failed. */
+  hasOwn(upTo: number): boolean {
+    for (const marks of [this.#taken.values(), this.#waiting.values()])
+      for (const { id, number, rank } of marks) if (number <= upTo && rank === 0 && !this.#failures.has(id)) return true
+    return false
+  }
+
   /** Returns whether all marks up to this number have ended. If not, it shortens their delays. */
-  hurry(number: number): boolean {
+  hurry(number: number, isOwnOnly = false): boolean {
     if (this.haveEnded(number)) return true
     const nowMs = this.#options.clock.monotonicMs()
-    this.#awaited = { number: Math.max(number, this.#awaited.number), untilMs: nowMs + AWAITED_MS }
+    const others = Math.max(isOwnOnly ? 0 : number, this.#awaited.others)
+    this.#awaited = { number: Math.max(number, this.#awaited.number), others, untilMs: nowMs + AWAITED_MS }
     this.#options.onGroupDue(nowMs)
     this.#options.onBuckets()
     return false
@@ -275,9 +289,10 @@ export class DirtyMarks {
   #dueMs({ id, rank, isPrompt, number, createdMs, fromMs, pauseMs, notBeforeMs }: Mark): number {
     const failure = this.#failures.get(id)
     const retryMs = failure === undefined ? 0 : retryAtMs(failure, this.isAwaited(number))
-    const delayedMs = this.delayMs(rank, number) + (this.isAwaited(number) ? createdMs : fromMs + pauseMs)
-    const maxDeferralMs = this.isAwaited(number) ? MAX_AWAITED_DEFERRAL_MS : MAX_RESTART_MS
-    const deferredMs = rank === 0 ? 0 : Math.min(this.#otherWorkedMs + DELAY_MS, createdMs + maxDeferralMs)
+    if (this.isAwaited(number) && (rank === 0 || number <= this.#awaited.others))
+      return Math.max(notBeforeMs, retryMs, createdMs + AWAITED_DELAY_MS * rank)
+    const delayedMs = this.delayMs(rank, Infinity) + fromMs + pauseMs
+    const deferredMs = rank === 0 ? 0 : Math.min(this.#otherWorkedMs + DELAY_MS, createdMs + MAX_RESTART_MS)
     return Math.max(notBeforeMs, retryMs, deferredMs, isPrompt ? Math.min(delayedMs, this.#promptMs) : delayedMs)
   }
 

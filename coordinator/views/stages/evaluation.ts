@@ -33,8 +33,8 @@ export class Evaluation {
   comparison: Omit<LocalComparison, "source"> | null = null
   readonly #parts: StageParts
   readonly #watch: Watch
-  /** The number of the last mark from before the comparison. */
-  #lastNumber = 0
+  /** A number between those of the marks and tickets from before the comparison, and those of later marks. */
+  #number = 0
   #inputsHash = ""
 
   /** The caller must call `close`. */
@@ -71,7 +71,7 @@ export class Evaluation {
   async run(needsFingerprint: boolean): Promise<void> {
     const { pages, marks } = this.#parts
     this.#watch.isTouched = false
-    this.#lastNumber = marks.lastNumber
+    this.#number = ++marks.lastNumber
     this.#inputsHash = ""
     this.comparison = null
     const input = (text: string): void => void (this.#inputsHash = md5Text(this.#inputsHash + text))
@@ -94,12 +94,13 @@ export class Evaluation {
   /** Clears the marks of the groups and those that the write has made. REQUIRES: this replica has applied that write. */
   settle(): void {
     const { marks, depth } = this.#parts
-    if (this.isTouched || this.comparison === null) return
+    if (this.comparison === null) return
     // A proposal and its release may be duplicates, whose write preceded this comparison.
     if (this.comparison.differences.length > 0 && !this.#watch.hasExpectedArrived) return
+    if (this.isTouched) return this.groups.forEach((id) => marks.renumber(id, this.#number))
     for (const id of this.groups) marks.clear(id, 0)
     // An older mark on a written row may stand for neighbours that were not compared (window-reach.ts).
-    for (const id of differingGroups(this.comparison, depth)) marks.clear(id, this.#lastNumber)
+    for (const id of differingGroups(this.comparison, depth)) marks.clear(id, this.#number)
   }
 
   close(): void {

@@ -36,12 +36,16 @@ export interface WaitRequest {
   readonly tickets: Readonly<Record<number, Ticket | null>>
   /** How long the node may wait for the marks to end before it responds. Older releases respond at once. */
   readonly holdMs?: number
+  /** Hurry and hold only for the groups of which the node is the first live replica. Older releases ignore it. */
+  readonly isOwnOnly?: boolean
 }
 
 export interface WaitResponse {
   readonly ticket: Ticket | null
   /** Why the ticket's marks have not ended, or null if they have. */
   readonly obstacle: string | null
+  /** Whether some of them are on groups that this node updates first. */
+  readonly hasOwnWork?: boolean
 }
 
 export interface StageReport {
@@ -144,17 +148,22 @@ export class Stages {
     return Object.fromEntries([...this.#running.values()].flatMap(({ stage }) => stage.progress))
   }
 
-  /** Serves WAIT FOR VIEW. */
+  /** Serves a step of a wait (waits/stage-step.ts). */
   async wait(request: WaitRequest): Promise<WaitResponse> {
-    const { result, holdMs = 0 } = request
+    const { result, holdMs = 0, isOwnOnly = false } = request
     const stage = this.of(result)
-    const { ticket, obstacle } = this.poll(request)
-    if (stage === undefined || ticket === null || obstacle === null || holdMs < 1) return { ticket, obstacle }
-    await stage.until(() => !this.#isClaimed(result, ticket) && stage.marks.haveEnded(ticket.number), holdMs)
-    return this.poll({ result, tickets: { [this.#deps.self]: ticket } })
+    const response = this.poll(request)
+    const { ticket } = response
+    if (stage === undefined || ticket === null || holdMs < 1) return response
+    const { marks } = stage
+    const isOver = (): boolean =>
+      isOwnOnly ? !marks.hasOwn(ticket.number) : !this.#isClaimed(result, ticket) && marks.haveEnded(ticket.number)
+    if (isOver()) return response
+    await stage.until(isOver, holdMs)
+    return this.poll({ ...request, tickets: { [this.#deps.self]: ticket } })
   }
 
-  poll({ result, tickets }: WaitRequest): WaitResponse {
+  poll({ result, tickets, isOwnOnly }: WaitRequest): WaitResponse {
     const running = this.#running.get(result)
     running?.stage.tick()
     const failure = running?.stage.failure ?? null
@@ -167,8 +176,9 @@ export class Stages {
     const known = tickets[this.#deps.self]
     const { highest } = this.#claims.of(result)
     const ticket = known?.instance === instance ? known : { instance, number: marks.lastNumber, claimedUpTo: highest }
-    if (marks.hurry(ticket.number) && !this.#isClaimed(result, ticket)) return { ticket, obstacle: null }
-    return { ticket, obstacle: failing ?? "has pending updates" }
+    if (marks.hurry(ticket.number, isOwnOnly) && !this.#isClaimed(result, ticket)) return { ticket, obstacle: null }
+    const hasOwnWork = marks.hasOwn(ticket.number) && running.stage.isComplete
+    return { ticket, obstacle: failing ?? "has pending updates", hasOwnWork }
   }
 
   #isClaimed(result: TableId, { claimedUpTo = 0 }: Ticket): boolean {

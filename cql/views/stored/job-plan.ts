@@ -1,4 +1,4 @@
-// Compiles WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a view job, a
+// Compiles REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. They start a view job, a
 // cluster-wide operation on one view (docs/views/monitoring.md). Its scope is the token ranges and clustering
 // slices that WHERE limits it to.
 import { shownName } from "../../../data/logical-schema.ts"
@@ -19,11 +19,9 @@ import { findTable } from "../../terms/find-table.ts"
 import { resultMetadata } from "../../terms/result-metadata.ts"
 import type { CompileContext } from "../../terms/term.ts"
 import { hasParts } from "../../../data/view-parts.ts"
-import { guaranteeOf } from "../../../data/view-guarantee.ts"
 import { hasHiddenTables, isImmediate, maintenanceOf } from "../../../data/view-maintenance.ts"
 import { isUnstored } from "../../../data/view-totals.ts"
 
-const WAIT_TIMEOUT_MS = 60_000
 const JOB_TIMEOUT_MS = 3_600_000
 const MAX_TIMEOUT_MS = 86_400_000
 const MAX_CONCURRENCY = 1024
@@ -58,20 +56,10 @@ export const JOB_RESULT = resultMetadata(
 
 /** Compiles a view job statement. Throws InvalidRequestError. */
 export function compileViewJob(statement: ViewJobStatement, context: CompileContext): ViewJobPlan {
-  const { action, limits, where, isDryRun, isComplete, repairsBase = false } = statement
-  const view = findTable(statement.view, context)
-  const base = view.view === null ? null : context.schema.tableById(view.view.baseTable)
-  if (base === null) throw new InvalidRequestError(`${view.keyspace}.${view.name} is not a materialized view`)
-  const timeoutMs =
-    limits.timeout !== undefined ? durationMs(limits.timeout) : action === "wait" ? WAIT_TIMEOUT_MS : JOB_TIMEOUT_MS
-  if (timeoutMs === null || timeoutMs > MAX_TIMEOUT_MS) throw new InvalidRequestError("TIMEOUT must be at most 24h")
-  const level = limits.consistency?.toUpperCase() ?? "ALL"
-  if (level !== "ALL" && level !== "QUORUM")
-    throw new InvalidRequestError(`WAIT FOR VIEW supports the consistency levels QUORUM and ALL, not ${level}`)
-  if (repairsBase && guaranteeOf(view, context.schema) === "refreshed")
-    throw new InvalidRequestError(
-      `Cannot wait WITH REPAIR for ${view.keyspace}.${view.name}: writes reach it only through REFRESH MATERIALIZED VIEW`,
-    )
+  const { action, limits, where, isDryRun, isComplete } = statement
+  const view = findView(statement.view, context)
+  const base = context.schema.tableById(view.view?.baseTable ?? 0) as TableSchema
+  const timeoutMs = timeoutOf(limits.timeout, JOB_TIMEOUT_MS)
   const settings = {
     isDryRun,
     isComplete,
@@ -85,19 +73,29 @@ export function compileViewJob(statement: ViewJobStatement, context: CompileCont
     action,
     view,
     buildsVersion: buildsVersion(statement, view),
-    isQuorum: level === "QUORUM",
-    repairsBase,
     timeoutMs,
     settings,
     scope: where.length === 0 ? () => null : compileScope(view, base, where, context),
   }
 }
 
+export function findView(name: ViewJobStatement["view"], context: CompileContext): TableSchema {
+  const view = findTable(name, context)
+  if (view.view === null) throw new InvalidRequestError(`${view.keyspace}.${view.name} is not a materialized view`)
+  return view
+}
+
+export function timeoutOf(text: string | undefined, defaultMs: number): number {
+  const timeoutMs = text === undefined ? defaultMs : durationMs(text)
+  if (timeoutMs === null || timeoutMs > MAX_TIMEOUT_MS) throw new InvalidRequestError("TIMEOUT must be at most 24h")
+  return timeoutMs
+}
+
 function buildsVersion(
   { action, isConcurrent, isDryRun, where, limits }: ViewJobStatement,
   view: TableSchema,
 ): boolean {
-  const changesRows = !isDryRun && (action === "refresh" || (action !== "wait" && !maintenanceOf(view).isDeferred))
+  const changesRows = !isDryRun && (action === "refresh" || !maintenanceOf(view).isDeferred)
   const isRecounted = isUnstored(view) && action === "refresh" && !isDryRun
   if (isConcurrent !== true && !isRecounted && !(changesRows && hasHiddenTables(view) && !isImmediate(view)))
     return false

@@ -53,7 +53,8 @@ export function withInnerOptions(keyspace: KeyspaceDescriptor, owner: TableDescr
   const inner = versionOf(keyspace, owner).flatMap((table) => {
     if (table.view === null || parts.has(table.id)) return []
     const { maintenance: _, ...view } = table.view
-    const isSynchronous = maintenanceOf(owner).isSynchronous && canBeSynchronous(view, owner)
+    const isSynchronous =
+      maintenanceOf(owner).isSynchronous && (owner.view?.isStaged === true || canBeSynchronous(view, owner))
     const maintenance = { refresh, isSynchronous, isDeferred, maxStalenessSeconds: 0, sinceSeconds }
     return {
       ...table,

@@ -1,11 +1,12 @@
 // Refuses the definitions and options that a chain of views cannot honour.
 import type { KeyspaceDescriptor, TableDescriptor } from "../../../data/schema.ts"
 import { upstreamOf } from "../../../data/stages.ts"
-import { maintenanceOf } from "../../../data/view-maintenance.ts"
+import { isRefreshed, maintenanceOf } from "../../../data/view-maintenance.ts"
 import { ConfigurationError, InvalidRequestError } from "../../errors.ts"
 import { nodesIn, parseExpression } from "../../terms/expression-tree.ts"
 import { stagedCellAttribute } from "../../expressions/selectable-cells.ts"
-import { tableWithId } from "./dependencies.ts"
+import { lookupOf, tableWithId } from "./dependencies.ts"
+import { shownName } from "../../../data/logical-schema.ts"
 
 /** Bounds the delay of a chain, and the depth to which code follows it. */
 const MAX_STAGES = 100
@@ -23,14 +24,25 @@ export function checkStagedDefinition(keyspace: KeyspaceDescriptor, table: Table
     )
 }
 
+/** Checks the result of any schema statement. Throws InvalidRequestError if ON COMMIT would depend on a refresh. */
+export function checkCommitSources(keyspace: KeyspaceDescriptor): void {
+  for (const table of keyspace.tables) {
+    if (table.view?.isStaged !== true || table.view.copy === "predecessor" || !maintenanceOf(table).isSynchronous)
+      continue
+    const source = upstreamOf(table, lookupOf(keyspace)).find(isRefreshed)
+    if (source !== undefined)
+      throw new InvalidRequestError(
+        `Materialized view ${shownName(table)} cannot have REFRESH ON COMMIT while its source ${shownName(source)} is refreshed on demand or on a schedule`,
+      )
+  }
+}
+
 /** Checks the options of a new or altered view. Throws ConfigurationError. */
 export function checkStageOptions(table: TableDescriptor): void {
   if (table.view?.isStaged !== true) return
   const refuse = (reason: string): never => {
     throw new ConfigurationError(`Materialized view ${table.name} is updated in stages, so ${reason}`)
   }
-  const { isSynchronous, rewritesQueries } = maintenanceOf(table)
-  if (isSynchronous)
-    refuse("it cannot have REFRESH ON COMMIT or synchronous_updates: omit that, and use WAIT FOR VIEW after writing")
+  const { rewritesQueries } = maintenanceOf(table)
   if (rewritesQueries === true) refuse("query_rewrite is not supported: name the view in the query")
 }

@@ -1,0 +1,44 @@
+// Runs WAIT FOR VIEW for each of the statement's views, within one timeout.
+import { CONSISTENCY, ReadTimeoutError } from "../../cql/errors.ts"
+import type { ViewWaitPlan } from "../../cql/plan.ts"
+import type { Reply } from "../../cql/request.ts"
+import type { TableSchema } from "../../data/schema.ts"
+import { isAtomicView } from "../../data/transactional.ts"
+import type { ExecutorDeps } from "./executor-deps.ts"
+import { waitWithRepair } from "./repairing-wait.ts"
+
+const CONCURRENT_VIEWS = 16
+
+/** Sends the response. Rejects with the RequestError of the first view that fails. */
+export async function executeWait(
+  deps: ExecutorDeps,
+  plan: ViewWaitPlan,
+  reply: Reply,
+  timeoutMs: number = plan.timeoutMs,
+): Promise<void> {
+  const deadlineMs = deps.clock.monotonicMs() + timeoutMs
+  const queue = [...plan.views]
+  const work = async (): Promise<void> => {
+    for (let view = queue.shift(); view !== undefined; view = queue.shift()) await waitFor(deps, plan, view, deadlineMs)
+  }
+  // In sequence, a view's repair skips the ranges that the one before it has covered.
+  await Promise.all(Array.from({ length: plan.repairsBase ? 1 : CONCURRENT_VIEWS }, work)).finally(() =>
+    queue.splice(0),
+  )
+  reply.void()
+}
+
+async function waitFor(
+  deps: ExecutorDeps,
+  { repairsBase, isQuorum }: ViewWaitPlan,
+  view: TableSchema,
+  deadlineMs: number,
+): Promise<void> {
+  const { viewJobs, transactions, metadata, clock } = deps
+  if (repairsBase) await waitWithRepair(deps, view, isQuorum, deadlineMs)
+  else await viewJobs.waitFor(view, deadlineMs - clock.monotonicMs(), isQuorum)
+  if (isAtomicView(view, metadata.current().schema) && !(await transactions.views.waitFor(view, deadlineMs))) {
+    const message = `Materialized view ${view.keyspace}.${view.name} is built, but is still being checked for use in transactions`
+    throw new ReadTimeoutError(CONSISTENCY.all, 0, 1, false, message)
+  }
+}

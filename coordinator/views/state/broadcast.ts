@@ -1,0 +1,45 @@
+import { Buffer, type MaybePromise } from "../../../runtime/pure.ts"
+import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
+import type { ScrubMessages, ScrubRequestKind } from "../../requests/scrub-messages.ts"
+
+const REQUEST_TIMEOUT_MS = 2000
+
+export interface BroadcastDeps {
+  readonly self: number
+  readonly metadata: ClusterMetadata
+  readonly liveness: Liveness
+  readonly messages: ScrubMessages
+}
+
+/** Responses by node id. The value is null for a node that did not respond. */
+export type Responses<T> = ReadonlyMap<number, T | null>
+
+/**
+ * Sends one kind of JSON request to all nodes and collects their responses. It also serves that request on this node.
+ */
+export class Broadcast<TRequest, TResponse> {
+  readonly #deps: BroadcastDeps
+  readonly #kind: ScrubRequestKind
+
+  /** `answer` computes this node's response to a request. */
+  constructor(deps: BroadcastDeps, kind: ScrubRequestKind, answer: (asked: TRequest) => MaybePromise<TResponse>) {
+    this.#deps = deps
+    this.#kind = kind
+    deps.messages.answer(kind, async (payload) =>
+      Buffer.from(JSON.stringify(await answer(JSON.parse(payload.toString()) as TRequest))),
+    )
+  }
+
+  async ask(asked: TRequest): Promise<Responses<TResponse>> {
+    const nodes = [...this.#deps.metadata.current().nodes.keys()]
+    return new Map(await Promise.all(nodes.map(async (node) => [node, await this.askOne(node, asked)] as const)))
+  }
+
+  /** Resolves with null if the node is down or does not respond. */
+  async askOne(node: number, asked: TRequest): Promise<TResponse | null> {
+    const { self, liveness, messages } = this.#deps
+    if (node !== self && !liveness.isAlive(node)) return null
+    const answer = await messages.ask(node, this.#kind, Buffer.from(JSON.stringify(asked)), REQUEST_TIMEOUT_MS)
+    return answer === null ? null : (JSON.parse(answer.payload.toString()) as TResponse)
+  }
+}

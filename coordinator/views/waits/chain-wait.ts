@@ -1,0 +1,124 @@
+// One wait for a view (docs/internals/views.md, 4.9). It follows the view's chain in steps, with a set of nodes, its
+// members. A step ends when enough members have finished it, and have delivered their view updates to each other. Only
+// those remain members.
+//
+// INVARIANT: the members meet the level for every range, and each has finished all earlier steps. A write at QUORUM has
+// reached a member, and a read at QUORUM asks one.
+import { CONSISTENCY, type Consistency, type UnavailableError } from "../../../cql/errors.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import type { ClusterView } from "../../cluster/cluster-view.ts"
+import { ownersOf } from "../../cluster/range-ownership.ts"
+import { isReached, ownersQuorum, quorumsOfMove, unavailableForMove } from "../../writes/moving-ranges.ts"
+import type { OwnersQuorum } from "../../writes/moving-ranges.ts"
+import { deferredIn } from "../state/view-state.ts"
+import type { Clock } from "../../../runtime/clock.ts"
+import { FIRST_PAUSE_MS, MAX_PAUSE_MS, StepRun } from "./step-run.ts"
+import type { Step } from "./step.ts"
+import { deferredError, droppedError } from "./wait-errors.ts"
+
+/**
+ * The fastest nodes in one step may be stuck in the next. If a step takes this long without some live nodes, the wait
+ * starts again with them. The time then doubles, and steps use a part of it to wait for members that they do not need.
+ */
+const FIRST_STEP_TIMEOUT_MS = 1000
+const GRACE_FRACTION = 1 / 8
+
+/** A part of the chain. */
+export interface Link {
+  /** Returns why it may lack writes that its steps do not cover, such as a build, or null. */
+  unready(): string | null
+  steps(nodes: readonly number[]): Step[]
+}
+
+export class ChainWait {
+  /** Describes what delays the wait. */
+  cause: () => string = () => "it has not begun"
+  readonly #clock: Clock
+  readonly #cluster: ClusterView
+  readonly #view: TableSchema
+  readonly #level: Consistency
+  readonly #links: readonly Link[]
+
+  constructor(clock: Clock, cluster: ClusterView, view: TableSchema, level: Consistency, links: readonly Link[]) {
+    this.#clock = clock
+    this.#cluster = cluster
+    this.#view = view
+    this.#level = level
+    this.#links = links
+  }
+
+  /** Also resolves once it is not wanted. Rejects with InvalidRequestError if the view is deferred or dropped. */
+  async run(isWanted: () => boolean): Promise<void> {
+    for (let stepTimeoutMs = FIRST_STEP_TIMEOUT_MS; isWanted();) {
+      const outcome = await this.#attempt(stepTimeoutMs, isWanted)
+      if (outcome === "done") return
+      if (outcome === "stuck") stepTimeoutMs *= 2
+    }
+  }
+
+  async #attempt(stepTimeoutMs: number, isWanted: () => boolean): Promise<"done" | "stuck" | "outdated"> {
+    const [clock, cluster, level] = [this.#clock, this.#cluster, this.#level]
+    const before = cluster.snapshot()
+    this.#checkView()
+    const nodes = ownersOf(before, this.#view.keyspace)
+    const quorums = level === CONSISTENCY.all ? null : quorumsOf(cluster, this.#view.keyspace, level)
+    const suffice = (some: ReadonlySet<number>): boolean =>
+      quorums?.every((each) => isReached(cluster, each, level, (node) => some.has(node))) ?? some.size === nodes.length
+    const isCurrent = (): boolean => {
+      if (cluster.snapshot() !== before) this.#checkView()
+      return isWanted() && cluster.snapshot().ringEpoch === before.ringEpoch
+    }
+    const graceMs = stepTimeoutMs === FIRST_STEP_TIMEOUT_MS ? 0 : GRACE_FRACTION * stepTimeoutMs
+    let members: readonly number[] = nodes
+    for (const link of this.#links) {
+      if (!(await this.#untilReady(link, isCurrent))) return "outdated"
+      for (const step of link.steps(nodes)) {
+        const startMs = clock.monotonicMs()
+        const others = nodes.filter((node) => !members.includes(node))
+        let isUsable = true
+        const isUseful = (): boolean =>
+          (isUsable &&=
+            isCurrent() &&
+            (clock.monotonicMs() < startMs + stepTimeoutMs || !others.some((node) => cluster.isAlive(node))))
+        const run = new StepRun({ clock, step, nodes, members, narrowAtMs: startMs + graceMs, suffice, isUseful })
+        this.cause = () => run.causes((node) => cluster.addressOf(node))
+        const remaining = await run.run()
+        if (remaining === null) return isCurrent() ? "stuck" : "outdated"
+        members = remaining
+      }
+    }
+    return cluster.snapshot() === before || this.#links.every((link) => link.unready() === null) ? "done" : "outdated"
+  }
+
+  async #untilReady(link: Link, isCurrent: () => boolean): Promise<boolean> {
+    for (let pauseMs = FIRST_PAUSE_MS; isCurrent(); pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+      const cause = link.unready()
+      if (cause === null) return true
+      this.cause = () => cause
+      await this.#clock.sleep(pauseMs)
+    }
+    return false
+  }
+
+  #checkView(): void {
+    const snapshot = this.#cluster.snapshot()
+    const view = snapshot.schema.tableById(this.#view.id)
+    if (view === null) throw droppedError(this.#view)
+    const deferred = deferredIn(snapshot, view)
+    if (deferred !== null) throw deferredError(deferred)
+  }
+}
+
+/** Returns the error if some range has too few live replicas for the level. */
+export function unavailable(cluster: ClusterView, keyspace: string, level: Consistency): UnavailableError | null {
+  return unavailableForMove(cluster, quorumsOf(cluster, keyspace, level), level)
+}
+
+function quorumsOf(cluster: ClusterView, keyspace: string, level: Consistency): OwnersQuorum[] {
+  const ranges = cluster.snapshot().ranges(keyspace)
+  return [...new Set(ranges.map(({ placement }) => placement))].flatMap(
+    (placement) =>
+      quorumsOfMove(cluster, keyspace, placement, level) ??
+      ownersQuorum(cluster, placement.read, cluster.readReplication(keyspace), level),
+  )
+}

@@ -1,0 +1,37 @@
+// The step in which the replicas of a stage end the marks and claims that they have.
+//
+// Each node first hurries only the groups of which it is the first live replica. Its updates end most marks of the
+// others, which would otherwise repeat them. The remaining marks are hurried once all nodes have done their own.
+import type { TableSchema } from "../../../data/schema.ts"
+import { type Clock, resultWithin } from "../../../runtime/clock.ts"
+import type { Ticket, WaitRequest, WaitResponse } from "../stages/stages.ts"
+import type { Broadcast } from "../state/broadcast.ts"
+import type { Step } from "./step.ts"
+
+export function stageStep(
+  clock: Clock,
+  requests: Broadcast<WaitRequest, WaitResponse>,
+  result: TableSchema,
+  nodes: readonly number[],
+): Step {
+  const tickets = new Map<number, Ticket>()
+  const working = new Set(nodes)
+  const ownDone = Promise.withResolvers<void>()
+  const send = async (node: number, holdMs: number): Promise<WaitResponse | null> => {
+    const request = { result: result.id, tickets: { [node]: tickets.get(node) ?? null }, holdMs }
+    const response = await requests.askOne(node, { ...request, isOwnOnly: working.size > 0 })
+    if (response?.ticket) tickets.set(node, response.ticket)
+    if (response?.hasOwnWork !== true && working.delete(node) && working.size === 0) ownDone.resolve()
+    return response
+  }
+  return {
+    async ask(node, holdMs) {
+      if (working.has(node)) {
+        const response = await send(node, holdMs)
+        if (working.has(node) || response === null || response.obstacle === null) return response
+      }
+      await resultWithin(clock, holdMs, ownDone.promise, undefined)
+      return send(node, holdMs)
+    },
+  }
+}

@@ -1,0 +1,34 @@
+// A step of a wait covers one stage, or the views that follow the same stages. Each node finishes it on its own.
+import type { LocalStore } from "../../../data/local-store.ts"
+import type { Clock } from "../../../runtime/clock.ts"
+import type { OmittedRows } from "../omissions/omitted-rows.ts"
+import type { Scrubber } from "../scrub/scrubber.ts"
+import type { Stages } from "../stages/stages.ts"
+import type { BroadcastDeps } from "../state/broadcast.ts"
+import type { ViewManager } from "../view-manager.ts"
+
+export interface WaitDeps extends BroadcastDeps {
+  readonly incarnation: number
+  readonly clock: Clock
+  readonly store: LocalStore
+  readonly views: ViewManager
+  readonly stages: Stages
+  readonly scrubber: Scrubber
+  readonly omittedRows: OmittedRows
+}
+
+export interface StepState {
+  /** Why the node has not finished, or null. */
+  readonly obstacle: string | null
+  /** The nodes to which it has yet to deliver view updates. */
+  readonly lacking?: readonly number[]
+}
+
+/** The first request to a node fixes the work that it must finish, so later writes do not count. */
+export interface Step {
+  /** Resolves with null if the node does not respond. It may take `holdMs` to wait for the node's work. */
+  ask(node: number, holdMs: number): Promise<StepState | null>
+}
+
+export const PENDING = "has pending updates"
+export const DIRTY = "has dirty ranges"

@@ -1,0 +1,159 @@
+// Waits until a view has the earlier writes: for WAIT FOR VIEW, for the reads of views with stages and REFRESH ON COMMIT,
+// and for background work. It also answers the waits of other nodes.
+import { CONSISTENCY, type Consistency, InvalidRequestError, UnavailableError } from "../../../cql/errors.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { isImmediate } from "../../../data/view-maintenance.ts"
+import { isUnstored } from "../../../data/view-totals.ts"
+import { ClusterView } from "../../cluster/cluster-view.ts"
+import { requireFeature, supports } from "../../cluster/features.ts"
+import { ownersOf } from "../../cluster/range-ownership.ts"
+import { isResult, layersOf } from "../../cluster/view-chain.ts"
+import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
+import type { WaitRequest, WaitResponse } from "../stages/stages.ts"
+import { Broadcast } from "../state/broadcast.ts"
+import { buildState, deferredIn, isCatchingUp, storedChain } from "../state/view-state.ts"
+import { type AskBacklog, backlogStep } from "./backlog-step.ts"
+import { ChainWait, type Link, unavailable } from "./chain-wait.ts"
+import { type DeliveryRequest, type DeliveryResponse, deliveryStep, serveDelivery } from "./delivery-step.ts"
+import { SharedWaits } from "./shared-waits.ts"
+import { stageStep } from "./stage-step.ts"
+import type { WaitDeps } from "./step.ts"
+import { deferredError, droppedError, notCurrentError, waitTimeoutError } from "./wait-errors.ts"
+import type { ViewJob } from "../../cluster/view-jobs.ts"
+
+/** The replicas that must have the writes. "complete" is "all", and covers running jobs and counts of omitted rows too. */
+type WaitKind = "quorum" | "all" | "complete"
+
+/** A wait gets this long to ask the nodes even if its statement has used up its time. */
+const MIN_TIMEOUT_MS = 100
+
+export class ViewWaits {
+  readonly #deps: WaitDeps
+  readonly #cluster: ClusterView
+  readonly #shared: SharedWaits
+  readonly #stages: Broadcast<WaitRequest, WaitResponse>
+  readonly #deliveries: Broadcast<DeliveryRequest, DeliveryResponse>
+  readonly #askBacklog: AskBacklog
+  #stopped: UnavailableError | null = null
+
+  /** Registers request handlers, so it must run before the router starts. */
+  constructor(deps: WaitDeps, askBacklog: AskBacklog) {
+    this.#deps = deps
+    this.#cluster = new ClusterView(deps.self, deps.metadata, deps.liveness)
+    this.#shared = new SharedWaits(deps.clock)
+    this.#stages = new Broadcast(deps, SCRUB_REQUEST.stageWait, (request) => deps.stages.wait(request))
+    this.#deliveries = new Broadcast(deps, SCRUB_REQUEST.delivered, (request) => serveDelivery(deps, request))
+    this.#askBacklog = askBacklog
+  }
+
+  stop(): void {
+    this.#stopped = new UnavailableError(CONSISTENCY.all, 1, 0)
+    this.#shared.failAll(this.#stopped)
+  }
+
+  /** Rejects with an OverloadedError that names the cause, or with InvalidRequestError. */
+  async forRead(view: TableSchema, kind: "quorum" | "all", deadlineMs: number): Promise<void> {
+    const cause = this.#absences(view, kind) ?? (await this.#wait(view, kind, deadlineMs))
+    if (cause !== null) throw notCurrentError(view, cause)
+  }
+
+  /** Rejects with InvalidRequestError, UnavailableError, or a ReadTimeoutError that names the cause of the delay. */
+  async caughtUp(table: TableSchema, timeoutMs: number, isQuorum: boolean): Promise<void> {
+    const { metadata, clock } = this.#deps
+    const deferred = deferredIn(metadata.current(), table)
+    if (deferred !== null) throw deferredError(deferred)
+    const kind = isQuorum && !isUnstored(table) ? "quorum" : "complete"
+    const level = this.#levelOf(table, kind)
+    if (kind === "quorum") {
+      requireFeature(metadata, "purgeProof", "WAIT FOR VIEW at QUORUM", InvalidRequestError)
+      if (!isImmediate(table))
+        throw new InvalidRequestError(
+          `Cannot wait at QUORUM for ${table.keyspace}.${table.name}: writes reach it only through a refresh, which needs all replicas`,
+        )
+      const refusal = unavailable(this.#cluster, table.keyspace, level)
+      if (refusal !== null) throw refusal
+    }
+    const cause = await this.#wait(table, kind, clock.monotonicMs() + Math.max(timeoutMs, MIN_TIMEOUT_MS))
+    if (cause !== null) throw waitTimeoutError(table, level, cause)
+  }
+
+  #wait(named: TableSchema, kind: WaitKind, deadlineMs: number): Promise<string | null> {
+    if (this.#stopped !== null) throw this.#stopped
+    const { metadata, clock } = this.#deps
+    const create = (): ChainWait => {
+      const view = metadata.current().schema.tableById(named.id)
+      if (view === null) throw droppedError(named)
+      return new ChainWait(clock, this.#cluster, view, this.#levelOf(view, kind), this.#linksOf(view, kind))
+    }
+    return this.#shared.join(`${named.id} ${kind}`, create, deadlineMs)
+  }
+
+  /** A data centre can update a stage on its own, so each needs a quorum that has the write. */
+  #levelOf({ keyspace, view }: TableSchema, kind: WaitKind): Consistency {
+    if (kind !== "quorum") return CONSISTENCY.all
+    const isSpread = view?.isStaged === true && this.#cluster.snapshot().replication(keyspace).dataCenters.size > 1
+    return isSpread ? CONSISTENCY.eachQuorum : CONSISTENCY.quorum
+  }
+
+  /** Names the nodes that are down, if the wait cannot do without them. */
+  #absences(view: TableSchema, kind: WaitKind): string | null {
+    const cluster = this.#cluster
+    if ([...cluster.snapshot().nodes.keys()].every((node) => cluster.isAlive(node))) return null
+    if (kind === "quorum" && unavailable(cluster, view.keyspace, this.#levelOf(view, kind)) === null) return null
+    const down = ownersOf(cluster.snapshot(), view.keyspace).filter((node) => !cluster.isAlive(node))
+    return (
+      down
+        .map((node) => `${cluster.addressOf(node)} is down`)
+        .sort()
+        .join(", ") || null
+    )
+  }
+
+  #linksOf(view: TableSchema, kind: WaitKind): Link[] {
+    const { metadata, clock } = this.#deps
+    // Totals are as current as their table once they are built.
+    if (isUnstored(view)) return [{ unready: () => this.#building([view]), steps: () => [] }]
+    const stageLink = (result: TableSchema): Link => ({
+      unready: () => null,
+      // The updates that end in the first step mark the other replicas.
+      steps: (nodes) => [1, 2].map(() => stageStep(clock, this.#stages, result, nodes)),
+    })
+    return layersOf(storedChain(metadata.current(), view)).flatMap((layer) => {
+      const views = layer.filter((each) => !isResult(each))
+      const last =
+        views.length === 0 ? [] : [kind === "complete" ? this.#backlogLink(views) : this.#deliveryLink(views)]
+      return [...layer.filter(isResult).map(stageLink), ...last]
+    })
+  }
+
+  #deliveryLink(views: readonly TableSchema[]): Link {
+    const { metadata } = this.#deps
+    const requests = supports(metadata, "currentReads") ? [views] : views.map((each) => [each])
+    return {
+      unready: () =>
+        this.#building(views) ??
+        (views.some((each) => isCatchingUp(metadata.current(), each)) ? "it is catching up" : null),
+      steps: () => requests.map((some) => deliveryStep(this.#deliveries, some)),
+    }
+  }
+
+  /** It waits for the jobs that are running now, and for any automatic catch-up. */
+  #backlogLink(views: readonly TableSchema[]): Link {
+    const running = (): ViewJob[] =>
+      this.#deps.metadata
+        .current()
+        .viewJobs.jobs.filter((job) => job.state === "running" && views.some(({ id }) => id === job.view))
+    const earlier = new Set(running().flatMap(({ id, isDryRun }) => (isDryRun ? [] : id)))
+    return {
+      unready: () => {
+        const job = running().find(({ id, isCatchUp }) => earlier.has(id) || isCatchUp === true)
+        return this.#building(views) ?? (job === undefined ? null : `job ${job.id} has not finished`)
+      },
+      steps: () => [backlogStep(this.#deps, this.#askBacklog, views)],
+    }
+  }
+
+  #building(views: readonly TableSchema[]): string | null {
+    return views.some((each) => buildState(this.#cluster.snapshot(), each) !== "built") ? "it is being built" : null
+  }
+}
