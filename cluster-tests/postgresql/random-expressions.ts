@@ -140,13 +140,15 @@ export class Expressions {
 /** Conditions on arrays, rows and JSON that are built from three values of one type. */
 function compositeTests(a: string, b: string, constant: string, comparison: string): string[] {
   const [first, second] = [`ARRAY[${a}, ${b}]`, `ARRAY[${constant}, ${b}, ${a}]`]
+  // A sum of integers counts as a decimal here, but PostgreSQL compares only arrays of the same type.
+  const comparable = CONSTANTS.decimal.includes(constant) ? `${first}::numeric[]` : first
   return [
     `${constant} ${comparison} ANY (${first})`,
     `${a} ${comparison} ALL ((${second})[:2])`,
     `${a} = ANY (array_remove(${second}, ${a}))`,
-    `${first} ${comparison} ${second}`,
-    `${first} <@ ${second}`,
-    `${first} && (${second})[1:1]`,
+    `${comparable} ${comparison} ${second}`,
+    `${comparable} <@ ${second}`,
+    `${comparable} && (${second})[1:1]`,
     `array_position(${first}, NULL) = 2`,
     `(${a}, ${b}) IS NULL`,
     `ROW(${a}, ${b}) IS NOT NULL`,
