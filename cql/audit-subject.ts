@@ -38,6 +38,7 @@ const TYPES: Readonly<Record<Statement["kind"], readonly [string, AuditCategory]
   createView: ["CREATE_VIEW", "DDL"],
   alterView: ["ALTER_VIEW", "DDL"],
   dropView: ["DROP_VIEW", "DDL"],
+  viewLog: ["ALTER_TABLE", "DDL"],
   createType: ["CREATE_TYPE", "DDL"],
   alterType: ["ALTER_TYPE", "DDL"],
   dropType: ["DROP_TYPE", "DDL"],

@@ -3,7 +3,7 @@ import { dialectOf } from "../data/dialect.ts"
 import { assert, md5 } from "../runtime/pure.ts"
 import type { Schema } from "../data/schema.ts"
 import { auditSubjectOf } from "./audit-subject.ts"
-import { InvalidRequestError } from "./errors.ts"
+import { InvalidRequestError, RequestError } from "./errors.ts"
 import type { FunctionContext } from "./functions/context.ts"
 import type { Statement } from "./language/ast.ts"
 import type { SelectStatement, TruncateStatement } from "./language/ast-dml.ts"
@@ -33,6 +33,8 @@ import { compileTransaction } from "./transactions/compile-transaction.ts"
 import { compilePreview } from "./preview/compile-preview.ts"
 import { whyClosed } from "../data/table-loads.ts"
 import { compileViewWait } from "./views/stored/wait-plan.ts"
+import { compileMatched } from "./matching/compile-matched.ts"
+import { orRefusal } from "./matching/resolved-queries.ts"
 
 /**
  * Compiles one statement against a schema. Throws SyntaxError, InvalidRequestError or another RequestError.
@@ -53,7 +55,29 @@ export function compileStatement(
   const dialect = dialectOf(functions)
   const accepts: AcceptsSql = (table, asQualifier) =>
     table !== null && asQualifier === true ? qualifiesColumns(table, context) : acceptsSql(table, context)
-  const { statement, tokenCount } = parseCounted(text, accepts, dialect)
+  const written = orRefusal(() => {
+    const { statement, tokenCount } = parseCounted(text, accepts, dialect)
+    return prepare(text, statement, tokenCount, context)
+  })
+  const refusal = written instanceof RequestError ? written : explainedRefusal(written.plan)
+  const matched =
+    refusal &&
+    compileMatched(text, refusal, context, (statement, tokenCount) =>
+      prepare(text, statement, tokenCount, { ...context, variables: new BindVariables() }),
+    )
+  const result = matched ?? written
+  if (result instanceof RequestError) throw result
+  return result
+}
+
+/** EXPLAIN accepts a query that is refused for its filtering. */
+function explainedRefusal(plan: Plan): RequestError | null {
+  const rejection = plan.kind === "explain" ? (plan.filtering?.rejection ?? null) : null
+  return rejection === null ? null : new InvalidRequestError(rejection)
+}
+
+function prepare(text: string, statement: Statement, tokenCount: number, context: CompileContext): Prepared {
+  const { schema, keyspace, functions } = context
   const clauses = compileRequestClauses(statement, context)
   const plan = compilePlan(statement, context)
   const needs = needsOf(statement, plan, schema, context.variables.userFunctions)
@@ -63,7 +87,7 @@ export function compileStatement(
   return {
     id: md5((keyspace ?? "") + text),
     text,
-    dialect,
+    dialect: dialectOf(functions),
     tokenCount,
     keyspace,
     plan,

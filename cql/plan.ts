@@ -9,7 +9,7 @@ import type { RowSink } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"
 import type { Schema, SchemaDescriptor, TableSchema } from "../data/schema.ts"
 import type { ViewScope } from "../data/view-scope.ts"
-import type { ExplainStatement } from "./language/ast.ts"
+import type { ExplainStatement, Statement } from "./language/ast.ts"
 import type { ViewJobStatement } from "./language/ast-dml.ts"
 import type { RoleStatement } from "./language/ast-roles.ts"
 import type { Needs, SchemaNeed } from "./permissions/need.ts"
@@ -20,6 +20,8 @@ import type { ViewIndex } from "../data/view-descriptor.ts"
 /** A compiled statement, whether it came by PREPARE or QUERY. */
 export interface Prepared extends PreparedDescription {
   readonly text: string
+  /** Set if a view answers the query (cql/matching), to the statement that was compiled in place of the text. */
+  readonly rewritten?: Statement
   /** The dialect in which the text was parsed. */
   readonly dialect: Dialect
   /** The number of lexical tokens in the text, used to estimate the plan's memory footprint. */
@@ -196,6 +198,8 @@ export interface ReadPlan {
    * be run.
    */
   readonly rewriting?: Rewriting | undefined
+  /** Set if the query names tables, but only views can answer it. A request must then choose among them. */
+  readonly matches?: Matches | undefined
   /** For SELECT ... WITH CHECK, the base table that the view's rows are compared with. */
   readonly checkedAgainst?: TableSchema | undefined
   /** Set for SUBSCRIBE. The rest of the plan is that of its query. */
@@ -224,6 +228,13 @@ export interface Subscription {
   readonly isVolatile: boolean
   /** True if the query calls ttl() or writetime(). */
   readonly readsCellTimes: boolean
+}
+
+export interface Matches {
+  /** A plan for each view, best first. They have the same bind variables and result columns. */
+  readonly plans: readonly ReadPlan[]
+  /** The error message if a request can use none. */
+  readonly rejection: string
 }
 
 export interface Rewriting {

@@ -7,11 +7,22 @@
 import type { ColumnDescriptor, Computation, ComputedColumn, Revision } from "./column-descriptor.ts"
 import type { ColumnId, TableId } from "./schema-ids.ts"
 
+/** See refresh-times.ts. */
+export interface ViewSchedule {
+  readonly everySeconds: number
+  /** The time of day. If it is set, the period divides a day or is a number of days. */
+  readonly atSeconds?: number
+  /** If it is set, so is `atSeconds`, and the period is a number of weeks. */
+  readonly weekday?: "monday" | "tuesday" | "wednesday" | "thursday" | "friday" | "saturday" | "sunday"
+  /** The time of the first scheduled refresh. */
+  readonly startSeconds?: number
+}
+
 /** The options that control when a view is updated. */
 export interface ViewMaintenance {
-  /** The `query_rewrite` option: if set, the view may serve queries on its base table. */
+  /** The `query_rewrite` option: if set, the view may serve queries that do not name it. */
   readonly rewritesQueries?: true
-  readonly refresh: "immediate" | "on_demand" | { readonly everySeconds: number }
+  readonly refresh: "immediate" | "on_demand" | ViewSchedule
   readonly isSynchronous: boolean
   /** If true, the view is neither built nor updated until its first REFRESH. */
   readonly isDeferred: boolean

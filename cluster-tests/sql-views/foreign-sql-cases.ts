@@ -133,8 +133,6 @@ export const REFUSED: readonly (readonly [string, string])[] = [
   ["CREATE VIEW", "CREATE VIEW v AS SELECT * FROM orders"],
   ["CREATE TEMP VIEW", "CREATE TEMP VIEW v AS SELECT * FROM orders"],
   ["OR REPLACE FORCE VIEW", "CREATE OR REPLACE FORCE VIEW v AS SELECT * FROM orders"],
-  ["VIEW LOG", "CREATE MATERIALIZED VIEW LOG ON orders WITH ROWID"],
-  ["TABLESPACE", "CREATE MATERIALIZED VIEW v TABLESPACE users AS SELECT * FROM orders"],
   ["3 names for 2", "CREATE MATERIALIZED VIEW v (a, b, c) AS SELECT id, name FROM customers"],
   ["WITH READ ONLY", "SELECT * FROM orders WITH READ ONLY"],
   [

@@ -50,6 +50,10 @@ export const FEATURE_LEVEL = {
   currentReads: 10,
   /** Replicas omit the hidden entries of any view, and the dead rows of a table that a view joins. */
   hiddenRows: 10,
+  /** Any view can have `query_rewrite`. An older node would mistake its rows for those of its table. */
+  matchedQueries: 10,
+  /** A refresh schedule has a time of day, a weekday or a start. */
+  refreshTimes: 10,
 } as const
 
 export type Feature = keyof typeof FEATURE_LEVEL

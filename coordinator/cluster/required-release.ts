@@ -6,6 +6,7 @@ import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "./features.ts"
 import { unstampedLevel } from "./unstamped/unstamped-level.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
+import { isSimpleView } from "../../data/simple-views.ts"
 
 export interface RequiredRelease {
   /** The lowest FEATURE_LEVEL at which a node understands every view. */
@@ -45,8 +46,16 @@ export function causeOf({ level, view }: RequiredRelease): string {
 
 function levelOf(table: TableDescriptor): number {
   if (table.transactionalMode !== undefined) return FEATURE_LEVEL.transactions
-  const level = table.featureLevel ?? unstampedLevel(table)
-  // ALTER can give an older view this option.
-  const hasWaitingReaders = table.view?.isStaged === true && maintenanceOf(table).isSynchronous
-  return hasWaitingReaders ? Math.max(level, FEATURE_LEVEL.currentReads) : level
+  return Math.max(table.featureLevel ?? unstampedLevel(table), levelOfOptions(table))
+}
+
+/** ALTER can give these options to a view of any release. */
+function levelOfOptions(table: TableDescriptor): number {
+  const { isSynchronous, rewritesQueries, refresh } = maintenanceOf(table)
+  const hasTimes = typeof refresh === "object" && (refresh.atSeconds ?? refresh.startSeconds) !== undefined
+  return Math.max(
+    isSynchronous && table.view?.isStaged === true ? FEATURE_LEVEL.currentReads : FEATURE_LEVEL.none,
+    rewritesQueries === true && !isSimpleView(table) ? FEATURE_LEVEL.matchedQueries : FEATURE_LEVEL.none,
+    hasTimes ? FEATURE_LEVEL.refreshTimes : FEATURE_LEVEL.none,
+  )
 }

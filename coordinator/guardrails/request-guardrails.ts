@@ -77,7 +77,8 @@ export class RequestGuardrails {
     if (!this.#deps.isGuarded(reply.client) || (plan.kind === "read" && isSystemRead(plan))) return
     const guard = new Guard(this.#settings, reply)
     const usage =
-      this.#usages.get(prepared) ?? usageOf(parseCounted(prepared.text, () => true, prepared.dialect).statement, plan)
+      this.#usages.get(prepared) ??
+      usageOf(prepared.rewritten ?? parseCounted(prepared.text, () => true, prepared.dialect).statement, plan)
     this.#usages.set(prepared, usage)
     for (const feature of usage.features) guard.feature(feature)
     guard.values("table_properties", usage.properties)

@@ -100,6 +100,11 @@ export class Access {
     return true
   }
 
+  /** Like `isMasked`, for a statement whose plan reads `table`. */
+  masksStatement(client: ClientState, table: TableSchema, { masked, maskedTables }: Needs): boolean {
+    return masked !== null && (maskedTables ?? [table]).some((each) => this.isMasked(client, each, masked))
+  }
+
   /** Whether the client may learn figures that derive from the tables' real values. */
   seesRows(client: ClientState, tables: readonly TableSchema[]): boolean {
     const role = this.roleOf(client)

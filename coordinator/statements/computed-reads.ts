@@ -14,6 +14,7 @@ import { droppedError } from "../views/waits/wait-errors.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import type { ViewReader } from "./statement-runs.ts"
 import { omissionWarning } from "./view-reads.ts"
+import { refreshedAt } from "../views/state/view-state.ts"
 
 const BASE_BYTES = 16 << 10
 const ADVICE = "use ALTER MATERIALIZED VIEW with aggregation = 'entries'"
@@ -24,14 +25,22 @@ type OwnOptions = Pick<
 >
 
 export function computingOptions(
-  { coordinator, clock, functions, totalsCalls, workspaces }: ExecutorDeps,
+  { coordinator, clock, functions, totalsCalls, workspaces, metadata }: ExecutorDeps,
   own: OwnOptions,
 ): ComputingOptions {
   const readStored: ComputingOptions["readStored"] = (command, sink) =>
     completed((done) =>
       coordinator.tracing.run(own.trace, () => coordinator.read(command, own.consistency, sink, { done })),
     )
-  return { ...own, clock, functions, totalsCalls, memory: workspaces, readStored }
+  return {
+    ...own,
+    clock,
+    functions,
+    totalsCalls,
+    memory: workspaces,
+    readStored,
+    refreshedAt: (view) => refreshedAt(metadata.current(), view),
+  }
 }
 
 /** Reads one page of a view with totals. It needs every range, so it has the timeout of a scan. */

@@ -28,7 +28,7 @@ import type { RequestGuardrails } from "../guardrails/request-guardrails.ts"
 import type { Access } from "./access.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { validateForPriorReads } from "./prior-reads.ts"
-import { chooseRewrite } from "./rewrite-choice.ts"
+import { chooseMatch, chooseRewrite } from "./rewrite-choice.ts"
 import { validateForSubscribe } from "./subscribe-execution.ts"
 import type { ViewReads } from "./view-reads.ts"
 import type { WriteExecution } from "./write-execution.ts"
@@ -63,7 +63,7 @@ export function executeExplain(parts: ExplainParts, prepared: Prepared, given: Q
   }
   const out = new Explanation(reply.client)
   const request = { ...parts, plan, options, out }
-  if (explained.kind === "read") explainRead(request, explained)
+  if (explained.kind === "read") explainMatches(request, explained)
   else explainWrite(request, explained)
   if (explained.kind === "read") explainSubscription(request, explained)
   out.check(null, (checked) => parts.guardrails?.statement({ ...prepared, plan: explained }, options, checked))
@@ -80,8 +80,19 @@ function planFor(
   assert(plan.kind === "explain", "the statement is an EXPLAIN")
   const { explained } = plan
   if (needs.masked === null || !("table" in explained)) return plan
-  if (access?.isMasked(client, explained.table, needs.masked) !== true) return plan
+  if (access?.masksStatement(client, explained.table, needs) !== true) return plan
   return deps.compile(text, deps.metadata.current().schema, keyspace, true).plan as ExplainPlan
+}
+
+function explainMatches(request: Request, explained: ReadPlan): void {
+  const { deps, options, out } = request
+  const { matches } = explained
+  validateForRead(options.consistency)
+  if (matches === undefined) return explainRead(request, explained)
+  const trace = { onlyExplains: true, event: (text: string): void => out.add("view", null, text) }
+  const onView = chooseMatch(matches, options, deps, trace)
+  if (onView === null) out.add("rejected", null, matches.rejection)
+  else explainRead(request, onView)
 }
 
 function explainRead(request: Request, explained: ReadPlan): void {
@@ -89,7 +100,6 @@ function explainRead(request: Request, explained: ReadPlan): void {
   const { filtering } = request.plan
   const { table, rewriting } = explained
   const snapshot = deps.metadata.current()
-  validateForRead(options.consistency)
   let rejection = filtering?.rejection ?? null
   if (rejection === null && readsInTransaction(explained, options.consistency, deps.metadata)) {
     out.add("step", table, "Runs as a transaction, which locks each partition and cannot scan a range")
@@ -97,8 +107,8 @@ function explainRead(request: Request, explained: ReadPlan): void {
     return explainAccess({ ...request, options: { ...options, consistency } }, explained)
   }
   if (rejection === null && rewriting !== undefined) {
-    const trace = { event: (text: string): void => out.add("view", table, text) }
-    const onView = chooseRewrite({ ...rewriting, rejection: null }, options, deps, trace)
+    const trace = { onlyExplains: true, event: (text: string): void => out.add("view", table, text) }
+    const onView = chooseRewrite(rewriting, options, deps, trace)
     if (onView !== null) return explainAccess(request, onView)
     rejection = rewriting.rejection
   }

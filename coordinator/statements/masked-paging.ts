@@ -39,9 +39,9 @@ export class MaskedPaging {
    * Calls `read`, unsealing and sealing paging states as needed. Returns null if it did so immediately, or a promise if
    * it first has to wait for the paging key. Throws and rejects with RequestErrors.
    */
-  run(plan: ReadPlan, { masked }: Needs, options: QueryOptions, reply: Reply, read: PlainRead): Promise<void> | null {
+  run(plan: ReadPlan, needs: Needs, options: QueryOptions, reply: Reply, read: PlainRead): Promise<void> | null {
     const { metadata } = this.#deps
-    const isMasked = masked !== null && this.#access?.isMasked(reply.client, plan.table, masked) === true
+    const isMasked = this.#access?.masksStatement(reply.client, plan.table, needs) === true
     const hidesPosition = isMasked && hasMaskedPosition(plan)
     const hasKey = metadata.current().roles.pagingKey !== undefined
     if (hasKey || !(isSealed(options.pagingState) || (hidesPosition && mayCreatePagingKey(metadata)))) {

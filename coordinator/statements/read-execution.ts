@@ -14,7 +14,7 @@ import { ReadRun } from "./statement-runs.ts"
 import { SubscribeExecution } from "./subscribe-execution.ts"
 import type { TraceSession } from "./tracing.ts"
 import { ReadPlans } from "./read-plans.ts"
-import { chooseRewrite } from "./rewrite-choice.ts"
+import { chooseMatch, chooseRewrite } from "./rewrite-choice.ts"
 import { CheckedRead } from "../views/scrub/checked-read.ts"
 import type { ViewReads } from "./view-reads.ts"
 import { replyOnFailure, finishAsync } from "./async-replies.ts"
@@ -94,7 +94,8 @@ export class ReadExecution {
     resultMetadataId: string | null,
     session: TraceSession | null,
   ): void {
-    const chosenPlan = this.#readPlans.choose(statement.prepared, plan, options.pagingState, reply.client)
+    const ownPlan = this.#readPlans.choose(statement.prepared, plan, options.pagingState, reply.client)
+    const chosenPlan = (ownPlan.matches && chooseMatch(ownPlan.matches, options, this.#deps, session)) ?? ownPlan
     const isChanged = resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId
     if (readsInTransaction(chosenPlan, options.consistency, this.#deps.metadata))
       return finishAsync(this.#transactions.page(chosenPlan, options, reply, isChanged), reply, session)

@@ -43,8 +43,8 @@ export class ReadPlans {
     return chosen
   }
 
-  #isMasked({ needs: { masked }, plan }: Prepared, client: ClientState): boolean {
-    return masked !== null && this.#access !== null && this.#access.isMasked(client, (plan as ReadPlan).table, masked)
+  #isMasked({ needs, plan }: Prepared, client: ClientState): boolean {
+    return needs.masked !== null && this.#access?.masksStatement(client, (plan as ReadPlan).table, needs) === true
   }
 
   /** Another version may have other columns, tables and masks. Throws RequestError. */

@@ -1,18 +1,22 @@
-// Decides, for each request, whether a query on a base table is served from one of its materialized views instead. The
-// candidate rewrites are found at compile time (cql/rewrite/query-rewrite.ts).
-import { CONSISTENCY, type Consistency, InvalidRequestError } from "../../cql/errors.ts"
-import type { ReadPlan, Rewriting, ViewRewrite } from "../../cql/plan.ts"
+// Decides, for each request, whether a query is served from a materialized view or index that it does not name. The
+// candidates are found at compile time (cql/rewrite and cql/matching).
+import { InvalidRequestError } from "../../cql/errors.ts"
+import type { Matches, ReadPlan, Rewriting, ViewRewrite } from "../../cql/plan.ts"
 import type { QueryOptions } from "../../cql/request.ts"
 import { tableOfPagingState } from "../../cql/select/run/paging-state.ts"
-import type { TableSchema } from "../../data/schema.ts"
-import { isImmediate, isSynchronous, weakensGuarantee } from "../../data/view-maintenance.ts"
+import { weakensGuarantee } from "../../data/view-maintenance.ts"
 import { isSerial } from "../cluster/consistency.ts"
-import { buildState, isCatchingUp } from "../views/state/view-state.ts"
-import type { TraceSession } from "./tracing.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
-import { isUnstored } from "../../data/view-totals.ts"
+import { buildObstacle, viewObstacle } from "./rewrite-obstacles.ts"
+import type { TraceSession } from "./tracing.ts"
+import { readsInTransaction } from "./transaction-levels.ts"
 
-type ChoiceDeps = Pick<ExecutorDeps, "metadata" | "omittedRows">
+type ChoiceDeps = Pick<ExecutorDeps, "metadata" | "omittedRows" | "clock">
+/** With `onlyExplains`, a rejection is left to the caller. */
+type Trace = (Pick<TraceSession, "event"> & { readonly onlyExplains?: boolean }) | null
+
+/** A paged query must stay where it began, because tables and views order their rows differently. */
+const OTHER_SOURCE = "the first page was not read from it"
 
 /**
  * Returns the plan of the first usable view, or null to read the base table. Throws InvalidRequestError if the query
@@ -22,59 +26,70 @@ export function chooseRewrite(
   { rewrites, rejection }: Rewriting,
   options: QueryOptions,
   deps: ChoiceDeps,
-  trace: Pick<TraceSession, "event"> | null,
+  trace: Trace,
+): ReadPlan | null {
+  return firstUsable(rewrites, (each) => rewriteObstacle(each, options, deps, rejection !== null), rejection, trace)
+}
+
+/** Like `chooseRewrite`. The request continues as if it had named the view, so it may still use one of its indexes. */
+export function chooseMatch(
+  { plans, rejection }: Matches,
+  options: QueryOptions,
+  deps: ChoiceDeps,
+  trace: Trace,
+): ReadPlan | null {
+  const candidates = plans.map((plan) => ({ plan }))
+  return firstUsable(candidates, ({ plan }) => matchObstacle(plan, options, deps), rejection, trace)
+}
+
+function firstUsable<Candidate extends Pick<ViewRewrite, "plan" | "index">>(
+  candidates: readonly Candidate[],
+  obstacleOf: (candidate: Candidate) => string | null,
+  rejection: string | null,
+  trace: Trace,
 ): ReadPlan | null {
   const reasons: string[] = []
-  for (const rewrite of rewrites) {
-    const { keyspace, name } = rewrite.plan.table
-    const { index } = rewrite
-    const obstacle = obstacleOf(rewrite, options, deps)
+  for (const candidate of candidates) {
+    const { plan, index } = candidate
+    const { keyspace, name } = plan.table
+    const obstacle = obstacleOf(candidate)
     if (obstacle === null) {
       trace?.event(
         index ? `Reading index ${index.name}` : `Query rewritten to read materialized view ${keyspace}.${name}`,
       )
-      return rewrite.plan
+      return plan
     }
     const reason = `${index ? `Index ${index.name}` : `Materialized view ${keyspace}.${name}`} is not used: ${obstacle}`
     trace?.event(reason)
     reasons.push(reason)
   }
-  if (rejection !== null) throw new InvalidRequestError([rejection, ...reasons].join(". "))
+  if (rejection !== null && trace?.onlyExplains !== true)
+    throw new InvalidRequestError([rejection, ...reasons].join(". "))
   return null
 }
 
 /** The reason why this request cannot use the view, or null if it can. */
-function obstacleOf(
+function rewriteObstacle(
   { plan: { table: view }, covers, onlyResumes, index }: ViewRewrite,
   { values, pagingState, consistency }: QueryOptions,
-  { metadata, omittedRows }: ChoiceDeps,
+  deps: ChoiceDeps,
+  isRefused: boolean,
 ): string | null {
-  const snapshot = metadata.current()
   if (onlyResumes && pagingState === null) return "it may return a different result from the table, or read more"
   if (isSerial(consistency)) return "serial reads go to the table"
   if (!covers(values)) return "it may not have exactly the requested rows"
-  // A paged query must stay on the table where it began, because a table and its views order their rows differently.
-  if (pagingState !== null)
-    return tableOfPagingState(pagingState) === view.id ? null : "the first page was not read from it"
-  if (index === undefined && !isImmediate(view)) return "it is not refreshed immediately"
-  if (isCatchingUp(snapshot, view)) return "it is catching up with its table"
-  if (buildState(snapshot, view) !== "built" || index?.isBuilding === true) return "it is being built"
-  if (index === undefined) return levelObstacle(view, consistency)
-  if (omittedRows.of(view) + omittedRows.of(index.view) > 0) return "it or its view omits rows"
+  if (pagingState !== null) return tableOfPagingState(pagingState) === view.id ? null : OTHER_SOURCE
+  if (index === undefined) return viewObstacle(view, consistency, deps, isRefused)
+  const unbuilt = buildObstacle(deps.metadata.current(), view)
+  if (unbuilt !== null || index.isBuilding === true) return unbuilt ?? "it is being built"
+  if (deps.omittedRows.of(view) + deps.omittedRows.of(index.view) > 0) return "it or its view omits rows"
   return weakensGuarantee(view, index.view) ? "it may lack writes that the view must show" : null
 }
 
-/**
- * The reason why the view cannot serve this consistency level, or null if it can. Above ONE, a client expects to see
- * acknowledged writes, so the view must be updated synchronously. Even that is not enough if its key and WHERE clause
- * use two or more non-key base columns (`view.context`): separate writes to them may reach different base replicas, so
- * that no replica can derive the view row yet.
- */
-function levelObstacle(view: TableSchema, consistency: Consistency): string | null {
-  if (consistency === CONSISTENCY.one || consistency === CONSISTENCY.localOne) return null
-  if (isUnstored(view)) return null
-  if (!isSynchronous(view)) return "above ONE it needs synchronous_updates = true"
-  return (view.view?.context.length ?? 0) > 1
-    ? "above ONE its key and WHERE may have one column outside the table's primary key"
-    : null
+function matchObstacle(plan: ReadPlan, { pagingState, consistency }: QueryOptions, deps: ChoiceDeps): string | null {
+  if (isSerial(consistency) && !readsInTransaction(plan, consistency, deps.metadata))
+    return "a serial read needs REFRESH ON COMMIT and transactional tables"
+  if (pagingState === null) return viewObstacle(plan.table, consistency, deps, true)
+  const sources = [plan, ...(plan.rewriting?.rewrites ?? []).map((each) => each.plan)]
+  return sources.some(({ table }) => table.id === tableOfPagingState(pagingState)) ? null : OTHER_SOURCE
 }

@@ -2,7 +2,7 @@
 // evaluated, and warning the client if the view may be incomplete or stale.
 import { type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
 import type { Reply } from "../../cql/request.ts"
-import { secondsText } from "../../cql/views/stored/maintenance.ts"
+import { secondsText } from "../../cql/views/stored/refresh-option.ts"
 import { MAX_KEY_SIZE } from "../../data/partition-key.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { isRefreshed, maintenanceOf } from "../../data/view-maintenance.ts"
@@ -10,7 +10,14 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"
 import type { OmittedRows } from "../views/omissions/omitted-rows.ts"
-import { allViews, buildState, isCatchingUp, refreshedAt } from "../views/state/view-state.ts"
+import {
+  type Refresh,
+  allViews,
+  buildState,
+  isCatchingUp,
+  refreshedAt,
+  refreshesBehind,
+} from "../views/state/view-state.ts"
 import type { ViewStalls } from "../views/jobs/view-stalls.ts"
 import { findKeyspace } from "../../cql/catalog/edit.ts"
 import { joinByBytes } from "../../cql/views/stored/rules.ts"
@@ -27,6 +34,7 @@ const POLL_MS = 10
 interface Caveat {
   readonly state: ReturnType<typeof buildState>
   readonly refreshedAtSeconds: number | null
+  readonly refreshes: readonly Refresh[]
 }
 
 export class ViewReads {
@@ -38,8 +46,7 @@ export class ViewReads {
   readonly #differences = new WeakMap<TableSchema, readonly string[]>()
   #snapshot: Snapshot | null = null
   /**
-   * The state of each view that is not fully built, or that is refreshed on demand or on a schedule rather than by each
-   * write.
+   * The state of each view that is not fully built, or that depends on refreshes.
    */
   readonly #caveats = new Map<TableId, Caveat>()
   /** For each view that is being built, the time until which its reads wait. */
@@ -114,7 +121,9 @@ export class ViewReads {
       const isEmptied = built === "built" && isRefreshed(view) && view.view?.needsRebuild === true
       const state = isEmptied || isCatchingUp(snapshot, view) ? "building" : built
       const refreshedAtSeconds = refreshedAt(snapshot, view)
-      if (state !== "built" || refreshedAtSeconds !== null) this.#caveats.set(view.id, { state, refreshedAtSeconds })
+      const refreshes = refreshesBehind(snapshot, view)
+      if (state !== "built" || refreshes.length > 0)
+        this.#caveats.set(view.id, { state, refreshedAtSeconds, refreshes })
     }
     for (const id of this.#waitUntilMs.keys())
       if (this.#caveats.get(id)?.state !== "building") this.#waitUntilMs.delete(id)
@@ -132,11 +141,15 @@ export function omissionWarning(rows: number): string {
   )
 }
 
-function warningOf(view: TableSchema, { state, refreshedAtSeconds }: Caveat, nowSeconds: number): string | null {
+function warningOf(view: TableSchema, { state, refreshes }: Caveat, nowSeconds: number): string | null {
   if (state === "building") return "is being built and may lack rows: WAIT FOR VIEW waits for the build to finish"
   if (state === "deferred") return "is deferred: REFRESH MATERIALIZED VIEW fills it"
-  const { maxStalenessSeconds } = maintenanceOf(view)
-  const ageSeconds = nowSeconds - (refreshedAtSeconds ?? nowSeconds)
-  if (maxStalenessSeconds === 0 || ageSeconds <= maxStalenessSeconds) return null
-  return `is stale: it was refreshed ${ageSeconds} seconds ago, and its max_staleness is ${secondsText(maxStalenessSeconds)}`
+  for (const { view: refreshed, atSeconds } of refreshes) {
+    const { maxStalenessSeconds } = maintenanceOf(refreshed)
+    const ageSeconds = nowSeconds - atSeconds
+    if (maxStalenessSeconds === 0 || ageSeconds <= maxStalenessSeconds) continue
+    const subject = refreshed.id === view.id ? "it" : `its source ${refreshed.name}`
+    return `is stale: ${subject} was refreshed ${ageSeconds} seconds ago, and its max_staleness is ${secondsText(maxStalenessSeconds)}`
+  }
+  return null
 }

@@ -125,6 +125,8 @@ export interface DropTableStatement {
 
 export interface CreateViewStatement {
   readonly kind: "createView"
+  /** The names of the clauses that have no effect, such as TABLESPACE. */
+  readonly ignoredClauses?: readonly string[]
   readonly view: TableName
   readonly ifNotExists: boolean
   readonly orReplace?: true
@@ -146,10 +148,17 @@ export interface CreateViewStatement {
 }
 export interface AlterViewStatement {
   readonly kind: "alterView"
+  /** The names of the clauses that have no effect, such as TABLESPACE. */
+  readonly ignoredClauses?: readonly string[]
   readonly renameTo?: string
   readonly view: TableName
   readonly ifExists: boolean
   readonly properties: readonly Property[]
+}
+/** Oracle's CREATE, ALTER or DROP MATERIALIZED VIEW LOG, which has no effect. */
+export interface ViewLogStatement {
+  readonly kind: "viewLog"
+  readonly table: TableName
 }
 export interface DropViewStatement {
   readonly kind: "dropView"
@@ -330,6 +339,7 @@ export type SchemaStatement =
   | CreateViewStatement
   | AlterViewStatement
   | DropViewStatement
+  | ViewLogStatement
   | CreateTypeStatement
   | AlterTypeStatement
   | DropTypeStatement

@@ -1,24 +1,43 @@
-// Parses Oracle's clauses between a view's name and AS, and translates them into view options:
+// Parses Oracle's clauses after a view's name in CREATE and ALTER, and translates them into view options:
 //
 //   BUILD IMMEDIATE | DEFERRED
-//   REFRESH [FAST | COMPLETE | FORCE] [ON COMMIT | ON STATEMENT | ON DEMAND] [[START WITH SYSDATE] NEXT SYSDATE + ...]
+//   REFRESH [FAST | COMPLETE | FORCE] [ON COMMIT | ON STATEMENT | ON DEMAND] [[START WITH date] NEXT date]
 //   ENABLE | DISABLE QUERY REWRITE
 //
 // Every refresh method gives the same rows, so the method only chooses the default for when the view is refreshed.
 import { SyntaxError } from "../errors.ts"
 import type { Property } from "./ast-schema.ts"
 import { addProperty } from "./parse-properties.ts"
-import { parseLeaf } from "./parse-terms.ts"
+import { parseSchedule } from "./parse-schedule.ts"
+import { startsStorageClause, takeStorageClause } from "./parse-storage-clauses.ts"
 import type { TokenStream } from "./token-stream.ts"
 
-const UNIT_SECONDS = { second: 1, minute: 60, hour: 3600, day: 86_400 } as const
+type Verb = "create" | "alter"
 
-export function parseRefreshClauses(stream: TokenStream): Property[] {
+/** `ignoredClauses` names those that have no effect. */
+export function parseRefreshClauses(
+  stream: TokenStream,
+  verb: Verb,
+): { properties: Property[]; ignoredClauses?: string[] } {
   const properties: Property[] = []
-  for (let clause = takeClause(stream); clause !== null; clause = takeClause(stream)) {
+  const ignored = new Set<string>()
+  while (stream.isSql) {
+    const name = takeStorageClause(stream)
+    const clause = name === null ? takeClause(stream, verb, ignored) : []
+    if (clause === null) break
+    if (name !== null) ignored.add(name)
     for (const property of clause) addProperty(properties, property)
   }
-  return properties
+  return { properties, ...(ignored.size > 0 && { ignoredClauses: [...ignored] }) }
+}
+
+/** Whether the statement is ALTER MATERIALIZED VIEW with such a clause. REQUIRES: the stream is at its start. */
+export function altersByClauses(stream: TokenStream): boolean {
+  if (!stream.isWord("alter") || !stream.isWord("materialized", 1)) return false
+  const name = stream.isWord("if", 3) ? 5 : 3
+  const at = name + (stream.isSymbol(".", name + 1) ? 3 : 1)
+  const words = ["build", "refresh", "never", "enable", "disable"]
+  return words.some((word) => stream.isWord(word, at)) || startsStorageClause(stream, at)
 }
 
 /** Parses PostgreSQL's optional WITH [NO] DATA at the end of a definition. */
@@ -29,9 +48,9 @@ export function parseDataClause(stream: TokenStream): Property[] {
   return [option("build", "deferred")]
 }
 
-function takeClause(stream: TokenStream): Property[] | null {
+function takeClause(stream: TokenStream, verb: Verb, ignored: Set<string>): Property[] | null {
   if (stream.takeWord("build")) return [option("build", oneOf(stream, ["immediate", "deferred"]))]
-  if (stream.takeWord("refresh")) return parseRefresh(stream)
+  if (stream.takeWord("refresh")) return parseRefresh(stream, verb, ignored)
   if (stream.takeWords("never", "refresh"))
     throw new SyntaxError("Materialized views cannot have NEVER REFRESH: write REFRESH ON DEMAND")
   const isEnabled = stream.takeWord("enable")
@@ -41,40 +60,23 @@ function takeClause(stream: TokenStream): Property[] | null {
   return [option("query_rewrite", String(isEnabled))]
 }
 
-function parseRefresh(stream: TokenStream): Property[] {
+function parseRefresh(stream: TokenStream, verb: Verb, ignored: Set<string>): Property[] {
   const method = ["fast", "complete", "force"].find((word) => stream.takeWord(word))
+  // Oracle also accepts WITH ROWID and the like before the time of the refresh.
+  const early = stream.isWord("with") ? takeStorageClause(stream) : null
+  if (early !== null) ignored.add(early)
   const event = stream.takeWord("on") ? oneOf(stream, ["commit", "statement", "demand"]) : null
   if (event !== null && event !== "demand")
     return [option("refresh", "immediate"), option("synchronous_updates", "true")]
-  if (stream.isWord("start") || stream.isWord("next")) {
-    const entries = [{ key: "every", value: `${parseScheduleSeconds(stream)}s` }]
-    return [{ name: "refresh", value: { kind: "map", entries } }]
-  }
-  if (method === undefined && event === null) throw stream.mismatch("FAST, COMPLETE, FORCE, ON or NEXT")
-  return [option("refresh", event === "demand" || method === "complete" ? "on_demand" : "immediate")]
-}
-
-/** Parses a schedule whose period is a number of days, such as `1/24`, or an interval, such as `INTERVAL '1' HOUR`. */
-function parseScheduleSeconds(stream: TokenStream): number {
-  if (stream.takeWords("start", "with") && !stream.takeWord("sysdate")) throw unsupportedSchedule()
-  if (!stream.takeWords("next", "sysdate") || !stream.takeSymbol("+")) throw unsupportedSchedule()
-  if (stream.takeWord("interval"))
-    return Math.round(parsePositive(stream) * UNIT_SECONDS[oneOf(stream, ["second", "minute", "hour", "day"])])
-  let seconds = parsePositive(stream) * UNIT_SECONDS.day
-  while (stream.takeSymbol("/")) seconds /= parsePositive(stream)
-  return Math.round(seconds)
-}
-
-function parsePositive(stream: TokenStream): number {
-  const leaf = parseLeaf(stream)
-  if (leaf?.kind === "constant" && Number(leaf.text) > 0) return Number(leaf.text)
-  throw unsupportedSchedule()
-}
-
-function unsupportedSchedule(): SyntaxError {
-  return new SyntaxError(
-    "A refresh schedule starts now and has a fixed period: write REFRESH NEXT SYSDATE + INTERVAL '1' HOUR",
-  )
+  const endOfOnCommit = verb === "alter" ? [option("synchronous_updates", "false")] : []
+  if (stream.isWord("start") || stream.isWord("next"))
+    return [{ name: "refresh", value: { kind: "map", entries: parseSchedule(stream) } }, ...endOfOnCommit]
+  if (event === "demand") return [option("refresh", "on_demand"), ...endOfOnCommit]
+  if (method === undefined && early === null) throw stream.mismatch("FAST, COMPLETE, FORCE, ON or NEXT")
+  if (verb === "create") return [option("refresh", method === "complete" ? "on_demand" : "immediate")]
+  // As in Oracle, altering the method does not change when the view is refreshed.
+  if (method !== undefined) ignored.add(`REFRESH ${method.toUpperCase()}`)
+  return []
 }
 
 function oneOf<const Word extends string>(stream: TokenStream, words: readonly Word[]): Word {

@@ -114,7 +114,7 @@ function parseGroupConditions(stream: TokenStream): GroupCondition[] {
  * Consumes JSON or DISTINCT if it is used as a keyword. Both are also valid column names, so they count as keywords
  * only where selectors follow, as in `JSON -n` and `JSON [a, b]`.
  */
-function takeModifier(stream: TokenStream, word: string): boolean {
+export function takeModifier(stream: TokenStream, word: string): boolean {
   if (!stream.isWord(word) || stream.isWord("from", 1) || stream.isWord("as", 1)) return false
   const isOperand = stream.isSymbol(",", 1) || stream.isSymbol(".", 1) || stream.isSymbol("+", 1) || isSlice(stream, 1)
   const isFactor =

@@ -42,26 +42,29 @@ function parseWithAdvice(stream: TokenStream, parse: typeof parseViewDefinition)
 /** Parses the rest of a statement after ALTER MATERIALIZED VIEW. */
 export function parseAlterView(stream: TokenStream): AlterViewStatement {
   const ifExists = takeIfExists(stream)
-  const view = parseTableName(stream)
+  const view = stream.isSql ? parseQualifiedName(stream, "table") : parseTableName(stream)
   if (stream.takeWords("rename", "to"))
     return { kind: "alterView", view, ifExists, properties: [], renameTo: stream.nameOf("table") }
-  stream.expectWord("with")
-  const properties = parseProperties(stream)
-  return { kind: "alterView", view, ifExists, properties }
+  const clauses = parseRefreshClauses(stream, "alter")
+  if (!stream.isSql || stream.isWord("with")) {
+    stream.expectWord("with")
+    for (const property of parseProperties(stream)) addProperty(clauses.properties, property)
+  }
+  return { kind: "alterView", view, ifExists, ...clauses }
 }
 
 function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const ifNotExists = takeIfNotExists(stream)
   const view = stream.isSql ? parseQualifiedName(stream, "table") : parseTableName(stream)
   const names = stream.isSql ? takeColumnNames(stream) : {}
-  const properties = stream.isSql ? parseRefreshClauses(stream) : []
+  const { properties, ...ignored } = parseRefreshClauses(stream, "create")
   stream.expectWord("as")
-  return parseViewBody(stream, { view, ifNotExists, ...names }, properties)
+  return parseViewBody(stream, { view, ifNotExists, ...names, ...ignored }, properties)
 }
 
 function parseViewBody(
   stream: TokenStream,
-  head: Pick<CreateViewStatement, "view" | "ifNotExists" | "columnNames">,
+  head: Pick<CreateViewStatement, "view" | "ifNotExists" | "columnNames" | "ignoredClauses">,
   properties: Property[],
 ): CreateViewStatement {
   const start = stream.at

@@ -5,8 +5,11 @@ import { replaceSyntax } from "./query-tree.ts"
 import type { FunctionNode, Selectable, SortKey, Window, WindowCall } from "./ast-terms.ts"
 import { FRAME_UNITS, takeFrame } from "./parse-frames.ts"
 import type { TokenStream } from "./token-stream.ts"
+import { TOKEN } from "./tokens.ts"
 
 type Parse = (stream: TokenStream) => Selectable
+
+const LIMIT_WORDS = new Set(["limit", "all", "offset", "fetch", "first", "next", "row", "rows", "only"])
 
 export const RANKING_FUNCTIONS = ["row_number", "rank", "dense_rank"] as const
 export type RankingFunction = (typeof RANKING_FUNCTIONS)[number]
@@ -104,7 +107,7 @@ function parseWindow(stream: TokenStream, parse: Parse, parseSum: Parse): Window
 export function parseRankingClauses(stream: TokenStream, parse: Parse): RankingClauses {
   const qualify = stream.takeWord("qualify") ? { qualify: allowingWindows(stream, parse) } : {}
   const orderBy = allowingWindows(stream, () => parseOrderBy(stream, parse))
-  const limit = parseLimit(stream)
+  const limit = stream.leavesBoundLimit && hasBoundLimit(stream) ? null : parseLimit(stream)
   return { ...qualify, ...(orderBy.length === 0 ? {} : { orderBy }), ...(limit === null ? {} : { limit }) }
 }
 
@@ -146,6 +149,12 @@ function parseLimit(stream: TokenStream): RowLimit | null {
   }
   const offset = before ?? takeOffset() ?? 0
   return count === null && offset === 0 ? null : { count: count ?? MAX_RANK - offset, offset, withTies }
+}
+
+function hasBoundLimit(stream: TokenStream): boolean {
+  let at = 0
+  while (stream.kind(at) === TOKEN.integer || LIMIT_WORDS.has(stream.text(at))) at++
+  return stream.isSymbol("?", at) || stream.isSymbol(":", at)
 }
 
 function parseCount(stream: TokenStream): number {

@@ -51,6 +51,7 @@ import { withRequestClauses } from "./parse-request-clauses.ts"
 import { parseTransaction } from "./parse-transaction.ts"
 import { withSelectOptions } from "./parse-select-options.ts"
 import type { CreateViewStatement, DropViewStatement } from "./ast-schema.ts"
+import { parseViewLog, startsViewLog } from "./parse-storage-clauses.ts"
 
 const DROP_CLAUSES = ["cascade", "restrict", "preserve"]
 
@@ -141,6 +142,7 @@ function parseAny(stream: TokenStream): Statement {
   if (stream.takeWords("begin", "transaction")) return parseTransaction(stream)
   const data = parseDataStatement(stream)
   if (data !== null) return data
+  if (startsViewLog(stream)) return parseViewLog(stream)
   if (stream.takeWord("create")) return parseCreate(stream)
   if (stream.takeWord("alter")) return parseAlter(stream)
   if (stream.takeWord("drop")) return parseDrop(stream)

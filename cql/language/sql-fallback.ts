@@ -7,6 +7,8 @@ import type { TableName } from "./ast-dml.ts"
 import { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
 import { refuseOtherViews, withCharacterAdvice, withIndexAdvice } from "./view-advice.ts"
+import { startsViewLog } from "./parse-storage-clauses.ts"
+import { altersByClauses } from "./parse-refresh-clauses.ts"
 
 /**
  * Whether SQL is allowed in a query on `table` or, if that is null, in a view definition. With `asQualifier`, whether the
@@ -62,6 +64,8 @@ export function parseAsSql<T>(
   const verb = stream.isWord("explain") ? 1 : 0
   const isDefinition =
     stream.isWord("preview") ||
+    startsViewLog(stream) ||
+    altersByClauses(stream) ||
     (stream.isWord("create", verb) && stream.isWord("materialized", verb + (stream.isWord("or", verb + 1) ? 3 : 1)))
   const table = isDefinition ? null : queriedTable(stream, verb)
   const isJoin = table !== null && accepts(null) && hasJoin(stream)

@@ -31,6 +31,8 @@ export class TokenStream {
   parseSubquery: ((stream: TokenStream) => object) | null = null
   /** Whether the query of a view has started, whose parts record their positions (source-spans.ts). */
   isInView = false
+  /** Whether a LIMIT or OFFSET with a bind marker ends the query, and is left to the caller (parse-sql-select.ts). */
+  leavesBoundLimit = false
   /** Set by the rules that release 0.5.0 added and that leave no trace in the tree (coordinator/cluster/unstamped). */
   hasLevel9Syntax = false
   /** The types of SQL's casts, as their tokens joined by spaces, for the same purpose. */

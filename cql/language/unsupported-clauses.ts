@@ -13,12 +13,6 @@ export interface Refusal {
 /** The first match wins. */
 export const UNSUPPORTED_CLAUSES: readonly Refusal[] = [
   {
-    pattern: /^ log on /,
-    name: "a MATERIALIZED VIEW LOG",
-    advice: "they are updated incrementally without one, so create only the view",
-    example: "SELECT * FROM orders WHERE paid",
-  },
-  {
     pattern: / (with recursive|connect by) /,
     advice:
       "no view follows a path of any length, so join once for each level, or store each row's ancestors in a set and UNNEST it",
@@ -78,7 +72,7 @@ export const UNSUPPORTED_CLAUSES: readonly Refusal[] = [
     example: "SELECT * FROM orders WHERE paid",
   },
   {
-    pattern: / (with read only|with check option|tablespace|nologging|using heap) /,
+    pattern: / (with read only|with check option) /,
     advice: "remove the clause",
     example: "SELECT * FROM orders WHERE paid",
   },

@@ -71,7 +71,9 @@ export function withAdvice(error: SyntaxError, stream: TokenStream, start: numbe
   if (error.message.startsWith("A refresh schedule")) return error
   const message = stream.isSql ? plainMessage(error.message, stream) : error.message
   stream.reset(start)
-  const words = wordsOf(stream)
+  const all = wordsOf(stream)
+  const queryAt = all.findIndex(({ text }) => text === "select")
+  const words = all.filter(({ text }, at) => at > queryAt || text !== "sysdate")
   const tokenText = joined(words)
   const example = stream.isSql ? exampleFor(error.message) : undefined
   const refusal = stream.isSql && example === undefined ? refusalOf(words, stream.source) : undefined

@@ -70,7 +70,7 @@ export function alterByReplacing(functions: FunctionContext, alter: Transform): 
     const context = { schema, nowMicros, newUuid, functions }
     return withReplacement(descriptor, view, context, (_, all) => ({
       next: withRecreated(all, altered, after, context),
-      warnings: [],
+      warnings: outcome.warnings,
     }))
   }
 }

@@ -23,6 +23,8 @@ export interface Needs {
    * have masked columns.
    */
   readonly masked: readonly string[] | null
+  /** The tables on which a role needs UNMASK to see real values. By default, that is the plan's table. */
+  readonly maskedTables?: readonly TableSchema[]
   /**
    * The role that last passed the check, which can skip it next time. This never needs invalidating, because a change
    * to the roles creates new KnownRole objects.

@@ -16,6 +16,7 @@ import { findTable } from "../terms/find-table.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { checkDefinitionSize } from "../views/limits.ts"
 import { dependsOnMasked } from "./masked-uses.ts"
+import { isRefreshed } from "../../data/view-maintenance.ts"
 
 /** Above the id of every stored table. It is fixed because paging states hold it. */
 const FIRST_ID = 0x3fff0000
@@ -40,7 +41,10 @@ export function compilePreview({ definition }: PreviewStatement, context: Compil
   const properties = definition.properties.filter((each) => each.name === "semantics")
   const schema = schemaWith({ ...definition, view, properties }, keyspace, context)
   const all: TableSchema[] = [...(schema.keyspaces.get(keyspace) as KeyspaceSchema).tables.values()]
-  const tables = all.filter(({ id }) => id >= FIRST_ID).sort((a, b) => a.id - b.id)
+  // The stored result of a refreshed view lags behind each refresh, so it is computed too.
+  const isOfRefreshed = ({ descriptor: { stage } }: TableSchema): boolean =>
+    stage?.isForIndexes !== true && sources.some((source) => source.id === stage?.source && isRefreshed(source))
+  const tables = all.filter((each) => each.id >= FIRST_ID || isOfRefreshed(each)).sort((a, b) => a.id - b.id)
   const query = { ...(parseStored("SELECT * FROM t") as SelectStatement), table: view }
   const select = compileSelect(query, { ...context, schema })
   return {
@@ -62,7 +66,7 @@ function schemaWith(definition: CreateViewStatement, name: string, { schema, fun
     types: [...types.values()],
   }
   const before = withDefaultSemantics({ keyspaces: [keyspace], nextTableId: FIRST_ID }, defaultSemantics(schema))
-  const { next } = createView(definition, name, functions)(schema, before, functions.nowMicros(), () => NO_UUID)
+  const { next } = createView(definition, name, functions, true)(schema, before, functions.nowMicros(), () => NO_UUID)
   const others = [...schema.keyspaces.values()].filter((each) => each.name !== name)
   return resolveSchema(next, others, evaluatorOf, schema)
 }

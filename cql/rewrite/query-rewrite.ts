@@ -6,6 +6,8 @@
 //    rewrite-safety.ts accepts.
 // 2. Each request uses the first plan that its values, its consistency level and the view's state allow.
 // 3. If there is none, the query runs on the base table, or is rejected as it would be without views.
+//
+// This covers simple views (data/simple-views.ts). A query that fails to compile here may still match any view (cql/matching).
 import { MAX_KEY_SIZE } from "../../data/partition-key.ts"
 import type { TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
@@ -29,6 +31,7 @@ import { dialectOf } from "../../data/dialect.ts"
 import { WRAPPER_BYTES } from "../../data/wrapped-values.ts"
 import { isHidden } from "../../data/logical-schema.ts"
 import { compileWithIndexes } from "./view-indexes.ts"
+import { isSimpleView } from "../../data/simple-views.ts"
 
 /**
  * Limits the product of IN lists. A view looks up every combination of their values, whereas a filter tests each row
@@ -51,7 +54,9 @@ interface Original {
 export function compileWithRewrites(statement: SelectStatement, context: CompileContext): SelectPlan {
   const table = findTable(statement.table, context)
   if (table.view?.indexes !== undefined) return compileWithIndexes(statement, table, context)
-  const views = table.definedViews.filter((view) => maintenanceOf(view).rewritesQueries === true && !isHidden(view))
+  const views = table.definedViews.filter(
+    (view) => maintenanceOf(view).rewritesQueries === true && !isHidden(view) && isSimpleView(view.descriptor),
+  )
   if (views.length === 0 || hasSqlOrder(statement) || !isRewritable(statement, table))
     return compileSelect(statement, context)
   if (dialectOf(context.functions).hasLengthAndFormatFunctions && callsLength(statement))

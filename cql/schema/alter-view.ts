@@ -1,7 +1,6 @@
 // ALTER and DROP MATERIALIZED VIEW.
 import { isHidden, ownerOf } from "../../data/logical-schema.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
-import { checkStageOptions } from "../views/stored/stage-checks.ts"
 import { withInnerOptions } from "../views/stored/stage-changes.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
@@ -66,7 +65,6 @@ export function alterView(
       withMaintenance({ ...part, options }, statement.properties, nowMicros),
     )
     const view = parts[0] as TableDescriptor
-    checkStageOptions(view)
     const warnings = checkAlteredRules(found.keyspace, found.view, view)
     const next = withKeyspace(descriptor, withInnerOptions(withTables(found.keyspace, parts), view))
     return changed(next, "UPDATED", "TABLE", keyspaceName, found.view.name, warnings)

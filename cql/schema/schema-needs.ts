@@ -79,6 +79,7 @@ function needsIn(keyspace: string, statement: KeyspaceStatement, context: NeedsC
     case "dropType":
       return allTables("DROP")
     case "alterTable":
+    case "viewLog":
       return table("ALTER", statement.table.name)
     case "dropTable":
       return [

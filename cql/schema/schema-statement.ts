@@ -27,6 +27,7 @@ import { withScyllaOptions } from "./scylla-statements.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import { tablePropertiesOf } from "./table-properties.ts"
 import { withTransactionalTables } from "./transactional-tables.ts"
+import { viewLog, withIgnoredClauses } from "./ignored-clauses.ts"
 
 /**
  * Compiles any DDL statement. `keyspace` is the session's keyspace, and `functions` provides the runtime for
@@ -54,7 +55,7 @@ export function compileSchemaStatement(
     transform: (schema, descriptor, ...rest) => {
       const outcome = transform(schema, descriptor, ...rest)
       checkGrowth(descriptor, outcome.next)
-      return suppressNoOpChange(outcome, descriptor)
+      return suppressNoOpChange(withIgnoredClauses(outcome, statement), descriptor)
     },
   }
 }
@@ -105,6 +106,8 @@ function transformOf(
       return alterView(statement, keyspace, functions)
     case "dropView":
       return dropView(statement, keyspace, functions)
+    case "viewLog":
+      return viewLog(statement, keyspace)
     case "createType":
       return createType(statement, keyspace)
     case "alterType":

@@ -3,7 +3,7 @@
 // Cassandra's warning that views are experimental is omitted on purpose, because Belvedere's views are not.
 import { isHidden } from "../../data/logical-schema.ts"
 import { dialectOf } from "../../data/dialect.ts"
-import type { Schema, SchemaDescriptor } from "../../data/schema.ts"
+import type { KeyspaceDescriptor, Schema, SchemaDescriptor } from "../../data/schema.ts"
 import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantics.ts"
 import {
   changed,
@@ -26,6 +26,7 @@ import { givenSemantics, withoutSemantics } from "../views/stored/semantics.ts"
 import { type GivenOptions, newOptions, refuseCdcOfView } from "./options.ts"
 import { withStamps } from "../views/stored/stamps.ts"
 import { withGivenAggregation } from "./view-aggregation.ts"
+import { refreshedSourceWarnings } from "./refreshed-sources.ts"
 
 /**
  * Names the views that need version 2 of the view rules (views/stored/rules.ts), for the error that a cluster returns until all
@@ -39,6 +40,7 @@ export function createView(
   written: CreateViewStatement,
   sessionKeyspace: string | null,
   functions: FunctionContext,
+  isPreview = false,
 ): SchemaPlan["transform"] {
   const statement = dialectOf(functions).hasPartialViewOrder ? withCompleteOrder(written) : written
   if (statement.compactStorage)
@@ -52,14 +54,7 @@ export function createView(
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.baseTable.name}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)
     if (keyspace === null) throw new InvalidRequestError(`Keyspace '${keyspaceName}' doesn't exist`)
-    const from = findTable(keyspace, statement.baseTable.name)
-    if (
-      from === null ||
-      isHidden(from) ||
-      from.isTransactionState === true ||
-      ((from.stage ?? from.view) !== null && functions.hasViewExtensions !== true)
-    )
-      throw new InvalidRequestError(`Base table '${statement.baseTable.name}' doesn't exist`)
+    checkBaseTable(keyspace, statement, functions)
     const existing = findTable(keyspace, name)
     if (existing !== null) {
       if (existing.view === null)
@@ -91,18 +86,36 @@ export function createView(
       isSynchronous: functions.hasViewExtensions === true && asksForSynchrony(statement.properties),
       isRefreshed: asksForRefreshes(statement.properties),
     }
-    const draft = choosePlan({ schema, keyspace, firstId, newUuid }, { ...request, nowMicros, functions, storageOf })
+    const draft = choosePlan(
+      { schema, keyspace, firstId, newUuid, isPreview },
+      { ...request, nowMicros, functions, storageOf },
+    )
     const isExtended =
       functions.hasViewExtensions === true &&
       (semantics === "sql" || !cassandraAccepts(request.statement, keyspaceName, functions, schema, descriptor))
     const formed = withGivenAggregation(draft.stored, statement)
     const stored = isExtended ? withStamps(formed.keyspace, firstId, functions) : formed.keyspace
     const next = { ...withKeyspace(descriptor, stored), nextTableId: draft.nextId }
-    const warnings = [...new Set(draft.warnings), ...formed.warnings]
+    const warnings = [...new Set(draft.warnings), ...formed.warnings, ...refreshedSourceWarnings(stored, statement)]
     const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, warnings)
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)
     return hasNewRules ? { ...outcome, needs: { feature: "viewRules", what: NEW_RULES } } : outcome
   }
+}
+
+function checkBaseTable(
+  keyspace: KeyspaceDescriptor,
+  statement: CreateViewStatement,
+  functions: FunctionContext,
+): void {
+  const from = findTable(keyspace, statement.baseTable.name)
+  if (
+    from === null ||
+    isHidden(from) ||
+    from.isTransactionState === true ||
+    ((from.stage ?? from.view) !== null && functions.hasViewExtensions !== true)
+  )
+    throw new InvalidRequestError(`Base table '${statement.baseTable.name}' doesn't exist`)
 }
 
 /** Lists every clustering column in CLUSTERING ORDER BY. A clause with other or repeated names is left to the compiler. */

@@ -12,12 +12,12 @@ import { InvalidRequestError } from "../errors.ts"
 import { evaluatorOf } from "../expressions/computation.ts"
 import { findTable, withTables } from "../catalog/edit.ts"
 import { needsResult, resultTable } from "./stored/result-table.ts"
-import { checkStagedDefinition, checkStageOptions } from "./stored/stage-checks.ts"
+import { checkStagedDefinition } from "./stored/stage-checks.ts"
 import { withInnerOptions, withoutUnusedStages } from "./stored/stage-changes.ts"
 import type { CompiledView } from "./emit/view.ts"
 import { tableWithId } from "./stored/dependencies.ts"
 import { withJoinMasks } from "./stored/masks.ts"
-import { isRefreshed } from "../../data/view-maintenance.ts"
+import { isImmediate, isRefreshed } from "../../data/view-maintenance.ts"
 
 export interface DraftInput {
   readonly schema: Schema
@@ -28,6 +28,7 @@ export interface DraftInput {
   readonly stagesNullKeys?: true
   /** Set when an index of this view is compiled. */
   readonly indexed?: TableId
+  readonly isPreview?: boolean
 }
 
 /** A method that throws leaves the draft as it was. */
@@ -55,8 +56,9 @@ export class ViewDraft {
     const named = findTable(this.stored, name)
     if (named === null || isHidden(named)) throw new InvalidRequestError(`Base table '${name}' doesn't exist`)
     const read = findTable(this.keyspace, name) as TableDescriptor
-    // An index must have the rows of the last refresh, and not those of the base table.
-    if (needsResult(read) || (read.id === this.#input.indexed && isRefreshed(read)))
+    // An index or a preview must have the rows of the last refresh, and not those of the base table.
+    const { indexed, isPreview } = this.#input
+    if (needsResult(read) || (isPreview === true ? !isImmediate(read) : read.id === indexed && isRefreshed(read)))
       this.#addResult(this.stored, named, this.nextId)
     return findTable(this.keyspace, name) as TableDescriptor
   }
@@ -83,7 +85,6 @@ export class ViewDraft {
     const inner = this.#inner.map((id) => withFields(tableWithId(this.stored, id), { innerOf: owner.id }))
     const next = withJoinMasks(withTables(this.stored, owner, views.slice(1), inner))
     checkStagedDefinition(next, owner)
-    checkStageOptions(owner)
     this.stored = withoutUnusedStages(withInnerOptions(next, owner))
     this.nextId += views.length
     pushAll(this.warnings, compiled.warnings)

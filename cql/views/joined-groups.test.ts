@@ -82,7 +82,6 @@ test.each([
   [`${COUNTED}, 2`, "position 2", COUNTED],
   [`${COUNTED} HAVING count(*) > ?`, "Bind variables", COUNTED],
   [`${COUNTED} HAVING count(DISTINCT total) > 1`, "DISTINCT", `${COUNTED}, total`],
-  [`${COUNTED} WITH query_rewrite = true`, "name the view", COUNTED],
   [`SELECT o.* ${JOIN} GROUP BY c.id`, "o.k must be in", `SELECT c.*, count(*) ${JOIN} GROUP BY c.id`],
   [`SELECT name ${JOIN} ORDER BY total LIMIT 3`, "DISTINCT ON (c.id)", BEST],
   [`SELECT DISTINCT ON (c.id, price) name ${JOIN}`, "PARTITION BY c.id", `SELECT name ${JOIN} QUALIFY ${RANK} = 1`],

@@ -74,7 +74,6 @@ test.each([
   [`SELECT * FROM (${LIMITED}) WHERE a = 1 ORDER BY b LIMIT 2`, "several rows with equal keys", LIMITED],
   [`${TOP} PRIMARY KEY (k, c)`, "implies PRIMARY KEY ((a), b, k, c)", `${TOP} PRIMARY KEY ((a), b, k, c)`],
   [`${TOP} WITH CLUSTERING ORDER BY (b ASC)`, "(b DESC, k ASC, c ASC)", TOP],
-  [`${TOP} WITH query_rewrite = true`, "name the view", TOP],
   ["SELECT *, count(*) FROM t GROUP BY a", "k must be in the GROUP BY", GROUPED],
   ["SELECT b FROM (SELECT a FROM t)", "the subquery does not select it", "SELECT b FROM (SELECT b FROM t)"],
   ["SELECT a FROM (SELECT a, lowr(d) AS e FROM t)", "lowr", "SELECT a FROM (SELECT a, lower(d) AS e, 1 AS f FROM t)"],

@@ -134,7 +134,6 @@ test.each([
     "key (k, id, branch, c)",
     `SELECT * FROM (${BOTH}) PRIMARY KEY (x, k, id, branch, c)`,
   ],
-  [`${BOTH} WITH query_rewrite = true`, "name the view", BOTH],
   [new Array(9).fill(BOTH).join(" UNION ALL "), "more than 16", new Array(8).fill(BOTH).join(" UNION ALL ")],
 ])("%s is refused", (query, message, alternative) => {
   create(TAGGED, "tagged")

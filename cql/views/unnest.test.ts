@@ -57,7 +57,6 @@ test.each([
   ["SELECT * FROM t, UNNEST(m) e(v, v)", "two columns v", TAGS],
   ["SELECT * FROM t, UNNEST(at) x", "a set, a list or a map", TAGS],
   ["SELECT * FROM t, UNNEST(places) WITH ORDINALITY e(x, n)", "remove it", "SELECT * FROM t, UNNEST(places) x"],
-  [`${TAGS} WITH query_rewrite = true`, "name the view in the query", TAGS],
   ["SELECT * FROM hop(t, at, 10s, 2s)", "shorter than its slide", HOP],
   ["SELECT * FROM hop(t, at, 1ms, 1001ms)", "more than 1000 windows", "SELECT * FROM hop(t, at, 1ms, 1s)"],
   ...["0s", "-1s", "1mo", "1500us", "?", "k", "10", "99999d"].map((size) => [

@@ -26,6 +26,8 @@ export interface ComputingOptions {
   readonly totalsCalls: TotalsCalls
   /** Reads a stored table at the request's consistency level. */
   readonly readStored: ScanSource["read"]
+  /** The time in seconds as of which the TTLs of a refreshed view are evaluated. Null for other views. */
+  readonly refreshedAt: (view: TableSchema) => number | null
   readonly deadlineMs: number
   readonly timeoutError: (delay: string) => RequestError
 }

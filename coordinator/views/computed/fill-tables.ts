@@ -86,7 +86,7 @@ async function fillResult(run: ComputingRequest, result: TableSchema, add: Add):
   }
   // Computing rows on one node takes no other dependencies.
   const deps = { self: 0, clock, sizes: run.sizes, functions, coordinator } as StageDeps
-  const stage = new StageRows(deps, schema, result)
+  const stage = new StageRows(deps, schema, result, run.options.refreshedAt)
   const extents: Extent[] = [{ target: { kind: "range", range: FULL_RANGE }, slices: null, after: null }]
   for (let extent = extents.pop(); extent !== undefined; extent = extents.pop()) {
     const bookmarks = extent.target.kind === "partition" ? stage.bookmarks : null

@@ -11,6 +11,7 @@ import { allViews, buildState, refreshedAt } from "../state/view-state.ts"
 import type { TaskDeps } from "./job-task.ts"
 import { isHidden } from "../../../data/logical-schema.ts"
 import { successorIn } from "./view-versions.ts"
+import { nextRefreshSeconds } from "../../../data/refresh-times.ts"
 
 const POLL_MS = 500
 
@@ -31,7 +32,7 @@ export class RefreshSchedule {
   }
 
   follow(snapshot: Snapshot): void {
-    this.#views = allViews(snapshot).filter((view) => !isHidden(view) && periodMs(view) < Infinity)
+    this.#views = allViews(snapshot).filter((view) => !isHidden(view) && dueAfterMs(view, 0) < Infinity)
     if (this.#views.length > 0) this.#task.runAfter(POLL_MS)
   }
 
@@ -45,7 +46,8 @@ export class RefreshSchedule {
       const [snapshot, nowMs] = [metadata.current(), clock.nowMicros() / 1000]
       if (!isLeader() || !this.#views.includes(view) || !isDue(snapshot, view, nowMs)) continue
       if (successorIn(snapshot, view) !== null) this.#rebuildingAtMs.set(view.descriptor, nowMs)
-      if (nowMs - (this.#rebuildingAtMs.get(view.descriptor) ?? -Infinity) <= periodMs(view)) continue
+      const rebuildingAtMs = this.#rebuildingAtMs.get(view.descriptor)
+      if (rebuildingAtMs !== undefined && nowMs <= dueAfterMs(view, rebuildingAtMs)) continue
       // If the refresh cannot start, for example because a replica is down, the view stays due and the next poll
       // retries.
       await this.#refresh(view).catch((error: unknown) =>
@@ -56,9 +58,9 @@ export class RefreshSchedule {
   }
 }
 
-function periodMs(view: TableSchema): number {
+function dueAfterMs(view: TableSchema, lastMs: number): number {
   const { refresh } = maintenanceOf(view)
-  return typeof refresh === "string" ? Infinity : refresh.everySeconds * 1000
+  return typeof refresh === "string" ? Infinity : nextRefreshSeconds(refresh, lastMs / 1000) * 1000
 }
 
 function isDue(snapshot: Snapshot, view: TableSchema, nowMs: number): boolean {
@@ -66,12 +68,6 @@ function isDue(snapshot: Snapshot, view: TableSchema, nowMs: number): boolean {
   if (buildState(snapshot, view) !== "built" || jobs.some(({ state }) => state === "running")) return false
   // Count from the start of the latest refresh job even if it was cancelled, or a cancelled refresh would restart at
   // once.
-  return (
-    nowMs -
-      maxOf(
-        jobs.map(({ startedAtMs }) => startedAtMs),
-        (refreshedAt(snapshot, view) ?? 0) * 1000,
-      ) >=
-    periodMs(view)
-  )
+  const starts = jobs.map(({ startedAtMs }) => startedAtMs)
+  return nowMs >= dueAfterMs(view, maxOf(starts, (refreshedAt(snapshot, view) ?? 0) * 1000))
 }

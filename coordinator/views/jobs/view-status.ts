@@ -1,13 +1,20 @@
 // Computes a view's cluster-wide health (backlog, staleness and mismatches with the base table) from the metadata and
 // the reports of all nodes (node-reports.ts). docs/reference/glossary.md defines the terms in the column names.
-import { secondsText } from "../../../cql/views/stored/maintenance.ts"
+import { scheduleEntries } from "../../../cql/views/stored/refresh-option.ts"
 import { shownFullName, shownName } from "../../../data/logical-schema.ts"
 import { maxOf, minOf } from "../../../data/arrays.ts"
 import type { KeyspaceDescriptor, TableSchema } from "../../../data/schema.ts"
-import { maintenanceOf } from "../../../data/view-maintenance.ts"
+import { isRefreshed, maintenanceOf } from "../../../data/view-maintenance.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { sumCounts } from "../../cluster/view-jobs.ts"
-import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedChain } from "../state/view-state.ts"
+import {
+  baseTableOf,
+  buildState,
+  isCatchingUp,
+  refreshedAt,
+  refreshesBehind,
+  storedChain,
+} from "../state/view-state.ts"
 import { chainOf, isResult } from "../../cluster/view-chain.ts"
 import { semanticsOf } from "../../../data/view-semantics.ts"
 import { guaranteeOf } from "../../../data/view-guarantee.ts"
@@ -44,23 +51,23 @@ export function viewStatus(
   const unreachableNodes = isUnstored(view)
     ? [...answers.values()].filter((answer) => answer === null).length
     : answers.size - reports.length / stored.length
-  const oldestMs = Math.ceil(
-    maxOf(
-      [...reports, ...stages].map(({ oldestAgeMs }) => oldestAgeMs),
-      0,
-    ),
-  )
-  const refreshed = state === "built" ? refreshedAt(snapshot, view) : null
+  const ages = [...reports, ...stages].map(({ oldestAgeMs }) => oldestAgeMs)
+  const oldestMs = Math.ceil(maxOf(ages, 0))
+  const refreshTimes = state === "built" ? refreshesBehind(snapshot, view).map(({ atSeconds }) => atSeconds) : []
+  const refreshed = refreshTimes.length === 0 ? null : minOf(refreshTimes)
   // The age of the oldest pending update bounds the staleness only if the view cannot be wrong for any other reason.
   const isBounded =
     state === "built" &&
     (unreachableNodes === 0 || isUnstored(view)) &&
-    sum("held") + dirtyRanges === 0 &&
+    sum("held") + dirtyRanges === rangesAwaitingRefresh(stored, answers) &&
     // An update does not record how long it has spent in the earlier steps of a chain.
     (stages.length === 0 || rows === 0) &&
     reports.every(({ isAgeKnown }) => isAgeKnown) &&
     !isCatchingUp(snapshot, view)
-  const isAsRefreshed = !isCatchingUp(snapshot, view) && !reports.some(({ hasLostFiles }) => hasLostFiles === true)
+  // If a source was refreshed after the view, the time of the rows that the view has read is no longer known.
+  const hasSourceRows = isRefreshed(view) ? maxOf(refreshTimes, 0) === refreshedAt(snapshot, view) : isBounded
+  const isAsRefreshed =
+    hasSourceRows && !isCatchingUp(snapshot, view) && !reports.some(({ hasLostFiles }) => hasLostFiles === true)
   const sinceRefreshMs = refreshed !== null && isAsRefreshed ? Math.max(0, nowMs - refreshed * 1000) : null
   const scrubbedMs =
     unreachableNodes > 0 || isUnstored(view)
@@ -71,7 +78,7 @@ export function viewStatus(
     view_name: view.name,
     base_table_name: baseTableOf(snapshot, chain[0] ?? view)?.name ?? null,
     state,
-    refresh: typeof refresh === "string" ? refresh : `every ${secondsText(refresh.everySeconds)}`,
+    refresh: typeof refresh === "string" ? refresh : scheduleEntries(refresh).flat().join(" "),
     backlog_rows: rows,
     backlog_bytes: sum("bytes"),
     backlog_rows_in_log: sum("inLog"),
@@ -121,6 +128,13 @@ export function aggregationStatus(
         ? `Materialized view ${shownFullName(view)} ${TOO_MANY_GROUPS}`
         : advice.of(view, schema, keyspace),
   }
+}
+
+/** The dirty ranges of a refreshed view hold only writes since its refresh, so they do not make it any staler. */
+function rangesAwaitingRefresh(views: readonly TableSchema[], answers: Responses<NodeReport>): number {
+  return [...answers.values()]
+    .flatMap((answer) => views.filter(isRefreshed).map(({ id }) => answer?.views[id]?.dirtyBuckets ?? 0))
+    .reduce((all, count) => all + count, 0)
 }
 
 /** Describes the oldest current failure of any stage of the chain. */

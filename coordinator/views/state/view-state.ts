@@ -7,6 +7,8 @@ import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { hiddenPartIds } from "../../../data/view-parts.ts"
 import { chainOf, isResult } from "../../cluster/view-chain.ts"
 import { definitionEpoch } from "../../cluster/table-epochs.ts"
+import { refreshedSources } from "../../../data/refreshed-sources.ts"
+import { lookupIn } from "../../../data/stages.ts"
 
 const viewsOf = collectFromTables(({ views }) => views)
 const definedViewsOf = collectFromTables(({ definedViews }) => definedViews)
@@ -70,6 +72,23 @@ export function buildState(
 export function refreshedAt({ viewJobs }: Snapshot, view: TableSchema): number | null {
   const { isDeferred, sinceSeconds } = maintenanceOf(view)
   return isImmediate(view) || isDeferred ? null : (viewJobs.refreshed[view.id]?.atSeconds ?? sinceSeconds)
+}
+
+export interface Refresh {
+  readonly view: TableSchema
+  readonly atSeconds: number
+}
+
+/** Returns the last refresh of the view itself, and of each source whose refreshes it follows. */
+export function refreshesBehind(snapshot: Snapshot, table: TableSchema): Refresh[] {
+  const { schema } = snapshot
+  const current = schema.tableById(table.id)
+  if (current === null) return []
+  return [current, ...refreshedSources(current.descriptor, lookupIn(schema))].flatMap(({ id }) => {
+    const view = schema.tableById(id) as TableSchema
+    const atSeconds = refreshedAt(snapshot, view)
+    return atSeconds === null ? [] : { view, atSeconds }
+  })
 }
 
 /**

@@ -2,7 +2,7 @@
 // starts it with the request's values.
 import type { TableSchema } from "../../../data/schema.ts"
 import type { ResultMetadata } from "../../metadata.ts"
-import type { DirectSelect, ReadPlan, Rewriting, Select, Subscription } from "../../plan.ts"
+import type { DirectSelect, Matches, ReadPlan, Rewriting, Select, Subscription } from "../../plan.ts"
 import type { QueryOptions } from "../../request.ts"
 import type { BindVariables } from "../../terms/bind-variables.ts"
 import { orderValues } from "../../terms/bind-variables.ts"
@@ -30,6 +30,7 @@ export class SelectPlan implements ReadPlan {
   readonly direct: DirectSelect | null
   readonly warnings: readonly string[]
   checkedAgainst: TableSchema | undefined = undefined
+  matches: Matches | undefined = undefined
   subscription: Subscription | undefined = undefined
   readonly #variables: BindVariables
   readonly #pool: SelectRun[] = []

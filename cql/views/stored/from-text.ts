@@ -1,7 +1,7 @@
 // Formats the FROM and select list of a view without a join.
 import type { ViewDescriptor, WrittenView } from "../../../data/schema.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
-import { secondsText } from "./maintenance.ts"
+import { secondsText } from "./refresh-option.ts"
 
 /** `table` is the CQL name of the table or view that `view` selects from. */
 export function fromText(table: string, { written, unnest }: ViewDescriptor): string {

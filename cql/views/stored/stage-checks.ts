@@ -2,7 +2,7 @@
 import type { KeyspaceDescriptor, TableDescriptor } from "../../../data/schema.ts"
 import { upstreamOf } from "../../../data/stages.ts"
 import { isRefreshed, maintenanceOf } from "../../../data/view-maintenance.ts"
-import { ConfigurationError, InvalidRequestError } from "../../errors.ts"
+import { InvalidRequestError } from "../../errors.ts"
 import { nodesIn, parseExpression } from "../../terms/expression-tree.ts"
 import { stagedCellAttribute } from "../../expressions/selectable-cells.ts"
 import { lookupOf, tableWithId } from "./dependencies.ts"
@@ -35,14 +35,4 @@ export function checkCommitSources(keyspace: KeyspaceDescriptor): void {
         `Materialized view ${shownName(table)} cannot have REFRESH ON COMMIT while its source ${shownName(source)} is refreshed on demand or on a schedule`,
       )
   }
-}
-
-/** Checks the options of a new or altered view. Throws ConfigurationError. */
-export function checkStageOptions(table: TableDescriptor): void {
-  if (table.view?.isStaged !== true) return
-  const refuse = (reason: string): never => {
-    throw new ConfigurationError(`Materialized view ${table.name} is updated in stages, so ${reason}`)
-  }
-  const { rewritesQueries } = maintenanceOf(table)
-  if (rewritesQueries === true) refuse("query_rewrite is not supported: name the view in the query")
 }

@@ -1,0 +1,68 @@
+// Decides whether a view is current enough to stand in for its tables. Each function returns the reason why not, or null.
+import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
+import type { Schema, TableSchema } from "../../data/schema.ts"
+import { isTransactional } from "../../data/transactional.ts"
+import { isImmediate, isSynchronous, maintenanceOf, readersWait } from "../../data/view-maintenance.ts"
+import { isUnstored } from "../../data/view-totals.ts"
+import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { isSerial } from "../cluster/consistency.ts"
+import { chainOf } from "../cluster/view-chain.ts"
+import { buildState, isCatchingUp, refreshesBehind } from "../views/state/view-state.ts"
+import type { ExecutorDeps } from "./executor-deps.ts"
+
+const QUORUMS: readonly Consistency[] = [CONSISTENCY.quorum, CONSISTENCY.localQuorum, CONSISTENCY.eachQuorum]
+
+/** `isRefused` means that the tables cannot answer the query. */
+export function viewObstacle(
+  view: TableSchema,
+  consistency: Consistency,
+  { metadata, clock }: Pick<ExecutorDeps, "metadata" | "clock">,
+  isRefused: boolean,
+): string | null {
+  const snapshot = metadata.current()
+  const chain = chainOf(snapshot.schema, view)
+  if (!chain.every(isImmediate)) {
+    const refreshes = refreshesBehind(snapshot, view)
+    // Even a read at ONE eventually sees every write, so the view's owner must have put a bound on its age.
+    const isBounded =
+      refreshes.length > 0 && refreshes.every((each) => maintenanceOf(each.view).maxStalenessSeconds > 0)
+    if (!isRefused || !isBounded) return "it is not refreshed immediately"
+    const nowSeconds = Math.floor(clock.nowMicros() / 1e6)
+    const stale = refreshes.find((each) => nowSeconds - each.atSeconds > maintenanceOf(each.view).maxStalenessSeconds)
+    if (stale !== undefined) return `the last refresh of ${stale.view.name} is older than its max_staleness`
+  }
+  const unready = chain.find((each) => isCatchingUp(snapshot, each)) ?? view
+  return buildObstacle(snapshot, unready) ?? levelObstacle(view, chain, consistency, snapshot.schema, isRefused)
+}
+
+export function buildObstacle(snapshot: Snapshot, view: TableSchema): string | null {
+  if (isCatchingUp(snapshot, view)) return "it is catching up with its table"
+  const isEmptied = !isImmediate(view) && view.view?.needsRebuild === true
+  return buildState(snapshot, view) === "built" && !isEmptied ? null : "it is being built"
+}
+
+/**
+ * Above ONE, a client expects to see acknowledged writes, so the view must be updated synchronously. Even that is not enough
+ * if its key and WHERE clause use two or more non-key columns of a table (`view.context`): separate writes to them may reach
+ * different base replicas, so that no replica can derive the view row yet. Stages and transactions write whole rows.
+ */
+function levelObstacle(
+  view: TableSchema,
+  chain: readonly TableSchema[],
+  consistency: Consistency,
+  schema: Schema,
+  isRefused: boolean,
+): string | null {
+  if (consistency === CONSISTENCY.one || consistency === CONSISTENCY.localOne || isUnstored(view)) return null
+  if (!isSynchronous(view)) return "above ONE it needs synchronous_updates = true"
+  // Readers wait only for the writes that a quorum has, whereas ALL must see every write.
+  if (readersWait(view) && !QUORUMS.includes(consistency) && !isSerial(consistency))
+    return "it has stages, so above ONE it needs a quorum or serial level"
+  const maySplitRows = (each: TableSchema): boolean => {
+    const base = each.view !== null && each.view.context.length > 1 ? schema.tableById(each.view.baseTable) : null
+    return base !== null && base.descriptor.stage === undefined && !(isRefused && isTransactional(base))
+  }
+  return chain.some(maySplitRows)
+    ? "above ONE its key and WHERE may have one column outside the table's primary key"
+    : null
+}

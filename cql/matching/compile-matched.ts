@@ -1,0 +1,153 @@
+// Query rewrite for any view. A query that has been refused is compared with the queries of the views that have
+// `query_rewrite`, and is compiled as a SELECT on each view that matches. Each request then chooses one of them
+// (coordinator/statements/rewrite-choice.ts).
+//
+// cql/rewrite comes first. It handles only CQL and simple views, but also queries that their table can answer.
+import { dialectOf } from "../../data/dialect.ts"
+import type { ColumnSchema, TableSchema, ViewSemantics } from "../../data/schema.ts"
+import { typeName } from "../../data/types/type-name.ts"
+import { RequestError, SyntaxError } from "../errors.ts"
+import type { SelectStatement } from "../language/ast-dml.ts"
+import { type SqlSelect, parseSqlSelect } from "../language/parse-sql-select.ts"
+import { tablesIn } from "../language/query-tree.ts"
+import type { Prepared } from "../plan.ts"
+import type { SelectPlan } from "../select/run/select-plan.ts"
+import { findTable } from "../terms/find-table.ts"
+import type { CompileContext } from "../terms/term.ts"
+import { checkDefinitionSize } from "../views/limits.ts"
+import type { Select } from "../views/query/query.ts"
+import { match } from "./match.ts"
+import { queryNeeds } from "./query-needs.ts"
+import { orRefusal, queryOfView, resolvedQuery, rewritingViews } from "./resolved-queries.ts"
+import { EXPLAIN_METADATA } from "../explain/explain-rows.ts"
+import { auditSubjectOf } from "../audit-subject.ts"
+import { isImmediate, isSynchronous } from "../../data/view-maintenance.ts"
+import { isUnstored } from "../../data/view-totals.ts"
+import { keyFormOf } from "../../data/types/key-form.ts"
+import { parseStatement } from "../language/parse.ts"
+import { compileSelect } from "../select/select.ts"
+import { scratchContext } from "../rewrite/query-rewrite.ts"
+
+interface Match {
+  readonly query: Select
+  readonly statement: SelectStatement
+}
+
+/** Returns null if no view can answer the statement. `refusal` is its error without views. Throws RequestError. */
+export function compileMatched(
+  text: string,
+  refusal: RequestError,
+  context: CompileContext,
+  compile: (statement: SelectStatement, tokenCount: number) => Prepared,
+): Prepared | null {
+  if (context.functions.hasViewExtensions !== true || rewritingViews(context.schema).length === 0) return null
+  const parsed = orRefusal(() => parse(text, context))
+  if (parsed instanceof RequestError) return null
+  const { sources, tokenCount, markerCount } = parsed
+  const filtered = refusal instanceof SyntaxError ? null : withFiltering(text, context)
+  const attempts = matchesOf(parsed, sources, filtered, context).map((each) =>
+    orRefusal(() => ({ ...each, prepared: compile(each.statement, tokenCount) })),
+  )
+  const compiled = attempts.flatMap((each) =>
+    each instanceof RequestError || !isUsable(each.prepared, markerCount, filtered) ? [] : each,
+  )
+  // The first view decides the result's types, so it should be one that can serve most consistency levels.
+  const [first] = compiled.sort((a, b) => rankOf(b.prepared) - rankOf(a.prepared))
+  if (first === undefined) {
+    if (refusal instanceof SyntaxError && attempts[0] instanceof RequestError) throw attempts[0]
+    return null
+  }
+  const { query, statement, prepared } = first
+  const alike = compiled.map((each) => each.prepared).filter((each) => interfaceOf(each) === interfaceOf(prepared))
+  const plan = prepared.plan as SelectPlan
+  plan.matches = {
+    plans: alike.map((each) => each.plan as SelectPlan),
+    rejection: refusal instanceof SyntaxError ? "Only a materialized view can answer this query" : refusal.message,
+  }
+  const read: Prepared = {
+    ...prepared,
+    rewritten: statement,
+    tokenCount: tokenCount * alike.length,
+    needs: { ...prepared.needs, ...queryNeeds(query, sources, context.schema) },
+    auditSubject: { ...prepared.auditSubject, targets: sources.map(({ keyspace, name }) => ({ keyspace, name })) },
+  }
+  return parsed.isExplained ? explained(read, plan, statement) : read
+}
+
+function parse(text: string, context: CompileContext): SqlSelect & { readonly sources: readonly TableSchema[] } {
+  const parsed = parseSqlSelect(text, dialectOf(context.functions))
+  const { definition } = parsed
+  checkDefinitionSize(definition)
+  const keyspace = context.keyspace ?? definition.baseTable.keyspace
+  const sources = tablesIn(definition.query).map((name) => findTable(name, { ...context, keyspace }))
+  return { ...parsed, sources: [...new Set(sources)] }
+}
+
+/** Returns the table's plan, if ALLOW FILTERING is all that the query lacks. The result keeps that plan's column names. */
+function withFiltering(text: string, context: CompileContext): SelectPlan | null {
+  const plan = orRefusal(() => {
+    const written = parseStatement(text, undefined, context.functions.dialect)
+    const select = written.kind === "explain" ? written.explained : written
+    return select.kind === "select"
+      ? compileSelect({ ...select, json: false, allowFiltering: true }, scratchContext(context))
+      : null
+  })
+  return plan instanceof RequestError ? null : plan
+}
+
+function matchesOf(
+  { definition, clauses }: SqlSelect,
+  sources: readonly TableSchema[],
+  filtered: SelectPlan | null,
+  { schema }: CompileContext,
+): Match[] {
+  const queries: Partial<Record<ViewSemantics, Select | RequestError>> = {}
+  return rewritingViews(schema).flatMap((view) => {
+    const { keyspace, name, semantics } = view
+    if (sources.some((source) => source.keyspace !== keyspace)) return []
+    const query = (queries[semantics] ??= orRefusal(() => resolvedQuery(definition, view, schema)))
+    const ofView = queryOfView(view, schema)
+    if (query instanceof RequestError || ofView instanceof RequestError) return []
+    const names = filtered?.resultMetadata.columns
+    const columns = query.columns.map((each, at) => ({ ...each, name: names?.[at]?.name ?? each.name }))
+    const remainder = match({ ...query, columns }, ofView)
+    return remainder === null ? [] : { query, statement: { ...clauses, ...remainder, table: { keyspace, name } } }
+  })
+}
+
+function isUsable({ plan, bindVariables }: Prepared, markerCount: number, filtered: SelectPlan | null): boolean {
+  // A marker in a column of a subquery gets no type if that column is unused.
+  if (Object.keys(bindVariables).length < markerCount) return false
+  const { table, where, filtersImplicitly } = (plan as SelectPlan).definition
+  // A lookup by bytes would miss the rows that have 1.50 for 1.5.
+  const isByBytes = ({ id, type }: ColumnSchema): boolean =>
+    keyFormOf(type) !== null && typeName(type) !== "boolean" && table.view?.equalForms?.joined.includes(id) !== true
+  if (where.keys !== null && table.semantics === "cql" && table.partitionKey.some(isByBytes)) return false
+  // Clients omit ALLOW FILTERING to rule filtering out, and filtering a view costs as much as filtering its table.
+  return filtered === null || !filtersImplicitly
+}
+
+function rankOf({ plan }: Prepared): number {
+  const { table, definition } = plan as SelectPlan
+  const currency = Number(isImmediate(table)) + Number(isSynchronous(table) || isUnstored(table))
+  return 2 * currency + Number(definition.where.keys !== null)
+}
+
+/** Views can stand in for each other only if they look alike to the client and to the checks of permissions and guardrails. */
+function interfaceOf({ plan, bindVariables, resultMetadata, userFunctions }: Prepared): string {
+  const { table, definition } = plan as SelectPlan
+  const columns = [...bindVariables, ...(resultMetadata?.columns ?? [])].map(({ name, type }) => [name, typeName(type)])
+  return JSON.stringify([table.semantics, definition.filtersImplicitly, columns, userFunctions])
+}
+
+function explained(read: Prepared, plan: SelectPlan, statement: SelectStatement): Prepared {
+  const rewritten = { kind: "explain", explained: statement } as const
+  return {
+    ...read,
+    rewritten,
+    clauses: undefined,
+    plan: { kind: "explain", statement, explained: plan, filtering: null },
+    resultMetadata: EXPLAIN_METADATA,
+    auditSubject: { ...auditSubjectOf(rewritten, null), targets: read.auditSubject.targets },
+  }
+}

@@ -1,0 +1,163 @@
+// Resolves queries and the definitions of views against the current schema, into normal form.
+import { isHidden } from "../../data/logical-schema.ts"
+import { memoized } from "../../data/schema-changes.ts"
+import type { ColumnSchema, Schema, TableSchema } from "../../data/schema.ts"
+import { shownTable } from "../../data/shown-table.ts"
+import { lookupIn } from "../../data/stages.ts"
+import { maintenanceOf } from "../../data/view-maintenance.ts"
+import { viewQueryText } from "../describe/create-text-views.ts"
+import { RequestError } from "../errors.ts"
+import type { CreateViewStatement } from "../language/ast-schema.ts"
+import { parseStored } from "../language/parse.ts"
+import { replaceSyntax } from "../language/query-tree.ts"
+import { findTable } from "../terms/find-table.ts"
+import { Expansions } from "../views/limits.ts"
+import { Scan } from "../views/plan/scan.ts"
+import {
+  type Reference,
+  type Select,
+  type Table,
+  isIn,
+  isReference,
+  reference,
+  referencesOf,
+} from "../views/query/query.ts"
+import { DefinitionResolver } from "../views/resolve/resolve.ts"
+import { columnListText } from "../views/stored/from-text.ts"
+import type { ViewQuery } from "./match.ts"
+import { normalForm, withoutLimit } from "./normal-form.ts"
+import { rankedTermsOf } from "./null-rows.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import { columnNode, selectorOf } from "../terms/expression-tree.ts"
+import { ignoredColumns } from "../views/stored/not-null-conditions.ts"
+import type { Output } from "../views/plan/operator.ts"
+import { isAmong } from "./identity.ts"
+import { typeName } from "../../data/types/type-name.ts"
+import { keyFormOf } from "../../data/types/key-form.ts"
+
+const viewQueries = memoized((_: Schema) => new Map<TableSchema, ViewQuery | RequestError>())
+
+/** Returns the views that have `query_rewrite`, by name, so that every node prefers the same one. */
+export const rewritingViews: (schema: Schema) => readonly TableSchema[] = memoized((schema: Schema) =>
+  [...schema.keyspaces.values()]
+    .flatMap(({ tables }) => [...tables.values()])
+    .filter((table) => maintenanceOf(table).rewritesQueries === true && !isHidden(table))
+    // After ALTER, a view may ignore IS NOT NULL until it has been rebuilt.
+    .filter(
+      ({ descriptor, view }) => ignoredColumns(descriptor, lookupIn(schema)(view?.baseTable as number)).length === 0,
+    )
+    .sort((a, b) => (a.name < b.name ? -1 : 1)),
+)
+
+/** Returns the result, or the RequestError that computing it throws. */
+export function orRefusal<Result>(compute: () => Result): Result | RequestError {
+  try {
+    return compute()
+  } catch (error) {
+    if (error instanceof RequestError) return error
+    throw error
+  }
+}
+
+/** Resolves a query in the keyspace and with the semantics of `view`. Throws RequestError. */
+export function resolvedQuery(statement: CreateViewStatement, view: TableSchema, schema: Schema): Select {
+  const tableOf = (name: string): TableSchema =>
+    shownTable(findTable({ keyspace: null, name }, { schema, keyspace: view.keyspace }))
+  const resolver = new DefinitionResolver(statement, view.semantics, {
+    expansions: new Expansions(),
+    named: (name) => new Scan(tableOf(name)),
+    viewOf: ({ table }) => table.view,
+  })
+  const { query, columnNames = [] } = statement
+  const { rows, names } = resolver.resolve(query, [], { isPositional: columnNames.length > 0, isOutermost: true })
+  const select = replaceSyntax(normalForm(rows, resolver.context), (part, field) =>
+    field === "rows" && "table" in part ? { ...part, key: nonNullKeyOf(tableOf((part as Table).table.name)) } : part,
+  )
+  return {
+    ...select,
+    columns: select.columns.map(({ node }, at) => ({ name: columnNames[at] ?? names[at] ?? "", node })),
+  }
+}
+
+/** Resolves the query that DESCRIBE prints. That can fail, for example if an added column has made a name ambiguous. */
+export function queryOfView(view: TableSchema, schema: Schema): ViewQuery | RequestError {
+  const query = viewQueries(schema).get(view) ?? orRefusal(() => resolvedView(view, schema))
+  viewQueries(schema).set(view, query)
+  return query
+}
+
+function resolvedView(view: TableSchema, schema: Schema): ViewQuery {
+  const text = `CREATE MATERIALIZED VIEW v${columnListText(view.view)} AS ${viewQueryText(view, lookupIn(schema))}`
+  const statement = parseStored(text) as CreateViewStatement
+  const select = withoutLimit(resolvedQuery(statement, view, schema))
+  const byName = Map.groupBy(select.columns, ({ name }) => name)
+  const columns = select.columns.filter(
+    ({ name }) => shownTable(view).columnByName.has(name) && byName.get(name)?.length === 1,
+  )
+  return {
+    select,
+    columns: [...columns, ...joinedColumns(select, columns, view, schema)],
+    keyTerms:
+      view.semantics === "sql" ? [] : [...writtenKeyTerms(statement, select, view, schema), ...rankedTermsOf(select)],
+    isGenerated: view.semantics === "cql" && view.view?.queryText === undefined,
+    isOrdered: view.view?.order !== undefined || view.view?.ranking?.isWhole === true,
+  }
+}
+
+/** A PRIMARY KEY names selected columns, columns of FROM, and generated ones such as `scope`, which are never null. */
+function writtenKeyTerms(
+  statement: CreateViewStatement,
+  select: Select,
+  view: TableSchema,
+  schema: Schema,
+): Selectable[] {
+  const { primaryKey, qualifiedKeys, query } = statement
+  return [...primaryKey.partitionKey, ...primaryKey.clustering].flatMap((name) => {
+    const selected = select.columns.find((each) => each.name === name)
+    if (selected !== undefined || !("from" in query)) return selected?.node ?? []
+    const qualified = qualifiedKeys.find((each) => each.name === name)
+    const node = qualified === undefined ? columnNode(name) : reference(qualified.table, qualified.column)
+    const wider = { ...statement, query: { ...query, selectors: [...query.selectors, selectorOf(node, "key$")] } }
+    const resolved = orRefusal(() => resolvedQuery(wider, view, schema))
+    const term = resolved instanceof RequestError ? undefined : resolved.columns.at(-1)?.node
+    return term !== undefined && referencesOf(term).some((each) => isColumnOf(select, each, view, schema)) ? term : []
+  })
+}
+
+/** A selected column also has the values of one that an inner join equates with it, if equal values have equal bytes. */
+function joinedColumns(select: Select, columns: readonly Output[], view: TableSchema, schema: Schema): Output[] {
+  return select.where.flatMap((condition) => {
+    if (condition.kind !== "sql" || condition.operator !== "=") return []
+    const { operands } = condition
+    const [a, b] = operands.map((node) => columnOf(select, node, view, schema))
+    const name = columns.find(({ node }) => isAmong(node, operands))?.name
+    if (a === undefined || b === undefined || name === undefined) return []
+    return typeName(a.type) === typeName(b.type) && keyFormOf(a.type) === null
+      ? operands.map((node) => ({ name, node }))
+      : []
+  })
+}
+
+/** The resolver also makes references of names that it does not know. Those of a subquery's columns are positions. */
+function isColumnOf(select: Select, node: Reference, view: TableSchema, schema: Schema): boolean {
+  return node.field.startsWith("#") || columnOf(select, node, view, schema) !== undefined
+}
+
+function columnOf(
+  { from }: Select,
+  node: Selectable,
+  { keyspace }: TableSchema,
+  schema: Schema,
+): ColumnSchema | undefined {
+  if (!isReference(node)) return undefined
+  const rows = from.find((source) => isIn(node, [source]))?.rows
+  return rows && "table" in rows
+    ? shownTable(findTable(rows.table, { schema, keyspace })).columnByName.get(node.field)
+    : undefined
+}
+
+/** An outer join has nulls in its clustering columns. */
+function nonNullKeyOf({ partitionKey, clustering, view }: TableSchema): string[] {
+  const hasNulls = [view?.join, ...(view?.join?.further ?? [])].some((join) => join?.isOuter === true)
+  return [...partitionKey, ...(hasNulls ? [] : clustering)].map(({ name }) => name)
+}
