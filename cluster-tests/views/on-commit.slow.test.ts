@@ -1,9 +1,11 @@
 // REFRESH ON COMMIT for views with stages, whose readers wait, and what such waits cost.
-import { expect, test, vi } from "vitest"
+import { expect, onTestFinished, test, vi } from "vitest"
 import { CONSISTENCY, OverloadedError } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 import { SCRUB_REQUEST, ScrubMessages } from "../../coordinator/requests/scrub-messages.ts"
+import { StageScan } from "../../coordinator/views/stages/stage-scan.ts"
+import { pass } from "../simulated/purging.ts"
 
 const QUORUM = { consistency: CONSISTENCY.quorum }
 const JOIN = "SELECT g.name, count(*) AS n FROM t JOIN g ON g.id = t.a GROUP BY g.name WITH semantics = 'sql'"
@@ -69,6 +71,7 @@ test("a source may be asynchronous but not refreshed, and ALTER makes readers wa
     "top cannot have REFRESH ON COMMIT while its source v is refreshed",
   )
   await session.run("ALTER MATERIALIZED VIEW k.v WITH synchronous_updates = true")
+  await session.run("WAIT FOR VIEW k.v")
   for (const n of [5, 6, 7, 8]) await writeAndRead(session, n)
 })
 
@@ -110,4 +113,57 @@ test("one statement waits for several views or a keyspace's, and other views add
   await expect(session.run("WAIT FOR VIEW k.v, k.t")).rejects.toThrow("k.t is not a materialized view")
   await expect(session.run("WAIT FOR ALL VIEWS IN none")).rejects.toThrow("Keyspace 'none' does not exist")
   await expect(session.run("WAIT FOR ALL VIEWS")).rejects.toThrow("No keyspace has been specified")
+})
+
+test("neither the daily scan nor ALTER makes readers wait for a scan", async () => {
+  const session = await start()
+  await session.run("ALTER MATERIALIZED VIEW k.v WITH synchronous_updates = false")
+  await session.run("WAIT FOR VIEW k.v")
+  const scans = vi.spyOn(StageScan.prototype, "run").mockReturnValue(new Promise(() => {}))
+  onTestFinished(() => scans.mockRestore())
+  await session.run("ALTER MATERIALIZED VIEW k.v WITH synchronous_updates = true")
+  await writeAndRead(session, 1)
+  await pass(session.cluster, 86_400)
+  expect(scans).toHaveBeenCalled()
+  await writeAndRead(session, 2)
+})
+
+test("a wait starts again when its source has new versions", async () => {
+  const session = await start("")
+  await session.run("CREATE MATERIALIZED VIEW k.top AS SELECT name, n FROM v ORDER BY n DESC LIMIT 1")
+  await session.run("WAIT FOR VIEW k.top")
+  const { cluster } = session
+  const { views, parts } = cluster.node(1)
+  const top = cluster.table("k", "top")
+  const lacking = vi.spyOn(views, "nodesLacking").mockImplementation(({ id }) => (id === top.id ? [2] : []))
+  const waiting = parts.viewJobs.waits.forRead(top, "all", cluster.simulation.clock.monotonicMs() + 60_000)
+  for (let left = 2; left > 0; left--) await session.run("REFRESH MATERIALIZED VIEW CONCURRENTLY k.v")
+  lacking.mockRestore()
+  await expect(cluster.wait(waiting)).resolves.toBeUndefined()
+})
+
+test.for(["REFRESH ON COMMIT", ""])("replicas that each missed a row of a join do not hide it: %s", async (clause) => {
+  const session = await ViewSession.start(0, { warned() {}, configure: () => ({ autoRepair: false }) })
+  const { cluster } = session
+  for (const name of ["x", "y"]) await session.run(`CREATE TABLE k.${name} (id int PRIMARY KEY, c int)`)
+  const query = "SELECT x.c, y.c AS d, count(*) AS n FROM t JOIN x ON x.id = t.a JOIN y ON y.id = t.a GROUP BY x.c, y.c"
+  await session.run(`CREATE MATERIALIZED VIEW k.v ${clause} AS ${query} WITH semantics = 'sql'`)
+  await session.run("ALTER MATERIALIZED VIEW k.v WITH synchronous_updates = true")
+  await session.run("WAIT FOR VIEW k.v")
+  await session.run("INSERT INTO k.t (p, a) VALUES (1, 1)")
+  for (const { parts } of cluster.running) parts.hints.isEnabled = false
+  // Only node 1 gets both rows, and it fails before it updates the stage.
+  cluster.node(1).parts.stages.stop()
+  for (const [name, absent, present] of [
+    ["x", 3, 2],
+    ["y", 2, 3],
+  ] as const) {
+    cluster.partition([absent], [1, present])
+    await cluster.sleep(15_000)
+    await session.run(`INSERT INTO k.${name} (id, c) VALUES (1, 1)`, QUORUM)
+    if (name === "y") cluster.kill(1)
+    cluster.heal()
+  }
+  await cluster.sleep(15_000)
+  expect(await session.rows("SELECT n FROM k.v", QUORUM)).toEqual([{ n: 1 }])
 })

@@ -4,7 +4,7 @@ import { isHidden, ownerOf } from "../../data/logical-schema.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { KeyspaceDescriptor, Schema, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { upstreamOf } from "../../data/stages.ts"
-import { hasHiddenTables, isRefreshed, maintenanceOf } from "../../data/view-maintenance.ts"
+import { hasHiddenTables, isRefreshed, isSynchronous, maintenanceOf } from "../../data/view-maintenance.ts"
 import { semanticsOf } from "../../data/view-semantics.ts"
 import { changed, findKeyspace, findTable, keyspaceOf, withKeyspace, withTables } from "../catalog/edit.ts"
 import { createViewText } from "../describe/create-text-views.ts"
@@ -22,6 +22,7 @@ import { MAINTENANCE_OPTIONS, maintenanceTexts } from "../views/stored/maintenan
 import { withInnerOptions } from "../views/stored/stage-changes.ts"
 import { asCopy, copiesWith, withNamesFreed, withReplaced, withoutVersions } from "../views/stored/versions.ts"
 import { beingReplacedError } from "./pending-rebuilds.ts"
+import { viewParts } from "../../data/view-parts.ts"
 
 type Transform = SchemaPlan["transform"]
 type Create = (schema: Schema, descriptor: SchemaDescriptor) => Pick<SchemaOutcome, "next" | "warnings">
@@ -55,7 +56,7 @@ export function replaceView(
   }
 }
 
-/** The hidden tables of a view depend on whether writes update it, so an ALTER that changes this replaces the view. */
+/** The hidden tables of a view depend on when it is updated (emit/view.ts), so an ALTER of that may replace the view. */
 export function alterByReplacing(functions: FunctionContext, alter: Transform): Transform {
   return (schema, descriptor, nowMicros, newUuid, cluster) => {
     const outcome = alter(schema, descriptor, nowMicros, newUuid, cluster)
@@ -64,7 +65,8 @@ export function alterByReplacing(functions: FunctionContext, alter: Transform): 
     if (view === null || !hasHiddenTables(view)) return outcome
     const after = findKeyspace(outcome.next, keyspace) as KeyspaceDescriptor
     const altered = lookupOf(after)(view.id)
-    if (isRefreshed(altered) === isRefreshed(view)) return outcome
+    const needsSides = isSynchronous(altered) && !isSynchronous(view) && hasStageOnTable(after, altered)
+    if (isRefreshed(altered) === isRefreshed(view) && !needsSides) return outcome
     const [pending] = versionOf(after, view, "successor")
     if (pending?.view?.rebuild?.kind === "replace") throw beingReplacedError(after, pending)
     const context = { schema, nowMicros, newUuid, functions }
@@ -73,6 +75,13 @@ export function alterByReplacing(functions: FunctionContext, alter: Transform): 
       warnings: outcome.warnings,
     }))
   }
+}
+
+/** Whether one of the view's own stages joins a table directly. */
+function hasStageOnTable(keyspace: KeyspaceDescriptor, owner: TableDescriptor): boolean {
+  const inner = versionOf(keyspace, owner).flatMap(({ id, view }) => (id === owner.id ? [] : (view ?? [])))
+  const isOwnerStaged = owner.view?.isStaged === true && owner.unstored === undefined
+  return isOwnerStaged && inner.flatMap(viewParts).some(({ table, base }) => table === base)
 }
 
 function withReplacement(

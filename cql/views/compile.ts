@@ -313,7 +313,7 @@ class Compilation implements Sources, Stages {
     return this.#emit(selectAll(result, false), NO_KEY, false)
   }
 
-  /** A first stage would cost the view its synchronous updates and write times, so only a view with stages gets another. */
+  /** A first stage would cost the view its write times and make readers wait, so only a view with stages gets another. */
   #storesLast(layout: Layout): boolean {
     const isTotal = (scan: Scan): boolean => this.viewOf(scan)?.groups?.isWhole === true
     return this.#strategy === "planned" && this.#stored.length > 0 && isWorthStoring(layout, isTotal)
@@ -347,7 +347,7 @@ class Compilation implements Sources, Stages {
 
   /** A hidden view gets its options from the finished view. */
   #innerTarget(): Target {
-    return this.#target({ ...this.#request.statement, properties: [], isSql: true })
+    return { ...this.#target({ ...this.#request.statement, properties: [], isSql: true }), isInner: true }
   }
 
   #target(statement: CreateViewStatement): Target {

@@ -39,6 +39,7 @@ const BATCH_INTERVAL_MS = 10
 /** A build waits this long for its last rows to reach the views on the result. */
 const DELIVERY_MS = 500
 const MAX_REST_MS = 10_000
+const ON_TIME_MS = 600_000
 
 /** All that a running stage has yet to compare. Serialized as JSON in the restart checkpoint. */
 export interface PendingWork {
@@ -186,7 +187,10 @@ export class Stage implements StageParts {
     const nowMs = msOf(clock.nowMicros())
     const due = this.#expiries.takeDue(nowMs)
     // A clock that steps back makes expired cells live again, and returns rows to their windows.
-    if (due === "all" || secondsOf(nowMs) < pages.latestSeconds || nowMs >= this.#nextFullScanMs) this.#markEverything()
+    if (due === "all" || secondsOf(nowMs) < pages.latestSeconds) this.#markEverything()
+    // A daily scan that is on time stands for no change, so no wait covers it.
+    if (nowMs >= this.#nextFullScanMs)
+      this.#markEverything(marks.buckets === 0n && nowMs < this.#nextFullScanMs + ON_TIME_MS ? Infinity : undefined)
     if (due === "all") return
     pages.inputChanges += due.groups.length + due.ranges.length
     for (const id of due.groups) marks.inputChanged(id)
@@ -251,13 +255,13 @@ export class Stage implements StageParts {
       marks.resultChanged(groupId(key, prefix, depth))
   }
 
-  #markEverything(): void {
+  #markEverything(number?: number): void {
     this.pages.inputChanges++
     this.pages.latestSeconds = 0
     this.#refreshedSeconds = refreshedAt(this.deps.metadata.current(), this.source)
     this.#nextFullScanMs = msOf(this.deps.clock.nowMicros()) + DAY_MS
     this.marks.watches.touchAll()
-    this.marks.markBuckets(ALL_BUCKETS)
+    this.marks.markBuckets(ALL_BUCKETS, number)
   }
 
   #isBuilt(table: TableSchema): boolean {

@@ -20,6 +20,7 @@ import { inputDepths, sourceOf } from "./stage-inputs.ts"
 import type { ReplicaState } from "./stage-replicas.ts"
 import { type PendingWork, Stage } from "./stage.ts"
 import { canonicalJson } from "../../../data/canonical-json.ts"
+import { isImmediate } from "../../../data/view-maintenance.ts"
 
 /** Names the marks and claims that a node had at some time. This and the next three types are serialized as JSON. */
 export interface Ticket {
@@ -178,7 +179,8 @@ export class Stages {
     const ticket = known?.instance === instance ? known : { instance, number: marks.lastNumber, claimedUpTo: highest }
     if (marks.hurry(ticket.number, isOwnOnly) && !this.#isClaimed(result, ticket)) return { ticket, obstacle: null }
     const hasOwnWork = marks.hasOwn(ticket.number) && running.stage.isComplete
-    return { ticket, obstacle: failing ?? "has pending updates", hasOwnWork }
+    const pending = marks.buckets === 0n ? "has pending updates" : "has pending updates while it scans a stage"
+    return { ticket, obstacle: failing ?? pending, hasOwnWork }
   }
 
   #isClaimed(result: TableId, { claimedUpTo = 0 }: Ticket): boolean {
@@ -246,5 +248,12 @@ const resultsOf = collectFromTables((table) => (isResult(table) ? [table] : []))
 
 /** Cached, because every metadata change needs it for each stage that the table feeds. */
 const definitionDigest = memoized(({ id, columns, droppedColumns, view }: TableDescriptor) =>
-  md5(canonicalJson([id, columns, droppedColumns, { ...view, ...WITHOUT_EFFECT }])).toString("hex"),
+  md5(
+    canonicalJson([
+      id,
+      columns,
+      droppedColumns,
+      { ...view, ...WITHOUT_EFFECT, ...(isImmediate({ view }) && { maintenance: null }) },
+    ]),
+  ).toString("hex"),
 )

@@ -10,15 +10,16 @@ import type { ClusterView } from "../../cluster/cluster-view.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { isReached, ownersQuorum, quorumsOfMove, unavailableForMove } from "../../writes/moving-ranges.ts"
 import type { OwnersQuorum } from "../../writes/moving-ranges.ts"
-import { deferredIn } from "../state/view-state.ts"
+import { deferredIn, storedChain } from "../state/view-state.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import { FIRST_PAUSE_MS, MAX_PAUSE_MS, StepRun } from "./step-run.ts"
 import type { Step } from "./step.ts"
 import { deferredError, droppedError } from "./wait-errors.ts"
+import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 
 /**
  * The fastest nodes in one step may be stuck in the next. If a step takes this long without some live nodes, the wait
- * starts again with them. The time then doubles, and steps use a part of it to wait for members that they do not need.
+ * starts again with them. The time then doubles. Steps use a part of it to wait for live members that they do not need.
  */
 const FIRST_STEP_TIMEOUT_MS = 1000
 const GRACE_FRACTION = 1 / 8
@@ -37,14 +38,20 @@ export class ChainWait {
   readonly #cluster: ClusterView
   readonly #view: TableSchema
   readonly #level: Consistency
-  readonly #links: readonly Link[]
+  readonly #linksOf: (view: TableSchema) => Link[]
 
-  constructor(clock: Clock, cluster: ClusterView, view: TableSchema, level: Consistency, links: readonly Link[]) {
+  constructor(
+    clock: Clock,
+    cluster: ClusterView,
+    view: TableSchema,
+    level: Consistency,
+    linksOf: (view: TableSchema) => Link[],
+  ) {
     this.#clock = clock
     this.#cluster = cluster
     this.#view = view
     this.#level = level
-    this.#links = links
+    this.#linksOf = linksOf
   }
 
   /** Also resolves once it is not wanted. Rejects with InvalidRequestError if the view is deferred or dropped. */
@@ -59,18 +66,17 @@ export class ChainWait {
   async #attempt(stepTimeoutMs: number, isWanted: () => boolean): Promise<"done" | "stuck" | "outdated"> {
     const [clock, cluster, level] = [this.#clock, this.#cluster, this.#level]
     const before = cluster.snapshot()
-    this.#checkView()
+    const view = this.#currentView()
+    const links = this.#linksOf(view)
     const nodes = ownersOf(before, this.#view.keyspace)
     const quorums = level === CONSISTENCY.all ? null : quorumsOf(cluster, this.#view.keyspace, level)
     const suffice = (some: ReadonlySet<number>): boolean =>
       quorums?.every((each) => isReached(cluster, each, level, (node) => some.has(node))) ?? some.size === nodes.length
-    const isCurrent = (): boolean => {
-      if (cluster.snapshot() !== before) this.#checkView()
-      return isWanted() && cluster.snapshot().ringEpoch === before.ringEpoch
-    }
-    const graceMs = stepTimeoutMs === FIRST_STEP_TIMEOUT_MS ? 0 : GRACE_FRACTION * stepTimeoutMs
+    const isCurrent = (): boolean =>
+      isWanted() &&
+      (cluster.snapshot() === before || basisOf(cluster.snapshot(), this.#currentView()) === basisOf(before, view))
     let members: readonly number[] = nodes
-    for (const link of this.#links) {
+    for (const link of links) {
       if (!(await this.#untilReady(link, isCurrent))) return "outdated"
       for (const step of link.steps(nodes)) {
         const startMs = clock.monotonicMs()
@@ -80,14 +86,18 @@ export class ChainWait {
           (isUsable &&=
             isCurrent() &&
             (clock.monotonicMs() < startMs + stepTimeoutMs || !others.some((node) => cluster.isAlive(node))))
-        const run = new StepRun({ clock, step, nodes, members, narrowAtMs: startMs + graceMs, suffice, isUseful })
-        this.cause = () => run.causes((node) => cluster.addressOf(node))
+        const narrowAtMs =
+          link === links.at(-1) && stepTimeoutMs === FIRST_STEP_TIMEOUT_MS
+            ? startMs
+            : startMs + GRACE_FRACTION * stepTimeoutMs
+        const run = new StepRun({ clock, cluster, step, nodes, members, narrowAtMs, suffice, isUseful })
+        this.cause = () => run.causes
         const remaining = await run.run()
         if (remaining === null) return isCurrent() ? "stuck" : "outdated"
         members = remaining
       }
     }
-    return cluster.snapshot() === before || this.#links.every((link) => link.unready() === null) ? "done" : "outdated"
+    return cluster.snapshot() === before || links.every((link) => link.unready() === null) ? "done" : "outdated"
   }
 
   async #untilReady(link: Link, isCurrent: () => boolean): Promise<boolean> {
@@ -100,13 +110,19 @@ export class ChainWait {
     return false
   }
 
-  #checkView(): void {
+  #currentView(): TableSchema {
     const snapshot = this.#cluster.snapshot()
     const view = snapshot.schema.tableById(this.#view.id)
     if (view === null) throw droppedError(this.#view)
     const deferred = deferredIn(snapshot, view)
     if (deferred !== null) throw deferredError(deferred)
+    return view
   }
+}
+
+/** What finished steps depend on. A source's switch changes the chain, and TRUNCATE empties the results on it. */
+function basisOf(snapshot: Snapshot, view: TableSchema): string {
+  return [snapshot.ringEpoch, storedChain(snapshot, view).map(({ id }) => [id, snapshot.truncationEpoch(id)])].join()
 }
 
 /** Returns the error if some range has too few live replicas for the level. */

@@ -1,6 +1,7 @@
 // Asks the nodes for one step, each at its own pace, until enough members of the wait have finished it.
 import { type Clock, resultWithin } from "../../../runtime/clock.ts"
 import type { Step, StepState } from "./step.ts"
+import type { ClusterView } from "../../cluster/cluster-view.ts"
 
 /** The least time from one request to the next, which doubles. A node may hold a request for several times as long. */
 export const FIRST_PAUSE_MS = 5
@@ -11,6 +12,7 @@ const NO_RESPONSE: StepState = { obstacle: "does not respond" }
 
 export interface StepOptions {
   readonly clock: Clock
+  readonly cluster: ClusterView
   readonly step: Step
   /** All are asked, because members may depend on the work of the others. */
   readonly nodes: readonly number[]
@@ -36,7 +38,7 @@ export class StepRun {
 
   /** Resolves with the remaining members, or with null once `isUseful` returns false. */
   async run(): Promise<number[] | null> {
-    const { clock, nodes, isUseful } = this.#options
+    const { clock, nodes, narrowAtMs, isUseful } = this.#options
     let remaining = null as number[] | null
     const check = (): void => {
       if ((remaining ??= this.#finished()) !== null) this.#end.resolve()
@@ -44,7 +46,13 @@ export class StepRun {
     try {
       for (const node of nodes) this.#follow(node, check).catch(this.#end.reject)
       while (remaining === null) {
-        await resultWithin(clock, MAX_PAUSE_MS, this.#end.promise, undefined)
+        const graceMs = Math.ceil(narrowAtMs - clock.monotonicMs())
+        await resultWithin(
+          clock,
+          graceMs > 0 ? Math.min(graceMs, MAX_PAUSE_MS) : MAX_PAUSE_MS,
+          this.#end.promise,
+          undefined,
+        )
         if (!isUseful()) return null
         check()
       }
@@ -54,7 +62,8 @@ export class StepRun {
     }
   }
 
-  causes(addressOf: (node: number) => string): string {
+  get causes(): string {
+    const addressOf = (node: number): string => this.#options.cluster.addressOf(node)
     const causes = this.#options.members.flatMap((node) => {
       const lacking = this.#lacking.get(node)?.map(addressOf)
       if (lacking === undefined) return `${addressOf(node)} ${this.#obstacles.get(node) ?? NO_RESPONSE.obstacle}`
@@ -82,13 +91,14 @@ export class StepRun {
 
   /** Returns members that have finished and have each other's updates, if they suffice. */
   #finished(): number[] | null {
-    const { clock, members, narrowAtMs, suffice } = this.#options
+    const { clock, cluster, members, narrowAtMs, suffice } = this.#options
     const nodes = new Set(members.filter((node) => this.#lacking.has(node)))
     const lacks = (from: number, to: number): number => Number(this.#lacking.get(from)?.includes(to))
     // Of two nodes with a gap between them, the receiver is more likely to be at fault.
     const gapsOf = (node: number): number =>
       [...nodes].reduce((sum, other) => sum + 2 * lacks(node, other) + 3 * lacks(other, node), 0)
-    while ((nodes.size === members.length || clock.monotonicMs() >= narrowAtMs) && suffice(nodes)) {
+    const hasAllLive = (): boolean => members.every((node) => nodes.has(node) || !cluster.isAlive(node))
+    while ((hasAllLive() || clock.monotonicMs() >= narrowAtMs) && suffice(nodes)) {
       const [worst] = [...nodes].map((node) => ({ node, gaps: gapsOf(node) })).sort((a, b) => b.gaps - a.gaps)
       if (worst === undefined || worst.gaps === 0) return [...nodes]
       nodes.delete(worst.node)

@@ -20,6 +20,7 @@ import { stageStep } from "./stage-step.ts"
 import type { WaitDeps } from "./step.ts"
 import { deferredError, droppedError, notCurrentError, waitTimeoutError } from "./wait-errors.ts"
 import type { ViewJob } from "../../cluster/view-jobs.ts"
+import { isHidden } from "../../../data/logical-schema.ts"
 
 /** The replicas that must have the writes. "complete" is "all", and covers running jobs and counts of omitted rows too. */
 type WaitKind = "quorum" | "all" | "complete"
@@ -53,7 +54,12 @@ export class ViewWaits {
 
   /** Rejects with an OverloadedError that names the cause, or with InvalidRequestError. */
   async forRead(view: TableSchema, kind: "quorum" | "all", deadlineMs: number): Promise<void> {
-    const cause = this.#absences(view, kind) ?? (await this.#wait(view, kind, deadlineMs))
+    const cause = await this.#wait(view, kind, deadlineMs).catch((error: unknown) => {
+      if (error instanceof UnavailableError) return this.#absences(view) || error.message
+      // A retry does without the index.
+      if (error instanceof InvalidRequestError && isHidden(view)) return "its index was dropped during the read"
+      throw error
+    })
     if (cause !== null) throw notCurrentError(view, cause)
   }
 
@@ -70,20 +76,20 @@ export class ViewWaits {
         throw new InvalidRequestError(
           `Cannot wait at QUORUM for ${table.keyspace}.${table.name}: writes reach it only through a refresh, which needs all replicas`,
         )
-      const refusal = unavailable(this.#cluster, table.keyspace, level)
-      if (refusal !== null) throw refusal
     }
     const cause = await this.#wait(table, kind, clock.monotonicMs() + Math.max(timeoutMs, MIN_TIMEOUT_MS))
     if (cause !== null) throw waitTimeoutError(table, level, cause)
   }
 
-  #wait(named: TableSchema, kind: WaitKind, deadlineMs: number): Promise<string | null> {
+  async #wait(named: TableSchema, kind: WaitKind, deadlineMs: number): Promise<string | null> {
     if (this.#stopped !== null) throw this.#stopped
     const { metadata, clock } = this.#deps
     const create = (): ChainWait => {
-      const view = metadata.current().schema.tableById(named.id)
-      if (view === null) throw droppedError(named)
-      return new ChainWait(clock, this.#cluster, view, this.#levelOf(view, kind), this.#linksOf(view, kind))
+      if (metadata.current().schema.tableById(named.id) === null) throw droppedError(named)
+      const level = this.#levelOf(named, kind)
+      const refusal = kind === "complete" ? null : unavailable(this.#cluster, named.keyspace, level)
+      if (refusal !== null) throw refusal
+      return new ChainWait(clock, this.#cluster, named, level, (view) => this.#linksOf(view, kind))
     }
     return this.#shared.join(`${named.id} ${kind}`, create, deadlineMs)
   }
@@ -95,18 +101,13 @@ export class ViewWaits {
     return isSpread ? CONSISTENCY.eachQuorum : CONSISTENCY.quorum
   }
 
-  /** Names the nodes that are down, if the wait cannot do without them. */
-  #absences(view: TableSchema, kind: WaitKind): string | null {
+  #absences(view: TableSchema): string {
     const cluster = this.#cluster
-    if ([...cluster.snapshot().nodes.keys()].every((node) => cluster.isAlive(node))) return null
-    if (kind === "quorum" && unavailable(cluster, view.keyspace, this.#levelOf(view, kind)) === null) return null
     const down = ownersOf(cluster.snapshot(), view.keyspace).filter((node) => !cluster.isAlive(node))
-    return (
-      down
-        .map((node) => `${cluster.addressOf(node)} is down`)
-        .sort()
-        .join(", ") || null
-    )
+    return down
+      .map((node) => `${cluster.addressOf(node)} is down`)
+      .sort()
+      .join(", ")
   }
 
   #linksOf(view: TableSchema, kind: WaitKind): Link[] {

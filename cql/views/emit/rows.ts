@@ -32,6 +32,8 @@ export interface Target extends WhereScope {
   readonly id: TableId
   /** Set for a view that only refreshes change, and for its inner views. They cannot read any table directly. */
   readonly isRefreshed?: boolean
+  /** Set for a hidden view whose result a stage stores. */
+  readonly isInner?: boolean
   /** Returns the storage options that the statement gives, and a UUID. Throws RequestError. */
   readonly storageOf: (statement: CreateViewStatement) => Pick<TableDescriptor, "options" | "uuid">
 }

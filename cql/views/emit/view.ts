@@ -127,7 +127,8 @@ function ofJoin(layout: Layout, source: Join, target: Target): CompiledView {
     join,
     definition,
     schema,
-    storesAllSides: target.isRefreshed === true,
+    // A wait gives a stage's replicas the writes that they missed only through stored sides.
+    storesAllSides: target.isRefreshed === true || (target.isInner === true && target.isSynchronous === true),
     buildSide: (side, at, offset) =>
       rowsView(side, new Scan((join.inputs[at] as Scan).table, join.aliases[at]), partTarget(target, offset)),
   }) as [TableDescriptor, ...TableDescriptor[]]
