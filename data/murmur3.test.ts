@@ -3,6 +3,7 @@ import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { Buffer } from "../runtime/pure.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "./murmur3.ts"
+import { keyOfToken } from "./key-of-token.ts"
 
 interface DriverTokenizer {
   hash(key: Buffer): { toString(): string }
@@ -94,4 +95,13 @@ describe("murmur3Token", () => {
     const bytes = Buffer.from("..hello....")
     expect(tokenText(bytes, 2, 5)).toBe("-3758069500696749310")
   })
+})
+
+test("every token but the minimum has a key", () => {
+  fc.assert(
+    fc.property(fc.bigInt(1n - 2n ** 63n, 2n ** 63n - 1n), (token) => {
+      const key = keyOfToken({ high: Number(token >> 32n), low: Number(token & 0xffffffffn) })
+      expect(tokenText(key)).toBe(String(token))
+    }),
+  )
 })

@@ -139,6 +139,11 @@ export interface TableDescriptor {
   readonly bareKey?: readonly number[]
   /** Absent for 'off'. */
   readonly transactionalMode?: "mixed_reads" | "full"
+  /**
+   * When writers began to take a lock for this table's readers (atomic-views.ts). On a user's table it stands for
+   * `serial_scans`. On a view, it is set by the first transaction that needs locks on its partitions.
+   */
+  readonly lockedSinceMicros?: number
   /** Set on the hidden tables that hold the state of transactions (transactional.ts). */
   readonly isTransactionState?: true
   /** The table's purge mark, in seconds since 1970, when gc_grace_seconds was last raised (purge-mark.ts). */

@@ -1,11 +1,9 @@
 // Which tables and views take part in transactions, and the hidden tables that hold the state of a keyspace's
 // transactions (docs/internals/transactions.md). Their names and column ids are part of the stored format.
 import type { NativeTypeName } from "./cql-type.ts"
-import type { ColumnKind, Schema, TableDescriptor, TableId, TableSchema, ViewDescriptor } from "./schema.ts"
+import type { ColumnKind, TableDescriptor, TableId, TableSchema } from "./schema.ts"
 import { DEFAULT_TABLE_OPTIONS } from "./table-options.ts"
 import { nativeType } from "./types/type-name.ts"
-import { isSynchronous } from "./view-maintenance.ts"
-import { featureWithParts, hasParts } from "./view-parts.ts"
 
 /** The grace of the state tables, and the least for transactional tables. */
 export const MIN_GRACE_SECONDS = 3 * 3600
@@ -60,26 +58,4 @@ export function stateTable(keyspace: string, name: StateTableName, id: TableId, 
 /** Whether every write to the table runs as a transaction. */
 export function isTransactional({ descriptor }: TableSchema): boolean {
   return descriptor.transactionalMode !== undefined
-}
-
-/** Whether the view changes atomically with its base table, provided that this table is transactional. */
-export function canBeAtomic(table: Pick<TableSchema, "view">): boolean {
-  return table.view !== null && isSynchronous(table) && nonAtomicFeature(table.view) === null
-}
-
-/** Names what keeps a synchronous view from being atomic, or returns null. */
-export function nonAtomicFeature(view: ViewDescriptor): string | null {
-  if (hasParts(view) || view.union !== undefined) return featureWithParts(view)
-  if (view.ranking !== undefined) return "a ranking or window"
-  if (view.unnest !== undefined) return "UNNEST or hop"
-  return (view.isStaged ?? view.partOf) === undefined ? null : "hidden views"
-}
-
-function hasTransactionalBase({ view }: Pick<TableSchema, "view">, schema: Schema): boolean {
-  return view !== null && schema.tableById(view.baseTable)?.descriptor.transactionalMode !== undefined
-}
-
-/** Whether transactions may read the view. */
-export function isAtomicView(table: Pick<TableSchema, "view">, schema: Schema): boolean {
-  return hasTransactionalBase(table, schema) && canBeAtomic(table)
 }

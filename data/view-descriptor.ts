@@ -30,7 +30,7 @@ export interface ViewMaintenance {
   readonly maxStalenessSeconds: number
   /**
    * The time, in seconds since 1970, at which the view started or stopped being immediate (updated by every write), or
-   * its deferred build began.
+   * its deferred build began. It also advances when the view stops being synchronous.
    */
   readonly sinceSeconds: number
 }

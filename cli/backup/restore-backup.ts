@@ -87,8 +87,9 @@ export async function restoreTables(
     names: part,
   })
   await checkKnowsDialects(admin, manifest)
-  const { level, view } = requiredRelease(schema)
-  if (part === null) await checkUpgraded(admin, level, causeOf({ level, view }))
+  const required = requiredRelease(schema)
+  const { level } = required
+  if (part === null) await checkUpgraded(admin, level, causeOf(required))
   else await checkUpgraded(admin, FEATURE_LEVEL.tableLoads, "one keyspace or table")
   const endpoints = await adminEndpoints(admin, hosts)
   const state = (await askNode(

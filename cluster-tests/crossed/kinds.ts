@@ -38,7 +38,11 @@ export const KINDS: readonly Kind[] = [
   },
   table("captured", "(id int PRIMARY KEY, v int) WITH cdc = true", "id,v 1,2"),
   table("masked", "(id int PRIMARY KEY, v int MASKED WITH DEFAULT)", "id,v 1,2"),
-  table("transactional", "(id int PRIMARY KEY, g int) WITH transactional_mode = 'full'", "id,g 1,8 2,8"),
+  table(
+    "transactional",
+    "(id int PRIMARY KEY, g int) WITH transactional_mode = 'full' AND serial_scans = true",
+    "id,g 1,8 2,8",
+  ),
 
   view("classic", CLASSIC, "shop,id 1,1 1,2 2,3"),
   view("filtered", `SELECT id FROM sales WHERE amount > 5 PRIMARY KEY (id) ${CQL}`, "id 1 2 3"),
@@ -112,6 +116,11 @@ export const KINDS: readonly Kind[] = [
     "atomic",
     "SELECT g, count(*) AS n FROM transactional WHERE g IS NOT NULL GROUP BY g WITH synchronous_updates = true",
     "g,n 8,2",
+  ),
+  view(
+    "atomic_stages",
+    "SELECT n, count(*) AS c FROM (SELECT g, count(*) AS n FROM transactional GROUP BY g) s GROUP BY n WITH synchronous_updates = true",
+    "n,c 2,1",
   ),
 ]
 

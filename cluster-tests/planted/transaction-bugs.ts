@@ -4,14 +4,16 @@ import type { PlantedBug } from "./planted-bug.ts"
 const FOLDER = "coordinator/transactions"
 const PROTOCOL = "cluster-tests/transactions/protocol.test.ts"
 const VIEWS = "cluster-tests/transactions/views.slow.test.ts"
+const SCANS = "cluster-tests/transactions/serial-scans.slow.test.ts"
+const FAULTS = "cluster-tests/transactions/on-commit-faults.slow.test.ts"
 
 /** `test` is as in view-bugs.ts. */
 export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "no-view-intents",
     file: `${FOLDER}/attempt.ts`,
-    right: "locks.acquire(partition, MODE.append)",
-    wrong: "partition",
+    right: "await locks.acquireEntries(this.writes.viewPartitions)",
+    wrong: "",
     test: [VIEWS, "claim one key"],
   },
   {
@@ -100,5 +102,40 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     wrong:
       "async (range) => (await this.#sources(table.keyspace, table, range))?.slice(0, table.view === null ? 9 : 1) ?? null,",
     test: [VIEWS, "another is removed"],
+  },
+  {
+    name: "joined-running-wait",
+    file: "coordinator/views/waits/shared-waits.ts",
+    right: "const callers = queue.next\n",
+    wrong: "const callers = known?.running ?? queue.next\n",
+    test: [FAULTS],
+  },
+  {
+    name: "no-table-lock",
+    file: `${FOLDER}/attempt.ts`,
+    right: "if (!hasSerialScans(table.descriptor)) return granted",
+    wrong: "return granted",
+    test: [FAULTS],
+  },
+  {
+    name: "no-second-wait",
+    file: `${FOLDER}/attempt.ts`,
+    right: "await this.#preparation.waitForStages()",
+    wrong: "{}",
+    test: [FAULTS],
+  },
+  {
+    name: "undrained-writers",
+    file: `${FOLDER}/ready-locks.ts`,
+    right: "await drainKeyspace(quorums)",
+    wrong: "",
+    test: [SCANS, "half applied"],
+  },
+  {
+    name: "unconfirmed-table-lock",
+    file: `${FOLDER}/attempt.ts`,
+    right: "await locks.announceAgain(scanned[0], keys)",
+    wrong: "{}",
+    test: [SCANS, "has not heard"],
   },
 ]

@@ -15,7 +15,6 @@ test("what needs entries is refused with the reason", async () => {
   const sales = await Sales.start(0, { nodes: 1 })
   const { session } = sales
   await sales.create()
-  await session.run("CREATE TABLE k.tx (p int PRIMARY KEY, a int) WITH transactional_mode = 'full'")
   await session.run("CREATE TABLE k.scaled (p int, c decimal, PRIMARY KEY (p, c))")
   await session.run(`CREATE MATERIALIZED VIEW k.stored AS ${BY_STATUS} WITH semantics = 'sql'`)
   await session.run("CREATE MATERIALIZED VIEW k.above AS SELECT sum(n) AS n FROM stored WITH semantics = 'sql'")
@@ -32,10 +31,6 @@ test("what needs entries is refused with the reason", async () => {
     ],
     [create("SELECT count(*) FROM stored"), "it reads the stored result of stored"],
     [`${create(BY_STATUS)} AND build = 'deferred'`, "it is deferred or refreshed"],
-    [
-      `${create("SELECT count(*) FROM tx")} AND synchronous_updates = true`,
-      "it is synchronous and reads a transactional table",
-    ],
     ["ALTER MATERIALIZED VIEW k.v WITH refresh = 'on_demand'", "it is deferred or refreshed"],
     ["ALTER MATERIALIZED VIEW k.stored WITH aggregation = 'totals'", "the view above selects from it"],
     ["CREATE INDEX by_n ON k.v (n)", "it has the index by_n"],

@@ -3,6 +3,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 
 const SUMS = "SELECT a, sum(b) AS n FROM k.w GROUP BY a"
+const MIXED = "SELECT t.a, w.b FROM k.t JOIN k.w ON t.a = w.p"
 const DISTINCT = "SELECT a, count(DISTINCT b) AS n FROM k.w GROUP BY a"
 
 async function start(): Promise<ViewSession> {
@@ -12,7 +13,7 @@ async function start(): Promise<ViewSession> {
 }
 
 function reasonsIn({ warnings }: { readonly warnings: readonly string[] }): string[] {
-  return warnings.flatMap((text) => /not atomic, because it has (.*?):/.exec(text)?.[1] ?? [])
+  return warnings.flatMap((text) => /not atomic, because (.*?):/.exec(text)?.[1] ?? [])
 }
 
 test.for<[string, string, ...string[]]>([
@@ -21,14 +22,10 @@ test.for<[string, string, ...string[]]>([
   [`REFRESH ON COMMIT AS ${SUMS}`, "atomic"],
   [`BUILD DEFERRED REFRESH ON COMMIT AS ${SUMS}`, "atomic"],
   [`REFRESH ON COMMIT AS ${DISTINCT.replace("k.w", "k.t")}`, "synchronous"],
-  [`REFRESH ON COMMIT AS ${DISTINCT}`, "synchronous", "count(DISTINCT)"],
-  ["REFRESH ON COMMIT AS SELECT t.a, w.b FROM k.t JOIN k.w ON t.a = w.p", "synchronous", "JOIN"],
-  [
-    "REFRESH ON COMMIT AS SELECT a, p, a2 FROM k.w, unnest(s) AS a2 PRIMARY KEY (a, p, a2)",
-    "synchronous",
-    "UNNEST or hop",
-  ],
-  ["REFRESH ON COMMIT AS SELECT DISTINCT ON (a) a, b FROM k.w ORDER BY a, b", "synchronous", "a ranking or window"],
+  [`REFRESH ON COMMIT AS ${DISTINCT}`, "atomic"],
+  [`REFRESH ON COMMIT AS ${MIXED}`, "synchronous", "its table t is not transactional"],
+  ["REFRESH ON COMMIT AS SELECT a, p, a2 FROM k.w, unnest(s) AS a2 PRIMARY KEY (a, p, a2)", "atomic"],
+  ["REFRESH ON COMMIT AS SELECT DISTINCT ON (a) a, b FROM k.w ORDER BY a, b", "atomic"],
 ])("%s is %s", async ([definition, guarantee, ...reasons]) => {
   const session = await start()
   const create = `CREATE MATERIALIZED VIEW k.v ${definition}`
@@ -44,15 +41,13 @@ test.for<[string, string, ...string[]]>([
 
 test("ALTER warns when it makes a view synchronous but not atomic", async () => {
   const session = await start()
-  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${DISTINCT}`)
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${MIXED}`)
   expect(reasonsIn(await session.run("ALTER MATERIALIZED VIEW k.v WITH synchronous_updates = true"))).toHaveLength(1)
   expect(reasonsIn(await session.run("ALTER MATERIALIZED VIEW k.v WITH comment = 'x'"))).toEqual([])
 })
 
-test.for([`${SUMS} ORDER BY n LIMIT 1`, `${SUMS} WITH max_staleness = '1h'`])(
-  "the error names ON COMMIT: %s",
-  async (query) => {
-    const session = await start()
-    await expect(session.run(`CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT AS ${query}`)).rejects.toThrow("ON COMMIT")
-  },
-)
+test("the error for max_staleness names ON COMMIT", async () => {
+  const session = await start()
+  const create = `CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT AS ${SUMS} WITH max_staleness = '1h'`
+  await expect(session.run(create)).rejects.toThrow("ON COMMIT")
+})

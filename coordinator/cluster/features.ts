@@ -54,6 +54,8 @@ export const FEATURE_LEVEL = {
   matchedQueries: 10,
   /** A refresh schedule has a time of day, a weekday or a start. */
   refreshTimes: 10,
+  /** Writers take the locks for `serial_scans`, and for joins, unions and rankings (`lockedSinceMicros`). */
+  serialReads: 10,
 } as const
 
 export type Feature = keyof typeof FEATURE_LEVEL

@@ -7,12 +7,15 @@ import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "./features.ts"
 import { unstampedLevel } from "./unstamped/unstamped-level.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { isSimpleView } from "../../data/simple-views.ts"
+import { hasSerialScans } from "../../data/atomic-views.ts"
 
 export interface RequiredRelease {
   /** The lowest FEATURE_LEVEL at which a node understands every view. */
   readonly level: number
   /** The qualified name of a view or transactional table that needs this level. It is empty if none does. */
   readonly view: string
+  /** Set if a table needs the level for its option `serial_scans`. */
+  readonly isForScans?: true
 }
 
 export function requiredRelease({ keyspaces, viewSemantics }: SchemaDescriptor): RequiredRelease {
@@ -21,7 +24,7 @@ export function requiredRelease({ keyspaces, viewSemantics }: SchemaDescriptor):
     for (const table of tables) {
       const level = levelOf(table)
       if (level <= required.level) continue
-      required = { level, view: `${name}.${shownName(table)}` }
+      required = { level, view: `${name}.${shownName(table)}`, ...(hasSerialScans(table) && { isForScans: true }) }
     }
   }
   // An older coordinator would ignore the default, and remove it with its next schema change.
@@ -32,30 +35,32 @@ export function requiredRelease({ keyspaces, viewSemantics }: SchemaDescriptor):
 /** The reason why a node with this feature level cannot be a member, or null if it can. */
 export function whyTooOld(schema: SchemaDescriptor, nodeLevel: number): string | null {
   if (nodeLevel >= OWN_FEATURE_LEVEL) return null
-  const { level, view } = requiredRelease(schema)
-  return nodeLevel >= level
+  const required = requiredRelease(schema)
+  return nodeLevel >= required.level
     ? null
-    : `${causeOf({ level, view })} requires a newer release than the node runs. Upgrade it`
+    : `${causeOf(required)} requires a newer release than the node runs. Upgrade it`
 }
 
 /** Names what requires the release, for error messages. */
-export function causeOf({ level, view }: RequiredRelease): string {
+export function causeOf({ level, view, isForScans }: RequiredRelease): string {
+  if (isForScans === true) return `option serial_scans of table ${view}`
   if (view === "") return "--view-semantics sql"
   return `${level === FEATURE_LEVEL.transactions ? "transactional table" : "materialized view"} ${view}`
 }
 
 function levelOf(table: TableDescriptor): number {
-  if (table.transactionalMode !== undefined) return FEATURE_LEVEL.transactions
+  if (table.transactionalMode !== undefined) return Math.max(FEATURE_LEVEL.transactions, levelOfOptions(table))
   return Math.max(table.featureLevel ?? unstampedLevel(table), levelOfOptions(table))
 }
 
-/** ALTER can give these options to a view of any release. */
+/** A table or view of any release can get these options later. */
 function levelOfOptions(table: TableDescriptor): number {
   const { isSynchronous, rewritesQueries, refresh } = maintenanceOf(table)
   const hasTimes = typeof refresh === "object" && (refresh.atSeconds ?? refresh.startSeconds) !== undefined
   return Math.max(
     isSynchronous && table.view?.isStaged === true ? FEATURE_LEVEL.currentReads : FEATURE_LEVEL.none,
     rewritesQueries === true && !isSimpleView(table) ? FEATURE_LEVEL.matchedQueries : FEATURE_LEVEL.none,
+    table.lockedSinceMicros === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.serialReads,
     hasTimes ? FEATURE_LEVEL.refreshTimes : FEATURE_LEVEL.none,
   )
 }

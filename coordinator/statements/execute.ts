@@ -117,6 +117,7 @@ export class StatementExecutor implements Executor {
     this.#writes = new WriteExecution(deps, this.#requestClock, this.latencies, this.#guardrails, this.#batches)
     this.#transactions = new TransactionExecution({
       deps,
+      viewReads: this.#viewReads,
       requestClock: this.#requestClock,
       latencies: this.latencies,
       guardrails: this.#guardrails,

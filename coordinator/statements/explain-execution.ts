@@ -32,8 +32,10 @@ import { chooseMatch, chooseRewrite } from "./rewrite-choice.ts"
 import { validateForSubscribe } from "./subscribe-execution.ts"
 import type { ViewReads } from "./view-reads.ts"
 import type { WriteExecution } from "./write-execution.ts"
-import { readsInTransaction, transactionLevel } from "./transaction-levels.ts"
+import { readsInTransaction, sourceOf, transactionLevel } from "./transaction-levels.ts"
 import { isTransactional } from "../../data/transactional.ts"
+import { ReadNeeds } from "../transactions/read-needs.ts"
+import { readersWait } from "../../data/view-maintenance.ts"
 
 export interface ExplainParts {
   readonly deps: ExecutorDeps
@@ -102,7 +104,7 @@ function explainRead(request: Request, explained: ReadPlan): void {
   const snapshot = deps.metadata.current()
   let rejection = filtering?.rejection ?? null
   if (rejection === null && readsInTransaction(explained, options.consistency, deps.metadata)) {
-    out.add("step", table, "Runs as a transaction, which locks each partition and cannot scan a range")
+    out.check(table, () => explainLocks(request, explained))
     const consistency = transactionLevel(options.consistency, "read", table.keyspace, deps)
     return explainAccess({ ...request, options: { ...options, consistency } }, explained)
   }
@@ -117,6 +119,16 @@ function explainRead(request: Request, explained: ReadPlan): void {
   if (rejection !== null) out.add("rejected", table, rejection)
   else if (filtering !== null) out.add("warning", table, "Filtering may read far more rows than it returns")
   if (filtering !== null) out.addAll(filtering.remedies(snapshot.schemaDescriptor, options))
+}
+
+function explainLocks({ deps, out }: Request, plan: ReadPlan): void {
+  const source = sourceOf(plan)
+  const { wholeTables } = new ReadNeeds(deps.metadata.current(), source === null ? [] : [source])
+  const names = [...wholeTables].map(({ name }) => name).join(", ")
+  const locked = names === "" ? "each partition" : `all of ${names} against writers`
+  out.add("step", plan.table, `Runs as a transaction, which locks ${locked}`)
+  if (readersWait(plan.table))
+    out.add("step", plan.table, "Waits for the stages on every node, before and after locking")
 }
 
 function explainSubscription({ options, out }: Request, { table, subscription }: ReadPlan): void {

@@ -21,7 +21,7 @@ const PROMISES: Readonly<Record<ViewGuarantee, string>> = {
   asynchronous: "a read may miss recent writes, unless it follows WAIT FOR VIEW",
   synchronous: "a write is acknowledged once the view has it",
   refreshed: "writes reach the view only through a refresh",
-  atomic: "transactions and SERIAL reads see the view change together with its table",
+  atomic: "transactions and SERIAL reads see the view change together with its tables",
 }
 
 export async function explainView(

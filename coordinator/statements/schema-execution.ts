@@ -224,11 +224,12 @@ function schemaChange(
 }
 
 function checkUpgraded(metadata: ClusterMetadata, before: Snapshot, { next, needs }: SchemaOutcome): void {
-  const { level, view } = requiredRelease(changedParts(before.schemaDescriptor, next)[1])
+  const required = requiredRelease(changedParts(before.schemaDescriptor, next)[1])
+  const { level } = required
   // Once the schema requires a level, no older node can be a member.
   if (level >= FEATURE_LEVEL.sqlViews && level > requiredRelease(before.schemaDescriptor).level) {
     const tooOld = metadata.outdatedMember(level)
-    if (tooOld !== null) throw new InvalidRequestError(outdatedMessage(tooOld, `The ${causeOf({ level, view })}`))
+    if (tooOld !== null) throw new InvalidRequestError(outdatedMessage(tooOld, `The ${causeOf(required)}`))
   }
   if (needs !== undefined) requireFeature(metadata, needs.feature, needs.what, InvalidRequestError)
 }

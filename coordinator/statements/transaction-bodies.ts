@@ -1,5 +1,5 @@
 // What each kind of statement does within an attempt of its transaction.
-import { InvalidRequestError } from "../../cql/errors.ts"
+import { CONSISTENCY, InvalidRequestError } from "../../cql/errors.ts"
 import type { CasRequest, EncodeContext, ReadPlan, Select, TransactionPlan, TransactionValues } from "../../cql/plan.ts"
 import type { QueryOptions } from "../../cql/request.ts"
 import type { CasMember } from "../../cql/writes/cas-request.ts"
@@ -14,6 +14,12 @@ import { distinctReads } from "../../cql/writes/existing-rows.ts"
 import { checkWrittenBytes } from "../transactions/write-set.ts"
 import { checkPartitionCount } from "../transactions/locks.ts"
 import { refuseLostElements } from "../../cql/transactions/repeated-writes.ts"
+import type { TableSchema } from "../../data/schema.ts"
+import { isUnstored } from "../../data/view-totals.ts"
+import { completed } from "../../runtime/completed.ts"
+import { locksTables } from "../transactions/read-needs.ts"
+import type { TotalsReader } from "./computed-reads.ts"
+import { sourceOf } from "./transaction-levels.ts"
 
 export type Page = ReturnType<Select["result"]>
 
@@ -26,23 +32,41 @@ export interface BodyContext {
   /** These add the guardrails and limits. */
   guardRead(plan: ReadPlan): ReadPlan
   guardWrite(encode: Encode): Encode
+  totalsReader(view: TableSchema, nowSeconds: number, deadlineMs: number): TotalsReader
 }
 
 /** One page of a SELECT. */
-export function pageBody(plan: ReadPlan, { options, nowSeconds, guardRead }: BodyContext): Body<Page> {
+export function pageBody(plan: ReadPlan, { options, nowSeconds, guardRead, totalsReader }: BodyContext): Body<Page> {
   const select = guardRead(plan).bind(options, nowSeconds)
   const next = (): ReadCommand | null => {
     const command = select.next()
     return command && copyReadCommand(command)
   }
   const first = next()
+  const source = sourceOf(plan)
+  const isKeyed = first?.target.kind === "partition" && (source === null || !locksTables(source))
   return {
-    reads: first?.target.kind === "partition" ? [{ table: first.table, key: asBuffer(first.target.key) }] : [],
+    reads: isKeyed ? [{ table: first.table, key: asBuffer(first.target.key) }] : [],
     writes: [],
+    sources: source === null ? [] : [source],
     async run(scope) {
-      for (let command = first; command !== null; command = next()) await scope.read(command, select)
-      const page = select.result()
-      return { ...page, rows: Buffer.from(page.rows), pagingState: page.pagingState && Buffer.from(page.pagingState) }
+      const totals = isUnstored(plan.table) ? totalsReader(plan.table, nowSeconds, scope.deadlineMs) : null
+      const read = (command: ReadCommand): Promise<void> => {
+        if (totals !== null) return completed((done) => totals.read(command, CONSISTENCY.quorum, select, { done }))
+        return source === null ? scope.read(command, select) : scope.readSource(source, command, select)
+      }
+      try {
+        for (let command = first; command !== null; command = next()) await read(command)
+        const { rows, pagingState, warnings, ...page } = select.result()
+        return {
+          ...page,
+          rows: Buffer.from(rows),
+          pagingState: pagingState && Buffer.from(pagingState),
+          warnings: [...warnings, ...(totals?.warnings ?? [])],
+        }
+      } finally {
+        totals?.close()
+      }
     },
   }
 }
@@ -125,7 +149,8 @@ export function statementBody(
       ? { ...(pages.at(-1) as Page), warnings }
       : { metadata, count: 1, rows: returnedRow(values), pagingState: null, warnings }
   }
-  return { reads: reads.flatMap((read) => read.reads), writes: writes.writes, run }
+  const sources = reads.flatMap((read) => read.sources ?? [])
+  return { reads: reads.flatMap((read) => read.reads), writes: writes.writes, sources, run }
 }
 
 function firstRow({ metadata, count, rows }: Page): (Buffer | null)[] | null {

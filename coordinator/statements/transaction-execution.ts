@@ -24,6 +24,8 @@ import {
 import type { WriteExecution } from "./write-execution.ts"
 import { transactionLevel } from "./transaction-levels.ts"
 import type { BoundCas } from "../../cql/writes/cas-request.ts"
+import { TotalsReader } from "./computed-reads.ts"
+import type { ViewReads } from "./view-reads.ts"
 
 type Statements = readonly { readonly table: TableSchema }[]
 
@@ -44,6 +46,7 @@ export interface TransactionExecutionParts {
   readonly requestClock: RequestClock
   readonly latencies: RequestLatencies
   readonly guardrails: RequestGuardrails | null
+  readonly viewReads: ViewReads
   readonly limits: Pick<WriteExecution, "checkSizes" | "checkBatch">
 }
 
@@ -121,7 +124,7 @@ export class TransactionExecution {
 
   async #run(work: Work, given: QueryOptions, reply: Reply): Promise<void> {
     const { reads, writes, batch, metadataChanged, begin } = work
-    const { deps, latencies } = this.#parts
+    const { deps, latencies, requestClock, viewReads } = this.#parts
     const { consistency, deadlineMs, skipMetadata } = given
     const keyspace = (writes[0] ?? reads[0])?.table.keyspace as string
     const writeLevel =
@@ -134,7 +137,7 @@ export class TransactionExecution {
     if (delayMs > 0) await deps.clock.sleep(Math.min(delayMs, timeLeftMs(deps.clock, deadlineMs, Infinity)))
     const page = await deps.transactions.run({
       keyspace,
-      nowSeconds: () => this.#parts.requestClock.nowSeconds(context.options),
+      nowSeconds: () => requestClock.nowSeconds(context.options),
       writeLevel,
       deadlineMs,
       trace,
@@ -142,6 +145,8 @@ export class TransactionExecution {
     })
     for (const id of new Set((writes.length > 0 ? writes : reads).map(({ table }) => table.id)))
       latencies.done(id, writes.length > 0 ? OPERATION.write : OPERATION.read, begunMs, reply.statement)
+    for (const { table } of reads)
+      if (table.view !== null) viewReads.begin(table, requestClock.nowSeconds(context.options), reply)
     // Each attempt has added the guardrails' warnings.
     const warnings = new Set([...(reply.warnings ?? []), ...(page?.warnings ?? []), ...(work.warnings ?? [])])
     if (warnings.size > 0) reply.warnings = [...warnings]
@@ -161,8 +166,17 @@ export class TransactionExecution {
     const { deps, guardrails, limits } = this.#parts
     // An observer would take the reads of aborted attempts for those of the request.
     const { observer: _observer, ...options } = copyOptions(given)
+    const requester = { client: reply.client, trace: deps.coordinator.tracing.trace }
     return {
       options,
+      totalsReader: (view, nowSeconds, deadlineMs) =>
+        new TotalsReader(
+          deps,
+          view,
+          { ...options, consistency: CONSISTENCY.quorum, deadlineMs },
+          nowSeconds,
+          requester,
+        ),
       maxBytes: deps.coordinator.maxMutationBytes,
       guardRead: (plan) => guardrails?.read(plan, reply) ?? plan,
       guardWrite: (encode) => (context) => {

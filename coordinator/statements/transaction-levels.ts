@@ -2,7 +2,10 @@
 import { CONSISTENCY, type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
 import type { ReadPlan } from "../../cql/plan.ts"
 import { SelectPlan } from "../../cql/select/run/select-plan.ts"
-import { isAtomicView } from "../../data/transactional.ts"
+import { followsTransactions } from "../../data/atomic-views.ts"
+import { lookupIn } from "../../data/stages.ts"
+import { isSynchronous } from "../../data/view-maintenance.ts"
+import type { Source } from "../transactions/transaction.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"
 import { transactionsName } from "../../data/dialect.ts"
@@ -18,14 +21,25 @@ const DATA_CENTER_LEVELS: readonly Consistency[] = [
   CONSISTENCY.eachQuorum,
 ]
 
-/** Whether each page of the SELECT is a transaction. A serial scan is one, and is refused as such. */
+/** Whether each page of the SELECT is a transaction. That may still refuse the read, and give the reason. */
 export function readsInTransaction(plan: ReadPlan, level: Consistency, metadata: ClusterMetadata): boolean {
   const mode = plan.table.descriptor.transactionalMode
-  if (mode === undefined)
-    return isSerial(level) && plan.checkedAgainst === undefined && isAtomicView(plan.table, metadata.current().schema)
+  if (mode === undefined) {
+    if (!isSerial(level) || plan.checkedAgainst !== undefined) return false
+    const { schema } = metadata.current()
+    const view = schema.tableById(plan.table.id)?.descriptor
+    return view !== undefined && isSynchronous(view) && followsTransactions(view, lookupIn(schema))
+  }
   if (!(plan instanceof SelectPlan) || plan.subscription !== undefined || plan.rewriting?.rejection) return false
   const { keys, usesIndex } = plan.definition.where
   return isSerial(level) || (mode === "full" && keys !== null && !usesIndex)
+}
+
+/** Returns null if the SELECT reads a table by key or through an index. */
+export function sourceOf(plan: ReadPlan): Source | null {
+  const query = plan instanceof SelectPlan ? plan.definition : null
+  const isScan = query?.where.keys === null && !query.where.usesIndex && query.ann === null
+  return isScan || plan.table.view !== null ? { table: plan.table, isScan } : null
 }
 
 /** Returns the level at which a transaction runs for a client that asks for `level`. Throws InvalidRequestError. */

@@ -3,7 +3,7 @@ import { CONSISTENCY, ReadTimeoutError } from "../../cql/errors.ts"
 import type { ViewWaitPlan } from "../../cql/plan.ts"
 import type { Reply } from "../../cql/request.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { isAtomicView } from "../../data/transactional.ts"
+import { isAtomicView } from "../../data/atomic-views.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { waitWithRepair } from "./repairing-wait.ts"
 

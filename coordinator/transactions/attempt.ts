@@ -8,7 +8,7 @@ import type { RowSink } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import { decodeClustering } from "../../data/row-format.ts"
-import type { TableId, TableSchema } from "../../data/schema.ts"
+import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
@@ -17,12 +17,16 @@ import { MODE, partitionName } from "./intents.ts"
 import type { Locks } from "./locks.ts"
 import type { Quorums } from "./quorums.ts"
 import { EMPTY } from "./state-rows.ts"
-import type { Body, Encode, Scope } from "./transaction.ts"
+import { type Body, type Encode, type Partition, Restart, type Scope, type Source } from "./transaction.ts"
 import { type Clocks, StoredRows, commandsFor, withDatedTombstones, RowBudget } from "./whole-rows.ts"
 import { WriteSet, tooManyBytes } from "./write-set.ts"
 import { checkRowCount } from "../../cql/writes/transactional-writes.ts"
 import type { CopySession } from "../node-coordinator.ts"
 import { MAX_CLOCK_LAG_MICROS } from "../../data/transactional.ts"
+import { hasSerialScans } from "../../data/atomic-views.ts"
+import { NO_SCANS, type ReadNeeds, existingTable, locksTables } from "./read-needs.ts"
+import type { ReadPreparation } from "./read-preparation.ts"
+import { readersKeys, writersKey } from "./table-lock-keys.ts"
 
 export class Attempt implements Scope {
   /** The metadata from before the first read. */
@@ -30,16 +34,29 @@ export class Attempt implements Scope {
   readonly writes: WriteSet
   /** When the first live data in the written rows expires. After that, a commit could bring it back. */
   expirySeconds = Infinity
+  readonly deadlineMs: number
+  readonly #preparation: ReadPreparation
+  readonly #needs: ReadNeeds
   readonly #truncations: Pick<CopySession, "isTruncatedOrDropped">
   readonly #quorums: Quorums
   readonly #locks: Locks
   readonly #nowSeconds: number
-  readonly #tables = new Set<TableSchema>()
+  readonly #tables: Set<TableSchema>
   /** The responses for single rows, which a transaction often reads for a LET, for an increment and for its write. */
   readonly #responses = new Map<string, Promise<Buffer>>()
   #encode: Encode | null = null
+  /** The ring from which the attempt has derived the keys of table locks, if it has any. */
+  #ownersEpoch: Epoch | null = null
+  #sliceBegunMs: number
 
-  constructor(quorums: Quorums, locks: Locks, nowSeconds: number) {
+  constructor(quorums: Quorums, locks: Locks, preparation: ReadPreparation, nowSeconds: number) {
+    const { needs, deadlineMs } = preparation
+    this.deadlineMs = deadlineMs
+    this.#preparation = preparation
+    this.#needs = needs
+    this.#tables = new Set(needs.basis)
+    if (needs.wholeTables.size > 0) this.#ownersEpoch = needs.snapshot.ownersEpoch(quorums.keyspace)
+    this.#sliceBegunMs = quorums.deps.clock.monotonicMs()
     this.snapshot = quorums.deps.metadata.current()
     this.writes = new WriteSet(quorums.deps.coordinator.maxMutationBytes)
     this.#truncations = quorums.deps.coordinator.openCopySession()
@@ -48,9 +65,11 @@ export class Attempt implements Scope {
     this.#nowSeconds = nowSeconds
   }
 
-  /** Whether a table that the attempt has used was altered, truncated or dropped, or has other views now. */
+  /** Whether a table that the attempt has used was altered, truncated or dropped, or has other views or locks now. */
   get isOutdated(): boolean {
-    const { schema } = this.#quorums.deps.metadata.current()
+    const current = this.#quorums.deps.metadata.current()
+    const { schema } = current
+    if (this.#ownersEpoch !== null && this.#ownersEpoch !== current.ownersEpoch(this.#quorums.keyspace)) return true
     return [...this.#tables].some(
       (table) => schema.tableById(table.id) !== table || this.#truncations.isTruncatedOrDropped(table.id),
     )
@@ -59,24 +78,38 @@ export class Attempt implements Scope {
   /** When it resolves, the attempt holds all its locks. Rejects with Restart or a RequestError. */
   async run<Result>(body: Body<Result>): Promise<Result> {
     const locks = this.#locks
+    const scanned = [...this.#needs.wholeTables].map(({ id }) => this.#table(id))
+    const keys = scanned.length === 0 ? [] : readersKeys(this.snapshot, this.#quorums.keyspace)
     await Promise.all([
-      ...body.writes.map((partition) => locks.acquire(partition, MODE.write)),
+      ...body.writes.map((partition) => this.#lockForWrite(partition)),
       ...body.reads.map((partition) => locks.acquire(partition, MODE.read)),
+      ...scanned.map((table) => locks.acquireWhole(table, keys, MODE.read)),
     ])
     this.#quorums.trace?.event("Transaction has locked its partitions")
+    if (scanned.length > 0) await this.#preparation.waitForStages()
     const result = await body.run(this)
     if (this.#encode !== null)
       await this.#computeWrites(this.#encode, this.#quorums.deps.coordinator.timestamps.nextMicros())
-    await Promise.all(this.writes.viewPartitions.map((partition) => locks.acquire(partition, MODE.append)))
+    await locks.acquireEntries(this.writes.viewPartitions)
+    // A writer with newer metadata may lock other keys, or none. It has then brought that metadata to a quorum of one
+    // replica set, so this attempt becomes outdated.
+    if (scanned[0] !== undefined) await locks.announceAgain(scanned[0], keys)
     return result
   }
 
+  async readSource(source: Source, command: ReadCommand, sink: RowSink): Promise<void> {
+    const { clock } = this.#quorums.deps
+    if (clock.monotonicMs() >= this.deadlineMs) throw new Restart("its time is up")
+    if (clock.isSliceOver(this.#sliceBegunMs)) {
+      await clock.nextSlice()
+      this.#sliceBegunMs = clock.monotonicMs()
+    }
+    if (!locksTables(source)) await this.#lockForRead(command)
+    await this.#quorums.read({ ...command, isSerial: true }, sink)
+  }
+
   async read(given: ReadCommand, sink: RowSink): Promise<void> {
-    const { target } = given
-    if (target.kind !== "partition" || given.index !== undefined)
-      throw new InvalidRequestError("Range queries and indexes are not allowed for reads within a transaction")
-    const [table, key] = [this.#table(given.table.id), asBuffer(target.key)]
-    await this.#locks.acquire({ table, key }, MODE.read)
+    const { table, key } = await this.#lockForRead(given)
     const command: ReadCommand = { ...given, isSerial: true }
     const clustering = singleRowOf(command)
     if (clustering === null) return this.#quorums.read(command, sink)
@@ -88,6 +121,21 @@ export class Attempt implements Scope {
 
   write(encode: Encode): void {
     this.#encode = encode
+  }
+
+  async #lockForRead({ table: { id }, target, index }: ReadCommand): Promise<Partition> {
+    if (target.kind !== "partition" || index !== undefined) throw new InvalidRequestError(NO_SCANS)
+    const [table, key] = [this.#table(id), asBuffer(target.key)]
+    await this.#locks.acquire({ table, key }, MODE.read)
+    return { table, key }
+  }
+
+  async #lockForWrite(partition: Partition): Promise<void> {
+    const table = this.#table(partition.table.id)
+    const granted = this.#locks.acquire(partition, MODE.write)
+    if (!hasSerialScans(table.descriptor)) return granted
+    this.#ownersEpoch ??= this.snapshot.ownersEpoch(table.keyspace)
+    await Promise.all([granted, this.#locks.acquireWhole(table, [writersKey(this.snapshot, partition)], MODE.append)])
   }
 
   async #fetch(command: ReadCommand): Promise<Buffer> {
@@ -136,16 +184,14 @@ export class Attempt implements Scope {
 
   async #rowsUnder(update: PartitionUpdate, clocks: Clocks, budget: RowBudget): Promise<StoredRows> {
     const table = this.#table(update.table)
-    await this.#locks.acquire({ table, key: update.key }, MODE.write)
+    await this.#lockForWrite({ table, key: update.key })
     const rows = new StoredRows(table, update, clocks, budget)
     for (const command of commandsFor(table, update, this.#nowSeconds)) await this.read(command, rows)
     return rows
   }
 
-  /** The statement may have been compiled against an earlier schema. */
   #table(id: TableId): TableSchema {
-    const table = this.snapshot.schema.tableById(id)
-    if (table === null) throw new InvalidRequestError("A table or view of the transaction was dropped")
+    const table = existingTable(this.snapshot.schema, id)
     const closed = whyClosed(table.descriptor)
     if (closed !== null) throw new InvalidRequestError(closed)
     this.#tables.add(table)
@@ -153,9 +199,9 @@ export class Attempt implements Scope {
   }
 }
 
-/** Returns the clustering if the command reads one row of a base table, and otherwise null. */
+/** Returns the clustering if the command reads one row, and otherwise null. */
 function singleRowOf({ table, slices, after, pageBytes }: ReadCommand): Uint8Array | null {
-  if (table.view !== null || after !== null || pageBytes !== undefined) return null
+  if (after !== null || pageBytes !== undefined) return null
   if (table.clustering.length === 0) return EMPTY
   const slice = slices?.length === 1 ? slices[0] : undefined
   if (slice === undefined || !slice.startInclusive || !slice.endInclusive || !asBuffer(slice.start).equals(slice.end))

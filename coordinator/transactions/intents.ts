@@ -14,7 +14,10 @@ import { partitionCommand, stateMutation, type StateRow, StateRows } from "./sta
 import { firstTable } from "../../data/mutation-updates.ts"
 import { decodeMutations } from "../../data/decode-mutation.ts"
 
-/** `write` is for tables. `append` is for views, whose writers change different entries. The values are stored. */
+/**
+ * `write` is for a table's partitions. `append` is for views and whole tables, whose writers change different rows. The
+ * values are stored.
+ */
 export const MODE = { read: 0, write: 1, append: 2 } as const
 export type Mode = (typeof MODE)[keyof typeof MODE]
 

@@ -22,7 +22,7 @@ export interface TransactionDeps {
   readonly coordinator: NodeCoordinator
   readonly metadata: ClusterMetadata
   readonly store: Pick<LocalStore, "read">
-  readonly viewJobs: Pick<ViewJobs, "caughtUp">
+  readonly viewJobs: Pick<ViewJobs, "caughtUp" | "waits">
   readonly repairs: Pick<Repairs, "run">
   readonly clock: Clock
   readonly random: Random

@@ -7,12 +7,14 @@
 // 4. It waits until all entries are delivered.
 import { collectFromTables } from "../../data/schema-changes.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { canBeAtomic, isTransactional } from "../../data/transactional.ts"
-import { maintenanceOf } from "../../data/view-maintenance.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import { isTransactional } from "../../data/transactional.ts"
+import { isSynchronous, maintenanceOf } from "../../data/view-maintenance.ts"
 import { Quorums, type TransactionDeps } from "./quorums.ts"
 import { drainKeyspace } from "./recovery.ts"
-import { EMPTY, StateRows, partitionCommand, stateMutation } from "./state-rows.ts"
+import { ReadyRows } from "./ready-rows.ts"
+import { isAtomicView, hasPlainEntries } from "../../data/atomic-views.ts"
+import { supports } from "../cluster/features.ts"
+import { chainOf } from "../cluster/view-chain.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
 import { FULL_RANGE } from "../../data/token.ts"
 import { RepairError } from "../repair/range-repair.ts"
@@ -23,12 +25,13 @@ const STEP_TIMEOUT_MS = 60_000
 const FIRST_RETRY_MS = 2000
 const MAX_RETRY_MS = 300_000
 
-const atomicViews = collectFromTables((table) => (isTransactional(table) ? table.views.filter(canBeAtomic) : []))
+/** The stored views whose entries transactions write. */
+const writtenViews = collectFromTables((table) => (isTransactional(table) ? table.views.filter(isSynchronous) : []))
 
 export class ReadyViews {
   readonly #deps: TransactionDeps
-  /** The keys (`keyOf`) of the views that are known to be ready, and of those that this node is working on. */
-  readonly #ready = new Set<string>()
+  readonly #ready = new ReadyRows()
+  /** The keys (`keyOf`) of the views that this node is working on. */
   readonly #preparing = new Set<string>()
   /** For the views that have passed step 3, the epoch of the range owners that were repaired. */
   readonly #repaired = new Map<string, number>()
@@ -46,9 +49,9 @@ export class ReadyViews {
 
   /** Starts on the views that are not ready. It is called after schema changes, and periodically to try again. */
   follow(): void {
-    for (const view of atomicViews(this.#deps.metadata.current().schema)) {
+    for (const view of writtenViews(this.#deps.metadata.current().schema)) {
       const key = keyOf(view)
-      if (this.#ready.has(key) || this.#preparing.has(key)) continue
+      if (!this.#isAwaited(view) || this.#preparing.has(key)) continue
       this.#preparing.add(key)
       const quorums = new Quorums(this.#deps, view.keyspace)
       void this.#prepare(quorums, view)
@@ -57,33 +60,38 @@ export class ReadyViews {
     }
   }
 
-  /** Resolves with whether the view became ready before the deadline. Rejects with a RequestError. */
-  async waitFor(view: TableSchema, deadlineMs: number): Promise<boolean> {
-    const { clock } = this.#deps
-    while (!(await this.#isReady(view))) {
+  /** Resolves with whether all of the view's chain became ready before the deadline. Rejects with a RequestError. */
+  async waitFor({ id, keyspace }: TableSchema, deadlineMs: number): Promise<boolean> {
+    const { clock, metadata } = this.#deps
+    const quorums = new Quorums(this.#deps, keyspace)
+    for (;;) {
+      const { schema } = metadata.current()
+      const view = schema.tableById(id)
+      const part = (view === null ? [] : chainOf(schema, view)).find((each) => this.#isAwaited(each))
+      if (part === undefined) return true
+      if (await this.#ready.has(quorums, keyOf(part))) continue
       if (this.#isStopped || clock.monotonicMs() >= deadlineMs) return false
       await clock.sleep(POLL_MS)
     }
-    return true
   }
 
-  async #isReady(view: TableSchema): Promise<boolean> {
-    const key = keyOf(view)
-    if (this.#ready.has(key)) return true
-    const [quorums, found] = [new Quorums(this.#deps, view.keyspace), new StateRows()]
-    await quorums.read(
-      partitionCommand(quorums.table("$ready_views"), Buffer.from(key), null, quorums.nowSeconds),
-      found,
+  /** Whether the stored view must be prepared, and is not known to be. An older member prepares only plain entries. */
+  #isAwaited(part: TableSchema): boolean {
+    if (this.#ready.isKnown(keyOf(part))) return false
+    const { metadata } = this.#deps
+    const { schema } = metadata.current()
+    return (
+      writtenViews(schema).includes(part) &&
+      isAtomicView({ id: part.view?.partOf ?? part.id }, schema) &&
+      (hasPlainEntries(part.descriptor) || supports(metadata, "serialReads"))
     )
-    if (found.rows.length > 0) this.#ready.add(key)
-    return found.rows.length > 0
   }
 
   async #prepare(quorums: Quorums, view: TableSchema): Promise<void> {
     const { metadata, coordinator, viewJobs, clock } = this.#deps
     const { epoch, nodes } = metadata.current()
     const cluster = coordinator.clusterView
-    if (await this.#isReady(view)) return
+    if (await this.#ready.has(quorums, keyOf(view))) return
     if ([...nodes.keys()].some((node) => node < cluster.self && cluster.isAlive(node))) return
     await viewJobs.caughtUp(view, STEP_TIMEOUT_MS)
     await metadata.waitForAll(epoch, clock.monotonicMs() + STEP_TIMEOUT_MS)
@@ -93,8 +101,7 @@ export class ReadyViews {
     // A range that has moved meanwhile may have been copied with outdated rows.
     if (this.#isStopped || this.#repaired.get(keyOf(view)) !== owners()) return
     await viewJobs.caughtUp(view, STEP_TIMEOUT_MS)
-    const row = { key: Buffer.from(keyOf(view)), clustering: EMPTY, timestamp: coordinator.timestamps.nextMicros() }
-    await quorums.write(stateMutation(quorums.table("$ready_views"), row, EMPTY, 0), { isSynced: true })
+    await this.#ready.add(quorums, keyOf(view))
   }
 
   /** Runs steps 2 and 3, unless ranges are moving or a retry is not due. */
@@ -124,7 +131,7 @@ export class ReadyViews {
   }
 }
 
-/** A view that was deferred and is filled again has the same id, but must be prepared again. */
+/** A view that was deferred or asynchronous for a while has the same id, but must be prepared again. */
 function keyOf(view: TableSchema): string {
   return `${view.id} ${maintenanceOf(view).sinceSeconds}`
 }

@@ -28,22 +28,22 @@ import type { Lane, LanePool } from "./lane-pool.ts"
 import { abort, commit, isLaneOpen } from "./lanes.ts"
 import type { LocalQueue } from "./local-queue.ts"
 import { Locks } from "./locks.ts"
-import { Quorums, type TransactionDeps } from "./quorums.ts"
-import type { ReadyViews } from "./ready-views.ts"
+import { Quorums } from "./quorums.ts"
+import { type PreparationParts, ReadPreparation } from "./read-preparation.ts"
 import { apply, finish } from "./recovery.ts"
 import { type Body, Restart, type Transaction } from "./transaction.ts"
+import { allTimeouts } from "../requests/coordinator-deps.ts"
 
 const RETRY_MS = 100
 /** The part of its timeout for which a transaction may be queued. */
 const QUEUED_FRACTION = 0.5
+const SLOW_READER = "its table locks, which writers take back from a read that lasts over cas_contention_timeout"
 
 /** What the transactions of one node share. */
-export interface RunParts {
-  readonly deps: TransactionDeps
+export interface RunParts extends PreparationParts {
   readonly queue: LocalQueue
   readonly lanes: LanePool
   readonly blockers: Blockers
-  readonly views: ReadyViews
 }
 
 export class TransactionRun<Result> {
@@ -54,10 +54,13 @@ export class TransactionRun<Result> {
   readonly #quorums: Quorums
   readonly #level: Consistency
   readonly #arrivedMicros: number
+  readonly #preparation: ReadPreparation
   #body: Body<Result>
   #nowSeconds: number
   /** The number of attempts whose lane was closed, or could not decide. */
   #aborts = 0
+  /** Whether writers have aborted an attempt that held a whole table for too long. */
+  #wasSlowReader = false
   /** Once set, no attempt is proposed, so that the error which the client has received stays true. */
   #isExpired = false
   /** The clearing of the last attempt's intents, for which the client does not wait. It never rejects. */
@@ -72,23 +75,30 @@ export class TransactionRun<Result> {
     this.#arrivedMicros = parts.deps.coordinator.timestamps.nextMicros()
     this.#nowSeconds = transaction.nowSeconds()
     this.#body = transaction.begin(this.#nowSeconds)
+    const { readMs, writeMs } = parts.deps.coordinator.timeouts
+    const deadlineMs = transaction.deadlineMs ?? parts.deps.clock.monotonicMs() + Math.max(readMs, writeMs)
+    this.#preparation = new ReadPreparation(parts, transaction.keyspace, deadlineMs)
   }
 
   /** Settles by the deadline, although a step may still be running then. */
-  async run(): Promise<Result> {
-    const {
-      deps: {
-        clock,
-        coordinator: { timeouts },
-      },
-      queue,
-      views,
-    } = this.#parts
-    const deadlineMs = this.#transaction.deadlineMs ?? clock.monotonicMs() + Math.max(timeouts.readMs, timeouts.writeMs)
-    for (const { table } of this.#body.reads)
-      if (table.view !== null && !(await views.waitFor(table, deadlineMs)))
-        throw this.#timeout(`materialized view ${table.keyspace}.${table.name} to be built and checked on all nodes`)
-    if (clock.monotonicMs() >= deadlineMs) throw this.#timeout("replicas")
+  run(): Promise<Result> {
+    const { clock } = this.#parts.deps
+    return new Promise((resolve, reject) => {
+      const timer = clock.after(Math.max(0, this.#preparation.deadlineMs - clock.monotonicMs()), () => {
+        this.#isExpired = true
+        reject(this.#expiry())
+      })
+      void this.#queued()
+        .then(resolve, (error: unknown) => reject(this.#clientError(error)))
+        .then(() => clock.cancel(timer))
+    })
+  }
+
+  async #queued(): Promise<Result> {
+    const { queue } = this.#parts
+    const { clock } = this.#parts.deps
+    const { deadlineMs } = this.#preparation
+    await this.#prepare()
     const ticket = queue.join(this.#body)
     const leftMs = deadlineMs - clock.monotonicMs()
     const queueTimer = clock.after(QUEUED_FRACTION * leftMs, () => ticket.endWait(false))
@@ -99,19 +109,13 @@ export class TransactionRun<Result> {
       )
     }
     clock.cancel(queueTimer)
-    return new Promise((resolve, reject) => {
-      const timer = clock.after(deadlineMs - clock.monotonicMs(), () => {
-        this.#isExpired = true
-        reject(this.#timeout("locks or replicas"))
-      })
-      void this.#attempts()
-        .then(resolve, (error: unknown) => reject(this.#clientError(error)))
-        .then(async () => {
-          clock.cancel(timer)
-          await this.#released
-          queue.leave(ticket)
-        })
-    })
+    return this.#attempts().finally(() => void this.#released.then(() => queue.leave(ticket)))
+  }
+
+  async #prepare(): Promise<void> {
+    const { sources = [] } = this.#body
+    if (sources.length > 0 && !(await this.#preparation.run(sources))) this.#isExpired = true
+    this.#checkDeadline()
   }
 
   async #attempts(): Promise<Result> {
@@ -127,12 +131,14 @@ export class TransactionRun<Result> {
         this.#quorums.trace?.event(`Restarting the transaction, because ${error.reason}`)
         await this.#released
         await error.waiting?.()
+        await this.#prepare()
       }
     }
   }
 
   async #attempt(lane: Lane): Promise<Result> {
     const { deps, lanes, blockers } = this.#parts
+    const begunMs = deps.clock.monotonicMs()
     const owner: Owner = {
       lane: lane.key,
       attempt: lane.attempt,
@@ -140,7 +146,7 @@ export class TransactionRun<Result> {
       aborts: this.#aborts,
     }
     const locks = new Locks(this.#quorums, owner, blockers, this.#level)
-    const attempt = new Attempt(this.#quorums, locks, this.#nowSeconds)
+    const attempt = new Attempt(this.#quorums, locks, this.#preparation, this.#nowSeconds)
     let isOpen = true
     const release = async (): Promise<void> => {
       assert(this.state !== "unknown", "an attempt that may still commit keeps its locks")
@@ -148,6 +154,7 @@ export class TransactionRun<Result> {
       if (isOpen) lanes.release(lane)
     }
     try {
+      if (attempt.isOutdated) throw new Restart("the metadata has changed")
       const result = await attempt.run(this.#body)
       this.#checkDeadline()
       if (attempt.isOutdated) throw this.#schemaChanged()
@@ -156,6 +163,7 @@ export class TransactionRun<Result> {
       locks.assertCover(rows)
       const record = { attempt: owner.attempt, epoch: attempt.snapshot.epoch, locks: locks.seal(), rows, entries }
       isOpen = rows.length === 0 ? await isLaneOpen(this.#quorums, lane.key) : await this.#commit(owner, record)
+      if (!isOpen || locks.hasContended || this.restarts > 0) this.#yieldToWriters(begunMs, !isOpen)
       if (!isOpen) {
         this.#aborts++
         throw new Restart("it was aborted")
@@ -169,6 +177,16 @@ export class TransactionRun<Result> {
       this.#released = release()
       throw isTruncating(error) ? this.#schemaChanged() : error
     }
+  }
+
+  #yieldToWriters(begunMs: number, isAborted: boolean): void {
+    const { wholeTables } = this.#preparation.needs
+    if (wholeTables.size === 0) return
+    const { deps, turns } = this.#parts
+    const heldMs = deps.clock.monotonicMs() - begunMs
+    const { casContentionMs } = allTimeouts(deps.coordinator.timeouts)
+    this.#wasSlowReader ||= isAborted && heldMs >= casContentionMs
+    turns.begin(wholeTables, Math.min(heldMs, casContentionMs))
   }
 
   /** Decides the attempt and applies it. Returns false if it was aborted. */
@@ -225,11 +243,15 @@ export class TransactionRun<Result> {
   }
 
   #schemaChanged(): Restart {
-    return new Restart("a table was altered or truncated", () => this.#parts.deps.clock.sleep(RETRY_MS))
+    return new Restart("a table was altered, truncated or moved", () => this.#parts.deps.clock.sleep(RETRY_MS))
   }
 
   #checkDeadline(): void {
-    if (this.#isExpired) throw this.#timeout("locks or replicas")
+    if (this.#isExpired || this.#parts.deps.clock.monotonicMs() >= this.#preparation.deadlineMs) throw this.#expiry()
+  }
+
+  #expiry(): RequestError {
+    return this.#timeout(this.#preparation.awaited ?? (this.#wasSlowReader ? SLOW_READER : "locks or replicas"))
   }
 
   /** The timeout of a step says nothing about the transaction, so it is replaced. */
@@ -243,7 +265,7 @@ export class TransactionRun<Result> {
       return new WriteFailureError(CONSISTENCY.serial, error.received, error.required, error.failures, "CAS")
     }
     this.#quorums.tolerate(error)
-    return this.#timeout("replicas")
+    return this.#timeout(this.#preparation.awaited ?? "replicas")
   }
 
   #timeout(awaited: string): RequestError {
@@ -260,6 +282,8 @@ export class TransactionRun<Result> {
         "The transaction is committed, but too few replicas have applied it yet",
       )
     const message = `The transaction timed out waiting for ${awaited}, and changed nothing`
+    // Drivers replace the text of a timeout. The statements that earlier releases accept keep their errors.
+    if (this.#preparation.needs.isExtended) return new OverloadedError(message)
     return this.#body.writes.length === 0
       ? new ReadTimeoutError(serial, 0, required, false, message)
       : new WriteTimeoutError(serial, 0, required, "CAS", this.restarts, message)

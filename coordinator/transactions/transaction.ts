@@ -12,6 +12,12 @@ export interface Partition {
   readonly key: Buffer
 }
 
+/** A view that a statement reads, or a table that it scans. */
+export interface Source {
+  readonly table: TableSchema
+  readonly isScan: boolean
+}
+
 export interface Transaction<Result> {
   readonly keyspace: string
   /** Returns the time at which to judge expiry, which the client may have fixed. */
@@ -29,6 +35,7 @@ export interface Body<Result> {
   /** The partitions that are known in advance. Any other is locked when `run` first uses it. */
   readonly reads: readonly Partition[]
   readonly writes: readonly Partition[]
+  readonly sources?: readonly Source[]
   /** It must have no effect outside the scope, because the attempt may be aborted. */
   run(scope: Scope): Promise<Result>
 }
@@ -37,8 +44,11 @@ export interface Body<Result> {
 export type Encode = (context: EncodeContext) => number
 
 export interface Scope {
-  /** Reads one partition as it is before the transaction. */
+  readonly deadlineMs: number
+  /** Reads one partition of a table as it is before the transaction. */
   read(command: ReadCommand, sink: RowSink): Promise<void>
+  /** Runs a command for one of the body's sources. */
+  readSource(source: Source, command: ReadCommand, sink: RowSink): Promise<void>
   /** Sets all the writes of the transaction. */
   write(encode: Encode): void
 }

@@ -12,6 +12,8 @@ import { drainKeyspace } from "./recovery.ts"
 import { Sweep } from "./sweep.ts"
 import type { Transaction } from "./transaction.ts"
 import { type RunParts, TransactionRun } from "./transaction-run.ts"
+import { ReadyLocks } from "./ready-locks.ts"
+import { WritersTurns } from "./writers-turns.ts"
 
 const laneTables = collectFromTables((table) => (table.name === "$lanes" ? [table] : []))
 
@@ -21,6 +23,8 @@ export class Transactions implements RunParts {
   readonly lanes = new LanePool()
   readonly blockers: Blockers
   readonly views: ReadyViews
+  readonly readyLocks: ReadyLocks
+  readonly turns: WritersTurns
   readonly latency = new LatencyHistogram()
   /** Counts since the process started. A transaction whose condition does not hold is read-only. */
   readonly outcomes = { committed: 0, read_only: 0, failed: 0, unknown: 0 }
@@ -33,6 +37,8 @@ export class Transactions implements RunParts {
     this.queue = new LocalQueue(deps.clock)
     this.blockers = new Blockers(deps)
     this.views = new ReadyViews(deps)
+    this.readyLocks = new ReadyLocks(deps)
+    this.turns = new WritersTurns(deps.clock)
   }
 
   /** Whether any keyspace has a transactional table. */

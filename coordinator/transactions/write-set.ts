@@ -5,7 +5,7 @@ import type { KeyedRow } from "../../data/local-store.ts"
 import { MutationWriter, mutationKey } from "../../data/mutation.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
-import { canBeAtomic } from "../../data/transactional.ts"
+import { hasPartitionLocks } from "../../data/atomic-views.ts"
 import { keysToNotify } from "../../data/view-entry.ts"
 import { isSynchronous } from "../../data/view-maintenance.ts"
 import { encodeClustering } from "../../data/row-format.ts"
@@ -19,7 +19,7 @@ import type { Row } from "../../data/row.ts"
 export class WriteSet {
   readonly rows: Buffer[] = []
   readonly entries: Buffer[] = []
-  /** The partitions of atomic views that the entries change. */
+  /** The partitions that the entries change, in the views whose readers lock partitions. */
   readonly viewPartitions: Partition[] = []
   readonly #maxBytes: number
   #bytes = 0
@@ -51,7 +51,7 @@ export class WriteSet {
     for (const viewKey of new Map(keys.map((each) => [encodeClustering(each).toString("latin1"), each])).values()) {
       const entry = writeEntry(new MutationWriter(256), table, view, after, viewKey)
       this.entries.push(this.#counted(entry))
-      if (canBeAtomic(view)) this.viewPartitions.push({ table: view, key: mutationKey(entry) })
+      if (hasPartitionLocks(view.descriptor)) this.viewPartitions.push({ table: view, key: mutationKey(entry) })
     }
   }
 

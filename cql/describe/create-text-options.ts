@@ -8,6 +8,7 @@ import { formatDouble } from "../catalog/properties.ts"
 import { maintenanceTexts } from "../views/stored/maintenance.ts"
 import { quoteString } from "../terms/term-text.ts"
 import type { ScyllaOptions } from "../../data/scylla-options.ts"
+import { hasSerialScans } from "../../data/atomic-views.ts"
 
 /** Formats a map of strings as a CQL literal, sorted by key. */
 export function mapText(map: Readonly<Record<string, string>>): string {
@@ -68,7 +69,8 @@ export function fastPathText({ kind = "", ...parameters }: Readonly<Record<strin
  * Lists the table options in Cassandra's order, which is almost alphabetical. Without `showsAccord`, Accord's options
  * appear only if they are set.
  */
-function storedOptions({ options, view, transactionalMode }: TableDescriptor, showsAccord: boolean): string[] {
+function storedOptions(table: TableDescriptor, showsAccord: boolean): string[] {
+  const { options, view, transactionalMode } = table
   const { fastPath, autoRepair, migrationFrom } = options
   const extensions = Object.entries(options.extensions).map(([name, hex]) => `${quoteString(name)}: ${hex}`)
   return [
@@ -92,6 +94,7 @@ function storedOptions({ options, view, transactionalMode }: TableDescriptor, sh
     `memtable_flush_period_in_ms = ${options.memtableFlushPeriodInMs}`,
     `min_index_interval = ${options.minIndexInterval}`,
     `read_repair = ${quoteString(options.readRepair)}`,
+    ...(hasSerialScans(table) ? ["serial_scans = true"] : []),
     ...(showsAccord || transactionalMode ? [`transactional_mode = '${transactionalMode ?? "off"}'`] : []),
     ...(showsAccord || migrationFrom ? [`transactional_migration_from = '${migrationFrom ?? "none"}'`] : []),
     `speculative_retry = ${quoteString(options.speculativeRetry)}`,

@@ -64,6 +64,7 @@ export function copyTable(statement: CopyTableStatement, sessionKeyspace: string
       view: null,
       ...(source.compact === true ? { compact: true } : {}),
       ...(source.transactionalMode && { transactionalMode: source.transactionalMode }),
+      ...(source.lockedSinceMicros !== undefined && { lockedSinceMicros: source.lockedSinceMicros }),
       epoch: 0,
       truncationEpoch: 0,
     }

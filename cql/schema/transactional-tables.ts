@@ -1,9 +1,10 @@
-// The table option `transactional_mode`, which every dialect has, and the rules for keyspaces that use it.
+// The table options `transactional_mode` and `serial_scans`, which every dialect has, and the rules for keyspaces that
+// use them.
 import { isHidden, shownName } from "../../data/logical-schema.ts"
 import { isCounterType } from "../../data/counters.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
-import { MIN_GRACE_SECONDS, STATE_TABLES, canBeAtomic, nonAtomicFeature, stateTable } from "../../data/transactional.ts"
-import { isSynchronous, maintenanceOf } from "../../data/view-maintenance.ts"
+import { MIN_GRACE_SECONDS, STATE_TABLES, stateTable } from "../../data/transactional.ts"
+import { isSynchronous } from "../../data/view-maintenance.ts"
 import { findKeyspace, findVisibleTable, withKeyspace, withTables } from "../catalog/edit.ts"
 import { Properties } from "../catalog/properties.ts"
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"
@@ -13,30 +14,34 @@ import { modeOption } from "./cassandra-6-table-options.ts"
 import { tablePropertiesOf } from "./table-properties.ts"
 import { assert } from "../../runtime/pure.ts"
 import { type Dialect, transactionsName } from "../../data/dialect.ts"
-import { baseTablesOf } from "../../data/view-shape.ts"
+import { followsTransactions, hasPartitionLocks, whyNotAtomic } from "../../data/atomic-views.ts"
+import { lookupOf } from "../views/stored/dependencies.ts"
 
 type Transform = SchemaPlan["transform"]
 type Mode = NonNullable<TableDescriptor["transactionalMode"]> | "off"
 
 const OPTION = "transactional_mode"
+const SCANS = "serial_scans"
+const OPTIONS: ReadonlySet<string> = new Set([OPTION, SCANS])
 
-/** Compiles any schema statement without the option, applies that, and then enforces the rules on the result. */
+/** Compiles any schema statement without the options, applies them, and then enforces the rules on the result. */
 export function withTransactionalTables(
   statement: SchemaStatement,
   dialect: Dialect,
   compile: (statement: SchemaStatement) => Transform,
 ): Transform {
   const table = tablePropertiesOf(statement)
-  const given = table?.properties.filter(({ name }) => name === OPTION) ?? []
-  const mode = given.length === 0 ? null : parseMode(new Properties(given, new Set([OPTION])))
-  const transform = compile(table?.replace(table.properties.filter(({ name }) => name !== OPTION)) ?? statement)
+  const given = new Properties(table?.properties.filter(({ name }) => OPTIONS.has(name)) ?? [], OPTIONS)
+  const [mode, scans] = [given.has(OPTION) ? parseMode(given) : null, given.boolean(SCANS)]
+  const transform = compile(table?.replace(table.properties.filter(({ name }) => !OPTIONS.has(name))) ?? statement)
   return (schema, before, nowMicros, newUuid, cluster) => {
     const outcome = transform(schema, before, nowMicros, newUuid, cluster)
     const found = outcome.event && findKeyspace(outcome.next, outcome.event.keyspace)
     if (found === null) return outcome
     const named = table && findVisibleTable(found, table.name.name)
     const isNew = outcome.event?.change === "CREATED"
-    const keyspace = named && mode ? withTables(found, withMode(named, mode, isNew, dialect)) : found
+    const edited = named && withScans(mode ? withMode(named, mode, isNew, dialect) : named, scans, nowMicros)
+    const keyspace = edited && edited !== named ? withTables(found, edited) : found
     const usesTransactions = keyspace.tables.some((each) => each.transactionalMode ?? each.isTransactionState)
     if (keyspace === found && !usesTransactions) return outcome
     checkRules(keyspace, findKeyspace(before, keyspace.name), dialect)
@@ -69,6 +74,21 @@ function withMode(table: TableDescriptor, mode: Mode, isNew: boolean, dialect: D
   return mode === "off" ? rest : { ...rest, transactionalMode: mode }
 }
 
+function withScans(table: TableDescriptor, isOn: boolean | undefined, nowMicros: number): TableDescriptor {
+  const name = `${table.keyspace}.${table.name}`
+  if (table.view !== null) {
+    if (isOn === undefined) return table
+    throw new InvalidRequestError(`Cannot set ${SCANS} on materialized view ${name}: set it on its tables`)
+  }
+  const { lockedSinceMicros, ...rest } = table
+  if (isOn === true && table.transactionalMode === undefined)
+    throw new InvalidRequestError(`Cannot set ${SCANS} on ${name}, which has no ${OPTION}`)
+  if (lockedSinceMicros === undefined)
+    return isOn === true ? { ...rest, lockedSinceMicros: Math.floor(nowMicros) } : table
+  // CREATE TABLE LIKE can make an ordinary copy of a table with the option.
+  return isOn === false || table.transactionalMode === undefined ? rest : table
+}
+
 function refuseCounters({ keyspace, name, columns }: TableDescriptor, dialect: Dialect): void {
   if (columns.some(({ type }) => isCounterType(type)))
     throw new InvalidRequestError(
@@ -90,26 +110,30 @@ function checkRules({ tables }: KeyspaceDescriptor, before: KeyspaceDescriptor |
         throw new InvalidRequestError(
           `gc_grace_seconds of ${name} must be at least ${MIN_GRACE_SECONDS}, because transactions write to it`,
         )
-    } else if (before?.tables.some((former) => former.id === table.id && canBeAtomic(former)) === true)
+    } else if (before?.tables.some((former) => former.id === table.id && hasPartitionLocks(former)) === true)
       throw new InvalidRequestError(
         `Materialized view ${name} must stay synchronous, because transactions may read it: drop it instead`,
       )
   }
 }
 
-/** Warns of the views of transactional tables that have become synchronous, but not atomic. */
-function atomicityWarnings({ tables }: KeyspaceDescriptor, before: KeyspaceDescriptor | null): string[] {
-  const known = new Set(before?.tables.filter((table) => maintenanceOf(table).isSynchronous).map(({ id }) => id))
-  return tables.flatMap((table) => {
-    const { id, keyspace, view } = table
-    if (view === null || isHidden(table) || !maintenanceOf(table).isSynchronous || known.has(id)) return []
-    const [feature, bases] = [nonAtomicFeature(view), baseTablesOf(view)]
-    if (feature === null || !tables.some((each) => bases.includes(each.id) && each.transactionalMode !== undefined))
-      return []
-    return (
-      `Materialized view ${keyspace}.${shownName(table)} is synchronous but not atomic, because it has ${feature}: ` +
-      "transactions and SERIAL reads cannot use it, and other reads may see part of a transaction"
+/** Warns of the views of transactional tables that have become synchronous but not atomic. */
+function atomicityWarnings(keyspace: KeyspaceDescriptor, before: KeyspaceDescriptor | null): string[] {
+  const known = new Set(before && nonAtomicViews(before).map(([{ id }]) => id))
+  return nonAtomicViews(keyspace)
+    .filter(([{ id }]) => !known.has(id))
+    .map(
+      ([{ name }, reason]) =>
+        `Materialized view ${keyspace.name}.${name} is synchronous but not atomic, because ${reason}: ` +
+        "transactions and SERIAL reads cannot use it, and other reads may see part of a transaction",
     )
+}
+
+function nonAtomicViews(keyspace: KeyspaceDescriptor): (readonly [view: TableDescriptor, reason: string])[] {
+  const byId = lookupOf(keyspace)
+  return keyspace.tables.flatMap((view) => {
+    const reason = !isHidden(view) && followsTransactions(view, byId) ? whyNotAtomic(view, byId) : null
+    return reason === null ? [] : [[view, reason] as const]
   })
 }
 

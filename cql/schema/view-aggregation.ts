@@ -2,8 +2,8 @@
 import { ownerOf } from "../../data/logical-schema.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { KeyspaceDescriptor, TableDescriptor, TableSchema } from "../../data/schema.ts"
-import { rootTables, sourceIdsOf } from "../../data/stages.ts"
-import { isImmediate, isSynchronous } from "../../data/view-maintenance.ts"
+import { sourceIdsOf } from "../../data/stages.ts"
+import { isImmediate } from "../../data/view-maintenance.ts"
 import type { Aggregation } from "../../data/view-totals.ts"
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"
 import { evaluatorOf } from "../expressions/computation.ts"
@@ -69,8 +69,6 @@ export function useOfEntries(keyspace: KeyspaceDescriptor, view: TableDescriptor
   if (!isImmediate(view)) return "it is deferred or refreshed, and totals follow every write"
   const index = view.view.indexes?.find(({ table }) => table !== undefined)
   if (index !== undefined) return `it has the index ${index.name}`
-  if (isSynchronous(view) && rootTables(view, byId).some(({ transactionalMode }) => transactionalMode !== undefined))
-    return "it is synchronous and reads a transactional table"
   const results = keyspace.tables.filter(({ stage }) => stage?.source === view.id)
   const ids = new Set([view, ...results].map(({ id }) => id))
   const reader = keyspace.tables.find(

@@ -2,8 +2,9 @@
 // order, so that a statement with several errors reports the same one.
 import type { TableSchema } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
-import { rootsOf } from "../../data/stages.ts"
-import { isAtomicView, isTransactional } from "../../data/transactional.ts"
+import { lookupIn, rootsOf } from "../../data/stages.ts"
+import { isAtomicView, missingScanOption, whyNotAtomic } from "../../data/atomic-views.ts"
+import { isTransactional } from "../../data/transactional.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { ModificationStatement, SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { LetAssignment, TransactionPart } from "../language/ast-transactions.ts"
@@ -21,8 +22,6 @@ import type { ModificationPlan } from "../writes/write-plan.ts"
 import { findColumn, isKeyColumn } from "../writes/write-table.ts"
 import { dialectOf } from "../../data/dialect.ts"
 
-const NOT_ATOMIC =
-  "A transaction can read a view only if it has REFRESH ON COMMIT, and re-keys, filters or aggregates one table without stages"
 const EQUALITY = "key elements must be always specified with equality operators"
 const NOT_ONE_ROW = `SELECT must specify either all primary key elements or all partition key elements and LIMIT 1. In both cases partition ${EQUALITY}`
 
@@ -41,12 +40,13 @@ export class TransactionParts {
     const plan = this.#read({ ...part, statement: withWholeColumns(part.statement) })
     const { where, limit, grouping } = plan.definition
     const refusal = (reason: string): InvalidRequestError => this.#refusal(reason, part, `LET assignment ${part.name}`)
-    if (where.keys === null) throw refusal("Range queries are not allowed for reads within a transaction")
-    if (where.keys.some(({ kind }) => kind === "in"))
+    this.#checkScan(plan, () => refusal("Range queries are not allowed for reads within a transaction"))
+    if (where.keys?.some(({ kind }) => kind === "in") === true)
       throw refusal("Within a transaction, SELECT statements must select a single partition")
     // A row of an aggregate view is a group of stored rows.
     const depth = grouping?.clusteringColumns ?? shownTable(plan.table).clustering.length
-    if (plan.table.clustering.slice(0, depth).every((column) => where.fixed.has(column))) return plan
+    if (where.keys !== null && plan.table.clustering.slice(0, depth).every((column) => where.fixed.has(column)))
+      return plan
     const check = (values: BoundValues): void => {
       const rows = limit?.value(values) ?? UNSET
       if (rows === UNSET || rows.length === 0 || rows.readInt32BE() !== 1) throw refusal(NOT_ONE_ROW)
@@ -58,12 +58,9 @@ export class TransactionParts {
 
   select(part: TransactionPart<SelectStatement>): SelectPlan {
     const plan = this.#read(part)
-    if (plan.definition.where.keys !== null) return plan
-    throw this.#refusal(
-      `SELECT must specify either all partition key elements. Partition ${EQUALITY}`,
-      part,
-      "returning select",
-    )
+    const reason = `SELECT must specify either all partition key elements. Partition ${EQUALITY}`
+    this.#checkScan(plan, () => this.#refusal(reason, part, "returning select"))
+    return plan
   }
 
   write(part: TransactionPart<ModificationStatement>): ModificationPlan {
@@ -92,7 +89,7 @@ export class TransactionParts {
     const plan = compileSelect(statement, this.#context)
     const table = findTable(statement.table, this.#context)
     if (!isTransactional(table) && !isAtomicView(table, this.#context.schema))
-      throw this.#refusal(this.#readsTransactional(table) ? NOT_ATOMIC : this.#disabled, part)
+      throw this.#refusal(this.#readsTransactional(table) ? this.#notAtomic(table) : this.#disabled, part)
     const { where, selection, across, limit, ann } = plan.definition
     if (table.view?.groups === undefined ? selection.aggregates.length > 0 : across !== null)
       throw this.#refusal("No aggregation functions allowed within a transaction", part)
@@ -103,6 +100,22 @@ export class TransactionParts {
         part,
       )
     return plan
+  }
+
+  /** Cassandra refuses every scan, and its own dialect keeps its exact message for a table. */
+  #checkScan({ table: { id }, definition }: SelectPlan, refusal: () => InvalidRequestError): void {
+    if (definition.where.keys !== null) return
+    const { schema, functions } = this.#context
+    const table = schema.tableById(id) as TableSchema
+    const missing = missingScanOption(rootsOf(table, schema).map(({ descriptor }) => descriptor))
+    if (missing === null) return
+    if (table.view === null && dialectOf(functions).followsAccord) throw refusal()
+    throw new InvalidRequestError(`${refusal().message}. A scan needs ${missing}`)
+  }
+
+  #notAtomic({ name, descriptor }: TableSchema): string {
+    const reason = whyNotAtomic(descriptor, lookupIn(this.#context.schema)) ?? "it is deferred"
+    return `A transaction can read a view only if it is atomic, and ${name} is not, because ${reason}`
   }
 
   get #disabled(): string {

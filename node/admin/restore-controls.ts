@@ -184,9 +184,10 @@ function nameOf({ takenAt, nodes }: RestoreRequest): string {
  * those rules, keeps the old ones, or throws if a view or table in the backup needs a newer release.
  */
 function withViewRules(schema: SchemaDescriptor, metadata: ClusterMetadata): SchemaDescriptor {
-  const { level, view } = requiredRelease(schema)
+  const required = requiredRelease(schema)
+  const { level } = required
   const tooOld = level === FEATURE_LEVEL.none ? null : metadata.outdatedMember(level)
-  if (tooOld !== null) throw new OperationError(outdatedMessage(tooOld, `Restoring ${causeOf({ level, view })}`))
+  if (tooOld !== null) throw new OperationError(outdatedMessage(tooOld, `Restoring ${causeOf(required)}`))
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.viewRules)
   if (outdated === null) return withAllViewsCurrent(schema)
   const keeping = schema.keyspaces.flatMap(({ tables }) => tables).find((each) => each.keepsVectors && !each.view)

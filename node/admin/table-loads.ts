@@ -9,12 +9,13 @@ import type { SchemaDescriptor, TableDescriptor, TableLoad, TableSchema } from "
 import { withEditedTables } from "../../data/schema-changes.ts"
 import { withLoad } from "../../data/table-loads.ts"
 import { FULL_RANGE } from "../../data/token.ts"
-import { canBeAtomic, isTransactional } from "../../data/transactional.ts"
+import { isTransactional } from "../../data/transactional.ts"
 import { completed } from "../../runtime/completed.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { OperationError } from "./operation-error.ts"
 import { retriedWrite } from "./retried-write.ts"
 import { proposeDerived } from "../../coordinator/cluster/propose-derived.ts"
+import { isSynchronous } from "../../data/view-maintenance.ts"
 
 const APPLY_TIMEOUT_MS = 30_000
 const ADVICE = "Run the command again when all nodes are up"
@@ -88,7 +89,7 @@ export class TableLoads {
   ): Promise<void> {
     const { viewJobs, ports } = this.#node
     // Transactions keep a view exact only if it starts so.
-    for (const view of tables.filter(isTransactional).flatMap(({ views }) => views.filter(canBeAtomic)))
+    for (const view of tables.filter(isTransactional).flatMap(({ views }) => views.filter(isSynchronous)))
       await retriedWrite(ports.clock, ADVICE, () => viewJobs.caughtUp(view, APPLY_TIMEOUT_MS))
     await this.change((snapshot) => complete(withLoads(snapshot, tables, () => null)))
   }

@@ -27,7 +27,7 @@ import { ViewRebuilds } from "./view-rebuilds.ts"
 import { aggregationStatus, viewStatus } from "./view-status.ts"
 import { deferredError, waitTimeoutError } from "../waits/wait-errors.ts"
 import { featureWithParts, hasParts } from "../../../data/view-parts.ts"
-import { isAtomicView } from "../../../data/transactional.ts"
+import { isAtomicView } from "../../../data/atomic-views.ts"
 import { ViewSwitches } from "./view-switches.ts"
 import { ViewVersions, successorIn, successorTables } from "./view-versions.ts"
 import { isUnstored } from "../../../data/view-totals.ts"
@@ -287,7 +287,7 @@ export class ViewJobs {
     return allDefinedViews(snapshot)
       .filter((view) => !isHidden(view))
       .map((view) => ({
-        ...viewStatus(snapshot, view, reports, this.#nowMs()),
+        ...viewStatus(snapshot, view, reports, this.#nowMs(), supports(this.#deps.metadata, "serialReads")),
         ...aggregationStatus(snapshot, view, reports, this.#deps.totals.advice),
         omitted_rows: isUnstored(view) ? null : this.#deps.omittedRows.of(view),
       }))

@@ -36,6 +36,7 @@ export function viewStatus(
   view: TableSchema,
   answers: Responses<NodeReport>,
   nowMs: number,
+  hasSerialReads: boolean,
 ): Record<string, string | number | null> {
   const chain = storedChain(snapshot, view)
   const stored = chain.filter((each) => !isResult(each))
@@ -91,7 +92,7 @@ export function viewStatus(
     mismatches_stale: stale,
     mismatches_hiding: hiding,
     held_entries: sum("held"),
-    guarantee: guaranteeOf(view, snapshot.schema),
+    guarantee: guaranteeOf(view, snapshot.schema, hasSerialReads),
     semantics: semanticsOf(view.view),
     stage_error: stageError(snapshot, chain, answers),
     staleness_bound_ms: refreshed !== null ? sinceRefreshMs : isBounded ? oldestMs : null,

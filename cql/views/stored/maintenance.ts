@@ -48,16 +48,17 @@ export function withMaintenance(
   const staleness = given.text("max_staleness")
   const keptStaleness = refresh === "immediate" ? 0 : before.maxStalenessSeconds
   const rewritesQueries = given.boolean("query_rewrite") ?? before.rewritesQueries
+  const isSynchronous = given.boolean("synchronous_updates") ?? before.isSynchronous
   const maintenance: ViewMaintenance = {
     ...(rewritesQueries === true ? { rewritesQueries } : {}),
     refresh,
-    isSynchronous: given.boolean("synchronous_updates") ?? before.isSynchronous,
+    isSynchronous,
     isDeferred: buildOption(given.text("build")) ?? before.isDeferred,
     maxStalenessSeconds: staleness === undefined ? keptStaleness : secondsOption("max_staleness", staleness, 0),
     sinceSeconds:
       (before.refresh === "immediate") !== (refresh === "immediate")
         ? Math.floor(nowMicros / 1e6)
-        : before.sinceSeconds,
+        : before.sinceSeconds + Number(before.isSynchronous && !isSynchronous),
   }
   if (refresh !== "immediate" && maintenance.isSynchronous)
     throw new ConfigurationError("synchronous_updates needs refresh = 'immediate'")

@@ -1,0 +1,111 @@
+// REFRESH ON COMMIT keeps its promises for every kind of view: a QUORUM read has the acknowledged writes, and a SERIAL read
+// equals the query at one instant. Requests may fail only while nodes crash, are cut off, or are changed by an operator.
+import { expect } from "vitest"
+import { pick } from "../../simulation/operator/draws.ts"
+import { MembershipChanges } from "../simulated/membership-changes.ts"
+import { forSeeds } from "../simulated/seeds.ts"
+import { OnCommitClients } from "./on-commit-clients.ts"
+import { COLUMNS, SCANNED_TABLE, STAGED, UNSTAGED, type ViewKind, WRITERS } from "./on-commit-model.ts"
+import type { Environment } from "../../simulation/cluster/environment.ts"
+
+const EVENTS = ["option", "move", "replace", "move", "none"] as const
+const ROUNDS_WITH_FAULTS = 3
+const FAULTS_MS = 4000
+/**
+ * Under longer delays and stalls hardly any read has a result to check. Three transactions exceed the small limit on
+ * unanswered writes without any fault. More nodes and constant repairs would multiply the CPU time.
+ */
+const KNOBS = {
+  nodes: 4,
+  linkDelayMs: 3,
+  linkStallMs: 300,
+  diskStallMs: 300,
+  unansweredBytes: 32 << 20,
+  repairEverySeconds: 0,
+}
+
+forSeeds("ON COMMIT views are current under faults", { all: 40, sample: [1, 2, 4] }, check, KNOBS)
+
+async function check(seed: number, environment: Environment): Promise<void> {
+  const changes = await MembershipChanges.start(environment, "ks", { hasViewExtensions: true })
+  const { cluster } = changes
+  const { clock } = cluster.simulation
+  const random = cluster.simulation.random.child("on commit")
+  const isTransactional = seed % 4 !== 0
+  const clients = new OnCommitClients(cluster, isTransactional)
+  const kinds = [UNSTAGED[seed % UNSTAGED.length]!, STAGED[seed % STAGED.length]!]
+  const run = (text: string): Promise<void> => cluster.wait(clients.insist(text))
+
+  const busy = new Set<number>()
+  const write = async (writer: number): Promise<void> => {
+    if (busy.has(writer)) return
+    busy.add(writer)
+    await clock.sleep(random.float() * 30)
+    await clients.write(writer)
+    // The stages are busy now, so another write can get between a reader's first wait and its lock.
+    if (isTransactional && writer === 0) await Promise.all([clients.checkInstant(kinds[1]!), clients.write(writer)])
+    await Promise.all(kinds.map((kind) => clients.checkOwnRows(kind, writer)))
+    busy.delete(writer)
+  }
+  const audit = async (kind: ViewKind): Promise<void> => {
+    await clock.sleep(random.float() * 30)
+    if (isTransactional) await clients.checkInstant(kind)
+  }
+  const round = async (afterMs: number): Promise<void> => {
+    await clock.sleep(afterMs)
+    clients.round++
+    const audited = [kinds[0]!, pick(random, [SCANNED_TABLE, ...kinds])]
+    await Promise.all([...audited.map(audit), ...WRITERS.map(write)])
+  }
+  const move = async (): Promise<void> => {
+    const step = pick(random, ["copy", "switch", "clean"])
+    let isOver = false
+    const meet = async (): Promise<void> => {
+      while (!isOver && cluster.state.move?.step !== step) await clock.sleep(10)
+      await round(0)
+    }
+    await Promise.all([changes.change(random).finally(() => (isOver = true)), meet()])
+  }
+  const operate = async (afterMs: number): Promise<void> => {
+    const event = EVENTS[seed % EVENTS.length]
+    await clock.sleep(afterMs)
+    if (event === "move") return move()
+    if (event === "replace") await clients.insist(`CREATE OR REPLACE ${definitionOf(pick(random, kinds))}`)
+    for (const isOn of event === "option" && isTransactional ? [false, true] : [])
+      await clients.insist(`ALTER TABLE ks.a WITH serial_scans = ${isOn}`)
+  }
+
+  const options = isTransactional ? "WITH transactional_mode = 'full' AND serial_scans = true" : ""
+  await run(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`)
+  for (const table of ["a", "b"]) await run(`CREATE TABLE ks.${table} ${COLUMNS} ${options}`)
+  await cluster.wait(Promise.all(WRITERS.map((writer) => clients.write(writer))))
+  for (const kind of kinds) await run(`CREATE ${definitionOf(kind)}`)
+  for (const { name } of kinds) await run(`WAIT FOR VIEW ks.${name}`)
+  const isStaged = kinds.map(({ name }) => cluster.table("ks", name).view?.isStaged === true)
+  expect(isStaged, kinds[0]!.name).toEqual([false, true])
+  await cluster.wait(round(0))
+
+  clients.hasFaults = true
+  environment.startBackgroundFaults(cluster)
+  let isRunning = true
+  // A round does not wait for the last, which a fault may hold up for as long as it lasts.
+  const timesMs = Array.from({ length: ROUNDS_WITH_FAULTS }, () => random.float() * FAULTS_MS)
+  const healed = clock.sleep(FAULTS_MS).then(() => {
+    isRunning = false
+    environment.stopBackgroundFaults(cluster)
+  })
+  // Only transactions sync their writes whatever `commitlog_sync` says.
+  const faults = changes.injectFaults(random, () => isRunning, isTransactional ? ["kill", "powerLoss"] : ["kill"])
+  await cluster
+    .wait(Promise.all([operate(timesMs[0]!), ...timesMs.map(round), healed, faults]))
+    .catch((error: unknown) => Promise.reject(changes.explained(error)))
+  await cluster.simulation.run(() => changes.isWhole && cluster.isStable, { maxMs: 120_000 })
+  for (const { name } of kinds) await run(`WAIT FOR VIEW ks.${name} ${isTransactional ? "" : "WITH REPAIR"}`)
+
+  clients.hasFaults = false
+  await cluster.wait(round(0))
+}
+
+function definitionOf({ name, query, options = "" }: ViewKind): string {
+  return `MATERIALIZED VIEW ks.${name} REFRESH ON COMMIT AS ${query} WITH semantics = 'sql' ${options}`
+}
