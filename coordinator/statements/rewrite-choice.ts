@@ -9,7 +9,8 @@ import { isSerial } from "../cluster/consistency.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { buildObstacle, viewObstacle } from "./rewrite-obstacles.ts"
 import type { TraceSession } from "./tracing.ts"
-import { readsInTransaction } from "./transaction-levels.ts"
+import { whyNotAtomic } from "../../data/atomic-views.ts"
+import { lookupIn } from "../../data/stages.ts"
 
 type ChoiceDeps = Pick<ExecutorDeps, "metadata" | "omittedRows" | "clock">
 /** With `onlyExplains`, a rejection is left to the caller. */
@@ -87,8 +88,10 @@ function rewriteObstacle(
 }
 
 function matchObstacle(plan: ReadPlan, { pagingState, consistency }: QueryOptions, deps: ChoiceDeps): string | null {
-  if (isSerial(consistency) && !readsInTransaction(plan, consistency, deps.metadata))
-    return "a serial read needs REFRESH ON COMMIT and transactional tables"
+  const { schema } = deps.metadata.current()
+  const serial = isSerial(consistency) ? schema.tableById(plan.table.id) : null
+  const reason = serial && whyNotAtomic(serial.descriptor, lookupIn(schema))
+  if (reason !== null) return `a serial read needs REFRESH ON COMMIT and transactional tables, and ${reason}`
   if (pagingState === null) return viewObstacle(plan.table, consistency, deps, true)
   const sources = [plan, ...(plan.rewriting?.rewrites ?? []).map((each) => each.plan)]
   return sources.some(({ table }) => table.id === tableOfPagingState(pagingState)) ? null : OTHER_SOURCE
