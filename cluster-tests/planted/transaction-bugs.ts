@@ -115,14 +115,14 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     file: `${FOLDER}/attempt.ts`,
     right: "if (!hasSerialScans(table.descriptor)) return granted",
     wrong: "return granted",
-    test: [FAULTS],
+    test: [SCANS, "scan for a value"],
   },
   {
     name: "no-second-wait",
     file: `${FOLDER}/attempt.ts`,
     right: "await this.#preparation.waitForStages()",
     wrong: "{}",
-    test: [FAULTS],
+    test: [SCANS, "between its first wait"],
   },
   {
     name: "undrained-writers",

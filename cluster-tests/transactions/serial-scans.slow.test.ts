@@ -164,6 +164,17 @@ test("continuous scans leave writers their turns", async () => {
   expect(writes).toBeGreaterThan(2 * scans)
 })
 
+test("a reader of stages sees the commits between its first wait and its lock", async () => {
+  const bank = await Bank.start()
+  await bank.prepare(ON)
+  await bank.createView(STAGED)
+  const read = transaction(`${READ_STAGED};`)
+  expect(await bank.ask(1, read)).toBe("400")
+  const reader = await bank.pause(1, read, "announce")
+  await bank.prepare(...[1, 2, 3, 4, 5, 6].map((v) => `UPDATE ks.t SET v = ${v} WHERE k = 1`))
+  expect(await reader.resume()).toBe("306")
+})
+
 test("a reader of stages names a node that is down, and holds back no writer", async () => {
   const bank = await Bank.start()
   const { cluster } = bank
