@@ -105,6 +105,31 @@ test("a view is not used for rows that its key leaves out, nor to filter without
   await expect(session.run("SELECT p FROM t WHERE b = 1", ONE)).rejects.toThrow("ALLOW FILTERING")
 })
 
+test("a condition that can tell equal values apart does not move past their groups or windows", async () => {
+  const session = await start()
+  await session.run("CREATE TABLE x (p int PRIMARY KEY, d decimal)")
+  for (const row of ["1, 1.5", "2, 1.50"]) await session.run(`INSERT INTO x (p, d) VALUES (${row})`)
+  for (const [over, groups] of [
+    ["", "GROUP BY d"],
+    ["OVER (PARTITION BY d)", ""],
+  ]) {
+    const query = (where: string): string => `SELECT d, count(*) ${over} AS n FROM x ${where} ${groups}`
+    await create(session, `${query("")} WITH semantics = 'sql'`)
+    expect((await session.rows(query("WHERE d IN (1.500, 2) OR d IS NULL OR d > 7"), ONE))[0]).toMatchObject({ n: 2 })
+    await expect(session.run(query("WHERE CAST(d AS text) = '1.50'"), ONE)).rejects.toThrow("line 1")
+  }
+})
+
+test("a query of a refreshed view is not answered from that view's table", async () => {
+  const session = await start()
+  const query = "SELECT p, name FROM r JOIN g ON g.id = r.a"
+  await session.run("CREATE MATERIALIZED VIEW r AS SELECT p, a FROM t")
+  await create(session, query)
+  expect(await session.rows(query, ONE)).toHaveLength(9)
+  await session.run("ALTER MATERIALIZED VIEW r REFRESH ON DEMAND")
+  await expect(session.run(query, ONE)).rejects.toThrow("SELECT cannot have a JOIN")
+})
+
 test("a request gets only a view that is built and keeps its consistency level", async () => {
   const session = await start(3)
   const query = `SELECT count(*) AS n ${JOIN} WHERE name = 1 GROUP BY name`

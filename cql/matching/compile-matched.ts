@@ -18,12 +18,12 @@ import { checkDefinitionSize } from "../views/limits.ts"
 import type { Select } from "../views/query/query.ts"
 import { match } from "./match.ts"
 import { queryNeeds } from "./query-needs.ts"
-import { orRefusal, queryOfView, resolvedQuery, rewritingViews } from "./resolved-queries.ts"
+import { hasEqualForms, orRefusal, queryOfView, resolvedQuery, rewritingViews } from "./resolved-queries.ts"
 import { EXPLAIN_METADATA } from "../explain/explain-rows.ts"
 import { auditSubjectOf } from "../audit-subject.ts"
 import { isImmediate, isSynchronous } from "../../data/view-maintenance.ts"
 import { isUnstored } from "../../data/view-totals.ts"
-import { keyFormOf } from "../../data/types/key-form.ts"
+import { lookupIn, upstreamOf } from "../../data/stages.ts"
 import { parseStatement } from "../language/parse.ts"
 import { compileSelect } from "../select/select.ts"
 import { scratchContext } from "../rewrite/query-rewrite.ts"
@@ -105,6 +105,9 @@ function matchesOf(
   return rewritingViews(schema).flatMap((view) => {
     const { keyspace, name, semantics } = view
     if (sources.some((source) => source.keyspace !== keyspace)) return []
+    // A view on a refreshed view may be updated from that view's table, and then has rows that its source does not show.
+    const followed = upstreamOf(view.descriptor, lookupIn(schema)).map(({ id }) => id)
+    if (sources.some((source) => !isImmediate(source) && !followed.includes(source.id))) return []
     const query = (queries[semantics] ??= orRefusal(() => resolvedQuery(definition, view, schema)))
     const ofView = queryOfView(view, schema)
     if (query instanceof RequestError || ofView instanceof RequestError) return []
@@ -120,8 +123,8 @@ function isUsable({ plan, bindVariables }: Prepared, markerCount: number, filter
   if (Object.keys(bindVariables).length < markerCount) return false
   const { table, where, filtersImplicitly } = (plan as SelectPlan).definition
   // A lookup by bytes would miss the rows that have 1.50 for 1.5.
-  const isByBytes = ({ id, type }: ColumnSchema): boolean =>
-    keyFormOf(type) !== null && typeName(type) !== "boolean" && table.view?.equalForms?.joined.includes(id) !== true
+  const isByBytes = (column: ColumnSchema): boolean =>
+    hasEqualForms(column) && table.view?.equalForms?.joined.includes(column.id) !== true
   if (where.keys !== null && table.semantics === "cql" && table.partitionKey.some(isByBytes)) return false
   // Clients omit ALLOW FILTERING to rule filtering out, and filtering a view costs as much as filtering its table.
   return filtered === null || !filtersImplicitly

@@ -5,11 +5,11 @@
 // the view's groups and windows. If it was written before them, it must therefore keep or remove each of them as a whole.
 import type { ResultOrdering, SelectStatement } from "../language/ast-dml.ts"
 import type { Selectable } from "../language/ast-terms.ts"
-import { isCqlTerm, relationsOf, withoutParentheses } from "../language/conditions.ts"
+import { isComparison, isCqlTerm, relationsOf, withoutParentheses } from "../language/conditions.ts"
 import { isWindowCall } from "../language/parse-windows.ts"
 import { columnNode, selectorOf } from "../terms/expression-tree.ts"
 import type { Output } from "../views/plan/operator.ts"
-import { type Select, isAggregateCall, isGrouped, replaceOwn } from "../views/query/query.ts"
+import { type Select, hasOwn, isAggregateCall, isGrouped, replaceOwn } from "../views/query/query.ts"
 import { identityOf, identityOfSet, isAmong, without } from "./identity.ts"
 import { integer, qualifyOf, rankBoundOf, withoutLimit } from "./normal-form.ts"
 import { impliesNotNull, isSafeKey, windowsOf } from "./null-rows.ts"
@@ -19,6 +19,8 @@ export interface ViewQuery {
   readonly select: Select
   /** The columns that readers can name. */
   readonly columns: readonly Output[]
+  /** The names of those whose equal values can differ, as 1.5 and 1.50 do. */
+  readonly withEqualForms: ReadonlySet<string>
   /** The view lacks the rows in which one of these is null, although its query does not say so. */
   readonly keyTerms: readonly Selectable[]
   /** Set if the text was generated from a stored view under 'cql'. It then has added key columns, and IS NOT NULL for them. */
@@ -32,6 +34,8 @@ export type Remainder = Pick<SelectStatement, "selectors" | "where" | "sortBy"> 
 
 /** Returns the expression over a view's columns, or null if they do not determine it. */
 type Translate = (node: Selectable) => Selectable | null
+
+const BY_VALUE = new Set(["and", "or", "not", "between", "in", "inList", "isNull", "isDistinct"])
 
 /** Returns the clauses of the SELECT on the view, or null if the view cannot answer the query. */
 export function match(written: Select, view: ViewQuery): Remainder | null {
@@ -100,17 +104,30 @@ function hasRowsOf(query: Select, { select, keyTerms, isGenerated }: ViewQuery):
 }
 
 /** Returns the query's own conditions over the view's columns, with a null for each that the view cannot apply. */
-function addedConditions(query: Select, { select, columns }: ViewQuery): (Selectable | null)[] {
+function addedConditions(query: Select, { select, columns, withEqualForms }: ViewQuery): (Selectable | null)[] {
   const windows = windowsOf(query)
   const ofWindows = columns.filter(({ node }) => windows.every(({ partitionBy }) => isAmong(node, partitionBy)))
   const ofGroups = isGrouped(query) ? ofWindows.filter(({ node }) => isAmong(node, query.groupBy)) : ofWindows
   // An aggregate without GROUP BY has a row even if WHERE is false.
   const isTotal = isGrouped(query) && query.groupBy.length === 0
+  const where = without(query.where, select.where).map(isTotal ? (): null => null : translator(ofGroups))
+  const having = without(query.having, select.having).map(translator(ofWindows))
+  const ifWhole = (node: Selectable | null): Selectable | null =>
+    node !== null && onlyCompares(node, withEqualForms) ? node : null
   return [
-    ...without(query.where, select.where).map(isTotal ? (): null => null : translator(ofGroups)),
-    ...without(query.having, select.having).map(translator(ofWindows)),
+    ...(isGrouped(query) || windows.length > 0 ? where.map(ifWhole) : where),
+    ...(windows.length > 0 ? having.map(ifWhole) : having),
     ...without(qualifyOf(query), qualifyOf(select)).map(translator(columns)),
   ]
+}
+
+/** Whether the condition uses these columns only in ways that treat equal values alike. A cast to text does not. */
+function onlyCompares(condition: Selectable, names: ReadonlySet<string>): boolean {
+  const isNamed = (node: Selectable): boolean => node.kind === "column" && names.has(node.name)
+  const node = withoutParentheses(condition)
+  return node.kind === "sql" && (isComparison(node.operator) || BY_VALUE.has(node.operator))
+    ? node.operands.every((operand) => isNamed(withoutParentheses(operand)) || onlyCompares(operand, names))
+    : !hasOwn(node, isNamed)
 }
 
 function orderOf(

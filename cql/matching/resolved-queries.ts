@@ -86,6 +86,11 @@ export function queryOfView(view: TableSchema, schema: Schema): ViewQuery | Requ
   return query
 }
 
+/** Whether equal values of the column can differ, as 1.5 and 1.50 do. */
+export function hasEqualForms({ type }: ColumnSchema): boolean {
+  return keyFormOf(type) !== null && typeName(type) !== "boolean"
+}
+
 function resolvedView(view: TableSchema, schema: Schema): ViewQuery {
   const text = `CREATE MATERIALIZED VIEW v${columnListText(view.view)} AS ${viewQueryText(view, lookupIn(schema))}`
   const statement = parseStored(text) as CreateViewStatement
@@ -97,6 +102,7 @@ function resolvedView(view: TableSchema, schema: Schema): ViewQuery {
   return {
     select,
     columns: [...columns, ...joinedColumns(select, columns, view, schema)],
+    withEqualForms: new Set(shownTable(view).columns.flatMap((each) => (hasEqualForms(each) ? each.name : []))),
     keyTerms:
       view.semantics === "sql" ? [] : [...writtenKeyTerms(statement, select, view, schema), ...rankedTermsOf(select)],
     isGenerated: view.semantics === "cql" && view.view?.queryText === undefined,
