@@ -1,5 +1,7 @@
 // What previews and other views see of a refreshed view, and when its schedule refreshes it.
-import { expect, test } from "vitest"
+import { expect, onTestFinished, test, vi } from "vitest"
+import { MemoryTable } from "../../coordinator/views/computed/memory-table.ts"
+import { StageRows } from "../../coordinator/views/stages/stage-rows.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { timeOfDayText } from "../../data/refresh-times.ts"
 import { ViewSession } from "../simulated/view-session.ts"
@@ -27,6 +29,22 @@ test.each([
   await session.run("REFRESH MATERIALIZED VIEW k.r")
   expect(await read("PREVIEW")).toEqual(await read(""))
 })
+
+test.each(["cql", "sql"])(
+  "under '%s', PREVIEW holds only the rows of a refreshed view that it selects",
+  async (semantics) => {
+    const session = await start()
+    const option = `WITH semantics = '${semantics}'`
+    await session.run(`CREATE MATERIALIZED VIEW k.r REFRESH ON DEMAND AS SELECT p, b FROM t ${option}`)
+    await session.run("WAIT FOR VIEW k.r")
+    const [held, pages] = [vi.spyOn(MemoryTable.prototype, "add"), vi.spyOn(StageRows.prototype, "computed")]
+    onTestFinished(() => void vi.restoreAllMocks())
+    for (const column of ["b", "p"])
+      expect(await session.rows(`PREVIEW SELECT p FROM k.r WHERE ${column} = 1 ${option}`)).toEqual([{ p: 1 }])
+    expect(held.mock.calls.length).toBe(2)
+    expect(pages.mock.lastCall?.[0].extent.target.kind).toBe("partition")
+  },
+)
 
 test("a view shows the staleness of its source, which is refreshed at a time of day", async () => {
   const session = await start()

@@ -18,7 +18,7 @@ import type { ExecutorDeps } from "./executor-deps.ts"
 import { copyOptions } from "./prior-reads.ts"
 import { invalidPagingState } from "./sealed-paging-state.ts"
 import { type ViewReads, omissionWarning } from "./view-reads.ts"
-import { filledTable } from "../views/computed/fill-tables.ts"
+import { filledTable, isStreamed } from "../views/computed/fill-tables.ts"
 import { untilCurrent } from "./current-reads.ts"
 
 const ID_BYTES = 16
@@ -70,7 +70,7 @@ export class PreviewExecution {
     try {
       const resumed = { pagingState: pagingState?.subarray(ID_BYTES) ?? null, maxResultBytes: MAX_WORKSPACE_BYTES }
       const select = plan.select.bind({ ...options, ...resumed }, run.nowSeconds)
-      for (const table of plan.tables) await filledTable(run, table)
+      for (const table of plan.tables) if (!isStreamed(run, table)) await filledTable(run, table)
       for (let command = select.next(); command !== null; command = select.next()) await run.read(command, select)
       page = select.result()
     } finally {

@@ -2,11 +2,13 @@
 import { failedComputations } from "../../../cql/expressions/computation.ts"
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { excessCount } from "../../../data/excess-count.ts"
+import { joinSides } from "../../../data/join-sides.ts"
 import type { KeyedRow } from "../../../data/local-store.ts"
 import type { Row } from "../../../data/row.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { FULL_RANGE } from "../../../data/token.ts"
 import { keysOfNewRow, projectEntry } from "../../../data/view-entry.ts"
+import { isImmediate } from "../../../data/view-maintenance.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import { boundAfterRow, laterPartitions, restOfPartition } from "../../reads/read-position.ts"
 import { isRowLive } from "../../reads/row-liveness.ts"
@@ -48,7 +50,8 @@ async function fillViews(
   views: readonly TableSchema[],
   add: Add,
 ): Promise<void> {
-  for await (const rows of livePages(run, base, targetsOf(base, views))) {
+  const pagesOf = isStreamed(run, base) ? resultPages : livePages
+  for await (const rows of pagesOf(run, base, targetsOf(base, views))) {
     for (const view of views) {
       for (const row of rows) {
         for (const viewKey of viewKeysOf(run, base, view, row)) {
@@ -60,6 +63,19 @@ async function fillViews(
       }
     }
   }
+}
+
+/** A refreshed view can be as large as a table, so a preview scans its rows without holding them, unless a join looks them up. */
+export function isStreamed({ options }: ComputingRequest, table: TableSchema): boolean {
+  const { stage } = table.descriptor
+  if (stage === undefined || !options.tables.includes(table)) return false
+  const sides = options.tables.flatMap(({ view, descriptor }) =>
+    view?.join === undefined ? [] : joinSides(descriptor),
+  )
+  return (
+    sides.every((side) => side.table !== table.id) &&
+    !isImmediate(options.schema.tableById(stage.source) as TableSchema)
+  )
 }
 
 /** Also counts the row if the view omits it. */
@@ -76,6 +92,20 @@ function* viewKeysOf(
 }
 
 async function fillResult(run: ComputingRequest, result: TableSchema, add: Add): Promise<void> {
+  for await (const rows of resultPages(run, result, [{ kind: "range", range: FULL_RANGE }])) {
+    for (const { key, row } of rows) {
+      add(result, key, row)
+      if (run.isDue) await run.pause()
+    }
+  }
+}
+
+/** A result has the partition keys of its source. */
+async function* resultPages(
+  run: ComputingRequest,
+  result: TableSchema,
+  targets: readonly Extent["target"][],
+): AsyncGenerator<readonly (KeyedRow & { readonly key: Buffer })[]> {
   const { schema, clock, functions } = run.options
   const coordinator: Pick<StageDeps["coordinator"], "readHere"> = {
     readHere: (command, sink) => run.read(command, sink),
@@ -87,17 +117,14 @@ async function fillResult(run: ComputingRequest, result: TableSchema, add: Add):
   // Computing rows on one node takes no other dependencies.
   const deps = { self: 0, clock, sizes: run.sizes, functions, coordinator } as StageDeps
   const stage = new StageRows(deps, schema, result, run.options.refreshedAt)
-  const extents: Extent[] = [{ target: { kind: "range", range: FULL_RANGE }, slices: null, after: null }]
+  const extents: Extent[] = targets.map((target) => ({ target, slices: null, after: null }))
   for (let extent = extents.pop(); extent !== undefined; extent = extents.pop()) {
     const bookmarks = extent.target.kind === "partition" ? stage.bookmarks : null
     const request = { extent, nodes: [deps.self], nowMs: run.workspace.nowMs, ...(bookmarks && { bookmarks }) }
     const { rows, end } = await stage.computed({ ...request, maxBytes: MAX_WORKSPACE_BYTES }, tracker)
     // The stage records an exceeded limit as a failed row, so check again here.
     run.check()
-    for (const row of rows) {
-      add(result, row.key, plainRow(row.prefix, stage.columns, row.values))
-      if (run.isDue) await run.pause()
-    }
+    yield rows.map(({ token, key, prefix, values }) => ({ token, key, row: plainRow(prefix, stage.columns, values) }))
     if (end === null) continue
     const command = stage.commandFor(extent, run.nowSeconds)
     const position = { token: end.token, key: end.key, bound: boundAfterRow(end.prefix, false) }
