@@ -8,6 +8,7 @@ import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { operate, untilMembers } from "../simulated/members.ts"
 import { omitStamps, pretendLevel } from "../simulated/older-nodes.ts"
 import { Bank, TOTALS, transaction, transfer } from "./bank.ts"
+import { TruncationBarrier } from "../../coordinator/cluster/truncation-barrier.ts"
 
 const ON = "ALTER TABLE ks.t WITH serial_scans = true"
 const OFF = "ALTER TABLE ks.t WITH serial_scans = false"
@@ -200,4 +201,38 @@ test("writers abort a slow scan each time, and its error says so", async () => {
   for (; outcome === undefined; await cluster.sleep(200)) await bank.prepare(transfer(1))
   expect(outcome).toBeInstanceOf(OverloadedError)
   expect(String(outcome)).toContain("which writers take back")
+})
+
+test("a scan recovers the table locks of a dead coordinator together", async () => {
+  const bank = await Bank.start([], { nodes: 6, configure: () => ({ hasViewExtensions: true, tokensPerNode: 8 }) })
+  await bank.prepare(ON, transaction("SELECT v FROM ks.t;"))
+  for (let k = 10; k < 34; k++) await bank.pause(1, `UPDATE ks.t SET v = 1 WHERE k = ${k}`, "read")
+  bank.cluster.kill(1)
+  await bank.cluster.sleep(15_000)
+  expect(await bank.serial(SUM)).toBe("400")
+})
+
+test("a restarted reader of stages waits for them outside its coordinator's queue", async () => {
+  const bank = await Bank.start()
+  await bank.prepare(ON)
+  await bank.createView(STAGED)
+  expect(await bank.serial(READ_STAGED)).toBe("400")
+  const waits = vi.spyOn(bank.cluster.node(2).parts.viewJobs.waits, "forRead")
+  waits.mockResolvedValueOnce().mockReturnValue(new Promise(() => {}))
+  await bank.pause(1, "UPDATE ks.t SET v = 1 WHERE k = 9", "read")
+  void bank.send(2, transaction(`LET x = (SELECT v FROM ks.t WHERE k = 0); ${READ_STAGED};`))
+  await bank.cluster.simulation.run(() => waits.mock.calls.length > 1, { maxMs: 3000 })
+  expect(await bank.ask(2, "UPDATE ks.t SET v = 1 WHERE k = 0")).toBe("")
+})
+
+test("totals do not answer from replicas that are halfway through TRUNCATE", async () => {
+  const bank = await Bank.start()
+  await bank.prepare(ON)
+  await bank.createView("sums REFRESH ON COMMIT AS SELECT sum(v) AS total FROM ks.t WITH aggregation = 'totals'")
+  expect(await bank.serial("SELECT total FROM ks.sums")).toBe("400")
+  const { id } = bank.cluster.table("ks", "t")
+  const emptied = vi.spyOn(TruncationBarrier.prototype, "isEmptied").mockImplementation((table) => table === id)
+  const answer = await bank.serial("SELECT total FROM ks.sums")
+  emptied.mockRestore()
+  expect(answer).toMatch(/^error/)
 })

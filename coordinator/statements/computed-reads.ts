@@ -54,7 +54,7 @@ export class TotalsReader implements ViewReader {
     view: TableSchema,
     { consistency, deadlineMs }: QueryOptions,
     nowSeconds: number,
-    requester: Pick<OwnOptions, "client" | "trace">,
+    { isSerial, ...requester }: Pick<OwnOptions, "client" | "trace"> & { readonly isSerial?: true },
   ) {
     const { coordinator, clock, metadata, workspaces } = deps
     const { schema } = metadata.current()
@@ -70,10 +70,13 @@ export class TotalsReader implements ViewReader {
       timeoutError: (delay) =>
         new ReadTimeoutError(consistency, 0, required, false, `Timed out reading ${this.#name}: ${delay}`),
     })
+    // A row must not be counted on a replica that is halfway through TRUNCATE.
+    const readStored: ComputingOptions["readStored"] = (command, sink) =>
+      options.readStored(isSerial ? { ...command, isSerial } : command, sink)
     const nowMs = Math.floor(clock.nowMicros() / 1000)
     const use = { what: `A read of ${this.#name}`, advice: ADVICE, baseBytes: BASE_BYTES }
     this.#reader = new ComputedReader(
-      options,
+      { ...options, readStored },
       workspaces.open(use, Math.floor(nowMs / 1000) === nowSeconds ? nowMs : 1000 * nowSeconds),
     )
   }

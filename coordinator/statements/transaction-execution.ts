@@ -166,7 +166,7 @@ export class TransactionExecution {
     const { deps, guardrails, limits } = this.#parts
     // An observer would take the reads of aborted attempts for those of the request.
     const { observer: _observer, ...options } = copyOptions(given)
-    const requester = { client: reply.client, trace: deps.coordinator.tracing.trace }
+    const requester = { client: reply.client, trace: deps.coordinator.tracing.trace, isSerial: true as const }
     return {
       options,
       totalsReader: (view, nowSeconds, deadlineMs) =>

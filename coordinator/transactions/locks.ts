@@ -69,7 +69,12 @@ export class Locks {
   /** Locks a whole table or view at these keys, unless the attempt has already asked for it in this mode. */
   acquireWhole({ id: table }: TableSchema, keys: readonly Buffer[], mode: Mode): Promise<void> {
     const name = `${mode} ${table}`
-    const request = (key: Buffer): Promise<void> => this.#request({ table, key, mode }, this.#ownerOfWhole(mode))
+    const request = (key: Buffer): Promise<void> =>
+      this.#request({ table, key, mode }, this.#ownerOfWhole(mode)).catch((error: unknown) => {
+        // Only one restart is followed. Watching all rivals now recovers a dead coordinator's intents side by side.
+        if (error instanceof Restart) error.waiting?.().catch(() => undefined)
+        throw error
+      })
     const granted = this.#whole.get(name) ?? Promise.all(keys.map(request)).then(() => undefined)
     this.#whole.set(name, granted)
     return granted

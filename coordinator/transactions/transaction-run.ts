@@ -109,7 +109,8 @@ export class TransactionRun<Result> {
       )
     }
     clock.cancel(queueTimer)
-    return this.#attempts().finally(() => void this.#released.then(() => queue.leave(ticket)))
+    const outcome = await this.#attempts().finally(() => void this.#released.then(() => queue.leave(ticket)))
+    return outcome === null ? this.#queued() : outcome.result
   }
 
   async #prepare(): Promise<void> {
@@ -118,19 +119,22 @@ export class TransactionRun<Result> {
     this.#checkDeadline()
   }
 
-  async #attempts(): Promise<Result> {
-    for (; ; this.restarts++) {
+  /** Resolves with null if it must wait for stages or writers, which it must not do ahead of writers in the queue. */
+  async #attempts(): Promise<{ readonly result: Result } | null> {
+    for (;;) {
       this.#checkDeadline()
       const nowSeconds = this.#transaction.nowSeconds()
       if (this.restarts > 0 || nowSeconds !== this.#nowSeconds) this.#body = this.#transaction.begin(nowSeconds)
       this.#nowSeconds = nowSeconds
       try {
-        return await this.#attempt(await this.#parts.lanes.take(this.#quorums, this.#aborts > 0))
+        return { result: await this.#attempt(await this.#parts.lanes.take(this.#quorums, this.#aborts > 0)) }
       } catch (error) {
         if (!(error instanceof Restart)) throw error
         this.#quorums.trace?.event(`Restarting the transaction, because ${error.reason}`)
         await this.#released
         await error.waiting?.()
+        this.restarts++
+        if (this.#preparation.needs.isExtended) return null
         await this.#prepare()
       }
     }

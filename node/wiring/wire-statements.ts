@@ -80,6 +80,7 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
     omittedRows: viewParts.omittedRows,
     totalsCalls: new TotalsCalls({
       totals: parts.storage.totals,
+      truncationBarrier: cluster.truncationBarrier,
       router: cluster.router,
       metadata,
       clock,

@@ -27,8 +27,12 @@ import type { HashRequest, Readiness, SumRequest, TotalsRequest, TotalsResponse 
 import type { CountingDeps, ViewCounting } from "./view-counting.ts"
 import { resultWithin } from "../../../runtime/clock.ts"
 import { UnmatchedCount } from "./unmatched-count.ts"
+import type { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
 
-export type ServerDeps = Pick<CountingDeps, "metadata" | "store" | "clock" | "sizes"> & { readonly totals: NodeTotals }
+export type ServerDeps = Pick<CountingDeps, "metadata" | "store" | "clock" | "sizes"> & {
+  readonly totals: NodeTotals
+  readonly truncationBarrier: TruncationBarrier
+}
 
 type Answer = Omit<TotalsResponse, "epoch">
 type Section = RangeTotals[] | Exclude<Readiness, "ready">
@@ -55,10 +59,15 @@ export async function serveTotals(deps: ServerDeps, request: TotalsRequest): Pro
 }
 
 /** The totals are as of the request's time, until the next `await`. */
-function sectionsOf({ metadata }: ServerDeps, view: ViewCounting, request: TotalsRequest): Section[] {
+function sectionsOf(
+  { metadata, truncationBarrier }: ServerDeps,
+  view: ViewCounting,
+  request: TotalsRequest,
+): Section[] {
   const snapshot = metadata.current()
   const { id, keyspace } = view.ranges.counter.base
   const isStale =
+    truncationBarrier.isEmptied(id) ||
     snapshot.schema.tableById(request.view) === null ||
     request.epoch < Math.max(snapshot.ownersEpoch(keyspace), snapshot.truncationEpoch(id))
   view.advance()
