@@ -69,6 +69,16 @@ export class OnCommitClients {
     expect(from, `${kind.name} at SERIAL has an instant for ${result?.join(" | ")}`).toBeLessThan(to)
   }
 
+  /** One writer keeps the stages busy throughout the read, so that it commits between the first wait and the lock. */
+  async checkBesideWrites(kind: ViewKind): Promise<void> {
+    let isOver = false
+    const write = async (): Promise<void> => {
+      while (!isOver) await this.write(0)
+    }
+    await this.write(0)
+    await Promise.all([this.checkInstant(kind).finally(() => (isOver = true)), write()])
+  }
+
   async insist(text: string): Promise<void> {
     for (let left = MAX_ATTEMPTS; left > 0; left--) {
       if ((await this.#send(text, CONSISTENCY.quorum, this.#random.uint32())) !== null) return

@@ -42,8 +42,6 @@ async function check(seed: number, environment: Environment): Promise<void> {
     busy.add(writer)
     await clock.sleep(random.float() * 30)
     await clients.write(writer)
-    // The stages are busy now, so another write can get between a reader's first wait and its lock.
-    if (isTransactional && writer === 0) await Promise.all([clients.checkInstant(kinds[1]!), clients.write(writer)])
     await Promise.all(kinds.map((kind) => clients.checkOwnRows(kind, writer)))
     busy.delete(writer)
   }
@@ -54,7 +52,7 @@ async function check(seed: number, environment: Environment): Promise<void> {
   const round = async (afterMs: number): Promise<void> => {
     await clock.sleep(afterMs)
     clients.round++
-    const audited = [kinds[0]!, pick(random, [SCANNED_TABLE, ...kinds])]
+    const audited = [...kinds, pick(random, [SCANNED_TABLE, ...kinds])]
     await Promise.all([...audited.map(audit), ...WRITERS.map(write)])
   }
   const move = async (): Promise<void> => {
@@ -84,6 +82,8 @@ async function check(seed: number, environment: Environment): Promise<void> {
   const isStaged = kinds.map(({ name }) => cluster.table("ks", name).view?.isStaged === true)
   expect(isStaged, kinds[0]!.name).toEqual([false, true])
   await cluster.wait(round(0))
+  // This takes many writes, so only the seeds of one view have it.
+  if (isTransactional && kinds[1]!.name === "regrouped") await cluster.wait(clients.checkBesideWrites(kinds[1]!))
 
   clients.hasFaults = true
   environment.startBackgroundFaults(cluster)
