@@ -121,5 +121,8 @@ export class OnCommitClients {
 
 function followsFromFault(error: unknown): boolean {
   if (!(error instanceof RequestError)) return false
-  return (error.code >= ERROR_CODE.unavailable && error.code < ERROR_CODE.syntax) || /serial_scans/.test(error.message)
+  return (
+    (error.code >= ERROR_CODE.unavailable && error.code < ERROR_CODE.syntax) ||
+    /serial_scans|changes need a majority/.test(error.message)
+  )
 }

@@ -9,6 +9,7 @@ import { operate, untilMembers } from "../simulated/members.ts"
 import { omitStamps, pretendLevel } from "../simulated/older-nodes.ts"
 import { Bank, TOTALS, transaction, transfer } from "./bank.ts"
 import { TruncationBarrier } from "../../coordinator/cluster/truncation-barrier.ts"
+import { Blockers } from "../../coordinator/transactions/blockers.ts"
 
 const ON = "ALTER TABLE ks.t WITH serial_scans = true"
 const OFF = "ALTER TABLE ks.t WITH serial_scans = false"
@@ -235,4 +236,23 @@ test("totals do not answer from replicas that are halfway through TRUNCATE", asy
   const answer = await bank.serial("SELECT total FROM ks.sums")
   emptied.mockRestore()
   expect(answer).toMatch(/^error/)
+})
+
+test("a lock that a transaction left after many aborts delays a scan no longer than any other", async () => {
+  const bank = await Bank.start()
+  const { cluster } = bank
+  await bank.prepare(ON, transaction("SELECT v FROM ks.t;"))
+  await bank.pause(1, transfer(5), "read")
+  await cluster.sleep(6000)
+  const { outlast } = Blockers.prototype
+  const watched = vi.spyOn(Blockers.prototype, "outlast").mockImplementation(function (
+    this: Blockers,
+    keyspace,
+    intent,
+  ) {
+    return outlast.call(this, keyspace, { ...intent, aborts: 4 })
+  })
+  const [answer, waits] = [await bank.serial(SUM), watched.mock.calls.length]
+  watched.mockRestore()
+  expect([answer, waits > 0]).toEqual(["400", true])
 })

@@ -46,9 +46,12 @@ export class Blockers {
 
   async #watch(quorums: Quorums, intent: Intent, sinceMs: number): Promise<void> {
     const { clock, coordinator } = this.#deps
-    const { casContentionMs } = allTimeouts(coordinator.timeouts)
-    const timeoutMs = (): number =>
-      casContentionMs * (coordinator.clusterView.isAlive(coordinatorOf(intent.lane)) ? 2 ** intent.aborts : 1)
+    const { casContentionMs, readMs, writeMs } = allTimeouts(coordinator.timeouts)
+    // Recovery is safe at any time. Only a transaction that can still commit gains from more time after an abort.
+    const mayCommit = (): boolean =>
+      coordinator.clusterView.isAlive(coordinatorOf(intent.lane)) &&
+      clock.nowMicros() < intent.arrivedMicros + 1000 * Math.max(readMs, writeMs)
+    const timeoutMs = (): number => casContentionMs * (mayCommit() ? 2 ** intent.aborts : 1)
     for (let waitedMs = 0; waitedMs < timeoutMs(); waitedMs = clock.monotonicMs() - sinceMs) {
       await clock.sleep(Math.min(MAX_POLL_MS, 1 + waitedMs / 2))
       if (!(await isAnnounced(quorums, intent, intent))) return
