@@ -3,9 +3,11 @@ import { expect, test } from "vitest"
 import { belvedere } from "./command.ts"
 import { sampled } from "../tiers/sample.ts"
 
-const SEEDS = sampled(1, 30)
+const SEEDS = 30
+/** The sample of seeds.slow.test.ts runs the operator beside transactions. */
+const WORKLOADS = sampled([], ["operator", "operator --no-damage"])
 
-test.for(["operator", "operator --no-damage"])(`${SEEDS} seeds of the workload %s`, async (workload) => {
+test.for(WORKLOADS)(`${SEEDS} seeds of the workload %s`, async (workload) => {
   const { code, output } = await belvedere(`simulate --workload ${workload} --seeds ${SEEDS}`)
   expect(code, output.slice(-6000)).toBe(0)
   expect(output.match(/: ok/g)).toHaveLength(SEEDS)

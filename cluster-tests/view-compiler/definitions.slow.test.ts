@@ -10,7 +10,7 @@ const RECORDING = "definitions.txt"
 const DEFINITIONS = generatedDefinitions()
 const PER_TEST = 250
 const ALL_STARTS = [...DEFINITIONS.keys()].filter((index) => index % PER_TEST === 0)
-const STARTS = sampled([...ALL_STARTS.slice(0, 2), FIRST_SQL], ALL_STARTS)
+const STARTS = sampled([0, FIRST_SQL], ALL_STARTS)
 
 function lineOf(index: number, outcome: Outcome): string {
   if ("error" in outcome) return `${index} error=${shortHash(outcome.error)}`

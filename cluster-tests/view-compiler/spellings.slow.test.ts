@@ -5,6 +5,7 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { type Row, expectRows } from "../sql-views/harness/rows.ts"
 import { Session } from "../sql-views/harness/session.ts"
 import { CREATE_KEYSPACE } from "./sample-schema.ts"
+import { everyNth } from "../tiers/sample.ts"
 
 type Run = (text: string) => Promise<Row[]>
 
@@ -112,7 +113,7 @@ test("DISTINCT * keeps null rows under 'cql' after DESCRIBE", async () => {
   await expectView(run, "AS SELECT DISTINCT * FROM u WHERE k = 3", [{ k: 3, w: null }])
 })
 
-test.for(["JOIN", "LEFT JOIN"])("a chain of 32 tables by %s is the longest", async (join) => {
+test.for(everyNth(["JOIN", "LEFT JOIN"], 2))("a chain of 32 tables by %s is the longest", async (join) => {
   const run = await start()
   const chain = (count: number): string => {
     const steps = Array.from({ length: count - 1 }, (_, at) => `${join} t t${at + 1} ON t${at + 1}.id = t${at}.k`)
