@@ -81,8 +81,10 @@ export const OPERATOR_TOOLS: readonly Tool[] = [
       await using target = await CrossedCluster.start("target")
       const state = target.path("import.json")
       await succeed("import", "--from", cluster.address, "--to", target.address, "--state", state, "--verify")
-      // The import warns that it leaves the mode out.
-      return await isCopyOf(cluster, target, (text) => text.replace("\n    AND transactional_mode = 'full'", ""))
+      // The import warns that it leaves the mode out, and an ordinary table cannot have serial_scans.
+      return await isCopyOf(cluster, target, (text) =>
+        text.replaceAll(/\n    AND (transactional_mode = 'full'|serial_scans = true)/g, ""),
+      )
     },
   },
 ]
