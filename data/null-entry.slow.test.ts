@@ -94,7 +94,7 @@ test.each([
   [["a", "c"], []],
   [[], ["a"]],
   [["c"], ["a"]],
-] as const)("keyed by %j and without %j, the view equals its query whoever has purged", (keys, absent) => {
+] as const)("keyed by %j and without %j, the view equals its query after any purge", (keys, absent) => {
   const { view, apply, shown, queried } = modelOf(keys, [], absent)
   const wrong = new Set<string>()
   const check = (entries: Entries, writes: Row[], times: number[]) => {
