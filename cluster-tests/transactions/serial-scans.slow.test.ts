@@ -10,6 +10,7 @@ import { omitStamps, pretendLevel } from "../simulated/older-nodes.ts"
 import { Bank, TOTALS, transaction, transfer } from "./bank.ts"
 import { TruncationBarrier } from "../../coordinator/cluster/truncation-barrier.ts"
 import { Blockers } from "../../coordinator/transactions/blockers.ts"
+import { TotalsAttempt } from "../../coordinator/views/totals/totals-attempt.ts"
 
 const ON = "ALTER TABLE ks.t WITH serial_scans = true"
 const OFF = "ALTER TABLE ks.t WITH serial_scans = false"
@@ -255,4 +256,23 @@ test("a lock that a transaction left after many aborts delays a scan no longer t
   const [answer, waits] = [await bank.serial(SUM), watched.mock.calls.length]
   watched.mockRestore()
   expect([answer, waits > 0]).toEqual(["400", true])
+})
+
+test("a wait for a quorum does not need the check of a view with parts for transactions, which needs every node", async () => {
+  const bank = await Bank.start()
+  vi.spyOn(bank.cluster.node(1).parts.repairs, "run").mockReturnValue(new Promise(() => {}))
+  for (const text of [
+    `CREATE MATERIALIZED VIEW ks.${MIXED}`,
+    "WAIT FOR VIEW ks.mixed USING CONSISTENCY QUORUM AND TIMEOUT 20s",
+  ])
+    expect(await bank.ask(1, text)).toBe("")
+})
+
+test("a serial read of totals names them when it times out", async () => {
+  const bank = await Bank.start()
+  await bank.prepare(ON)
+  await bank.createView("sums REFRESH ON COMMIT AS SELECT sum(v) AS total FROM ks.t WITH aggregation = 'totals'")
+  const choice = vi.spyOn(TotalsAttempt.prototype, "chooseReplicas").mockReturnValue(new Promise(() => {}))
+  const outcome = await bank.serial("SELECT total FROM ks.sums").finally(() => choice.mockRestore())
+  expect(outcome).toContain("waiting for replicas to count the rows of ks.sums")
 })

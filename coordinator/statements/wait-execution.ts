@@ -3,7 +3,7 @@ import { CONSISTENCY, ReadTimeoutError } from "../../cql/errors.ts"
 import type { ViewWaitPlan } from "../../cql/plan.ts"
 import type { Reply } from "../../cql/request.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { isAtomicView } from "../../data/atomic-views.ts"
+import { hasPlainEntries, isAtomicView } from "../../data/atomic-views.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { waitWithRepair } from "./repairing-wait.ts"
 
@@ -37,6 +37,8 @@ async function waitFor(
   const { viewJobs, transactions, metadata, clock } = deps
   if (repairsBase) await waitWithRepair(deps, view, isQuorum, deadlineMs)
   else await viewJobs.waitFor(view, deadlineMs - clock.monotonicMs(), isQuorum)
+  // That check needs every node. A wait for a quorum has never included it for other views.
+  if (isQuorum && !hasPlainEntries(view.descriptor)) return
   if (isAtomicView(view, metadata.current().schema) && !(await transactions.views.waitFor(view, deadlineMs))) {
     const message = `Materialized view ${view.keyspace}.${view.name} is built, but is still being checked for use in transactions`
     throw new ReadTimeoutError(CONSISTENCY.all, 0, 1, false, message)

@@ -87,7 +87,7 @@ export class Attempt implements Scope {
     ])
     this.#quorums.trace?.event("Transaction has locked its partitions")
     if (scanned.length > 0) await this.#preparation.waitForStages()
-    const result = await body.run(this)
+    const result = await (scanned.length > 0 ? this.#preparation.scanning(() => body.run(this)) : body.run(this))
     if (this.#encode !== null)
       await this.#computeWrites(this.#encode, this.#quorums.deps.coordinator.timestamps.nextMicros())
     await locks.acquireEntries(this.writes.viewPartitions)

@@ -9,6 +9,7 @@ import type { ReadyLocks } from "./ready-locks.ts"
 import type { ReadyViews } from "./ready-views.ts"
 import type { Source } from "./transaction.ts"
 import type { WritersTurns } from "./writers-turns.ts"
+import { isUnstored } from "../../data/view-totals.ts"
 
 /** A wait for stages ends this long before its transaction, so that the client gets its more exact error. */
 const MARGIN_MS = 1
@@ -23,7 +24,7 @@ export interface PreparationParts {
 export class ReadPreparation {
   /** As of the last `run`. */
   needs: ReadNeeds
-  /** What `run` is waiting for, or was at the deadline. */
+  /** What the transaction is waiting for, or was at the deadline. */
   awaited: string | null = null
   readonly deadlineMs: number
   readonly #parts: PreparationParts
@@ -56,6 +57,15 @@ export class ReadPreparation {
     await turns.outlast(this.needs.wholeTables)
     await this.waitForStages()
     return true
+  }
+
+  /** Runs the reads of a transaction that holds its tables. */
+  async scanning<T>(read: () => Promise<T> | T): Promise<T> {
+    const totals = [...this.needs.views].filter(isUnstored).map(shownFullName)
+    if (totals.length > 0) this.awaited = `replicas to count the rows of ${totals.join(", ")}`
+    const result = await read()
+    this.awaited = null
+    return result
   }
 
   /** It waits for all replicas, because a quorum can miss a stage's write on one of them. */
