@@ -44,6 +44,10 @@ export interface LogPosition {
   readonly offset: number
 }
 
+export function isBefore(a: LogPosition, b: LogPosition): boolean {
+  return a.segment !== b.segment ? a.segment < b.segment : a.offset < b.offset
+}
+
 /** Keeps a log segment from being recycled until released. */
 export interface SegmentHold {
   release(): void

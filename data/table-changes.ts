@@ -4,6 +4,7 @@
 // replay, which ends before anything can listen; expiry and purging; schema changes; and the entries of a secondary
 // index, which change together with their table.
 import type { Buffer } from "../runtime/pure.ts"
+import type { TokenRange } from "./topology.ts"
 
 /** A write to one partition. The object and the buffers that it returns are valid only during the call. */
 export interface PartitionWrite {
@@ -24,5 +25,5 @@ export interface PartitionWrite {
 export interface TableListener {
   written(write: PartitionWrite): void
   /** Rows appeared or vanished without a write: by streaming, TRUNCATE, DROP, a view scrub, cleanup or quarantine. */
-  anythingChanged(): void
+  anythingChanged(within?: readonly TokenRange[]): void
 }

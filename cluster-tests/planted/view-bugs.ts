@@ -83,7 +83,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
   {
     name: "dropped-under-overload",
     file: "coordinator/views/outbox/outbox.ts",
-    right: "this.overflow.spill(position.segment, record)",
+    right: "this.overflow.spill(position.segment, record, ++this.#lastVersion)",
     wrong: "return",
     test: ["coordinator/views/outbox/overflow.test.ts"],
   },

@@ -6,12 +6,17 @@ import { ViewSession } from "../simulated/view-session.ts"
 import { SCRUB_REQUEST, ScrubMessages } from "../../coordinator/requests/scrub-messages.ts"
 import { StageScan } from "../../coordinator/views/stages/stage-scan.ts"
 import { pass } from "../simulated/purging.ts"
+import { DirtyMarks } from "../../coordinator/views/stages/dirty-marks.ts"
+import { operate, untilMembers } from "../simulated/members.ts"
 
 const QUORUM = { consistency: CONSISTENCY.quorum }
 const JOIN = "SELECT g.name, count(*) AS n FROM t JOIN g ON g.id = t.a GROUP BY g.name WITH semantics = 'sql'"
 
-async function start(clause = "REFRESH ON COMMIT"): Promise<ViewSession> {
-  const session = await ViewSession.start(0, { sizes: DEFAULT_SIZES, warned() {} })
+async function start(
+  clause = "REFRESH ON COMMIT",
+  options: Parameters<typeof ViewSession.start>[1] = {},
+): Promise<ViewSession> {
+  const session = await ViewSession.start(0, { sizes: DEFAULT_SIZES, warned() {}, ...options })
   await session.run("CREATE TABLE k.g (id int PRIMARY KEY, name int)")
   for (const id of [0, 1, 2]) await session.run(`INSERT INTO k.g (id, name) VALUES (${id}, ${id})`)
   await session.run(`CREATE MATERIALIZED VIEW k.v ${clause} AS ${JOIN}`)
@@ -166,4 +171,53 @@ test.for(["REFRESH ON COMMIT", ""])("replicas that each missed a row of a join d
   }
   await cluster.sleep(15_000)
   expect(await session.rows("SELECT n FROM k.v", QUORUM)).toEqual([{ n: 1 }])
+})
+
+test.for(["QUORUM", "ALL"])("a wait at %s covers an earlier large deletion, but no later one", async (level) => {
+  const session = await ViewSession.start(0, { nodes: 1, sizes: { ...DEFAULT_SIZES, rowsPerChunk: 1 }, warned() {} }, 1)
+  await session.run("CREATE TABLE k.w (p int, c int, PRIMARY KEY (p, c))")
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT * FROM w PRIMARY KEY (c, p)")
+  for (const [p, length] of [100, 600].entries()) {
+    const inserts = Array.from({ length }, (_, c) => `INSERT INTO k.w (p, c) VALUES (${p}, ${c})`)
+    await session.run(`BEGIN UNLOGGED BATCH ${inserts.join(";")} APPLY BATCH`)
+  }
+  await session.run("WAIT FOR VIEW k.v")
+  const { cluster } = session
+  void session.send("DELETE FROM k.w WHERE p = 0")
+  await cluster.sleep(10)
+  const waiting = session.send(`WAIT FOR VIEW k.v USING CONSISTENCY ${level}`)
+  await cluster.sleep(10)
+  void session.send("DELETE FROM k.w WHERE p = 1")
+  await cluster.wait(waiting)
+  expect(cluster.node(1).store.deferredDeletionCount!()).toBe(1)
+  expect(await session.rows("SELECT * FROM k.v WHERE p = 0 ALLOW FILTERING")).toEqual([])
+})
+
+test("another view's count of omitted rows does not delay a wait", async () => {
+  const session = await start("")
+  await session.run("CREATE MATERIALIZED VIEW k.w AS SELECT id, 1 / name AS q FROM g PRIMARY KEY (q, id) WITH semantics = 'sql'")
+  await session.run("WAIT FOR ALL VIEWS IN k")
+  session.cluster.node(1).parts.omittedRows.stop()
+  await session.run("INSERT INTO k.g (id, name) VALUES (9, 0)")
+  await session.run("WAIT FOR VIEW k.v USING TIMEOUT 5s")
+  await expect(session.run("WAIT FOR VIEW k.w USING TIMEOUT 5s")).rejects.toThrow("is counting the omitted rows")
+})
+
+test("readers do not wait for a scan when a node joins", async () => {
+  const session = await start(undefined, {
+    nodes: 4,
+    configure: (node) => ({ tokensPerNode: 2, joinRing: node !== 4 }),
+  })
+  await writeAndRead(session, 1)
+  await session.run("WAIT FOR VIEW k.v")
+  const { cluster } = session
+  const scans = vi.spyOn(DirtyMarks.prototype, "takeBuckets")
+  onTestFinished(() => scans.mockRestore())
+  await operate(cluster, 4, "join")
+  await untilMembers(cluster, 4)
+  await writeAndRead(session, 2)
+  const [result] = Object.keys(cluster.node(1).parts.stages.reports())
+  const hasScanned = (node: number) =>
+    scans.mock.contexts.includes(cluster.node(node).parts.stages.of(Number(result))!.marks)
+  expect([1, 2, 3, 4].filter(hasScanned)).toEqual([4])
 })

@@ -201,6 +201,11 @@ export class ViewManager {
     return nodesLacking(this.#outbox, this.#options.metadata.current(), view, version)
   }
 
+  /** Returns the oldest version among the view's obligations that are only in the commit log, or Infinity. */
+  oldestInLog(view: TableId): number {
+    return this.#open ? this.#outbox.overflow.oldestVersion(view) : 0
+  }
+
   sending(views: readonly TableId[], version: number): () => boolean {
     const { self, liveness } = this.#options
     return sending(this.#outbox, views, version, (node) => node === self || liveness.isAlive(node))

@@ -4,11 +4,10 @@
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
 import { itemClusteringSize } from "../../data/clustering-size.ts"
-import type { LogPosition } from "../../data/local-store.ts"
+import { type LogPosition, isBefore } from "../../data/local-store.ts"
 import { MUTATION_VERSION } from "../../data/mutation.ts"
 import { FLAG, itemFlags } from "../../data/row-format.ts"
 import type { TableId } from "../../data/schema.ts"
-import { isBefore } from "../log/commit-log-sync.ts"
 import { UnknownTableError } from "../directory/errors.ts"
 import { applyIndexEntries } from "./index-entries.ts"
 import {

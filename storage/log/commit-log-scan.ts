@@ -14,7 +14,7 @@
 import { Buffer } from "../../runtime/pure.ts"
 import { type Disk, syncDirectory, syncFile } from "../../runtime/disk.ts"
 import { CorruptionError } from "../../data/bytes.ts"
-import type { LogPosition } from "../../data/local-store.ts"
+import { type LogPosition, isBefore } from "../../data/local-store.ts"
 import {
   CHUNK_HEADER_BYTES,
   SEGMENT_HEADER_BYTES,
@@ -27,7 +27,6 @@ import {
   segmentOfName,
   syncedThroughOf,
 } from "./commit-log-format.ts"
-import { isBefore } from "./commit-log-sync.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
 import { CorruptFileError } from "../directory/errors.ts"
 

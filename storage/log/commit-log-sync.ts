@@ -12,7 +12,7 @@
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import type { Disk, DiskError, WriteFile } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import type { LogPosition } from "../../data/local-store.ts"
+import { type LogPosition, isBefore } from "../../data/local-store.ts"
 import { SEGMENT_HEADER_BYTES, chunkEnd } from "./commit-log-format.ts"
 import type { Segment } from "./commit-log-segments.ts"
 import { CommitLogError, CorruptFileError } from "../directory/errors.ts"
@@ -43,10 +43,6 @@ interface Waiter {
   /** True if no response depends on this waiter, so that it keeps waiting when a failure is ignored. */
   readonly outlastsFailures: boolean
   readonly isUrgent: boolean
-}
-
-export function isBefore(a: LogPosition, b: LogPosition): boolean {
-  return a.segment !== b.segment ? a.segment < b.segment : a.offset < b.offset
 }
 
 export class LogSync {

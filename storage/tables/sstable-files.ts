@@ -5,9 +5,8 @@
 // 2. Change the manifest (`commit`). This is the point of no return.
 // 3. Replace the old files with the new ones in memory. This must not fail.
 // 4. Remove obsolete files and commit log segments. Failures are reported and retried (removals.ts, Flushes.recycle).
-import type { LogPosition } from "../../data/local-store.ts"
+import { type LogPosition, isBefore } from "../../data/local-store.ts"
 import { syncDirectory } from "../../runtime/disk.ts"
-import { isBefore } from "../log/commit-log-sync.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { TableId } from "../../data/schema.ts"
 import { sstablePath } from "../directory/data-directory.ts"

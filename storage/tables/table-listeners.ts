@@ -7,6 +7,7 @@ import type { PartitionWrite, TableListener } from "../../data/table-changes.ts"
 import { MUTATION_KEY_AT, MUTATION_TOKEN_AT, hasPartitionDeletion, itemsAt, keyEnd } from "../merge/mutation-layout.ts"
 import { visitTimes } from "../../data/row-times.ts"
 import { toNumber } from "../../data/timestamp.ts"
+import type { TokenRange } from "../../data/topology.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 
@@ -27,8 +28,8 @@ export class TableListeners implements PartitionWrite {
     this.#bytes = NO_BYTES
   }
 
-  anythingChanged(): void {
-    for (const listener of this.all) listener.anythingChanged()
+  anythingChanged(within?: readonly TokenRange[]): void {
+    for (const listener of this.all) listener.anythingChanged(within)
   }
 
   get tokenHigh(): number {

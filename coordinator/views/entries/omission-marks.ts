@@ -12,12 +12,14 @@ import { holdsFailure } from "./omission.ts"
 export class OmissionMarks {
   /** The number of marks since the node started. */
   version = 0
+  /** By view, the version of its latest mark. */
+  readonly latest = new Map<TableId, number>()
   onMark: () => void = () => undefined
   #buckets = new Map<TableId, Set<number>>()
 
   mark(view: TableId, bucket: number): void {
     this.#buckets.set(view, (this.#buckets.get(view) ?? new Set<number>()).add(bucket))
-    this.version++
+    this.latest.set(view, ++this.version)
     this.onMark()
   }
 

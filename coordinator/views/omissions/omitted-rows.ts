@@ -15,6 +15,7 @@ import { Checkpoints } from "../state/checkpoints.ts"
 import { refreshedAt } from "../state/view-state.ts"
 import { type BucketCount, type CountDeps, type ReplicaCounts, countBucket } from "./count-bucket.ts"
 import { type OmissionReportDeps, OmissionReports } from "./omission-reports.ts"
+import { maxOf } from "../../../data/arrays.ts"
 
 const RETRY_MS = 1000
 const POLL_MS = 10
@@ -58,6 +59,11 @@ export class OmittedRows {
 
   get progress(): CountProgress {
     return { marked: this.#deps.omissions.version, counted: this.#counted }
+  }
+
+  progressOf(views: readonly TableId[]): CountProgress {
+    const versions = views.map((id) => this.#deps.omissions.latest.get(id) ?? 0)
+    return { marked: maxOf(versions, 0), counted: this.#counted }
   }
 
   start(): void {
@@ -115,6 +121,7 @@ export class OmittedRows {
     await allDurable(this.#deps.store)
     await this.#save()
     this.#counted = version
+    for (const [view, latest] of omissions.latest) if (latest <= version) omissions.latest.delete(view)
   }
 
   /** Scans the buckets that are marked or have an expired cell, and returns the sum of all. */

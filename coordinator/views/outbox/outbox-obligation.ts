@@ -49,7 +49,7 @@ export class Obligation {
   /** The view builder's callback, called when the obligation completes. */
   onDone: (() => void) | null = null
   #state: State = STATE.unresolved
-  readonly #firstVersion: number
+  #firstVersion: number
   /**
    * By replica, the newest earlier version that it has acknowledged. The obligation of a row that changes constantly
    * may never complete, and this records that its replicas are keeping up nevertheless.
@@ -77,6 +77,10 @@ export class Obligation {
   get oldestUnacknowledged(): number {
     if (this.#earlier === null) return this.#firstVersion
     return Math.max(this.#firstVersion, 1 + minOf(this.owners.map((owner) => this.versionAt(owner))))
+  }
+  /** Records that it also delivers a record from the commit log, which had this version or a later one. */
+  standsFor(version: number): void {
+    this.#firstVersion = Math.min(this.#firstVersion, version)
   }
   /** Records that the target has acknowledged an outdated version of the row. That does not complete the obligation. */
   noteEarlier(target: number, version: number): void {

@@ -221,7 +221,8 @@ export class Outbox {
     const name = nameOf(record)
     const partial = this.#partials.take(record)
     // Replacing an existing obligation takes no extra memory, so it is allowed even at the limit.
-    if (this.#load >= this.#maxOpen && !this.#byName.has(name)) this.overflow.spill(position.segment, record)
+    if (this.#load >= this.#maxOpen && !this.#byName.has(name))
+      this.overflow.spill(position.segment, record, ++this.#lastVersion)
     else {
       // If anything has overflowed, an earlier update of this row may be unsent, and the replicas need the whole entry.
       const obligation = this.#upsert(name, record, this.overflow.size === 0 ? partial : null)
@@ -242,16 +243,17 @@ export class Outbox {
    * exists.
    */
   addSegment(segment: number): void {
-    this.overflow.spill(segment, null)
+    this.overflow.spill(segment, null, ++this.#lastVersion)
   }
 
   /**
    * Adds an obligation from a segment that is being read back, unless the outbox already has one for the same view key.
    */
-  #addAgain(bytes: Uint8Array, position: LogPosition): void {
+  #addAgain(bytes: Uint8Array, position: LogPosition, sinceVersion: number): void {
     const record = this.#recovered(bytes)
     const name = nameOf(record)
     if (!this.#byName.has(name)) this.#holds.keep(this.#upsert(name, record), position)
+    this.#byName.get(name)?.standsFor(sinceVersion)
     this.times.readBack(this.#lastVersion)
   }
 
@@ -276,7 +278,7 @@ export class Outbox {
     const { liveness } = this.#options
     this.overflow.readNext(
       (node) => liveness.isAlive(node),
-      (bytes, position) => this.#addAgain(bytes, position),
+      (bytes, position, sinceVersion) => this.#addAgain(bytes, position, sinceVersion),
       () => this.#readBackOverflow(),
     )
   }

@@ -5,8 +5,8 @@
 //   parked   all live replicas have acknowledged them; the others are down, possibly for a long time
 //
 // When the outbox has room, it reads back the oldest segment that has unsent obligations, or parked ones for a replica
-// that is up again. All obligations in that segment become pending again, even those completed long ago. That is
-// harmless, because view updates are idempotent. Parked obligations are read back at the rate limit for catching up.
+// that is up again. All its obligations for the views concerned become pending again, even those completed long ago. That
+// is harmless, because view updates are idempotent. Parked obligations are read back at the rate limit for catching up.
 //
 // When too many segments are held, one that has only parked obligations is collapsed: the token buckets of its base
 // rows are marked dirty, so that they are repaired later (dirty-ranges.ts), and the segment is released.
@@ -28,8 +28,12 @@ import type { DirtyRanges } from "./dirty-ranges.ts"
 import { checkObligation, keyEndOf, keyStart, viewOf } from "../entries/obligation.ts"
 import type { Obligation } from "./outbox-obligation.ts"
 import { type Levels, type ViewQuorums, WAITING_LEVELS, hasLevel } from "./view-quorums.ts"
+import { asBuffer } from "../../../data/bytes.ts"
 
 const READ_BACK_CHUNK = 250
+
+/** `sinceVersion` is the oldest outbox version that the record may stand for. */
+type Take = (bytes: Uint8Array, position: LogPosition, sinceVersion: number) => void
 
 /** The limits on the backlog that is kept for replicas that are down, and on the rate at which they catch up. */
 export interface BacklogPolicy {
@@ -51,7 +55,9 @@ interface SpilledSegment {
   readonly targets: Set<number>
   /** For each view, the levels that some obligation has not met, by base token bucket. */
   readonly unmet: Map<TableId, Uint16Array>
-  /** Whether the segment has obligations from before a restart that `unmet` does not cover. */
+  /** For each view, the lowest outbox version among its obligations. */
+  readonly oldest: Map<TableId, number>
+  /** Whether the segment has obligations from before a restart, which `unmet` and `oldest` do not cover. */
   isUnexamined: boolean
 }
 
@@ -98,31 +104,34 @@ export class Overflow {
     )
   }
 
-  /** Whether the node may lack an obligation that is only in the log. */
-  mayWaitFor(node: number): boolean {
-    return [this.#reading, ...this.#segments.values()].some(
-      (spilled) => spilled !== null && (spilled.hasUnsent || spilled.targets.has(node)),
-    )
+  /** Returns the oldest version of the view that is only in the log, and that `node` (or any) may lack, or Infinity. */
+  oldestVersion(view: TableId, node?: number): number {
+    let oldest = Infinity
+    for (const spilled of [this.#reading, ...this.#segments.values()])
+      if (spilled !== null && (node === undefined || spilled.hasUnsent || spilled.targets.has(node)))
+        oldest = Math.min(oldest, oldestIn(spilled, view))
+    return oldest
   }
 
   /** Records that the outbox had no room for an obligation in this segment. Null stands for all that it has. */
-  spill(segment: number, record: Buffer | null): void {
+  spill(segment: number, record: Buffer | null, version: number): void {
     const spilled = this.#at(segment)
     spilled.hasUnsent = true
     spilled.unsentCount++
     if (record === null) spilled.isUnexamined = true
-    else this.#noteUnmet(spilled, record, [])
+    else this.#note(spilled, record, version, [])
   }
 
   /** Records an obligation in this segment that is pending only for replicas that are down. */
-  park(segment: number, { bytes, missing, acknowledged }: Obligation): void {
+  park(segment: number, { bytes, missing, acknowledged, oldestUnacknowledged }: Obligation): void {
     assert(missing.length > 0, "a parked obligation waits for some replica")
     const spilled = this.#at(segment)
     for (const target of missing) spilled.targets.add(target)
-    this.#noteUnmet(spilled, bytes, acknowledged)
+    this.#note(spilled, bytes, oldestUnacknowledged, acknowledged)
   }
 
-  #noteUnmet({ unmet }: SpilledSegment, record: Buffer, acknowledged: readonly number[]): void {
+  #note({ unmet, oldest }: SpilledSegment, record: Buffer, version: number, acknowledged: readonly number[]): void {
+    lower(oldest, viewOf(record), version)
     addLevels(unmet, viewOf(record), baseBucketOf(record), this.#backlog.quorums.unmetLevels(record, acknowledged))
   }
 
@@ -139,11 +148,7 @@ export class Overflow {
    * releases the segment and calls `onDone`. If the read fails, the segment stays registered. Does nothing while
    * another segment is being read.
    */
-  readNext(
-    isAlive: (node: number) => boolean,
-    take: (bytes: Uint8Array, position: LogPosition) => void,
-    onDone: () => void,
-  ): void {
+  readNext(isAlive: (node: number) => boolean, take: Take, onDone: () => void): void {
     if (this.#reading !== null) return
     for (const [segment, spilled] of this.#segments) {
       if (!spilled.hasUnsent && !someAlive(spilled.targets, isAlive)) continue
@@ -186,20 +191,21 @@ export class Overflow {
     )
   }
 
-  async #readBack(
-    segment: number,
-    { hasUnsent }: SpilledSegment,
-    take: (bytes: Uint8Array, position: LogPosition) => void,
-  ): Promise<void> {
+  async #readBack(segment: number, spilled: SpilledSegment, take: Take): Promise<void> {
     const position = { segment, offset: 0 }
+    const visit = (bytes: Uint8Array): void => {
+      checkObligation(asBuffer(bytes))
+      const oldest = oldestIn(spilled, viewOf(asBuffer(bytes)))
+      if (oldest < Infinity) take(bytes, position, oldest)
+    }
     // Live replicas are waiting for unsent obligations, so the catch-up rate limit does not apply to them.
-    if (hasUnsent) return this.#store().obligationsIn(segment, (bytes) => take(bytes, position))
+    if (spilled.hasUnsent) return this.#store().obligationsIn(segment, visit)
     const found: Uint8Array[] = []
     await this.#store().obligationsIn(segment, (bytes) => found.push(bytes))
     for (let at = 0; at < found.length; at += READ_BACK_CHUNK) {
       const some = found.slice(at, at + READ_BACK_CHUNK)
       await this.#backlog.rateLimiter.take(some.length)
-      for (const bytes of some) take(bytes, position)
+      for (const bytes of some) visit(bytes)
     }
   }
 
@@ -239,6 +245,7 @@ export class Overflow {
         hasUnsent: false,
         targets: new Set(),
         unmet: new Map(),
+        oldest: new Map(),
         isUnexamined: false,
       }
       this.#segments.set(segment, spilled)
@@ -258,11 +265,20 @@ export class Overflow {
     again.unsentCount += spilled.unsentCount
     again.hasUnsent = again.hasUnsent || spilled.hasUnsent
     for (const target of spilled.targets) again.targets.add(target)
+    for (const [view, version] of spilled.oldest) lower(again.oldest, view, version)
     again.isUnexamined ||= spilled.isUnexamined
     for (const [view, byBucket] of spilled.unmet)
       byBucket.forEach((levels, bucket) => addLevels(again.unmet, view, bucket, levels))
     spilled.hold.release()
   }
+}
+
+function oldestIn({ isUnexamined, oldest }: SpilledSegment, view: TableId): number {
+  return isUnexamined ? 0 : (oldest.get(view) ?? Infinity)
+}
+
+function lower(versions: Map<TableId, number>, view: TableId, version: number): void {
+  versions.set(view, Math.min(version, versions.get(view) ?? Infinity))
 }
 
 function baseBucketOf(record: Buffer): number {

@@ -55,3 +55,20 @@ test("every replica may lack the obligations of a segment that has not been read
   setting.outbox.addSegment(setting.store.append(1).segment)
   expect(lacking(setting, 0)).toEqual([1, 2, 3])
 })
+
+test("neither later obligations nor another view's count, in the commit log or read back from it", async () => {
+  const setting = start("1", 8)
+  setting.add("x")
+  const version = setting.outbox.lastVersion
+  setting.acknowledge(await send(setting))
+  for (let count = 0; count < 20; count++) setting.add(`x${count}`)
+  const { outbox, metadata } = setting
+  expect([outbox.overflow.size, lacking(setting, version)]).toEqual([12, []])
+  expect(nodesLacking(outbox, metadata.snapshot, { ...metadata.view, id: 7 }, outbox.lastVersion)).toEqual([])
+  for (let round = 0; round < 10; round++) {
+    const sent = await send(setting)
+    expect(lacking(setting, version)).toEqual([])
+    setting.acknowledge(sent)
+  }
+  expect(outbox.size).toBe(0)
+})

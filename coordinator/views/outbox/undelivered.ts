@@ -9,14 +9,14 @@ import type { Obligation } from "./outbox-obligation.ts"
 
 /** Returns the nodes that have not acknowledged all of the view's obligations up to the outbox version `version`. */
 export function nodesLacking(outbox: Outbox, snapshot: Snapshot, view: TableSchema, version: number): number[] {
-  const lacking = new Set(ownersOf(snapshot, view.keyspace).filter((node) => outbox.overflow.mayWaitFor(node)))
-  // An old obligation gets a new version when it is read back from the commit log.
-  const upTo = Math.max(version, outbox.times.readBackUpTo)
+  const lacking = new Set(
+    ownersOf(snapshot, view.keyspace).filter((node) => outbox.overflow.oldestVersion(view.id, node) <= version),
+  )
   for (const obligation of outbox.obligations) {
     const { bytes } = obligation
-    if (viewOf(bytes) !== view.id || obligation.oldestUnacknowledged > upTo) continue
+    if (viewOf(bytes) !== view.id || obligation.oldestUnacknowledged > version) continue
     for (const owner of snapshot.placement(view.keyspace, tokenHighOf(bytes), tokenLowOf(bytes)).write)
-      if (obligation.versionAt(owner) < Math.min(obligation.version, upTo)) lacking.add(owner)
+      if (obligation.versionAt(owner) < Math.min(obligation.version, version)) lacking.add(owner)
   }
   return [...lacking]
 }
@@ -32,7 +32,8 @@ export function sending(
     !each.isOpen ||
     each.oldestUnacknowledged > version ||
     (!each.isUnresolved && each.missing.every((node) => !isAlive(node) || each.versionAt(node) >= version))
-  const open = [...outbox.obligations].filter(({ bytes }) => views.includes(viewOf(bytes)))
+  const open: Obligation[] = []
+  for (const each of outbox.obligations) if (views.includes(viewOf(each.bytes))) open.push(each)
   return () => {
     while (open.length > 0 && isSent(open.at(-1) as Obligation)) open.pop()
     return open.length > 0

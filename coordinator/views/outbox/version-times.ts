@@ -10,10 +10,6 @@ export class VersionTimes {
   #readBackUpTo = 0
   #nothingInLogMs: number | null = null
 
-  get readBackUpTo(): number {
-    return this.#readBackUpTo
-  }
-
   /** Notes that versions up to this one may belong to records read back from the commit log, whose age is unknown. */
   readBack(version: number): void {
     this.#readBackUpTo = version

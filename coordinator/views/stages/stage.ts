@@ -9,7 +9,7 @@ import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { FULL_RANGE, commonRange } from "../../../data/token.ts"
 import type { TokenRange } from "../../../data/topology.ts"
 import { buildStatus } from "../../cluster/build-status.ts"
-import { ALL_BUCKETS, partsWithin } from "../../cluster/ring-buckets.ts"
+import { ALL_BUCKETS, type Buckets, bucketsTouching, partsWithin } from "../../cluster/ring-buckets.ts"
 import { chainOf } from "../../cluster/view-chain.ts"
 import { jobId } from "../../cluster/view-jobs.ts"
 import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
@@ -19,7 +19,7 @@ import { DAY_MS } from "./clock-phases.ts"
 import { DirtyMarks } from "./dirty-marks.ts"
 import { ExpiryTimers, type SavedTimers } from "./expiry-timers.ts"
 import { runGroupBatch } from "./group-batch.ts"
-import { type GroupId, groupId, rangeId } from "./group-id.ts"
+import { type GroupId, groupId, rangeId, rangeIn } from "./group-id.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { StageClaims } from "./stage-claims.ts"
 import { type StageDeps, isLive, msOf, secondsOf } from "./stage-deps.ts"
@@ -33,6 +33,7 @@ import type { StageParts } from "./stage-parts.ts"
 import { StageVoter } from "./stage-voter.ts"
 import type { PartitionWrite } from "../../../data/table-changes.ts"
 import { resultWithin } from "../../../runtime/clock.ts"
+import { differenceOf, unionOf } from "../../../data/range-set.ts"
 
 /** Batches begin at multiples of this, so that a steady stream of marks is not taken one at a time. */
 const BATCH_INTERVAL_MS = 10
@@ -159,6 +160,17 @@ export class Stage implements StageParts {
     }
   }
 
+  /** Returns the work of a successor with other token ranges. A marked range may have been split. */
+  workWithin(ranges: readonly TokenRange[]): PendingWork {
+    const { ids, buckets } = this.marks
+    const gained = differenceOf(ranges, this.#ranges)
+    return {
+      ...this.pendingWork,
+      groups: ids.filter((id) => rangeIn(id) === null),
+      buckets: (buckets | bucketsIn(gained) | bucketsIn(ids.flatMap((id) => rangeIn(id) ?? []))).toString(16),
+    }
+  }
+
   /** Follows the builds and the clock. The first call may pass the work that was pending with the same stored rows. */
   tick(resumed?: PendingWork): void {
     const {
@@ -238,7 +250,7 @@ export class Stage implements StageParts {
         for (const clustering of (depth === 0 ? null : write.clusterings()) ?? [NO_PREFIX])
           mark(groupId(key, clustering, depth), write)
       },
-      anythingChanged: () => this.#markEverything(),
+      anythingChanged: (within) => (within === undefined ? this.#markEverything() : this.#markRanges(within)),
     })
     this.#listeners.push(remove)
   }
@@ -253,6 +265,13 @@ export class Stage implements StageParts {
     for (const id of groups) marks.inputChanged(id)
     for (const { key, prefix } of claims.of(pages.result.id).abandonedIn(pages.result, extentOfRange(FULL_RANGE)))
       marks.resultChanged(groupId(key, prefix, depth))
+  }
+
+  #markRanges(ranges: readonly TokenRange[]): void {
+    this.pages.inputChanges++
+    this.marks.watches.touchAll()
+    const buckets = bucketsIn(ranges)
+    if (buckets !== 0n) this.marks.markBuckets(buckets)
   }
 
   #markEverything(number?: number): void {
@@ -334,4 +353,8 @@ export class Stage implements StageParts {
       })
     }
   }
+}
+
+function bucketsIn(ranges: readonly TokenRange[]): Buckets {
+  return unionOf(ranges).reduce((all, range) => all | bucketsTouching(range), 0n)
 }

@@ -1,9 +1,9 @@
 // The stages of one node. A stage keeps a hidden result table equal to the SELECT of a view that is computed when read,
 // so that other views can be defined on it (docs/internals/stages.md).
 //
-// A stage begins by comparing everything. It is therefore simply replaced when its tables are altered or truncated, or
-// this node's token ranges change. Only its claims (stage-claims.ts) outlast it. After a clean restart, it resumes
-// from a checkpoint instead (../restart-checkpoint.ts).
+// A stage begins by comparing everything. It is therefore simply replaced when its tables are altered or truncated. Only
+// its claims (stage-claims.ts) outlast it. When this node's token ranges change, it passes its work to its successor.
+// After a clean restart, it resumes from a checkpoint (../restart-checkpoint.ts).
 import type { TableDescriptor, TableId, TableSchema } from "../../../data/schema.ts"
 import { collectFromTables, memoized } from "../../../data/schema-changes.ts"
 import { rootsOf } from "../../../data/stages.ts"
@@ -65,6 +65,8 @@ interface RunningStage {
   readonly stage: Stage
   /** A hash of what must stay the same while the stage runs. */
   readonly signature: string
+  /** The part of that which describes the tables. */
+  readonly tables: string
   readonly instance: string
 }
 
@@ -221,11 +223,19 @@ export class Stages {
       snapshot.truncationEpoch(id),
     ])
     const signature = md5(canonicalJson([ranges, tables, sizes.stageMarkBytes])).toString("hex")
-    if (this.#running.get(result.id)?.signature === signature) return
-    this.of(result.id)?.stop()
+    const before = this.#running.get(result.id)
+    if (before?.signature === signature) return
+    before?.stage.stop()
     const stage = new Stage(this.#deps, this.#claims, result, source, ranges)
-    this.#running.set(result.id, { stage, signature, instance: `${incarnation} ${snapshot.epoch}` })
+    this.#running.set(result.id, {
+      stage,
+      signature,
+      tables: tables.join(),
+      instance: `${incarnation} ${snapshot.epoch}`,
+    })
     if (saved?.signature === signature) stage.tick(saved)
+    else if (before?.tables === tables.join() && before.stage.phase === "running")
+      stage.tick(before.stage.workWithin(ranges))
   }
 
   #keepOnly(results: readonly TableSchema[]): void {

@@ -5,28 +5,46 @@ import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 import type { CountProgress } from "../omissions/omitted-rows.ts"
 import type { ViewBacklog } from "../outbox/backlog.ts"
-import { DIRTY, PENDING, type Step, type StepState, type WaitDeps } from "./step.ts"
+import { DIRTY, PENDING, type Step, type StepState, type WaitDeps, isDeleting, oldestDeletion } from "./step.ts"
+import type { LogPosition } from "../../../data/local-store.ts"
 
 /** A part of the node's report (jobs/node-reports.ts). Serialized as JSON; property names are part of the format. */
 export interface BacklogReport {
   readonly incarnation: number
   /** The latest version that the node's outbox has assigned to a pending view update (`Outbox.lastVersion`). */
   readonly lastVersion: number
-  readonly views: Readonly<Record<TableId, ViewBacklog>>
+  readonly views: Readonly<Record<TableId, ViewBacklog & { readonly log?: LoggedBacklog }>>
   /** How far the node has counted the rows that views omit. Older releases omit it. */
   readonly omissions?: CountProgress
+}
+
+/** The view's own part of `inLog`. Releases before 0.6.0 omit it. */
+interface LoggedBacklog {
+  readonly end: LogPosition
+  readonly oldestDeletion: LogPosition | null
+  readonly oldestVersion: number | null
 }
 
 export type AskBacklog = (node: number, views: readonly TableId[]) => Promise<BacklogReport | null>
 
 export function backlogReport(
-  { incarnation, metadata, views, omittedRows }: WaitDeps,
+  { incarnation, metadata, store, views, omittedRows }: WaitDeps,
   ids: readonly TableId[],
 ): BacklogReport {
   const [backlogOf, { schema }] = [views.backlogs(), metadata.current()]
-  const backlogs = ids.flatMap((id) => schema.tableById(id) ?? []).map((view) => [view.id, backlogOf(view)])
+  const backlogs = ids
+    .flatMap((id) => schema.tableById(id) ?? [])
+    .map((view) => {
+      const oldest = views.oldestInLog(view.id)
+      const log: LoggedBacklog = {
+        end: store.lastPosition(),
+        oldestDeletion: oldestDeletion(store, view),
+        oldestVersion: oldest === Infinity ? null : oldest,
+      }
+      return [view.id, { ...backlogOf(view), log }]
+    })
   const { lastVersion } = views
-  return { incarnation, lastVersion, views: Object.fromEntries(backlogs), omissions: omittedRows.progress }
+  return { incarnation, lastVersion, views: Object.fromEntries(backlogs), omissions: omittedRows.progressOf(ids) }
 }
 
 export function backlogStep({ scrubber }: WaitDeps, askBacklog: AskBacklog, views: readonly TableSchema[]): Step {
@@ -34,7 +52,10 @@ export function backlogStep({ scrubber }: WaitDeps, askBacklog: AskBacklog, view
   const nodes = new Map<number, { readonly first: BacklogReport; drains: Drain[] }>()
   return {
     async ask(node): Promise<StepState | null> {
-      const report = await askBacklog(node, ids)
+      const report = await askBacklog(
+        node,
+        views.map(({ id }) => id),
+      )
       let own = nodes.get(node)
       if (report === null) return (own?.drains ?? ids).length === 0 ? { obstacle: null } : null
       // Versions and counts start again with the node.
@@ -53,6 +74,7 @@ export function backlogStep({ scrubber }: WaitDeps, askBacklog: AskBacklog, view
 /** Follows one view's backlog on one node. */
 class Drain {
   readonly view: TableId
+  #upToPosition: LogPosition | null = null
   #upToVersion: number | null = null
   /** The node's last claim on dirty ranges when those obligations were gone. Each repair begins with a claim. */
   #claimBefore: number | null = null
@@ -63,13 +85,15 @@ class Drain {
 
   hasEnded({ views, lastVersion }: BacklogReport): boolean {
     const backlog = views[this.view]
-    // Obligations that are only in the commit log get their versions when they are read back.
-    if (backlog === undefined || backlog.inLog > 0) {
+    if (backlog === undefined) return false
+    const { log, inLog } = backlog
+    // Some earlier writes have no versions yet.
+    if (log === undefined ? inLog > 0 : isDeleting(log.oldestDeletion, (this.#upToPosition ??= log.end))) {
       this.#upToVersion = null
       return false
     }
     this.#upToVersion ??= lastVersion
-    if ((backlog.oldestVersion ?? Infinity) <= this.#upToVersion) return false
+    if (Math.min(backlog.oldestVersion ?? Infinity, log?.oldestVersion ?? Infinity) <= this.#upToVersion) return false
     this.#claimBefore ??= backlog.lastClaim ?? Infinity
     return backlog.dirtyBuckets === 0 || (backlog.lastScrubbedClaim ?? 0) > this.#claimBefore
   }

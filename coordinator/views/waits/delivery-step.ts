@@ -1,19 +1,26 @@
 // The step in which base replicas deliver the view updates that they have.
 import type { TableId, TableSchema } from "../../../data/schema.ts"
-import { resultWithin } from "../../../runtime/clock.ts"
-import type { Ticket } from "../stages/stages.ts"
 import type { Broadcast } from "../state/broadcast.ts"
-import { DIRTY, PENDING, type Step, type StepState, type WaitDeps } from "./step.ts"
+import { DIRTY, PENDING, type Step, type StepState, type WaitDeps, isDeleting, oldestDeletion } from "./step.ts"
+import type { LogPosition } from "../../../data/local-store.ts"
 
 const POLL_MS = 2
 
-/** This and the next type are serialized as JSON; property names are part of the format. */
+/** Only the node that issues it reads it. This and the next types are serialized as JSON. */
+interface Ticket {
+  readonly instance: string
+  /** The end of the commit log at the first request. */
+  readonly position: LogPosition
+  /** The outbox version once the large deletions up to there had their obligations. */
+  readonly number: number | null
+}
+
 export interface DeliveryRequest {
   readonly view: TableId
   /** More views. Releases before 0.6.0 ignore them, and respond at once. */
   readonly others?: readonly TableId[]
   readonly holdMs?: number
-  /** Names an outbox version. A node without a valid ticket issues one for its current obligations. */
+  /** A node without a valid ticket issues one for its current obligations. */
   readonly ticket: Ticket | null
 }
 
@@ -44,13 +51,14 @@ export async function serveDelivery(deps: WaitDeps, request: DeliveryRequest): P
   const unknown = { ticket: null, obstacle: "does not know the view" }
   if (known().length < ids.length) return unknown
   const [instance, untilMs] = [String(incarnation), clock.monotonicMs() + holdMs]
-  let ticket = request.ticket?.instance === instance ? request.ticket : null
-  // A large deletion gets its obligations after it has been acknowledged.
-  const deletions = ticket ? [] : known().flatMap(({ view }) => store.rows?.unreported(view?.baseTable ?? 0) ?? [])
-  if (deletions.length > 0 && (await resultWithin(clock, holdMs, Promise.all(deletions), null)) === null)
-    return { ticket, obstacle: PENDING }
-  ticket ??= { instance, number: views.lastVersion }
-  const { number } = ticket
+  const given =
+    request.ticket?.instance === instance ? request.ticket : { instance, position: store.lastPosition(), number: null }
+  while (known().some((view) => isDeleting(oldestDeletion(store, view), given.position))) {
+    if (clock.monotonicMs() >= untilMs) return { ticket: given, obstacle: PENDING }
+    await clock.sleep(POLL_MS)
+  }
+  const number = given.number ?? views.lastVersion
+  const ticket = { ...given, number }
   for (const isSending = views.sending(ids, number); isSending() && clock.monotonicMs() < untilMs;)
     await clock.sleep(POLL_MS)
   const tables = known()

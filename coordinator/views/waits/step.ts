@@ -1,11 +1,12 @@
 // A step of a wait covers one stage, or the views that follow the same stages. Each node finishes it on its own.
-import type { LocalStore } from "../../../data/local-store.ts"
+import { type LocalStore, type LogPosition, isBefore } from "../../../data/local-store.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import type { OmittedRows } from "../omissions/omitted-rows.ts"
 import type { Scrubber } from "../scrub/scrubber.ts"
 import type { Stages } from "../stages/stages.ts"
 import type { BroadcastDeps } from "../state/broadcast.ts"
 import type { ViewManager } from "../view-manager.ts"
+import type { TableSchema } from "../../../data/schema.ts"
 
 export interface WaitDeps extends BroadcastDeps {
   readonly incarnation: number
@@ -32,3 +33,12 @@ export interface Step {
 
 export const PENDING = "has pending updates"
 export const DIRTY = "has dirty ranges"
+
+/** A large deletion gets its obligations after it has been acknowledged. */
+export function oldestDeletion(store: LocalStore, { view }: TableSchema): LogPosition | null {
+  return view && (store.rows?.oldestUnreported(view.baseTable) ?? null)
+}
+
+export function isDeleting(oldest: LogPosition | null, upTo: LogPosition): boolean {
+  return oldest !== null && !isBefore(upTo, oldest)
+}
