@@ -195,7 +195,9 @@ test.for(["QUORUM", "ALL"])("a wait at %s covers an earlier large deletion, but 
 
 test("another view's count of omitted rows does not delay a wait", async () => {
   const session = await start("")
-  await session.run("CREATE MATERIALIZED VIEW k.w AS SELECT id, 1 / name AS q FROM g PRIMARY KEY (q, id) WITH semantics = 'sql'")
+  await session.run(
+    "CREATE MATERIALIZED VIEW k.w AS SELECT id, 1 / name AS q FROM g PRIMARY KEY (q, id) WITH semantics = 'sql'",
+  )
   await session.run("WAIT FOR ALL VIEWS IN k")
   session.cluster.node(1).parts.omittedRows.stop()
   await session.run("INSERT INTO k.g (id, name) VALUES (9, 0)")

@@ -4,6 +4,10 @@
 import type { Clock } from "../../../runtime/clock.ts"
 import type { ChainWait } from "./chain-wait.ts"
 
+/** A wait with this many callers is followed by an equally long rest, so that stages get larger batches. */
+const BUSY_CALLERS = 4
+const MAX_REST_MS = 100
+
 type Wait = Pick<ChainWait, "run" | "cause">
 type Caller = PromiseWithResolvers<string | null>
 
@@ -49,12 +53,14 @@ export class SharedWaits {
     while (queue.next.size > 0) {
       const callers = (queue.running = queue.next)
       queue.next = new Set()
+      const [startMs, isShared] = [this.#clock.monotonicMs(), callers.size >= BUSY_CALLERS]
       try {
         queue.wait = create()
         const running = queue.wait.run(() => callers.size > 0)
         // A wait whose callers have all timed out must not hold up the next.
         await Promise.race([running, Promise.allSettled([...callers].map(({ promise }) => promise))])
         for (const { resolve } of callers) resolve(null)
+        if (isShared) await this.#clock.sleep(Math.min(this.#clock.monotonicMs() - startMs, MAX_REST_MS))
       } catch (error) {
         for (const { reject } of callers) reject(error)
       }
