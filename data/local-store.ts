@@ -391,6 +391,8 @@ export interface LocalStore {
   obligationsTaken(derive: Derive): void
   /** Returns the number of deferred deletions: large deletions whose view updates are not all derived yet. */
   deferredDeletionCount?(table?: TableId): number
+  /** Returns their positions in the commit log. */
+  deferredDeletions?(table: TableId): LogPosition[]
   /** Whether the partition has a deferred deletion. */
   isDeletionDeferred?(table: TableId, key: Uint8Array): boolean
   /**

@@ -3,7 +3,6 @@
 import type { Buffer, MaybePromise } from "../runtime/pure.ts"
 import type { TableId } from "./schema-ids.ts"
 import type { Token, TokenRange } from "./topology.ts"
-import type { LogPosition } from "./local-store.ts"
 
 /** A merged row without shadowed data, encoded at `bytes[at]`, and its partition. It is never a static row. */
 export interface StoredRow extends Token {
@@ -51,8 +50,6 @@ export interface ObservableRows {
   ): RowPosition | null
   /** A large deletion may be acknowledged before it is reported. If there are any, resolves once the present ones are. */
   unreported(table: TableId): Promise<void> | null
-  /** Returns the commit log position of the oldest such deletion, or null. */
-  oldestUnreported(table: TableId): LogPosition | null
   /** Whether a restart would find a summary. */
   isSaved(table: TableId): boolean
   /** Stores the summary now, which flushes the table. */

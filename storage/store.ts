@@ -313,6 +313,10 @@ export class Store implements LocalStore {
     return this.#state.tables.get(table)?.deferred.all.some((deletion) => deletion.key.equals(key)) ?? false
   }
 
+  deferredDeletions(table: TableId): LogPosition[] {
+    return this.#state.tables.get(table)?.deferred.positions ?? []
+  }
+
   deferredDeletionCount(table?: TableId): number {
     if (table !== undefined) return this.#state.tables.get(table)?.deferred.all.length ?? 0
     return this.#writes.largeDeletions.size

@@ -274,6 +274,9 @@ export class TimedStore implements LocalStore {
   isDeletionDeferred(table: TableId, key: Uint8Array): boolean {
     return this.#store.isDeletionDeferred?.(table, key) ?? false
   }
+  deferredDeletions(table: TableId): LogPosition[] {
+    return this.#store.deferredDeletions?.(table) ?? []
+  }
   deferredDeletionCount(table?: TableId): number {
     return this.#store.deferredDeletionCount?.(table) ?? 0
   }

@@ -15,7 +15,6 @@ import type { TableFiles } from "../tables/table-files.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import { ObservedWrites } from "./observed-writes.ts"
 import { slicesAfter } from "./read-run.ts"
-import { type LogPosition, isBefore } from "../../data/local-store.ts"
 
 /** Gives the stored summaries their observers. REQUIRES: the commit log has not been replayed yet. */
 export function restoreObservers(state: StoreState): void {
@@ -42,11 +41,6 @@ export class ObservedRows implements ObservableRows {
   unreported(id: TableId): Promise<void> | null {
     const { deferred } = this.#table(id)
     return deferred.memtable && deferred.settled()
-  }
-
-  oldestUnreported(id: TableId): LogPosition | null {
-    const { positions } = this.#table(id).deferred
-    return positions.length === 0 ? null : positions.reduce((a, b) => (isBefore(a, b) ? a : b))
   }
 
   isSaved(id: TableId): boolean {

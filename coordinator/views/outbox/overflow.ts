@@ -57,6 +57,8 @@ interface SpilledSegment {
   readonly unmet: Map<TableId, Uint16Array>
   /** For each view, the lowest outbox version among its obligations. */
   readonly oldest: Map<TableId, number>
+  /** The views whose obligations any replica may lack, and not only `targets`. */
+  readonly unsentViews: Set<TableId>
   /** Whether the segment has obligations from before a restart, which `unmet` and `oldest` do not cover. */
   isUnexamined: boolean
 }
@@ -108,7 +110,10 @@ export class Overflow {
   oldestVersion(view: TableId, node?: number): number {
     let oldest = Infinity
     for (const spilled of [this.#reading, ...this.#segments.values()])
-      if (spilled !== null && (node === undefined || spilled.hasUnsent || spilled.targets.has(node)))
+      if (
+        spilled !== null &&
+        (node === undefined || spilled.isUnexamined || spilled.unsentViews.has(view) || spilled.targets.has(node))
+      )
         oldest = Math.min(oldest, oldestIn(spilled, view))
     return oldest
   }
@@ -119,7 +124,10 @@ export class Overflow {
     spilled.hasUnsent = true
     spilled.unsentCount++
     if (record === null) spilled.isUnexamined = true
-    else this.#note(spilled, record, version, [])
+    else {
+      spilled.unsentViews.add(viewOf(record))
+      this.#note(spilled, record, version, [])
+    }
   }
 
   /** Records an obligation in this segment that is pending only for replicas that are down. */
@@ -140,7 +148,10 @@ export class Overflow {
    * a node that is no longer a replica, and must go to the new one.
    */
   ownersChanged(): void {
-    for (const spilled of this.#segments.values()) spilled.hasUnsent = true
+    for (const spilled of this.#segments.values()) {
+      spilled.hasUnsent = true
+      for (const view of spilled.oldest.keys()) spilled.unsentViews.add(view)
+    }
   }
 
   /**
@@ -176,12 +187,13 @@ export class Overflow {
     }
   }
 
-  async #markDirty(segment: number, { unmet, hasUnsent }: SpilledSegment): Promise<void> {
+  async #markDirty(segment: number, { unmet, oldest, hasUnsent }: SpilledSegment): Promise<void> {
     assert(!hasUnsent, "only obligations that every live replica has become dirty ranges")
     const byView = new Map<TableId, Set<number>>()
     await this.#store().obligationsIn(segment, (found) => {
       const bytes = found as Buffer
       checkObligation(bytes)
+      if (!oldest.has(viewOf(bytes))) return
       byView.set(viewOf(bytes), (byView.get(viewOf(bytes)) ?? new Set<number>()).add(baseBucketOf(bytes)))
     })
     await Promise.all(
@@ -246,6 +258,7 @@ export class Overflow {
         targets: new Set(),
         unmet: new Map(),
         oldest: new Map(),
+        unsentViews: new Set(),
         isUnexamined: false,
       }
       this.#segments.set(segment, spilled)
@@ -266,6 +279,7 @@ export class Overflow {
     again.hasUnsent = again.hasUnsent || spilled.hasUnsent
     for (const target of spilled.targets) again.targets.add(target)
     for (const [view, version] of spilled.oldest) lower(again.oldest, view, version)
+    for (const view of spilled.unsentViews) again.unsentViews.add(view)
     again.isUnexamined ||= spilled.isUnexamined
     for (const [view, byBucket] of spilled.unmet)
       byBucket.forEach((levels, bucket) => addLevels(again.unmet, view, bucket, levels))

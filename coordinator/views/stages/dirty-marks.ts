@@ -89,6 +89,13 @@ export class DirtyMarks {
   get buckets(): Buckets {
     return this.#waitingBuckets.buckets | this.#takenBuckets.buckets
   }
+  /** The buckets that waits cover, which leaves out a daily scan. */
+  get changedBuckets(): Buckets {
+    return [this.#waitingBuckets, this.#takenBuckets].reduce(
+      (all, { buckets, number }) => (number < Infinity ? all | buckets : all),
+      0n,
+    )
+  }
   get oldestAgeMs(): number {
     const nowMs = this.#options.clock.monotonicMs()
     return (

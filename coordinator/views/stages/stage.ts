@@ -162,12 +162,14 @@ export class Stage implements StageParts {
 
   /** Returns the work of a successor with other token ranges. A marked range may have been split. */
   workWithin(ranges: readonly TokenRange[]): PendingWork {
-    const { ids, buckets } = this.marks
+    const { ids, buckets, changedBuckets } = this.marks
     const gained = differenceOf(ranges, this.#ranges)
     return {
       ...this.pendingWork,
+      // An interrupted daily scan is repeated later.
+      ...(buckets !== changedBuckets && { nextFullScanMs: msOf(this.deps.clock.nowMicros()) + ON_TIME_MS }),
       groups: ids.filter((id) => rangeIn(id) === null),
-      buckets: (buckets | bucketsIn(gained) | bucketsIn(ids.flatMap((id) => rangeIn(id) ?? []))).toString(16),
+      buckets: (changedBuckets | bucketsIn(gained) | bucketsIn(ids.flatMap((id) => rangeIn(id) ?? []))).toString(16),
     }
   }
 

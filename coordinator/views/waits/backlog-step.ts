@@ -5,8 +5,16 @@ import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 import type { CountProgress } from "../omissions/omitted-rows.ts"
 import type { ViewBacklog } from "../outbox/backlog.ts"
-import { DIRTY, PENDING, type Step, type StepState, type WaitDeps, isDeleting, oldestDeletion } from "./step.ts"
-import type { LogPosition } from "../../../data/local-store.ts"
+import {
+  DIRTY,
+  PENDING,
+  type Step,
+  type StepState,
+  type WaitDeps,
+  type Deletions,
+  anyRemain,
+  deletionsOf,
+} from "./step.ts"
 
 /** A part of the node's report (jobs/node-reports.ts). Serialized as JSON; property names are part of the format. */
 export interface BacklogReport {
@@ -20,8 +28,7 @@ export interface BacklogReport {
 
 /** The view's own part of `inLog`. Releases before 0.6.0 omit it. */
 interface LoggedBacklog {
-  readonly end: LogPosition
-  readonly oldestDeletion: LogPosition | null
+  readonly deletions: Deletions
   readonly oldestVersion: number | null
 }
 
@@ -37,8 +44,7 @@ export function backlogReport(
     .map((view) => {
       const oldest = views.oldestInLog(view.id)
       const log: LoggedBacklog = {
-        end: store.lastPosition(),
-        oldestDeletion: oldestDeletion(store, view),
+        deletions: deletionsOf(store, [view]),
         oldestVersion: oldest === Infinity ? null : oldest,
       }
       return [view.id, { ...backlogOf(view), log }]
@@ -74,7 +80,7 @@ export function backlogStep({ scrubber }: WaitDeps, askBacklog: AskBacklog, view
 /** Follows one view's backlog on one node. */
 class Drain {
   readonly view: TableId
-  #upToPosition: LogPosition | null = null
+  #first: LoggedBacklog | null = null
   #upToVersion: number | null = null
   /** The node's last claim on dirty ranges when those obligations were gone. Each repair begins with a claim. */
   #claimBefore: number | null = null
@@ -88,7 +94,7 @@ class Drain {
     if (backlog === undefined) return false
     const { log, inLog } = backlog
     // Some earlier writes have no versions yet.
-    if (log === undefined ? inLog > 0 : isDeleting(log.oldestDeletion, (this.#upToPosition ??= log.end))) {
+    if (log === undefined ? inLog > 0 : anyRemain((this.#first ??= log).deletions, log.deletions)) {
       this.#upToVersion = null
       return false
     }

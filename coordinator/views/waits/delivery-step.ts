@@ -1,17 +1,25 @@
 // The step in which base replicas deliver the view updates that they have.
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import type { Broadcast } from "../state/broadcast.ts"
-import { DIRTY, PENDING, type Step, type StepState, type WaitDeps, isDeleting, oldestDeletion } from "./step.ts"
-import type { LogPosition } from "../../../data/local-store.ts"
+import {
+  DIRTY,
+  PENDING,
+  type Step,
+  type StepState,
+  type WaitDeps,
+  type Deletions,
+  anyRemain,
+  deletionsOf,
+} from "./step.ts"
 
 const POLL_MS = 2
 
 /** Only the node that issues it reads it. This and the next types are serialized as JSON. */
 interface Ticket {
   readonly instance: string
-  /** The end of the commit log at the first request. */
-  readonly position: LogPosition
-  /** The outbox version once the large deletions up to there had their obligations. */
+  /** As of the first request. */
+  readonly deletions: Deletions
+  /** The outbox version once those had their obligations. */
   readonly number: number | null
 }
 
@@ -52,8 +60,10 @@ export async function serveDelivery(deps: WaitDeps, request: DeliveryRequest): P
   if (known().length < ids.length) return unknown
   const [instance, untilMs] = [String(incarnation), clock.monotonicMs() + holdMs]
   const given =
-    request.ticket?.instance === instance ? request.ticket : { instance, position: store.lastPosition(), number: null }
-  while (known().some((view) => isDeleting(oldestDeletion(store, view), given.position))) {
+    request.ticket?.instance === instance
+      ? request.ticket
+      : { instance, deletions: deletionsOf(store, known()), number: null }
+  while (anyRemain(given.deletions, deletionsOf(store, known()))) {
     if (clock.monotonicMs() >= untilMs) return { ticket: given, obstacle: PENDING }
     await clock.sleep(POLL_MS)
   }

@@ -34,11 +34,15 @@ export interface Step {
 export const PENDING = "has pending updates"
 export const DIRTY = "has dirty ranges"
 
-/** A large deletion gets its obligations after it has been acknowledged. */
-export function oldestDeletion(store: LocalStore, { view }: TableSchema): LogPosition | null {
-  return view && (store.rows?.oldestUnreported(view.baseTable) ?? null)
+/** The commit log positions of the large deletions that still lack obligations. Serialized as JSON. */
+export type Deletions = { readonly oldest: LogPosition; readonly newest: LogPosition } | null
+
+export function deletionsOf(store: LocalStore, views: readonly TableSchema[]): Deletions {
+  const all = views.flatMap(({ view }) => store.deferredDeletions?.(view?.baseTable ?? 0) ?? [])
+  const [oldest] = all.sort((a, b) => (isBefore(a, b) ? -1 : 1))
+  return oldest === undefined ? null : { oldest, newest: all.at(-1) as LogPosition }
 }
 
-export function isDeleting(oldest: LogPosition | null, upTo: LogPosition): boolean {
-  return oldest !== null && !isBefore(upTo, oldest)
+export function anyRemain(earlier: Deletions, now: Deletions): boolean {
+  return earlier !== null && now !== null && !isBefore(earlier.newest, now.oldest)
 }
