@@ -80,7 +80,7 @@ function prepare(text: string, statement: Statement, tokenCount: number, context
   const { schema, keyspace, functions } = context
   const clauses = compileRequestClauses(statement, context)
   const plan = compilePlan(statement, context)
-  const needs = needsOf(statement, plan, schema, context.variables.userFunctions)
+  const needs = needsOf(statement, plan, context)
   const [closed] =
     plan.kind === "truncate" ? [] : needs.tables.flatMap(({ table }) => whyClosed(table.descriptor) ?? [])
   if (closed !== undefined) throw new InvalidRequestError(closed)

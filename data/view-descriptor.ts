@@ -18,10 +18,12 @@ export interface ViewSchedule {
   readonly startSeconds?: number
 }
 
-/** The options that control when a view is updated. */
+/** The options that control when a view is updated, and which reads it serves. */
 export interface ViewMaintenance {
   /** The `query_rewrite` option: if set, the view may serve queries that do not name it. */
   readonly rewritesQueries?: true
+  /** Set for `security = 'definer'`: SELECT on the view suffices to read its result. */
+  readonly isDefiner?: true
   readonly refresh: "immediate" | "on_demand" | ViewSchedule
   readonly isSynchronous: boolean
   /** If true, the view is neither built nor updated until its first REFRESH. */

@@ -52,3 +52,7 @@ export function hasHiddenTables({ view }: MaybeView): boolean {
 export function weakensGuarantee(index: MaybeView, view: MaybeView): boolean {
   return maintenanceOf(view).isSynchronous && !maintenanceOf(index).isSynchronous
 }
+
+export function isDefiner(view: MaybeView): boolean {
+  return maintenanceOf(view).isDefiner === true
+}

@@ -111,7 +111,7 @@ export const KINDS: readonly Kind[] = [
     ...view("versioned", `${JOINED} WITH refresh = 'on_demand'`, "id,region 1,7 2,7 3,7"),
     fill: ["REFRESH MATERIALIZED VIEW versioned"],
   },
-  view("on_masked", "SELECT v, id FROM masked", "v,id 2,1"),
+  view("on_masked", "SELECT v, id FROM masked WITH security = 'definer'", "v,id 2,1"),
   view(
     "atomic",
     "SELECT g, count(*) AS n FROM transactional WHERE g IS NOT NULL GROUP BY g WITH synchronous_updates = true",

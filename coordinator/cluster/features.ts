@@ -52,6 +52,8 @@ export const FEATURE_LEVEL = {
   hiddenRows: 10,
   /** Any view can have `query_rewrite`. An older node would mistake its rows for those of its table. */
   matchedQueries: 10,
+  /** `security = 'definer'`. An older node would let a role without AUTHORIZE replace what such a view shows. */
+  definerViews: 10,
   /** A refresh schedule has a time of day, a weekday or a start. */
   refreshTimes: 10,
   /** Writers take the locks for `serial_scans`, and for joins, unions and rankings (`lockedSinceMicros`). */

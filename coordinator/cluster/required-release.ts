@@ -55,12 +55,13 @@ function levelOf(table: TableDescriptor): number {
 
 /** A table or view of any release can get these options later. */
 function levelOfOptions(table: TableDescriptor): number {
-  const { isSynchronous, rewritesQueries, refresh } = maintenanceOf(table)
+  const { isSynchronous, rewritesQueries, refresh, isDefiner } = maintenanceOf(table)
   const hasTimes = typeof refresh === "object" && (refresh.atSeconds ?? refresh.startSeconds) !== undefined
   return Math.max(
     isSynchronous && table.view?.isStaged === true ? FEATURE_LEVEL.currentReads : FEATURE_LEVEL.none,
     rewritesQueries === true && !isSimpleView(table) ? FEATURE_LEVEL.matchedQueries : FEATURE_LEVEL.none,
     table.lockedSinceMicros === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.serialReads,
+    isDefiner === true ? FEATURE_LEVEL.definerViews : FEATURE_LEVEL.none,
     hasTimes ? FEATURE_LEVEL.refreshTimes : FEATURE_LEVEL.none,
   )
 }

@@ -3,14 +3,12 @@
 // on, including on open connections and for prepared statements.
 import { type KnownRole, KnownRoles } from "../../cql/permissions/known-roles.ts"
 import { unauthorized } from "../../cql/roles/role-changes.ts"
-import type { SchemaPlan } from "../../cql/plan.ts"
 import type { ClientState } from "../../cql/request.ts"
-import type { Needs } from "../../cql/permissions/need.ts"
+import type { Needs, SchemaNeed } from "../../cql/permissions/need.ts"
 import { resourceText, tableResource } from "../../cql/permissions/resources.ts"
 import { addressOf, groupsOfAddress } from "../../data/cidr.ts"
 import { type Permission, type RolesDescriptor, rolesOf } from "../../data/roles.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { RoleLifetimes, type RoleSource } from "./role-lifetimes.ts"
 
 /** Restrictions on the data centres and addresses from which roles may connect. */
@@ -78,11 +76,28 @@ export class Access {
     const role = this.roleOf(client)
     if (needs.metBy === role || !this.#deps.hasPermissions || role.isSuper) return
     const { tables, functions } = needs
-    for (const { permission, table } of tables)
-      if (!role.mayOnTable(permission, table))
-        throw missing(role, permission, tableResource(table.keyspace, table.name))
+    for (const { permission, table, through } of tables) {
+      if (role.mayOnTable(permission, table)) continue
+      if (through === undefined) throw missing(role, permission, tableResource(table.keyspace, table.name))
+      const { view, excess } = through
+      if (!role.mayOnTable(permission, view)) throw missing(role, permission, tableResource(view.keyspace, view.name))
+      if (excess !== null) throw beyondResult(role, table, excess)
+    }
     for (const resource of functions) if (!role.may("EXECUTE", resource)) throw missing(role, "EXECUTE", resource)
     needs.metBy = role
+  }
+
+  /** Returns a table that the client reads only through its grant on a view. REQUIRES: `check` has passed. */
+  closedTable(client: ClientState, { tables }: Needs): TableSchema | undefined {
+    if (!this.#deps.hasPermissions) return undefined
+    const role = this.roleOf(client)
+    return tables.find(({ through, table }) => through !== undefined && !role.mayOnTable("SELECT", table))?.table
+  }
+
+  /** Throws if the client may see only a view's result, because a trace counts the rows behind it. */
+  checkTracing(client: ClientState, needs: Needs): void {
+    const table = this.closedTable(client, needs)
+    if (table !== undefined) throw beyondResult(this.roleOf(client), table, "tracing")
   }
 
   /**
@@ -115,10 +130,10 @@ export class Access {
   }
 
   /** Like `check`, for a schema statement. */
-  checkSchema(client: ClientState, plan: SchemaPlan, { schema, schemaDescriptor }: Snapshot): void {
+  checkSchema(client: ClientState, needs: () => readonly SchemaNeed[]): void {
     const role = this.roleOf(client)
     if (role.isSuper) return
-    for (const need of plan.needs(schema, schemaDescriptor)) {
+    for (const need of needs()) {
       if ("superuserFor" in need) throw unauthorized(need.superuserFor)
       if (this.#deps.hasPermissions && !role.may(need.permission, need.resource))
         throw missing(role, need.permission, need.resource)
@@ -138,6 +153,11 @@ function missing(role: KnownRole, permission: Permission, resource: string): Err
   return unauthorized(
     `User ${role.own.name} has no ${permission} permission on ${resourceText(resource)} or any of its parents`,
   )
+}
+
+function beyondResult(role: KnownRole, { keyspace, name }: TableSchema, excess: string): Error {
+  const { message } = missing(role, "SELECT", tableResource(keyspace, name))
+  return unauthorized(`${message}, and its permission on the view does not cover ${excess}`)
 }
 
 /** The error for a role that may not connect from `remote` ("address:port"), or null if it may. */

@@ -425,6 +425,7 @@ export class StatementExecutor implements Executor {
     if (prepared.userFunctions.length > 0) this.#deps.scripts?.begin()
     if (this.#access === null) return
     this.#access.check(client, needs)
+    if (reply.traced) this.#access.checkTracing(client, needs)
     if (needs.masked !== null && plan.kind === "cas") this.#access.isMasked(client, plan.table, needs.masked)
     this.#guardrails?.statement(prepared, options, reply)
   }

@@ -3,6 +3,8 @@
 //
 // Such a client may not send an unsealed state either, because choosing a position amounts to searching the masked
 // column.
+//
+// The same holds for a client that may read only the result of a view, whose stored rows have the keys of its tables.
 import type { ReadPlan } from "../../cql/plan.ts"
 import type { QueryOptions, Reply } from "../../cql/request.ts"
 import type { Needs } from "../../cql/permissions/need.ts"
@@ -31,8 +33,8 @@ export class MaskedPaging {
   /**
    * Whether the SELECT must go through `run`. A sealed state must be unsealed even if its mask has since been dropped.
    */
-  appliesTo({ masked }: Needs, { pagingState }: QueryOptions): boolean {
-    return masked !== null || isSealed(pagingState)
+  appliesTo({ masked, tables }: Needs, { pagingState }: QueryOptions): boolean {
+    return masked !== null || tables[0]?.through !== undefined || isSealed(pagingState)
   }
 
   /**
@@ -42,7 +44,9 @@ export class MaskedPaging {
   run(plan: ReadPlan, needs: Needs, options: QueryOptions, reply: Reply, read: PlainRead): Promise<void> | null {
     const { metadata } = this.#deps
     const isMasked = this.#access?.masksStatement(reply.client, plan.table, needs) === true
-    const hidesPosition = isMasked && hasMaskedPosition(plan)
+    const seesOnlyResult = this.#access?.closedTable(reply.client, needs) !== undefined
+    if (seesOnlyResult && options.pagingState !== null && !isSealed(options.pagingState)) throw invalidPagingState()
+    const hidesPosition = seesOnlyResult || (isMasked && hasMaskedPosition(plan))
     const hasKey = metadata.current().roles.pagingKey !== undefined
     if (hasKey || !(isSealed(options.pagingState) || (hidesPosition && mayCreatePagingKey(metadata)))) {
       this.#read(plan, hidesPosition, options, reply, read)

@@ -6,7 +6,7 @@
 //    whose row order may differ from that of the visible view.
 import type { Plan, Prepared, ReadPlan } from "../../cql/plan.ts"
 import type { ClientState } from "../../cql/request.ts"
-import { tableOfPagingState } from "../../cql/select/run/paging-state.ts"
+import { invalidPagingState, tableOfPagingState } from "../../cql/select/run/paging-state.ts"
 import { evaluatorOf } from "../../cql/expressions/computation.ts"
 import { withCopyShown } from "../../cql/views/stored/versions.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
@@ -51,6 +51,9 @@ export class ReadPlans {
   #planOfCopy(prepared: Prepared, schema: Schema, client: ClientState): Plan {
     const ofCopy = this.#deps.compile(prepared.text, schema, prepared.keyspace)
     this.#access?.check(client, ofCopy.needs)
+    const isClosed = ({ needs }: Prepared): boolean => this.#access?.closedTable(client, needs) !== undefined
+    // The paging state was admitted, and the next one is sealed, by the rules of the visible version.
+    if (isClosed(ofCopy) && !isClosed(prepared)) throw invalidPagingState()
     if (interfaceOf(ofCopy) !== interfaceOf(prepared))
       throw new InvalidRequestError(
         "The view was replaced with other columns after the first page: run the query again",

@@ -9,6 +9,7 @@ import { ownerOf } from "../../data/logical-schema.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
 import { rootTables } from "../../data/stages.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { isDefiner } from "../../data/view-maintenance.ts"
 
 /** Throws InvalidRequestError if a role that can read a view could not read its new version. */
 export function checkReadersKept({ roles, schemaDescriptor }: Snapshot, { next, event }: SchemaOutcome): void {
@@ -22,9 +23,12 @@ export function checkReadersKept({ roles, schemaDescriptor }: Snapshot, { next, 
       const isDenied = (table: TableDescriptor): boolean =>
         known.get(name)?.may("SELECT", tableResource(keyspace.name, table.name)) !== true
       const denied = rootTables(successor, byId).find(isDenied)
-      if (denied !== undefined && !rootTables(view, byId).some(isDenied))
+      const isGranted = (version: TableDescriptor): boolean => isDefiner(version) && !isDenied(view)
+      if (denied === undefined || isGranted(successor)) continue
+      const alternative = isGranted(view) ? ", or repeat security = 'definer'" : ""
+      if (isGranted(view) || !rootTables(view, byId).some(isDenied))
         throw new InvalidRequestError(
-          `Role ${name} could no longer read materialized view ${view.name}: grant it SELECT on ${keyspace.name}.${denied.name} first`,
+          `Role ${name} could no longer read materialized view ${view.name}: grant it SELECT on ${keyspace.name}.${denied.name} first${alternative}`,
         )
     }
   }

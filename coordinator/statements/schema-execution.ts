@@ -32,6 +32,7 @@ import { proposeDerived } from "../cluster/propose-derived.ts"
 import type { TotalsAdvice } from "../views/totals/totals-advice.ts"
 import { findKeyspace } from "../../cql/catalog/edit.ts"
 import { rootsOf } from "../../data/stages.ts"
+import { definerNeeds } from "../../cql/schema/definer-needs.ts"
 
 export interface SchemaExecutionDeps {
   readonly metadata: ClusterMetadata
@@ -173,8 +174,9 @@ export function evaluateSchema(
   const ignored = isGuarded ? guardrails["table_properties_ignored"] : undefined
   const { transform } = typeof ignored === "object" ? plan.withoutProperties(ignored) : plan
   const snapshot = metadata.current()
-  access?.checkSchema(client, plan, snapshot)
+  access?.checkSchema(client, () => plan.needs(snapshot.schema, snapshot.schemaDescriptor))
   const outcome = transformSchema(transform, snapshot, nowMicros, random, isNewest)
+  access?.checkSchema(client, () => definerNeeds(snapshot.schemaDescriptor, outcome.next))
   checkUpgraded(metadata, snapshot, outcome)
   if ((access?.ownerFor(client) ?? null) !== null) checkReadersKept(snapshot, outcome)
   return {

@@ -7,6 +7,15 @@ import type { KnownRole } from "./known-roles.ts"
 export interface TableNeed {
   readonly permission: Permission
   readonly table: TableSchema
+  /** Set if the statement reaches the table through a view with `security = 'definer'`. */
+  readonly through?: DefinerRead
+}
+
+export interface DefinerRead {
+  /** SELECT on this view replaces SELECT on its tables, unless there is an `excess`. */
+  readonly view: TableSchema
+  /** What the statement asks for beyond the view's result, or null. */
+  readonly excess: string | null
 }
 
 /**

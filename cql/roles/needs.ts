@@ -1,17 +1,24 @@
 // Determines the permissions that a data statement requires. They are computed once, when the statement is compiled,
 // and checked each time it is executed.
-import { ownerOf } from "../../data/logical-schema.ts"
 import type { Schema, TableSchema } from "../../data/schema.ts"
-import { lookupIn, rootsOf } from "../../data/stages.ts"
+import { rootsOf } from "../../data/stages.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { Statement } from "../language/ast.ts"
-import type { Plan, WritePlan, ReadPlan } from "../plan.ts"
+import type { Plan, WritePlan } from "../plan.ts"
 import { bareColumns } from "../select/run/select-having.ts"
 import { ConditionalPlan } from "../writes/cas-plan.ts"
 import { ModificationPlan } from "../writes/write-plan.ts"
 import type { Needs, TableNeed } from "../permissions/need.ts"
 import { functionResource } from "../permissions/resources.ts"
 import { columnsTestedBy } from "../terms/expression-tree.ts"
+import type { CompileContext } from "../terms/term.ts"
+import type { SelectStatement } from "../language/ast-dml.ts"
+import type { TransactionStatement } from "../language/ast-transactions.ts"
+import { excessOf } from "./definer-reads.ts"
+import { isDefiner } from "../../data/view-maintenance.ts"
+import { isExtendedView } from "../select/sql-reads.ts"
+import { isHidden } from "../../data/logical-schema.ts"
+import { findTable } from "../terms/find-table.ts"
 
 /**
  * Every authenticated user may read these keyspaces, and the READABLE_TABLES of the `system` keyspace, because drivers
@@ -27,14 +34,13 @@ const READABLE_TABLES: ReadonlySet<string> = new Set([
 ])
 
 /** Returns the permissions on tables, masked columns and functions that executing the statement requires. */
-export function needsOf(
-  statement: Statement,
-  plan: Plan,
-  schema: Schema,
-  userFunctions: readonly { readonly keyspace: string; readonly name: string }[],
-): Needs {
-  if (plan.kind === "explain") return needsOf(plan.statement, plan.explained, schema, userFunctions)
-  const tables = tableNeeds(plan, schema)
+export function needsOf(statement: Statement, plan: Plan, context: CompileContext): Needs {
+  if (plan.kind === "explain") return needsOf(plan.statement, plan.explained, context)
+  const {
+    schema,
+    variables: { userFunctions },
+  } = context
+  const tables = tableNeeds(statement, plan, context)
   const masked = maskedColumns(statement, plan, schema)
   return {
     tables,
@@ -80,17 +86,15 @@ function testedColumns(statement: Statement): readonly string[] {
   return [...restricted, ...bucketed, ...ranked]
 }
 
-function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
+function tableNeeds(statement: Statement, plan: Plan, context: CompileContext): readonly TableNeed[] {
+  const { schema } = context
   switch (plan.kind) {
-    case "read": {
-      const { keyspace, name } = plan.table
-      const isReadable = READABLE_KEYSPACES.has(keyspace) || (keyspace === "system" && READABLE_TABLES.has(name))
-      return isReadable ? [] : rootsOf(plan.table, schema).map((table) => ({ permission: "SELECT", table }))
-    }
+    case "read":
+      return readNeeds(statement as SelectStatement, context)
     case "preview":
       return plan.sources.flatMap((source) => rootsOf(source, schema)).map((table) => ({ permission: "SELECT", table }))
     case "viewWait":
-      return plan.views.flatMap((view) => rootsOf(view, schema)).map((table) => ({ permission: "SELECT", table }))
+      return plan.views.flatMap((view) => selectNeeds(view, schema, () => (plan.repairsBase ? "WITH REPAIR" : null)))
     case "viewJob":
       return rootsOf(plan.view, schema).flatMap((table) => {
         const isReading = plan.settings.isDryRun
@@ -108,8 +112,16 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
       return writeNeeds(plan, schema)
     case "batch":
       return plan.statements.flatMap((each) => writeNeeds(each, schema))
-    case "transaction":
-      return plan.statements.flatMap((each) => [...tableNeeds(each, schema), ...transactionReadNeeds(each, schema)])
+    case "transaction": {
+      const { lets, select } = statement as TransactionStatement
+      const reads = [...lets, ...(select === null ? [] : [select])]
+      const priorReads = ({ readsFirst, table }: WritePlan): TableNeed[] =>
+        readsFirst ? [{ permission: "SELECT", table }] : []
+      return [
+        ...reads.flatMap((each) => unmasked(readNeeds(each.statement, context))),
+        ...plan.writes.flatMap((each) => [...writeNeeds(each, schema), ...unmasked(priorReads(each))]),
+      ]
+    }
     case "cas":
       assert(plan instanceof ConditionalPlan, "there is one kind of conditional plan")
       return plan.statements.flatMap((each) => writeNeeds(each, schema))
@@ -118,12 +130,29 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
   }
 }
 
-/** A transaction can test and copy whatever it reads, so it never sees masked values in place of the real ones. */
-function transactionReadNeeds(plan: ReadPlan | WritePlan, schema: Schema): TableNeed[] {
-  if (plan.kind === "write" && !plan.readsFirst) return []
-  return rootsOf(plan.table, schema).flatMap((table) =>
-    (["SELECT", ...(hasMasks(table) ? ["UNMASK" as const] : [])] as const).map((permission) => ({ permission, table })),
+function readNeeds(query: SelectStatement, context: CompileContext): TableNeed[] {
+  const table = findTable(query.table, context)
+  const { keyspace, name } = table
+  if (READABLE_KEYSPACES.has(keyspace) || (keyspace === "system" && READABLE_TABLES.has(name))) return []
+  // Without the extensions, `*` includes the columns that the view does not select.
+  return selectNeeds(table, context.schema, () =>
+    context.functions.hasViewExtensions === true
+      ? excessOf(query, table)
+      : "reads on a node without materialized_view_extensions_enabled",
   )
+}
+
+function selectNeeds(source: TableSchema, schema: Schema, excess: () => string | null): TableNeed[] {
+  const through = isDefiner(source) ? { through: { view: source, excess: excess() } } : {}
+  return rootsOf(source, schema).map((table) => ({ permission: "SELECT", table, ...through }))
+}
+
+/** A transaction can test and copy whatever it reads, so it never sees masked values in place of the real ones. */
+function unmasked(reads: readonly TableNeed[]): TableNeed[] {
+  return [
+    ...reads,
+    ...reads.flatMap(({ table }): TableNeed[] => (hasMasks(table) ? [{ permission: "UNMASK", table }] : [])),
+  ]
 }
 
 function hasMasks({ columns }: TableSchema): boolean {
@@ -135,11 +164,9 @@ function writeNeeds(plan: WritePlan, schema: Schema): TableNeed[] {
   const needs: TableNeed[] = [{ permission: "MODIFY", table }]
   // SELECT is required because a conditional update returns existing values, and view updates read the existing row.
   const isConditional = plan instanceof ModificationPlan && (plan.definition.conditions ?? null) !== null
-  if (isConditional || table.definedViews.length > 0) needs.push({ permission: "SELECT", table })
-  // An internal view, such as the right side of a join, is authorized as the visible view that it belongs to.
-  const views = table.definedViews.map(
-    ({ descriptor }) => schema.tableById(ownerOf(descriptor, lookupIn(schema)).id) as TableSchema,
-  )
+  // Only the views that Cassandra accepts have its rule, under which a new view stops the table's writers.
+  const views = table.definedViews.filter((view) => !isHidden(view) && !isExtendedView(view, schema))
+  if (isConditional || views.length > 0) needs.push({ permission: "SELECT", table })
   return [...needs, ...views.map((view): TableNeed => ({ permission: "MODIFY", table: view }))]
 }
 

@@ -7,6 +7,7 @@ import type { Selectable, Term } from "../language/ast-terms.ts"
 import type { Subscription } from "../plan.ts"
 import { columnNode, columnsIn, expressionCql, selectorOf } from "../terms/expression-tree.ts"
 import type { SelectDefinition } from "../select/run/select-definition.ts"
+import { isDefiner } from "../../data/view-maintenance.ts"
 
 interface Candidate {
   readonly parts: readonly Selectable[]
@@ -19,7 +20,10 @@ export function withKeyColumns(query: SelectStatement, stored: TableSchema): Sel
   const table = shownTable(stored)
   const listed = table.view?.listed
   if (query.selectors !== null || listed === undefined) return query
-  const key = candidateOf([...(isWhole(table) ? [] : table.partitionKey), ...table.clustering]).parts
+  // A grant on the view does not cover those other columns.
+  const key = isDefiner(table)
+    ? []
+    : candidateOf([...(isWhole(table) ? [] : table.partitionKey), ...table.clustering]).parts
   const names = new Set([...listed, ...key.flatMap((part) => columnsIn(valueOf(part, table)))])
   return { ...query, selectors: [...names].map((name) => selectorOf(columnNode(name), name)) }
 }
@@ -46,7 +50,7 @@ export function resultKey(
     missing = needed.filter((_, index) => key[index] === -1).map((part) => valueOf(part, table))
   }
   // The user did not choose the key of such a view, and SQL's rows need none.
-  if (table.view?.semantics === "sql") return { key: [...selected.keys()], isKeyUnique: false }
+  if (table.view?.semantics === "sql" || isDefiner(table)) return { key: [...selected.keys()], isKeyUnique: false }
   throw new InvalidRequestError(
     `SUBSCRIBE needs the columns that identify a row: add ${missing.map(expressionCql).join(", ")} to the SELECT clause`,
   )

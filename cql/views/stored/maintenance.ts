@@ -1,6 +1,6 @@
 // The view options that Cassandra lacks. `synchronous_updates`, `refresh`, `max_staleness` and `build` control when a
-// view is updated, and `query_rewrite` controls whether it may serve queries on its base table. `aggregation`
-// applies to the finished plan (cql/schema/view-aggregation.ts).
+// view is updated, `query_rewrite` whether it may serve queries on its base table, and `security` who may read it.
+// `aggregation` applies to the finished plan (cql/schema/view-aggregation.ts).
 import type { TableDescriptor, ViewMaintenance } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import { ConfigurationError } from "../../errors.ts"
@@ -16,6 +16,7 @@ export const MAINTENANCE_OPTIONS: ReadonlySet<string> = new Set([
   "build",
   "query_rewrite",
   "aggregation",
+  "security",
 ])
 
 /**
@@ -49,11 +50,13 @@ export function withMaintenance(
   const keptStaleness = refresh === "immediate" ? 0 : before.maxStalenessSeconds
   const rewritesQueries = given.boolean("query_rewrite") ?? before.rewritesQueries
   const isSynchronous = given.boolean("synchronous_updates") ?? before.isSynchronous
+  const isDefiner = choosesSecond(given, "security", "invoker", "definer") ?? before.isDefiner
   const maintenance: ViewMaintenance = {
+    ...(isDefiner === true ? { isDefiner } : {}),
     ...(rewritesQueries === true ? { rewritesQueries } : {}),
     refresh,
     isSynchronous,
-    isDeferred: buildOption(given.text("build")) ?? before.isDeferred,
+    isDeferred: choosesSecond(given, "build", "immediate", "deferred") ?? before.isDeferred,
     maxStalenessSeconds: staleness === undefined ? keptStaleness : secondsOption("max_staleness", staleness, 0),
     sinceSeconds:
       (before.refresh === "immediate") !== (refresh === "immediate")
@@ -84,7 +87,7 @@ export function asksForRefreshes(properties: readonly Property[]): boolean {
 
 /** Returns the options that differ from their defaults, as DESCRIBE prints them. */
 export function maintenanceTexts(table: TableDescriptor): string[] {
-  const { refresh, isSynchronous, isDeferred, maxStalenessSeconds, rewritesQueries } = maintenanceOf(table)
+  const { refresh, isSynchronous, isDeferred, maxStalenessSeconds, rewritesQueries, isDefiner } = maintenanceOf(table)
   const texts = table.unstored === undefined ? [] : ["aggregation = 'totals'"]
   if (isDeferred) texts.push("build = 'deferred'")
   if (maxStalenessSeconds > 0) texts.push(`max_staleness = '${secondsText(maxStalenessSeconds)}'`)
@@ -94,13 +97,15 @@ export function maintenanceTexts(table: TableDescriptor): string[] {
     const entries = scheduleEntries(refresh).map(([key, value]) => `'${key}': '${value}'`)
     texts.push(`refresh = {${entries.join(", ")}}`)
   }
+  if (isDefiner === true) texts.push("security = 'definer'")
   if (isSynchronous) texts.push("synchronous_updates = true")
   return texts
 }
 
-function buildOption(text: string | undefined): boolean | undefined {
-  if (text === undefined) return undefined
-  if (!/^(immediate|deferred)$/i.test(text))
-    throw new ConfigurationError("Invalid value for build: expected 'immediate' or 'deferred'")
-  return text.toLowerCase() === "deferred"
+function choosesSecond(given: Properties, name: string, first: string, second: string): boolean | undefined {
+  const word = given.text(name)?.toLowerCase()
+  if (word === undefined) return undefined
+  if (word !== first && word !== second)
+    throw new ConfigurationError(`Invalid value for ${name}: expected '${first}' or '${second}'`)
+  return word === second
 }
