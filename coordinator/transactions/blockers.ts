@@ -5,6 +5,7 @@ import { type Intent, isAnnounced, partitionName } from "./intents.ts"
 import { Quorums, type TransactionDeps } from "./quorums.ts"
 import { recover } from "./recovery.ts"
 import { coordinatorOf } from "./lane-pool.ts"
+import { RequestError } from "../../cql/errors.ts"
 
 const MAX_POLL_MS = 50
 
@@ -33,6 +34,14 @@ export class Blockers {
   outlast(keyspace: string, intent: Intent): Promise<void> {
     const { lane, attempt, mode, table, key } = intent
     const name = `${lane.toString("latin1")} ${attempt} ${mode} ${partitionName(table, key)}`
+    const join = (): Promise<void> => this.#join(name, keyspace, intent)
+    // A watch that began before this call may fail from a fault that is over by now.
+    return this.#known.has(name)
+      ? join().catch((error: unknown) => (error instanceof RequestError ? join() : Promise.reject(error)))
+      : join()
+  }
+
+  #join(name: string, keyspace: string, intent: Intent): Promise<void> {
     let blocker = this.#known.get(name)
     if (blocker === undefined) {
       const sinceMs = this.#deps.clock.monotonicMs()

@@ -126,7 +126,8 @@ export class StageScan {
     pushAll(extents, rest)
     if (replicas.backlog > FREE_BACKLOG)
       await deps.clock.sleep(Math.min(PAUSE_MS_PER_UPDATE * (replicas.backlog - FREE_BACKLOG), MAX_PAUSE_MS))
-    if (updated.hasYielded && rest.length > 0) await deps.clock.sleep(HEAD_START_MS)
+    if (updated.hasYielded && rest.length > 0 && !marks.isAwaited(this.#options.number))
+      await deps.clock.sleep(HEAD_START_MS)
     return local.rows
   }
 
