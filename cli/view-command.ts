@@ -91,7 +91,10 @@ function viewCommand(): Command {
     tool
       .command(`${verb} <job>`)
       .description(description)
-      .action(async (job: string) => void (await ask(verb, [["job", job]])))
+      .action(async (job: string) => {
+        const { undone = [] } = (await ask(verb, [["job", job]])) as { undone?: string[] }
+        for (const change of undone) console.error(`Cancelled ${change}`)
+      })
   }
   tool
     .command("rate <job> <rows>")

@@ -7,7 +7,7 @@ import type { DirectRead, DirectSearch, DirectSink } from "../data/direct-read.t
 import type { MutationWriter } from "../data/mutation.ts"
 import type { RowSink } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"
-import type { Schema, SchemaDescriptor, TableSchema } from "../data/schema.ts"
+import type { Schema, SchemaDescriptor, TableDescriptor, TableSchema } from "../data/schema.ts"
 import type { ViewScope } from "../data/view-scope.ts"
 import type { ExplainStatement, Statement } from "./language/ast.ts"
 import type { ViewJobStatement } from "./language/ast-dml.ts"
@@ -309,6 +309,12 @@ export interface SchemaOutcome {
   readonly next: SchemaDescriptor
   readonly event: SchemaEvent | null
   readonly warnings: readonly string[]
+  /** A switch to these successors must be committed first. The statement is then evaluated again. */
+  readonly first?: {
+    readonly schema: SchemaDescriptor
+    readonly warning: string
+    readonly switched: readonly TableDescriptor[]
+  }
   /** A feature that every member must have for this change (coordinator/cluster/features.ts). `what` is for the error. */
   readonly needs?: { readonly feature: "viewRules" | "viewVersions"; readonly what: string }
 }

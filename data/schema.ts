@@ -112,6 +112,10 @@ export interface TableDescriptor {
    * "totals" from the replicas of a user's table, and computes the others (docs/internals/totals.md).
    */
   readonly unstored?: "totals" | "computed"
+  /** Set on a view whose reads fail until it has caught up, because no earlier version can serve them (cql/lifecycle). */
+  readonly isFilling?: true
+  /** The first type of each column that a replacement of this view has retyped or removed. */
+  readonly firstTypes?: readonly (readonly [column: string, type: string])[]
   /** Set if the table was created WITH COMPACT STORAGE. */
   readonly compact?: true
   /**

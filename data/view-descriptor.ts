@@ -123,9 +123,13 @@ export interface ViewDescriptor extends Revision {
   readonly copy?: ViewCopy
   /**
    * Set on the root of a successor. A refresh keeps the view's plan. A replacement also has successors of the dependent
-   * views, and `head` is the id of the first successor of that group.
+   * views, and `head` is the id of the first successor of that group. Only the head has `drops`.
    */
-  readonly rebuild?: { readonly kind: "replace" | "refresh"; readonly head: TableId }
+  readonly rebuild?: {
+    readonly kind: "replace" | "refresh"
+    readonly head: TableId
+    readonly drops?: readonly PendingDrop[]
+  }
   /** Set if the rows may be wrong because a base table has dropped a column or was truncated. */
   readonly needsRebuild?: true
   readonly indexes?: readonly ViewIndex[]
@@ -360,3 +364,11 @@ export interface ViewFilter {
 
 /** The rules for nulls, types, rounding and functions. */
 export type ViewSemantics = "cql" | "sql"
+
+/** A table, view or column that is dropped at a switch, because the versions that serve reads until then need it. */
+export interface PendingDrop {
+  readonly table: string
+  readonly column?: string
+  /** From USING TIMESTAMP. */
+  readonly atMicros?: number
+}

@@ -45,9 +45,9 @@ export async function buildRust(): Promise<Command> {
   return [join(directory, "target/debug/client")]
 }
 
-/** Builds both Java programs. Append a class name to the returned command to start one of them. */
-export async function buildJava(): Promise<Command> {
-  const directory = copied("java", "java")
+/** Builds a folder's Java programs. Append a class name to the returned command to start one of them. */
+export async function buildJava(folder = "java"): Promise<Command> {
+  const directory = copied(folder, folder)
   await run(directory, ["mvn", "-q", "-B", "compile", "dependency:build-classpath", "-Dmdep.outputFile=classpath"])
   return ["java", "-cp", `${join(directory, "target/classes")}:${readFileSync(join(directory, "classpath"), "utf8")}`]
 }

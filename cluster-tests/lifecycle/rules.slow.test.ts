@@ -26,7 +26,7 @@ function names({ cluster }: ViewSession): string[] {
   return cluster.state.schema.keyspaces.flatMap(({ tables }) => tables.map(({ name }) => name))
 }
 
-test("a replacement is a job that can be paused and cancelled, and excludes changes that the switch would undo", async () => {
+test("a replacement is a job that can be paused and cancelled", async () => {
   const session = await start(
     define("v", SUMS),
     define("d", "SELECT a FROM k.v"),
@@ -37,20 +37,6 @@ test("a replacement is a job that can be paused and cancelled, and excludes chan
   const feed = session.starve(3)
   await session.run(define("v", "SELECT a, -s AS s FROM k.other"))
   const job = `build-${session.cluster.table("k", "v$new").id}`
-  for (const text of [
-    "CREATE INDEX ON k.v (s)",
-    "ALTER MATERIALIZED VIEW k.v RENAME TO w",
-    "ALTER MATERIALIZED VIEW k.d WITH comment = 'x'",
-    "ALTER TABLE k.t ADD c int",
-    "DROP MATERIALIZED VIEW k.d",
-    "DROP MATERIALIZED VIEW k.other",
-    define("e", "SELECT a FROM k.v"),
-    define("d", "SELECT s FROM k.v"),
-    define("other", "SELECT a, s FROM k.v"),
-  ])
-    await expect(session.run(text), text).rejects.toThrow(
-      `k.v is being replaced: use WAIT FOR VIEW first, or cancel job ${job}`,
-    )
   const restored = withAllViewsCurrent(session.cluster.state.schema).keyspaces[0]!.tables
   expect(restored.map(({ name }) => name)).toEqual(["d", "other", "other$result", "t", "v"])
   await session.operate("pause", { job })

@@ -46,6 +46,8 @@ export const FEATURE_LEVEL = {
   streamBaselines: 9,
   /** A new view that Cassandra would refuse records this level or a later one (`TableDescriptor.featureLevel`). */
   viewStamps: 10,
+  /** Views and drops that wait for the switch of a replacement. */
+  pendingVersions: 10,
   /** Readers wait for the stages of a view with REFRESH ON COMMIT, and ask for several views at once. */
   currentReads: 10,
   /** Replicas omit the hidden entries of any view, and the dead rows of a table that a view joins. */

@@ -17,10 +17,9 @@ export async function proposeDerived(
 ): Promise<Epoch | null> {
   for (let attempt = 1; ; attempt++) {
     const snapshot = metadata.current()
-    const change = await derive(snapshot)
-    if (change === null) return null
     try {
-      return await metadata.propose(change)
+      const change = await derive(snapshot)
+      return change === null ? null : await metadata.propose(change)
     } catch (error) {
       if (!(error instanceof StaleSchemaError) || attempt === MAX_ATTEMPTS) throw error
     }

@@ -62,6 +62,7 @@ function levelOfOptions(table: TableDescriptor): number {
     rewritesQueries === true && !isSimpleView(table) ? FEATURE_LEVEL.matchedQueries : FEATURE_LEVEL.none,
     table.lockedSinceMicros === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.serialReads,
     isDefiner === true ? FEATURE_LEVEL.definerViews : FEATURE_LEVEL.none,
+    (table.isFilling ?? table.view?.rebuild?.drops) === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.pendingVersions,
     hasTimes ? FEATURE_LEVEL.refreshTimes : FEATURE_LEVEL.none,
   )
 }

@@ -8,8 +8,7 @@ import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../.
 import { Guard } from "./guard.ts"
 import type { GuardrailSettings } from "./guardrail-settings.ts"
 import type { Threshold } from "./guardrail-texts.ts"
-import { withSwitched } from "../../cql/views/stored/versions.ts"
-import { withKeyspace } from "../../cql/catalog/edit.ts"
+import { plannedSchema } from "../../cql/lifecycle/planned-schema.ts"
 
 /** A value to check against a threshold guardrail. `what` names the measured object in the message. */
 interface Measurement {
@@ -19,7 +18,10 @@ interface Measurement {
 }
 
 /** Returns the client warnings for a schema change. Throws InvalidRequestError if the change violates a guardrail. */
-export function guardSchema(settings: GuardrailSettings, before: SchemaDescriptor, outcome: SchemaOutcome): string[] {
+export function guardSchema(settings: GuardrailSettings, stored: SchemaDescriptor, given: SchemaOutcome): string[] {
+  // A replacement is measured as the view that it will leave.
+  const planned = (schema: SchemaDescriptor): SchemaDescriptor => plannedSchema(schema, given.event?.keyspace ?? "", 0)
+  const [before, outcome] = [planned(stored), { ...given, next: planned(given.next) }]
   const collected: { warnings: string[] } = { warnings: [] }
   const guard = new Guard(settings, collected)
   for (const { name, what, value } of measurementsOf(before, outcome)) guard.threshold(name, what, value)
@@ -107,14 +109,6 @@ function dimensionsOf(type: CqlType): number {
 function measurementsOf(before: SchemaDescriptor, { next, event }: SchemaOutcome): Measurement[] {
   if (event === null || event.change === "DROPPED") return []
   const keyspace = next.keyspaces.find(({ name }) => name === event.keyspace)
-  // A replacement is measured as the view that it will leave.
-  const successor = keyspace?.tables.find(
-    ({ id, view }) => id >= before.nextTableId && view?.rebuild?.kind === "replace",
-  )
-  if (keyspace !== undefined && successor !== undefined) {
-    const switched = withKeyspace(next, withSwitched(keyspace, successor))
-    return measurementsOf(before, { next: switched, event: { ...event, change: "CREATED" }, warnings: [] })
-  }
   if (event.target === "KEYSPACE")
     return event.change === "CREATED" ? [{ name: "keyspaces", what: event.keyspace, value: next.keyspaces.length }] : []
   // COMMENT ON TYPE also updates the type, but cannot add fields.
@@ -129,7 +123,7 @@ function measurementsOf(before: SchemaDescriptor, { next, event }: SchemaOutcome
   const all = next.keyspaces
     .flatMap(({ tables }) => tables)
     .filter((each) => each.view?.copy === undefined && !isOfViewIndex(each))
-  if (event.change === "UPDATED")
+  if (event.change === "UPDATED" && table.id < before.nextTableId)
     return alterationsOf(
       before.keyspaces.flatMap(({ tables }) => tables).find(({ id }) => id === table.id),
       table,

@@ -204,8 +204,9 @@ export class Exchanges {
       const code = incompleteCodeOf(error)
       if (code !== null) return this.#recordFailure(exchange, self, code)
       const refused = localRejection(error, this.#deps.reportBug, "a read that this node coordinates")
+      const isDropped = this.#view.snapshot().schema.tableById(exchange.command.table.id) === null
       if (refused !== null) this.#finish(exchange, refused)
-      else this.#recordFailure(exchange, self, FAILURE.unknown)
+      else this.#recordFailure(exchange, self, isDropped ? FAILURE.unknownTable : FAILURE.unknown)
     }
     let reading: MaybePromise<void>
     try {

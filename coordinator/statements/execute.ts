@@ -43,6 +43,7 @@ import { TransactionExecution } from "./transaction-execution.ts"
 import { isTransactional } from "../../data/transactional.ts"
 import { PreviewExecution } from "./preview-execution.ts"
 import { executeWait } from "./wait-execution.ts"
+import { withPendingCure } from "./pending-versions.ts"
 
 /** Statement statistics since the node started. */
 export interface StatementStats {
@@ -250,9 +251,8 @@ export class StatementExecutor implements Executor {
       throw new InvalidRequestError(
         `Too many markers(?). ${markers} markers exceed the allowed maximum of ${MAX_MARKERS}`,
       )
-    this.#prepared.add(prepared, reply.client)
     if (prepared.warnings.length > 0) reply.warnings = [...prepared.warnings]
-    reply.prepared(prepared)
+    reply.prepared(this.#prepared.add(prepared, reply.client))
   }
 
   execute(id: string, resultMetadataId: string | null, options: QueryOptions, reply: Reply): void {
@@ -499,7 +499,9 @@ export class StatementExecutor implements Executor {
       return this.#deps.compile(text, this.#deps.metadata.current().schema, keyspace)
     } catch (error) {
       this.#deps.onRejected?.(text, keyspace)
-      throw error
+      throw withPendingCure(error, this.#deps.metadata.current(), (schema) =>
+        this.#deps.compile(text, schema, keyspace),
+      )
     }
   }
 }

@@ -25,6 +25,8 @@ export interface CachedStatement {
   resultMetadataId: string | null
   /** Set if clients may know this id with other bind variables or columns; see prepared-statements.ts. */
   definition: Definition | null
+  /** Set if only the Node.js driver may use this id; see there too. */
+  hasUntypedId?: boolean
   used: boolean
   /** The estimated memory use, from `sizeOf`. */
   bytes: number

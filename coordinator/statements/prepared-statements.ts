@@ -1,7 +1,7 @@
 // A node's prepared statements, and which connections have up-to-date metadata for them.
 //
-// 1. PREPARE compiles a text and caches the plan under its id. The id is the same on every node and never changes,
-//    because drivers reject a different one.
+// 1. PREPARE compiles a text and caches the plan under its id. The id is the same on every node, and drivers reject
+//    a different one when they prepare again.
 // 2. A schema change invalidates the statements that it affects (schema-effects.ts). EXECUTE then returns UNPREPARED,
 //    and the client prepares again and so learns the new columns. Other statements are recompiled when they are next
 //    used.
@@ -9,6 +9,8 @@
 //    metadata. They would silently read values under the wrong names or send them with the wrong types. An id whose
 //    columns have changed is therefore accepted only from connections that have prepared it since, or that received
 //    UNPREPARED for it at least UNPREPARED_WAIT_MS ago. Cassandra accepts it from all.
+// 4. Most drivers keep their first bind types even then. If the replacement of a view has changed those, the statement
+//    therefore gets another id. The Node.js driver is exempt: it takes the new types, but would retry its old id forever.
 //
 // | id        | history                                  | EXECUTE                                                |
 // |-----------|------------------------------------------|--------------------------------------------------------|
@@ -23,7 +25,8 @@ import type { Clock } from "../../runtime/clock.ts"
 import { Buffer, md5 } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { type CachedStatement, type Definition, PreparedCache } from "./prepared-cache.ts"
-import { schemaEffects } from "./schema-effects.ts"
+import { schemaEffects, tablesOf } from "./schema-effects.ts"
+import { changedBindTypes } from "../../cql/lifecycle/changed-types.ts"
 
 const MAX_PREPARED = 20_000
 /** Nearly twice the memory of the largest possible statement. */
@@ -71,15 +74,19 @@ export class PreparedStatements {
     return this.#cache.values()
   }
 
-  add(prepared: Prepared, client: ClientState): void {
+  /** Returns the statement under the id that this client must use. */
+  add(compiled: Prepared, client: ClientState): Prepared {
+    const prepared = takesNewTypes(client) ? compiled : { ...compiled, id: typedId(compiled) }
     const id = prepared.id.toString("latin1")
     const statement = this.#cache.set(id, prepared)
     const definition = this.#definitions.get(id) ?? null
-    if (definition === null) return
+    statement.hasUntypedId = !prepared.id.equals(typedId(compiled))
+    if (definition === null) return prepared
     this.#redefine(definition, prepared)
     statement.definition = definition
     client.definitions ??= new Map()
     client.definitions.set(id, { change: this.#changes, refused: 0, refusedMs: 0 })
+    return prepared
   }
 
   /**
@@ -88,7 +95,7 @@ export class PreparedStatements {
    */
   find(id: string, client: ClientState, usesCachedColumns: boolean): CachedStatement {
     const statement = this.#cache.get(id)
-    if (statement === null) throw unprepared(id)
+    if (statement === null || (statement.hasUntypedId === true && !takesNewTypes(client))) throw unprepared(id)
     const { prepared, definition } = statement
     if (definition !== null && !this.#isKnownTo(client, id, definition, usesCachedColumns)) throw unprepared(id)
     return prepared.schemaVersion === this.#deps.metadata.current().schema.version
@@ -100,7 +107,7 @@ export class PreparedStatements {
     try {
       const prepared = this.#deps.compile(old.text, old.keyspace)
       if (valuesDigest(prepared) === valuesDigest(old) && columnsDigest(prepared) === columnsDigest(old))
-        return this.#cache.set(id, prepared)
+        return this.#cache.set(id, { ...prepared, id: old.id })
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
       // The statement is no longer valid. The client will prepare it again and receive the error then.
@@ -163,6 +170,15 @@ export class PreparedStatements {
     client.definitions.set(id, { ...clientDefinition, change })
     return true
   }
+}
+
+function typedId({ id, text, plan }: Prepared): Buffer {
+  const types = tablesOf(plan).flatMap(({ descriptor }) => changedBindTypes(text, descriptor))
+  return types.length === 0 ? id : md5(id.toString("hex") + types.join())
+}
+
+function takesNewTypes({ driverName }: ClientState): boolean {
+  return driverName.includes("Node.js")
 }
 
 function valuesDigest({ bindVariables }: Prepared): string {

@@ -82,7 +82,8 @@ function rewriteObstacle(
   if (pagingState !== null) return tableOfPagingState(pagingState) === view.id ? null : OTHER_SOURCE
   if (index === undefined) return viewObstacle(view, consistency, deps, isRefused)
   const unbuilt = buildObstacle(deps.metadata.current(), view)
-  if (unbuilt !== null || index.isBuilding === true) return unbuilt ?? "it is being built"
+  if (unbuilt !== null || (index.isBuilding ?? index.view.descriptor.isFilling) === true)
+    return unbuilt ?? "it is being built"
   if (deps.omittedRows.of(view) + deps.omittedRows.of(index.view) > 0) return "it or its view omits rows"
   return weakensGuarantee(view, index.view) ? "it may lack writes that the view must show" : null
 }

@@ -38,7 +38,7 @@ export function viewObstacle(
 export function buildObstacle(snapshot: Snapshot, view: TableSchema): string | null {
   if (isCatchingUp(snapshot, view)) return "it is catching up with its table"
   const isEmptied = !isImmediate(view) && view.view?.needsRebuild === true
-  return buildState(snapshot, view) === "built" && !isEmptied ? null : "it is being built"
+  return buildState(snapshot, view) === "built" && !isEmptied && !view.descriptor.isFilling ? null : "it is being built"
 }
 
 /**

@@ -5,6 +5,7 @@
 //    that it cannot. BATCH messages and unprepared writes without conditions do not wait.
 // 2. A request that is rejected as invalid may be valid under a newer schema, for example if another node has just
 //    created the table. The node catches up, and retries the request if the schema has changed.
+// 3. A request that needs the pending version of a view is retried until the switch, for a limited time.
 import { InvalidRequestError } from "../../cql/errors.ts"
 import { copyBoundValues } from "../../cql/copy-bound-values.ts"
 import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../../cql/request.ts"
@@ -12,6 +13,11 @@ import { clientErrorOf } from "../../cql/unexpected.ts"
 import { isPromise } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { copyOptions } from "./prior-reads.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import type { Schema } from "../../data/schema.ts"
+import { PendingVersionError, VERSION_WAIT_MS } from "./pending-versions.ts"
+
+const POLL_MS = 20
 
 export interface Executor extends RequestHandler {
   /** Called before the requests from one socket read are handled. Returns the monotonic time in milliseconds. */
@@ -25,11 +31,13 @@ type HeldRequest = (handler: RequestHandler, reply: Reply) => void
 export class SchemaBarrier implements RequestHandler {
   readonly #executor: Executor
   readonly #metadata: ClusterMetadata
+  readonly #clock: Clock
   readonly #onWait: () => void
   #mayBeStale = false
 
   /** `onWait` is called before a request waits for the metadata. */
-  constructor(executor: Executor, metadata: ClusterMetadata, onWait: () => void) {
+  constructor(executor: Executor, metadata: ClusterMetadata, clock: Clock, onWait: () => void) {
+    this.#clock = clock
     this.#onWait = onWait
     this.#executor = executor
     this.#metadata = metadata
@@ -86,17 +94,35 @@ export class SchemaBarrier implements RequestHandler {
     this.#onWait()
     const { schema } = this.#metadata.current()
     const reached = this.#metadata.catchUpToLatest()
-    if (!isPromise(reached)) {
+    if (!isPromise(reached) && !(refusal instanceof PendingVersionError)) {
       if (refusal !== null) throw refusal
       held(this.#executor, reply)
       return
     }
-    const resume = (): void => {
-      if (refusal !== null && this.#metadata.current().schema === schema) throw refusal
-      reply.warnings = null
-      held(this.#executor, reply)
+    Promise.resolve(reached)
+      .then(() => this.#resume(held, reply, refusal, schema))
+      .catch((error: unknown) => reply.error(clientErrorOf(error)))
+  }
+
+  async #resume(held: HeldRequest, reply: Reply, firstError: unknown, firstSchema: Schema): Promise<void> {
+    const untilMs = this.#clock.monotonicMs() + VERSION_WAIT_MS
+    for (let [refusal, tried] = [firstError, firstSchema]; ; await this.#clock.sleep(POLL_MS)) {
+      if (refusal === null || this.#metadata.current().schema !== tried) {
+        tried = this.#metadata.current().schema
+        reply.warnings = null
+        try {
+          return held(this.#executor, reply)
+        } catch (error) {
+          refusal = retryableError(error, reply)
+        }
+      }
+      if (
+        !(refusal instanceof PendingVersionError) ||
+        this.#clock.monotonicMs() >= untilMs ||
+        reply.client.mayWait === false
+      )
+        throw refusal
     }
-    reached.then(resume).catch((error: unknown) => reply.error(clientErrorOf(error)))
   }
 }
 

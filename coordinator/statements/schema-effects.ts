@@ -34,7 +34,7 @@ export function schemaEffects(previous: Schema, next: Schema): (prepared: Prepar
     )
 }
 
-function tablesOf(plan: Plan): readonly TableSchema[] {
+export function tablesOf(plan: Plan): readonly TableSchema[] {
   if (plan.kind === "explain") return tablesOf(plan.explained)
   if (plan.kind === "preview") return plan.sources
   if (plan.kind === "read" || plan.kind === "write" || plan.kind === "cas") return [plan.table]

@@ -33,6 +33,7 @@ import type { TotalsAdvice } from "../views/totals/totals-advice.ts"
 import { findKeyspace } from "../../cql/catalog/edit.ts"
 import { rootsOf } from "../../data/stages.ts"
 import { definerNeeds } from "../../cql/schema/definer-needs.ts"
+import { checkEarlySwitch } from "./early-switch.ts"
 
 export interface SchemaExecutionDeps {
   readonly metadata: ClusterMetadata
@@ -72,7 +73,7 @@ export async function executeSchema(
   reply: Reply,
 ): Promise<void> {
   const { metadata, clock, coordinator, access } = deps
-  const earlierWarnings = reply.warnings ?? []
+  const earlierWarnings = [...(reply.warnings ?? [])]
   // Catch up first. A stale schema could wrongly make the statement look invalid, or look like a no-op.
   const isNewest = await metadata.catchUpToLatest()
   const startedMs = clock.monotonicMs()
@@ -87,6 +88,12 @@ export async function executeSchema(
       event = outcome.event
       if (event === null) return null
       reply.audit?.authorized()
+      if (outcome.first !== undefined) {
+        // In a single change, a new table would inherit the grants on a dropped one of its name.
+        await metadata.propose({ kind: "schema", expected: snapshot.schemaEpoch, schema: outcome.first.schema })
+        earlierWarnings.push(outcome.first.warning)
+        continue
+      }
       if (event.target !== "KEYSPACE" || (await prepareReplicationChange(metadata, clock, outcome.next, startedMs)))
         return schemaChange(deps, snapshot, outcome, owner)
     }
@@ -177,6 +184,7 @@ export function evaluateSchema(
   access?.checkSchema(client, () => plan.needs(snapshot.schema, snapshot.schemaDescriptor))
   const outcome = transformSchema(transform, snapshot, nowMicros, random, isNewest)
   access?.checkSchema(client, () => definerNeeds(snapshot.schemaDescriptor, outcome.next))
+  for (const successor of outcome.first?.switched ?? []) checkEarlySwitch(snapshot, successor, access, client)
   checkUpgraded(metadata, snapshot, outcome)
   if ((access?.ownerFor(client) ?? null) !== null) checkReadersKept(snapshot, outcome)
   return {

@@ -99,6 +99,7 @@ export class SubscribeExecution {
     const plan = (requested.rewriting && chooseRewrite(requested.rewriting, options, deps, null)) ?? requested
     const notes: Pick<Reply, "statement" | "warnings"> = { statement: prepared.text, warnings: null }
     const fromSeconds = Math.floor(clock.nowMicros() / 1e6)
+    viewReads.checkFilled(plan.table)
     const nowSeconds = viewReads.begin(plan.table, options.nowSeconds >= 0 ? options.nowSeconds : fromSeconds, notes)
     // A query that sorts several partitions cannot be paged.
     const pageSize = plan instanceof SelectPlan && plan.definition.sortColumns > 0 ? 0 : MAX_ROWS + 1

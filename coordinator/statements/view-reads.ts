@@ -1,6 +1,6 @@
 // The extra steps in reading a materialized view: briefly waiting for a build, choosing the time at which TTLs are
 // evaluated, and warning the client if the view may be incomplete or stale.
-import { type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
+import { type Consistency, InvalidRequestError, OverloadedError, consistencyName } from "../../cql/errors.ts"
 import type { Reply } from "../../cql/request.ts"
 import { secondsText } from "../../cql/views/stored/refresh-option.ts"
 import { MAX_KEY_SIZE } from "../../data/partition-key.ts"
@@ -23,6 +23,7 @@ import { findKeyspace } from "../../cql/catalog/edit.ts"
 import { joinByBytes } from "../../cql/views/stored/rules.ts"
 import { chainOf } from "../cluster/view-chain.ts"
 import { shownFullName } from "../../data/logical-schema.ts"
+import { VERSION_WAIT_MS } from "./pending-versions.ts"
 
 /**
  * How long reads wait for a view that is being built. A small build ends within this time, so that its first readers
@@ -69,11 +70,26 @@ export class ViewReads {
         `${consistencyName(consistency)} consistency is not supported on materialized view ${view.keyspace}.${view.name}: read its base table`,
       )
     }
+    if (this.#metadata.current().schema.tableById(view.id) === null)
+      throw new OverloadedError(
+        `Materialized view ${shownFullName(view)} was replaced or dropped while the read waited for it`,
+      )
     if (this.#caveatOf(view)?.state !== "building") return null
     const nowMs = this.#clock.monotonicMs()
-    const untilMs = this.#waitUntilMs.get(view.id) ?? nowMs + SHORT_BUILD_MS
+    const untilMs =
+      this.#waitUntilMs.get(view.id) ?? nowMs + (view.descriptor.isFilling ? VERSION_WAIT_MS : SHORT_BUILD_MS)
     this.#waitUntilMs.set(view.id, untilMs)
-    return nowMs < Math.min(untilMs, deadlineMs) ? this.#clock.sleep(POLL_MS) : null
+    if (nowMs < Math.min(untilMs, deadlineMs)) return this.#clock.sleep(POLL_MS)
+    this.checkFilled(view)
+    return null
+  }
+
+  /** Throws OverloadedError. Unlike those of a new view, this view's readers expect all rows. */
+  checkFilled(view: TableSchema): void {
+    if (this.#metadata.current().schema.tableById(view.id)?.descriptor.isFilling === true)
+      throw new OverloadedError(
+        `Materialized view ${shownFullName(view)} cannot be read until a replacement is built: WAIT FOR VIEW waits for that`,
+      )
   }
 
   /**
@@ -119,7 +135,7 @@ export class ViewReads {
     for (const view of allViews(snapshot)) {
       const built = buildState(snapshot, view)
       const isEmptied = built === "built" && isRefreshed(view) && view.view?.needsRebuild === true
-      const state = isEmptied || isCatchingUp(snapshot, view) ? "building" : built
+      const state = isEmptied || view.descriptor.isFilling || isCatchingUp(snapshot, view) ? "building" : built
       const refreshedAtSeconds = refreshedAt(snapshot, view)
       const refreshes = refreshesBehind(snapshot, view)
       if (state !== "built" || refreshes.length > 0)

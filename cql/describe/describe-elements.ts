@@ -5,10 +5,11 @@ import type {
   AggregateDescriptor,
   FunctionDescriptor,
   KeyspaceSchema,
+  TableDescriptor,
   TableSchema,
   TypeDescriptor,
 } from "../../data/schema.ts"
-import { inDependencyOrder, lookupInKeyspace, rootTables } from "../../data/stages.ts"
+import { inDependencyOrder, lookupInKeyspace, rootTables, upstreamOf } from "../../data/stages.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { keyspaceAnnotationsText, tableAnnotationsText, typeAnnotationsText } from "./annotation-text.ts"
 import { createAggregateText, createFunctionText, functionName } from "./create-text-functions.ts"
@@ -134,9 +135,14 @@ export function tableAndAllViews(keyspace: KeyspaceSchema, table: TableSchema): 
   return [...tableElements(keyspace, table, direct), ...staged.flatMap((view) => tableElements(keyspace, view))]
 }
 
-/** Returns the visible views that read stored results, each after its sources. */
+/** Returns the visible views that read stored results, each after its sources. Those on a pending version are left out. */
 function stagedViews(keyspace: KeyspaceSchema): TableSchema[] {
-  const staged = userViews(keyspace).flatMap(({ view, descriptor }) => (view?.isStaged === true ? descriptor : []))
+  const isProvisional = (table: TableDescriptor): boolean =>
+    table.isFilling === true &&
+    upstreamOf(table, lookupInKeyspace(keyspace)).some(({ view }) => view?.copy !== undefined)
+  const staged = userViews(keyspace).flatMap(({ view, descriptor }) =>
+    view?.isStaged && !isProvisional(descriptor) ? descriptor : [],
+  )
   return inDependencyOrder(staged, lookupInKeyspace(keyspace)).map(
     ({ name }) => keyspace.tables.get(name) as TableSchema,
   )

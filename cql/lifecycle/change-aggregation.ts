@@ -10,8 +10,7 @@ import { aggregationOf, givenAggregation, withAggregation } from "../schema/view
 import { withFields } from "../views/draft.ts"
 import { tableWithId, versionOf } from "../views/stored/dependencies.ts"
 import { withStamps } from "../views/stored/stamps.ts"
-import { successorOf, withRefresh, withReplaced } from "../views/stored/versions.ts"
-import { beingReplacedError } from "./pending-rebuilds.ts"
+import { copiesWith, successorOf, withRefresh, withReplaced, withoutVersions } from "../views/stored/versions.ts"
 import { isHidden } from "../../data/logical-schema.ts"
 
 type Transform = SchemaPlan["transform"]
@@ -27,14 +26,14 @@ export function changeAggregation(
     const outcome = alter(schema, descriptor, nowMicros, ...rest)
     const { next } = outcome
     const form = givenAggregation(statement.properties)
-    const keyspace = findKeyspace(next, keyspaceOf(statement.view, sessionKeyspace))
+    let keyspace = findKeyspace(next, keyspaceOf(statement.view, sessionKeyspace))
     const view = findTable(keyspace, statement.view.name)
     if (form === undefined || keyspace === null || view === null || view.view === null || isHidden(view)) return outcome
     const pending = successorOf(keyspace, view)
     if (aggregationOf(pending ?? view) === form) return outcome
     if (pending !== undefined && pending.id >= descriptor.nextTableId)
       throw new InvalidRequestError("Cannot alter both refresh and aggregation of this view in one statement")
-    if (pending !== undefined) throw beingReplacedError(keyspace, pending)
+    if (pending !== undefined) keyspace = withoutVersions(keyspace, copiesWith(keyspace, pending))
     if (versionOf(keyspace, view, "successor").length > 0)
       throw new InvalidRequestError(`Materialized view ${view.name} is being rebuilt: use WAIT FOR VIEW first`)
     const formed = withAggregation(keyspace, view, form)

@@ -1,20 +1,25 @@
 // Compiles DDL for a schema in which views have versions (views/stored/versions.ts). cql/schema compiles what a statement
-// does to the visible views. This folder starts the replacements that it asks for, and keeps those in progress valid.
-import type { SchemaDescriptor } from "../../data/schema.ts"
+// does to the visible views. This folder starts the replacements that it asks for, and applies it to those that are pending.
+import type { KeyspaceDescriptor, Schema, SchemaDescriptor } from "../../data/schema.ts"
+import { isImmediate } from "../../data/view-maintenance.ts"
+import { findKeyspace, withKeyspace } from "../catalog/edit.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { SchemaStatement } from "../language/ast-schema.ts"
-import type { SchemaPlan } from "../plan.ts"
+import type { SchemaOutcome, SchemaPlan } from "../plan.ts"
+import { resolvedFor } from "../schema/ddl-context.ts"
+import { keyspaceOf } from "../schema/schema-needs.ts"
 import { compileSchemaStatement } from "../schema/schema-statement.ts"
-import { withoutCopies } from "../views/stored/versions.ts"
-import { withValidSuccessors } from "./pending-rebuilds.ts"
-import { alterByReplacing, replaceView } from "./replace-view.ts"
-import { findKeyspace } from "../catalog/edit.ts"
-import { isImmediate } from "../../data/view-maintenance.ts"
 import { tableWithId } from "../views/stored/dependencies.ts"
-import { changeAggregation } from "./change-aggregation.ts"
-import { checkTotals } from "../schema/view-aggregation.ts"
 import { checkCommitSources } from "../views/stored/stage-checks.ts"
+import { replacementsIn, withSwitched, withoutCopies } from "../views/stored/versions.ts"
+import { changeAggregation } from "./change-aggregation.ts"
+import { withValidRefreshes } from "./pending-rebuilds.ts"
+import { besideReplacements } from "./pending-statements.ts"
+import { plannedSchema } from "./planned-schema.ts"
+import { alterByReplacing, replaceView } from "./replace-view.ts"
+import { checkResult, checkStillAtomic } from "./result-checks.ts"
+import { switchedBack } from "./switch-back.ts"
 
 type Transform = SchemaPlan["transform"]
 
@@ -24,6 +29,7 @@ export function compileDdl(
   keyspace: string | null,
   functions: FunctionContext,
 ): SchemaPlan {
+  const name = statement.kind === "createKeyspace" ? "" : (keyspaceOf(statement) ?? keyspace ?? "")
   const extend = (plan: SchemaPlan): SchemaPlan => {
     const transform =
       statement.kind === "createView" && statement.orReplace === true
@@ -33,36 +39,66 @@ export function compileDdl(
           : plan.transform
     return {
       ...plan,
-      transform: withLevel(despitePredecessors(withValidViews(withValidSuccessors(transform)))),
+      needs(schema, descriptor) {
+        const planned = plannedSchema(descriptor, name, 0)
+        const later = planned === descriptor ? [] : plan.needs(resolvedFor(planned, name, { schema }), planned)
+        return [...plan.needs(schema, descriptor), ...later]
+      },
+      transform: withLevel(onAllVersions(statement, name, functions, transform)),
       withoutProperties: (names) => extend(plan.withoutProperties(names)),
     }
   }
   return extend(compileSchemaStatement(statement, keyspace, functions))
 }
 
-function withValidViews(transform: Transform): Transform {
-  return (...args) => {
-    const outcome = transform(...args)
-    const keyspace = outcome.event && findKeyspace(outcome.next, outcome.event.keyspace)
-    if (keyspace !== null) for (const check of [checkTotals, checkCommitSources]) check(keyspace)
+function onAllVersions(
+  statement: SchemaStatement,
+  name: string,
+  functions: FunctionContext,
+  transform: Transform,
+): Transform {
+  return (schema, descriptor, nowMicros, newUuid, cluster) => {
+    const keyspace = findKeyspace(descriptor, name)
+    if (keyspace === null || statement.kind === "dropKeyspace")
+      return transform(schema, descriptor, nowMicros, newUuid, cluster)
+    const keyspaceIn = (each: SchemaDescriptor): KeyspaceDescriptor => findKeyspace(each, name) as KeyspaceDescriptor
+    const resolved = (each: SchemaDescriptor): Schema =>
+      each === descriptor ? schema : resolvedFor(each, name, { schema })
+    const apply = (stored: SchemaDescriptor): SchemaOutcome => {
+      const before = keyspaceIn(stored)
+      const heads = replacementsIn(before)
+      const switched = heads.length === 0 ? stored : withKeyspace(stored, heads.reduce(withSwitched, before))
+      const outcome = transform(resolved(switched), switched, nowMicros, newUuid, cluster)
+      if (outcome.event === null) return { ...outcome, next: stored }
+      let { next } = outcome
+      checkResult(keyspaceIn(switched), keyspaceIn(next))
+      if (heads.length > 0) {
+        next = switchedBack(stored, next, name, { schema: resolved(stored), nowMicros, newUuid, functions })
+        checkCommitSources(keyspaceIn(next))
+      }
+      return { ...outcome, next: withValidRefreshes(before, next, nowMicros) }
+    }
+    const run = (stored: SchemaDescriptor): SchemaOutcome => despitePredecessors(stored, keyspaceIn(stored), apply)
+    if (replacementsIn(keyspace).length === 0) return run(descriptor)
+    const outcome = besideReplacements({ statement, keyspace: name, nowMicros, run }, descriptor)
+    // Transactions have read the versions that serve, and not the pending ones.
+    checkStillAtomic(keyspace, keyspaceIn(outcome.next))
     return outcome
   }
 }
 
 /** A former version must not keep a user from dropping what only it has used. */
-function despitePredecessors(transform: Transform): Transform {
-  return (schema, descriptor, ...rest) => {
-    try {
-      return transform(schema, descriptor, ...rest)
-    } catch (error) {
-      if (!(error instanceof InvalidRequestError)) throw error
-      const keyspaces = descriptor.keyspaces.map((each) => withoutCopies(each, "predecessor"))
-      if (keyspaces.every((each, at) => each === descriptor.keyspaces[at])) throw error
-      const outcome = transform(schema, { ...descriptor, keyspaces }, ...rest)
-      const restored = (next: SchemaDescriptor): SchemaDescriptor["keyspaces"] =>
-        next.keyspaces.map((each) => descriptor.keyspaces[keyspaces.indexOf(each)] ?? each)
-      return { ...outcome, next: { ...outcome.next, keyspaces: restored(outcome.next) } }
-    }
+function despitePredecessors(
+  stored: SchemaDescriptor,
+  keyspace: KeyspaceDescriptor,
+  apply: (stored: SchemaDescriptor) => SchemaOutcome,
+): SchemaOutcome {
+  try {
+    return apply(stored)
+  } catch (error) {
+    const bare = error instanceof InvalidRequestError ? withoutCopies(keyspace, "predecessor") : keyspace
+    if (bare === keyspace) throw error
+    return apply(withKeyspace(stored, bare))
   }
 }
 

@@ -1,13 +1,10 @@
-// A successor is derived from the schema of its start. A switch would undo any later change to its view, and would leave
-// a new dependent view behind. So after such a statement a refresh starts again, and during a replacement it is refused.
+// The successor of a refresh is derived from the schema of its start. Its switch would undo any later change to its view,
+// and would leave a new dependent view behind. So after such a change the refresh starts again.
 import { canonicalJson } from "../../data/canonical-json.ts"
-import { ownerOf, shownFullName } from "../../data/logical-schema.ts"
+import { ownerOf } from "../../data/logical-schema.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
-import { rootTables } from "../../data/stages.ts"
 import { findKeyspace, withKeyspace } from "../catalog/edit.ts"
-import { InvalidRequestError } from "../errors.ts"
-import type { SchemaPlan } from "../plan.ts"
-import { lookupOf, readersOf, versionOf } from "../views/stored/dependencies.ts"
+import { lookupOf, versionOf } from "../views/stored/dependencies.ts"
 import {
   copiesWith,
   groupOf,
@@ -17,23 +14,15 @@ import {
   withoutVersions,
 } from "../views/stored/versions.ts"
 
-export function withValidSuccessors(transform: SchemaPlan["transform"]): SchemaPlan["transform"] {
-  return (schema, descriptor, nowMicros, ...rest) => {
-    const outcome = transform(schema, descriptor, nowMicros, ...rest)
-    const before = outcome.event && findKeyspace(descriptor, outcome.event.keyspace)
-    if (before === null || findKeyspace(outcome.next, before.name) === null) return outcome
-    const next = before.tables
-      .filter(({ view }) => view?.rebuild !== undefined)
-      .reduce((all, successor) => revalidated(before, successor, all, nowMicros), outcome.next)
-    return { ...outcome, next }
-  }
-}
-
-export function beingReplacedError(keyspace: KeyspaceDescriptor, successor: TableDescriptor): InvalidRequestError {
-  const head = lookupOf(keyspace)(successor.view?.rebuild?.head as number)
-  return new InvalidRequestError(
-    `Materialized view ${shownFullName(head)} is being replaced: use WAIT FOR VIEW first, or cancel job build-${head.id}`,
-  )
+/** `before` is the keyspace that the change to `next` began with. */
+export function withValidRefreshes(
+  before: KeyspaceDescriptor,
+  next: SchemaDescriptor,
+  nowMicros: number,
+): SchemaDescriptor {
+  return before.tables
+    .filter(({ view }) => view?.rebuild?.kind === "refresh")
+    .reduce((all, successor) => revalidated(before, successor, all, nowMicros), next)
 }
 
 function revalidated(
@@ -49,7 +38,6 @@ function revalidated(
   if (view === undefined || (successorOf(after, view) ?? head).id !== head.id) return schema
   const kept = after.tables.find(({ id }) => id === successor.id)
   if (kept !== undefined && basisOf(before, successor) === basisOf(after, kept)) return schema
-  if (successor.view?.rebuild?.kind === "replace") throw beingReplacedError(before, successor)
   const rest = withoutVersions(
     after,
     groupOf(after, head).flatMap((root) => copiesWith(after, root)),
@@ -62,7 +50,5 @@ function basisOf(keyspace: KeyspaceDescriptor, successor: TableDescriptor): stri
   const byId = lookupOf(keyspace)
   const view = ownerOf(successor, byId)
   const views = versionOf(keyspace, view).filter(({ stage }) => stage === undefined)
-  if (successor.view?.rebuild?.kind === "refresh") return canonicalJson([views, innerReadersOf(keyspace, view)])
-  const readers = readersOf(keyspace, view).filter((each) => each.view?.copy !== "predecessor")
-  return canonicalJson([views, readers.map(({ id }) => id), rootTables(successor, byId).map(({ columns }) => columns)])
+  return canonicalJson([views, innerReadersOf(keyspace, view)])
 }

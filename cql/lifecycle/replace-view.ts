@@ -1,13 +1,13 @@
 // CREATE OR REPLACE MATERIALIZED VIEW. The view, the views on it and their indexes are created as if the old ones were
 // gone. The new tables then become one group of successors, which the cluster builds and switches to together.
-import { isHidden, ownerOf } from "../../data/logical-schema.ts"
+import { isHidden } from "../../data/logical-schema.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { KeyspaceDescriptor, Schema, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { upstreamOf } from "../../data/stages.ts"
 import { hasHiddenTables, isRefreshed, isSynchronous, maintenanceOf } from "../../data/view-maintenance.ts"
 import { semanticsOf } from "../../data/view-semantics.ts"
 import { changed, findKeyspace, findTable, keyspaceOf, withKeyspace, withTables } from "../catalog/edit.ts"
-import { createViewText } from "../describe/create-text-views.ts"
+import { createViewText, viewQueryText } from "../describe/create-text-views.ts"
 import { InvalidRequestError, RequestError, problemOf } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
@@ -17,12 +17,14 @@ import type { SchemaOutcome, SchemaPlan } from "../plan.ts"
 import { type DdlContext, resolvedFor, requireExtensions } from "../schema/ddl-context.ts"
 import { withViewIndex } from "../schema/view-indexes.ts"
 import { createView } from "../schema/view.ts"
-import { lookupOf, readersOf, storedParts, versionOf, withDependents } from "../views/stored/dependencies.ts"
+import { lookupOf, storedParts, versionOf, withDependents } from "../views/stored/dependencies.ts"
 import { MAINTENANCE_OPTIONS, maintenanceTexts } from "../views/stored/maintenance.ts"
 import { withInnerOptions } from "../views/stored/stage-changes.ts"
 import { asCopy, copiesWith, withNamesFreed, withReplaced, withoutVersions } from "../views/stored/versions.ts"
-import { beingReplacedError } from "./pending-rebuilds.ts"
 import { viewParts } from "../../data/view-parts.ts"
+import { INDENT } from "../describe/create-text-tables.ts"
+import { withSameBindings } from "./same-bindings.ts"
+import { typeWarnings, withFirstTypes } from "./changed-types.ts"
 
 type Transform = SchemaPlan["transform"]
 type Create = (schema: Schema, descriptor: SchemaDescriptor) => Pick<SchemaOutcome, "next" | "warnings">
@@ -67,8 +69,6 @@ export function alterByReplacing(functions: FunctionContext, alter: Transform): 
     const altered = lookupOf(after)(view.id)
     const needsSides = isSynchronous(altered) && !isSynchronous(view) && hasStageOnTable(after, altered)
     if (isRefreshed(altered) === isRefreshed(view) && !needsSides) return outcome
-    const [pending] = versionOf(after, view, "successor")
-    if (pending?.view?.rebuild?.kind === "replace") throw beingReplacedError(after, pending)
     const context = { schema, nowMicros, newUuid, functions }
     return withReplacement(descriptor, view, context, (_, all) => ({
       next: withRecreated(all, altered, after, context),
@@ -107,7 +107,10 @@ function withReplacement(
     throw refusal(view, "readers would lose its rows: the new version, or a view that it reads, is deferred")
   const rebuild = { kind: "replace" as const, head: rootOf(view).id }
   const successors = views.flatMap((each) => {
-    const version = versionOf(compiled, rootOf(each)).with(0, { ...rootOf(each), uuid: each.uuid })
+    const version = versionOf(compiled, rootOf(each)).with(0, {
+      ...withFirstTypes(each, rootOf(each)),
+      uuid: each.uuid,
+    })
     return asCopy(version, "successor", { innerOf: each.id, rebuild })
   })
   // The other new tables are the results of existing views that the successors read.
@@ -116,39 +119,37 @@ function withReplacement(
     `Materialized view ${view.keyspace}.${view.name} keeps its current definition until the new one is built: ` +
     "WAIT FOR VIEW waits for the switch"
   const stored = withKeyspace(next, withReplaced(keyspace, [], added))
-  return changed(stored, "UPDATED", "TABLE", view.keyspace, view.name, [...outcome.warnings, notice])
+  return changed(stored, "UPDATED", "TABLE", view.keyspace, view.name, [
+    ...outcome.warnings,
+    ...views.flatMap((each) => typeWarnings(each, rootOf(each))),
+    notice,
+  ])
 }
 
-/** Removes the rebuilds that this replacement makes needless. The replacement of another view is not among them. */
+/** Removes the refreshes that this replacement makes needless. */
 function withoutSuperseded(keyspace: KeyspaceDescriptor, view: TableDescriptor): KeyspaceDescriptor {
-  const byId = lookupOf(keyspace)
-  const superseded = withDependents(keyspace, view).flatMap((each) => {
-    const [successor] = versionOf(keyspace, each, "successor")
-    if (successor === undefined) return []
-    const rebuild = successor.view?.rebuild
-    if (rebuild?.kind === "replace" && ownerOf(byId(rebuild.head), byId) !== view)
-      throw beingReplacedError(keyspace, successor)
-    return copiesWith(keyspace, successor)
-  })
-  const rest = withoutVersions(keyspace, superseded)
-  const reader = withDependents(rest, view)
-    .flatMap((each) => readersOf(rest, each))
-    .find((each) => each.view?.copy === "successor")
-  if (reader !== undefined) throw beingReplacedError(rest, copiesWith(rest, reader)[0] as TableDescriptor)
-  return rest
+  const roots = withDependents(keyspace, view).flatMap((each) => versionOf(keyspace, each, "successor")[0] ?? [])
+  return withoutVersions(
+    keyspace,
+    roots.flatMap((root) => copiesWith(keyspace, root)),
+  )
 }
 
-/** Creates the view, which is one of `keyspace`, from the statement that DESCRIBE prints for it. */
+/** Creates the view, which is one of `keyspace`, from the statement that DESCRIBE prints for it, with the same meaning. */
 function withRecreated(
   descriptor: SchemaDescriptor,
   view: TableDescriptor,
   keyspace: KeyspaceDescriptor,
   context: DdlContext,
 ): SchemaDescriptor {
-  const text = createViewText(resolveTable(view), lookupOf(keyspace), false, "sql")
+  const schema = resolvedFor(descriptor, keyspace.name, context)
+  const [table, byId] = [resolveTable(view), lookupOf(keyspace)]
+  const query = viewQueryText(table, byId, INDENT)
+  const text = createViewText(table, byId, false, "sql").replace(query, () =>
+    withSameBindings(table, query, context.schema, schema),
+  )
   const described = parseStatement(text, () => true) as CreateViewStatement
   const properties = described.properties.filter(({ name }) => name === "semantics" || MAINTENANCE_OPTIONS.has(name))
-  const schema = resolvedFor(descriptor, keyspace.name, context)
   const create = (clusteringOrder: CreateViewStatement["clusteringOrder"]): SchemaDescriptor => {
     const transform = createView({ ...described, properties, clusteringOrder }, keyspace.name, context.functions)
     const { next } = transform(schema, descriptor, context.nowMicros, context.newUuid)

@@ -120,7 +120,7 @@ function altered(alteration: TableAlteration, target: AlterTarget, nowMicros: nu
     case "add":
       return addColumns(alteration, target, nowMicros)
     case "drop":
-      return [dropColumns(alteration, target, nowMicros)]
+      return [dropColumns(alteration, target, nowMicros, target.masks.functions.hasViewExtensions === true)]
     case "rename":
       return renameColumns(alteration, target)
     case "options":
@@ -292,15 +292,16 @@ function viewWithColumns(table: TableDescriptor, added: readonly ColumnDescripto
   return { ...table, columns: [...table.columns, ...columns], nextColumnId, view: { ...view, ...held } }
 }
 
-function dropColumns(
-  alteration: Alteration<"drop">,
-  { keyspace, table, masks }: AlterTarget,
+/** Throws InvalidRequestError. */
+export function dropColumns(
+  alteration: Omit<Alteration<"drop">, "kind">,
+  { keyspace, table }: Pick<AlterTarget, "keyspace" | "table">,
   nowMicros: number,
+  hasExtensions: boolean,
 ): TableDescriptor {
   const droppedAtMicros = alteration.usingTimestamp === null ? nowMicros : Number(alteration.usingTimestamp)
   if (!Number.isSafeInteger(droppedAtMicros))
     throw new InvalidRequestError(`Invalid timestamp ${alteration.usingTimestamp ?? ""}`)
-  const hasExtensions = masks.functions.hasViewExtensions === true
   const byName = visibleByName(table)
   const dropped: DroppedColumn[] = []
   for (const name of new Set(alteration.columns)) {

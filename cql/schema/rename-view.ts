@@ -4,9 +4,10 @@ import { ownerOf } from "../../data/logical-schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { checkTableName, findTable } from "../catalog/edit.ts"
 import { AlreadyExistsError } from "../errors.ts"
-import { lookupOf, readersOf } from "../views/stored/dependencies.ts"
+import { lookupOf } from "../views/stored/dependencies.ts"
 import { withReplaced } from "../views/stored/versions.ts"
 import { withTableReplaced } from "./query-edits.ts"
+import { sourceIdsOf } from "../../data/stages.ts"
 
 type Named = Pick<TableDescriptor, "keyspace" | "name">
 
@@ -20,7 +21,8 @@ export function withRenamedView(keyspace: KeyspaceDescriptor, view: TableDescrip
       `Cannot add already existing table "${to}" to keyspace "${keyspace.name}"`,
     )
   const byId = lookupOf(keyspace)
-  const dependents = new Set(readersOf(keyspace, view).map((each) => ownerOf(each, byId)))
+  const readers = keyspace.tables.filter((each) => sourceIdsOf(each).some((id) => ownerOf(byId(id), byId) === view))
+  const dependents = new Set(readers.map((each) => ownerOf(each, byId)))
   const edited = keyspace.tables.flatMap((table) => {
     const owner = ownerOf(table, byId)
     if (owner === view) return { ...table, name: to + table.name.slice(view.name.length) }

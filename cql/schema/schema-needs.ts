@@ -121,7 +121,7 @@ function needsIn(keyspace: string, statement: KeyspaceStatement, context: NeedsC
   }
 }
 
-function keyspaceOf(statement: KeyspaceStatement): string | null {
+export function keyspaceOf(statement: KeyspaceStatement): string | null {
   switch (statement.kind) {
     case "annotate":
     case "alterKeyspace":

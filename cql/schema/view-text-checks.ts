@@ -33,12 +33,14 @@ export function withValidQueryTexts(
   table: TableDescriptor,
   after: KeyspaceDescriptor,
   context: Context,
+  views: readonly TableDescriptor[] = after.tables,
 ): KeyspaceDescriptor {
   const descriptor = withKeyspace(context.descriptor, after)
   const later = { ...context, descriptor, schema: resolvedFor(descriptor, after.name, context) }
   const names = new Set(table.columns.map(({ name }) => name))
   const added = tableWithId(after, table.id).columns.flatMap(({ name }) => (names.has(name) ? [] : name))
-  const edited = after.tables.flatMap((owner) => {
+  const edited = views.flatMap((view) => {
+    const owner = tableWithId(after, view.id)
     const text = isHidden(owner) ? undefined : owner.view?.queryText
     if (text === undefined || !upstreamOf(owner, lookupOf(after)).some(({ id }) => id === table.id)) return []
     const [old, current] = [meaningOf(owner, text, context), meaningOf(owner, text, later)]

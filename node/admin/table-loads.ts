@@ -16,6 +16,7 @@ import { OperationError } from "./operation-error.ts"
 import { retriedWrite } from "./retried-write.ts"
 import { proposeDerived } from "../../coordinator/cluster/propose-derived.ts"
 import { isSynchronous } from "../../data/view-maintenance.ts"
+import { dropsIn, dropText } from "../../cql/lifecycle/planned-schema.ts"
 
 const APPLY_TIMEOUT_MS = 30_000
 const ADVICE = "Run the command again when all nodes are up"
@@ -45,6 +46,7 @@ export class TableLoads {
 
   /** Marks the tables, or continues their load. Unless `isMerge` is set, a table must have no rows. */
   async begin(id: string, tables: readonly TableSchema[], isMerge: boolean): Promise<void> {
+    for (const table of tables) checkNotDropping(this.#node.metadata.current().schemaDescriptor, table)
     const fresh = tables.filter(({ descriptor }) => checkedLoad(descriptor, id) === undefined)
     for (const table of fresh)
       if ((!isMerge || isTransactional(table)) && (await this.#hasRows(table))) throw notEmptyError(table)
@@ -175,4 +177,15 @@ function notEmptyError(table: TableSchema): OperationError {
   return new OperationError(
     `${table.keyspace}.${table.name} has rows or deletions: truncate it, or load into another table; ${other}`,
   )
+}
+
+/** The switch of a replacement would discard what the load has written. */
+function checkNotDropping(schema: SchemaDescriptor, { keyspace, name }: TableSchema): void {
+  const drop = schema.keyspaces
+    .flatMap((each) => (each.name === keyspace ? dropsIn(each) : []))
+    .find(({ table }) => table === name)
+  if (drop !== undefined)
+    throw new OperationError(
+      `The drop of ${dropText(drop)} in ${keyspace} waits for the replacement of a view: wait for that, or cancel it to keep the data`,
+    )
 }

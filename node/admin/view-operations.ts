@@ -25,7 +25,9 @@ export const VIEW_OPERATIONS: Readonly<Record<string, Operation>> = {
   viewpause: jobControl((jobs, id) => jobs.control(id, { isPaused: true })),
   viewresume: jobControl((jobs, id) => jobs.control(id, { isPaused: false })),
   viewrate: jobControl((jobs, id, parameters) => jobs.control(id, { rowsPerSecond: rateOf(parameters) })),
-  viewcancel: jobControl((jobs, id) => jobs.cancel(id)),
+  viewcancel: async ({ viewJobs }, parameters) => ({
+    undone: await viewJobs.cancel(parameters.get("job") ?? "").catch(rethrowForUser),
+  }),
   // Every parameter other than `job` is a node number, whose value is how many of that node's findings (the wrong view
   // rows that a dry run reports) the client has already received.
   viewprogress: async ({ viewJobs }, parameters) => {

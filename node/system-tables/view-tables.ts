@@ -35,6 +35,7 @@ export const VIEW_TABLES: readonly SystemTableDefinition[] = [
       refresh: TEXT,
       semantics: TEXT,
       stage_error: TEXT,
+      replacement_job: TEXT,
       staleness_bound_ms: BIGINT,
       state: TEXT,
       totals_bytes: BIGINT,

@@ -136,7 +136,7 @@ export function wireProtocol(
   const { config, bugs } = base
   const { clock, audit } = base.ports
   const { security = OPEN } = config
-  const barrier = new SchemaBarrier(executor, metadata, heartbeats.quiescence.markActive)
+  const barrier = new SchemaBarrier(executor, metadata, clock, heartbeats.quiescence.markActive)
   const realHandler = rateLimited(
     audit === undefined ? barrier : new AuditedHandler(barrier, audit),
     security.maxRequestsPerSecond,

@@ -35,6 +35,7 @@ export interface ClientOptions {
   readonly values?: readonly (Buffer | null)[]
   readonly pageSize?: number
   readonly pagingState?: Buffer | null
+  readonly keyspace?: string
   readonly traced?: boolean
   readonly timestamp?: number
   readonly nowSeconds?: number
@@ -121,7 +122,7 @@ function queryOptions(options: ClientOptions): QueryOptions {
     hasTimestamp: options.timestamp !== undefined,
     timestampHigh: Math.floor((options.timestamp ?? 0) / 2 ** 32),
     timestampLow: (options.timestamp ?? 0) >>> 0,
-    keyspace: null,
+    keyspace: options.keyspace ?? null,
     nowSeconds: options.nowSeconds ?? -1,
   }
 }

@@ -180,9 +180,10 @@ export class ViewJobs {
 
   /**
    * Cancels a job. The repairs that it has made remain. Cancelling a build turns the view into a deferred one, which a
-   * later REFRESH must fill. Rejects with InvalidRequestError or MetadataUnavailableError.
+   * later REFRESH must fill. Resolves with the schema changes that are undone.
+   * Rejects with InvalidRequestError or MetadataUnavailableError.
    */
-  async cancel(id: string): Promise<void> {
+  async cancel(id: string): Promise<string[]> {
     const job = await this.#fetchJobStatus(id)
     if (!isOpen(job)) throw new InvalidRequestError(`Job ${id} is ${job.state}`)
     if (job.kind === "scrub")
@@ -192,7 +193,10 @@ export class ViewJobs {
     }
     const view = this.#deps.metadata.current().schema.table(job.keyspace_name, job.view_name)?.view
     if (job.kind === "build" && view?.copy !== undefined) return this.#versions.cancel(builtBy(id))
-    if (this.#deps.metadata.current().schema.tableById(builtBy(id))?.descriptor.unstored !== undefined)
+    const built = this.#deps.metadata.current().schema.tableById(builtBy(id))?.descriptor
+    if (built?.isFilling === true)
+      throw new InvalidRequestError("The view has no earlier version to return to: replace or drop it")
+    if (built?.unstored !== undefined)
       throw new InvalidRequestError("A view with totals cannot be deferred: pause its build, or drop the view")
     const owner = this.#deps.metadata.current().schema.tableById(view?.partOf ?? 0)?.view ?? view ?? null
     if (job.kind === "build" && owner !== null && hasParts(owner)) {
@@ -207,6 +211,7 @@ export class ViewJobs {
     if (job.kind === "build" && (owner?.indexes ?? owner?.innerOf) !== undefined)
       throw new InvalidRequestError("A view with an index cannot be deferred: pause its build, or drop the index")
     await this.#deps.metadata.propose({ kind: "viewJob", step: "cancel", id, atMs: this.#nowMs() })
+    return []
   }
 
   /**

@@ -6,7 +6,7 @@ import { maxOf, minOf } from "../../../data/arrays.ts"
 import type { KeyspaceDescriptor, TableSchema } from "../../../data/schema.ts"
 import { isRefreshed, maintenanceOf } from "../../../data/view-maintenance.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
-import { sumCounts } from "../../cluster/view-jobs.ts"
+import { jobId, sumCounts } from "../../cluster/view-jobs.ts"
 import {
   baseTableOf,
   buildState,
@@ -74,6 +74,7 @@ export function viewStatus(
     unreachableNodes > 0 || isUnstored(view)
       ? 0
       : Math.floor(minOf(reports.map(({ scrubbedAtMicros }) => scrubbedAtMicros)) / 1000)
+  const rebuild = successorIn(snapshot, view)?.view?.rebuild
   return {
     keyspace_name: view.keyspace,
     view_name: view.name,
@@ -94,6 +95,7 @@ export function viewStatus(
     held_entries: sum("held"),
     guarantee: guaranteeOf(view, snapshot.schema, hasSerialReads),
     semantics: semanticsOf(view.view),
+    replacement_job: rebuild?.kind === "replace" ? jobId("build", rebuild.head) : null,
     stage_error: stageError(snapshot, chain, answers),
     staleness_bound_ms: refreshed !== null ? sinceRefreshMs : isBounded ? oldestMs : null,
     unreachable_nodes: unreachableNodes,

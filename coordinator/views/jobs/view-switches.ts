@@ -5,18 +5,12 @@
 //   a view with `needsRebuild`                                             starts a successor
 //   a group of successors                   they are built and current     switches to them
 //   an index that is building               it is built and current        lets reads use it
+//   a view with `isFilling`                 it is built and current        lets reads use it
 //   a predecessor                           paged reads have had time      removes it
 import { findKeyspace, withKeyspace, withTables } from "../../../cql/catalog/edit.ts"
 import { withFields } from "../../../cql/views/draft.ts"
 import { tableWithId } from "../../../cql/views/stored/dependencies.ts"
-import {
-  copiesWith,
-  groupOf,
-  refreshGroup,
-  withRefresh,
-  withSwitched,
-  withoutVersions,
-} from "../../../cql/views/stored/versions.ts"
+import { copiesWith, groupOf, refreshGroup, withRefresh, withoutVersions } from "../../../cql/views/stored/versions.ts"
 import { isHidden, shownFullName, shownName } from "../../../data/logical-schema.ts"
 import type {
   KeyspaceDescriptor,
@@ -32,13 +26,15 @@ import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { jobId } from "../../cluster/view-jobs.ts"
 import { deferredIn, withIndexViews } from "../state/view-state.ts"
 import type { RebuildDeps } from "./view-rebuilds.ts"
+import { afterSwitch, successorsReadBy } from "../../../cql/lifecycle/planned-schema.ts"
+import { maintenanceOf } from "../../../data/view-maintenance.ts"
 
 const POLL_MS = 500
 /** How long paged reads that began before a switch can continue on the predecessor. */
 export const PREDECESSOR_LIFETIME_MS = 600_000
 
 /** A step, and the table that it is about. */
-type Step = readonly [kind: "start" | "switch" | "index" | "remove", table: TableId]
+type Step = readonly [kind: "start" | "switch" | "index" | "fill" | "remove", table: TableId]
 
 const stepsOf = collectFromTables((table): Step[] => {
   const { id, name, view } = table
@@ -46,6 +42,7 @@ const stepsOf = collectFromTables((table): Step[] => {
   if (view === null || isHidden(table)) return view?.rebuild?.head === id ? [["switch", id]] : []
   const building = (view.indexes ?? []).filter(({ isBuilding }) => isBuilding)
   const steps = building.map((index): Step => ["index", index.table as TableId])
+  if (table.descriptor.isFilling === true) return [...steps, ["fill", id]]
   return view.needsRebuild === true ? [...steps, ["start", id]] : steps
 })
 
@@ -95,26 +92,31 @@ export class ViewSwitches {
     const { schema, schemaDescriptor, schemaEpoch } = metadata.current()
     const isOpen = stepsOf(schema).some(([each, id]) => each === kind && id === table.id)
     if (this.#task.isStopped || !isOpen || !this.#isDue(kind, table)) return
-    // A source that was deferred may have been filled meanwhile.
-    if (awaitedBy(kind, table, metadata.current()).length > awaited.length) return
-    const { descriptor } = schema.tableById(table.id) as TableSchema
-    const next = afterStep(kind, descriptor, schemaDescriptor, Math.floor(clock.nowMicros() / 1e6))
+    // Meanwhile a statement may have changed the group, or a source that was deferred may have been filled.
+    const current = schema.tableById(table.id) as TableSchema
+    const basisOf = (views: readonly TableSchema[]): string =>
+      JSON.stringify(views.map((each) => [each.id, maintenanceOf(each)]))
+    if (basisOf(awaitedBy(kind, current, metadata.current())) !== basisOf(awaited)) return
+    const next = afterStep(kind, current.descriptor, schemaDescriptor, Math.floor(clock.nowMicros()))
     await metadata.propose({ kind: "schema", expected: schemaEpoch, schema: next })
     log(`Materialized view ${shownFullName(table)} ${LOG_TEXTS[kind]}`)
   }
 
   #isDue(kind: Step[0], table: TableSchema): boolean {
     const snapshot = this.#deps.metadata.current()
-    const { id, descriptor } = table
+    const { id, descriptor } = snapshot.schema.tableById(table.id) as TableSchema
     if (kind === "remove") {
       const nowMs = this.#deps.clock.monotonicMs()
       this.#seenAtMs.set(id, this.#seenAtMs.get(id) ?? nowMs)
       return nowMs - (this.#seenAtMs.get(id) as number) >= PREDECESSOR_LIFETIME_MS
     }
+    const keyspace = keyspaceOf(snapshot.schemaDescriptor, table)
+    if (kind === "fill") return snapshot.move === null && successorsReadBy(keyspace, descriptor).length === 0
     if (kind !== "switch" && deferredIn(snapshot, table) !== null) return false
-    if (kind === "start") return refreshGroup(keyspaceOf(snapshot.schemaDescriptor, table), descriptor) !== null
+    if (kind === "start") return refreshGroup(keyspace, descriptor) !== null
+    const jobs = (kind === "switch" ? groupOf(keyspace, descriptor) : [table]).map((each) => jobId("build", each.id))
     // A joining node does not count for a build, but must finish its part before it serves reads.
-    return snapshot.move === null && snapshot.viewJobs.controls[jobId("build", id)]?.isPaused !== true
+    return snapshot.move === null && jobs.every((job) => snapshot.viewJobs.controls[job]?.isPaused !== true)
   }
 }
 
@@ -122,12 +124,13 @@ const LOG_TEXTS: Readonly<Record<Step[0], string>> = {
   start: "is being rebuilt after a change of its tables",
   switch: "has switched to its new version",
   index: "has built an index",
+  fill: "is built, and serves reads",
   remove: "no longer keeps its rows from before the rebuild",
 }
 
 function awaitedBy(kind: Step[0], table: TableSchema, snapshot: Snapshot): TableSchema[] {
-  if (kind !== "switch") return kind === "index" ? [table] : []
-  return groupOf(keyspaceOf(snapshot.schemaDescriptor, table), table.descriptor)
+  if (kind !== "switch" && kind !== "fill") return kind === "index" ? [table] : []
+  return (kind === "fill" ? [table] : groupOf(keyspaceOf(snapshot.schemaDescriptor, table), table.descriptor))
     .flatMap(({ id }) => withIndexViews(snapshot, snapshot.schema.tableById(id) as TableSchema))
     .filter((view) => deferredIn(snapshot, view) === null)
 }
@@ -136,14 +139,18 @@ function afterStep(
   kind: Step[0],
   table: TableDescriptor,
   schema: SchemaDescriptor,
-  nowSeconds: number,
+  nowMicros: number,
 ): SchemaDescriptor {
   const keyspace = keyspaceOf(schema, table)
   switch (kind) {
     case "start":
-      return withRefresh(schema, table, nowSeconds)
+      return withRefresh(schema, table, Math.floor(nowMicros / 1e6))
     case "switch":
-      return withKeyspace(schema, withSwitched(keyspace, table))
+      return afterSwitch(schema, table, nowMicros)
+    case "fill": {
+      const { isFilling: _, ...filled } = table
+      return withKeyspace(schema, withTables(keyspace, filled))
+    }
     case "remove":
       return withKeyspace(schema, withoutVersions(keyspace, copiesWith(keyspace, table)))
     case "index": {

@@ -2,7 +2,7 @@
 // of successors is listed as one job, the build of its head, which runs until the switch (view-switches.ts).
 import { findKeyspace, withKeyspace } from "../../../cql/catalog/edit.ts"
 import { CONSISTENCY, InvalidRequestError } from "../../../cql/errors.ts"
-import { copiesWith, refreshGroup, withRefresh, withoutVersions } from "../../../cql/views/stored/versions.ts"
+import { copiesWith, refreshGroup, withRefresh } from "../../../cql/views/stored/versions.ts"
 import { shownName, userViews } from "../../../data/logical-schema.ts"
 import type {
   KeyspaceDescriptor,
@@ -19,6 +19,7 @@ import type { RebuildDeps, ViewRebuilds } from "./view-rebuilds.ts"
 import { deferredError, droppedError, waitTimeoutError } from "../waits/wait-errors.ts"
 import { isRefreshed, maintenanceOf } from "../../../data/view-maintenance.ts"
 import { proposeDerived } from "../../cluster/propose-derived.ts"
+import { afterCancellation } from "../../../cql/lifecycle/planned-schema.ts"
 
 const POLL_MS = 20
 
@@ -87,8 +88,9 @@ export class ViewVersions {
     awaitsIndexes: () => boolean,
   ): Promise<TableSchema> {
     const { metadata } = this.#deps
-    for (const each of usersViewsIn(metadata.current(), this.current(named))) {
-      await this.#until(each, deadlineMs, (view) => {
+    const settle = (each: TableSchema): Promise<TableSchema> =>
+      this.#until(each, deadlineMs, (view) => {
+        if (view.descriptor.isFilling === true) return "its new version is being built"
         if (this.#rebuilds.isRebuilding(view)) return "it is being rebuilt"
         // A scheduled refresh needs every node, and brings a wait at QUORUM nothing that it promises.
         const kind = view.id === each.id ? successorIn(metadata.current(), view)?.view?.rebuild?.kind : undefined
@@ -99,23 +101,28 @@ export class ViewVersions {
         const isIndexing = view.name === named.name && view.view?.indexes?.some(({ isBuilding }) => isBuilding)
         return isIndexing === true && awaitsIndexes() ? "an index is being built" : null
       })
-    }
+    // Its new version may have other sources.
+    const view = await settle(this.current(named))
+    for (const each of usersViewsIn(metadata.current(), view)) if (each.name !== view.name) await settle(each)
     return this.current(named)
   }
 
-  /** Removes the group of successors that has this table. Rejects with a RequestError. */
-  cancel(id: TableId): Promise<void> {
-    return this.#propose((snapshot) => {
+  /** Removes the group of successors that has this table, and resolves with what that undoes. Rejects with a RequestError. */
+  async cancel(id: TableId): Promise<string[]> {
+    let undone: string[] = []
+    await this.#propose((snapshot) => {
       const { schema, schemaDescriptor } = snapshot
-      const tables = successorTables(snapshot, id)
-      const [root] = tables
+      const [root] = successorTables(snapshot, id)
       if (root === undefined) throw new InvalidRequestError(`Job build-${id} has ended`)
       const isNeeded = schema.tableById(root.view?.innerOf ?? 0)?.view?.needsRebuild === true
       if (root.view?.rebuild === undefined || (isNeeded && root.view.rebuild.kind === "refresh"))
         throw new InvalidRequestError("The rebuild of a view cannot be cancelled: pause it instead")
       const keyspace = findKeyspace(schemaDescriptor, root.keyspace) as KeyspaceDescriptor
-      return withKeyspace(schemaDescriptor, withoutVersions(keyspace, tables))
+      const cancelled = afterCancellation(keyspace, root)
+      undone = cancelled.undone
+      return withKeyspace(schemaDescriptor, cancelled.next)
     })
+    return undone
   }
 
   async #until(

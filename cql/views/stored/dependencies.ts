@@ -188,3 +188,11 @@ export function checkTypeChange(
     }
   }
 }
+
+/** Returns the tables, and all that they read or name, directly or not. */
+export function withSources(keyspace: KeyspaceDescriptor, tables: readonly TableDescriptor[]): TableDescriptor[] {
+  const found = new Set(tables)
+  for (const each of found)
+    for (const id of [...sourceIdsOf(each), ...hiddenPartIds(each.view)]) found.add(tableWithId(keyspace, id))
+  return [...found]
+}

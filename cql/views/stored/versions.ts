@@ -5,7 +5,8 @@
 // copy, every name ends in `$new` or `$old`, every view has `copy`, and the root belongs to the visible view. The roots of
 // all versions have one UUID, which is the only identity that clients see.
 //
-// INVARIANT: only copies read copies, so removing one never breaks a visible view.
+// INVARIANT: only copies read copies, so removing one never breaks a visible view. The exception is a view that was created
+// on a successor. It serves no reads before the switch (cql/lifecycle/planned-schema.ts).
 import { ownerOf } from "../../../data/logical-schema.ts"
 import type {
   KeyspaceDescriptor,
@@ -31,6 +32,11 @@ export const COPY_SUFFIXES: Readonly<Record<ViewCopy, string>> = { successor: "$
 /** Returns the root of the view's successor, if a statement or a schedule has started one. */
 export function successorOf({ tables }: KeyspaceDescriptor, { id }: TableDescriptor): TableDescriptor | undefined {
   return tables.find(({ view }) => view?.rebuild !== undefined && view.innerOf === id)
+}
+
+/** Returns the first successor of each pending replacement. */
+export function replacementsIn({ tables }: KeyspaceDescriptor): TableDescriptor[] {
+  return tables.filter(({ id, view }) => view?.rebuild?.kind === "replace" && view.rebuild.head === id)
 }
 
 /** Returns the roots of all successors that are switched to together with this one. */
@@ -84,7 +90,7 @@ export function asCopy(
 }
 
 /** The inverse of `asCopy`. It also accepts the copies of rule-copies.ts, whose parts belong to the visible view. */
-function asVisible(version: Version, owner: TableDescriptor): TableDescriptor[] {
+export function asVisible(version: Version, owner: TableDescriptor): TableDescriptor[] {
   const root = version[0] as TableDescriptor
   return version.map((table) => {
     const name = table.name.slice(0, table.name.lastIndexOf("$"))
@@ -129,7 +135,7 @@ export function withRefresh(schema: SchemaDescriptor, view: TableDescriptor, now
   const head = schema.nextTableId
   const ids = new Map(versions.flat().map(({ id }, at) => [id, head + at]))
   const emptied = (each: TableDescriptor): TableDescriptor => {
-    const { purgeMark: _mark, ...table } = renumbered(each, ids)
+    const { purgeMark: _mark, isFilling: _filling, ...table } = renumbered(each, ids)
     if (table.view === null) return table
     const { needsRebuild: _needs, ...own } = table.view
     const maintenance = { ...maintenanceOf(table), isDeferred: false, sinceSeconds: nowSeconds }

@@ -33,12 +33,15 @@ export function compileViewWait(statement: ViewWaitStatement, context: CompileCo
   return { kind: "viewWait", views: [...new Set(views)], isQuorum, repairsBase, timeoutMs }
 }
 
-/** Returns the keyspace's views, except those that await a first REFRESH. */
+/** Returns the keyspace's views, except those that await a first REFRESH or are about to be dropped. */
 function filledViews(statement: ViewWaitStatement, { schema, keyspace: session }: CompileContext): TableSchema[] {
   const name = keyspaceOf({ keyspace: statement.keyspace, name: "" }, session)
   const keyspace = schema.keyspaces.get(name)
   if (keyspace === undefined) throw new InvalidRequestError(`Keyspace '${name}' does not exist`)
-  return userViews(keyspace).filter(({ descriptor }) =>
-    upstreamOf(descriptor, lookupIn(schema)).every((each) => !maintenanceOf(each).isDeferred),
-  )
+  const drops = [...keyspace.tables.values()].flatMap(({ view }) => view?.rebuild?.drops ?? [])
+  return userViews(keyspace)
+    .filter((view) => drops.every(({ table }) => table !== view.name))
+    .filter(({ descriptor }) =>
+      upstreamOf(descriptor, lookupIn(schema)).every((each) => !maintenanceOf(each).isDeferred),
+    )
 }

@@ -1,0 +1,2 @@
+ALTER MATERIALIZED VIEW sales RENAME TO product_sales;
+ALTER TABLE orders ADD note text;

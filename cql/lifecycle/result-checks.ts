@@ -1,0 +1,36 @@
+// The rules for views that the result of every schema statement must meet, whichever way it has changed them.
+import { hasPartitionLocks } from "../../data/atomic-views.ts"
+import { ownerOf, shownFullName } from "../../data/logical-schema.ts"
+import type { KeyspaceDescriptor, TableDescriptor } from "../../data/schema.ts"
+import { rootTables } from "../../data/stages.ts"
+import { isSynchronous } from "../../data/view-maintenance.ts"
+import { InvalidRequestError } from "../errors.ts"
+import { checkTotals } from "../schema/view-aggregation.ts"
+import { lookupOf } from "../views/stored/dependencies.ts"
+import { checkCommitSources } from "../views/stored/stage-checks.ts"
+import { successorOf } from "../views/stored/versions.ts"
+
+/** Throws InvalidRequestError. */
+export function checkResult(before: KeyspaceDescriptor, after: KeyspaceDescriptor): void {
+  checkTotals(after)
+  checkCommitSources(after)
+  checkStillAtomic(before, after)
+}
+
+export function checkStillAtomic(before: KeyspaceDescriptor, after: KeyspaceDescriptor): void {
+  for (const part of before.tables) {
+    if (part.view === null || part.view.copy !== undefined || !hasPartitionLocks(part) || !followsCommits(before, part))
+      continue
+    const { id } = ownerOf(part, lookupOf(before))
+    const view = after.tables.find((each) => each.id === id)
+    const latest = view && (successorOf(after, view) ?? view)
+    if (latest !== undefined && !isSynchronous(latest) && followsCommits(after, latest))
+      throw new InvalidRequestError(
+        `Materialized view ${shownFullName(latest)} must stay synchronous, because transactions may read it: keep REFRESH ON COMMIT, or drop it instead`,
+      )
+  }
+}
+
+function followsCommits(keyspace: KeyspaceDescriptor, view: TableDescriptor): boolean {
+  return rootTables(view, lookupOf(keyspace)).some(({ transactionalMode }) => transactionalMode !== undefined)
+}
