@@ -1,4 +1,4 @@
-// Runs the migrations in flyway/ with Flyway's default timeouts on three nodes: `npm run test:clients`.
+// Runs the migrations in flyway/ with Flyway on three nodes: `npm run test:clients`.
 import { execFile } from "node:child_process"
 import { join } from "node:path"
 import { promisify } from "node:util"
@@ -6,8 +6,11 @@ import { concurrent, types } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
 import { startCluster } from "../processes/cluster.ts"
 import { buildJava, missing } from "./program-builds.ts"
+import { sampled } from "../tiers/sample.ts"
 
 const ORDERS = 20_000
+/** Only the full run keeps the default of two seconds, of which the driver itself takes one. It needs an idle machine. */
+const OPTIONS = sampled("&requesttimeout=60000", "")
 
 test("Flyway replaces, indexes and renames a view without waits", async (context) => {
   const reason = missing("java", "mvn")
@@ -21,7 +24,8 @@ test("Flyway replaces, indexes and renames a view without waits", async (context
       row.values().join(" "),
     )
   const target = ["Migrate", `${cluster.local.node(2).address}:9042`, join(import.meta.dirname, "flyway/migrations")]
-  const migrate = async (version: string) => (await promisify(execFile)(java, [...args, ...target, version])).stdout
+  const migrate = async (version: string) =>
+    (await promisify(execFile)(java, [...args, ...target, version, OPTIONS])).stdout
   await rows("CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   expect(await migrate("1")).toContain("migrations: 1")
   const orders = Array.from({ length: ORDERS }, (_, id) => [id, id % 10])

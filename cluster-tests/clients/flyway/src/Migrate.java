@@ -1,10 +1,10 @@
 import org.flywaydb.core.Flyway;
 
-/** Migrates the keyspace shop. Arguments: ADDRESS:PORT, the folder of migrations, and the target version. */
+/** Migrates the keyspace shop. Arguments: ADDRESS:PORT, the folder of migrations, the target version, and URL options. */
 public class Migrate {
   public static void main(String[] args) {
     var flyway = Flyway.configure()
-        .dataSource("jdbc:cassandra://" + args[0] + "/shop?localdatacenter=datacenter1", null, null)
+        .dataSource("jdbc:cassandra://" + args[0] + "/shop?localdatacenter=datacenter1" + args[3], null, null)
         .defaultSchema("shop")
         .locations("filesystem:" + args[1])
         .sqlMigrationSuffixes(".cql")
