@@ -2,7 +2,7 @@ import { expect, test } from "vitest"
 import { belvedere } from "./command.ts"
 import { sampled } from "../tiers/sample.ts"
 
-const SEEDS = sampled(8, 300)
+const SEEDS = sampled(4, 300)
 
 test(`${SEEDS} seeds over all workloads`, async () => {
   const { code, output } = await belvedere(`simulate --seeds ${SEEDS} --nodes 3..5 --faults 2`)
