@@ -35,6 +35,7 @@ import { whyClosed } from "../data/table-loads.ts"
 import { compileViewWait } from "./views/stored/wait-plan.ts"
 import { compileMatched } from "./matching/compile-matched.ts"
 import { orRefusal } from "./matching/resolved-queries.ts"
+import { withCure } from "./language/cures.ts"
 
 /**
  * Compiles one statement against a schema. Throws SyntaxError, InvalidRequestError or another RequestError.
@@ -66,8 +67,8 @@ export function compileStatement(
       prepare(text, statement, tokenCount, { ...context, variables: new BindVariables() }),
     )
   const result = matched ?? written
-  if (result instanceof RequestError) throw result
-  return result
+  if (!(result instanceof RequestError)) return result
+  throw functions.hasViewExtensions === true ? withCure(result, text, dialect) : result
 }
 
 /** EXPLAIN accepts a query that is refused for its filtering. */

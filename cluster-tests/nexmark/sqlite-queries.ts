@@ -41,7 +41,7 @@ export const QUERIES: Readonly<Record<string, string>> = {
   q15: `SELECT ${DAY} day, ${COUNTS} FROM bids GROUP BY 1`,
   q16: `SELECT channel, ${DAY} day, max(${MINUTE}) last_minute, ${COUNTS} FROM bids GROUP BY 1, 2`,
   q17: `SELECT auction, ${DAY} day, ${counts("id", "bids")}, min(price) lowest, max(price) highest,
-    sum(price) / count(*) average, sum(price) total FROM bids GROUP BY 1, 2`,
+    avg(price) average, sum(price) total FROM bids GROUP BY 1, 2`,
   q18: `SELECT * FROM bids b WHERE NOT EXISTS
     (SELECT 1 FROM bids WHERE auction = b.auction AND bidder = b.bidder AND (-at, id) < (-b.at, b.id))`,
   q19: `SELECT *, (SELECT count(*) FROM bids WHERE auction = b.auction AND (-price, id) <= (-b.price, b.id)) place

@@ -27,6 +27,16 @@ async function step(name: string): Promise<string> {
   return ui.page.locator("#result-messages").innerText()
 }
 
+test("a bare query gets the semantics 'sql', and the keyspace of its tables", async () => {
+  await eventually(() => ui.page.locator("#schema").textContent()).toContain("shop")
+  await typeScript(ui.page, "SELECT sum(total), buyer FROM shop.orders WHERE buyer = 1 GROUP BY buyer")
+  await ui.page.getByLabel("View name").fill("spent")
+  expect(await step("Preview")).toBe("")
+  expect(await resultCells(ui.page)).toEqual(["70", "1"])
+  expect([await step("Cost"), await step("Create")]).toEqual(["", ""])
+  await ui.page.getByLabel("View name").fill("")
+})
+
 test("a query is previewed, explained and created without being edited", async () => {
   const { page } = ui
   expect(await run(page, `-- Revenue by customer\n${QUERY}`, { Keyspace: "shop" })).toContain("PREVIEW")

@@ -48,7 +48,8 @@ export function mount(element: HTMLElement, context: PanelContext): void {
     if (runButton.ariaDisabled === "true") return
     const written = statementsOf(editor.script())
     if (written === null) return result.refuse("Nothing was run: a string, name, comment or batch is not closed.")
-    const only = step && (written.length === 1 ? step(written[0] as string) : new Error(NOT_ONE_QUERY))
+    const keyspaces = schema.keyspaces.map(({ name }) => name)
+    const only = step && (written.length === 1 ? step(written[0] as string, keyspaces) : new Error(NOT_ONE_QUERY))
     if (only instanceof Error) return result.refuse(only.message)
     const script = only === undefined ? written : [only]
     if (script.slice(0, -1).some(isSubscription))

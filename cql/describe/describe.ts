@@ -98,11 +98,9 @@ function describe(
     case "keyspaces":
       return list(byName(schema.keyspaces.values()).map(keyspaceElement))
     case "tables":
-      return list(
-        keyspacesToList(schema, context).flatMap((keyspace) =>
-          tablesOf(keyspace).map((table) => tableElement(keyspace, table)),
-        ),
-      )
+      return listTables(schema, context, tablesOf)
+    case "views":
+      return listTables(schema, context, userViews)
     case "types":
       return list(
         keyspacesToList(schema, context).flatMap((keyspace) =>
@@ -132,10 +130,26 @@ function describe(
       return elements(target.only ? [keyspaceElement(keyspace)] : keyspaceElements(keyspace), textOf)
     }
     case "any":
+      if (meansAllViews(target, schema, context)) return listTables(schema, context, userViews)
       return elements(describeAnyName(target, schema, context), textOf)
     default:
       return elements(describeNamed(target, existing(schema, target.keyspace ?? sessionKeyspace(context))), textOf)
   }
+}
+
+function listTables(schema: Schema, context: DescribeContext, of: typeof tablesOf): Rows {
+  return list(
+    keyspacesToList(schema, context).flatMap((keyspace) =>
+      byName(of(keyspace)).map((table) => tableElement(keyspace, table)),
+    ),
+  )
+}
+
+/** DESCRIBE VIEWS lists the views, unless something has that name. */
+function meansAllViews({ keyspace, name }: NamedTarget, { keyspaces }: Schema, context: DescribeContext): boolean {
+  if (keyspace !== null || name !== "views" || keyspaces.has(name)) return false
+  const current = keyspaces.get(context.keyspace ?? "")
+  return current === undefined || (!current.tables.has(name) && indexNamed(current, name).length === 0)
 }
 
 /** Returns the keyspaces that a listing covers: the session's keyspace, or all keyspaces if the session has none. */

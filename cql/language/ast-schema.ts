@@ -283,6 +283,7 @@ export type DescribeTarget =
   | { readonly kind: "schema"; readonly full: boolean }
   | { readonly kind: "keyspaces" }
   | { readonly kind: "tables" }
+  | { readonly kind: "views" }
   | { readonly kind: "types" }
   | { readonly kind: "functions" }
   | { readonly kind: "aggregates" }

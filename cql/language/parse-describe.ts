@@ -38,6 +38,7 @@ function parseNamedTarget(stream: TokenStream): DescribeTarget {
   }
   if (stream.takeWord("index")) return { kind: "index", ...parseQualifiedName(stream) }
   if (stream.takeWord("materialized")) {
+    if (stream.takeWord("views")) return { kind: "views" }
     stream.expectWord("view")
     return { kind: "view", ...parseTableName(stream) }
   }

@@ -45,9 +45,11 @@ export function parseViewJob(stream: TokenStream): ViewJobStatement | ViewWaitSt
 }
 
 function parseWait(stream: TokenStream): ViewWaitStatement {
-  const isAll = stream.takeWord("all")
+  const hasAll = stream.takeWord("all")
   stream.takeWord("materialized")
-  if (!stream.takeWord("views")) stream.expectWord(isAll ? "views" : "view")
+  const isPlural = stream.takeWord("views")
+  if (!isPlural) stream.expectWord(hasAll ? "views" : "view")
+  const isAll = hasAll || (isPlural && !stream.isIdentifier())
   const views = isAll ? null : [parseQualifiedName(stream, "table")]
   while (views !== null && stream.takeSymbol(",")) views.push(parseQualifiedName(stream, "table"))
   const hasKeyspace = isAll && (stream.takeWords("in", "keyspace") || stream.takeWord("in"))

@@ -5,6 +5,7 @@ test.each([
   ["EXPLAIN BEGIN BATCH a; b; APPLY BATCH; c", ["EXPLAIN BEGIN BATCH a; b; APPLY BATCH"], "c"],
   ["explain -- why\nbegin batch a;\napply batch;", ["explain \nbegin batch a;\napply batch"], ""],
   ["EXPLAIN (VERBOSE)\nBEGIN BATCH a; b; APPLY BATCH;", ["EXPLAIN (VERBOSE)\nBEGIN BATCH a; b; APPLY BATCH"], ""],
+  ["BEGIN; COMMIT; BEGIN;\na;\nrollback; c", ["BEGIN; COMMIT", "BEGIN;\na;\nrollback"], "c"],
   ["EXPLAIN SELECT begin; EXPLAIN 'begin'; c", ["EXPLAIN SELECT begin", "EXPLAIN 'begin'"], "c"],
   ["EXPLAIN; EXPLAIN\nSELECT 1;", ["EXPLAIN", "EXPLAIN\nSELECT 1"], ""],
   ["SELECT 1; SELECT 2", ["SELECT 1"], "SELECT 2"],

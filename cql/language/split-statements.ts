@@ -7,6 +7,8 @@ const SHELL_COMMAND =
   /^(\?|(consistency|serial|describe|desc|tracing|paging|expand|elapsed|show|source|exit|quit|help|history|clear|cls|unicode|capture|login)\b)/i
 const BATCH_END = /\bapply batch ?$/i
 const TRANSACTION_END = /\bcommit transaction ?$/i
+/** SQL's `BEGIN; ...; COMMIT` is one invalid statement. Splitting it would run its writes one by one. */
+const SQL_END = /(; ?|\bend if )(commit|rollback)( work)? ?$/i
 
 export interface ScriptStatement {
   /** Without comments and the final semicolon. */
@@ -110,7 +112,11 @@ export class StatementSplitter {
   }
 
   #isInBatch(): boolean {
-    return this.#kind === "batch" && !(this.#isTransaction ? TRANSACTION_END : BATCH_END).test(this.#tail)
+    return (
+      this.#kind === "batch" &&
+      !(this.#isTransaction ? TRANSACTION_END : BATCH_END).test(this.#tail) &&
+      !SQL_END.test(this.#tail)
+    )
   }
 
   #end(statements: ScriptStatement[]): void {

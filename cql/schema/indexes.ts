@@ -31,6 +31,7 @@ import type { FunctionContext } from "../functions/context.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import { isExtendedView } from "../select/sql-reads.ts"
 import { createViewIndex, withoutViewIndex } from "./view-indexes.ts"
+import { UNIQUE_CURE } from "../language/cures.ts"
 
 type Transform = SchemaPlan["transform"]
 
@@ -126,7 +127,8 @@ function checkIndexable(
   if (table.view !== null) throw new InvalidRequestError("Secondary indexes on materialized views aren't supported")
   if ((isUnique ?? isConcurrent ?? method) !== undefined || targets.some((each) => "isDescending" in each))
     throw new SyntaxError(
-      "An index on a table cannot have UNIQUE, CONCURRENTLY, a direction, or USING before its column: write CREATE INDEX ON t (column)",
+      "An index on a table cannot have UNIQUE, CONCURRENTLY, a direction, or USING before its column: write CREATE INDEX ON t (column)" +
+        (isUnique === true ? `. ${UNIQUE_CURE}` : ""),
     )
 }
 

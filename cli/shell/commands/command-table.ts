@@ -59,10 +59,39 @@ const EXPLAIN: Command = {
 
 const PREVIEW: Command = {
   syntax: /^/,
-  usage: "PREVIEW <SELECT or CREATE MATERIALIZED VIEW>;",
+  usage: "PREVIEW <SELECT or CREATE MATERIALIZED VIEW> WITH semantics = 'sql';",
   help: "Runs any query that a materialized view can have, such as a join, and stores nothing.",
   run: runQuery,
 }
+
+/** The server's statements on views, which Cassandra's documentation does not cover either. */
+const VIEW_TOPICS: ReadonlyMap<string, Pick<Command, "usage" | "help">> = new Map([
+  [
+    "wait",
+    {
+      usage: "WAIT FOR {VIEW <name>, ... | ALL VIEWS [IN KEYSPACE <name>]} [USING TIMEOUT <duration>];",
+      help: "Returns when the views are built, and have all earlier writes.",
+    },
+  ],
+  [
+    "refresh",
+    {
+      usage: "REFRESH MATERIALIZED VIEW <name>;",
+      help: "Updates a view that is deferred, or is refreshed on demand or on a schedule.",
+    },
+  ],
+  [
+    "repair",
+    {
+      usage: "REPAIR MATERIALIZED VIEW <name> [DRY RUN];",
+      help: "Compares a view with its tables, and fixes the differences.",
+    },
+  ],
+  [
+    "prune",
+    { usage: "PRUNE MATERIALIZED VIEW <name>;", help: "Removes the rows of a view that its tables no longer have." },
+  ],
+])
 
 const TRANSACTION: Pick<Command, "usage" | "help"> = {
   usage: `BEGIN TRANSACTION
@@ -90,10 +119,13 @@ const HELP: Command = {
       )
     }
     for (const topic of topics
+      .replace(/^(wait|refresh|repair|prune)\s+(for|materialized)\b.*/i, "$1")
       .replace(/^(serial)\s+consistency/i, "$1")
       .replace(/^(begin|commit)[\s_]+(?=\w)/i, "")
       .split(/\s+/)) {
-      const command = TRANSACTION_TOPIC.test(topic) ? TRANSACTION : commandNamed(topic)
+      const command = TRANSACTION_TOPIC.test(topic)
+        ? TRANSACTION
+        : (VIEW_TOPICS.get(topic.toLowerCase()) ?? commandNamed(topic))
       if (command !== undefined) session.say(`\n${command.usage}\n\n  ${command.help}\n`)
       else if (CQL_TOPIC.test(topic)) session.say(CQL_HELP)
       else fail(`*** No help on ${topic}`)

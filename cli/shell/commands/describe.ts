@@ -4,13 +4,15 @@ import { ByteReader } from "../../../data/bytes.ts"
 import { type Result, ServerError } from "../../client/response.ts"
 import type { Session } from "../session.ts"
 import { columnize } from "./columnize.ts"
-import type { Command } from "./command.ts"
+import { type Command, unquoteName } from "./command.ts"
+import { printViewColumns } from "./view-columns.ts"
 
 export const DESCRIBE: Command = {
   syntax: /^(\S+).*$/s,
-  usage: "DESCRIBE CLUSTER | [FULL] SCHEMA | KEYSPACES | TABLES | TYPES | FUNCTIONS | AGGREGATES | [<kind>] <name>",
+  usage:
+    "DESCRIBE CLUSTER | [FULL] SCHEMA | KEYSPACES | TABLES | VIEWS | TYPES | FUNCTIONS | AGGREGATES | [<kind>] <name>",
   help: "Lists schema objects, or prints the statements that create them. DESC is the short form.",
-  async run({ session, statement }, [subject = ""]) {
+  async run({ session, statement, input }, [subject = ""]) {
     const result = await session.query(statement, { consistency: CONSISTENCY.localOne }).catch((error: unknown) => {
       throw error instanceof ServerError && error.code === ERROR_CODE.invalid ? new Error(error.message) : error
     })
@@ -20,7 +22,24 @@ export const DESCRIBE: Command = {
     else if (has("cluster")) printCluster(session, result)
     else if (subject.toLowerCase() === "keyspaces") session.say(`\n${columnize(textsOf(result, "name"))}\n`)
     else printNames(session, result)
+    if (subject.toLowerCase() === "tables" && input.isInteractive) await printViews(session)
+    if (has("create_statement") && textsOf(result, "type")[0] === "materialized_view") {
+      const [keyspace = "", view = ""] = ["keyspace_name", "name"].map((each) =>
+        unquoteName(textsOf(result, each)[0] ?? ""),
+      )
+      await printViewColumns(session, keyspace, view, input.isInteractive)
+    }
   },
+}
+
+/** Reads system_schema, which every release and Cassandra have. */
+async function printViews(session: Session): Promise<void> {
+  const where = session.keyspace === null ? "" : ` WHERE keyspace_name = '${session.keyspace}'`
+  const result = await session.query(`SELECT keyspace_name, view_name AS name FROM system_schema.views${where}`, {
+    consistency: CONSISTENCY.localOne,
+  })
+  if (result.rows.length > 0) session.say("Materialized views:")
+  printNames(session, result)
 }
 
 /** Returns the replicas of each range by its last token, from a result of DESCRIBE CLUSTER in a keyspace. */

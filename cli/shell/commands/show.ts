@@ -6,15 +6,22 @@ import { addressOf } from "../error-text.ts"
 import type { Session } from "../session.ts"
 import { CQLSH_VERSION } from "../settings/arguments.ts"
 import { type Command, NAME, unquoteName } from "./command.ts"
-import { rangeOwnership } from "./describe.ts"
+import { DESCRIBE, rangeOwnership } from "./describe.ts"
 import { printTrace } from "./trace.ts"
 
 export const SHOW: Command = {
-  syntax: new RegExp(String.raw`^(?:(version)|(host)|session\s+(\S+)|replicas\s+(-?\d+)(?:\s+(${NAME}))?)$`, "i"),
-  usage: "SHOW VERSION | HOST | SESSION <id> | REPLICAS <token> [<keyspace>]",
-  help: "Prints the versions, the connected node, a stored trace, or the replicas of a token.",
-  async run(context, [version, host, traceId, token = "", keyspace]) {
+  syntax: new RegExp(
+    String.raw`^(?:(version)|(host)|session\s+(\S+)|replicas\s+(-?\d+)(?:\s+(${NAME}))?|(keyspaces|tables|(?:materialized\s+)?views))$`,
+    "i",
+  ),
+  usage: "SHOW VERSION | HOST | SESSION <id> | REPLICAS <token> [<keyspace>] | KEYSPACES | TABLES | VIEWS",
+  help: "Prints the versions, the connected node, a stored trace, the replicas of a token, or a list as DESCRIBE does.",
+  async run(context, [version, host, traceId, token = "", keyspace, list]) {
     const { session } = context
+    if (list !== undefined)
+      return DESCRIBE.run({ ...context, statement: `DESCRIBE ${list.replace(/^views/i, "MATERIALIZED VIEWS")}` }, [
+        list,
+      ])
     if (version !== undefined) return session.say(versionText(session))
     if (host !== undefined) return session.say(hostText(session))
     if (traceId === undefined)

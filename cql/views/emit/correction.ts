@@ -49,7 +49,7 @@ function correctedKey(
   return { partitionKey: [...partition], clustering: others }
 }
 
-/** Formats the statement as CQL, without its options. */
+/** Formats the statement as CQL, without its options other than the semantics. */
 export function viewText(
   { view, baseTable }: CreateViewStatement,
   { selectors, primaryKey }: Rows,
@@ -61,10 +61,10 @@ export function viewText(
       ? "*"
       : selectors.map(({ text, alias }) => (alias === null ? text : `${text} AS ${quoteIdentifier(alias)}`)).join(", ")
   const where = whereClause === "" ? "" : ` WHERE ${whereClause}`
-  return `CREATE MATERIALIZED VIEW ${written(view)} AS SELECT ${selection} FROM ${fromText(written(baseTable), descriptor)}${where} PRIMARY KEY (${keyText(primaryKey)})`
+  return `CREATE MATERIALIZED VIEW ${written(view)} AS SELECT ${selection} FROM ${fromText(written(baseTable), descriptor)}${where} PRIMARY KEY (${keyText(primaryKey)})${optionsText([], descriptor)}`
 }
 
-/** Formats a union whose stored views are `branches`. Its only option is the clustering order. */
+/** Formats a union whose stored views are `branches`. Its only options are the clustering order and the semantics. */
 export function unionText(
   statement: CreateViewStatement,
   { primaryKey, clusteringOrder }: Key,
@@ -76,8 +76,16 @@ export function unionText(
   const order = clusteringOrder.map(
     ({ column, descending }) => `${quoteIdentifier(column)} ${descending ? "DESC" : "ASC"}`,
   )
-  const options = order.length === 0 ? "" : ` WITH CLUSTERING ORDER BY (${order.join(", ")})`
+  const options = optionsText(
+    order.length === 0 ? [] : [`CLUSTERING ORDER BY (${order.join(", ")})`],
+    branches[0]?.view as ViewDescriptor,
+  )
   return `CREATE MATERIALIZED VIEW ${written(statement.view)} AS ${selects.join(" UNION ALL ")} PRIMARY KEY (${keyText(primaryKey)})${options}`
+}
+
+function optionsText(options: readonly string[], { semantics }: ViewDescriptor): string {
+  const all = semantics === "sql" ? [...options, "semantics = 'sql'"] : options
+  return all.length === 0 ? "" : ` WITH ${all.join(" AND ")}`
 }
 
 function written({ keyspace, name }: TableName): string {
