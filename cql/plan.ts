@@ -401,6 +401,8 @@ export interface PreviewPlan {
   readonly resultMetadata: ResultMetadata
   /** True if masked values affect more than the columns that show them. */
   readonly dependsOnMasked: boolean
+  /** Those of CREATE. */
+  readonly warnings: readonly string[]
 }
 
 export interface UsePlan {

@@ -98,6 +98,8 @@ export interface ComputedColumn extends Computation {
    * function has its earlier results, under which rows are stored.
    */
   readonly isCorrected?: true
+  /** Set since release 0.6.0 if it may read JSON. It then fails beyond the limit of cql/functions/json/row-work.ts. */
+  readonly isBounded?: true
 }
 
 /** A column mask (dynamic data masking): the function that is applied to the column's value. */

@@ -25,6 +25,7 @@ type Values = readonly (Buffer | null)[]
 export const FROZEN_LIMITS: FrozenLimits = { elements: 1000, bytes: 64 << 10 }
 const WRAPPED_LIMITS: FrozenLimits = { elements: 10_000, bytes: 1 << 20 }
 const MAX_REPEATED_BYTES = 64 << 20
+const MAX_NESTED_ROWS = 1_000_000
 const MIN_CACHED_ELEMENTS = 16
 const NO_ELEMENTS: SplitCollection["elements"] = new Map()
 
@@ -35,6 +36,19 @@ export function frozenLimitsOf({ isWrapped }: ViewUnnest): FrozenLimits {
   return isWrapped === true ? WRAPPED_LIMITS : FROZEN_LIMITS
 }
 
+/**
+ * The limit of a collection in a row that is itself an element, at these positions of earlier lists. Two lists could
+ * otherwise turn one write into 100 million rows. A row does not know the length of those lists, but each has at least
+ * as many elements as its position.
+ */
+export function maxNestedElements(positions: Values): number {
+  const rows = positions.reduce(
+    (product, each) => product * (each?.length === 4 ? Math.max(each.readInt32BE(), 1) : 1),
+    1,
+  )
+  return Math.floor(MAX_NESTED_ROWS / rows)
+}
+
 /** `read` returns the value of a base or computed column in the row. REQUIRES: the view unnests a frozen `type`. */
 export function splitCollection(
   shape: ViewShape,
@@ -43,13 +57,20 @@ export function splitCollection(
 ): SplitCollection {
   const unnest = shape.unnest as ViewUnnest
   const sources = shape.computed.get(unnest.source)?.sources ?? [unnest.source]
-  const inputs = sources.map(read)
+  const positions = unnest.positions?.map(read) ?? []
+  const inputs = [...sources.map(read), ...positions]
   const last = lastSplits.get(shape)
   if (last?.inputs.every((input, at) => isSame(input, inputs[at] ?? null)) === true) return last.split
   const value = read(unnest.source)
   if (value === null || value.length === 0) return { elements: NO_ELEMENTS, excess: null }
-  const repeated = inputs.filter((_, at) => unnest.valueless?.includes(sources[at] as ColumnId) !== true)
-  const excess = excessOf(unnest, value, repeated)
+  const repeated = inputs.filter(
+    (_, at) => at < sources.length && unnest.valueless?.includes(sources[at] as ColumnId) !== true,
+  )
+  const excess =
+    excessOf(unnest, value, repeated) ??
+    (value.readInt32BE(0) > maxNestedElements(positions)
+      ? `that expands a row to more than ${MAX_NESTED_ROWS} rows`
+      : null)
   if (excess !== null) return { elements: NO_ELEMENTS, excess }
   const isLong = value.readInt32BE(0) > MIN_CACHED_ELEMENTS
   const split = { elements: elementsOf(unnest, type, isLong ? Buffer.from(value) : value), excess }

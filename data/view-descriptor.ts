@@ -206,6 +206,8 @@ export interface ViewUnnest {
   readonly isWrapped?: true
   /** The new key columns whose context cells have no values. They belong to a result table, and only `source` reads them. */
   readonly valueless?: readonly ColumnId[]
+  /** The key columns of the base table that hold a row's positions in earlier lists. They limit this one (frozen-elements.ts). */
+  readonly positions?: readonly ColumnId[]
 }
 
 /** Rows are ranked within each partition, in clustering order. In CQL texts, ranking functions have no OVER. */

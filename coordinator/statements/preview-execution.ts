@@ -20,6 +20,7 @@ import { invalidPagingState } from "./sealed-paging-state.ts"
 import { type ViewReads, omissionWarning } from "./view-reads.ts"
 import { filledTable, isStreamed } from "../views/computed/fill-tables.ts"
 import { untilCurrent } from "./current-reads.ts"
+import { WRAPPED_SUM, hasWrapWarning } from "../../cql/functions/wrapped-sums.ts"
 
 const ID_BYTES = 16
 /** Below the default timeout of cqlsh, so that users see this error instead. */
@@ -78,8 +79,13 @@ export class PreviewExecution {
       if (page === undefined || page.pagingState === null) this.#memory.release(workspace)
       else this.#memory.keep(name, workspace)
     }
-    if (workspace.omittedRows > 0)
-      reply.warnings = [...(reply.warnings ?? []), `The preview ${omissionWarning(workspace.omittedRows)}`]
+    const warnings = [
+      ...(reply.warnings ?? []),
+      ...(pagingState === null ? plan.warnings : []),
+      ...(hasWrapWarning([...run.warnings, ...page.warnings]) ? [`The preview ${WRAPPED_SUM}`] : []),
+      ...(workspace.omittedRows > 0 ? [`The preview ${omissionWarning(workspace.omittedRows)}`] : []),
+    ]
+    if (warnings.length > 0) reply.warnings = warnings
     const next = page.pagingState && Buffer.concat([id, page.pagingState])
     reply.rows(page.metadata, options.skipMetadata, metadataChanged, next, page.count, page.rows)
   }

@@ -24,6 +24,7 @@ import { joinByBytes } from "../../cql/views/stored/rules.ts"
 import { chainOf } from "../cluster/view-chain.ts"
 import { shownFullName } from "../../data/logical-schema.ts"
 import { VERSION_WAIT_MS } from "./pending-versions.ts"
+import { WRAPPED_SUM } from "../../cql/functions/wrapped-sums.ts"
 
 /**
  * How long reads wait for a view that is being built. A small build ends within this time, so that its first readers
@@ -100,7 +101,8 @@ export class ViewReads {
     const omitted = this.#omittedRows.of(view)
     if (omitted > 0) warn(reply, view, omissionWarning(omitted))
     const stall = this.#stalls.of(view)
-    if (stall !== null) warn(reply, view, `may differ from its query: ${stall}. See system_views.view_status`)
+    if (stall?.endsWith(WRAPPED_SUM) === true) warn(reply, view, WRAPPED_SUM)
+    else if (stall !== null) warn(reply, view, `may differ from its query: ${stall}. See system_views.view_status`)
     if (view.semantics === "sql") for (const text of this.#differencesOf(view)) warn(reply, view, text)
     // An index is as stale as its view.
     const owner = this.#metadata.current().schema.tableById(view.view?.innerOf ?? 0) ?? view

@@ -31,6 +31,10 @@ import type { TermContext } from "../terms/term.ts"
 import { isEvaluationFailure, placeholderOf } from "./failing-expressions.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { SelectableCompiler } from "./selectable.ts"
+import { beginRowWork, endRowWork, workLimitOf } from "../functions/json/row-work.ts"
+import { isSymbolOperator } from "../language/sql-symbols.ts"
+import { isViewFunction } from "../functions/view-function-names.ts"
+import { jsonFormOf } from "../values/json-type.ts"
 
 /** The limit on an expression's length in characters. Each level of views on views can double the length. */
 const MAX_TEXT_LENGTH = 10_000
@@ -134,6 +138,16 @@ export function constructsIn(
   return constructs
 }
 
+export function mayReadJson(expression: Selectable, table: TableSchema): boolean {
+  return nodesIn(expression).some((node) => {
+    if (node.kind === "sql") return isSymbolOperator(node.operator)
+    if (node.kind === "function")
+      return node.name.name.includes("json") && isViewFunction(node.name, node.arguments.length)
+    if (node.kind === "cast") return node.type.kind === "native" && node.type.name.startsWith("json")
+    return node.kind === "column" && jsonFormOf(table.columnByName.get(node.name)?.type) !== undefined
+  })
+}
+
 /** Returns what must be stored with a new expression. */
 export function revisionOf(node: Selectable, table: TableSchema): Revision {
   if (table.semantics === "cql" && nodesIn(node).every((each) => inheritedIn(each) === null)) return {}
@@ -204,7 +218,10 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
   const columns = [...sources.columnByName.values()]
   const { compiler, expression, terms } = compileExpression(parseExpression(computation.text), sources, rules)
   const indexOfSlot = compiler.fetched.map((column) => columns.indexOf(column))
+  // A key must fail like any other expression, because no error may fail a write.
+  const limit = !isWritten ? workLimitOf(table) : "isBounded" in computation ? "sql" : null
   return (values) => {
+    beginRowWork(limit)
     const row = { value: (slot: number) => values[indexOfSlot[slot] as number] ?? null, cells: () => [] }
     try {
       const value = expression.evaluate({ row, terms, aggregates: [], nowSeconds: 0 })
@@ -216,6 +233,8 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
       if (isSql && !isWritten && table.view?.toleratesFailures !== true) throw withoutValues(error)
       failures++
       return isSql ? placeholderOf(expression.type) : null
+    } finally {
+      endRowWork()
     }
   }
 }

@@ -17,6 +17,7 @@ import {
   encodeFloating,
   encodeInteger,
 } from "../values/numbers.ts"
+import { noteWrappedSum } from "./wrapped-sums.ts"
 
 type Values = readonly (Uint8Array | null)[]
 /** The direction of a merge: 1 adds rows, and -1 removes rows that were added earlier. */
@@ -199,7 +200,10 @@ export class IntegerSum extends Sum {
     return super.merge(other, sign)
   }
   compute(): Uint8Array {
-    return encodeInteger(this.#name, this.#sum / BigInt(this.divisor))
+    const exact = this.#sum / BigInt(this.divisor)
+    const result = encodeInteger(this.#name, exact)
+    if (this.#name !== "varint" && BigInt.asIntN(8 * result.length, exact) !== exact) noteWrappedSum()
+    return result
   }
   override reset(): void {
     super.reset()

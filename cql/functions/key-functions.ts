@@ -8,6 +8,7 @@ import { freeze, referencesDuration } from "../values/types.ts"
 import { type ScalarFunction, native } from "./function.ts"
 import { type SortKeyForm, sortKeyForm } from "./sql/sort-keys.ts"
 import { type Call, TEXT, type ViewFunction, checkArgumentCount, strict, wrongArgument } from "./view-function-call.ts"
+import { isFloatingType, withZeroSign } from "./sql/equal-keys.ts"
 
 export const NULLS_LAST_KEY = "key$nulls_last"
 export const NULLS_FIRST_KEY = "key$nulls_first"
@@ -37,10 +38,11 @@ export function wrappingLengths(call: Call): ScalarFunction | null {
 function wrapping(call: Call, nullsFirst: boolean, forms: readonly (SortKeyForm | null)[] = []): ScalarFunction {
   checkArgumentCount(call, 1)
   const argumentTypes = call.args.map(({ type }) => (type === null || typeName(type) === "ascii" ? TEXT : type))
-  const isFloating = argumentTypes.map((type) => ["float", "double"].includes(typeName(type)))
+  const isFloating = argumentTypes.map(isFloatingType)
   const keyForm = (value: Uint8Array | null, at: number): Uint8Array | null => {
     if (value === null || value.length === 0) return value
-    return isFloating[at] === true ? withoutNegativeZero(value) : (forms[at]?.of(asBuffer(value)) ?? value)
+    // In SQL the two zeros are equal, so round(-0.2) and round(0.2) form one group.
+    return isFloating[at] === true ? withZeroSign(asBuffer(value), 0) : (forms[at]?.of(asBuffer(value)) ?? value)
   }
   return {
     kind: "scalar",
@@ -50,11 +52,6 @@ function wrapping(call: Call, nullsFirst: boolean, forms: readonly (SortKeyForm 
     deterministic: true,
     execute: (values) => wrappedValue(values.map(keyForm), nullsFirst),
   }
-}
-
-/** In SQL the two zeros are equal, so round(-0.2) and round(0.2) form one group. */
-function withoutNegativeZero(value: Uint8Array): Uint8Array {
-  return value.every((byte, at) => byte === (at === 0 ? 0x80 : 0)) ? new Uint8Array(value.length) : value
 }
 
 function unwrapping(call: Call): ScalarFunction {

@@ -27,6 +27,8 @@ import { STATISTICAL_AGGREGATES } from "./statistical-aggregates.ts"
 import { STRING_FUNCTIONS } from "./string-functions.ts"
 import { TIME_CONSTRUCTORS } from "./time/constructors.ts"
 import type { ViewFunction } from "./view-function-call.ts"
+import { EQUAL_KEY, equalKey } from "./sql/equal-keys.ts"
+import { BOUNDED_LIST, boundedList } from "./sql/bounded-list.ts"
 
 export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
   [DURATION_LENGTH, durationLength],
@@ -44,6 +46,8 @@ export const VIEW_FUNCTIONS: ReadonlyMap<string, ViewFunction> = new Map([
   ...TRIGONOMETRIC_FUNCTIONS,
   ...SCALAR_FUNCTIONS,
   [SORT_KEY, sortKey],
+  [EQUAL_KEY, equalKey],
+  [BOUNDED_LIST, boundedList],
   ...REGEXP_FUNCTIONS,
   ...PATTERN_FUNCTIONS,
   ...ARRAY_FUNCTIONS,

@@ -1,6 +1,6 @@
 // Compiles PREVIEW as CREATE MATERIALIZED VIEW, into a schema that only the plan knows, and a SELECT of that view.
 import { resolveSchema } from "../../data/resolve-schema.ts"
-import { FIRST_USER_TABLE, type KeyspaceSchema, type Schema, type TableSchema } from "../../data/schema.ts"
+import { FIRST_USER_TABLE, type KeyspaceSchema, type TableSchema } from "../../data/schema.ts"
 import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantics.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { evaluatorOf } from "../expressions/computation.ts"
@@ -39,7 +39,7 @@ export function compilePreview({ definition }: PreviewStatement, context: Compil
   for (let n = 1; context.schema.table(keyspace, name) !== null; n++) name = `preview${n}`
   const view = { keyspace, name }
   const properties = definition.properties.filter((each) => each.name === "semantics")
-  const schema = schemaWith({ ...definition, view, properties }, keyspace, context)
+  const { schema, warnings } = schemaWith({ ...definition, view, properties }, keyspace, context)
   const all: TableSchema[] = [...(schema.keyspaces.get(keyspace) as KeyspaceSchema).tables.values()]
   // The stored result of a refreshed view lags behind each refresh, so it is computed too.
   const isOfRefreshed = ({ descriptor: { stage } }: TableSchema): boolean =>
@@ -52,13 +52,18 @@ export function compilePreview({ definition }: PreviewStatement, context: Compil
     sources,
     schema,
     tables,
+    warnings,
     select,
     resultMetadata: select.resultMetadata,
     dependsOnMasked: tables.some((table) => dependsOnMasked(table, schema)),
   }
 }
 
-function schemaWith(definition: CreateViewStatement, name: string, { schema, functions }: CompileContext): Schema {
+function schemaWith(
+  definition: CreateViewStatement,
+  name: string,
+  { schema, functions }: CompileContext,
+): Pick<PreviewPlan, "schema" | "warnings"> {
   const { tables, types, ...rest } = schema.keyspaces.get(name) as KeyspaceSchema
   const keyspace = {
     ...rest,
@@ -66,7 +71,12 @@ function schemaWith(definition: CreateViewStatement, name: string, { schema, fun
     types: [...types.values()],
   }
   const before = withDefaultSemantics({ keyspaces: [keyspace], nextTableId: FIRST_ID }, defaultSemantics(schema))
-  const { next } = createView(definition, name, functions, true)(schema, before, functions.nowMicros(), () => NO_UUID)
+  const { next, warnings } = createView(definition, name, functions, true)(
+    schema,
+    before,
+    functions.nowMicros(),
+    () => NO_UUID,
+  )
   const others = [...schema.keyspaces.values()].filter((each) => each.name !== name)
-  return resolveSchema(next, others, evaluatorOf, schema)
+  return { schema: resolveSchema(next, others, evaluatorOf, schema), warnings }
 }

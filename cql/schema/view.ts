@@ -96,7 +96,11 @@ export function createView(
     const formed = withGivenAggregation(draft.stored, statement)
     const stored = isExtended ? withStamps(formed.keyspace, firstId, functions) : formed.keyspace
     const next = { ...withKeyspace(descriptor, stored), nextTableId: draft.nextId }
-    const warnings = [...new Set(draft.warnings), ...formed.warnings, ...refreshedSourceWarnings(stored, statement)]
+    const warnings = [
+      ...new Set(draft.warnings),
+      ...formed.warnings,
+      ...(isPreview ? [] : refreshedSourceWarnings(stored, statement)),
+    ]
     const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, warnings)
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)
     return hasNewRules ? { ...outcome, needs: { feature: "viewRules", what: NEW_RULES } } : outcome

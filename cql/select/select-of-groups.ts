@@ -26,6 +26,7 @@ import { DISTINCT_WHERE, compileWhere } from "../where/select-where.ts"
 import { compileSelection } from "../expressions/selection.ts"
 import { groupsDefinition } from "./run/view-aggregates.ts"
 import { inherit } from "../terms/inherited-expressions.ts"
+import { equatesZeros, withEqualZeros } from "../where/equal-zeros.ts"
 
 export interface GroupsSelect {
   /** The query on the view's stored rows. Its own HAVING clause is superseded by `having`. */
@@ -188,7 +189,9 @@ function groupFilters(
     ...context,
     table: clientSchema,
   })
-  const compiled = filters.map((filter) => compileFilter(filter, slotOf))
+  const compiled = filters.map((filter) =>
+    compileFilter(equatesZeros(clientSchema, context.semantics) ? withEqualZeros(filter) : filter, slotOf),
+  )
   return [
     ...compiled,
     ...compileCollectionFilters(conditions, slotOf, () => null),

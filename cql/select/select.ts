@@ -16,7 +16,6 @@ import { compileTerm } from "../terms/compile-term.ts"
 import { acceptsSql, findTable } from "../terms/find-table.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
 import type { CompileContext, CompiledTerm, TermContext } from "../terms/term.ts"
-import { EqualValues } from "../where/equal-values.ts"
 import { hintedWhere } from "../where/index-hints.ts"
 import { type FilterSource, compileCollectionFilters, compileFilter } from "../where/row-filter.ts"
 import { analyzingIndex, indexesFor } from "../where/select-index.ts"
@@ -38,6 +37,8 @@ import { hasSqlOrder, isExtendedView } from "./sql-reads.ts"
 import { isSliceWithGaps } from "./view-exclusions.ts"
 import { withListedColumns, withWrappedGroups, withWrappedKeys } from "./wrapped-columns.ts"
 import { withSqlClock } from "./sql-clock.ts"
+import { compileLookup } from "./select-lookup.ts"
+import { equatesZeros, withEqualZeros } from "../where/equal-zeros.ts"
 
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
@@ -109,7 +110,13 @@ function planOf(select: SelectStatement, given: CompileContext): SelectPlan {
   const slots = new Map(filterColumns.map((column, slot) => [column, slot]))
   const slotOf = (column: ColumnSchema): number => slots.get(column) as number
   const filters = [
-    ...where.filters.map((filter) => compileFilter(filter, slotOf, analyzingIndex(indexed, filter))),
+    ...where.filters.map((filter) =>
+      compileFilter(
+        equatesZeros(table, context.semantics) ? withEqualZeros(filter) : filter,
+        slotOf,
+        analyzingIndex(indexed, filter),
+      ),
+    ),
     ...compileCollectionFilters(where.conditions, slotOf, (condition) => analyzingIndex(indexed, condition)),
     ...(where.predicate === null ? [] : [where.predicate.filter(slotOf)]),
   ]
@@ -130,11 +137,7 @@ function planOf(select: SelectStatement, given: CompileContext): SelectPlan {
       groupFilter: groupFilters.length === 0 ? null : { expressions: tested, filters: groupFilters },
       across: groups?.across ?? null,
       metadata: resultMetadata((groups?.across?.selection ?? selection).columns),
-      equalKey:
-        where.keys === null || where.token !== null || table.keyForms.partition !== null
-          ? null
-          : EqualValues.of(where.keys, table.semantics === "sql"),
-      equalClustering: where.clustering.length === 0 ? null : EqualValues.of(where.clustering),
+      ...compileLookup(table, where, context),
       ann,
       ...compileSort(clauses, context, extensions),
       // SASI indexes find only regular rows, so they never match a partition that has just a static row.

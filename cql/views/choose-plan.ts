@@ -22,8 +22,16 @@ export function choosePlan(input: DraftInput, request: Request): ViewDraft {
     const draft = withMatchedKey(statement, (key) =>
       attempt(() => cheaperPlan(input, { ...request, statement: { ...statement, ...key } })),
     )
-    if (draft === null) throw error
-    return draft
+    if (draft !== null) return draft
+    const apart = input.keepsEqualKeysApart
+      ? null
+      : attempt(() => choosePlan({ ...input, keepsEqualKeysApart: true }, request))
+    if (apart === null) throw error
+    apart.warnings.push(
+      `Materialized view '${statement.view.name}' can have two keys for equal values, such as 0.0 and -0.0. ` +
+        "To avoid that, omit its PRIMARY KEY, or group a table whose partition key is joined in a subquery",
+    )
+    return apart
   }
 }
 

@@ -47,6 +47,9 @@ import { withNullRows } from "./rewrite/null-keys.ts"
 import { storedParts, tableWithId } from "./stored/dependencies.ts"
 import { type DriversKey, withBareKey } from "./emit/bare-key.ts"
 import { isUniqueIn } from "./unique-keys.ts"
+import { asksForTotals } from "./stored/maintenance.ts"
+import { lookupIn } from "../../data/stages.ts"
+import { withWrappersByValue } from "./stored/keys-by-value.ts"
 
 type Request = Omit<Target, "schema" | "keyspace" | "id">
 
@@ -92,6 +95,8 @@ class Compilation implements Sources, Stages {
   readonly semantics: ViewSemantics
   readonly hidesKey: boolean
   readonly hasNullEntries: boolean
+  readonly equatesValues: boolean
+  readonly hasTotals: boolean
   readonly expansions = new Expansions()
   readonly storeOptional: Store | null
   /** Whether the plan may differ from that of the strategy "written". */
@@ -107,6 +112,7 @@ class Compilation implements Sources, Stages {
   readonly #costs = new Set<string>()
   /** The constructs that would mean something else under the semantics 'sql'. */
   readonly #differences: string[] = []
+  readonly #plans: Operator[] = []
 
   constructor(input: DraftInput, request: Request, strategy: Strategy) {
     this.#strategy = strategy
@@ -114,6 +120,8 @@ class Compilation implements Sources, Stages {
     this.semantics = request.semantics
     this.hidesKey = request.semantics === "sql" && !isGiven(request.statement)
     this.hasNullEntries = input.stagesNullKeys !== true
+    this.equatesValues = request.semantics === "sql" && input.keepsEqualKeysApart !== true
+    this.hasTotals = asksForTotals(request.statement.properties)
     this.#draft = new ViewDraft(input)
     this.#request = request
     const storeOptional: Store = (plan) => {
@@ -138,7 +146,7 @@ class Compilation implements Sources, Stages {
     if (functions.hasViewExtensions === true) {
       for (const { name } of tablesIn(statement.query)) this.#draft.source(name)
       explainingRefusals(statement, this.#draft.stored, () => this.#addView())
-      pushAll(this.#draft.warnings, differenceWarnings(this.view, this.#differences))
+      pushAll(this.#draft.warnings, differenceWarnings(this.view, this.#differences, this.#plans))
       return this.#draft
     }
     const clause = addedClause(statement)
@@ -184,7 +192,7 @@ class Compilation implements Sources, Stages {
       const { plan, unselected, order } = binder.view(lowering.lower(query))
       for (const [star, { ids, isJoin }] of binder.stars) resolver.text.relist(star, ids, isJoin)
       const shown = isGiven(key) ? "tokens" : "values"
-      const compiled = this.#withBareKey(this.#emit(plan, key, false), shown)
+      const compiled = this.#withKeyForms(this.#emit(plan, key, false), shown)
       const { columnNames } = statement
       const selected = plan.names.filter((name) => !unselected.has(name))
       const tables = tablesIn(statement.query).map(({ name }) => this.named(name).table)
@@ -262,7 +270,7 @@ class Compilation implements Sources, Stages {
   readonly store = (plan: Operator, clock?: ClockStage): Scan => {
     // A corrected statement would be that of the stage.
     const compiled = withCorrection(
-      () => this.#withBareKey(this.#emit(plan, NO_KEY, true, clock), "stored"),
+      () => this.#withKeyForms(this.#emit(plan, NO_KEY, true, clock), "stored"),
       (problem, syntax) => new InvalidRequestError(problem, syntax),
     )
     return this.#addStage(plan, clock?.attach(compiled, this.semantics) ?? compiled)
@@ -296,6 +304,7 @@ class Compilation implements Sources, Stages {
   }
 
   #emit(plan: Operator, key: Key, isStage: boolean, clock?: ClockStage): CompiledView {
+    this.#plans.push(plan)
     // Placement adds stages, so the target's id and schema are taken after it.
     const target = (): Target => (isStage ? this.#innerTarget() : this.#target(this.#request.statement))
     if (plan instanceof Union) {
@@ -305,11 +314,11 @@ class Compilation implements Sources, Stages {
       return union
     }
     assert(isBlock(plan), "a query is a union or one SELECT")
-    const keyed = plan instanceof Project && this.semantics === "sql" ? withNullRows(plan, key) : { plan, key }
+    const keyed = plan instanceof Project && this.semantics === "sql" ? withNullRows(plan, key, this) : { plan, key }
     const placed = place(keyed.plan, keyed.key, this, isStage)
     if (isStage || !this.#storesLast(placed.layout)) return this.#emitPlaced(placed, target(), clock)
     this.isReplanned = true
-    const result = this.#addStage(plan, this.#withBareKey(this.#emitPlaced(placed, this.#innerTarget()), "stored"))
+    const result = this.#addStage(plan, this.#withKeyForms(this.#emitPlaced(placed, this.#innerTarget()), "stored"))
     return this.#emit(selectAll(result, false), NO_KEY, false)
   }
 
@@ -333,8 +342,9 @@ class Compilation implements Sources, Stages {
     }
   }
 
-  #withBareKey(compiled: CompiledView, shown: DriversKey): CompiledView {
-    return { ...compiled, views: withBareKey(compiled.views, this.schema, shown) }
+  #withKeyForms(compiled: CompiledView, shown: DriversKey): CompiledView {
+    const views = this.equatesValues ? withWrappersByValue(compiled.views, lookupIn(this.schema)) : compiled.views
+    return { ...compiled, views: withBareKey(views, this.schema, shown) }
   }
 
   #noteDifferences(selects: Parameters<typeof differencesIn>[0], views: CompiledView["views"]): void {

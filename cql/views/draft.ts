@@ -26,6 +26,8 @@ export interface DraftInput {
   readonly newUuid: () => string
   /** Set to store every key that can be null in a stage. */
   readonly stagesNullKeys?: true
+  /** Set to leave 0.0 and -0.0 two keys, as releases before 0.6.0 do (rewrite/equal-terms.ts). */
+  readonly keepsEqualKeysApart?: true
   /** Set when an index of this view is compiled. */
   readonly indexed?: TableId
   readonly isPreview?: boolean

@@ -15,6 +15,7 @@ import type { Selectable } from "../language/ast-terms.ts"
 import { allOf, conditionOf } from "../language/conditions.ts"
 import type { TermContext } from "../terms/term.ts"
 import type { FilterSource } from "./row-filter.ts"
+import { beginRowWork, endRowWork, workLimitOf } from "../functions/json/row-work.ts"
 
 export interface WherePredicate {
   readonly columns: readonly ColumnSchema[]
@@ -69,7 +70,12 @@ export function compilePredicate(
         const terms = bindTerms(compiler, values)
         return (read) => {
           const row: Scope["row"] = { value: (slot) => read.value(slots[slot] as number), cells: () => [] }
-          return isTrue(condition.evaluate({ row, terms, aggregates: [], nowSeconds: 0 }))
+          beginRowWork(workLimitOf(table))
+          try {
+            return isTrue(condition.evaluate({ row, terms, aggregates: [], nowSeconds: 0 }))
+          } finally {
+            endRowWork()
+          }
         }
       }
     },

@@ -27,6 +27,7 @@ import { replayResponse } from "../../reads/read-response.ts"
 import { liveRows } from "./aggregate-messages.ts"
 import { type GroupPosition, NO_PREFIX } from "./group-position.ts"
 import { FINGERPRINT_BYTES, type PartialAggregate } from "./partial-aggregate.ts"
+import { wrappedSums } from "../../../cql/functions/wrapped-sums.ts"
 
 const FOREVER = 0xffffffff
 
@@ -62,8 +63,10 @@ export class RecordWriter {
     writePosition(group, out)
     out.uint32(untilSeconds)
     out.uint32(0)
+    const wraps = wrappedSums()
     const values = aggregate === null ? null : valuesOf(aggregate)
-    if (aggregate === null || values === null) return
+    // The coordinator warns of a wrapped sum, for which it needs the state.
+    if (aggregate === null || values === null || wrappedSums() > wraps) return
     const resultsAt = out.length
     for (const lane of aggregate.fingerprint) out.int32(lane)
     writeCount(aggregate.rows, out)

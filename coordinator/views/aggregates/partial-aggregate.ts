@@ -23,6 +23,7 @@ import { livePartOfEntry } from "../../../data/view-entry.ts"
 import { ViewVisibility } from "../../../data/view-visibility.ts"
 import { type Buffer, md5Text } from "../../../runtime/pure.ts"
 import { ReadCondition } from "../../../cql/select/run/read-condition.ts"
+import { beginRowWork, endRowWork, workLimitOf } from "../../../cql/functions/json/row-work.ts"
 
 const LANES = 4
 export const FINGERPRINT_BYTES = 4 * LANES
@@ -210,6 +211,7 @@ export class EntryAggregator {
       entry === null ? bytes.subarray(at, at + itemSize(bytes, at)) : this.#encodeLivePart(entry, nowSeconds),
     )
     for (let lane = 0; lane < LANES; lane++) into.addToLane(lane, wordOf(hash, 4 * lane))
+    beginRowWork(workLimitOf(this.view))
     try {
       // An entry that fails is still in the fingerprint, because merging it with another replica's may make it pass.
       if (this.#condition?.holds(key, bytes, at, nowSeconds) === false) return untilSeconds
@@ -225,6 +227,8 @@ export class EntryAggregator {
       // An argument failed, for example with a division by zero. That must not fail the write that got here, so it is
       // only counted. Reads then fall back to scanning the group's rows.
       into.failures++
+    } finally {
+      endRowWork()
     }
     return untilSeconds
   }

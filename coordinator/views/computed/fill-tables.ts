@@ -21,6 +21,7 @@ import { MemoryTable } from "./memory-table.ts"
 import type { ComputingRequest } from "./computing-request.ts"
 import { MAX_WORKSPACE_BYTES } from "./workspaces.ts"
 import { plainRow } from "../entries/plain-row.ts"
+import { WRAPPED_SUM } from "../../../cql/functions/wrapped-sums.ts"
 
 type Add = (table: TableSchema, key: Buffer, row: Row) => void
 
@@ -113,6 +114,7 @@ async function* resultPages(
   const tracker: ChangeTracker = {
     expires: (_table, _key, _clustering, seconds) => run.expires(seconds),
     changes: (_row, atMs) => run.expires(Math.ceil(atMs / 1000)),
+    wraps: () => run.warnings.add(WRAPPED_SUM),
   }
   // Computing rows on one node takes no other dependencies.
   const deps = { self: 0, clock, sizes: run.sizes, functions, coordinator } as StageDeps

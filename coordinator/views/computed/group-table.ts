@@ -14,6 +14,7 @@ import { plainRow } from "../entries/plain-row.ts"
 import { type GroupTotals, type Total, groupValues, mergeTotal } from "../totals/group-totals.ts"
 import { MemoryTable } from "./memory-table.ts"
 import { valuesOf } from "../aggregates/group-records.ts"
+import { wrappedSums } from "../../../cql/functions/wrapped-sums.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 const INDEX_COLUMN = [{ id: 0 }]
@@ -82,8 +83,11 @@ export class GroupTable {
 
   #aggregatesOf({ values, total }: TotalGroup): GroupAggregates | null {
     const view = this.#view
-    const states = valuesOf(total)?.map((value) => ({ compute: () => value }))
-    if (states === undefined) return null
+    const wraps = wrappedSums()
+    const results = valuesOf(total)
+    if (results === null) return null
+    // The reader notices a wrapped sum when it computes it.
+    const states = wrappedSums() > wraps ? total.states : results.map((value) => ({ compute: () => value }))
     if (view.keyForms.partition === null) return { rows: total.rows, states }
     const key = [...values, ...view.clustering.slice(groupDepth(view)).map(() => NO_BYTES)]
     return { rows: total.rows, states, firstRow: rowBytes(plainRow(writtenClustering(view, key), [], [])) }

@@ -1,5 +1,6 @@
 // Lets reads warn of a view that has stopped converging. Each node watches its own work, and repeats its stalls to the
 // others for as long as they last. A read therefore sends no message, and neither does a healthy cluster.
+// A stage that stores a wrapped sum is reported in the same way.
 import { collectFromTables } from "../../../data/schema-changes.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
@@ -10,6 +11,7 @@ import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { isStuck } from "../stages/stage-failures.ts"
 import { Broadcast } from "../state/broadcast.ts"
 import type { ReportDeps } from "./node-reports.ts"
+import { WRAPPED_SUM, wrappedSums } from "../../../cql/functions/wrapped-sums.ts"
 
 const CHECK_MS = 5000
 /** A node's report outlasts two lost messages, but not the node. */
@@ -50,12 +52,15 @@ export class ViewStalls {
 
   /** Returns what holds back the view or a view below it, or null. */
   of(view: TableSchema): string | null {
-    if (this.#reports.size === 0 || !isWatched(view)) return null
+    if ((this.#reports.size === 0 && wrappedSums() === 0) || !isWatched(view)) return null
     const { schema, nodes } = this.#deps.metadata.current()
-    for (const { id } of chainOf(schema, view))
+    const chain = chainOf(schema, view)
+    for (const { id } of chain)
       for (const { node, causes } of this.#reports.values())
         if (id in causes && nodes.has(node)) return `${nodes.get(node)?.listenAddress} ${causes[id]}`
-    return null
+    // This node's own stages need not wait for the next check.
+    const wraps = chain.some(({ id }) => this.#deps.stages.of(id)?.pages.hasWrappedSum === true)
+    return wraps ? `${nodes.get(this.#deps.self)?.listenAddress} ${WRAPPED_SUM}` : null
   }
 
   #check(): void {
@@ -82,9 +87,12 @@ export class ViewStalls {
   #causeInStage({ id }: TableSchema): string | null {
     const stage = this.#deps.stages.of(id)
     if (stage === undefined) return null
-    const { failure, isComplete, marks } = stage
+    const { failure, isComplete, marks, pages } = stage
     if (!isComplete && marks.oldestAgeMs >= STALLED_MS) return "cannot update a stage (its data is damaged)"
-    return failure !== null && isStuck(failure) ? `cannot update a stage (${failure.text})` : null
+    if (failure !== null && isStuck(failure)) return `cannot update a stage (${failure.text})`
+    if (!pages.hasWrappedSum) return null
+    pages.recheckWrappedSums()
+    return WRAPPED_SUM
   }
 
   /** A replica that is down serves no reads, so the updates for it do not count. */

@@ -24,6 +24,7 @@ import { type StageQuorum, quorumAmong } from "./stage-quorum.ts"
 import type { Participants, StageReplicas } from "./stage-replicas.ts"
 import { type ChangeTracker, type PageEnd, type RowPage, StageRows } from "./stage-rows.ts"
 import { refreshedAt } from "../state/view-state.ts"
+import { WrappedExtents } from "./wrapped-extents.ts"
 
 const MUTATION_BYTES = 64 << 10
 /** Yielding only saves work, so an update that has stalled holds up the others for no longer than this. */
@@ -61,6 +62,7 @@ export class StagePages {
   readonly #cluster: ClusterView
   readonly #claims: StageClaims
   readonly #expiries: ChangeTracker
+  readonly #wrapped = new WrappedExtents()
   #rows: StageRows | null = null
   #lastBug: string | null = null
 
@@ -80,6 +82,20 @@ export class StagePages {
     if (this.#rows?.schema !== schema)
       this.#rows = new StageRows(this.#deps, schema, result, (view) => refreshedAt(this.#deps.metadata.current(), view))
     return this.#rows
+  }
+
+  get hasWrappedSum(): boolean {
+    return !this.#wrapped.isEmpty
+  }
+
+  /** Finds out in the background whether that still holds. */
+  recheckWrappedSums(): void {
+    const { self, clock } = this.#deps
+    this.#wrapped
+      .recheck((extent, tracker) =>
+        this.rows.computed({ extent, nodes: [self], nowMs: msOf(clock.nowMicros()) }, tracker),
+      )
+      .catch((error: unknown) => this.failed(error))
   }
 
   /** Reports the error if it is a bug, and returns its text. */
@@ -126,7 +142,8 @@ export class StagePages {
       bookmarks !== null && extent.target.kind === "partition"
         ? { bookmarks }
         : { extent: this.#upTo(extent, stored.end) }
-    const computed = await this.rows.computed({ ...request, ...part }, { ...this.#expiries, input })
+    const wraps = (): void => this.#wrapped.add(extent)
+    const computed = await this.rows.computed({ ...request, ...part }, { ...this.#expiries, input, wraps })
     const abandoned = this.#claims.of(this.result.id).abandonedIn(this.result, extent)
     const { differences, rows, end } = comparePages(this.result, stored, computed, abandoned)
     const { maxTimestamp } = stored

@@ -28,6 +28,7 @@ import { tolerantSchema } from "./tolerant-schema.ts"
 import { WindowBookmarks } from "./window-bookmarks.ts"
 import { type Reach, reachOf, widened } from "./window-reach.ts"
 import { TurnBudget } from "../../../runtime/turn-budget.ts"
+import { hasWrapWarning } from "../../../cql/functions/wrapped-sums.ts"
 
 /** The first page is small, because the size of the rows is not known yet. */
 const FIRST_PAGE_ROWS = 16
@@ -69,6 +70,8 @@ export interface PageRequest {
 export interface ChangeTracker extends ReadTracker {
   /** Reports the next time at which the clock changes a row, adds it or removes it. */
   changes?(row: GroupPosition, atMs: number): void
+  /** Reports that a sum in the page has wrapped around. */
+  wraps?(): void
 }
 
 /** Returns the second as of which a view is read, or null for the present. */
@@ -229,6 +232,7 @@ export class StageRows {
       if (pause !== undefined) await pause
     }
     const page = select.result()
+    if (hasWrapWarning(page.warnings)) tracker.wraps?.()
     const rows = this.#decode(page)
     assert(page.pagingState === null || rows.length > 0, "only the last page is empty")
     const end = page.pagingState === null ? null : (rows.at(-1) as SourceRow)

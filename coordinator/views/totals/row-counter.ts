@@ -16,6 +16,7 @@ import type { Buffer } from "../../../runtime/pure.ts"
 import { GroupTotals, type Total } from "./group-totals.ts"
 import { decoded, livePart } from "./live-row.ts"
 import { type InputRow, RowStep } from "./row-step.ts"
+import { beginRowWork, endRowWork, workLimitOf } from "../../../cql/functions/json/row-work.ts"
 
 const FAILED: Omit<Total, "bytes"> = { rows: 1, failures: 1, states: [] }
 
@@ -105,6 +106,7 @@ export class RowCounter {
 
   #aggregate(): void {
     let part = this.#one
+    beginRowWork(workLimitOf(this.view))
     try {
       if (!this.#last.meetsCondition) return
       this.#scope.row.unpacked = undefined
@@ -118,6 +120,8 @@ export class RowCounter {
       }
     } catch {
       part = FAILED
+    } finally {
+      endRowWork()
     }
     this.#totals.add(this.#last.groups.name, part, this.#sign)
   }

@@ -2,6 +2,7 @@
 import { Buffer } from "../../../runtime/pure.ts"
 import { sqlError } from "../sql/errors.ts"
 import type { Json } from "./document.ts"
+import { spendSteps } from "./row-work.ts"
 
 const KIND_ORDER: readonly Json["kind"][] = ["null", "string", "number", "boolean", "array", "object"]
 /** Containment tests each pair of containers in two arrays, so its time is quadratic. */
@@ -21,7 +22,9 @@ export function containsDocument(whole: Json, part: Json): boolean {
   let steps = 0
   const contains = (outer: Json | undefined, inner: Json): boolean => {
     if (outer === undefined) return false
-    steps += 1 + sizeOf(outer) + sizeOf(inner)
+    const cost = 1 + sizeOf(outer) + sizeOf(inner)
+    spendSteps(cost)
+    steps += cost
     if (steps > MAX_CONTAINMENT_STEPS)
       throw sqlError("program_limit_exceeded", "the JSON arrays are too long for a test of containment")
     if (outer.kind === "object" && inner.kind === "object") {
@@ -48,6 +51,7 @@ function sizeOf(json: Json): number {
 
 /** No key is a prefix of another. */
 function orderKey(json: Json): string {
+  spendSteps(4 + ("text" in json ? json.text.length >> 6 : 0))
   const rank = KIND_ORDER.indexOf(json.kind)
   if (json.kind === "array") return rank + countKey(json.items.length) + json.items.map(orderKey).join("")
   if (json.kind !== "object") return rank + (json.kind === "number" ? numberKey : stringKey)(json.text)

@@ -2,6 +2,7 @@
 // `jsonb` has sorted, distinct keys, exact numbers without exponents, and fixed spacing.
 import { Buffer } from "../../../runtime/pure.ts"
 import { sqlError } from "../sql/errors.ts"
+import { spendSteps } from "./row-work.ts"
 
 export type JsonEntry = readonly [key: string, value: Json]
 
@@ -11,7 +12,9 @@ export type Json = (
   | { readonly kind: "object"; readonly entries: readonly JsonEntry[] }
 ) & {
   /** The value as it was written, in the form `json`. */
-  readonly source?: string
+  readonly source?: string | undefined
+  /** The number of parts that were written, if that is known without reading them. */
+  readonly size?: number
 }
 
 export const MAX_JSON_BYTES = 8 << 20
@@ -23,7 +26,8 @@ export function checkJsonSize(bytes: number): void {
 }
 
 /** Builds an object of the form `jsonb`. Shorter keys come first, and the last value of a key wins. */
-export function sortedObject(entries: readonly JsonEntry[]): Json {
+export function sortedObject(entries: readonly JsonEntry[]): Json & { kind: "object" } {
+  spendSteps(entries.length * Math.max(4, 32 - Math.clz32(entries.length)))
   const keyed = Array.from(new Map(entries), (entry) => ({ entry, key: Buffer.from(entry[0]) }))
   keyed.sort((a, b) => a.key.length - b.key.length || a.key.compare(b.key))
   return { kind: "object", entries: keyed.map(({ entry }) => entry) }
@@ -31,6 +35,7 @@ export function sortedObject(entries: readonly JsonEntry[]): Json {
 
 /** `space` follows each comma and colon. */
 export function printDocument(json: Json, space = " "): string {
+  spendSteps(1)
   if (json.source !== undefined) return json.source
   if (json.kind === "array") return `[${json.items.map((item) => printDocument(item, space)).join(`,${space}`)}]`
   if (json.kind !== "object") return json.kind === "string" ? JSON.stringify(json.text) : json.text
@@ -41,6 +46,7 @@ export function printDocument(json: Json, space = " "): string {
 export function documentBytes(json: Json): Buffer {
   const bytes = Buffer.from(printDocument(json))
   checkJsonSize(bytes.length)
+  spendSteps(bytes.length >> 8)
   return bytes
 }
 

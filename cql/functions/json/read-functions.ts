@@ -20,7 +20,8 @@ import {
   strict,
 } from "../view-function-call.ts"
 import { type Json, type JsonEntry, documentBytes, unquotedBytes, wrongJsonKind } from "./document.ts"
-import { parseDocument } from "./parse-document.ts"
+import { parseDocument, parsedBytes } from "./parse-document.ts"
+import { spendSteps } from "./row-work.ts"
 
 /** Defines the function `json_f` or `jsonb_f`. */
 export type JsonFunction = (call: Call, form: JsonForm) => ScalarFunction
@@ -42,10 +43,10 @@ export function memberOperator(result: Result): ViewFunction {
     const isIndex = numericName(call.args[1]?.type ?? TEXT) !== null
     return strict(call, [TEXT, isIndex ? integerParameter(call, 1) : TEXT], resultType(result, form), (text, key) => {
       const json = parseDocument(text, form)
-      if (!isIndex) return partBytes(result, json.kind === "object" ? childOf(json, key.toString()) : undefined)
+      if (!isIndex) return partBytes(result, form, json.kind === "object" ? childOf(json, key.toString()) : undefined)
       // PostgreSQL stores a jsonb scalar as an array of one element, and subscripts find it there.
       const items = json.kind === "array" ? json.items : form === "jsonb" && "text" in json ? [json] : []
-      return partBytes(result, items.at(integerOf(key)))
+      return partBytes(result, form, items.at(integerOf(key)))
     })
   }
 }
@@ -55,7 +56,7 @@ export function pathOperator(result: Result): ViewFunction {
   return (call) => {
     const form = jsonFormOf(call.args[0]?.type) ?? "jsonb"
     return strict(call, [TEXT, textArrayParameter(call, 1)], resultType(result, form), (text, path) =>
-      partBytes(result, partAt(parseDocument(text, form), unpackArray(TEXT, path))),
+      partBytes(result, form, partAt(parseDocument(text, form), unpackArray(TEXT, path))),
     )
   }
 }
@@ -67,7 +68,8 @@ export function extractPath(result: Result): JsonFunction {
       call,
       call.args.map(() => TEXT),
       resultType(result, form),
-      ([text = null, ...path]) => (text === null ? null : partBytes(result, partAt(parseDocument(text, form), path))),
+      ([text = null, ...path]) =>
+        text === null ? null : partBytes(result, form, partAt(parseDocument(text, form), path)),
     )
   }
 }
@@ -88,21 +90,24 @@ export const jsonTypeOf: JsonFunction = (call, form) =>
   strict(call, [TEXT], TEXT, (text) => Buffer.from(parseDocument(text, form).kind))
 
 export const jsonArrayLength: JsonFunction = (call, form) =>
-  strict(call, [TEXT], INT, (text) => encodeInt(itemsOf(parseDocument(text, form)).length))
+  strict(call, [TEXT], INT, (text) => {
+    const json = parseDocument(text, form)
+    return encodeInt((json.kind === "array" ? json.size : undefined) ?? itemsOf(json).length)
+  })
 
 export const jsonKeys: JsonFunction = (call, form) =>
   listing(call, form, TEXT, (json) => entriesOf(json).map(([key]) => Buffer.from(key)))
 
 export function jsonElements(result: Result): JsonFunction {
   return (call, form) =>
-    listing(call, form, resultType(result, form), (json) => itemsOf(json).map((item) => partBytes(result, item)))
+    listing(call, form, resultType(result, form), (json) => itemsOf(json).map((item) => partBytes(result, form, item)))
 }
 
 /** Lists the members of an object, as tuples of a key and a value. */
 export function jsonMembers(result: Result): JsonFunction {
   return (call, form) =>
     listing(call, form, { kind: "tuple", elements: [TEXT, resultType(result, form)] }, (json) =>
-      entriesOf(json).map(([key, value]) => packTuple([Buffer.from(key), partBytes(result, value)])),
+      entriesOf(json).map(([key, value]) => packTuple([Buffer.from(key), partBytes(result, form, value)])),
     )
 }
 
@@ -128,6 +133,7 @@ function childOf(json: Json, step: string): Json | undefined {
 }
 
 function keysAndStrings(json: Json): string[] {
+  spendSteps(json.size ?? 1)
   if (json.kind === "object") return json.entries.map(([key]) => key)
   return (json.kind === "array" ? json.items : [json]).flatMap((item) => (item.kind === "string" ? item.text : []))
 }
@@ -146,6 +152,9 @@ function resultType(result: Result, form: JsonForm): CqlType {
   return result === "text" ? TEXT : jsonType(form)
 }
 
-function partBytes(result: Result, json: Json | undefined): Buffer | null {
-  return json === undefined ? null : result === "text" ? unquotedBytes(json) : documentBytes(json)
+function partBytes(result: Result, form: JsonForm, json: Json | undefined): Buffer | null {
+  spendSteps(4)
+  if (json === undefined) return null
+  if (json.size !== undefined) return parsedBytes(json, form)
+  return result === "text" ? unquotedBytes(json) : documentBytes(json)
 }

@@ -38,6 +38,8 @@ function numberSeries(call: Call): ScalarFunction {
   return strict(call, names.map(native), arrayType(native(name)), (...values) => {
     const numbers = names.map((each, at) => numericOf(each, values[at] as Buffer))
     const [start, stop, step = { unscaled: 1n, scale: 0 }] = numbers as [Decimal, Decimal, Decimal?]
+    if (name === "int" || name === "bigint")
+      return integerSeries(name === "int" ? 4 : 8, start.unscaled, stop.unscaled, step.unscaled)
     const beyond = (value: Decimal): bigint => addDecimals(value, { ...stop, unscaled: -stop.unscaled }).unscaled
     const encode = (value: Decimal): Buffer =>
       isInteger(name) ? encodeInteger(name, value.unscaled) : encodeDecimal(value)
@@ -46,6 +48,23 @@ function numberSeries(call: Call): ScalarFunction {
       steps(start, step.unscaled, beyond, (value) => addDecimals(value, step)).map(encode),
     )
   })
+}
+
+/** A nested series is computed for each element of the outer one, so this allocates nothing for an element. */
+function integerSeries(size: 4 | 8, start: bigint, stop: bigint, step: bigint): Buffer {
+  checkStep(step)
+  const length = (stop - start) * step < 0n ? 0 : Number((stop - start) / step) + 1
+  checkLength(length)
+  const array = Buffer.allocUnsafe(4 + length * (4 + size))
+  const words = new DataView(array.buffer, array.byteOffset, array.length)
+  const [first, distance] = [Number(start), Number(step)]
+  words.setInt32(0, length)
+  for (let index = 0, at = 4; index < length; index++, at += 4 + size) {
+    words.setInt32(at, size)
+    if (size === 4) words.setInt32(at + 4, first + index * distance)
+    else words.setBigInt64(at + 4, start + BigInt(index) * step)
+  }
+  return array
 }
 
 function timeSeries(call: Call): ScalarFunction {
@@ -69,11 +88,19 @@ function timeSeries(call: Call): ScalarFunction {
 
 /** `beyond` subtracts the end of the series from a value. Only its sign and that of `direction` matter. */
 function steps<T>(start: T, direction: bigint, beyond: (value: T) => bigint, next: (value: T) => T): T[] {
-  if (direction === 0n) throw sqlError("invalid_parameter_value", "step size cannot equal zero")
+  checkStep(direction)
   const values: T[] = []
   for (let value = start; direction > 0n ? beyond(value) <= 0n : beyond(value) >= 0n; value = next(value)) {
-    if (values.push(value) > MAX_SERIES_LENGTH)
-      throw sqlError("program_limit_exceeded", `generate_series cannot return more than ${MAX_SERIES_LENGTH} rows`)
+    checkLength(values.push(value))
   }
   return values
+}
+
+function checkStep(direction: bigint): void {
+  if (direction === 0n) throw sqlError("invalid_parameter_value", "step size cannot equal zero")
+}
+
+function checkLength(length: number): void {
+  if (length > MAX_SERIES_LENGTH)
+    throw sqlError("program_limit_exceeded", `generate_series cannot return more than ${MAX_SERIES_LENGTH} rows`)
 }

@@ -48,6 +48,8 @@ export interface SelectDefinition {
   readonly equalKey: EqualValues | null
   /** Set if the clustering columns are restricted only by `=`, so that one slice is read. */
   readonly equalClustering: EqualValues | null
+  /** The restrictions from which the keys and slices are computed otherwise. */
+  readonly lookup: Pick<WhereClause, "keys" | "clustering">
   readonly selection: Selection
   readonly metadata: ResultMetadata
   readonly distinct: boolean

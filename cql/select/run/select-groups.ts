@@ -21,6 +21,8 @@ import type { Selection } from "../../expressions/selection.ts"
 import type { Supplied } from "./row-source.ts"
 import type { AggregateResult } from "./view-aggregates.ts"
 import { checkRowBytes } from "../../expressions/result-size.ts"
+import { beginRowWork, endRowWork, workLimitOf } from "../../functions/json/row-work.ts"
+import { wrappedSums } from "../../functions/wrapped-sums.ts"
 
 const NO_PREFIX = Buffer.alloc(0)
 const NO_CELLS: readonly Cell[] = []
@@ -116,6 +118,8 @@ export class Groups {
   #sortPrefix: Buffer = NO_PREFIX
   /** The number of groups started in the current partition. */
   takenOfPartition = 0
+  /** Whether a sum of this page has wrapped around, even in a group that was not returned. */
+  hasWrappedSum = false
 
   constructor(definition: SelectDefinition, output: GroupOutput) {
     const { table, selection, grouping, groupFilter, sortColumns, sort, reversed } = definition
@@ -141,6 +145,7 @@ export class Groups {
     this.#perPartitionLimit = perPartitionLimit
     this.#groupKey = null
     this.takenOfPartition = 0
+    this.hasWrappedSum = false
     this.#reset()
   }
 
@@ -227,24 +232,36 @@ export class Groups {
     if (!this.#hasFirst || this.#keepsLast) this.#first.keep(this.#reader)
     this.#hasFirst = true
     let bytes = 0
-    this.#selection.aggregates.forEach((call, index) => {
-      const result = supplied?.results[index]
-      if (result !== undefined) this.#results[index] = result
-      else if (this.#states[index]) {
-        const values = call.arguments.map((argument) => argument.evaluate(this.#scope))
-        // Each of many aggregates may keep a copy of one large value.
-        checkRowBytes((bytes += values[0]?.length ?? 0))
-        this.#states[index].add(values)
-      }
-    })
+    beginRowWork(workLimitOf(this.#table))
+    try {
+      this.#selection.aggregates.forEach((call, index) => {
+        const result = supplied?.results[index]
+        if (result !== undefined) this.#results[index] = result
+        else if (this.#states[index]) {
+          const values = call.arguments.map((argument) => argument.evaluate(this.#scope))
+          // Each of many aggregates may keep a copy of one large value.
+          checkRowBytes((bytes += values[0]?.length ?? 0))
+          this.#states[index].add(values)
+        }
+      })
+    } finally {
+      endRowWork()
+    }
   }
 
   /** Completes the current group. Returns false if there is no room for another. */
   #close(): boolean {
     this.#scope.row = this.#first
     let hasRoom = true
-    if (this.#passesGroupFilter()) hasRoom = this.#output(this.#scope, this.#sortPrefix, this.#groupKey ?? this.#key)
-    else if (this.#groupKey?.equals(this.#key) === true) this.takenOfPartition--
+    const wraps = wrappedSums()
+    beginRowWork(workLimitOf(this.#table))
+    try {
+      if (this.#passesGroupFilter()) hasRoom = this.#output(this.#scope, this.#sortPrefix, this.#groupKey ?? this.#key)
+      else if (this.#groupKey?.equals(this.#key) === true) this.takenOfPartition--
+    } finally {
+      endRowWork()
+    }
+    this.hasWrappedSum ||= wrappedSums() > wraps
     this.#reset()
     return hasRoom
   }

@@ -20,6 +20,8 @@ import { functionSite } from "../../terms/test-assignment.ts"
 import { referencesDuration } from "../../values/types.ts"
 import type { FilterSource } from "../../where/row-filter.ts"
 import { compilePredicate } from "../../where/where-predicates.ts"
+import { equalKeyOrder } from "../../functions/sql/equal-keys.ts"
+import { equatesZeros } from "../../where/equal-zeros.ts"
 
 /**
  * Returns the statement's HAVING conditions, with aliases replaced by the expressions that they name. A query passes its
@@ -67,7 +69,9 @@ export function compileHaving(
     if (operator !== "=" && operator !== "!=" && referencesDuration(type))
       throw new InvalidRequestError("Slice restrictions are not supported on duration columns")
     const terms = values.map((value) => compileTerm(value, columnReceiver(table, { name, type }), context))
-    const compare = compareValues(type)
+    const compare = equatesZeros(table, context.semantics)
+      ? equalKeyOrder(type, compareValues(type))
+      : compareValues(type)
     return (bound) => {
       const wanted = terms.map((term) => {
         const value = term.value(bound)

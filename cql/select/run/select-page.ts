@@ -20,6 +20,7 @@ import type { SortedPage } from "./sorted-page.ts"
 import type { Supplied, WholeGroup } from "./row-source.ts"
 import { MAX_EXPANSION, MAX_ROW_BYTES } from "../../expressions/result-size.ts"
 import { MAX_LIST_BYTES } from "../../functions/list-aggregates.ts"
+import { beginRowWork, endRowWork, workLimitOf } from "../../functions/json/row-work.ts"
 
 /** A sort also holds the rows that LIMIT will discard, so it may take this many times the size of the result. */
 const SORT_BYTES_FACTOR = 8
@@ -123,6 +124,10 @@ export class Page {
     this.#count += (this.#sorter as SortedPage).endPass(this.#out)
   }
 
+  get hasWrappedSum(): boolean {
+    return this.#groups?.hasWrappedSum === true
+  }
+
   get full(): boolean {
     return this.#groups === null && !this.#sorts && this.#count >= this.#max
   }
@@ -199,6 +204,17 @@ export class Page {
    * page.
    */
   row(bytes: Buffer, from: number, supplied?: Supplied): boolean {
+    // A row can complete the previous group, whose work must not count against it.
+    if (this.#definition.table.view === null || this.#groups instanceof Groups) return this.#row(bytes, from, supplied)
+    beginRowWork(workLimitOf(this.#definition.table))
+    try {
+      return this.#row(bytes, from, supplied)
+    } finally {
+      endRowWork()
+    }
+  }
+
+  #row(bytes: Buffer, from: number, supplied?: Supplied): boolean {
     if (this.#filterReader !== null) {
       this.#filterReader.row(bytes, from, this.#nowSeconds)
       if (!this.#passes(this.#filterReader)) return true

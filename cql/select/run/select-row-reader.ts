@@ -26,6 +26,7 @@ import type { ColumnSchema, Evaluator, TableSchema } from "../../../data/schema.
 import { evaluatorOf } from "../../expressions/computation.ts"
 import type { RowValues } from "../../expressions/select-expression.ts"
 import { assembleCollection } from "../../expressions/select-collections.ts"
+import { beginRowWork, endRowWork, workLimitOf } from "../../functions/json/row-work.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 
@@ -136,9 +137,14 @@ export class RowReader implements RowValues {
   }
 
   #compute(): void {
-    for (const { slot, evaluate, sources } of this.#computed) {
-      const value = evaluate(sources.map((source) => this.value(source)))
-      if (value !== null) this.#set(slot, value, 0, value.length)
+    beginRowWork(workLimitOf(this.#table))
+    try {
+      for (const { slot, evaluate, sources } of this.#computed) {
+        const value = evaluate(sources.map((source) => this.value(source)))
+        if (value !== null) this.#set(slot, value, 0, value.length)
+      }
+    } finally {
+      endRowWork()
     }
   }
 

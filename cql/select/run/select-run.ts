@@ -51,6 +51,7 @@ import type { SortPlan } from "./sort-records.ts"
 import { SortedPage } from "./sorted-page.ts"
 import type { SourceCommand, SourceReader, SourceSink, Supplied, WholeGroup } from "./row-source.ts"
 import { storedPartitionKey } from "../../../data/partition-key.ts"
+import { withWrapWarning, wrappedSums } from "../../functions/wrapped-sums.ts"
 
 /** A paging state with this limit means that everything has been read. */
 const NOTHING_LEFT = 0
@@ -220,12 +221,12 @@ export class SelectRun implements SourceReader, SourceSink {
   }
 
   #bindTargets(values: BoundValues): Target[] {
-    const { table, where, equalKey } = this.#definition
+    const { table, where, lookup, equalKey } = this.#definition
     if (equalKey !== null) return [{ kind: "key", key: storedPartitionKey(table, equalKey.key(values)) }]
     const range = where.token === null ? FULL_RANGE : boundTokenRange(where.token, values)
     if (range === null) return []
-    if (where.keys === null) return [{ kind: "range", range }]
-    return boundKeys(where.keys, where.token === null ? null : range, values, table).map((key) => ({
+    if (lookup.keys === null) return [{ kind: "range", range }]
+    return boundKeys(lookup.keys, where.token === null ? null : range, values, table).map((key) => ({
       kind: "key",
       key,
     }))
@@ -246,8 +247,8 @@ export class SelectRun implements SourceReader, SourceSink {
   }
 
   #bindSlices(values: BoundValues): readonly ClusteringSlice[] | null {
-    const { table, where, equalClustering } = this.#definition
-    if (equalClustering === null) return boundSlices(table, where.clustering, values)
+    const { table, lookup, equalClustering } = this.#definition
+    if (equalClustering === null) return boundSlices(table, lookup.clustering, values)
     const clustering = equalClustering.clustering(values)
     return [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
   }
@@ -415,11 +416,17 @@ export class SelectRun implements SourceReader, SourceSink {
 
   result(): ReturnType<Select["result"]> {
     const page = this.#page
+    const wraps = wrappedSums()
     const count = page.finish(!this.#stopped)
+    if (page.hasWrappedSum || wrappedSums() > wraps) this.warnOfWrappedSum()
     const pagingState = this.#stopped ? this.#pagingState(count) : this.#stateAfterAllRows(count)
     const rows = page.rows()
     this.#release(this)
     return { metadata: this.#definition.metadata, count, rows, pagingState, warnings: this.#warnings }
+  }
+
+  warnOfWrappedSum(): void {
+    this.#warnings = withWrapWarning(this.#warnings, this.#definition.table)
   }
 
   #stateAfterAllRows(count: number): Buffer | null {

@@ -11,6 +11,7 @@ import { RowReader } from "./select-row-reader.ts"
 export type Grouper = Pick<Groups, keyof Groups>
 
 export class SingleRows implements Grouper {
+  readonly hasWrappedSum = false
   takenOfPartition = 0
   readonly #reader: RowReader
   readonly #scope: Scope

@@ -12,15 +12,15 @@ import type { CqlType } from "../../../data/cql-type.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import type { Token } from "../../../data/topology.ts"
 import { type ValueComparator, compareBytes, int32At } from "../../../data/types/operations.ts"
-import { typeName } from "../../../data/types/type-name.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import type { Expression, Scope } from "../../expressions/select-expression.ts"
-import { orderOf } from "../../expressions/sql-types.ts"
 import { sortOrderOf } from "../../functions/sort-order.ts"
 import { revisedOrder } from "../../functions/sql/sort-keys.ts"
 import type { CompileContext } from "../../terms/term.ts"
 import type { Sorting } from "./select-order.ts"
 import { writeRow } from "./select-output.ts"
+import { equalKeyOrder } from "../../functions/sql/equal-keys.ts"
+import { jsonFormOf } from "../../values/json-type.ts"
 
 /** Compares the records that start at the two offsets. */
 export type RecordOrder = (a: Buffer, aAt: number, b: Buffer, bAt: number) => number
@@ -117,9 +117,7 @@ function recordOrder(fields: readonly Field[]): Pick<SortPlan, "compare" | "fiel
 }
 
 /** In SQL, unlike in a key, -0.0 equals 0.0. */
-function valueOrder(type: CqlType, { functions, semantics }: CompileContext): ValueComparator {
-  const isSqlFloat = semantics === "sql" && ["float", "double"].includes(typeName(type))
-  const order = isSqlFloat ? orderOf(type, type, functions, { semantics }) : null
-  if (order === null) return revisedOrder(type, { semantics }) ?? sortOrderOf(type)
-  return (a, aFrom, aTo, b, bFrom, bTo) => order(a.subarray(aFrom, aTo), b.subarray(bFrom, bTo))
+function valueOrder(type: CqlType, { semantics }: CompileContext): ValueComparator {
+  const order = revisedOrder(type, { semantics }) ?? sortOrderOf(type)
+  return semantics === "sql" && jsonFormOf(type) === undefined ? equalKeyOrder(type, order) : order
 }

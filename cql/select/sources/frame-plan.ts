@@ -14,6 +14,7 @@ import { parseExpression } from "../../terms/expression-tree.ts"
 import { RowReader } from "../run/select-row-reader.ts"
 import { type Arguments, type FrameState, ValueAt } from "./frame-states.ts"
 import { type RowsPlan, type WindowRow, comparePeers } from "./partition-rows.ts"
+import { beginRowWork, endRowWork, workLimitOf } from "../../functions/json/row-work.ts"
 
 /** What the rows of one partition are read with. */
 export interface FrameScope {
@@ -68,7 +69,12 @@ export function framePlan(table: TableSchema, call: ViewWindowCall, frame: ViewF
     },
     argumentsOf: (row, scope) => {
       const values = { row: read(row, scope), terms, aggregates: [], nowSeconds: 0 }
-      return operands.map((operand) => copy(operand.evaluate(values)))
+      beginRowWork(workLimitOf(source))
+      try {
+        return operands.map((operand) => copy(operand.evaluate(values)))
+      } finally {
+        endRowWork()
+      }
     },
   }
 }

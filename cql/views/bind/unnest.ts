@@ -12,6 +12,7 @@ import type { UnnestClause } from "../../language/ast-view-query.ts"
 import { expressionCql } from "../../terms/expression-tree.ts"
 import { type Unnesting, ViewSource } from "../stored/source.ts"
 import { elementsOf, withNullElements } from "./element-columns.ts"
+import { positionColumns } from "../stored/list-positions.ts"
 
 /** Returns `from` with the columns that the clause adds. Throws InvalidRequestError. */
 export function unnested(
@@ -26,10 +27,12 @@ export function unnested(
   const isComputed = source.computation(id) !== null || source.base.descriptor.stage !== undefined
   const keepsNulls = from.semantics === "sql" && type.kind === "list" && isComputed
   const { columns, ...hop } = keepsNulls ? withNullElements(elementsOf(clause, type)) : elementsOf(clause, type)
+  const positions = positionColumns(source.base, schema).map((column) => column.id)
   return {
     table: underSemantics(resolveTable(widened(from, columns)), from.semantics),
     unnesting: {
       ...hop,
+      ...(positions.length > 0 && clause.hop === undefined && { positions }),
       columns: columns.filter(({ id }) => id !== WINDOW_END).toSorted((a, b) => a.id - b.id),
       written: { argument: expressionCql(clause.argument), names: clause.names },
     },

@@ -90,7 +90,7 @@ export class ViewColumns {
       if (computation === null) continue
       for (const column of source.sourcesOf(id)) store(column)
       const sources = computation.sources.map((each) => viewIdByBaseId.get(each) as ColumnId)
-      const { id: _id, type: _type, isCorrected: _isCorrected, ...stored } = computation
+      const { id: _id, type: _type, isCorrected: _isCorrected, isBounded: _isBounded, ...stored } = computation
       this.#add({ name, type, hidden, computed: { ...stored, sources } })
     }
     const unselected = base.regulars.filter(

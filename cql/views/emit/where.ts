@@ -45,6 +45,7 @@ import { isElement } from "../../../data/view-shape.ts"
 import { dialectOf } from "../../../data/dialect.ts"
 import { canFail } from "../../expressions/fallible-expressions.ts"
 import { isStrictByDefinition } from "../plan/null-inputs.ts"
+import { isFloatingType } from "../../functions/sql/equal-keys.ts"
 
 const NO_TOKEN = "Cannot use token relation when defining a materialized view"
 
@@ -187,12 +188,25 @@ function needsPredicate(relation: Relation, source: ViewSource, selection: ViewS
   if (!("column" in relation)) return false
   const { id, type } = columnNamed(relation.column, source, selection)
   if (hasSqlTypedValue(relation, type, constantContext(source.from, scope))) return true
+  if (source.from.semantics === "sql" && isFloatingType(type) && separatesZeros(relation)) return true
   const node = source.definitionOf(id)
   if (node.kind === "column" && relation.kind === "isNotNull") return false
   return (
     !isStrictByDefinition(node, source.from.semantics) ||
     source.sourcesOf(id).some((column) => isMultiCell(column.type))
   )
+}
+
+/** Whether a filter, for which -0.0 is less than 0.0, could accept only one of them. */
+function separatesZeros(relation: Relation): boolean {
+  if (relation.kind !== "comparison" && relation.kind !== "in") return false
+  const terms =
+    relation.kind === "comparison" ? [relation.value] : relation.values.kind === "values" ? relation.values.values : []
+  const isAboveBoth = relation.kind === "comparison" && [">", "<="].includes(relation.operator)
+  return terms.some((term) => {
+    const number = term.kind === "constant" ? Number(term.text) : null
+    return number === null || (number === 0 && !(isAboveBoth && Object.is(number, 0)))
+  })
 }
 
 /** A filter would drop a row by the placeholder of a failed value, so that its error would never be raised. */

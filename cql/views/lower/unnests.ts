@@ -22,6 +22,7 @@ import {
 import { referencesOf, replaceOuter, selectOf, sourceOf, sourcesIn } from "../query/query.ts"
 import { enclosed } from "./outer-joins.ts"
 import { integer } from "./set-operators.ts"
+import { STORED_ELEMENTS } from "../plan/unnest.ts"
 
 export function unnestItem(unnest: UnnestClause, context: Context): Item {
   return { ...sourceOf(context.name("elements"), selectOf({})), unnest, isUnnest: true }
@@ -88,7 +89,7 @@ export function withStoredArguments(select: Select, context: Context): Select {
       alias,
     )
     if (!needsStoring(source, unnest, used, context)) return source
-    const name = "elements$of"
+    const name = STORED_ELEMENTS
     const passed = used
       .filter((each) => !unnest.names.includes(each))
       .map((each) => ({ name: each, node: reference(alias, each) }))

@@ -27,7 +27,7 @@ import { Window } from "../plan/window.ts"
 import { aggregatedFirst } from "../rewrite/aggregate-first.ts"
 import { withoutBareColumns } from "../rewrite/bare-columns.ts"
 import { type Block, type Source, isBlock, merged, sourceOf, whereOf, withSource } from "../rewrite/merge.ts"
-import { withKeyColumns, withNullGroups } from "../rewrite/null-keys.ts"
+import { type GroupRules, withKeyColumns, withNullGroups } from "../rewrite/null-keys.ts"
 import { userFunctionNames } from "../stored/source.ts"
 import { checkDeterministic, groupsLayout } from "./groups.ts"
 import { joinGroupsLayout } from "./join-groups.ts"
@@ -40,8 +40,10 @@ import { rankedGroupWarnings, splitJoinWarnings } from "./stage-warnings.ts"
 import { type KeyScope, hasComputableKey, keyTermsOf, overStoredJoinKeys, replacesNulls } from "./stored-keys.ts"
 import { withKeyTerms } from "./window-input.ts"
 import { type ProveKey, underUniqueKey } from "./unique-key.ts"
+import { withBoundedList } from "../rewrite/bounded-lists.ts"
+import { withEqualArguments, withEqualJoinKeys } from "../rewrite/equal-terms.ts"
 
-export interface Stages extends Definition, KeyScope {
+export interface Stages extends Definition, KeyScope, GroupRules {
   readonly store: Store
   readonly provesKey: ProveKey
   /** Like `store`, for a stage that only makes the view cheaper. Null if the view has to do without those. */
@@ -79,10 +81,10 @@ export function needsStage(input: Operator, consumer: Consumer): boolean {
 /** `isStage` tells whether the result will be stored. Throws InvalidRequestError. */
 export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): Placed {
   if (plan instanceof Aggregate && plan.keepsNulls) {
-    const grouped = withNullGroups(plan, key, stages.view)
+    const grouped = withNullGroups(withEqualArguments(plan, stages), key, stages)
     return place(grouped.plan, grouped.key, stages, isStage)
   }
-  const block = withJoinedLengths(merged(plan, stages.expansions))
+  const block = withEqualJoinKeys(withJoinedLengths(merged(plan, stages.expansions)), stages)
   const keyed =
     block instanceof Window
       ? withKeyTerms(block, stages)
@@ -100,7 +102,7 @@ export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): 
   const joined = overStoredJoinKeys(block, stages.store, scope)
   if (joined !== null) return place(joined, key, stages, isStage)
   // A ranking derives its key, which a stage may still change. A written key is compared only with the final one.
-  const layout = layoutOf(block, block instanceof Window ? NO_KEY : key, stages.view)
+  const layout = layoutOf(withBoundedList(block, stages.schema), block instanceof Window ? NO_KEY : key, stages.view)
   if (typeof layout === "string") return inStages(plan, key, stages, layout)
   if (!hasComputableKey(layout, whereOf(block), scope)) {
     // Only a top-N view that needs no stage for its key leaves out rows with a null there.

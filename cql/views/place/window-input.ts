@@ -16,37 +16,43 @@ import { type Ranking, Window, replacedRanking } from "../plan/window.ts"
 import { type Block, filterOf, sourceOf, whereOf } from "../rewrite/merge.ts"
 import { MAX_NEW_KEY_COLUMNS } from "../stored/key-inputs.ts"
 import { type Store, overStoredRows } from "./split.ts"
+import { type EqualityRules, equalTerm, hasEqualValues } from "../rewrite/equal-terms.ts"
 
-interface Stages extends Pick<Definition, "semantics"> {
+interface Stages extends Pick<Definition, "semantics">, EqualityRules {
   readonly store: Store
 }
 
 /** Returns the window itself if it is ready to be laid out. Throws InvalidRequestError. */
-export function withKeyTerms(written: Window, { semantics, store }: Stages): Block {
+export function withKeyTerms(written: Window, stages: Stages): Block {
+  const { semantics, store } = stages
   const { ranking, qualify } = written
   const isPlain = ranking.nulls === undefined && rankLimit(qualify, ranking.function, semantics).limit !== undefined
   if (ranking.nulls === "wrapped" || (isPlain && semantics === "cql")) return written
-  const window = written.withRanking(wrapped(ranking, filterOf(written)))
+  const window = written.withRanking(wrapped(ranking, filterOf(written), stages))
   const source = sourceOf(window)
   if (source instanceof Aggregate || source instanceof Window) return overStoredBlock(window, source, store)
   // Each branch of a union has its own columns, so the merged rows have none for the functions to read.
   return !isPlain && scanOf(source).branches.length > 0 ? overStoredRows(window, store, window.terms) : window
 }
 
-function wrapped(ranking: Ranking, input: Filter): Ranking {
+function wrapped(ranking: Ranking, input: Filter, rules: EqualityRules): Ranking {
   const { partitionBy, orderBy } = ranking
-  const keyOf = (node: Selectable, isNullLeast: boolean): Selectable =>
-    canBeNull(node, input) ? nullableKey(node, isNullLeast) : node
+  const keyOf = (term: Selectable, isSorted: boolean, isNullLeast: boolean): Selectable => {
+    const equal = equalTerm(term, input, rules)
+    const node = isSorted ? sortedTerm(equal, input) : equal
+    const needsWrapper = canBeNull(node, input) || (equal === term && hasEqualValues(term, input, rules))
+    return needsWrapper ? nullableKey(node, isNullLeast) : node
+  }
   const isLong = partitionBy.length + orderBy.length > MAX_NEW_KEY_COLUMNS
   // A key can gain only a few columns, so neighbours in a long one share a column if they are sorted alike.
   const runs: SortKey[][] = []
   for (const { expression, descending, nullsFirst = descending } of orderBy) {
     if (isLong && orderBy.length > 1 && isAmong(expression, partitionBy)) continue
-    const key = { expression: keyOf(sortedTerm(expression, input), nullsFirst !== descending), descending }
+    const key = { expression: keyOf(expression, true, nullsFirst !== descending), descending }
     if (isLong && runs.at(-1)?.[0]?.descending === descending) runs.at(-1)?.push(key)
     else runs.push([key])
   }
-  const keys = partitionBy.map((node) => keyOf(hasIntervals(node, input) ? sortedTerm(node, input) : node, false))
+  const keys = partitionBy.map((node) => keyOf(node, hasIntervals(node, input), false))
   return {
     ...ranking,
     partitionBy: isLong && keys.length > 0 ? [packed(keys)] : keys,

@@ -15,10 +15,11 @@ import { rejectsNull } from "./null-inputs.ts"
 import type { Operator, Output } from "./operator.ts"
 import { Scan } from "./scan.ts"
 import { Unnest } from "./unnest.ts"
+import { EQUAL_KEY } from "../../functions/sql/equal-keys.ts"
 
 const NEVER_NULL: ReadonlySet<string> = new Set([NULLS_LAST_KEY, NULLS_FIRST_KEY, "count"])
 /** These neither fail nor return null for arguments that are not null. */
-const TOTAL: ReadonlySet<string> = new Set(["lower", "upper", "length", "date_trunc", "token", SORT_KEY])
+const TOTAL: ReadonlySet<string> = new Set(["lower", "upper", "length", "date_trunc", "token", SORT_KEY, EQUAL_KEY])
 const NEVER_UNKNOWN: ReadonlySet<SqlNode["operator"]> = new Set(["isNull", "isTrue", "isFalse", "isDistinct"])
 /** Stands for the tested expression in a condition. No column can have this name. */
 const TESTED = ""

@@ -4,6 +4,9 @@ import type { UnnestClause } from "../../language/ast-view-query.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import type { Operator, Print, Replace } from "./operator.ts"
 
+/** The column in which a stage stores an argument that cannot be computed when a row is written. */
+export const STORED_ELEMENTS = "elements$of"
+
 /** One row for each element of a collection, or for each window that contains a time. */
 export class Unnest implements Operator {
   readonly inputs: readonly [Operator]

@@ -11,10 +11,12 @@ import { canBeNull, keyNameOf, keyValue, nullableKey, nullableKeys } from "../pl
 import { type Operator, type Output, nodesOf, replacedTerms } from "../plan/operator.ts"
 import type { Project } from "../plan/project.ts"
 import { Selection, takeName } from "../plan/selection.ts"
-import { hasIntervals } from "./sorted-terms.ts"
+import { hasIntervals, sqlTypeOver } from "./sorted-terms.ts"
 import { rowKeyOf } from "../stored/source.ts"
 import { aggregating } from "./bare-columns.ts"
-import { type Block, type Source, filterOf, sourceOf } from "./merge.ts"
+import { type Block, type Source, filterOf, isBlock, sourceOf } from "./merge.ts"
+import { type EqualityRules, equalTerm, hasDecimals, hasEqualValues, hasJsonb } from "./equal-terms.ts"
+import { isFloatingType } from "../../functions/sql/equal-keys.ts"
 
 /** A view's key can add four columns to that of its table, and count(DISTINCT) needs one of them. */
 const MAX_ADDED_TERMS = 3
@@ -24,9 +26,18 @@ export interface Keyed<Plan> {
   readonly key: Key
 }
 
+export interface GroupRules extends EqualityRules {
+  readonly view: string
+  /** Whether the view is created with totals, which cannot have a min(). */
+  readonly hasTotals: boolean
+}
+
 /** Returns an Aggregate in which nulls form groups. Throws InvalidRequestError. */
-export function withNullGroups(aggregate: Aggregate, given: Key, view: string): Keyed<Aggregate> {
+export function withNullGroups(aggregate: Aggregate, given: Key, rules: GroupRules): Keyed<Aggregate> {
   const [filter, source] = [filterOf(aggregate), sourceOf(aggregate) as Source]
+  const equal = (node: Selectable): Selectable => equalTerm(node, filter, rules)
+  const losesValue = (node: Selectable): boolean =>
+    hasIntervals(node, filter) || (rules.equatesValues && !rules.hasTotals && hasJsonb(node, filter))
   const taken = new Set([...aggregate.names, ...source.names])
   const kept = aggregate.keys.filter(({ node }) => isGiven(given) || !isDetermined(node, aggregate))
   const added = kept.filter(
@@ -36,19 +47,19 @@ export function withNullGroups(aggregate: Aggregate, given: Key, view: string): 
   const wrapped = new Map<string, Output>()
   const keys = kept.flatMap(({ name, node, ...rest }): Output[] => {
     if (packed.some((each) => each.name === name)) return []
-    if (!needsWrapping(node, filter)) return [{ name, node, ...rest }]
-    wrapped.set(name, { name: takeName(keyNameOf(name), "group", taken), node: nullableKey(node) })
+    if (!needsWrapping(node, filter) && !hasEqualValues(node, filter, rules)) return [{ name, node, ...rest }]
+    wrapped.set(name, { name: takeName(keyNameOf(name), "group", taken), node: nullableKey(equal(node)) })
     return [wrapped.get(name) as Output]
   })
   if (packed.length > 0)
-    keys.push({ name: takeName(keyNameOf("rest"), "group", taken), node: nullableKeys(nodesOf(packed)) })
+    keys.push({ name: takeName(keyNameOf("rest"), "group", taken), node: nullableKeys(nodesOf(packed).map(equal)) })
   if (wrapped.size === 0 && packed.length === 0 && kept.length === aggregate.keys.length)
     return { plan: new Aggregate(filter, aggregate.outputs, aggregate.groupBy, aggregate.having), key: given }
   // A term without its own place in the key has one value throughout a group, which is also its min().
-  const overGroups = aggregating(aggregate, view, (node) => {
+  const overGroups = aggregating(aggregate, rules.view, (node) => {
     const term = aggregate.keys.find((each) => isAmong(node, [each.node]))
     if (term === undefined) return null
-    if (wrapped.has(term.name) && !hasIntervals(term.node, filter)) return keyValue(nullableKey(term.node))
+    if (wrapped.has(term.name) && !losesValue(term.node)) return keyValue(nullableKey(equal(term.node)))
     return keys.some(({ name }) => name === term.name) ? node : callNode("min", [withoutParentheses(node)])
   })
   const groupBy = keys.map(({ name }) => name)
@@ -62,16 +73,16 @@ export function withNullGroups(aggregate: Aggregate, given: Key, view: string): 
 }
 
 /** Returns a Project that has all its rows under the given key. */
-export function withNullRows(plan: Project, written: Key): Keyed<Project> {
+export function withNullRows(plan: Project, written: Key, rules: EqualityRules): Keyed<Project> {
   if (!isGiven(written)) return { plan, key: written }
   const { block: project, key: given } = withKeyColumns(plan, written)
   const { partitionKey, clustering } = given.primaryKey
   const taken = new Set(project.names)
+  const isByValue = (output: Output): boolean => rules.equatesValues && hasEqualKeys(output, project, partitionKey)
   const wrapped = new Map(
     project.outputs
-      .filter(
-        ({ name, node }) => [...partitionKey, ...clustering].includes(name) && needsWrapping(node, filterOf(project)),
-      )
+      .filter(({ name }) => [...partitionKey, ...clustering].includes(name))
+      .filter((output) => needsWrapping(output.node, filterOf(project)) || isByValue(output))
       .map(({ name, node }) => [name, { name: takeName(keyNameOf(name), "row", taken), node: nullableKey(node) }]),
   )
   const key = withKeyNames(given, (name) => wrapped.get(name)?.name ?? name)
@@ -93,6 +104,16 @@ export function withKeyColumns<Plan extends Block>(block: Plan, written: Key): {
     isGiven(written) || sourceOf(block).names.includes(name) ? shown.keyName(name) : name,
   )
   return { block: block.selecting(shown.outputs) as Plan, key }
+}
+
+/** Whether equal values of a column of PRIMARY KEY would be different keys. Those of the table's key are different rows. */
+function hasEqualKeys({ name, node }: Output, project: Project, partitionKey: readonly string[]): boolean {
+  const source = sourceOf(project)
+  const type = sqlTypeOver(node, source)
+  if (type === null) return false
+  if (source instanceof Join) return isFloatingType(type) && partitionKey.includes(name)
+  if (!isBlock(source) && isAmong(node, rowKeyOf((source as Source).table).map(columnNode))) return false
+  return isFloatingType(type) || (partitionKey.includes(name) && hasDecimals(node, source))
 }
 
 function needsWrapping(node: Selectable, input: Operator): boolean {

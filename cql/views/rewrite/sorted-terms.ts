@@ -21,6 +21,7 @@ import { Filter } from "../plan/filter.ts"
 import { Join } from "../plan/join.ts"
 import type { Operator, Replace } from "../plan/operator.ts"
 import type { Scan } from "../plan/scan.ts"
+import type { ViewSemantics } from "../../../data/view-descriptor.ts"
 
 const RETURNS_ARGUMENT = /^(?:lag|lead|(?:first|last|nth)_value)$/
 
@@ -55,16 +56,21 @@ export function withJoinedLengths(block: Block): Block {
 }
 
 /** Returns null under 'cql', and for a mistake, which is reported when the term is emitted. */
-function sqlTypeOver(node: Selectable, input: Operator): CqlType | null {
-  if (input instanceof Filter) return sqlTypeOver(node, input.inputs[0])
+export function sqlTypeOver(node: Selectable, input: Operator): CqlType | null {
+  return typeOver(node, input, "sql")
+}
+
+/** Returns null for a mistake, and if the view has other semantics. */
+export function typeOver(node: Selectable, input: Operator, semantics: ViewSemantics): CqlType | null {
+  if (input instanceof Filter) return typeOver(node, input.inputs[0], semantics)
   if (isBlock(input)) {
     const nodes = new Map(input.outputs.map((output) => [output.name, output.node]))
     const inner = replaceColumns(node, (name) => asOperand(nodes.get(name) ?? columnNode(name)))
-    return sqlTypeOver(withoutWindows(inner), input.inputs[0])
+    return typeOver(withoutWindows(inner), input.inputs[0], semantics)
   }
   const { table } = input as Scan | Join
   try {
-    return table.semantics === "sql" ? typeIn(node, table) : null
+    return table.semantics === semantics ? typeIn(node, table) : null
   } catch (error) {
     if (isEvaluationFailure(error)) return null
     throw error

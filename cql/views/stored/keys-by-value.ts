@@ -15,6 +15,10 @@ import type {
 } from "../../../data/schema.ts"
 import { keyFormOf } from "../../../data/types/key-form.ts"
 import { hiddenName } from "../../catalog/columns.ts"
+import type { TableLookup } from "../../../data/stages.ts"
+import { isWrapperType } from "../../functions/key-functions.ts"
+import { directParts } from "../../values/types.ts"
+import { typeName } from "../../../data/types/type-name.ts"
 
 /**
  * One side of a join. `rows` is the view or table that holds its rows by the join columns, and `base` is their source
@@ -77,6 +81,19 @@ export function joinedColumnsWithForms(sides: readonly Side[]): { byValue: Colum
     .map(({ id }) => id)
   const isByBytes = (id: ColumnId): boolean => sides.some((side) => holdsPartitionKey(side, id))
   return { byValue: ids.filter((id) => !isByBytes(id)), byBytes: ids.filter(isByBytes) }
+}
+
+/** Returns a plain view, or the branches of a union, with the wrappers in the partition key compared by value. */
+export function withWrappersByValue(views: TableDescriptor[], byId: TableLookup): TableDescriptor[] {
+  const { view, columns } = views[0] as TableDescriptor
+  if ((view?.groups ?? view?.join ?? view?.ranking) !== undefined) return views
+  const ids = columns
+    .filter(({ kind, type }) => kind === "partition_key" && isWrapperType(type) && keyFormOf(type) !== null)
+    // Drivers encode a boolean in only one way, so it is not worth the cost.
+    .filter(({ type }) => directParts(type).some((part) => typeName(part) !== "boolean"))
+    .map(({ id }) => id)
+    .filter((id) => !views.some((rows) => holdsPartitionKey({ rows, base: byId(rows.view?.baseTable ?? 0) }, id)))
+  return views.map((each) => withPartitionKeyByValue(each, ids))
 }
 
 /** Returns the view with the given partition key columns compared by value, or the same object if they already are. */

@@ -78,6 +78,12 @@ export function asksForSynchrony(properties: readonly Property[]): boolean {
   return given !== undefined && new Properties([given], MAINTENANCE_OPTIONS).boolean(given.name) === true
 }
 
+export function asksForTotals(properties: readonly Property[]): boolean {
+  return properties.some(
+    ({ name, value }) => name === "aggregation" && value.kind === "text" && /^totals$/i.test(value.text),
+  )
+}
+
 /** Whether the options have the view refreshed on demand or on a schedule. */
 export function asksForRefreshes(properties: readonly Property[]): boolean {
   return properties.some(

@@ -22,7 +22,14 @@ import { typeName } from "../../../data/types/type-name.ts"
 import { withElementColumns } from "../../../data/view-elements.ts"
 import { ELEMENT_VALUE, FIRST_COMPUTED_ID, baseColumnOf, conditionColumn, isElement } from "../../../data/view-shape.ts"
 import { InvalidRequestError } from "../../errors.ts"
-import { checkedType, computationOf, constructsIn, expressionOf, revisionOf } from "../../expressions/computation.ts"
+import {
+  checkedType,
+  computationOf,
+  constructsIn,
+  expressionOf,
+  mayReadJson,
+  revisionOf,
+} from "../../expressions/computation.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { conjunctsOf } from "../../language/conditions.ts"
 import { asOperand, columnNode, columnsIn, parseExpression, replaceColumns } from "../../terms/expression-tree.ts"
@@ -32,6 +39,7 @@ import { isNullableElement, sortsNullsFirst, wrappedIn } from "../plan/nullable-
 import { takeName } from "../plan/selection.ts"
 import { withFailureColumn } from "./failures.ts"
 import { reparsed } from "../../terms/reparse.ts"
+import { isFloatingType } from "../../functions/sql/equal-keys.ts"
 
 /** The UNNEST or windows of a FROM (bind/unnest.ts). */
 export interface Unnesting extends Omit<ViewUnnest, "source"> {
@@ -159,7 +167,8 @@ export class ViewSource {
   #wrappedElement(key: Selectable): ColumnSchema | null {
     const value = sortsNullsFirst(key) ? null : wrappedIn(key)
     const column = value?.kind === "column" ? this.from.columnByName.get(value.name) : undefined
-    if (column === undefined || !isNullableElement(column) || referencesDuration(column.type)) return null
+    if (column === undefined || !isNullableElement(column)) return null
+    if (referencesDuration(column.type) || isFloatingType(column.type)) return null
     return this.base.columnById[ELEMENT_VALUE] ?? null
   }
 
@@ -193,6 +202,7 @@ export class ViewSource {
         type: isMultiCell(type) ? freeze(type) : type,
         ...computation,
         ...(corrections.size > 0 ? { isCorrected: true } : {}),
+        ...(mayReadJson(node, this.base) ? { isBounded: true } : {}),
       }
       this.#computed.push(computed)
       this.#computedByText.set(name, computed)
