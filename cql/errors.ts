@@ -33,6 +33,7 @@ export const TRANSIENT_CODES: ReadonlySet<number> = new Set([
   ERROR_CODE.readTimeout,
   ERROR_CODE.writeFailure,
   ERROR_CODE.readFailure,
+  ERROR_CODE.casWriteUnknown,
 ])
 
 export type WriteType = "SIMPLE" | "BATCH" | "UNLOGGED_BATCH" | "COUNTER" | "BATCH_LOG" | "CAS" | "VIEW" | "CDC"

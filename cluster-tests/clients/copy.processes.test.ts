@@ -256,6 +256,13 @@ test("a write whose response is lost is repeated, unless it updates a counter", 
   expect(await take("hits")).toEqual([[1, 3]])
 })
 
+test("a row with an unknown outcome is repeated", async () => {
+  const unknown = new ServerError(ERROR_CODE.casWriteUnknown, "unknown", Buffer.alloc(0))
+  vi.spyOn(connection, "execute").mockRejectedValueOnce(unknown)
+  expect(await load("words", "a,[1]\n")).toMatchObject({ ok: true })
+  expect(await take("words")).toEqual([["a", [1]]])
+})
+
 test("a counter update that an overloaded node has refused is repeated", async () => {
   const refusal = new ServerError(ERROR_CODE.overloaded, "Server is in overloaded state", Buffer.alloc(0))
   vi.spyOn(connection, "execute").mockRejectedValueOnce(refusal)
