@@ -54,6 +54,9 @@ export class ForwardingReply implements Reply {
   markConsensus(): void {
     this.#reply.markConsensus?.()
   }
+  reserve(bytes: number): void {
+    this.#reply.reserve?.(bytes)
+  }
   markCommitted(): void {
     this.#reply.markCommitted?.()
   }

@@ -120,6 +120,8 @@ export interface Reply {
   markConsensus?(): void
   /** Says that the request may have changed data, so that its result must not be replaced with a refusal. */
   markCommitted?(): void
+  /** Reserves room for a result before its commit. Throws OverloadedError if the client has too much to read. */
+  reserve?(bytes: number): void
   void(): void
   /**
    * Responds with rows. `rows` holds `count` rows of [bytes] values and is copied. `metadata` is omitted if the client

@@ -146,6 +146,16 @@ describe.each([
     await until(() => server.drains === 1 && client.receivedBytes === written)
   })
 
+  it("a connection that was ended finishes sending, although the listener stops", async () => {
+    const { listener, server, client, until } = await connected(create)
+    let written = 1 << 16
+    while (server.connection!.write(Buffer.alloc(1 << 16))) written += 1 << 16
+    server.connection!.end()
+    void listener.stop()
+    await until(() => client.closes === 1)
+    expect(client.receivedBytes).toBe(written)
+  })
+
   it("pauses and resumes reading", async () => {
     const { server, client, until } = await connected(create)
     server.onData = () => server.connection!.pause()

@@ -40,6 +40,6 @@ export interface ByteHandlers {
 export interface ByteListener {
   /** Starts accepting connections. Rejects with an Error that has a `code` such as EADDRINUSE. */
   listen(address: string, port: number, accept: (connection: ByteConnection) => ByteHandlers): Promise<{ port: number }>
-  /** Stops accepting connections and destroys the open ones. */
+  /** Stops accepting connections and destroys the open ones. Those that were ended may finish sending. */
   stop(): Promise<void>
 }

@@ -64,7 +64,7 @@ export class TransactionExecution {
       {
         reads,
         writes,
-        metadataChanged,
+        ...(plan.resultMetadata !== null && { metadataChanged }),
         warnings: values.warnings,
         begin: (context) => statementBody(plan, values, context),
       },
@@ -142,6 +142,7 @@ export class TransactionExecution {
       deadlineMs,
       trace,
       begin: (nowSeconds) => begin({ ...context, nowSeconds }),
+      admit: (result) => reply.reserve?.(writes.length > 0 ? (result?.rows.length ?? 0) : 0),
     })
     for (const id of new Set((writes.length > 0 ? writes : reads).map(({ table }) => table.id)))
       latencies.done(id, writes.length > 0 ? OPERATION.write : OPERATION.read, begunMs, reply.statement)

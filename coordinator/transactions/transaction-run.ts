@@ -163,6 +163,7 @@ export class TransactionRun<Result> {
       this.#checkDeadline()
       if (attempt.isOutdated) throw this.#schemaChanged()
       if (this.#transaction.nowSeconds() >= attempt.expirySeconds) throw new Restart("a row has expired")
+      this.#transaction.admit(result)
       const { rows, entries } = attempt.writes
       locks.assertCover(rows)
       const record = { attempt: owner.attempt, epoch: attempt.snapshot.epoch, locks: locks.seal(), rows, entries }

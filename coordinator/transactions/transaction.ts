@@ -19,6 +19,8 @@ export interface Source {
 }
 
 export interface Transaction<Result> {
+  /** Called before an attempt is decided, while the client still waits. It may throw a RequestError to refuse that. */
+  admit(result: Result): void
   readonly keyspace: string
   /** Returns the time at which to judge expiry, which the client may have fixed. */
   nowSeconds(): number

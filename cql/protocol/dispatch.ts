@@ -51,11 +51,11 @@ export function dispatch(
     case OPCODE.register:
       for (const type of decodeRegister(body)) events.add(type)
       owner.beginReply(reply, OPCODE.ready)
-      owner.endReply(reply)
+      owner.endReply(reply, false)
       return
     case OPCODE.options:
       encodeSupported(owner.beginReply(reply, OPCODE.supported), context.cqlVersion)
-      owner.endReply(reply)
+      owner.endReply(reply, false)
       return
     case OPCODE.startup:
       throw new ProtocolError("Unexpected message STARTUP, the connection is already initialized")

@@ -250,19 +250,76 @@ describe("back pressure", () => {
     expect(client.takeResponses()).toHaveLength(40)
   })
 
-  test("the result of a commit is never replaced with a refusal", () => {
-    const { handler, server, start, endTurn } = setup({ maxUnsentBytes: 100_000 })
+  test("a slow reader gets the result of every commit, and further ones are refused before they commit", () => {
+    const { handler, start, endTurn } = setup({ maxUnsentBytes: 100_000 })
     handler.answer = () => {}
     const client = start()
-    for (let stream = 0; stream < 8; stream++) client.send(queryFrame("q", {}, { stream }))
+    for (let stream = 0; stream < 9; stream++) client.send(queryFrame("q", {}, { stream }))
     client.writable = false
+    const last = handler.calls.pop()!.reply
+    for (const { reply } of handler.calls) reply.reserve?.(30_000)
     for (const { reply } of handler.calls) {
       reply.markCommitted?.()
       reply.rows(METADATA, false, false, null, 1, Buffer.alloc(30_000))
       endTurn()
+      expect(() => last.reserve?.(30_000)).toThrow("not reading its responses")
     }
-    expect(client.takeResponses().map(({ opcode }) => opcode)).toEqual(Array(4).fill(OPCODE.result))
-    expect([server.connectionCount, server.hasRequests]).toEqual([0, false])
+    last.warnings = ["w".repeat(5000)]
+    last.void()
+    endTurn()
+    expect(client.takeResponses().map(({ opcode }) => opcode)).toEqual(Array(9).fill(OPCODE.result))
+    expect([client.paused, client.ended, client.destroyed]).toEqual([true, false, false])
+  })
+
+  test("a commit whose result the driver cannot decode is reported as done", () => {
+    const { handler, start } = setup()
+    const column = {
+      ...METADATA.columns[0]!,
+      type: { kind: "native", name: "timestamp" },
+      viewSemantics: "sql",
+    } as const
+    handler.answer = ({ reply }) => {
+      reply.markCommitted?.()
+      reply.rows(
+        { ...METADATA, columns: [column] },
+        false,
+        false,
+        null,
+        1,
+        Buffer.from("000000087fffffffffffffff", "hex"),
+      )
+    }
+    const client = start(4, { CQL_VERSION: "3.0.0", DRIVER_NAME: "Python" })
+    client.send(queryFrame("q"))
+    expect(errorOf(only(client.takeResponses())).code).toBe(ERROR_CODE.writeTimeout)
+  })
+
+  test.each(["protocol error", "incomplete request", "closeAll"])(
+    "running requests are answered first: %s",
+    (cause) => {
+      const { handler, server, start, endTurn } = setup({ maxGatheredBytes: 1000 })
+      handler.answer = () => {}
+      const client = start()
+      client.send(queryFrame("q"))
+      if (cause === "closeAll") void server.closeAll()
+      else
+        client.send(cause === "protocol error" ? Buffer.alloc(9, 0x7f) : queryFrame("x".repeat(5000)).subarray(0, 2000))
+      expect([client.ended, client.destroyed, client.takeResponses()]).toEqual([false, false, []])
+      handler.calls[0]?.reply.void()
+      endTurn()
+      const last = cause === "protocol error" ? [OPCODE.error] : []
+      expect(client.takeResponses().map(({ opcode }) => opcode)).toEqual([OPCODE.result, ...last])
+      expect([client.ended, start().destroyed]).toEqual([true, false])
+    },
+  )
+
+  test("a client with unread responses is not idle", () => {
+    const { server, start } = setup()
+    const client = start()
+    client.writable = false
+    client.send(queryFrame("q"))
+    for (let call = 0; call < 3; call++) server.closeIdle(1)
+    expect([client.ended, client.destroyed]).toEqual([false, false])
   })
 
   test("large responses are rejected when too many bytes are unsent, on one connection or in total", () => {
@@ -335,8 +392,8 @@ describe("back pressure", () => {
     const bytes = version === 5 ? segmentBytes(large, { selfContained: false }) : large
     const clients = Array.from({ length: 4 }, () => start(version))
     for (let at = 0; at < 45_000; at += 5000)
-      for (const client of clients) if (!client.destroyed) client.send(bytes.subarray(at, at + 5000))
-    const left = clients.filter((client) => !client.destroyed)
+      for (const client of clients) if (!client.ended) client.send(bytes.subarray(at, at + 5000))
+    const left = clients.filter((client) => !client.ended)
     expect(left.length).toBe(2)
     // The surviving connections may complete their requests, which frees the memory.
     for (const client of left) client.send(bytes.subarray(45_000))
@@ -344,7 +401,7 @@ describe("back pressure", () => {
     for (let round = 0; round < 10; round++) {
       const client = start(version)
       client.send(bytes.subarray(0, 45_000))
-      expect(client.destroyed).toBe(false)
+      expect(client.ended).toBe(false)
       if (round % 2 === 0) client.disconnect()
       else client.send(bytes.subarray(45_000))
     }

@@ -18,16 +18,27 @@
 // and in-flight requests still complete. If too many unsent bytes are queued for this client or for all clients, large
 // responses are replaced with an Overloaded error. If the requests of all connections use too much memory, new requests
 // are rejected as Overloaded, so that drivers try another node. Requests that wait for admission (admission.ts) count
-// as in flight. A transaction's result is never replaced: the connection closes, which leaves the outcome unknown.
+// as in flight. The result of a request that has changed data is never replaced (response-backlog.ts).
 //
 // Errors: if the byte stream can no longer be trusted (an unknown version or opcode, a corrupt segment), the server
 // sends an error and closes the connection. A request that is malformed or triggers a bug gets an error response, and
 // the next one is read. Other connections are not affected. A response for a closed connection is dropped.
+//
+// INVARIANT: the server answers every request that it has begun before it closes a connection, because some drivers
+// resend unanswered ones. The exceptions are a failed commit log, an injected fault and ProtocolServer.destroy.
 import { type ReportBug, SharedStateError, kindOfError, escalateIfBug } from "../../runtime/bugs.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { ByteConnection, ByteHandlers } from "../../runtime/byte-listener.ts"
 import { type ByteWriter, copyOf } from "../../data/bytes.ts"
-import { type ErrorCode, InvalidRequestError, OverloadedError, ProtocolError, type RequestError } from "../errors.ts"
+import {
+  CONSISTENCY,
+  type ErrorCode,
+  InvalidRequestError,
+  OverloadedError,
+  ProtocolError,
+  type RequestError,
+  WriteTimeoutError,
+} from "../errors.ts"
 import { UnexpectedError, clientErrorOf } from "../unexpected.ts"
 import type { Admission, RequestSource } from "./admission.ts"
 import type { ClientSession } from "./client-session.ts"
@@ -46,6 +57,7 @@ import { hasSegments, hasWarnings } from "./version.ts"
 import type { ConnectionResources } from "./connection-resources.ts"
 import { dispatch } from "./dispatch.ts"
 import { Handshake, type HandshakeOwner } from "./handshake.ts"
+import { ResponseBacklog } from "./response-backlog.ts"
 
 /** The memory charged for each in-flight request in addition to its frame. */
 const REQUEST_BYTES = 1024
@@ -79,20 +91,13 @@ export interface ConnectionContext extends ConnectionResources {
   drained(connection: ServerConnection): void
 }
 
-/**
- * Responses up to this size are never rejected. Even one for each of the default 8192 in-flight requests takes only 32
- * MiB.
- */
-const SMALL_RESPONSE_BYTES = 4 * 1024
-/** The limit on unsent bytes across all connections, as a multiple of the limit for one connection. */
-const TOTAL_UNSENT_FACTOR = 8
-
 export class ServerConnection
   implements ByteHandlers, FrameSink, HandshakeOwner, ReplyOwner, RequestSource<QueuedRequest>
 {
   readonly session: ClientSession
   readonly columns: ColumnsCache
   readonly errors: Map<ErrorCode, number>
+  readonly backlog: ResponseBacklog
   stopped = false
   consensusRequests = 0
   /**
@@ -111,7 +116,6 @@ export class ServerConnection
   #frameCompression: FrameCompression | null = null
   #isProcessingInput = false
   #waitsForTurnEnd = false
-  #isSocketFull = false
   #draining = false
   #isHeld = false
   #closed = false
@@ -119,8 +123,8 @@ export class ServerConnection
   #inFlightBytes = 0
   /** This connection's contribution to `context.gatheredBytes`, the bytes of partially received requests. */
   #gatheredBytes = 0
-  /** The bytes written to the socket since the client stopped reading. */
-  #unsentBytes = 0
+  /** It is sent last, because drivers give up on all requests of the connection when they receive it. */
+  #fatalError: FatalProtocolError | null = null
   #frameStart = 0
 
   constructor(connection: ByteConnection, session: ClientSession, context: ConnectionContext) {
@@ -130,6 +134,7 @@ export class ServerConnection
     this.#context = context
     this.columns = context.columns
     this.errors = context.errors
+    this.backlog = new ResponseBacklog(context)
     this.#input = new FrameInput(this, context.maxFrameSize)
     this.#handshake = new Handshake(this, connection, session, context, this.#output)
   }
@@ -137,8 +142,9 @@ export class ServerConnection
   get version(): number {
     return this.session.version
   }
-  get inFlight(): number {
-    return this.#inFlight
+  /** Whether a request is running, or its response has not left yet. */
+  get isBusy(): boolean {
+    return this.#inFlight > 0 || (this.backlog.isSocketFull && this.session.ready)
   }
   /** True if authentication is required and the client has not yet logged in. */
   get isUnauthenticated(): boolean {
@@ -165,7 +171,6 @@ export class ServerConnection
     if (this.stopped) this.#maybeResume()
   }
   drain(): void {
-    this.#isSocketFull = false
     this.#forgetUnsent()
     if (this.stopped) this.#maybeResume()
   }
@@ -196,7 +201,7 @@ export class ServerConnection
     const isTooMuch =
       context.gatheredBytes > context.maxGatheredBytes ||
       (this.isUnauthenticated && gatheredBytes > MAX_UNAUTHENTICATED_BYTES)
-    if (more > 0 && isTooMuch) this.destroy()
+    if (more > 0 && isTooMuch) this.startDrain()
   }
 
   /** Flushes the responses that were deferred to the end of the event loop iteration. */
@@ -217,6 +222,10 @@ export class ServerConnection
   /** Stops reading requests, and closes the connection once the in-flight ones have completed. */
   startDrain(): void {
     this.#draining = true
+    // A client that has not logged in has executed nothing, and must not make the node wait for it.
+    if (this.isUnauthenticated && this.#fatalError === null) this.#abort()
+    this.#input.close()
+    this.#countGathered()
     this.#updateMayWait()
     this.#stop()
     this.#endWhenDrained()
@@ -360,17 +369,19 @@ export class ServerConnection
   failReply(reply: ServerReply, error: unknown): void {
     const answer = clientErrorOf(error)
     this.dropReply(reply)
-    if (!reply.mayBeReplaced) {
+    if (answer instanceof UnexpectedError && (reply.hasFailed || reply.isCommitted))
+      this.reportBug(error, reply.logDescription)
+    if (reply.hasFailed) {
       this.#requestEnded(reply)
-      return answer instanceof UnexpectedError ? this.#closeAfterBug(error, reply.logDescription) : this.#abort()
+      return this.startDrain()
     }
-    reply.mayBeReplaced = false
-    reply.error(answer)
+    reply.hasFailed = true
+    reply.error(reply.isCommitted ? committedError(answer) : answer)
   }
 
-  endReply(reply: ServerReply): void {
+  endReply(reply: ServerReply, isRefusable: boolean): void {
     try {
-      this.#rejectIfBacklogged()
+      if (isRefusable) this.backlog.check(this.#output.writer.length - this.#frameStart)
       this.#closeFrame()
     } catch (error) {
       this.failReply(reply, error)
@@ -385,21 +396,12 @@ export class ServerConnection
     this.#context.admission.countConsensus(this, 1)
   }
 
-  #requestEnded({ requestSize, needsConsensus }: ServerReply): void {
+  #requestEnded({ requestSize, needsConsensus, reservedBytes }: ServerReply): void {
+    if (reservedBytes > 0) this.backlog.reserve(-reservedBytes)
     if (needsConsensus) this.#context.admission.countConsensus(this, -1)
     this.#inFlight--
     this.#inFlightBytes -= requestSize
     this.#context.totalBytes -= requestSize + REQUEST_BYTES
-  }
-
-  /** Throws OverloadedError if the current response is large and too many unsent bytes are already queued. */
-  #rejectIfBacklogged(): void {
-    if (!this.#isSocketFull || this.#output.writer.length - this.#frameStart <= SMALL_RESPONSE_BYTES) return
-    const { maxUnsentBytes, unsentBytes } = this.#context
-    if (this.#unsentBytes <= maxUnsentBytes && unsentBytes <= maxUnsentBytes * TOTAL_UNSENT_FACTOR) return
-    throw new OverloadedError(
-      `The client is not reading its responses: ${this.#unsentBytes} bytes are queued for it, ${unsentBytes} for all clients`,
-    )
   }
 
   endFrame(): void {
@@ -459,17 +461,14 @@ export class ServerConnection
     const isTaken = this.#connection.write(bytes)
     this.#output.afterWrite(this.#connection.hasSentAll === true)
     if (!isTaken) {
-      this.#isSocketFull = true
-      this.#unsentBytes += bytes.length
-      this.#context.unsentBytes += bytes.length
-      this.session.acceptsResponses = this.#unsentBytes <= this.#context.maxUnsentBytes
+      this.backlog.queued(bytes.length)
+      this.session.acceptsResponses = !this.backlog.isOverLimit
       this.#stop()
     }
   }
 
   #forgetUnsent(): void {
-    this.#context.unsentBytes -= this.#unsentBytes
-    this.#unsentBytes = 0
+    this.backlog.emptied()
     this.session.acceptsResponses = !this.#closed
   }
 
@@ -479,19 +478,10 @@ export class ServerConnection
    * instead, which ends the process.
    */
   #fail(error: unknown): void {
-    if (!(error instanceof FatalProtocolError)) {
-      if (kindOfError(error) === "sharedState") throw error
-      return this.#closeAfterBug(error, `what ${this.#connection.remote} sent`)
-    }
-    this.#frameCompression = null
-    this.sendError(this.version === 0 ? error.version : this.version, error.stream, error)
-    this.#flush()
-    this.#end()
-  }
-
-  #closeAfterBug(error: unknown, doing: string): void {
-    this.reportBug(error, doing)
-    this.#abort()
+    if (error instanceof FatalProtocolError) this.#fatalError ??= error
+    else if (kindOfError(error) === "sharedState") throw error
+    else this.reportBug(error, `what ${this.#connection.remote} sent`)
+    this.startDrain()
   }
 
   #abort(): void {
@@ -500,16 +490,9 @@ export class ServerConnection
     this.#input.close()
   }
 
-  // Closes the connection gracefully: nothing more is read or written, but bytes already written are still sent.
-  #end(): void {
-    this.#closed = true
-    this.#input.close()
-    this.#connection.end()
-  }
-
   #isOverBound(fraction: number): boolean {
     return (
-      this.#isSocketFull ||
+      this.backlog.isSocketFull ||
       this.#inFlight > this.#context.maxInFlightRequests * fraction ||
       this.#inFlightBytes > this.#context.maxInFlightBytes * fraction
     )
@@ -538,9 +521,22 @@ export class ServerConnection
   }
 
   #endWhenDrained(): void {
-    if (this.#closed || this.#inFlight > 0) return
+    if (this.#closed) return this.#context.drained(this)
+    if (this.#inFlight > 0) return
+    const error = this.#fatalError
+    if (error !== null) {
+      this.#frameCompression = null
+      this.sendError(this.version === 0 ? error.version : this.version, error.stream, error)
+    }
     this.#flush()
-    this.#end()
+    this.#closed = true
+    this.#connection.end()
     this.#context.drained(this)
   }
+}
+
+/** Replaces the result of a commit. This type of timeout means that the write has happened, and drivers do not retry it. */
+function committedError({ message }: RequestError): RequestError {
+  const text = `The statement has completed, but its result cannot be sent: ${message}`
+  return new WriteTimeoutError(CONSISTENCY.quorum, 0, 1, "SIMPLE", 0, text)
 }

@@ -14,11 +14,13 @@ import { encodePrepared } from "./result-prepared.ts"
 import { type ColumnsCache, beginRows, encodeRows, endRows } from "./result-rows.ts"
 import { encodeSchemaChange } from "./result-schema-change.ts"
 import { adaptToDriver } from "./driver-limits.ts"
+import type { ResponseBacklog } from "./response-backlog.ts"
 
 /** The operations that a reply needs from its connection. */
 export interface ReplyOwner {
   readonly columns: ColumnsCache
   readonly version: number
+  readonly backlog: ResponseBacklog
   /** The number of errors sent through replies, per error code, across all connections. */
   readonly errors: Map<ErrorCode, number>
   /**
@@ -26,8 +28,8 @@ export interface ReplyOwner {
    * process.
    */
   beginReply(reply: ServerReply, opcode: Opcode): ByteWriter
-  /** Completes the response frame. From then on the reply may be reused for another request. */
-  endReply(reply: ServerReply): void
+  /** Completes the response frame, or refuses it for lack of room. The reply may then be reused for another request. */
+  endReply(reply: ServerReply, isRefusable: boolean): void
   /** Discards the response frame that was begun last. */
   dropReply(reply: ServerReply): void
   /** Sends an error in place of a response that could not be encoded. If it cannot, the connection is closed. */
@@ -48,8 +50,10 @@ export class ServerReply implements Reply {
   skipMetadata = false
   answered = true
   needsConsensus = false
-  /** False once encoding a response has failed, or if an error would deny a commit. */
-  mayBeReplaced = true
+  isCommitted = false
+  /** Whether a first response could not be sent. */
+  hasFailed = false
+  reservedBytes = 0
   readonly #owner: ReplyOwner
   // These four fields are valid between `beginRows` and `endRows`.
   #out: ByteWriter | null = null
@@ -73,7 +77,9 @@ export class ServerReply implements Reply {
     this.skipMetadata = false
     this.answered = false
     this.needsConsensus = false
-    this.mayBeReplaced = true
+    this.isCommitted = false
+    this.hasFailed = false
+    this.reservedBytes = 0
   }
 
   /** Describes the request for the log. */
@@ -89,11 +95,17 @@ export class ServerReply implements Reply {
     this.#owner.consensusBegins()
   }
   markCommitted(): void {
-    this.mayBeReplaced = false
+    this.isCommitted = true
+  }
+  reserve(bytes: number): void {
+    if (bytes <= this.reservedBytes) return
+    this.#owner.backlog.check(bytes)
+    this.#owner.backlog.reserve(bytes - this.reservedBytes)
+    this.reservedBytes = bytes
   }
   void(): void {
     encodeVoid(this.#owner.beginReply(this, OPCODE.result))
-    this.#owner.endReply(this)
+    this.#owner.endReply(this, false)
   }
   rows(
     metadata: ResultMetadata,
@@ -122,7 +134,7 @@ export class ServerReply implements Reply {
       owner.failReply(this, error)
       return
     }
-    owner.endReply(this)
+    owner.endReply(this, !this.isCommitted)
   }
   beginRows(metadata: ResultMetadata, skipMetadata: boolean, metadataChanged: boolean): ByteWriter {
     const owner = this.#owner
@@ -160,7 +172,7 @@ export class ServerReply implements Reply {
       this.#owner.failReply(this, error)
       return
     }
-    this.#owner.endReply(this)
+    this.#owner.endReply(this, !this.isCommitted)
   }
   dropRows(): void {
     this.#owner.dropReply(this)
@@ -169,7 +181,7 @@ export class ServerReply implements Reply {
     this.#answer(OPCODE.result, (out) => encodeSetKeyspace(out, keyspace))
   }
   prepared(statement: PreparedDescription): void {
-    this.#answer(OPCODE.result, (out) => encodePrepared(out, this.#owner.version, this.#owner.columns, statement))
+    this.#answer(OPCODE.result, (out) => encodePrepared(out, this.#owner.version, this.#owner.columns, statement), true)
   }
   schemaChange(event: SchemaEvent): void {
     this.#answer(OPCODE.result, (out) => encodeSchemaChange(out, this.#owner.version, event))
@@ -181,7 +193,7 @@ export class ServerReply implements Reply {
     this.#answer(OPCODE.error, (out) => encodeError(out, this.#owner.version, error))
   }
 
-  #answer(opcode: Opcode, encode: (out: ByteWriter) => void): void {
+  #answer(opcode: Opcode, encode: (out: ByteWriter) => void, isRefusable = false): void {
     const out = this.#owner.beginReply(this, opcode)
     try {
       encode(out)
@@ -189,6 +201,6 @@ export class ServerReply implements Reply {
       this.#owner.failReply(this, error)
       return
     }
-    this.#owner.endReply(this)
+    this.#owner.endReply(this, isRefusable)
   }
 }

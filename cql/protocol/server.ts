@@ -104,6 +104,8 @@ export interface ProtocolServer {
    * connections. Resolves once all responses have been written.
    */
   drain(): Promise<void>
+  /** Like `drain`, but new connections are accepted again once it has resolved. */
+  closeAll(): Promise<void>
   /** Closes all connections immediately. */
   destroy(): void
 }
@@ -133,8 +135,7 @@ class Server implements ProtocolServer {
   #isAccepting = true
   #isSuspended = false
   #isHeld = false
-  #onDrained: () => void = () => {}
-  #drained: Promise<void> | null = null
+  #closing: PromiseWithResolvers<void> | null = null
 
   constructor(options: ProtocolServerOptions) {
     const maxFrameSize = options.maxFrameSize ?? DEFAULT_MAX_FRAME_SIZE
@@ -163,7 +164,10 @@ class Server implements ProtocolServer {
       hasUnwritten: options.hasUnwritten ?? (() => false),
       atTurnEnd: (connection) => this.#waitForTurnEnd(connection),
       closed: (connection) => this.#forget(connection),
-      drained: (connection) => this.#forget(connection),
+      // Otherwise it counts towards the limits until its socket has closed.
+      drained: (connection) => {
+        if (this.#closing !== null || this.#isSuspended) this.#forget(connection)
+      },
     }
   }
 
@@ -174,7 +178,8 @@ class Server implements ProtocolServer {
       this.#context,
     )
     this.#connections.add(accepted)
-    if (!this.#hasRoom(addressOf(connection.remote)) || !this.#isAccepting || this.#isSuspended) connection.destroy()
+    const isOpen = this.#isAccepting && !this.#isSuspended && this.#closing === null
+    if (!this.#hasRoom(addressOf(connection.remote)) || !isOpen) connection.destroy()
     else if (this.#isHeld) accepted.hold(true)
     return accepted
   }
@@ -202,9 +207,10 @@ class Server implements ProtocolServer {
   closeIdle(idleCalls = Infinity): void {
     for (const connection of this.#connections) {
       const requests = connection.session.ready ? connection.session.requestCount : -1
-      if (requests !== connection.requestsSeen || connection.inFlight > 0) connection.silentCalls = 0
+      if (requests !== connection.requestsSeen || connection.isBusy) connection.silentCalls = 0
       connection.requestsSeen = requests
-      if (++connection.silentCalls > (connection.isUnauthenticated ? MAX_SILENT_CALLS : idleCalls)) connection.destroy()
+      if (++connection.silentCalls > (connection.isUnauthenticated ? MAX_SILENT_CALLS : idleCalls))
+        connection.startDrain()
     }
   }
 
@@ -237,12 +243,13 @@ class Server implements ProtocolServer {
   }
   drain(): Promise<void> {
     this.stopAccepting()
-    this.#drained ??= new Promise((resolve) => {
-      this.#onDrained = resolve
-      for (const connection of this.#connections) connection.startDrain()
-      this.#resolveWhenDrained()
-    })
-    return this.#drained
+    return this.closeAll()
+  }
+  closeAll(): Promise<void> {
+    const { promise } = (this.#closing ??= Promise.withResolvers())
+    for (const connection of this.#connections) connection.startDrain()
+    this.#resolveWhenDrained()
+    return promise
   }
   destroy(): void {
     this.stopAccepting()
@@ -270,6 +277,8 @@ class Server implements ProtocolServer {
     this.#resolveWhenDrained()
   }
   #resolveWhenDrained(): void {
-    if (this.#connections.size === 0) this.#onDrained()
+    if (this.#connections.size > 0) return
+    this.#closing?.resolve()
+    this.#closing = null
   }
 }

@@ -10,7 +10,8 @@ import type { ByteConnection, ByteHandlers, ByteListener, Encryption } from "../
 import type { TlsFiles } from "./tls-files.ts"
 import { canonicalAddress, formatEndpoint } from "../endpoint.ts"
 
-/** How long a connection that was ended waits for its peer to close before it is destroyed. */
+/** How long a connection that was ended waits for its peer to read and close, and for a silent peer once all is sent. */
+const MAX_LINGER_MS = 20_000
 const LINGER_MS = 1000
 const TLS_HANDSHAKE = 0x16
 /** The timeout for a client's first byte (if TLS is optional) and for the TLS handshake. */
@@ -64,7 +65,7 @@ export class RealByteListener implements ByteListener {
     const closed = new Promise<void>((resolve) => {
       server.close(() => resolve())
     })
-    for (const connection of this.#connections) connection.destroy()
+    for (const connection of this.#connections) if (!connection.isEnded) connection.destroy()
     return closed
   }
 }
@@ -123,6 +124,10 @@ class RealByteConnection implements ByteConnection {
     this.remote = formatEndpoint(canonicalAddress(socket.remoteAddress ?? "?"), socket.remotePort ?? 0)
   }
 
+  get isEnded(): boolean {
+    return this.#isEnded
+  }
+
   attach(handlers: ByteHandlers): void {
     const socket = this.#socket
     socket.on("data", (bytes: Buffer) => {
@@ -165,8 +170,8 @@ class RealByteConnection implements ByteConnection {
     // Closing a socket that has unread bytes resets the connection, and the peer loses the data it has not read yet. So
     // read and discard the peer's bytes until it closes too.
     socket.resume()
-    socket.end()
-    const linger = setTimeout(() => socket.destroy(), LINGER_MS).unref()
+    socket.end(() => socket.setTimeout(LINGER_MS, () => socket.destroy()))
+    const linger = setTimeout(() => socket.destroy(), MAX_LINGER_MS).unref()
     socket.once("close", () => clearTimeout(linger))
   }
 

@@ -94,7 +94,7 @@ export class SimulatedByteListener implements ByteListener {
 
   stop(): Promise<void> {
     this.#hub.removeListener(this)
-    for (const connection of this.#connections) connection.destroy()
+    for (const connection of this.#connections) if (!connection.isEnded) connection.destroy()
     return Promise.resolve()
   }
 
@@ -104,6 +104,7 @@ export class SimulatedByteListener implements ByteListener {
    */
   kill(): void {
     void this.stop()
+    for (const connection of this.#connections) connection.destroy()
   }
 }
 
@@ -127,6 +128,10 @@ class SimulatedConnection implements ByteConnection {
     this.#hub = hub
     this.remote = remote
     this.#owner = owner
+  }
+
+  get isEnded(): boolean {
+    return this.#isEnded
   }
 
   join(other: SimulatedConnection): void {
