@@ -173,14 +173,20 @@ export interface TransactionPlan {
   readonly writes: readonly WritePlan[]
   /** The reads and the writes. */
   readonly statements: readonly (ReadPlan | WritePlan)[]
-  /** Null if there is no SELECT. */
+  /** Null if there is no SELECT. As for a conditional update, PREPARE does not describe a lone `[applied]` then. */
   readonly resultMetadata: ResultMetadata | null
   /** Copies the values. Throws InvalidRequestError. */
   bind(values: BoundValues): TransactionValues
   /** Whether the condition holds. */
   holds(values: TransactionValues): boolean
-  /** For a SELECT without FROM, returns its row as [bytes] values. */
-  readonly returnedRow: ((values: TransactionValues) => Buffer) | null
+  /** `lastRead` is the result of the last of `reads`. Returns null if the response has no rows. */
+  result(values: TransactionValues, isApplied: boolean, lastRead: TransactionRows | null): TransactionRows | null
+}
+
+export interface TransactionRows {
+  readonly metadata: ResultMetadata
+  readonly count: number
+  readonly rows: Buffer
 }
 
 export interface TransactionValues extends BoundValues {

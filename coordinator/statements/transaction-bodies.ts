@@ -5,7 +5,7 @@ import type { QueryOptions } from "../../cql/request.ts"
 import type { CasMember } from "../../cql/writes/cas-request.ts"
 import { BallotPaths } from "../../cql/writes/list-paths.ts"
 import type { ModificationPlan } from "../../cql/writes/write-plan.ts"
-import { ByteReader, asBuffer } from "../../data/bytes.ts"
+import { asBuffer } from "../../data/bytes.ts"
 import { type ReadCommand, copyReadCommand } from "../../data/read-command.ts"
 import { toNumber } from "../../data/timestamp.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -20,6 +20,7 @@ import { completed } from "../../runtime/completed.ts"
 import { locksTables } from "../transactions/read-needs.ts"
 import type { TotalsReader } from "./computed-reads.ts"
 import { sourceOf } from "./transaction-levels.ts"
+import { rowsOf } from "../../cql/transactions/transaction-result.ts"
 
 export type Page = ReturnType<Select["result"]>
 
@@ -140,24 +141,12 @@ export function statementBody(
     if (pages.some(({ pagingState }) => pagingState !== null))
       throw new InvalidRequestError("The result of a SELECT within a transaction must fit in one response")
     values.warnings.clear()
-    values.rows = pages.map(firstRow)
-    if (plan.writes.length > 0 && plan.holds(values)) await writes.run(scope)
-    const { resultMetadata: metadata, returnedRow } = plan
-    if (metadata === null) return null
-    const warnings = pages.flatMap((page) => page.warnings)
-    return returnedRow === null
-      ? { ...(pages.at(-1) as Page), warnings }
-      : { metadata, count: 1, rows: returnedRow(values), pagingState: null, warnings }
+    values.rows = pages.map((page) => rowsOf(page).next().value ?? null)
+    const isApplied = plan.holds(values)
+    if (isApplied && plan.writes.length > 0) await writes.run(scope)
+    const result = plan.result(values, isApplied, pages.at(-1) ?? null)
+    return result && { ...result, pagingState: null, warnings: pages.flatMap((page) => page.warnings) }
   }
   const sources = reads.flatMap((read) => read.sources ?? [])
   return { reads: reads.flatMap((read) => read.reads), writes: writes.writes, sources, run }
-}
-
-function firstRow({ metadata, count, rows }: Page): (Buffer | null)[] | null {
-  if (count === 0) return null
-  const reader = new ByteReader(rows)
-  return metadata.columns.map(() => {
-    const size = reader.int32("value size")
-    return size < 0 ? null : reader.bytes(size, "value")
-  })
 }

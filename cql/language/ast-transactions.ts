@@ -25,7 +25,7 @@ export interface TransactionStatement {
   /** A SELECT with FROM. */
   readonly select: TransactionPart<SelectStatement> | null
   /** The list of a SELECT without FROM. */
-  readonly returned: readonly Reference[]
+  readonly returned: readonly (Reference | "applied")[]
   readonly conditions: readonly TransactionCondition[]
   readonly writes: readonly TransactionPart<ModificationStatement>[]
   /** The variables that the SELECT, the conditions and the writes refer to, in order. */

@@ -12,6 +12,8 @@ import { isUnreservedKeyword } from "./reserved-words.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
 import type { ComparisonOperator } from "../../data/comparison.ts"
+import { SyntaxError } from "../errors.ts"
+import type { Reference } from "./ast-terms.ts"
 
 /** Each operator, and the one that means the same with its operands exchanged. */
 const COMPARISONS: readonly (readonly [ComparisonOperator, ComparisonOperator])[] = [
@@ -23,8 +25,32 @@ const COMPARISONS: readonly (readonly [ComparisonOperator, ComparisonOperator])[
   ["!=", "!="],
 ]
 
+const NEARBY_CHARACTERS = 128
+const ARITHMETIC_ADVICE =
+  ". A transaction can only assign or compare a reference, or apply it with += and -=. Read the value first, " +
+  "compute in the application, and bind the result under a condition such as IF p.price = ?"
+
 /** Parses the rest of a statement after BEGIN TRANSACTION. */
 export function parseTransaction(stream: TokenStream): TransactionStatement {
+  try {
+    return parseParts(stream)
+  } catch (error) {
+    if (error instanceof SyntaxError && !stream.dialect.followsAccord && isAtArithmetic(stream))
+      error.message += ARITHMETIC_ADVICE
+    throw error
+  }
+}
+
+/** Whether the parser has stopped in an operation on a reference, as in `p.price * 2` or `2 * p.price`. */
+function isAtArithmetic({ source, offset }: TokenStream): boolean {
+  const from = Math.max(0, offset - NEARBY_CHARACTERS)
+  const operations = source
+    .slice(from, offset + NEARBY_CHARACTERS)
+    .matchAll(/\b[a-z]\w*\.\w+\s*[-+*/%]|(?:[*/%]|(?:\b\d+|\?)\s*[-+])\s*[a-z]\w*\.\w+\s*/gi)
+  return [...operations].some(({ index, 0: text }) => from + index <= offset && offset <= from + index + text.length)
+}
+
+function parseParts(stream: TokenStream): TransactionStatement {
   const references: string[] = []
   stream.references = references
   const lets: LetAssignment[] = []
@@ -82,9 +108,19 @@ function parseResult(stream: TokenStream): Pick<TransactionStatement, "select" |
   const { offset } = stream
   if (!stream.takeWord("select")) return { select: null, returned: [] }
   const select = hasFrom(stream) ? { offset, statement: parseSelect(stream) } : null
-  const returned = select === null ? stream.list(parseReference) : []
+  const returned = select === null ? stream.list(parseReturned) : []
   stream.expectSymbol(";")
   return { select, returned }
+}
+
+function parseReturned(stream: TokenStream): Reference | "applied" {
+  if (stream.dialect.followsAccord) return parseReference(stream)
+  if (stream.isWord("applied", 1) && stream.takeSymbol("[")) {
+    stream.expectWord("applied")
+    stream.expectSymbol("]")
+  } else if (stream.isIdentifier() && stream.text() === "[applied]") stream.identifier()
+  else return parseReference(stream)
+  return "applied"
 }
 
 function hasFrom(stream: TokenStream): boolean {

@@ -1,24 +1,25 @@
 // Compiles BEGIN TRANSACTION. Its statements are compiled individually, and share one set of bind variables.
-import { ByteWriter } from "../../data/bytes.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import type { Buffer } from "../../runtime/pure.ts"
 import { copyBoundValues } from "../copy-bound-values.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { TransactionStatement } from "../language/ast-transactions.ts"
-import type { TransactionPlan, TransactionValues } from "../plan.ts"
+import type { TransactionPart, TransactionStatement } from "../language/ast-transactions.ts"
+import type { TransactionPlan } from "../plan.ts"
 import { orderValues } from "../terms/bind-variables.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { checkStatements } from "../writes/transactional-writes.ts"
-import { type CompiledReference, References } from "./references.ts"
+import { References } from "./references.ts"
 import { TransactionParts } from "./transaction-parts.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import { refuseRepeatedColumns } from "./repeated-writes.ts"
-
-const MAX_RETURNED_BYTES = 64 << 20
+import { type ResultColumn, appliedColumn, appliedSelectors, encodeResult } from "./transaction-result.ts"
+import type { SelectStatement } from "../language/ast-dml.ts"
+import type { SelectPlan } from "../select/run/select-plan.ts"
+import type { ColumnSpecification } from "../metadata.ts"
 
 export function compileTransaction(statement: TransactionStatement, context: CompileContext): TransactionPlan {
-  if (statement.select === null && statement.returned.length + statement.writes.length === 0)
+  const hasResult = statement.returned.some((each) => each !== "applied" || statement.lets.length > 0)
+  if (statement.select === null && !hasResult && statement.writes.length === 0)
     throw new InvalidRequestError("Transaction contains no reads or writes")
   const references = new References(context)
   const parts = new TransactionParts(statement.source, { ...context, compileReference: references.term })
@@ -28,23 +29,32 @@ export function compileTransaction(statement: TransactionStatement, context: Com
     return plan
   })
   for (const name of statement.references) references.variable(name)
-  const select = statement.select && parts.select(statement.select)
-  if (statement.returned.some(({ path }) => path.length === 0))
+  const [select, selected] =
+    statement.select === null ? [null, [] as ResultColumn[]] : compileFrom(statement.select, parts, context)
+  if (statement.returned.some((each) => each !== "applied" && each.path.length === 0))
     throw new InvalidRequestError("SELECT references must specify a column.")
-  const returned = statement.returned.map((reference) => references.compile(reference))
+  const returned = statement.returned.map((each) => (each === "applied" ? null : references.compile(each)))
   const writes = statement.writes.map((part) => parts.write(part))
   const conditions = statement.conditions.map((condition) => references.condition(condition))
   const reads = select === null ? lets : [...lets, select]
   const statements = [...reads, ...writes]
   checkStatements(statements)
-  const columns = returned.map(({ column, label }) => ({ ...column, name: label }))
+  const table = (writes[0] ?? reads[0])?.table as TableSchema
+  const isImplied =
+    select === null && returned.length === 0 && conditions.length > 0 && !dialectOf(context.functions).followsAccord
+  const columns = selected.concat(
+    (isImplied ? [null] : returned).map((each) =>
+      each === null ? appliedColumn(table) : { column: { ...each.column, name: each.label }, value: each.value },
+    ),
+  )
+  const metadata = columns.length > 0 ? resultMetadata(columns.map(({ column }) => column)) : null
   return {
     kind: "transaction",
-    table: (writes[0] ?? reads[0])?.table as TableSchema,
+    table,
     statements,
     reads,
     writes,
-    resultMetadata: columns.length > 0 ? resultMetadata(columns) : (select?.resultMetadata ?? null),
+    resultMetadata: isImplied ? null : (metadata ?? select?.resultMetadata ?? null),
     bind: (given) => {
       const values = {
         ...copyBoundValues(orderValues(given, context.variables.specifications())),
@@ -56,20 +66,30 @@ export function compileTransaction(statement: TransactionStatement, context: Com
       return values
     },
     holds: (values) => conditions.every((holds) => holds(values)),
-    returnedRow: returned.length === 0 ? null : (values) => encodeRow(returned, values),
+    result: (values, isApplied, lastRead) => {
+      const rows = select && lastRead
+      return metadata === null ? rows : { metadata, ...encodeResult(columns, values, isApplied, rows) }
+    },
   }
 }
 
-function encodeRow(references: readonly CompiledReference[], values: TransactionValues): Buffer {
-  const out = new ByteWriter(64)
-  for (const reference of references) {
-    const value = reference.value(values)
-    out.int32(value?.length ?? -1)
-    if (value !== null) out.bytes(value)
-    if (out.length > MAX_RETURNED_BYTES)
-      throw new InvalidRequestError(
-        `The references that a transaction returns may have at most ${MAX_RETURNED_BYTES} bytes`,
-      )
-  }
-  return out.view()
+/** Compiles a SELECT with FROM. It returns no columns if the plan's own result is the transaction's. */
+function compileFrom(
+  part: TransactionPart<SelectStatement>,
+  parts: TransactionParts,
+  context: CompileContext,
+): [plan: SelectPlan, columns: ResultColumn[]] {
+  const applied = new Set(dialectOf(context.functions).followsAccord ? [] : appliedSelectors(part.statement, context))
+  if (applied.size === 0) return [parts.select(part), []]
+  const selectors = part.statement.selectors ?? []
+  const others = selectors.filter((each) => !applied.has(each))
+  const plan = parts.select({ ...part, statement: { ...part.statement, selectors: others.length > 0 ? others : null } })
+  let next = 0
+  const columns = selectors.map((selector): ResultColumn => {
+    if (applied.has(selector)) return appliedColumn(plan.table, selector.alias)
+    const at = next++
+    const column = plan.resultMetadata.columns[at] as ColumnSpecification
+    return { column, value: (_values, _isApplied, row) => row[at] ?? null }
+  })
+  return [plan, columns]
 }

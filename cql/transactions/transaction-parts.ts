@@ -21,6 +21,8 @@ import { compileUpdate } from "../writes/update.ts"
 import type { ModificationPlan } from "../writes/write-plan.ts"
 import { findColumn, isKeyColumn } from "../writes/write-table.ts"
 import { dialectOf } from "../../data/dialect.ts"
+import { conversionText } from "../writes/transactional-writes.ts"
+import { isCounterTable } from "../../data/counters.ts"
 
 const EQUALITY = "key elements must be always specified with equality operators"
 const NOT_ONE_ROW = `SELECT must specify either all primary key elements or all partition key elements and LIMIT 1. In both cases partition ${EQUALITY}`
@@ -66,7 +68,7 @@ export class TransactionParts {
   write(part: TransactionPart<ModificationStatement>): ModificationPlan {
     const { statement } = part
     const table = findTable(statement.table, this.#context)
-    if (table.view !== null && !this.#readsTransactional(table)) throw this.#refusal(this.#disabled, part)
+    if (table.view !== null && !this.#readsTransactional(table)) throw this.#disabled(table, part)
     const forbidden = (what: string): InvalidRequestError =>
       this.#refusal(`Updates within transactions may not specify ${what}`, part)
     if (isTransactional(table) && statement.using.timestamp !== null) throw forbidden("custom timestamps")
@@ -75,7 +77,7 @@ export class TransactionParts {
       statement.kind === "update"
         ? compileUpdate(statement, this.#context, true)
         : compileModification(statement, this.#context)
-    if (!isTransactional(table)) throw this.#refusal(this.#disabled, part)
+    if (!isTransactional(table)) throw this.#disabled(table, part)
     if ((plan.definition.conditions ?? null) !== null) throw forbidden("their own conditions")
     if (statement.using.timeToLive !== null) throw forbidden("custom ttls")
     if (statement.using.timeout !== undefined) throw forbidden("custom timeouts")
@@ -89,7 +91,7 @@ export class TransactionParts {
     const plan = compileSelect(statement, this.#context)
     const table = findTable(statement.table, this.#context)
     if (!isTransactional(table) && !isAtomicView(table, this.#context.schema))
-      throw this.#refusal(this.#readsTransactional(table) ? this.#notAtomic(table) : this.#disabled, part)
+      throw this.#readsTransactional(table) ? this.#refusal(this.#notAtomic(table), part) : this.#disabled(table, part)
     const { where, selection, across, limit, ann } = plan.definition
     if (table.view?.groups === undefined ? selection.aggregates.length > 0 : across !== null)
       throw this.#refusal("No aggregation functions allowed within a transaction", part)
@@ -118,9 +120,16 @@ export class TransactionParts {
     return `A transaction can read a view only if it is atomic, and ${name} is not, because ${reason}`
   }
 
-  get #disabled(): string {
-    const subject = dialectOf(this.#context.functions).followsAccord ? "Accord transactions" : "Transactions"
-    return `${subject} are disabled on table (See transactional_mode in table options)`
+  #disabled(table: TableSchema, part: TransactionPart): InvalidRequestError {
+    const { schema, functions } = this.#context
+    const reason = "are disabled on table (See transactional_mode in table options)"
+    if (dialectOf(functions).followsAccord) return this.#refusal(`Accord transactions ${reason}`, part)
+    const cures = rootsOf(table, schema).map((root) =>
+      root.descriptor.epoch === 0 || isCounterTable(root)
+        ? `Table ${root.keyspace}.${root.name} cannot be transactional`
+        : `Table ${root.keyspace}.${root.name} is not transactional: run ${conversionText(root)}`,
+    )
+    return new InvalidRequestError([this.#refusal(`Transactions ${reason}`, part).message, ...cures].join(". "))
   }
 
   #readsTransactional(view: TableSchema): boolean {

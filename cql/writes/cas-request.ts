@@ -310,7 +310,7 @@ export class BoundCas implements CasRequest {
 const appliedMetadataCache = new WeakMap<TableSchema, ResultMetadata>()
 
 /** Returns the metadata of a result that has only the `[applied]` column. */
-function appliedMetadata(table: TableSchema): ResultMetadata {
+export function appliedMetadata(table: TableSchema): ResultMetadata {
   const known = appliedMetadataCache.get(table)
   if (known !== undefined) return known
   const metadata = resultMetadata([

@@ -11,6 +11,8 @@ import { termText } from "../terms/term-text.ts"
 import { type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
 import type { Operation } from "./write-operation.ts"
 import type { TransactionValues } from "../plan.ts"
+import { isTransactional } from "../../data/transactional.ts"
+import { dialectOf } from "../../data/dialect.ts"
 
 /** Each increment copies the column's value, so a short statement could otherwise fill the memory. */
 const MAX_INCREMENTS_PER_COLUMN = 16
@@ -55,4 +57,16 @@ export class Increments {
     }
     return { column, simple: null, needsRead: true, element: term, apply }
   }
+}
+
+/** What to append to Cassandra's refusal of an increment, if a transaction would accept it. */
+export function incrementAdvice(
+  { type }: ColumnSchema,
+  operator: "+" | "-",
+  table: TableSchema,
+  context: TermContext,
+): string {
+  if (!isTransactional(table) || dialectOf(context.functions).followsAccord) return ""
+  if (findOperation(operator, type, type) === null) return ""
+  return ". A transaction can do this: write BEGIN TRANSACTION UPDATE ...; COMMIT TRANSACTION"
 }

@@ -2,6 +2,7 @@
 import type { TableSchema } from "../../data/schema.ts"
 import { isTransactional } from "../../data/transactional.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
 
 type Statements = readonly { readonly table: TableSchema }[]
 
@@ -32,4 +33,9 @@ export function checkStatements(statements: Statements): void {
   const keyspaces = new Set(statements.map(({ table }) => table.keyspace))
   if (keyspaces.size > 1)
     throw new InvalidRequestError(`A transaction cannot span keyspaces: ${[...keyspaces].join(", ")}`)
+}
+
+/** The statement that makes an ordinary table transactional, for error messages. */
+export function conversionText({ keyspace, name }: TableSchema): string {
+  return `ALTER TABLE ${quoteIdentifier(keyspace)}.${quoteIdentifier(name)} WITH transactional_mode = 'full'`
 }

@@ -21,6 +21,7 @@ import { termText } from "../terms/term-text.ts"
 import type { Operation } from "./write-operation.ts"
 import { findColumn } from "./write-table.ts"
 import { fieldIndex } from "../values/field-index.ts"
+import { incrementAdvice } from "./increments.ts"
 
 type UdtType = Extract<CqlType, { kind: "udt" }>
 
@@ -120,7 +121,12 @@ function compileAdd(column: ColumnSchema, value: Term, table: TableSchema, conte
   const { id, type } = column
   if (isCounterType(type))
     return counterOperation(column, compileTerm(value, columnReceiver(table, column), context), 1n)
-  requireCollection(column, `${column.name} = ${column.name} + ${termText(value)}`, "counter")
+  requireCollection(
+    column,
+    `${column.name} = ${column.name} + ${termText(value)}`,
+    "counter",
+    incrementAdvice(column, "+", table, context),
+  )
   const term = compileTerm(value, columnReceiver(table, column), context)
   const paths = listPathsOf(context.functions)
   return {
@@ -138,7 +144,7 @@ function compileSubtract(column: ColumnSchema, value: Term, table: TableSchema, 
   const text = `${column.name} = ${column.name} - ${termText(value)}`
   if (isCounterType(type))
     return counterOperation(column, compileTerm(value, columnReceiver(table, column), context), -1n)
-  requireCollection(column, text, "counter")
+  requireCollection(column, text, "counter", incrementAdvice(column, "-", table, context))
   const receiver = columnReceiver(table, column)
   if (
     type.kind === "map" &&
@@ -268,14 +274,14 @@ function fieldPosition(column: ColumnSchema, type: UdtType, field: string): numb
  * Throws unless the column is a non-frozen collection. `wanted` is the expected kind of column that the error message
  * names if it is not a collection at all.
  */
-function requireCollection(column: ColumnSchema, text: string, wanted: "counter" | "collection"): void {
+function requireCollection(column: ColumnSchema, text: string, wanted: "counter" | "collection", advice = ""): void {
   const { type } = column
   const isCollection = type.kind === "list" || type.kind === "set" || type.kind === "map"
   if (!isCollection && (type.kind === "tuple" || type.kind === "udt") && wanted === "counter") {
     throw new InvalidRequestError(`Invalid operation (${text}) for tuple column ${column.name}`)
   }
   if (!isCollection)
-    throw new InvalidRequestError(`Invalid operation (${text}) for non ${wanted} column ${column.name}`)
+    throw new InvalidRequestError(`Invalid operation (${text}) for non ${wanted} column ${column.name}${advice}`)
   if (!isMultiCell(type))
     throw new InvalidRequestError(`Invalid operation (${text}) for frozen collection column ${column.name}`)
 }
