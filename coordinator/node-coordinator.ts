@@ -61,6 +61,9 @@ import { redirectedHintLevel } from "./writes/moving-ranges.ts"
 import { isSoundHere, unlessIncomplete } from "./reads/incomplete-reads.ts"
 import { runUntil } from "./requests/deadline.ts"
 import type { ConditionalUpdate } from "./paxos/attempt.ts"
+import { PendingWork } from "./requests/pending-work.ts"
+import { WriteRecord } from "./writes/write-record.ts"
+import { tablesOf } from "../data/mutation-updates.ts"
 
 /**
  * A copy of rows from other nodes into this node's store. It remembers the metadata epoch (the version of the cluster
@@ -87,6 +90,8 @@ export class NodeCoordinator implements Coordinator {
   /** Tells live queries when the data that they have read changes. */
   readonly watches: Watches
   readonly unfinishedUpdates: PaxosReplica["unfinished"]
+  /** The running statements that read before they write, which `isWriting` cannot see yet. Serial reads are among them. */
+  readonly readingWriters = new PendingWork()
   readonly #groupReads: GroupReadParts
   readonly clock: Clock
   readonly #reportBug: ReportBug
@@ -324,10 +329,27 @@ export class NodeCoordinator implements Coordinator {
   }
 
   #readSerially(command: ReadCommand, serial: Consistency, sink: RowSink, completion: Completion): void {
-    this.#paxos.read(command, serial, sink).then(
+    const reading = this.#paxos.read(command, serial, sink)
+    this.readingWriters.add(reading)
+    reading.then(
       () => completion.done(null),
       (error: unknown) => completion.done(clientErrorOf(error)),
     )
+  }
+
+  /** Decides the partition's open proposal. All replicas vote, since a majority could miss one made at LOCAL_SERIAL. */
+  finishPaxos(command: ReadCommand, sink: RowSink): Promise<void> {
+    return this.#paxos.read(command, CONSISTENCY.all, sink)
+  }
+
+  /** Whether a write or logged batch of the table has yet to reach its consistency level. */
+  isWriting(table: TableId): boolean {
+    let isFound = this.#batches.isCoordinating(table)
+    this.#requests.visitAll((request) => {
+      if (request instanceof WriteRecord && request.completion !== null && !request.isDelivery)
+        isFound ||= tablesOf(request.mutation()).includes(table)
+    }, "a search for writes in flight")
+    return isFound
   }
 
   /** Writes a logged batch: either all of its mutations take effect or none does. */

@@ -9,7 +9,7 @@
 //   a Paxos read that overlapped a TRUNCATE on this node           truncated
 //   a read whose response exceeds the maximum message size         READ_SIZE
 //   a mutation created before its table was truncated or dropped   truncated; its updates of other tables are applied
-//   a write that began before its table's purge mark               tooLate
+//   a write that began before its table's purge mark or seal       tooLate
 //   a read or write of a marked range                              incomplete; the write is stored
 //
 // The sender then catches up with the metadata and decides whether to retry (writes/write-path.ts).

@@ -148,6 +148,10 @@ export interface TableDescriptor {
    * `serial_scans`. On a view, it is set by the first transaction that needs locks on its partitions.
    */
   readonly lockedSinceMicros?: number
+  /** Set while `node` makes the table transactional, and coordinators hold its writes (write-fence.ts). */
+  readonly fence?: { readonly id: number; readonly node: number; readonly isSealed: boolean }
+  /** The epoch at which the fence was sealed. Replicas refuse older writes, also once the table is transactional. */
+  readonly sealedEpoch?: Epoch
   /** Set on the hidden tables that hold the state of transactions (transactional.ts). */
   readonly isTransactionState?: true
   /** The table's purge mark, in seconds since 1970, when gc_grace_seconds was last raised (purge-mark.ts). */

@@ -89,7 +89,7 @@ export const CLIENT_TOOLS: readonly Tool[] = [
   {
     name: "the Python driver's export",
     // Drivers do not know masks and transactional modes, in Cassandra either.
-    kinds: KINDS.filter(({ name }) => name !== "masked" && name !== "transactional"),
+    kinds: KINDS.filter(({ name }) => !["masked", "transactional", "converted"].includes(name)),
     async run(cluster) {
       await using target = await CrossedCluster.start("target")
       const program = join(import.meta.dirname, "testdata/export_schema.py")

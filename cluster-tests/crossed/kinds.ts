@@ -43,6 +43,9 @@ export const KINDS: readonly Kind[] = [
     "(id int PRIMARY KEY, g int) WITH transactional_mode = 'full' AND serial_scans = true",
     "id,g 1,8 2,8",
   ),
+  table("converted", "(id int PRIMARY KEY, g int)", "id,g 1,8", [
+    "ALTER TABLE converted WITH transactional_mode = 'full'",
+  ]),
 
   view("classic", CLASSIC, "shop,id 1,1 1,2 2,3"),
   view("filtered", `SELECT id FROM sales WHERE amount > 5 PRIMARY KEY (id) ${CQL}`, "id 1 2 3"),

@@ -1,3 +1,4 @@
+import { CONVERSION_BUGS } from "./conversion-bugs.ts"
 import { LOAD_BUGS } from "./load-bugs.ts"
 import { NULL_ENTRY_BUGS } from "./null-entry-bugs.ts"
 import { OPERATOR_BUGS } from "./operator-bugs.ts"
@@ -18,6 +19,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...NULL_ENTRY_BUGS,
   ...REPLACEMENT_BUGS,
   ...LOAD_BUGS,
+  ...CONVERSION_BUGS,
   ...TOTALS_BUGS,
 ]
 

@@ -21,7 +21,7 @@ import {
   WriteTimeoutError,
 } from "../../cql/errors.ts"
 import { tablesOf } from "../../data/mutation-updates.ts"
-import type { Epoch, TableSchema } from "../../data/schema.ts"
+import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
@@ -35,7 +35,14 @@ import { TimeUuids } from "../requests/time-uuids.ts"
 import { isTruncatedOrDropped } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
 import { BatchReplay } from "./batch-replay.ts"
-import { BatchSink, type LoggedBatch, batchMutation, batchesCommand, removalMutation } from "./batch-rows.ts"
+import {
+  BatchSink,
+  type LoggedBatch,
+  batchMutation,
+  batchesCommand,
+  removalMutation,
+  tablesOfBatch,
+} from "./batch-rows.ts"
 import type { BatchTracker } from "./batch-tracker.ts"
 
 const COPIES = 2
@@ -55,8 +62,8 @@ export class BatchLog {
   readonly #coordinator: Coordinator
   readonly #tracker: BatchTracker
   readonly #ids: TimeUuids
-  /** The ids of the batches that this node is still coordinating. Replay skips them. */
-  readonly #open = new Set<string>()
+  /** The batches that this node is still coordinating, by id. Replay skips them. */
+  readonly #open = new Map<string, LoggedBatch>()
   readonly replay: BatchReplay
 
   constructor(
@@ -78,6 +85,10 @@ export class BatchLog {
 
   stop(): void {
     this.replay.stop()
+  }
+
+  isCoordinating(table: TableId): boolean {
+    return [...this.#open.values()].some((batch) => tablesOfBatch(batch).includes(table))
   }
 
   async hasStoredBatches(): Promise<boolean> {
@@ -112,7 +123,7 @@ export class BatchLog {
     }
     const logNodes = this.#batchLogNodes()
     const name = batch.id.toString("latin1")
-    this.#open.add(name)
+    this.#open.set(name, batch)
     const { replicaLimit, deadlineMs } = completion
     const written: Completion = {
       replicaLimit,

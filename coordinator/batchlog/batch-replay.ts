@@ -13,7 +13,7 @@
 // cover them may have been purged.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
-import { firstTable, keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
+import { firstTable, keepUpdates } from "../../data/mutation-updates.ts"
 import { purgeMarkOf } from "../../data/purge-mark.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
@@ -25,8 +25,9 @@ import { reportUnexpected } from "../requests/failure.ts"
 import { VERB } from "../requests/messages.ts"
 import { isTruncatedOrDropped } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
-import { BatchSink, type LoggedBatch, batchCommand, batchesCommand } from "./batch-rows.ts"
+import { BatchSink, type LoggedBatch, batchCommand, batchesCommand, tablesOfBatch } from "./batch-rows.ts"
 import type { BatchTracker } from "./batch-tracker.ts"
+import { isSealedOut, predatesTransactions } from "../../data/write-fence.ts"
 
 const INTERVAL_MS = 10_000
 const CONCURRENCY = 16
@@ -55,6 +56,7 @@ export class BatchReplay {
    */
   readonly #sentToLive = new Map<string, string>()
   readonly #task: ScheduledTask
+  #isPassRunning = false
 
   /**
    * `isCoordinating` returns whether this node is still coordinating the batch. `remove` deletes a batch from this
@@ -84,22 +86,36 @@ export class BatchReplay {
   }
 
   async #replayOverdue(): Promise<void> {
+    this.#isPassRunning = true
     try {
       await this.replay(this.#tracker.takeOverdue((id) => this.#isOverdue(id)))
     } catch (error) {
       this.#tracker.requireFullScan()
       throw error
+    } finally {
+      this.#isPassRunning = false
     }
+  }
+
+  /** Replays the batches that write the table, however young they are. Resolves with whether there were any. */
+  async replayFor(table: TableId): Promise<boolean> {
+    let isFound = false
+    const isWanted = (batch: LoggedBatch): boolean => tablesOfBatch(batch).includes(table) && (isFound = true)
+    await this.replay(this.#isPassRunning ? "all" : this.#tracker.ids, isWanted)
+    return isFound
   }
 
   /**
    * Runs one replay pass over the batches with these ids. Concurrent passes are harmless because replay is idempotent.
    */
-  async replay(ids: readonly Buffer[] | "all" = "all"): Promise<void> {
+  async replay(
+    ids: readonly Buffer[] | "all" = "all",
+    isWanted = ({ id }: LoggedBatch): boolean => this.#isOverdue(id),
+  ): Promise<void> {
     const table = this.#view.snapshot().schema.table("system", "batches")
     if (table?.kind !== "table") return
     for await (const page of ids === "all" ? this.#allPages(table) : this.#pagesOf(table, ids)) {
-      const left = page.batches.values()
+      const left = page.batches.filter(isWanted).values()
       // The workers share one iterator, so each takes the next batch when it has finished its own.
       await Promise.all(Array.from({ length: CONCURRENCY }, () => this.#finishEach(left)))
     }
@@ -130,7 +146,6 @@ export class BatchReplay {
   async #finishEach(batches: Iterable<LoggedBatch>): Promise<void> {
     for (const batch of batches) {
       if (this.#task.isStopped) return
-      if (!this.#isOverdue(batch.id)) continue
       if (this.bytesPerSecond > 0) await this.#throttle(batch)
       if (await this.#write(batch)) this.#remove(batch.id)
       // Yield to the event loop. A write that is rejected immediately never waits, and thousands of them in a row would
@@ -159,6 +174,8 @@ export class BatchReplay {
 
   /** Replays one batch. Returns true when every mutation that is still valid has reached a quorum. */
   async #write(batch: LoggedBatch): Promise<boolean> {
+    const [tables, { schema }] = [tablesOfBatch(batch), this.#view.snapshot()]
+    if (isSealedOut(tables, batch.epoch, schema)) return predatesTransactions(tables, batch.epoch, schema)
     const name = batch.id.toString("latin1")
     const members = this.#liveMembers()
     if (this.#sentToLive.get(name) === members && this.#ageMs(batch.id) < this.#maxReplayWindowMs(batch)) return false
@@ -222,9 +239,7 @@ export class BatchReplay {
     const graceSeconds = Math.max(table.options.gcGraceSeconds, MIN_GRACE_SECONDS)
     return 1000 * Math.min(graceSeconds, nowSeconds - purgeMarkOf(table.descriptor, nowSeconds))
   }
-  #maxReplayWindowMs({ mutations }: LoggedBatch): number {
-    return mutations
-      .flatMap((mutation) => tablesOf(mutation))
-      .reduce((ms, id) => Math.max(ms, this.#replayWindowMs(id)), 0)
+  #maxReplayWindowMs(batch: LoggedBatch): number {
+    return tablesOfBatch(batch).reduce((ms, id) => Math.max(ms, this.#replayWindowMs(id)), 0)
   }
 }

@@ -9,13 +9,14 @@ import { MutationWriter, visitMutation } from "../../data/mutation.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { CELL_KIND, type Cell } from "../../data/row.ts"
 import { decodeRow } from "../../data/row-format.ts"
-import type { TableSchema } from "../../data/schema.ts"
+import type { TableId, TableSchema } from "../../data/schema.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
 import { FULL_RANGE, tokenOf } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
 import { encodeInt32 } from "../../data/types/integers.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { ballotOfUuid } from "../paxos/ballot.ts"
+import { tablesOf } from "../../data/mutation-updates.ts"
 
 export interface LoggedBatch {
   /** A time UUID of the batch's creation time. */
@@ -159,4 +160,8 @@ export class BatchSink implements RowSink {
     this.#bytesLeft -= to - from
     return !this.isFull
   }
+}
+
+export function tablesOfBatch({ mutations }: LoggedBatch): TableId[] {
+  return mutations.flatMap((mutation) => tablesOf(mutation))
 }

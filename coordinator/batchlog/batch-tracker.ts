@@ -78,6 +78,11 @@ export class BatchTracker {
     this.#needsFullScan = true
   }
 
+  /** The batches that may be live, apart from those that a running pass has taken. */
+  get ids(): Buffer[] | "all" {
+    return this.#needsFullScan ? "all" : [...this.#ids].map((id) => Buffer.from(id, "latin1"))
+  }
+
   /**
    * Returns the ids to replay and stops tracking them, or returns "all" if a full scan is needed. REQUIRES: the caller
    * runs the replay pass, and calls `requireFullScan` if it fails.

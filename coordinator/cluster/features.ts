@@ -60,6 +60,8 @@ export const FEATURE_LEVEL = {
   refreshTimes: 10,
   /** Writers take the locks for `serial_scans`, and for joins, unions and rankings (`lockedSinceMicros`). */
   serialReads: 10,
+  /** An ordinary table can become transactional (`TableDescriptor.fence`). */
+  tableConversions: 10,
 } as const
 
 export type Feature = keyof typeof FEATURE_LEVEL

@@ -8,6 +8,7 @@ import { unstampedLevel } from "./unstamped/unstamped-level.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { isSimpleView } from "../../data/simple-views.ts"
 import { hasSerialScans } from "../../data/atomic-views.ts"
+import { hasConversionMarks } from "../../data/write-fence.ts"
 
 export interface RequiredRelease {
   /** The lowest FEATURE_LEVEL at which a node understands every view. */
@@ -16,6 +17,8 @@ export interface RequiredRelease {
   readonly view: string
   /** Set if a table needs the level for its option `serial_scans`. */
   readonly isForScans?: true
+  /** Set if the table was created as an ordinary one. */
+  readonly isConverted?: true
 }
 
 export function requiredRelease({ keyspaces, viewSemantics }: SchemaDescriptor): RequiredRelease {
@@ -24,7 +27,12 @@ export function requiredRelease({ keyspaces, viewSemantics }: SchemaDescriptor):
     for (const table of tables) {
       const level = levelOf(table)
       if (level <= required.level) continue
-      required = { level, view: `${name}.${shownName(table)}`, ...(hasSerialScans(table) && { isForScans: true }) }
+      required = {
+        level,
+        view: `${name}.${shownName(table)}`,
+        ...(hasSerialScans(table) && { isForScans: true }),
+        ...(hasConversionMarks(table) && { isConverted: true }),
+      }
     }
   }
   // An older coordinator would ignore the default, and remove it with its next schema change.
@@ -42,10 +50,10 @@ export function whyTooOld(schema: SchemaDescriptor, nodeLevel: number): string |
 }
 
 /** Names what requires the release, for error messages. */
-export function causeOf({ level, view, isForScans }: RequiredRelease): string {
+export function causeOf({ level, view, isForScans, isConverted }: RequiredRelease): string {
   if (isForScans === true) return `option serial_scans of table ${view}`
   if (view === "") return "--view-semantics sql"
-  return `${level === FEATURE_LEVEL.transactions ? "transactional table" : "materialized view"} ${view}`
+  return `${(isConverted ?? level === FEATURE_LEVEL.transactions) ? "transactional table" : "materialized view"} ${view}`
 }
 
 function levelOf(table: TableDescriptor): number {
@@ -63,6 +71,7 @@ function levelOfOptions(table: TableDescriptor): number {
     table.lockedSinceMicros === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.serialReads,
     isDefiner === true ? FEATURE_LEVEL.definerViews : FEATURE_LEVEL.none,
     (table.isFilling ?? table.view?.rebuild?.drops) === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.pendingVersions,
+    hasConversionMarks(table) ? FEATURE_LEVEL.tableConversions : FEATURE_LEVEL.none,
     hasTimes ? FEATURE_LEVEL.refreshTimes : FEATURE_LEVEL.none,
   )
 }

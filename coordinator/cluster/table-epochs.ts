@@ -20,7 +20,8 @@ export function withEpochs(before: SchemaDescriptor, schema: SchemaDescriptor, e
   const stamped = withEditedTables(schema, added, (table) => {
     const old = earlier.get(table.id)
     if (old !== undefined && content(old) === content(table)) return old
-    return { ...table, epoch, truncationEpoch: old?.truncationEpoch ?? epoch }
+    const seal = table.fence?.isSealed === true && { sealedEpoch: table.sealedEpoch ?? epoch }
+    return { ...table, ...seal, epoch, truncationEpoch: old?.truncationEpoch ?? epoch }
   })
   const changes = changedDescriptors(before, stamped)
   const ids = new Set([...changes.removed, ...changes.added].flatMap(({ view }) => view?.baseTable ?? []))

@@ -16,7 +16,7 @@
 // INVARIANT: a hint that keeps failing does not block the hints behind it.
 import { WriteFailureError, type RequestError } from "../../cql/errors.ts"
 import { CorruptionError } from "../../data/bytes.ts"
-import { firstTable, keepUpdates } from "../../data/mutation-updates.ts"
+import { firstTable, keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
 import { purgeMarkOf } from "../../data/purge-mark.ts"
 import type { Epoch, TableId } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
@@ -30,6 +30,7 @@ import { UndeliverableError } from "../requests/failure.ts"
 import { isTruncatedOrDropped } from "../writes/local-writes.ts"
 import { type HintRecord, decodeHint } from "./hint-file.ts"
 import type { HintFile, PeerHints } from "./peer-hints.ts"
+import { predatesTransactions } from "../../data/write-fence.ts"
 
 const FIRST_PAUSE_MS = 1000
 const MAX_PAUSE_MS = 60_000
@@ -166,6 +167,7 @@ export class HintDelivery {
   #deliver(to: NodeId, hint: HintRecord): Promise<HintOutcome> | null {
     const { clock, metadata, deliver } = this.#options
     const snapshot = metadata.current()
+    if (predatesTransactions(tablesOf(hint.mutation), hint.createdEpoch, snapshot.schema)) return null
     const nowSeconds = clock.nowMicros() / 1_000_000
     const isValid = (id: TableId): boolean => {
       const table = snapshot.schema.tableById(id)

@@ -209,6 +209,11 @@ export class Hints implements HintSink {
     for (const peer of chosen()) this.#deleteHints(peer)
   }
 
+  /** The peers for which hints are stored, including former members. */
+  get pendingPeers(): NodeId[] {
+    return [...this.#peers.values()].filter(({ isEmpty }) => !isEmpty).map(({ node }) => node)
+  }
+
   /** The size of the hints stored for a peer. */
   pendingBytes(node: NodeId): number {
     const peer = this.#peers.get(node)

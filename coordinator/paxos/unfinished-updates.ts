@@ -2,7 +2,7 @@
 // write it, so a repair's proof must not cover the tombstones that came after it (repair/proof-steps.ts).
 //
 // This matters only for a table whose grace is shorter than the lifetime of Paxos state. In any other table, the update
-// expires before a later tombstone can be purged.
+// expires before a later tombstone can be purged. A table that becomes transactional needs all such updates finished.
 //
 // One scan of system.paxos finds the table's unfinished updates after a start or a range movement. From then on, only
 // those partitions and the ones with newly accepted proposals are read.
@@ -19,16 +19,24 @@ import { PaxosPage, loadState, paxosTable } from "./paxos-table.ts"
 /** Beyond this many bytes of keys for a table, they are dropped, and the next repair scans again. */
 const MAX_KEY_BYTES = 16 << 20
 const KEY_OVERHEAD_BYTES = 64
+const WANTED_MS = 3_600_000
 
 /** The partitions of one table that may have an unfinished update. */
 interface Candidates {
   /** The epoch of the keyspace's owners. Streaming stores proposals without reporting them. */
   readonly since: Epoch
+  /** Until then they are tracked for `keysOf`, whatever the table's grace. */
+  wantedUntilMs: number
   /** Partition keys as latin1 text. */
   keys: Set<string>
   bytes: number
-  /** The scan, followed by each check in turn. It resolves with the result of the last. */
-  work: Promise<number>
+  /** The scan, followed by each check in turn. */
+  work: Promise<unknown>
+}
+
+interface Unfinished {
+  readonly oldestSeconds: number
+  readonly keys: readonly Buffer[]
 }
 
 export class UnfinishedUpdates {
@@ -49,15 +57,25 @@ export class UnfinishedUpdates {
 
   /** When the table's oldest unfinished update was first proposed, or Infinity. Rejects with a disk error. */
   async oldestSeconds(table: TableSchema): Promise<number> {
-    const snapshot = this.#deps.metadata.current()
-    for (const id of this.#tables.keys()) if (!mayOutliveGrace(snapshot.schema.tableById(id))) this.#tables.delete(id)
-    if (!mayOutliveGrace(table)) return Infinity
-    const { since } = ownReplicaSet(snapshot, table.keyspace, this.#deps.self)
+    const [{ schema }, nowMs] = [this.#deps.metadata.current(), this.#deps.clock.monotonicMs()]
+    for (const [id, { wantedUntilMs }] of this.#tables)
+      if (!mayOutliveGrace(schema.tableById(id)) && nowMs > wantedUntilMs) this.#tables.delete(id)
+    return mayOutliveGrace(table) ? (await this.#find(table, -Infinity)).oldestSeconds : Infinity
+  }
+
+  /** The partitions with an unfinished update. A second call soon after needs no scan. Rejects with a disk error. */
+  async keysOf(table: TableSchema): Promise<readonly Buffer[]> {
+    return (await this.#find(table, this.#deps.clock.monotonicMs() + WANTED_MS)).keys
+  }
+
+  async #find(table: TableSchema, wantedUntilMs: number): Promise<Unfinished> {
+    const { since } = ownReplicaSet(this.#deps.metadata.current(), table.keyspace, this.#deps.self)
     const known = this.#tables.get(table.id)
     const candidates = known?.since === since ? known : this.#start(table, since)
-    candidates.work = candidates.work.then(() => this.#check(table, candidates))
+    const work = candidates.work.then(() => this.#check(table, candidates))
+    Object.assign(candidates, { work, wantedUntilMs })
     try {
-      return await candidates.work
+      return await work
     } catch (error) {
       this.#tables.delete(table.id)
       throw error
@@ -65,9 +83,15 @@ export class UnfinishedUpdates {
   }
 
   #start(table: TableSchema, since: Epoch): Candidates {
-    const candidates: Candidates = { since, keys: new Set(), bytes: 0, work: Promise.resolve(Infinity) }
+    const candidates: Candidates = {
+      since,
+      wantedUntilMs: -Infinity,
+      keys: new Set(),
+      bytes: 0,
+      work: Promise.resolve(),
+    }
     this.#tables.set(table.id, candidates)
-    candidates.work = this.#scan(table, candidates).then(() => Infinity)
+    candidates.work = this.#scan(table, candidates)
     return candidates
   }
 
@@ -87,10 +111,11 @@ export class UnfinishedUpdates {
   }
 
   /** Reads the candidates' states, and keeps only those that are still unfinished. */
-  async #check(table: TableSchema, candidates: Candidates): Promise<number> {
+  async #check(table: TableSchema, candidates: Candidates): Promise<Unfinished> {
     const { self, store, metadata, clock, sizes } = this.#deps
     const { keys } = candidates
     Object.assign(candidates, { keys: new Set(), bytes: 0 })
+    const unfinished: Buffer[] = []
     let [oldest, count] = [Infinity, 0]
     for (const text of keys) {
       const [snapshot, key] = [metadata.current(), Buffer.from(text, "latin1")]
@@ -101,10 +126,11 @@ export class UnfinishedUpdates {
       if (accepted !== null && accepted.update.length > 0) {
         oldest = Math.min(oldest, proposedAtSeconds(accepted))
         add(candidates, key)
+        unfinished.push(key)
       }
       if (++count % sizes.paxosPageRows === 0) await clock.sleep(0)
     }
-    return oldest
+    return { oldestSeconds: oldest, keys: unfinished }
   }
 }
 

@@ -37,7 +37,8 @@ export function participantsOf(view: ClusterView, attempt: Voting): Participants
   const contacts = nodes.filter((node) => view.isAlive(node))
   // If there are fewer owners than the replication factor, a majority of them may miss a value that was decided before
   // the others were removed. So require the keyspace's quorum, or all owners if there are fewer.
-  const quorum = view.requiredForRead(attempt.table.keyspace, quorumOf(serial))
+  const quorum =
+    serial === CONSISTENCY.all ? nodes.length : view.requiredForRead(attempt.table.keyspace, quorumOf(serial))
   const required = Math.max(majorityAmong(placement.read, nodes, quorum), majorityAmong(placement.next, nodes))
   assert(2 * required > nodes.length, "any two quorums have a replica in common")
   if (contacts.length < required || nodes.length === 0) throw new UnavailableError(serial, required, contacts.length)

@@ -22,7 +22,7 @@ export const FAILURE = {
   corrupt: 0x103,
   /** Too much work is waiting on the replica. Nothing was done, and the request may be retried later. */
   overloaded: 0x104,
-  /** The write began before its table's purge mark (writes/delayed-writes.ts). Nothing was applied. */
+  /** The write began before its table's purge mark (writes/delayed-writes.ts) or seal. Nothing was applied. */
   tooLate: 0x105,
   /** The range is incomplete on the replica (data/damage.ts). A write was stored nevertheless. */
   incomplete: 0x106,

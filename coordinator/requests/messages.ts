@@ -85,6 +85,8 @@ export const VERB = {
   stepReport: 73,
   hasSnapshot: 80,
   hasSnapshotAnswer: 81,
+  conversionStep: 82,
+  conversionStepAnswer: 83,
 } as const
 
 /**

@@ -37,13 +37,19 @@ export class ConditionalExecution {
 
   /** Runs a conditional update and sends its result. On failure it rejects, and the caller sends the error. */
   async conditional(request: CasRequest, options: QueryOptions, reply: Reply): Promise<void> {
+    validateForCas(options.serialConsistency)
+    validateForCasCommit(options.consistency)
+    const hidesMasked = this.#access?.isMasked(reply.client, request.table, []) === true
+    if (isTransactional(request.table)) return this.#transactions.conditional(request, hidesMasked, options, reply)
+    const running = this.#throughPaxos(request, hidesMasked, options, reply)
+    this.#deps.coordinator.readingWriters.add(running)
+    await running
+  }
+
+  async #throughPaxos(request: CasRequest, hidesMasked: boolean, options: QueryOptions, reply: Reply): Promise<void> {
     // `options` is only valid until the first await.
     const { serialConsistency, consistency, observer, deadlineMs } = options
     const nowSeconds = this.#requestClock.nowSeconds(options)
-    validateForCas(serialConsistency)
-    validateForCasCommit(consistency)
-    const hidesMasked = this.#access?.isMasked(reply.client, request.table, []) === true
-    if (isTransactional(request.table)) return this.#transactions.conditional(request, hidesMasked, options, reply)
     reply.markConsensus?.()
     const { clock, coordinator } = this.#deps
     const delayMs = this.#deps.viewPressure.admit([request])
@@ -60,6 +66,7 @@ export class ConditionalExecution {
     )
     this.#latencies.conditional.record((clock.monotonicMs() - begunMs) * 1000, 1)
     const { metadata, count, rows } = request.result(applied, hidesMasked)
+    if (applied) reply.markCommitted?.()
     reply.rows(metadata, false, false, null, count, rows)
   }
 }

@@ -44,6 +44,7 @@ import { isTransactional } from "../../data/transactional.ts"
 import { PreviewExecution } from "./preview-execution.ts"
 import { executeWait } from "./wait-execution.ts"
 import { withPendingCure } from "./pending-versions.ts"
+import { checkFences } from "./fenced-requests.ts"
 
 /** Statement statistics since the node started. */
 export interface StatementStats {
@@ -416,11 +417,12 @@ export class StatementExecutor implements Executor {
     session?.finish()
   }
 
-  /** Checks permissions and guardrails. Throws if the client may not run the statement. */
+  /** Checks fences, permissions and guardrails. Throws if the client may not run the statement. */
   #admit(prepared: Prepared, options: QueryOptions, reply: Reply): void {
     const { client } = reply
     const { plan, needs } = prepared
     if (plan.kind !== "read" || plan.subscription === undefined) this.#deps.markActive()
+    checkFences(plan, options.consistency)
     // Reset the budget of user-defined functions, so that this request is not charged for the previous one.
     if (prepared.userFunctions.length > 0) this.#deps.scripts?.begin()
     if (this.#access === null) return

@@ -23,11 +23,13 @@ import type { ViewStalls } from "../views/jobs/view-stalls.ts"
 import type { TotalsCalls } from "../views/totals/totals-calls.ts"
 import type { Workspaces } from "../views/computed/workspaces.ts"
 import type { TotalsAdvice } from "../views/totals/totals-advice.ts"
+import type { ConversionParts } from "../conversions/conversion.ts"
 
 export interface ExecutorDeps {
   readonly self: NodeId
   readonly coordinator: NodeCoordinator
   readonly transactions: Transactions
+  readonly conversions: ConversionParts
   readonly metadata: ClusterMetadata
   readonly dialect: Dialect
   readonly clock: Clock

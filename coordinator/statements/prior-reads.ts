@@ -37,7 +37,18 @@ export interface FoundRows {
 /**
  * Runs the reads that `planReads` returns. `planReads` is called again for each attempt. Rejects with RequestErrors.
  */
-export async function runPriorReads(
+export function runPriorReads(
+  coordinator: NodeCoordinator,
+  metadata: ClusterMetadata,
+  planReads: () => readonly PriorRows[],
+  options: QueryOptions,
+): Promise<FoundRows> {
+  const reading = readRows(coordinator, metadata, planReads, options)
+  coordinator.readingWriters.add(reading)
+  return reading
+}
+
+async function readRows(
   coordinator: NodeCoordinator,
   metadata: ClusterMetadata,
   planReads: () => readonly PriorRows[],

@@ -6,6 +6,7 @@
 // 2. A request that is rejected as invalid may be valid under a newer schema, for example if another node has just
 //    created the table. The node catches up, and retries the request if the schema has changed.
 // 3. A request that needs the pending version of a view is retried until the switch, for a limited time.
+// 4. A request that meets a write fence waits for the schema that follows it (fenced-requests.ts).
 import { InvalidRequestError } from "../../cql/errors.ts"
 import { copyBoundValues } from "../../cql/copy-bound-values.ts"
 import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../../cql/request.ts"
@@ -16,6 +17,7 @@ import { copyOptions } from "./prior-reads.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Schema } from "../../data/schema.ts"
 import { PendingVersionError, VERSION_WAIT_MS } from "./pending-versions.ts"
+import { FencedError, type FencedRequests } from "./fenced-requests.ts"
 
 const POLL_MS = 20
 
@@ -32,12 +34,14 @@ export class SchemaBarrier implements RequestHandler {
   readonly #executor: Executor
   readonly #metadata: ClusterMetadata
   readonly #clock: Clock
+  readonly #fenced: FencedRequests
   readonly #onWait: () => void
   #mayBeStale = false
 
   /** `onWait` is called before a request waits for the metadata. */
-  constructor(executor: Executor, metadata: ClusterMetadata, clock: Clock, onWait: () => void) {
+  constructor(executor: Executor, metadata: ClusterMetadata, clock: Clock, fenced: FencedRequests, onWait: () => void) {
     this.#clock = clock
+    this.#fenced = fenced
     this.#onWait = onWait
     this.#executor = executor
     this.#metadata = metadata
@@ -90,13 +94,14 @@ export class SchemaBarrier implements RequestHandler {
    * Catches up with the latest metadata, then runs the request. `refusal` is the error of a first attempt, if there was
    * one; the client receives it unless the schema has changed.
    */
-  #wait(held: HeldRequest, reply: Reply, refusal: InvalidRequestError | null): void {
+  #wait(held: HeldRequest, reply: Reply, refusal: InvalidRequestError | FencedError | null): void {
     this.#onWait()
+    if (refusal instanceof FencedError) return this.#waitAtFence(held, reply, refusal)
     const { schema } = this.#metadata.current()
     const reached = this.#metadata.catchUpToLatest()
     if (!isPromise(reached) && !(refusal instanceof PendingVersionError)) {
       if (refusal !== null) throw refusal
-      held(this.#executor, reply)
+      this.#run(held, reply)
       return
     }
     Promise.resolve(reached)
@@ -111,7 +116,7 @@ export class SchemaBarrier implements RequestHandler {
         tried = this.#metadata.current().schema
         reply.warnings = null
         try {
-          return held(this.#executor, reply)
+          return this.#run(held, reply)
         } catch (error) {
           refusal = retryableError(error, reply)
         }
@@ -124,6 +129,25 @@ export class SchemaBarrier implements RequestHandler {
         throw refusal
     }
   }
+
+  #run(held: HeldRequest, reply: Reply): void {
+    try {
+      held(this.#executor, reply)
+    } catch (error) {
+      if (!(error instanceof FencedError)) throw error
+      this.#waitAtFence(held, reply, error)
+    }
+  }
+
+  #waitAtFence(held: HeldRequest, reply: Reply, { table }: FencedError): void {
+    this.#fenced
+      .wait(table)
+      .then(() => {
+        reply.warnings = null
+        held(this.#executor, reply)
+      })
+      .catch((error: unknown) => reply.error(clientErrorOf(error)))
+  }
 }
 
 /**
@@ -135,7 +159,8 @@ function isPlainWrite(text: string): boolean {
 }
 
 /** Returns the error if a retry under a newer schema could succeed, and rethrows it otherwise. */
-function retryableError(error: unknown, reply: Reply): InvalidRequestError {
+function retryableError(error: unknown, reply: Reply): InvalidRequestError | FencedError {
+  if (error instanceof FencedError) return error
   // A traced request is not retried, because its trace session has already recorded the rejection.
   if (!(error instanceof InvalidRequestError) || reply.traced) throw error
   return error

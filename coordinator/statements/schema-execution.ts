@@ -34,11 +34,13 @@ import { findKeyspace } from "../../cql/catalog/edit.ts"
 import { rootsOf } from "../../data/stages.ts"
 import { definerNeeds } from "../../cql/schema/definer-needs.ts"
 import { checkEarlySwitch } from "./early-switch.ts"
+import { Conversion, type ConversionParts } from "../conversions/conversion.ts"
 
 export interface SchemaExecutionDeps {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
   readonly random: Random
+  readonly conversions: ConversionParts
   /** Null if authentication is off, in which case every statement is allowed. */
   readonly access: Access | null
   /** Absent if no guardrails are configured. */
@@ -78,6 +80,7 @@ export async function executeSchema(
   const isNewest = await metadata.catchUpToLatest()
   const startedMs = clock.monotonicMs()
   let event = null as SchemaOutcome["event"]
+  const conversion = new Conversion(deps.conversions, reply.client)
   const epoch = await proposeDerived(deps, async () => {
     for (;;) {
       const attemptAt = { nowMicros: timestamps.nextMicros(), isNewest }
@@ -88,6 +91,7 @@ export async function executeSchema(
       event = outcome.event
       if (event === null) return null
       reply.audit?.authorized()
+      if (!(await conversion.allows(snapshot, outcome.next))) continue
       if (outcome.first !== undefined) {
         // In a single change, a new table would inherit the grants on a dropped one of its name.
         await metadata.propose({ kind: "schema", expected: snapshot.schemaEpoch, schema: outcome.first.schema })
@@ -97,7 +101,9 @@ export async function executeSchema(
       if (event.target !== "KEYSPACE" || (await prepareReplicationChange(metadata, clock, outcome.next, startedMs)))
         return schemaChange(deps, snapshot, outcome, owner)
     }
-  }).catch(throwAsRequestError)
+  })
+    .finally(() => conversion.end())
+    .catch(throwAsRequestError)
   if (epoch === null || event === null) {
     if (!isNewest) addWarning(reply, "This node could not fetch the newest schema: its local schema needs no change")
     return reply.void()

@@ -8,13 +8,14 @@ import type { PartitionUpdate } from "../../data/decode-mutation.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import { coveringDeletion, mergeRows, isLive } from "../../data/reconcile.ts"
-import { CELL_KIND, type Cell, type Deletion, type Row } from "../../data/row.ts"
+import { CELL_KIND, type Cell, type Deletion, type RangeTombstone, type Row } from "../../data/row.ts"
 import { decodeRow } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { toNumber } from "../../data/timestamp.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { partitionCommand } from "./state-rows.ts"
 import { MAX_ROWS } from "../../cql/writes/transactional-writes.ts"
+import type { Token } from "../../data/topology.ts"
 
 export interface RowChange {
   readonly before: Row | null
@@ -64,7 +65,7 @@ export class RowBudget {
   }
 }
 
-/** Collects the rows that an update of one partition changes. A transactional table has no range tombstones. */
+/** Collects the rows that an update of one partition changes. */
 export class StoredRows implements RowSink {
   readonly table: TableSchema
   readonly key: Buffer
@@ -89,8 +90,13 @@ export class StoredRows implements RowSink {
       if (!written.isStatic) this.#rows.set(written.clustering, { before: null, written })
   }
 
-  partition(): void {}
-  rangeTombstone(): void {}
+  // Only a table that was once ordinary has partition deletions and range tombstones.
+  partition(_token: Token, _key: Uint8Array, deletion: Deletion | null): void {
+    if (deletion !== null) this.#noteTimestamp(deletion)
+  }
+  rangeTombstone({ deletion }: RangeTombstone): void {
+    this.#noteTimestamp(deletion)
+  }
   partitionEnd(): void {}
   row(bytes: Uint8Array, from: number, to: number): boolean {
     if (this.#budget.isExceeded) return false
@@ -136,10 +142,14 @@ export class StoredRows implements RowSink {
     return coveringDeletion(this.table, clustering, this.#update.deletion, this.#update.rangeTombstones)
   }
 
+  #noteTimestamp({ timestampHigh, timestampLow }: Pick<Deletion, "timestampHigh" | "timestampLow">): void {
+    this.newestMicros = Math.max(this.newestMicros, toNumber(timestampHigh, timestampLow))
+  }
+
   #noteTimes({ marker, deletion, complexDeletions, cells }: Row): void {
     for (const part of [marker, deletion, ...complexDeletions.map((each) => each.deletion), ...cells]) {
       if (part === null) continue
-      this.newestMicros = Math.max(this.newestMicros, toNumber(part.timestampHigh, part.timestampLow))
+      this.#noteTimestamp(part)
       if ("ttlSeconds" in part && part.ttlSeconds > 0 && part.expiresAt > this.#clocks.nowSeconds)
         this.expirySeconds = Math.min(this.expirySeconds, part.expiresAt)
     }

@@ -16,6 +16,7 @@ import { caughtUp } from "../requests/catch-up.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal } from "../requests/failure.ts"
 import { applyBesideMarks, markedTablesOf, refusedAfter } from "./incomplete-writes.ts"
+import { isSealedOut } from "../../data/write-fence.ts"
 
 /**
  * The `createdEpoch` epoch of a write that is applied as soon as it is created, so that no TRUNCATE can have
@@ -93,6 +94,7 @@ export class LocalWrites {
         : keepUpdates(mutation, (table) => !isTruncatedOrDropped(table, createdEpoch, snapshot))
     if (stillValid === null) return false
     if (createdEpoch < snapshot.epoch && ROUTED.has(source)) this.#checkOwnership(stillValid, snapshot)
+    if (createdEpoch < snapshot.epoch && source !== "stream") checkSeal(stillValid, createdEpoch, snapshot)
     if (source !== "read_repair") purging?.arriving(stillValid)
     // Streamed and imported rows are not changes, so CDC does not record them.
     const captured =
@@ -182,4 +184,9 @@ export class LocalWrites {
   #untilEmptied(): MaybePromise<void> {
     return caughtUp(this.#deps, this.#deps.truncationBarrier.epoch, this.#deps.timeouts.writeMs)
   }
+}
+
+/** An ordinary write takes no locks, so it must not reach a table that has become transactional. */
+function checkSeal(mutation: Buffer, createdEpoch: Epoch, { schema }: Snapshot): void {
+  if (isSealedOut(tablesOf(mutation), createdEpoch, schema)) throw new Refusal(FAILURE.tooLate)
 }

@@ -58,8 +58,9 @@ function parseMode(given: Properties): Mode {
   )
 }
 
+/** The executor converts an existing table before it proposes the result (coordinator/conversions). */
 function withMode(table: TableDescriptor, mode: Mode, isNew: boolean, dialect: Dialect): TableDescriptor {
-  const { transactionalMode: former = "off", ...rest } = table
+  const { transactionalMode: former = "off", fence: _, ...rest } = table
   if (mode === former) return table
   const name = `${table.keyspace}.${table.name}`
   if (table.view !== null)
@@ -67,7 +68,7 @@ function withMode(table: TableDescriptor, mode: Mode, isNew: boolean, dialect: D
       `Cannot set ${OPTION} on materialized view ${name}: a view with REFRESH ON COMMIT follows its base table`,
     )
   refuseCounters(table, dialect)
-  if (!isNew && (mode === "off" || former === "off"))
+  if (!isNew && mode === "off")
     throw new InvalidRequestError(
       `Cannot change transactional mode to ${mode} for ${name}: create a table with that mode, and copy the rows`,
     )

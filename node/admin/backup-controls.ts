@@ -9,7 +9,7 @@
 import { createHash } from "node:crypto"
 import { isHidden } from "../../data/logical-schema.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
-import type { TableDescriptor } from "../../data/schema.ts"
+import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import type { ReadFile } from "../../runtime/disk.ts"
 import { sstablePath } from "../../storage/directory/data-directory.ts"
@@ -20,6 +20,8 @@ import { OperationError } from "./member-operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Controls, storageOf, wholeNumber, requiringAdminToken } from "./control.ts"
 import { withDefaultSemantics } from "../../data/view-semantics.ts"
+import { hasConversionMarks, withoutConversionMarks } from "../../data/write-fence.ts"
+import { withEditedTables } from "../../data/schema-changes.ts"
 
 /**
  * The node resumes serving clients after this time even without a release, because the backup command may have died.
@@ -62,8 +64,7 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
     const ring = parameters.has("partial") ? backupRing(node.metadata.current()) : null
     const tag = parameters.get("tag") ?? ""
     const { schemaDescriptor, roles, nodes } = node.metadata.current()
-    // The default is a setting of the cluster, and is not restored.
-    const schema = withDefaultSemantics(schemaDescriptor, "cql")
+    const schema = portable(schemaDescriptor)
     const stored = schema.keyspaces
       .flatMap(({ tables }) => tables)
       .filter((table) => table.view === null && !isHidden(table))
@@ -108,6 +109,12 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
     }
   },
 })
+
+/** Removes what belongs to this cluster and is not restored: its default semantics, and marks that name its epochs. */
+function portable(schema: SchemaDescriptor): SchemaDescriptor {
+  const marked = schema.keyspaces.flatMap(({ tables }) => tables.filter(hasConversionMarks))
+  return withDefaultSemantics(withEditedTables(schema, marked, withoutConversionMarks), "cql")
+}
 
 /** Resolves with the filled part of `buffer`, which is shorter only at the end of the file. */
 function readInto(buffer: Buffer, file: ReadFile, at: number): Promise<Buffer> {

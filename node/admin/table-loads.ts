@@ -163,7 +163,8 @@ function withLoads(
   return withEditedTables(schemaDescriptor, current, (table) => withLoad(table, loadOf(table)))
 }
 
-function checkedLoad({ keyspace, name, load }: TableDescriptor, id: string): TableLoad | undefined {
+function checkedLoad({ keyspace, name, load, fence }: TableDescriptor, id: string): TableLoad | undefined {
+  if (fence !== undefined) throw new OperationError(`${keyspace}.${name} is becoming transactional`)
   if (load === undefined || load.id === id) return load
   throw new OperationError(
     `${keyspace}.${name} is being loaded from ${load.id}: finish that, or run nodetool endload ${keyspace} ${name}`,

@@ -21,8 +21,10 @@ import type { NodeEvents, NodeParts } from "./wire-node.ts"
 import { stateOf } from "../members/member-state.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import { applyViewSemantics } from "./default-view-semantics.ts"
+import { resultWithin } from "../../runtime/clock.ts"
 
 const PEERS_WAIT_MS = 2000
+const LAST_RESPONSES_MS = 10_000
 /**
  * How long startup waits for the default superuser, without which no client can log in. The wait is bounded because
  * creating the role needs a majority, whose other nodes may be started only after this one is ready.
@@ -77,6 +79,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
   parts.omittedRows.start()
   parts.viewJobs.start((view, deadlineMs) => parts.transactions.views.waitFor(view, deadlineMs))
   parts.transactions.start()
+  parts.conversions.fences.start()
   parts.viewPressure.start()
   parts.viewStalls.start()
   parts.repairSchedule?.start()
@@ -151,8 +154,9 @@ export async function openBinary(parts: NodeParts): Promise<void> {
 /** Closes the client port and all client connections. The node continues to serve as a replica. */
 export async function closeBinary(parts: NodeParts): Promise<void> {
   if (!parts.isBinaryOpen) return
-  parts.isBinaryOpen = false
   parts.log.info("Stop listening for CQL clients")
+  await parts.protocol.closeAll()
+  parts.isBinaryOpen = false
   await parts.ports.listener.stop()
 }
 
@@ -316,8 +320,13 @@ function stopTransports(parts: NodeParts): void {
   const { ports, protocol, heartbeats, log } = parts
   parts.isReady = false
   parts.isBinaryOpen = false
-  protocol.destroy()
-  ports.listener.stop().catch((error: unknown) => log.error(`The client port stays open: ${String(error)}`))
+  // A request may wait for a failed disk forever.
+  resultWithin(ports.clock, LAST_RESPONSES_MS, protocol.drain(), undefined)
+    .then(() => {
+      protocol.destroy()
+      return ports.listener.stop()
+    })
+    .catch((error: unknown) => log.error(`The client port stays open: ${String(error)}`))
   heartbeats.stop()
 }
 
@@ -359,6 +368,8 @@ export async function stopNode(parts: NodeParts): Promise<void> {
   await ports.listener.stop()
   parts.executor.stop()
   parts.transactions.stop()
+  parts.conversions.fences.stop()
+  parts.conversions.calls.stop()
   parts.ticker.stop()
   parts.staleDataWatch?.stop()
   parts.mover.stop()

@@ -28,12 +28,16 @@ import { functionContext, wireExecutor, wireLogins, wireProtocol } from "./wire-
 import { defaultSemantics } from "../../data/view-semantics.ts"
 import { Transactions } from "../../coordinator/transactions/transactions.ts"
 import type { FunctionContext } from "../../cql/functions/context.ts"
+import type { ConversionParts } from "../../coordinator/conversions/conversion.ts"
+import { Fences } from "../../coordinator/conversions/fences.ts"
+import { StepCalls } from "../../coordinator/conversions/step-calls.ts"
 
 export interface RequestParts extends RepairingParts, ViewWorkParts {
   readonly coordinator: NodeCoordinator
   /** Carries out this node's part of range movements, such as a bootstrap or decommission. */
   readonly mover: Mover
   readonly transactions: Transactions
+  readonly conversions: ConversionParts
   readonly executor: StatementExecutor
   /** The entry point for clients' requests, which the protocol server calls. */
   readonly handler: RequestHandler
@@ -95,12 +99,14 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     random: random.child("transactions"),
     reportBug: bugs.report,
   })
-  const parts = { coordinator, transactions, repairs, storage, viewParts, functions, logins }
+  const conversions = wireConversions(base, cluster, storage, { coordinator, repairs })
+  const parts = { coordinator, transactions, conversions, repairs, storage, viewParts, functions, logins }
   const executor = wireExecutor(base, cluster, parts)
   const { handler, protocol } = wireProtocol(base, cluster, { executor, coordinator, store, functions, logins })
   return {
     coordinator,
     transactions,
+    conversions,
     mover: wireMover(base, cluster, storage, coordinator, protocol),
     ...viewParts,
     ...repairing,
@@ -112,6 +118,28 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     functions,
     timeouts,
   }
+}
+
+function wireConversions(
+  { ports: { clock, random }, bugs, sizes, log }: Base,
+  { self, router, metadata }: ClusterParts,
+  { local: store, hints }: StorageParts,
+  parts: Pick<RequestParts, "coordinator" | "repairs">,
+): ConversionParts {
+  const logs = { reportBug: bugs.report, log: (line: string) => log.info(line) }
+  const deps = {
+    ...parts,
+    ...logs,
+    self,
+    router,
+    metadata,
+    store,
+    hints,
+    clock,
+    sizes,
+    random: random.child("conversions"),
+  }
+  return { deps, calls: new StepCalls(deps), fences: new Fences(deps) }
 }
 
 function repairingParts(

@@ -30,11 +30,14 @@ import type { Repairs } from "../../coordinator/repair/repairs.ts"
 import { Workspaces } from "../../coordinator/views/computed/workspaces.ts"
 import { TotalsCalls } from "../../coordinator/views/totals/totals-calls.ts"
 import type { StorageParts } from "./wire-storage.ts"
+import { FencedRequests } from "../../coordinator/statements/fenced-requests.ts"
+import type { ConversionParts } from "../../coordinator/conversions/conversion.ts"
 
 /** The parts that the statement executor is built on. */
 interface ExecutorParts {
   readonly coordinator: NodeCoordinator
   readonly transactions: Transactions
+  readonly conversions: ConversionParts
   readonly repairs: Repairs
   readonly storage: StorageParts
   readonly viewParts: ViewWorkParts
@@ -100,6 +103,7 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
     self,
     coordinator,
     transactions: parts.transactions,
+    conversions: parts.conversions,
     repairs: parts.repairs,
     dialect: dialectNamed(config.dialect),
     metadata,
@@ -136,7 +140,8 @@ export function wireProtocol(
   const { config, bugs } = base
   const { clock, audit } = base.ports
   const { security = OPEN } = config
-  const barrier = new SchemaBarrier(executor, metadata, clock, heartbeats.quiescence.markActive)
+  const fenced = new FencedRequests(metadata, clock, parts.coordinator.timeouts)
+  const barrier = new SchemaBarrier(executor, metadata, clock, fenced, heartbeats.quiescence.markActive)
   const realHandler = rateLimited(
     audit === undefined ? barrier : new AuditedHandler(barrier, audit),
     security.maxRequestsPerSecond,

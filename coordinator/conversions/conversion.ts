@@ -1,0 +1,199 @@
+// Makes an ordinary table ready to become transactional, on the coordinator of its ALTER TABLE. It takes all nodes through
+// the steps of node-step.ts. The statement's own schema change then replaces the fence with the mode.
+//
+// INVARIANT: that change is proposed only while the sealed fence stands under which the replicas were made equal.
+import { InvalidRequestError } from "../../cql/errors.ts"
+import type { ClientState } from "../../cql/request.ts"
+import type { Epoch, SchemaDescriptor, TableId, TableSchema } from "../../data/schema.ts"
+import { changedDescriptors, withEditedTables } from "../../data/schema-changes.ts"
+import { MIN_GRACE_SECONDS, isTransactional } from "../../data/transactional.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { requireFeature } from "../cluster/features.ts"
+import { proposeDerived } from "../cluster/propose-derived.ts"
+import { type ConversionDeps, ConversionError } from "./conversion-deps.ts"
+import { type Fences, MAX_PAUSE_MS } from "./fences.ts"
+import type { Step } from "./node-step.ts"
+import { ABANDONED_MS, type StepCalls, type StepRequest } from "./step-calls.ts"
+
+const POLL_MS = 20
+/** Each preparation handles the writes that arrived during the one before. A short one predicts a short pause. */
+const SHORT_PREPARATION_MS = 500
+
+/** What the conversions of one node share. */
+export interface ConversionParts {
+  readonly deps: ConversionDeps
+  readonly calls: StepCalls
+  readonly fences: Fences
+}
+
+interface Pause {
+  readonly begunMs: number
+  readonly ringEpoch: Epoch
+  /** A node that restarts may lose what it has not synced, so each must answer all steps from one process. */
+  readonly processes: Map<NodeId, number>
+}
+
+export class Conversion {
+  readonly #parts: ConversionParts
+  readonly #client: ClientState
+  readonly #id: number
+  #pause: Pause | null = null
+  #hasEnded = false
+
+  constructor(parts: ConversionParts, client: ClientState) {
+    this.#parts = parts
+    this.#client = client
+    this.#id = parts.deps.random.uint32()
+  }
+
+  /**
+   * Resolves with whether `next`, which is derived from `snapshot`, may be proposed. Otherwise it has worked towards
+   * that, and the caller must derive its change again. Rejects with InvalidRequestError, or like `proposeDerived`.
+   */
+  async allows(snapshot: Snapshot, next: SchemaDescriptor): Promise<boolean> {
+    const { metadata } = this.#parts.deps
+    const table = convertedTable(snapshot, next)
+    if (table === undefined) return true
+    const name = `${table.keyspace}.${table.name}`
+    requireFeature(metadata, "tableConversions", `Making ${name} transactional`, InvalidRequestError)
+    try {
+      this.#checked(table.id, snapshot)
+      if (this.#pause !== null) return true
+      await this.#run(table.id, name)
+    } catch (error) {
+      if (!(error instanceof ConversionError)) throw error
+      // If another statement has dropped or converted the table, this one means something else now.
+      const current = metadata.current().schema.tableById(table.id)
+      if (current !== null && !isTransactional(current))
+        throw new InvalidRequestError(
+          `Cannot make ${name} transactional, because ${error.message}. Nothing was changed`,
+        )
+    }
+    return false
+  }
+
+  /** Lifts the fence, unless the statement has replaced it. */
+  async end(): Promise<void> {
+    const { fences, deps } = this.#parts
+    this.#hasEnded = true
+    if (fences.own.delete(this.#id)) await fences.liftAbandoned()
+    if (this.#pause !== null) deps.log(`ALTER TABLE paused the table's writes for ${Math.ceil(this.#pausedMs)} ms`)
+  }
+
+  get #pausedMs(): number {
+    return this.#pause === null ? 0 : this.#parts.deps.clock.monotonicMs() - this.#pause.begunMs
+  }
+
+  async #run(table: TableId, name: string): Promise<void> {
+    const { clock, metadata, log } = this.#parts.deps
+    for (let pass = 1, previousMs = Infinity; ; pass++) {
+      log(`Repairing ${name} to make it transactional, pass ${pass}`)
+      const begunMs = clock.monotonicMs()
+      await this.#onAllNodes(table, "prepare")
+      const tookMs = clock.monotonicMs() - begunMs
+      if (tookMs < SHORT_PREPARATION_MS || tookMs > previousMs / 2) break
+      previousMs = tookMs
+    }
+    this.#parts.fences.own.add(this.#id)
+    while (!(await this.#setFence(table, false))) await clock.sleep(POLL_MS)
+    this.#pause = { begunMs: clock.monotonicMs(), ringEpoch: metadata.current().ringEpoch, processes: new Map() }
+    await this.#onAllNodes(table, "drain")
+    await this.#onAllNodes(table, "settle")
+    await this.#setFence(table, true)
+    await this.#onAllNodes(table, "seal")
+    await this.#onAllNodes(table, "repair")
+    await this.#onAllNodes(table, "sync")
+  }
+
+  /** Resolves with false while another statement has fenced the table. */
+  async #setFence(table: TableId, isSealed: boolean): Promise<boolean> {
+    const { deps } = this.#parts
+    const fence = { id: this.#id, node: deps.self, isSealed }
+    const epoch = await proposeDerived(deps, (snapshot) => {
+      const { descriptor } = this.#checked(table, snapshot)
+      if (descriptor.fence !== undefined && descriptor.fence.id !== fence.id) return null
+      const schema = withEditedTables(snapshot.schemaDescriptor, [descriptor], (each) => ({ ...each, fence }))
+      return { kind: "schema", expected: snapshot.schemaEpoch, schema }
+    })
+    return epoch !== null
+  }
+
+  /** A node without a replica takes part too, because it may coordinate writes, and hold hints and batches. */
+  async #onAllNodes(table: TableId, step: Step): Promise<void> {
+    const { metadata, random } = this.#parts.deps
+    const snapshot = metadata.current()
+    const request = { id: random.uint32(), step, table, epoch: snapshot.epoch }
+    await Promise.all(membersOf(snapshot).map((node) => this.#onNode(node, request)))
+  }
+
+  async #onNode(node: NodeId, request: StepRequest): Promise<void> {
+    const { metadata, clock, coordinator } = this.#parts.deps
+    const address = coordinator.clusterView.addressOf(node)
+    for (let heardMs = clock.monotonicMs(); ; await clock.sleep(POLL_MS)) {
+      this.#checked(request.table, metadata.current())
+      const answer = await this.#parts.calls.ask(node, request)
+      if (answer !== null) {
+        heardMs = clock.monotonicMs()
+        this.#checkProcess(node, answer.process, address)
+        if (answer.state === "done") return
+        if (answer.state === "failed") throw new ConversionError(`on ${address}, ${answer.text}`)
+      } else if (clock.monotonicMs() - heardMs > ABANDONED_MS) throw new ConversionError(`${address} does not answer`)
+      if (this.#pausedMs > MAX_PAUSE_MS)
+        throw new ConversionError(
+          `its writes would pause for over ${MAX_PAUSE_MS / 1000} s, waiting for ${answer?.text ?? "an answer"} on ${address}: try again under less load`,
+        )
+    }
+  }
+
+  #checkProcess(node: NodeId, process: number, address: string): void {
+    if ((this.#pause?.processes.get(node) ?? process) !== process)
+      throw new ConversionError(`${address} has restarted: try again`)
+    this.#pause?.processes.set(node, process)
+  }
+
+  /** Returns the table. Throws ConversionError if the conversion cannot continue. */
+  #checked(id: TableId, snapshot: Snapshot): TableSchema {
+    const table = snapshot.schema.tableById(id)
+    if (table === null || isTransactional(table) || this.#hasEnded) throw new ConversionError("it has changed")
+    const obstacle = obstacleTo(table, snapshot, this.#parts.deps) ?? this.#interruption(table, snapshot)
+    if (obstacle !== null) throw new ConversionError(obstacle)
+    return table
+  }
+
+  #interruption({ descriptor }: TableSchema, { ringEpoch }: Snapshot): string | null {
+    // The work continues for a client that has disconnected, whose driver may just have timed out.
+    const isAwaitedByNode = this.#client.mayWait === false && this.#client.acceptsResponses
+    if (isAwaitedByNode || this.#parts.calls.isStopped) return "its coordinator is stopping or taking a backup"
+    if (this.#pause === null) return null
+    if (descriptor.fence?.id !== this.#id) return "a node lost contact with the coordinator: try again"
+    return ringEpoch === this.#pause.ringEpoch ? null : "token ranges have moved: try again"
+  }
+}
+
+function convertedTable({ schema, schemaDescriptor }: Snapshot, next: SchemaDescriptor): TableSchema | undefined {
+  return changedDescriptors(schemaDescriptor, next)
+    .added.filter(({ transactionalMode }) => transactionalMode !== undefined)
+    .flatMap(({ id }) => schema.tableById(id) ?? [])
+    .find((table) => !isTransactional(table))
+}
+
+function obstacleTo(table: TableSchema, snapshot: Snapshot, { coordinator }: ConversionDeps): string | null {
+  const { keyspace, options, load } = table.descriptor
+  const cluster = coordinator.clusterView
+  // A repair leaves out the tombstones that are older than the grace.
+  if (options.gcGraceSeconds < MIN_GRACE_SECONDS)
+    return `its gc_grace_seconds is below ${MIN_GRACE_SECONDS}: raise that in an earlier statement`
+  if (load !== undefined) return `it is being loaded from ${load.id}`
+  const down = membersOf(snapshot).find((node) => !cluster.isAlive(node))
+  if (down !== undefined) return `${cluster.addressOf(down)} is down: start or remove that node`
+  if (snapshot.move !== null || snapshot.formerReplications.has(keyspace))
+    return "token ranges are moving: try again afterwards"
+  const [damaged] = snapshot.damage.of(table)
+  if (damaged !== undefined) return `it is incomplete on ${cluster.addressOf(damaged.node)}: run nodetool refill there`
+  return coordinator.quorumUnavailable(keyspace) && "the cluster has too few nodes for a quorum of its replicas"
+}
+
+function membersOf({ nodes }: Snapshot): NodeId[] {
+  return [...nodes.values()].filter(({ state }) => state !== "left").map(({ node }) => node)
+}
