@@ -77,7 +77,7 @@ test("references are converted without loss, and can be compared with each other
   }
   for (const [condition, holds] of Object.entries(conditions)) {
     await set("i = 0")
-    expect(await run(`IF ${condition} THEN UPDATE ks.n SET i = 1 WHERE k = 2; END IF`)).toBe("")
+    expect(await run(`IF ${condition} THEN UPDATE ks.n SET i = 1 WHERE k = 2; END IF`)).toBe(String(holds === 1))
     expect(await bank.serial("SELECT i FROM ks.n WHERE k = 2"), condition).toBe(String(holds))
   }
   expect(await run("IF r.b = r.t THEN DELETE FROM ks.n WHERE k = 2; END IF")).toContain("Cannot compare")

@@ -138,7 +138,8 @@ test("of two transactions that scan for a value and then write it, one does", as
       `LET x = (SELECT a FROM ks.totals WHERE total = 9 LIMIT 1); IF x IS NULL THEN INSERT INTO ks.t (k, a, v) VALUES (${k}, ${k}, 9); END IF`,
     )
   await bank.prepare(ON, transaction("SELECT v FROM ks.t;"))
-  expect(await bank.cluster.wait(Promise.all([bank.send(1, claim(7)), bank.send(3, claim(8))]))).toEqual(["", ""])
+  const outcomes = await bank.cluster.wait(Promise.all([bank.send(1, claim(7)), bank.send(3, claim(8))]))
+  expect(outcomes.toSorted()).toEqual(["false", "true"])
   expect(await bank.serial("SELECT count(*) FROM ks.t")).toBe("5")
 })
 

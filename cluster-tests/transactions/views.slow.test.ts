@@ -23,7 +23,7 @@ async function missedByNode3(bank: Bank, text: string): Promise<() => void> {
 test("of two rows that claim one key of a view, one gets it", async () => {
   const bank = await Bank.start([BY_A])
   const first = await bank.pause(1, claim(0), "decide")
-  expect([await bank.ask(2, claim(1)), await first.resume()]).toEqual(["", ""])
+  expect([await bank.ask(2, claim(1)), await first.resume()]).toEqual(["true", "false"])
   expect(await bank.serial("SELECT k FROM ks.by_a WHERE a = 9")).toBe("1")
 })
 

@@ -101,9 +101,9 @@ const TRANSACTION: Pick<Command, "usage" | "help"> = {
     [<INSERT, UPDATE or DELETE>; ...]
   [END IF]
 COMMIT TRANSACTION;`,
-  help: `Reads and writes atomically. Create its tables WITH transactional_mode = 'full'.
+  help: `Reads and writes atomically. Create or alter its tables WITH transactional_mode = 'full'.
   Nothing is sent before COMMIT TRANSACTION. The SELECT shows the values from before the writes,
-  so select those that IF tests to learn whether the writes were applied.`,
+  and can name [applied], which says whether the condition held.`,
 }
 const TRANSACTION_TOPIC = /^(transactions?|begin|commit|let)$/i
 
