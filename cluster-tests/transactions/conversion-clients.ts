@@ -31,7 +31,7 @@ export class ConversionClients {
   readonly #random: Random
   readonly #inserts: Insert[] = []
   readonly #history: Operation<Accounts>[] = []
-  /** The conditional updates whose error says that they are decided. */
+  /** The conditional updates and logged batches whose error says that they will be applied. */
   readonly #decided = new Set<string>()
   #lastError = ""
   #seenValue = 0
@@ -146,7 +146,7 @@ export class ConversionClients {
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
       this.#lastError = error.message
-      if (error instanceof WriteTimeoutError && error.writeType === "SIMPLE" && text.includes(" IF "))
+      if (error instanceof WriteTimeoutError && error.writeType === (text.includes(" IF ") ? "SIMPLE" : "BATCH"))
         this.#decided.add(text)
       const isFault = error.code >= ERROR_CODE.unavailable && error.code < ERROR_CODE.syntax
       if (isFault || EXPECTED_REFUSAL.test(error.message)) return null
