@@ -120,3 +120,26 @@ test("only the statements that bind a retyped column get another id, and not for
   expect((await idsOf(client)).map((id, at) => id.equals(old[at]!))).toEqual([false, false, true])
   await expect(cluster.wait(client.execute(old[0]!, { values: [Buffer.alloc(8)] }))).rejects.toThrow(UnpreparedError)
 })
+
+test("access ends at once, and both versions follow an added column", async () => {
+  const joined = define("w", "x.p FROM t x JOIN t y ON x.a = y.p")
+  const all = "CREATE MATERIALIZED VIEW k.u AS SELECT * FROM t PRIMARY KEY (p) WITH refresh = 'immediate'"
+  const session = await start(
+    2,
+    `${SUMS} AND security = 'definer'`,
+    define("w", "max(s) AS m FROM v"),
+    all,
+    "CREATE INDEX ON k.u (a)",
+  )
+  session.starve(2)
+  for (const text of [
+    joined,
+    COUNTS,
+    "ALTER TABLE k.t ADD c int",
+    "ALTER MATERIALIZED VIEW k.v WITH security = 'invoker'",
+  ])
+    await session.run(text)
+  const { create_statement: text } = await session.one("DESCRIBE MATERIALIZED VIEW k.v")
+  expect(text).toContain("sum(b)")
+  expect(text).not.toContain("definer")
+})

@@ -20,6 +20,7 @@ import { plannedSchema } from "./planned-schema.ts"
 import { alterByReplacing, replaceView } from "./replace-view.ts"
 import { checkResult, checkStillAtomic } from "./result-checks.ts"
 import { switchedBack } from "./switch-back.ts"
+import { withPromptInvoker } from "./prompt-invoker.ts"
 
 type Transform = SchemaPlan["transform"]
 
@@ -44,7 +45,7 @@ export function compileDdl(
         const later = planned === descriptor ? [] : plan.needs(resolvedFor(planned, name, { schema }), planned)
         return [...plan.needs(schema, descriptor), ...later]
       },
-      transform: withLevel(onAllVersions(statement, name, functions, transform)),
+      transform: withLevel(withPromptInvoker(statement, name, onAllVersions(statement, name, functions, transform))),
       withoutProperties: (names) => extend(plan.withoutProperties(names)),
     }
   }

@@ -26,7 +26,7 @@ export function checkStillAtomic(before: KeyspaceDescriptor, after: KeyspaceDesc
     const latest = view && (successorOf(after, view) ?? view)
     if (latest !== undefined && !isSynchronous(latest) && followsCommits(after, latest))
       throw new InvalidRequestError(
-        `Materialized view ${shownFullName(latest)} must stay synchronous, because transactions may read it: keep REFRESH ON COMMIT, or drop it instead`,
+        `Materialized view ${shownFullName(latest)} must stay synchronous, because transactions may read it: drop it instead${latest === view ? "" : ", or repeat REFRESH ON COMMIT"}`,
       )
   }
 }

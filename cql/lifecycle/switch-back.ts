@@ -44,7 +44,12 @@ export function switchedBack(
   for (const table of before.tables) {
     const { columns } = keyspace.tables.find(({ id }) => id === table.id) ?? table
     if (table.view === null && !isHidden(table) && columns !== table.columns)
-      keyspace = withValidQueryTexts(table, keyspace, { ...context, descriptor: stored }, serving)
+      keyspace = withValidQueryTexts(
+        table,
+        keyspace,
+        { ...context, descriptor: { ...stored, nextTableId: result.nextTableId } },
+        serving,
+      )
   }
   const next = withCoveringIndexes(withKeyspace(result, keyspace), { ...before, tables: serving }, context)
   return withGroups(next, findKeyspace(next, name) as KeyspaceDescriptor, dropsIn(before), context.nowMicros)

@@ -14,7 +14,7 @@ import { modeOption } from "./cassandra-6-table-options.ts"
 import { tablePropertiesOf } from "./table-properties.ts"
 import { assert } from "../../runtime/pure.ts"
 import { type Dialect, transactionsName } from "../../data/dialect.ts"
-import { followsTransactions, hasPartitionLocks, whyNotAtomic } from "../../data/atomic-views.ts"
+import { followsTransactions, whyNotAtomic } from "../../data/atomic-views.ts"
 import { lookupOf } from "../views/stored/dependencies.ts"
 
 type Transform = SchemaPlan["transform"]
@@ -106,14 +106,9 @@ function checkRules({ tables }: KeyspaceDescriptor, before: KeyspaceDescriptor |
     if (!bases.has(table.view?.baseTable ?? table.id)) continue
     const name = `${table.keyspace}.${shownName(table)}`
     if (table.view === null) refuseCounters(table, dialect)
-    if (table.view === null || isSynchronous(table)) {
-      if (table.options.gcGraceSeconds < MIN_GRACE_SECONDS)
-        throw new InvalidRequestError(
-          `gc_grace_seconds of ${name} must be at least ${MIN_GRACE_SECONDS}, because transactions write to it`,
-        )
-    } else if (before?.tables.some((former) => former.id === table.id && hasPartitionLocks(former)) === true)
+    if ((table.view === null || isSynchronous(table)) && table.options.gcGraceSeconds < MIN_GRACE_SECONDS)
       throw new InvalidRequestError(
-        `Materialized view ${name} must stay synchronous, because transactions may read it: drop it instead`,
+        `gc_grace_seconds of ${name} must be at least ${MIN_GRACE_SECONDS}, because transactions write to it`,
       )
   }
 }
