@@ -24,7 +24,8 @@ const KNOBS = {
   repairEverySeconds: 0,
 }
 
-forSeeds("a table becomes transactional under faults", { all: 40, sample: [4, 6, 10] }, check, KNOBS)
+// The sample catches every bug of planted/conversion-bugs.ts.
+forSeeds("a table becomes transactional under faults", { all: 40, sample: [1, 4, 6, 23] }, check, KNOBS)
 
 async function check(seed: number, environment: Environment): Promise<void> {
   const configure = () => ({ hasViewExtensions: true, tokensPerNode: 1, autoRepair: false })
