@@ -7,7 +7,7 @@ import type { Schema } from "../../data/schema.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 
 /** How long a request waits for a version that is being built. */
-export const VERSION_WAIT_MS = 5000
+export const SWITCH_WAIT_MS = 5000
 
 export class PendingVersionError extends InvalidRequestError {}
 

@@ -16,7 +16,7 @@ import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { copyOptions } from "./prior-reads.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Schema } from "../../data/schema.ts"
-import { PendingVersionError, VERSION_WAIT_MS } from "./pending-versions.ts"
+import { PendingVersionError, SWITCH_WAIT_MS } from "./pending-versions.ts"
 import { FencedError, type FencedRequests } from "./fenced-requests.ts"
 
 const POLL_MS = 20
@@ -110,7 +110,7 @@ export class SchemaBarrier implements RequestHandler {
   }
 
   async #resume(held: HeldRequest, reply: Reply, firstError: unknown, firstSchema: Schema): Promise<void> {
-    const untilMs = this.#clock.monotonicMs() + VERSION_WAIT_MS
+    const untilMs = this.#clock.monotonicMs() + SWITCH_WAIT_MS
     for (let [refusal, tried] = [firstError, firstSchema]; ; await this.#clock.sleep(POLL_MS)) {
       if (refusal === null || this.#metadata.current().schema !== tried) {
         tried = this.#metadata.current().schema

@@ -23,7 +23,7 @@ import { findKeyspace } from "../../cql/catalog/edit.ts"
 import { joinByBytes } from "../../cql/views/stored/rules.ts"
 import { chainOf } from "../cluster/view-chain.ts"
 import { shownFullName } from "../../data/logical-schema.ts"
-import { VERSION_WAIT_MS } from "./pending-versions.ts"
+import { SWITCH_WAIT_MS } from "./pending-versions.ts"
 import { WRAPPED_SUM } from "../../cql/functions/wrapped-sums.ts"
 
 /**
@@ -78,7 +78,7 @@ export class ViewReads {
     if (this.#caveatOf(view)?.state !== "building") return null
     const nowMs = this.#clock.monotonicMs()
     const untilMs =
-      this.#waitUntilMs.get(view.id) ?? nowMs + (view.descriptor.isFilling ? VERSION_WAIT_MS : SHORT_BUILD_MS)
+      this.#waitUntilMs.get(view.id) ?? nowMs + (view.descriptor.isFilling ? SWITCH_WAIT_MS : SHORT_BUILD_MS)
     this.#waitUntilMs.set(view.id, untilMs)
     if (nowMs < Math.min(untilMs, deadlineMs)) return this.#clock.sleep(POLL_MS)
     this.checkFilled(view)

@@ -47,7 +47,7 @@ export function besideReplacements(pending: PendingStatement, stored: SchemaDesc
     }
   }
   const direct = attempt(stored)
-  if (direct !== null) return { ...direct, warnings: [...direct.warnings, ...delayNotice(pending, direct)] }
+  if (direct !== null) return { ...direct, warnings: [...direct.warnings, ...delayNotice(pending, stored, direct)] }
   const drops = dropsOf(pending.statement, keyspaceIn(planned), keyspaceIn(expected.next))
   if (drops.length > 0) {
     const next = withGroups(stored, keyspaceIn(stored), [...dropsIn(keyspaceIn(stored)), ...drops], nowMicros)
@@ -87,7 +87,11 @@ function dropsOf(statement: SchemaStatement, before: KeyspaceDescriptor, after: 
     .map(({ name, droppedAtMicros }) => ({ table, column: name, ...(isTimed && { atMicros: droppedAtMicros }) }))
 }
 
-function delayNotice({ statement, keyspace: name }: PendingStatement, { next, event }: SchemaOutcome): string[] {
+function delayNotice(
+  { statement, keyspace: name }: PendingStatement,
+  before: SchemaDescriptor,
+  { next, event }: SchemaOutcome,
+): string[] {
   const keyspace = findKeyspace(next, name)
   const view = event?.target === "TABLE" ? findTable(keyspace, event.name ?? "") : null
   if (keyspace === null || view === null) return []
@@ -95,7 +99,8 @@ function delayNotice({ statement, keyspace: name }: PendingStatement, { next, ev
     statement.kind === "createIndex" || (statement.kind === "alterView" && statement.renameTo === undefined)
   const own = altersVersion ? successorOf(keyspace, view) : undefined
   const awaited = own?.view?.rebuild?.kind === "replace" ? own : successorsReadBy(keyspace, view)[0]
-  return awaited === undefined ? [] : [`This statement ${atSwitchOf(awaited)}`]
+  // A statement that starts a replacement has its own notice.
+  return awaited === undefined || awaited.id >= before.nextTableId ? [] : [`This statement ${atSwitchOf(awaited)}`]
 }
 
 function atSwitchOf(successor: TableDescriptor): string {
