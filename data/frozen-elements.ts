@@ -39,7 +39,7 @@ export function frozenLimitsOf({ isWrapped }: ViewUnnest): FrozenLimits {
 /**
  * The limit of a collection in a row that is itself an element, at these positions of earlier lists. Two lists could
  * otherwise turn one write into 100 million rows. A row does not know the length of those lists, but each has at least
- * as many elements as its position.
+ * as many elements as its position. The sum over all positions is greater: about 5.6 million rows for two lists.
  */
 export function maxNestedElements(positions: Values): number {
   const rows = positions.reduce(
@@ -69,7 +69,7 @@ export function splitCollection(
   const excess =
     excessOf(unnest, value, repeated) ??
     (value.readInt32BE(0) > maxNestedElements(positions)
-      ? `that expands a row to more than ${MAX_NESTED_ROWS} rows`
+      ? `whose length, times its row's positions in earlier lists, exceeds ${MAX_NESTED_ROWS}`
       : null)
   if (excess !== null) return { elements: NO_ELEMENTS, excess }
   const isLong = value.readInt32BE(0) > MIN_CACHED_ELEMENTS

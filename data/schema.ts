@@ -107,6 +107,8 @@ export interface TableDescriptor {
    * from views of Cassandra's own kind, and from those that releases before 0.6.0 compiled.
    */
   readonly featureLevel?: number
+  /** Set beside `featureLevel` on a copy or an index of a view without one. It is read by the rules of that view's release. */
+  readonly hasEarlierPlan?: true
   /**
    * Set on all tables of a view with aggregation = 'totals', which hold no rows. A read takes the groups of those marked
    * "totals" from the replicas of a user's table, and computes the others (docs/internals/totals.md).

@@ -1,5 +1,5 @@
 // The semantics of a view, and the cluster's default for new views. Descriptors store only 'sql'.
-import type { SchemaDescriptor, TableSchema, ViewDescriptor, ViewSemantics } from "./schema.ts"
+import type { SchemaDescriptor, TableDescriptor, TableSchema, ViewDescriptor, ViewSemantics } from "./schema.ts"
 
 export const VIEW_SEMANTICS: readonly ViewSemantics[] = ["cql", "sql"]
 
@@ -17,6 +17,11 @@ export function withDefaultSemantics(schema: SchemaDescriptor, semantics: ViewSe
 }
 
 /** Whether release 0.6.0 or a later one compiled the view. Those before it recorded no feature level. */
-export function isStampedView({ view, descriptor }: TableSchema): boolean {
-  return view !== null && descriptor.featureLevel !== undefined
+export function hasCurrentPlan({ view, featureLevel, hasEarlierPlan }: TableDescriptor): boolean {
+  return view !== null && featureLevel !== undefined && hasEarlierPlan !== true
+}
+
+/** Whether this is a copy of a view with which a stage reads the rows whose expressions fail. */
+export function isTolerant({ view }: TableSchema): boolean {
+  return view?.toleratesFailures === true || view?.toleratesRowWork === true
 }

@@ -159,7 +159,7 @@ test("a prepared EXPLAIN follows the schema", async () => {
   const { id } = (await cluster.wait(client.prepare(text))).prepared!
   const options = { consistency: CONSISTENCY.one, values: [Buffer.alloc(4)] }
   const explain = (): Promise<ClientResult> => cluster.wait(client.execute(id, options))
-  await run(cluster, `${details(await explain(), "suggestion")[0]} WITH query_rewrite = true`)
+  await run(cluster, `${details(await explain(), "suggestion")[0]} AND query_rewrite = true`)
   await delivered(cluster)
   expect(details(await explain(), "access")).toEqual(["view key: 1 partition"])
   await run(cluster, 'CREATE INDEX ON "K".t (v)')

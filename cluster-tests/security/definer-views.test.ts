@@ -69,7 +69,7 @@ test("a grant on a definer view covers its result and nothing else", async () =>
       "PER PARTITION LIMIT 1",
       "WITH CHECK",
     ].map((each) => `SELECT x FROM ks.p ${each}`),
-    "SELECT g FROM ks.v WHERE 1 / (g - 1) > 0",
+    "SELECT g FROM ks.v HAVING g <> 1 OR 1 / 0 > 0",
     "SELECT 1 / (g - 1) AS q FROM ks.v HAVING q > 0",
     "SELECT * FROM ks.invoker",
     "SELECT * FROM ks.above",
@@ -84,6 +84,18 @@ test("a grant on a definer view covers its result and nothing else", async () =>
   await node.prepareWith("ALTER MATERIALIZED VIEW ks.v WITH security = 'invoker'", "REVOKE SELECT ON ks.p FROM u")
   expect(await outcome(node, "SELECT * FROM ks.v")).toMatch(NO_TABLE)
   expect(await outcome(node, "SELECT * FROM ks.p")).toMatch("no SELECT permission on <table ks.p>")
+})
+
+test.for([
+  `${TOTALS} HAVING sum(x) > 1 ${DEFINER}`,
+  `SELECT g FROM ks.t WHERE g IS NOT NULL GROUP BY g HAVING sum(x) > 1 ${DEFINER}`,
+  `SELECT g FROM ks.t GROUP BY g HAVING sum(x) > 1 WITH security = 'definer' AND aggregation = 'totals'`,
+  `SELECT a.g FROM ks.t a JOIN t b ON a.g = b.g GROUP BY a.g HAVING sum(a.x) > 1 ${DEFINER}`,
+  `SELECT g FROM ks.t ORDER BY g DESC LIMIT 2 ${DEFINER}`,
+])("no condition fails for a row that is hidden by %s", async (v) => {
+  const node = await start({ v })
+  for (const condition of ["g <> 1 OR 1 / 0 > 0", "2 / (g - 1) > 0"])
+    expect((await node.ask("u", `SELECT g FROM ks.v WHERE ${condition}`)).rows).toHaveLength(2)
 })
 
 test("paging states are sealed, and masks apply", async () => {

@@ -8,6 +8,7 @@ import { formatOf } from "../../node/admin/backup-manifest.ts"
 import { directoryFormatOf } from "../../node/support/identity.ts"
 import { omitStamps, pretendLevel } from "../simulated/older-nodes.ts"
 import { ViewSession } from "../simulated/view-session.ts"
+import { hasCurrentPlan } from "../../data/view-semantics.ts"
 
 const PREVIOUS_LEVEL = OWN_FEATURE_LEVEL - 1
 const REFUSAL = "The materialized view k.v requires every node to be upgraded: 10.0.0.1:7000"
@@ -91,4 +92,20 @@ test("a stored view is refreshed beside the previous release, and gets a stamp o
   older.mockRestore()
   for (const text of [replace, "WAIT FOR VIEW k.v"]) await session.run(text)
   expect(cluster.table("k", "v").descriptor.featureLevel).toBe(OWN_FEATURE_LEVEL)
+})
+
+test("an earlier release's view keeps its rows when an index or another aggregation stamps it", async () => {
+  const session = await ViewSession.start(1, { nodes: 1 }, 1)
+  await session.run("CREATE TABLE k.z (p int PRIMARY KEY, x double)")
+  await session.run("INSERT INTO k.z (p, x) VALUES (1, -0.0)")
+  const unstamped = omitStamps(session.cluster)
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT count(*) FROM k.z WITH semantics = 'sql'")
+  await session.run("CREATE MATERIALIZED VIEW k.w AS SELECT p, p + 1 AS q, x FROM k.z WITH semantics = 'sql'")
+  unstamped.mockRestore()
+  for (const text of ["ALTER MATERIALIZED VIEW k.v WITH aggregation = 'totals'", "CREATE INDEX ON k.w (q)"]) {
+    await session.run(text)
+    await session.run("WAIT FOR VIEW k.v, k.w")
+    expect.soft(await session.rows("SELECT p FROM k.w WHERE q = 2 AND x = 0")).toEqual([])
+  }
+  expect(hasCurrentPlan(session.cluster.table("k", "v").descriptor)).toBe(false)
 })

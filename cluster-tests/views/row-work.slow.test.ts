@@ -3,13 +3,13 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { Session } from "../sql-views/harness/session.ts"
 import { CREATE_KEYSPACE } from "../view-compiler/sample-schema.ts"
 
-async function start(doc: string, views: Record<string, string>): Promise<Session["send"]> {
+async function start(doc: string, views: Record<string, string>, semantics = "sql"): Promise<Session["send"]> {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
   const send: Session["send"] = (...args) => cluster.wait(new Session(cluster).send(...args))
   await send(CREATE_KEYSPACE)
   await send("CREATE TABLE t (id int PRIMARY KEY, n int, doc text)")
   for (const [name, query] of Object.entries(views))
-    await send(`CREATE MATERIALIZED VIEW ${name} AS ${query} WITH semantics = 'sql'`)
+    await send(`CREATE MATERIALIZED VIEW ${name} AS ${query} WITH semantics = '${semantics}'`)
   await send("INSERT INTO t (id, n, doc) VALUES (1, 10000, ?)", { values: [Buffer.from(doc)] })
   await send("WAIT FOR ALL VIEWS")
   return send
@@ -35,7 +35,7 @@ test("the expressions of a row share its parsed documents, and a limit", async (
     await expect(send(`SELECT * FROM ${view}`)).rejects.toThrow("cannot take more than 4000000 steps")
 })
 
-test("a list is omitted if it would expand one row to more than a million", async () => {
+test("a list is omitted if its length times its row's position exceeds a million", async () => {
   const last = "(SELECT n, doc, a FROM t, generate_series(1, n) a WHERE a > 9998) q"
   const send = await start("", {
     within: `SELECT a, b FROM ${last}, generate_series(1, n / 100) b`,
@@ -48,4 +48,27 @@ test("a list is omitted if it would expand one row to more than a million", asyn
       rows: [],
       warnings: [expect.stringContaining("omits 2 rows")],
     })
+})
+
+test("under 'cql' a stage stores null for an expression beyond the limit", async () => {
+  const costly = `length(concat(${repeated(130, () => "doc ->> 0")}) || (doc ->> 0))`
+  const views = {
+    grouped: `SELECT max(${costly}) AS c, n, count(*) AS total FROM t GROUP BY n HAVING count(*) > 0 ORDER BY total LIMIT 5`,
+    framed: `SELECT max(c) FROM (SELECT max(${costly}) OVER (ORDER BY id) AS c FROM t) q`,
+  }
+  const send = await start(JSON.stringify(Array.from({ length: 500_000 }, () => 1)), views, "cql")
+  expect((await send("SELECT c FROM grouped")).rows).toEqual([[null]])
+  expect((await send("SELECT max_c FROM framed")).rows).toEqual([[null]])
+})
+
+test("comparisons with other rows do not count for a row", async () => {
+  const doc = JSON.stringify(Array.from({ length: 400_000 }, () => ""))
+  const send = await start(doc, {
+    lists: "SELECT cardinality(array_agg(id ORDER BY doc::jsonb)) AS n FROM t",
+    docs: "SELECT id, doc::jsonb AS j FROM t",
+  })
+  await send("INSERT INTO t (id, doc) VALUES (2, ?)", { values: [Buffer.from(doc.replace('""', "1"))] })
+  await send("WAIT FOR ALL VIEWS")
+  const count = (query: string): Promise<unknown> => send(query).then(({ rows }) => rows.length, String)
+  expect([await count("SELECT n FROM lists"), await count("SELECT id FROM docs ORDER BY j")]).toEqual([1, 2])
 })

@@ -101,8 +101,8 @@ export class ViewReads {
     const omitted = this.#omittedRows.of(view)
     if (omitted > 0) warn(reply, view, omissionWarning(omitted))
     const stall = this.#stalls.of(view)
-    if (stall?.endsWith(WRAPPED_SUM) === true) warn(reply, view, WRAPPED_SUM)
-    else if (stall !== null) warn(reply, view, `may differ from its query: ${stall}. See system_views.view_status`)
+    if (stall !== null) warn(reply, view, `may differ from its query: ${stall}. See system_views.view_status`)
+    if (this.#stalls.hasWrappedSum(view)) warn(reply, view, WRAPPED_SUM)
     if (view.semantics === "sql") for (const text of this.#differencesOf(view)) warn(reply, view, text)
     // An index is as stale as its view.
     const owner = this.#metadata.current().schema.tableById(view.view?.innerOf ?? 0) ?? view

@@ -14,7 +14,7 @@ import { differsOnViews } from "../rewrite/rewrite-safety.ts"
 
 export interface ViewCandidate {
   readonly name: string
-  /** The CREATE MATERIALIZED VIEW statement, in a form that needs no extension unless its key does. */
+  /** The CREATE MATERIALIZED VIEW statement. Under 'cql' it needs no extension unless its key does. */
   readonly text: string
 }
 
@@ -86,11 +86,24 @@ export function viewCandidates(filtered: FilteredQuery): ViewCandidate[] {
   ])
   return partitionKeys
     .filter(({ length }) => length > 0)
-    .map((partitionKey) => {
+    .flatMap((partitionKey) => {
       const name = unusedName(filtered, partitionKey)
       const clustering = [...key].filter((column) => !partitionKey.includes(column))
-      return { name, text: createText(table, name, partitionKey, clustering) + orderText(clustering, query.orderBy) }
+      const order = orderText(clustering, query.orderBy)
+      const text = createText(table, name, partitionKey, clustering) + order
+      const sql = `${text} ${order === "" ? "WITH" : "AND"} semantics = 'sql'`
+      return (allowsSql(filtered, [...key]) ? [sql, text] : [text]).map((each) => ({ name, text: each }))
     })
+}
+
+/** Whether the query keeps its result on a view under 'sql', which computes, equates and sorts some values differently. */
+function allowsSql({ query, context, definition: { table } }: FilteredQuery, key: readonly ColumnSchema[]): boolean {
+  if (context.functions.hasViewExtensions !== true) return false
+  const isPlain =
+    !query.json &&
+    query.having === undefined &&
+    (query.selectors ?? []).every(({ selectable }) => ["column", "countRows"].includes(selectable.kind))
+  return table.semantics === "sql" || (isPlain && !key.some(({ type }) => hasEqualForms(type)))
 }
 
 /**

@@ -63,6 +63,7 @@ import {
 } from "./sql-expressions.ts"
 import { type OperandCompiler, bareLiteral, functionArgument, peerOperands } from "./sql-operands.ts"
 import { isClockFunction } from "../functions/time-functions.ts"
+import { outsideRowWork } from "../functions/json/row-work.ts"
 
 export { isTerm }
 
@@ -470,7 +471,7 @@ export class SelectableCompiler {
     return {
       type: call.function.returnType,
       name: call.function.name,
-      evaluate: (scope) => scope.aggregates[index]?.compute() ?? null,
+      evaluate: (scope) => outsideRowWork(() => scope.aggregates[index]?.compute() ?? null),
     }
   }
 }

@@ -39,7 +39,7 @@ export function changeAggregation(
     const formed = withAggregation(keyspace, view, form)
     const head = next.nextTableId
     const copied = withRefresh(withKeyspace(next, formed.keyspace), view, Math.floor(nowMicros / 1e6))
-    const stamped = withStamps(findKeyspace(copied, keyspace.name) as KeyspaceDescriptor, head, functions)
+    const stamped = withStamps(findKeyspace(copied, keyspace.name) as KeyspaceDescriptor, head, functions, view)
     const successors = [
       withFields(tableWithId(stamped, head), { rebuild: { kind: "replace", head } }),
       ...stamped.tables.filter(({ id }) => id > head),

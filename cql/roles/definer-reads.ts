@@ -3,11 +3,8 @@
 import type { TableSchema } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
-import type { Selectable, SqlOperator } from "../language/ast-terms.ts"
-import { columnsIn, columnsTestedBy, nodesIn } from "../terms/expression-tree.ts"
-
-const CONNECTIVES: readonly SqlOperator[] = ["and", "or", "not", "isNull", "isTrue", "isFalse"]
-const COMPARISONS: readonly SqlOperator[] = ["=", "!=", "<", "<=", ">", ">=", "between", "in", "inList"]
+import type { Selectable } from "../language/ast-terms.ts"
+import { columnsTestedBy, nodesIn } from "../terms/expression-tree.ts"
 
 /** Names what the query asks for beyond the view's result, or returns null. */
 export function excessOf(query: SelectStatement, view: TableSchema): string | null {
@@ -22,11 +19,9 @@ export function excessOf(query: SelectStatement, view: TableSchema): string | nu
   ]
   const unselected = named.find((name) => isUnselected(name, shownTable(view)))
   if (unselected !== undefined) return `the column ${unselected}, which the view does not select`
-  // Conditions are evaluated before HAVING, so their errors would reveal the groups that it rejects.
-  // The query's own HAVING can name its selectors, so those then count too.
-  const tests = query.having === undefined ? nodesIn(query.where as unknown as Selectable) : nodes.slice(1)
-  return view.view?.groups?.having !== undefined && tests.some(computes)
-    ? "conditions that compute with columns, because the view has HAVING"
+  // Both clauses are evaluated together, so an error would reveal a rejected group. WHERE comes later (select-of-groups.ts).
+  return view.view?.groups?.having !== undefined && query.having !== undefined
+    ? "HAVING on a view with HAVING (use WHERE)"
     : null
 }
 
@@ -36,10 +31,4 @@ function isUnselected(name: string, { view, columnByName }: TableSchema): boolea
   if (column.kind === "partition_key" && (view.groups ?? view.ranking)?.isWhole === true) return false
   const value = view.wrappedColumns?.find(({ key }) => key === name)?.column
   return !view.listed.some((each) => each === name || each === value)
-}
-
-function computes(node: Selectable): boolean {
-  if (columnsIn(node).length === 0 || ["column", "tuple", "predicate"].includes(node.kind)) return false
-  if (node.kind !== "sql") return true
-  return !CONNECTIVES.includes(node.operator) && !COMPARISONS.includes(node.operator)
 }

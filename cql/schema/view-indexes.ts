@@ -170,7 +170,7 @@ function withIndexView(
       ...(at === 0 ? withFields(each, { innerOf: view.id }) : each),
       name: storedName(view, index.name) + each.name.slice(name.length),
     }))
-    const stamped = withStamps(withReplaced(keyed, own, hidden), input.firstId, functions)
+    const stamped = withStamps(withReplaced(keyed, own, hidden), input.firstId, functions, view)
     return { ...withKeyspace(descriptor, stamped), nextTableId: nextId }
   } catch (error) {
     if (!(error instanceof InvalidRequestError)) throw error

@@ -18,6 +18,8 @@ import { functionSite, inferType, testAssignment } from "../terms/test-assignmen
 import { termText } from "../terms/term-text.ts"
 import { type TermContext, columnReceiver } from "../terms/term.ts"
 import { testType } from "../values/value-compatibility.ts"
+import { equatesZeros } from "../where/equal-zeros.ts"
+import { isFloatingType } from "../functions/sql/equal-keys.ts"
 
 const ORDER = "Group by currently only support groups of columns following their declared order in the PRIMARY KEY"
 /** The functions that preserve the order of their argument. */
@@ -74,7 +76,11 @@ export function compileGrouping(
   if (clusteringColumns < 0 && !table.partitionKey.slice(next).every((column) => isFixed(column, where))) {
     throw new InvalidRequestError("Group by is not supported on only a part of the partition key")
   }
-  return { clusteringColumns: Math.max(clusteringColumns, 0), last }
+  const isEquated = table.view?.groups === undefined && equatesZeros(table, context.semantics)
+  const signed = key
+    .slice(0, Math.max(next, table.partitionKey.length))
+    .filter(({ type }) => isEquated && isFloatingType(type))
+  return { clusteringColumns: Math.max(clusteringColumns, 0), last, signed }
 }
 
 function groupedColumn(table: TableSchema, selectable: Selectable): ColumnSchema {

@@ -27,6 +27,7 @@ import { compileSelection } from "../expressions/selection.ts"
 import { groupsDefinition } from "./run/view-aggregates.ts"
 import { inherit } from "../terms/inherited-expressions.ts"
 import { equatesZeros, withEqualZeros } from "../where/equal-zeros.ts"
+import { isDefiner } from "../../data/view-maintenance.ts"
 
 export interface GroupsSelect {
   /** The query on the view's stored rows. Its own HAVING clause is superseded by `having`. */
@@ -59,7 +60,11 @@ export function selectOfGroups(
   const clientSchema = shownTable(table)
   const across = isAcrossGroups(query, clientSchema, context) ? compileAcrossGroups(query, clientSchema, context) : null
   const definition = groupsDefinition(table)
-  const conditions = query.where.filter((relation) => testsGroups(relation, clientSchema))
+  // A predicate can fail, which would reveal a group that HAVING hides. CQL's relations fail only when they are bound.
+  const hidesGroups = definition.having.length > 0 && query.isRewritten !== true && isDefiner(table)
+  const conditions = query.where.filter(
+    (relation) => testsGroups(relation, clientSchema) || (hidesGroups && relation.kind === "predicate"),
+  )
   const where = query.where.filter((relation) => !conditions.includes(relation))
   const key = [...clientSchema.partitionKey, ...clientSchema.clustering]
   const selectors = new Map(definition.selectors)

@@ -17,7 +17,7 @@ import { acceptsSql, findTable } from "../terms/find-table.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
 import type { CompileContext, CompiledTerm, TermContext } from "../terms/term.ts"
 import { hintedWhere } from "../where/index-hints.ts"
-import { type FilterSource, compileCollectionFilters, compileFilter } from "../where/row-filter.ts"
+import type { FilterSource } from "../where/row-filter.ts"
 import { analyzingIndex, indexesFor } from "../where/select-index.ts"
 import { DISTINCT_WHERE, type WhereClause } from "../where/select-where.ts"
 import { withPredicates } from "../where/where-predicates.ts"
@@ -37,8 +37,8 @@ import { hasSqlOrder, isExtendedView } from "./sql-reads.ts"
 import { isSliceWithGaps } from "./view-exclusions.ts"
 import { withListedColumns, withWrappedGroups, withWrappedKeys } from "./wrapped-columns.ts"
 import { withSqlClock } from "./sql-clock.ts"
-import { compileLookup } from "./select-lookup.ts"
-import { equatesZeros, withEqualZeros } from "../where/equal-zeros.ts"
+import { compileFilters, compileLookup } from "./select-lookup.ts"
+import { equatesZeros, maySelectBothZeros } from "../where/equal-zeros.ts"
 
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
@@ -100,26 +100,7 @@ function planOf(select: SelectStatement, given: CompileContext): SelectPlan {
   const tested = selection.operands.slice(0, selection.operands.length - (sorting?.keys.length ?? 0))
   const { distinct } = statement
   const aggregates = selection.aggregates.length > 0
-  const filterColumns = [
-    ...new Set([
-      ...where.filters.flatMap(({ columns }) => columns),
-      ...where.conditions.map(({ column }) => column),
-      ...(where.predicate?.columns ?? []),
-    ]),
-  ]
-  const slots = new Map(filterColumns.map((column, slot) => [column, slot]))
-  const slotOf = (column: ColumnSchema): number => slots.get(column) as number
-  const filters = [
-    ...where.filters.map((filter) =>
-      compileFilter(
-        equatesZeros(table, context.semantics) ? withEqualZeros(filter) : filter,
-        slotOf,
-        analyzingIndex(indexed, filter),
-      ),
-    ),
-    ...compileCollectionFilters(where.conditions, slotOf, (condition) => analyzingIndex(indexed, condition)),
-    ...(where.predicate === null ? [] : [where.predicate.filter(slotOf)]),
-  ]
+  const { filterColumns, filters } = compileFilters(clauses, context)
   const query = { table, selection, filterColumns, distinct, sizes: context.functions.sizes ?? DEFAULT_SIZES }
   return new SelectPlan(
     {
@@ -180,7 +161,9 @@ function compileInOrder(
   if (!maySort || !isOrdered || query.orderBy.some(({ ann }) => ann !== null))
     return compileClauses(query, context, mayFilter, null)
   const table = shownTable(findTable(query.table, context))
-  const stored = inStoredOrder(query, table)
+  const hasTwoRuns =
+    equatesZeros(table, context.semantics) && query.where.some((each) => maySelectBothZeros(table, each))
+  const stored = hasTwoRuns && query.perPartitionLimit === null ? null : inStoredOrder(query, table)
   const clauses = stored === null ? null : unlessInvalid(() => compileClauses(stored, context, mayFilter, null))
   if (clauses !== null) return clauses
   const { statement, sorting } = sortedQuery(query, table, context)

@@ -1,18 +1,28 @@
 // Keys and filters put -0.0 before 0.0, but in SQL they are equal. A restriction on a new view under 'sql' therefore names
-// both zeros, or takes the one as its bound that includes or excludes both.
+// both zeros, or takes the one as its bound that includes or excludes both. The rows beyond a tuple with a zero are
+// not adjacent, so its slice is widened, and a filter compares the whole tuple.
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import type { CqlType } from "../../data/cql-type.ts"
-import type { KeyRestriction, Restriction, Tuple } from "../expressions/select-restriction.ts"
+import { type KeyRestriction, type Restriction, type Tuple, columnNamed } from "../expressions/select-restriction.ts"
 import type { ViewSemantics } from "../../data/view-descriptor.ts"
 import { WRAPPER_BYTES } from "../../data/wrapped-values.ts"
-import { isFloatingType, withZeroSign } from "../functions/sql/equal-keys.ts"
-import { isStampedView } from "../../data/view-semantics.ts"
+import { equalKeyOrder, isFloatingType, withZeroSign } from "../functions/sql/equal-keys.ts"
+import { hasCurrentPlan } from "../../data/view-semantics.ts"
+import { compareValues } from "../../data/types/type-operations.ts"
+import { type FilterSource, compileFilter } from "./row-filter.ts"
+import type { Relation } from "../language/ast-relations.ts"
+import { columnsTestedBy } from "../terms/expression-tree.ts"
+import { InvalidRequestError } from "../errors.ts"
+
+type Slice = Extract<Restriction, { kind: "slice" }>
 
 const NEGATIVE = 0x80
+/** Each zero doubles the number of keys that a tuple stands for. */
+const MAX_ZEROS = 8
 
 /** `semantics` are those of the query. */
 export function equatesZeros(table: TableSchema, semantics: ViewSemantics | undefined): boolean {
-  return semantics === "sql" && isStampedView(table)
+  return semantics === "sql" && hasCurrentPlan(table.descriptor)
 }
 
 export function hasZeros({ type }: ColumnSchema): boolean {
@@ -27,21 +37,17 @@ export function withEqualZeros<Given extends Restriction>(given: Given): Given |
   const restriction: Restriction = given
   const { columns } = restriction
   if (restriction.kind === "like" || !columns.some(hasZeros)) return given
-  const signed = (tuple: Tuple, sign: 0 | typeof NEGATIVE): Tuple =>
-    tuple.map((value, at) => zeroOf(columns[at] as ColumnSchema, value, sign))
+  const forms = (tuple: Tuple): Tuple[] => formsOf(columns, tuple)
   if (restriction.kind === "slice") {
-    const [lower = null, upper = null] = [restriction.lower, restriction.upper].map(
-      (limit, at): typeof limit =>
-        limit && {
-          ...limit,
-          tuple: (...args) => signed(limit.tuple(...args), limit.inclusive === (at === 0) ? NEGATIVE : 0),
-        },
-    )
-    return { ...restriction, lower, upper }
-  }
-  const forms = (tuple: Tuple): Tuple[] => {
-    const [negative, positive] = [signed(tuple, NEGATIVE), signed(tuple, 0)]
-    return negative.every((value, at) => value.equals(positive[at] as Buffer)) ? [positive] : [negative, positive]
+    const isWidened = needsTupleFilter(restriction)
+    const [lower = null, upper = null] = [restriction.lower, restriction.upper].map((limit, side): typeof limit => {
+      if (limit === null) return null
+      const inclusive = limit.inclusive || isWidened
+      const sign = inclusive === (side === 0) ? NEGATIVE : 0
+      return { ...limit, inclusive, tuple: (...args) => signed(columns, upToZero(columns, limit.tuple(...args)), sign) }
+    })
+    const { excluded } = restriction
+    return { ...restriction, lower, upper, excluded: excluded && ((...args) => excluded(...args).flatMap(forms)) }
   }
   return {
     ...restriction,
@@ -49,6 +55,53 @@ export function withEqualZeros<Given extends Restriction>(given: Given): Given |
     tuples: (...args) =>
       (restriction.kind === "eq" ? [restriction.tuple(...args)] : restriction.tuples(...args)).flatMap(forms),
   }
+}
+
+/** Whether `withEqualZeros` widens the restriction. */
+export function needsTupleFilter(restriction: Restriction): restriction is Slice {
+  const { kind, columns } = restriction
+  return kind === "slice" && columns.length > 1 && columns.some(({ type }) => isFloatingType(type))
+}
+
+export function tupleFilter(slice: Slice, slotOf: (column: ColumnSchema) => number): FilterSource {
+  return compileFilter(slice, slotOf, null, (type) =>
+    isFloatingType(type) ? equalKeyOrder(type, compareValues(type)) : compareValues(type),
+  )
+}
+
+/** Whether an equality on the key may select two runs of rows, which are then in no common order. */
+export function maySelectBothZeros(table: TableSchema, relation: Relation): boolean {
+  if ((relation.kind !== "comparison" && relation.kind !== "tupleComparison") || relation.operator !== "=") return false
+  if (relation.value.kind === "constant" && Math.fround(Number(relation.value.text)) !== 0) return false
+  return columnsTestedBy(relation)
+    .map((name) => columnNamed(table, name))
+    .some(({ kind, type }) => kind !== "regular" && isFloatingType(type))
+}
+
+function formsOf(columns: readonly ColumnSchema[], tuple: Tuple): Tuple[] {
+  const zeros = zerosIn(columns, tuple)
+  if (zeros.length > MAX_ZEROS)
+    throw new InvalidRequestError(
+      `A tuple cannot have more than ${MAX_ZEROS} floating-point zeros: compare its columns separately`,
+    )
+  return zeros.reduce(
+    (forms, at) => forms.flatMap((form) => [form.with(at, withZeroSign(form[at] as Buffer, NEGATIVE)), form]),
+    [signed(columns, tuple, 0)],
+  )
+}
+
+function upToZero(columns: readonly ColumnSchema[], tuple: Tuple): Tuple {
+  return tuple.slice(0, (zerosIn(columns, tuple)[0] ?? tuple.length) + 1)
+}
+
+/** Returns the positions of the values that have two stored forms. */
+function zerosIn(columns: readonly ColumnSchema[], tuple: Tuple): number[] {
+  const negative = signed(columns, tuple, NEGATIVE)
+  return signed(columns, tuple, 0).flatMap((value, at) => (value.equals(negative[at] as Buffer) ? [] : at))
+}
+
+function signed(columns: readonly ColumnSchema[], tuple: Tuple, sign: 0 | typeof NEGATIVE): Tuple {
+  return tuple.map((value, at) => zeroOf(columns[at] as ColumnSchema, value, sign))
 }
 
 /** A wrapper holds only the positive zero. */

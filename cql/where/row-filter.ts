@@ -40,6 +40,7 @@ export function compileFilter(
   restriction: Restriction,
   slotOf: (column: ColumnSchema) => number,
   analyzer: IndexSchema | null = null,
+  orderOf: (type: ColumnSchema["type"]) => ValueComparator = compareValues,
 ): FilterSource {
   if (analyzer !== null && restriction.kind === "eq")
     return compileAnalyzed(restriction, slotOf(analyzer.column), analyzer)
@@ -55,7 +56,7 @@ export function compileFilter(
   }
   const operands = restriction.columns.map((column): Operand => ({
     slot: slotOf(column),
-    compare: compareValues(column.type),
+    compare: orderOf(column.type),
   }))
   switch (restriction.kind) {
     case "eq":

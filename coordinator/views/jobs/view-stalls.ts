@@ -11,7 +11,7 @@ import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { isStuck } from "../stages/stage-failures.ts"
 import { Broadcast } from "../state/broadcast.ts"
 import type { ReportDeps } from "./node-reports.ts"
-import { WRAPPED_SUM, wrappedSums } from "../../../cql/functions/wrapped-sums.ts"
+import { wrappedSums } from "../../../cql/functions/wrapped-sums.ts"
 
 const CHECK_MS = 5000
 /** A node's report outlasts two lost messages, but not the node. */
@@ -24,6 +24,8 @@ interface StallReport {
   readonly node: number
   /** By the id of a stored view or result table. */
   readonly causes: Readonly<Record<TableId, string>>
+  /** The result tables that store a wrapped sum. Absent before release 0.6.0. */
+  readonly wrapped?: readonly TableId[]
 }
 
 export class ViewStalls {
@@ -52,15 +54,22 @@ export class ViewStalls {
 
   /** Returns what holds back the view or a view below it, or null. */
   of(view: TableSchema): string | null {
-    if ((this.#reports.size === 0 && wrappedSums() === 0) || !isWatched(view)) return null
+    if (this.#reports.size === 0 || !isWatched(view)) return null
     const { schema, nodes } = this.#deps.metadata.current()
-    const chain = chainOf(schema, view)
-    for (const { id } of chain)
+    for (const { id } of chainOf(schema, view))
       for (const { node, causes } of this.#reports.values())
         if (id in causes && nodes.has(node)) return `${nodes.get(node)?.listenAddress} ${causes[id]}`
-    // This node's own stages need not wait for the next check.
-    const wraps = chain.some(({ id }) => this.#deps.stages.of(id)?.pages.hasWrappedSum === true)
-    return wraps ? `${nodes.get(this.#deps.self)?.listenAddress} ${WRAPPED_SUM}` : null
+    return null
+  }
+
+  /** Whether a stage below the view stores a wrapped sum. This node's own stages need not wait for the next check. */
+  hasWrappedSum(view: TableSchema): boolean {
+    if ((this.#reports.size === 0 && wrappedSums() === 0) || !isWatched(view)) return false
+    const { metadata, stages } = this.#deps
+    const reported = [...this.#reports.values()].flatMap(({ wrapped = [] }) => wrapped)
+    return chainOf(metadata.current().schema, view).some(
+      ({ id }) => reported.includes(id) || stages.of(id)?.pages.hasWrappedSum === true,
+    )
   }
 
   #check(): void {
@@ -68,8 +77,14 @@ export class ViewStalls {
     const { schema } = metadata.current()
     const nowMs = clock.monotonicMs()
     const causes: Record<TableId, string> = {}
+    const wrapped: TableId[] = []
     const behindSinceMs = new Map<TableId, number>()
     for (const table of new Set(watchedViews(schema).flatMap((view) => chainOf(schema, view)))) {
+      const pages = this.#deps.stages.of(table.id)?.pages
+      if (pages?.hasWrappedSum === true) {
+        wrapped.push(table.id)
+        pages.recheckWrappedSums()
+      }
       const cause = isResult(table) ? this.#causeInStage(table) : this.#causeInView(table)
       if (cause === null) continue
       const sinceMs = this.#behindSinceMs.get(table.id) ?? nowMs
@@ -78,21 +93,20 @@ export class ViewStalls {
     }
     this.#behindSinceMs = behindSinceMs
     this.#version = views.lastVersion
-    const hasNews = this.#reports.has(self) || Object.keys(causes).length > 0
-    if (hasNews && supports(metadata, "viewReports")) void this.#broadcast.ask({ node: self, causes })
-    this.#keep({ node: self, causes })
+    const report = { node: self, causes, wrapped }
+    const hasNews = this.#reports.has(self) || !isEmpty(report)
+    if (hasNews && supports(metadata, "viewReports")) void this.#broadcast.ask(report)
+    this.#keep(report)
     for (const { node, atMs } of this.#reports.values()) if (nowMs - atMs > REPORT_TTL_MS) this.#reports.delete(node)
   }
 
   #causeInStage({ id }: TableSchema): string | null {
     const stage = this.#deps.stages.of(id)
     if (stage === undefined) return null
-    const { failure, isComplete, marks, pages } = stage
+    const { failure, isComplete, marks } = stage
     if (!isComplete && marks.oldestAgeMs >= STALLED_MS) return "cannot update a stage (its data is damaged)"
     if (failure !== null && isStuck(failure)) return `cannot update a stage (${failure.text})`
-    if (!pages.hasWrappedSum) return null
-    pages.recheckWrappedSums()
-    return WRAPPED_SUM
+    return null
   }
 
   /** A replica that is down serves no reads, so the updates for it do not count. */
@@ -108,10 +122,14 @@ export class ViewStalls {
   }
 
   #keep(report: StallReport): null {
-    if (Object.keys(report.causes).length === 0) this.#reports.delete(report.node)
+    if (isEmpty(report)) this.#reports.delete(report.node)
     else this.#reports.set(report.node, { ...report, atMs: this.#deps.clock.monotonicMs() })
     return null
   }
+}
+
+function isEmpty({ causes, wrapped = [] }: StallReport): boolean {
+  return Object.keys(causes).length + wrapped.length === 0
 }
 
 /** Drivers log every warning, and applications that were written for Cassandra's views do not expect this one. */

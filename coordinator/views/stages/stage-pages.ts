@@ -30,6 +30,7 @@ const MUTATION_BYTES = 64 << 10
 /** Yielding only saves work, so an update that has stalled holds up the others for no longer than this. */
 const MAX_YIELD_MS = 2000
 const YIELD_POLL_MS = 10
+const RECHECK_PAUSE_MS = 10
 
 /** The differences that an update did not leave to another, and the end of the part that it covered. */
 export interface Update extends Comparison {
@@ -92,9 +93,11 @@ export class StagePages {
   recheckWrappedSums(): void {
     const { self, clock } = this.#deps
     this.#wrapped
-      .recheck((extent, tracker) =>
-        this.rows.computed({ extent, nodes: [self], nowMs: msOf(clock.nowMicros()) }, tracker),
-      )
+      .recheck(async (extent, tracker) => {
+        const { end } = await this.rows.computed({ extent, nodes: [self], nowMs: msOf(clock.nowMicros()) }, tracker)
+        await clock.sleep(RECHECK_PAUSE_MS)
+        return this.rest(extent, end)
+      })
       .catch((error: unknown) => this.failed(error))
   }
 

@@ -2,8 +2,11 @@
 // enough for a warning (jobs/view-stalls.ts). They are kept in memory, and a full scan finds them again.
 import type { ChangeTracker } from "./stage-rows.ts"
 import type { Extent } from "../../../cql/select/stage-select.ts"
+import { FULL_RANGE } from "../../../data/token.ts"
 
+/** More extents than this are replaced by the whole ring. */
 const MAX_EXTENTS = 64
+const EVERYTHING: Extent = { target: { kind: "range", range: FULL_RANGE }, slices: null, after: null }
 
 export class WrappedExtents {
   readonly #extents = new Map<string, Extent>()
@@ -14,22 +17,33 @@ export class WrappedExtents {
   }
 
   add(extent: Extent): void {
-    if (this.#extents.size < MAX_EXTENTS) this.#extents.set(JSON.stringify(extent), extent)
+    this.#keep(extent)
+    if (this.#extents.size <= MAX_EXTENTS) return
+    this.#extents.clear()
+    this.#keep(EVERYTHING)
   }
 
-  /** Forgets extents until it finds one that still wraps. */
-  async recheck(compute: (extent: Extent, tracker: ChangeTracker) => Promise<unknown>): Promise<void> {
+  /** Forgets extents until it finds one that still wraps. `compute` reads one page, and returns what remains. */
+  async recheck(compute: (extent: Extent, tracker: ChangeTracker) => Promise<readonly Extent[]>): Promise<void> {
     if (this.#isChecking) return
     this.#isChecking = true
     try {
       for (const [name, extent] of this.#extents) {
         let wraps = false
-        await compute(extent, { wraps: () => void (wraps = true) })
+        const rest = await compute(extent, { wraps: () => void (wraps = true) })
         if (wraps) return
+        if (this.#extents.get(name) !== extent) continue
         this.#extents.delete(name)
+        for (const each of rest) this.#keep(each)
       }
     } finally {
       this.#isChecking = false
     }
+  }
+
+  /** Keeps a copy, by which `recheck` notices an extent that was added again while it was read. */
+  #keep({ target, slices, after }: Extent): void {
+    const copy = { target, slices, after }
+    this.#extents.set(JSON.stringify(copy), copy)
   }
 }

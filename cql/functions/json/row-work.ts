@@ -7,7 +7,7 @@ import type { JsonForm } from "../../../data/cql-type.ts"
 import { ResultTooLargeError } from "../../errors.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import type { ViewSemantics } from "../../../data/view-descriptor.ts"
-import { isStampedView } from "../../../data/view-semantics.ts"
+import { hasCurrentPlan, isTolerant } from "../../../data/view-semantics.ts"
 import { sqlError } from "../sql/errors.ts"
 
 /** The semantics decide the error. Null is for the views of earlier releases, which have no limit. */
@@ -27,13 +27,17 @@ export const MAX_ROW_STEPS = 4_000_000
 const MAX_DOCUMENTS = 16
 const TOO_MUCH = `the JSON expressions of one row cannot take more than ${MAX_ROW_STEPS} steps`
 
+/** Fails a read under 'cql'. A stage then reads again with `toleratesRowWork`. */
+export class RowWorkError extends ResultTooLargeError {}
+
 let depth = 0
 let steps = 0
 let limit: WorkLimit = null
 let documents: KnownDocument[] = []
 
 export function workLimitOf(table: TableSchema): WorkLimit {
-  return isStampedView(table) ? table.semantics : null
+  if (!hasCurrentPlan(table.descriptor)) return null
+  return isTolerant(table) ? "sql" : table.semantics
 }
 
 /** Starts a row, or a part of the current one. The caller must call `endRowWork`, and must not yield before that. */
@@ -49,10 +53,27 @@ export function endRowWork(): void {
   if (documents.length > 0) documents = []
 }
 
+/** Runs work that involves other rows, such as a comparison. It uses neither the current row's steps nor its documents. */
+export function outsideRowWork<Result>(work: () => Result): Result {
+  if (depth === 0) return work()
+  const row = { depth, steps, limit, documents }
+  depth = 0
+  limit = null
+  documents = []
+  try {
+    return work()
+  } finally {
+    depth = row.depth
+    steps = row.steps
+    limit = row.limit
+    documents = row.documents
+  }
+}
+
 /** Called before the work. Under 'cql' an ordinary failure would be a null that depends on the other selected columns. */
 export function spendSteps(count: number): void {
   if (limit === null || (steps += count) <= MAX_ROW_STEPS) return
-  throw limit === "sql" ? sqlError("program_limit_exceeded", TOO_MUCH) : new ResultTooLargeError(TOO_MUCH)
+  throw limit === "sql" ? sqlError("program_limit_exceeded", TOO_MUCH) : new RowWorkError(TOO_MUCH)
 }
 
 /** Returns the row's document that `matches`, which is created if there is none. The largest documents are kept. */

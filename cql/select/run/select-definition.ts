@@ -22,6 +22,8 @@ import type { SourcePlan } from "./row-source.ts"
 export interface Grouping {
   readonly clusteringColumns: number
   readonly last: ((value: Buffer) => Uint8Array | null) | null
+  /** The key columns in which -0.0 would start a group of its own, although it equals 0.0. */
+  readonly signed: readonly ColumnSchema[]
 }
 
 /** Conditions on a group's computed values, such as HAVING. */

@@ -23,6 +23,7 @@ import type { AggregateResult } from "./view-aggregates.ts"
 import { checkRowBytes } from "../../expressions/result-size.ts"
 import { beginRowWork, endRowWork, workLimitOf } from "../../functions/json/row-work.ts"
 import { wrappedSums } from "../../functions/wrapped-sums.ts"
+import { NegativeZeroCheck } from "./negative-zero-check.ts"
 
 const NO_PREFIX = Buffer.alloc(0)
 const NO_CELLS: readonly Cell[] = []
@@ -93,6 +94,7 @@ export class Groups {
   readonly #columns: number
   readonly #last: Grouping["last"]
   readonly #reader: RowReader
+  readonly #zeros: NegativeZeroCheck | null
   readonly #first: FirstRow
   /** True if a group's first row in clustering order is needed, and is read last because the read is reversed. */
   readonly #keepsLast: boolean
@@ -132,6 +134,8 @@ export class Groups {
     this.#last = grouping?.last ?? null
     this.#sortColumns = sort === null ? sortColumns : Math.max(sort.mergedColumns, this.#columns)
     this.#reader = new RowReader(table, selection.fetched, selection.needsCells)
+    this.#zeros =
+      grouping === null || grouping.signed.length === 0 ? null : new NegativeZeroCheck(table, grouping.signed)
     this.#first = new FirstRow(selection.fetched.length)
     this.#states = selection.aggregates.map((call) => call.function.newState(reversed))
     this.#results = [...this.#states]
@@ -165,6 +169,7 @@ export class Groups {
     const start = clusteringStart(from)
     const end = clusteringEnd(bytes, from)
     if (this.#columns >= 0 && !this.#continues(bytes, start, end)) {
+      this.#zeros?.check(this.#key, bytes, from)
       if (this.#open && !this.#close()) return false
       if (!this.#begin(prefixOf(bytes, start, this.#columns))) return true
       if (this.#sortColumns > 0) this.#sortPrefix = prefixOf(bytes, start, this.#sortColumns)

@@ -16,6 +16,7 @@ import type { Expression, Scope } from "../../expressions/select-expression.ts"
 import { writeRow } from "./select-output.ts"
 import { type SortPlan, isRecord, writeRecord } from "./sort-records.ts"
 import { SortedList } from "./sorted-list.ts"
+import { outsideRowWork } from "../../functions/json/row-work.ts"
 
 /** What an entry counts besides its bytes. It exceeds the entry's size, so as to bound the number of entries too. */
 const ENTRY_BYTES = 256
@@ -77,14 +78,18 @@ export class SortedPage {
     const out = this.#buffer
     const from = out.length
     writeRecord(this.#plan, scope, { rank: this.#ranks.get(key) ?? tokenOf(key), key, clustering }, out)
-    if ((this.#cutoff !== undefined && this.#compare(from, this.#cutoff.from) >= 0) || !this.#isAfterCursor(from)) {
+    if (
+      outsideRowWork(
+        () => (this.#cutoff !== undefined && this.#compare(from, this.#cutoff.from) >= 0) || !this.#isAfterCursor(from),
+      )
+    ) {
       out.length = from
       return
     }
     const rowFrom = out.length
     const error = this.#writeRow(scope)
     const entry = { from, rowFrom, to: out.length, error }
-    if (this.#entries.add(entry, this.#plan.isDistinct)) this.#bytes += bytesOf(entry)
+    if (outsideRowWork(() => this.#entries.add(entry, this.#plan.isDistinct))) this.#bytes += bytesOf(entry)
     else out.length = from
     this.#trim()
   }

@@ -29,6 +29,7 @@ import type { CompileContext } from "../../terms/term.ts"
 import { bareColumns, hasAggregate, havingOf, isViewFunctionCall } from "./select-having.ts"
 import { type SummarizedSide, findSummarizedSide } from "./summarized-side.ts"
 import { hasTotals } from "../../../data/view-totals.ts"
+import { isTolerant } from "../../../data/view-semantics.ts"
 
 export interface Group {
   readonly token: Token
@@ -189,7 +190,7 @@ export function collectsRows(node: Selectable): boolean {
 export function hasPartialAggregates(view: TableSchema): boolean {
   if (hasTotals(view)) return true
   // The replicas cache no placeholders.
-  if (view.view?.toleratesFailures === true) return false
+  if (isTolerant(view)) return false
   // Each group has one row, so reading it is just as fast.
   if (groupDepth(view) === view.clustering.length) return false
   // With conditions on two collections, two hidden versions of an entry can merge into a visible one, which
@@ -232,8 +233,7 @@ export function hasBareColumns(view: TableSchema): boolean {
 
 /** Returns null unless the view has groups of a join, which the cached aggregates of one side can supply. */
 export function summarizedSide(view: TableSchema, schema: Schema): SummarizedSide | null {
-  if (view.view?.groups === undefined || view.view.join === undefined || view.view.toleratesFailures === true)
-    return null
+  if (view.view?.groups === undefined || view.view.join === undefined || isTolerant(view)) return null
   const { selectors, having } = groupsDefinition(view)
   const found = findSummarizedSide(view, [...selectors.values(), ...having.map(({ operand }) => operand)], schema)
   return found !== null && hasPartialAggregates(found.table) ? found : null

@@ -1,12 +1,21 @@
-import type { KeyspaceDescriptor, TableId } from "../../../data/schema.ts"
+import type { KeyspaceDescriptor, TableDescriptor, TableId } from "../../../data/schema.ts"
 import type { FunctionContext } from "../../functions/context.ts"
+import { hasCurrentPlan } from "../../../data/view-semantics.ts"
 
-/** Records the compiler's feature level in the tables that it has added, whose ids begin at `firstId`. */
+/**
+ * Records the compiler's feature level in the tables that it has added, whose ids begin at `firstId`. `origin` is the view
+ * that they copy or index, whose rows they must keep.
+ */
 export function withStamps(
   keyspace: KeyspaceDescriptor,
   firstId: TableId,
   { featureLevel }: FunctionContext,
+  origin?: TableDescriptor,
 ): KeyspaceDescriptor {
   if (featureLevel === undefined) return keyspace
-  return { ...keyspace, tables: keyspace.tables.map((each) => (each.id < firstId ? each : { ...each, featureLevel })) }
+  const plan = origin === undefined || hasCurrentPlan(origin) ? {} : { hasEarlierPlan: true as const }
+  return {
+    ...keyspace,
+    tables: keyspace.tables.map((each) => (each.id < firstId ? each : { ...each, featureLevel, ...plan })),
+  }
 }
