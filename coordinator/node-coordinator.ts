@@ -342,12 +342,16 @@ export class NodeCoordinator implements Coordinator {
     return this.#paxos.read(command, CONSISTENCY.all, sink)
   }
 
-  /** Whether a write or logged batch of the table has yet to reach its consistency level. */
+  /**
+   * Whether a write or logged batch of the table has yet to reach its consistency level. A write that includes other
+   * tables counts until each replica has it or has a hint, because a conversion does not repair those.
+   */
   isWriting(table: TableId): boolean {
     let isFound = this.#batches.isCoordinating(table)
     this.#requests.visitAll((request) => {
-      if (request instanceof WriteRecord && request.completion !== null && !request.isDelivery)
-        isFound ||= tablesOf(request.mutation()).includes(table)
+      if (!(request instanceof WriteRecord) || request.isDelivery) return
+      const tables = tablesOf(request.mutation())
+      isFound ||= tables.includes(table) && (request.completion !== null || tables.some((id) => id !== table))
     }, "a search for writes in flight")
     return isFound
   }

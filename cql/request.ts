@@ -96,6 +96,8 @@ export interface ClientState {
   readonly mayWait?: boolean
   /** Set by a handler whose requests wait for changes. It is called when `mayWait` becomes false. */
   stopWaiting?: (() => void) | null
+  /** Calls `listener` once the server wants to close the connection. Returns a function that cancels this. */
+  onDrain?(listener: () => void): () => void
   /** Closes the connection at once, for fault injection. Requests in flight must still be answered. */
   disconnect?(): void
 }

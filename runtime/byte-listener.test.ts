@@ -1,6 +1,6 @@
 // One suite that runs against both the real client sockets and the simulated ones.
 import * as net from "node:net"
-import { afterEach, describe, expect, it } from "vitest"
+import { afterEach, describe, expect, it, vi } from "vitest"
 import type { ByteConnection, ByteHandlers, ByteListener } from "./byte-listener.ts"
 import { RealByteListener } from "./real/real-byte-listener.ts"
 import { Scheduler } from "./simulated/scheduler.ts"
@@ -267,4 +267,20 @@ describe("simulated byte listener", () => {
     expect(server.received).toBe("")
     expect(() => hub.connect("127.0.0.1", port, client)).toThrow("ECONNREFUSED")
   })
+})
+
+it("a real connection that has just answered sets no timeout for its peer's silence", async () => {
+  const subject = real()
+  const server = new Side()
+  const { port } = await subject.listener.listen("127.0.0.1", 0, (connection) => Object.assign(server, { connection }))
+  const client = subject.connect(port)
+  await subject.until(() => server.connection !== null)
+  const timeouts = vi.spyOn(net.Socket.prototype, "setTimeout")
+  stops.push(() => timeouts.mockRestore())
+  server.write("answer")
+  await subject.until(() => client.received === "answer")
+  const { sentBytes } = server.connection!
+  server.connection!.end()
+  await subject.listener.stop()
+  expect([timeouts.mock.calls.length, sentBytes]).toEqual([0, 6])
 })

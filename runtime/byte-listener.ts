@@ -20,6 +20,8 @@ export interface ByteConnection {
    * buffers can never be reused.
    */
   readonly hasSentAll?: boolean
+  /** The bytes that have left the process so far, if known. */
+  readonly sentBytes?: number
   /** `pause` and `resume` stop and restart the calls to `ByteHandlers.data`. */
   pause(): void
   resume(): void

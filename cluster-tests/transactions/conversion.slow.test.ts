@@ -2,12 +2,22 @@
 import { expect, test, vi } from "vitest"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { Bank, transaction } from "./bank.ts"
+import { closeBinary, openBinary, drainNode, stopNode } from "../../node/wiring/start-node.ts"
+import { DeferredMessages } from "./deferred-messages.ts"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { TestConnection, queryFrame, startupFrame } from "../../cql/protocol/client-side.ts"
 
 const CREATE = "CREATE TABLE ks.o (k int, c int, v int, PRIMARY KEY (k, c))"
 const ALTER = "ALTER TABLE ks.o WITH transactional_mode = 'full' AND comment = 'new'"
 
 function insert(k: number, v = 1): string {
   return `INSERT INTO ks.o (k, c, v) VALUES (${k}, 1, ${v})`
+}
+
+function connectAndSend({ cluster }: Bank, node: number, text: string): TestConnection {
+  const connection = new TestConnection(cluster.node(node).parts.protocol.accept)
+  connection.send(startupFrame(), queryFrame(text))
+  return connection
 }
 
 function ahead({ cluster }: Bank, seconds: number): string {
@@ -37,11 +47,13 @@ test("a refusal names its cause, and changes nothing", async () => {
   expect(await bank.ask(1, ALTER)).toMatch("requires every node to be upgraded")
   outdated.mockRestore()
 
-  const altering = bank.send(1, ALTER)
+  const altering = Promise.all([1, 1, 2].map((node) => bank.send(node, ALTER)))
   await cluster.simulation.run(() => cluster.table("ks", "o").descriptor.fence?.isSealed === true)
   bank.drop(VERB.conversionStep, [3])
   expect(await bank.ask(2, insert(1))).toMatch("are paused")
-  expect(await cluster.wait(altering)).toMatch("would pause for over 10 s")
+  const causes = (await cluster.wait(altering)).map((text) => /pause for over 10 s|another attempt/.exec(text)?.[0])
+  expect(new Set(causes)).toEqual(new Set(["pause for over 10 s", "another attempt"]))
+  expect(causes[1]).toBe(causes[0])
   expect(await bank.ask(2, insert(1))).toBe("")
   cluster.kill(3)
   await cluster.simulation.run(() => !cluster.node(1).parts.heartbeats.isAlive(3))
@@ -67,4 +79,61 @@ test("writes wait for two ALTERs at once, and follow earlier deletions and a pen
   expect(await bank.ask(3, transaction("SELECT v FROM ks.o WHERE k IN (1, 2, 3);"))).toBe("10; 100; 1")
   await bank.prepare("WAIT FOR VIEW ks.sums")
   expect(await bank.serial("SELECT total FROM ks.sums WHERE c = 1")).toBe("111")
+})
+
+test.each(["nothing", "backup", "stop"])("the client disconnects, and then: %s", async (event) => {
+  const bank = await Bank.start()
+  const { cluster } = bank
+  const { parts } = cluster.node(1)
+  const table = () => cluster.node(2).parts.metadata.current().schema.table("ks", "o")!.descriptor
+  await bank.prepare(CREATE)
+  const client = connectAndSend(bank, 1, ALTER)
+  await cluster.simulation.run(() => table().fence !== undefined)
+  const restore = bank.drop(VERB.conversionStep, [3])
+  client.disconnect()
+  await cluster.sleep(100)
+  restore()
+  parts.protocol.hold(event === "backup")
+  if (event === "stop") await cluster.wait(stopNode(parts))
+  else await cluster.simulation.run(() => !parts.protocol.hasRequests)
+  const { fence, transactionalMode } = parts.metadata.current().schema.table("ks", "o")!.descriptor
+  expect([fence, transactionalMode]).toEqual([undefined, event === "nothing" ? "full" : undefined])
+})
+
+test("a replica that missed a write of two tables gets the other table's part", async () => {
+  const bank = await Bank.start()
+  const { cluster } = bank
+  await bank.prepare(CREATE, CREATE.replace("ks.o", "ks.p"))
+  cluster.node(1).parts.hints.isEnabled = true
+  new DeferredMessages(cluster).defer(1, [VERB.write], 50)
+  const batch = `BEGIN UNLOGGED BATCH ${insert(1)}; ${insert(1).replace("ks.o", "ks.p")}; APPLY BATCH`
+  expect([await bank.ask(1, batch, CONSISTENCY.one), await bank.ask(1, ALTER)]).toEqual(["", ""])
+  await cluster.sleep(15_000)
+  expect(await bank.ask(3, "SELECT v FROM ks.p WHERE k = 1", CONSISTENCY.one)).toBe("1")
+})
+
+test("the statement warns if local consistency levels stop working", async () => {
+  const bank = await Bank.start([], { configure: () => ({ dialect: "cassandra-6", tokensPerNode: 2 }) })
+  await bank.prepare(CREATE)
+  const { warnings } = await bank.cluster.wait(bank.cluster.client(1).query(ALTER))
+  expect(warnings.join()).toMatch("LOCAL_QUORUM")
+})
+
+test("closing the client port ends the waits for views, and can be undone at once", async () => {
+  const bank = await Bank.start(["by_a AS SELECT * FROM ks.t PRIMARY KEY (a, k)"])
+  const { cluster } = bank
+  for (const [index, close] of [closeBinary, drainNode, stopNode].entries()) {
+    const { parts } = cluster.node(index + 1)
+    for (const name of ["waitFor", "begin"] as const)
+      vi.spyOn(parts.viewJobs, name).mockReturnValue(new Promise<never>(() => undefined))
+    const waits = ["WAIT FOR", "REPAIR MATERIALIZED"].map((verb) =>
+      connectAndSend(bank, index + 1, `${verb} VIEW ks.by_a`),
+    )
+    await cluster.sleep(500)
+    const closing = close(parts)
+    expect(parts.isBinaryOpen).toBe(false)
+    await cluster.wait(Promise.all([closing, close === closeBinary && openBinary(parts)]))
+    for (const wait of waits) expect(wait.takeBytes().toString()).toMatch("is closing the connection")
+    expect(parts.isBinaryOpen).toBe(close === closeBinary)
+  }
 })

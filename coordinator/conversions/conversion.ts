@@ -3,7 +3,6 @@
 //
 // INVARIANT: that change is proposed only while the sealed fence stands under which the replicas were made equal.
 import { InvalidRequestError } from "../../cql/errors.ts"
-import type { ClientState } from "../../cql/request.ts"
 import type { Epoch, SchemaDescriptor, TableId, TableSchema } from "../../data/schema.ts"
 import { changedDescriptors, withEditedTables } from "../../data/schema-changes.ts"
 import { MIN_GRACE_SECONDS, isTransactional } from "../../data/transactional.ts"
@@ -19,12 +18,17 @@ import { ABANDONED_MS, type StepCalls, type StepRequest } from "./step-calls.ts"
 const POLL_MS = 20
 /** Each preparation handles the writes that arrived during the one before. A short one predicts a short pause. */
 const SHORT_PREPARATION_MS = 500
+const OTHER_FAILED = "another attempt has just failed: try again"
 
 /** What the conversions of one node share. */
 export interface ConversionParts {
   readonly deps: ConversionDeps
   readonly calls: StepCalls
   readonly fences: Fences
+  /** The running conversions. Each resolves at its end, with the cause to report if its table is still ordinary. */
+  readonly runs: Map<TableId, Promise<string>>
+  /** False while the node waits for its clients' requests to end. */
+  isServing(): boolean
 }
 
 interface Pause {
@@ -36,14 +40,15 @@ interface Pause {
 
 export class Conversion {
   readonly #parts: ConversionParts
-  readonly #client: ClientState
+  readonly #ended = Promise.withResolvers<string>()
   readonly #id: number
   #pause: Pause | null = null
   #hasEnded = false
+  #table: TableId | null = null
+  #failure = OTHER_FAILED
 
-  constructor(parts: ConversionParts, client: ClientState) {
+  constructor(parts: ConversionParts) {
     this.#parts = parts
-    this.#client = client
     this.#id = parts.deps.random.uint32()
   }
 
@@ -53,16 +58,23 @@ export class Conversion {
    */
   async allows(snapshot: Snapshot, next: SchemaDescriptor): Promise<boolean> {
     const { metadata } = this.#parts.deps
+    const { runs } = this.#parts
     const table = convertedTable(snapshot, next)
     if (table === undefined) return true
     const name = `${table.keyspace}.${table.name}`
     requireFeature(metadata, "tableConversions", `Making ${name} transactional`, InvalidRequestError)
+    this.#table = table.id
     try {
       this.#checked(table.id, snapshot)
       if (this.#pause !== null) return true
+      // A repeated statement shares the outcome of the first, so that writes pause only once.
+      const running = runs.get(table.id)
+      if (running !== undefined && running !== this.#ended.promise) throw new ConversionError(await running)
+      runs.set(table.id, this.#ended.promise)
       await this.#run(table.id, name)
     } catch (error) {
       if (!(error instanceof ConversionError)) throw error
+      this.#failure = error.message
       // If another statement has dropped or converted the table, this one means something else now.
       const current = metadata.current().schema.tableById(table.id)
       if (current !== null && !isTransactional(current))
@@ -75,10 +87,20 @@ export class Conversion {
 
   /** Lifts the fence, unless the statement has replaced it. */
   async end(): Promise<void> {
-    const { fences, deps } = this.#parts
+    const { fences, deps, runs } = this.#parts
     this.#hasEnded = true
-    if (fences.own.delete(this.#id)) await fences.liftAbandoned()
+    try {
+      if (fences.own.delete(this.#id)) await fences.liftAbandoned()
+    } finally {
+      for (const [table, run] of runs) if (run === this.#ended.promise) runs.delete(table)
+      this.#ended.resolve(this.#failure)
+    }
     if (this.#pause !== null) deps.log(`ALTER TABLE paused the table's writes for ${Math.ceil(this.#pausedMs)} ms`)
+  }
+
+  /** After the statement has succeeded: the table that has become transactional, if any. */
+  get converted(): TableSchema | null {
+    return this.#table === null ? null : this.#parts.deps.metadata.current().schema.tableById(this.#table)
   }
 
   get #pausedMs(): number {
@@ -96,7 +118,10 @@ export class Conversion {
       previousMs = tookMs
     }
     this.#parts.fences.own.add(this.#id)
-    while (!(await this.#setFence(table, false))) await clock.sleep(POLL_MS)
+    if (!(await this.#setFence(table, false))) {
+      while (this.#checked(table, metadata.current()).descriptor.fence !== undefined) await clock.sleep(POLL_MS)
+      throw new ConversionError(OTHER_FAILED)
+    }
     this.#pause = { begunMs: clock.monotonicMs(), ringEpoch: metadata.current().ringEpoch, processes: new Map() }
     await this.#onAllNodes(table, "drain")
     await this.#onAllNodes(table, "settle")
@@ -163,8 +188,7 @@ export class Conversion {
 
   #interruption({ descriptor }: TableSchema, { ringEpoch }: Snapshot): string | null {
     // The work continues for a client that has disconnected, whose driver may just have timed out.
-    const isAwaitedByNode = this.#client.mayWait === false && this.#client.acceptsResponses
-    if (isAwaitedByNode || this.#parts.calls.isStopped) return "its coordinator is stopping or taking a backup"
+    if (!this.#parts.isServing()) return "its coordinator is stopping or taking a backup"
     if (this.#pause === null) return null
     if (descriptor.fence?.id !== this.#id) return "a node lost contact with the coordinator: try again"
     return ringEpoch === this.#pause.ringEpoch ? null : "token ranges have moved: try again"

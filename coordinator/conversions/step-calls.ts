@@ -61,10 +61,6 @@ export class StepCalls {
     deps.router.handle(VERB.conversionStep, (message) => this.#receive(message))
   }
 
-  get isStopped(): boolean {
-    return this.#isStopped
-  }
-
   stop(): void {
     this.#isStopped = true
   }

@@ -35,6 +35,7 @@ import { rootsOf } from "../../data/stages.ts"
 import { definerNeeds } from "../../cql/schema/definer-needs.ts"
 import { checkEarlySwitch } from "./early-switch.ts"
 import { Conversion, type ConversionParts } from "../conversions/conversion.ts"
+import { type LevelDeps, localLevelWarnings } from "./transaction-levels.ts"
 
 export interface SchemaExecutionDeps {
   readonly metadata: ClusterMetadata
@@ -69,7 +70,7 @@ const RETRY_MS = 20
  * column must shadow all earlier writes to it.
  */
 export async function executeSchema(
-  deps: SchemaExecutionDeps,
+  deps: SchemaExecutionDeps & LevelDeps,
   plan: SchemaPlan,
   timestamps: WriteTimestamps,
   reply: Reply,
@@ -80,7 +81,7 @@ export async function executeSchema(
   const isNewest = await metadata.catchUpToLatest()
   const startedMs = clock.monotonicMs()
   let event = null as SchemaOutcome["event"]
-  const conversion = new Conversion(deps.conversions, reply.client)
+  const conversion = new Conversion(deps.conversions)
   const epoch = await proposeDerived(deps, async () => {
     for (;;) {
       const attemptAt = { nowMicros: timestamps.nextMicros(), isNewest }
@@ -104,6 +105,8 @@ export async function executeSchema(
   })
     .finally(() => conversion.end())
     .catch(throwAsRequestError)
+  const { converted } = conversion
+  for (const warning of converted ? localLevelWarnings(converted.keyspace, deps) : []) addWarning(reply, warning)
   if (epoch === null || event === null) {
     if (!isNewest) addWarning(reply, "This node could not fetch the newest schema: its local schema needs no change")
     return reply.void()

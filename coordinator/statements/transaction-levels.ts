@@ -8,8 +8,12 @@ import { isSynchronous } from "../../data/view-maintenance.ts"
 import type { Source } from "../transactions/transaction.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"
-import { transactionsName } from "../../data/dialect.ts"
-import type { ExecutorDeps } from "./executor-deps.ts"
+import { type Dialect, transactionsName } from "../../data/dialect.ts"
+
+export interface LevelDeps {
+  readonly metadata: ClusterMetadata
+  readonly dialect: Dialect
+}
 
 const READ_LEVELS: readonly Consistency[] = [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all, CONSISTENCY.serial]
 const WRITE_LEVELS: readonly Consistency[] = [CONSISTENCY.any, ...READ_LEVELS]
@@ -47,7 +51,7 @@ export function transactionLevel(
   level: Consistency,
   purpose: "read" | "write/commit",
   keyspace: string,
-  { metadata, dialect }: Pick<ExecutorDeps, "metadata" | "dialect">,
+  { metadata, dialect }: LevelDeps,
 ): Consistency {
   const supported = purpose === "read" ? READ_LEVELS : WRITE_LEVELS
   if (supported.includes(level)) return level === CONSISTENCY.all && purpose !== "read" ? level : CONSISTENCY.quorum
@@ -57,6 +61,13 @@ export function transactionLevel(
   throw new InvalidRequestError(
     `ConsistencyLevel ${consistencyName(level)} is unsupported with ${transactionsName(dialect)} for ${purpose}${reason}, supported are [${supported.map(consistencyName).join(", ")}]`,
   )
+}
+
+/** The warning for a table that has become transactional, if its clients may now be refused. */
+export function localLevelWarnings(keyspace: string, { metadata, dialect }: LevelDeps): string[] {
+  if (!dialect.followsAccord && dataCenterCount(metadata.current(), keyspace) <= 1) return []
+  const levels = DATA_CENTER_LEVELS.map(consistencyName).join(", ")
+  return [`The table's writes and transactional reads now fail at ${levels}: change its clients to QUORUM and SERIAL`]
 }
 
 function dataCenterCount(snapshot: Snapshot, keyspace: string): number {

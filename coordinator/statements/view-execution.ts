@@ -9,6 +9,7 @@ import { JOB_RESULT } from "../../cql/views/stored/job-plan.ts"
 import { type JobStatus, isOpen } from "../views/jobs/job-status.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { asRequestError } from "./schema-execution.ts"
+import { untilDrain } from "./until-drain.ts"
 
 const CHAIN_TIMEOUT_MS = 2000
 
@@ -27,7 +28,8 @@ export async function executeViewJob(
     plan.buildsVersion
       ? jobs.rebuild(view, timeoutMs, settings.rowsPerSecond)
       : jobs.outcome(await jobs.begin(view, { ...settings, kind: action, ...(scope && { scope }) }), timeoutMs)
-  const job = await run().catch((error: unknown) => Promise.reject(asRequestError(error)))
+  const running = run().catch((error: unknown) => Promise.reject(asRequestError(error)))
+  const job = await untilDrain(deps.clock, reply.client, running)
   if (!plan.buildsVersion && view.view?.isStaged === true && job.state === "done" && !job.dry_run) {
     // Repairs of the views below a stage reach this view as ordinary updates.
     await jobs.waitFor(view, Math.min(timeoutMs, CHAIN_TIMEOUT_MS)).catch((error: unknown) => {

@@ -6,6 +6,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { hasPlainEntries, isAtomicView } from "../../data/atomic-views.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { waitWithRepair } from "./repairing-wait.ts"
+import { untilDrain } from "./until-drain.ts"
 
 const CONCURRENT_VIEWS = 16
 
@@ -22,9 +23,8 @@ export async function executeWait(
     for (let view = queue.shift(); view !== undefined; view = queue.shift()) await waitFor(deps, plan, view, deadlineMs)
   }
   // In sequence, a view's repair skips the ranges that the one before it has covered.
-  await Promise.all(Array.from({ length: plan.repairsBase ? 1 : CONCURRENT_VIEWS }, work)).finally(() =>
-    queue.splice(0),
-  )
+  const waits = Promise.all(Array.from({ length: plan.repairsBase ? 1 : CONCURRENT_VIEWS }, work))
+  await untilDrain(deps.clock, reply.client, waits).finally(() => queue.splice(0))
   reply.void()
 }
 

@@ -27,10 +27,23 @@ export class ClientSession implements ClientState {
 
   /** Null if the connection is not encrypted. */
   readonly encryption: Encryption | null
+  /** Null once the connection is draining. */
+  #drainListeners: Set<() => void> | null = new Set()
 
   constructor(remote: string, encryption: Encryption | null) {
     this.remote = remote
     this.encryption = encryption
+  }
+
+  onDrain(listener: () => void): () => void {
+    if (this.#drainListeners === null) listener()
+    else this.#drainListeners.add(listener)
+    return () => this.#drainListeners?.delete(listener)
+  }
+
+  startDrain(): void {
+    for (const listener of this.#drainListeners ?? []) listener()
+    this.#drainListeners = null
   }
 
   start(version: number, options: ReadonlyMap<string, string>, ready: boolean): void {

@@ -13,6 +13,7 @@ export class ResponseBacklog {
   /** The bytes written to the socket since the client stopped reading. */
   #unsentBytes = 0
   #reservedBytes = 0
+  #sentBytesSeen = 0
 
   constructor(server: ConnectionResources) {
     this.#server = server
@@ -23,6 +24,13 @@ export class ResponseBacklog {
   }
   get isOverLimit(): boolean {
     return this.#unsentBytes > this.#server.maxUnsentBytes
+  }
+
+  /** Whether there is a backlog, and the socket's count of sent bytes has grown since the last call. */
+  hasShrunk(sentBytes: number): boolean {
+    const hasSent = sentBytes > this.#sentBytesSeen
+    this.#sentBytesSeen = sentBytes
+    return hasSent && this.isSocketFull
   }
 
   /** Throws OverloadedError if there is no room for a response of this size. */

@@ -313,13 +313,18 @@ describe("back pressure", () => {
     },
   )
 
-  test("a client with unread responses is not idle", () => {
+  test("a client with unread responses is idle only if it reads nothing", () => {
     const { server, start } = setup()
     const client = start()
     client.writable = false
     client.send(queryFrame("q"))
-    for (let call = 0; call < 3; call++) server.closeIdle(1)
+    for (let call = 0; call < 3; call++) {
+      Object.assign(client, { sentBytes: call + 1 })
+      server.closeIdle(1)
+    }
     expect([client.ended, client.destroyed]).toEqual([false, false])
+    server.closeIdle(1)
+    expect(client.ended).toBe(true)
   })
 
   test("large responses are rejected when too many bytes are unsent, on one connection or in total", () => {

@@ -142,9 +142,9 @@ export class ServerConnection
   get version(): number {
     return this.session.version
   }
-  /** Whether a request is running, or its response has not left yet. */
-  get isBusy(): boolean {
-    return this.#inFlight > 0 || (this.backlog.isSocketFull && this.session.ready)
+  /** Whether a request is running, or the client has read some of its backlog since the last call. */
+  pollBusy(): boolean {
+    return this.#inFlight > 0 || (this.session.ready && this.backlog.hasShrunk(this.#connection.sentBytes ?? 0))
   }
   /** True if authentication is required and the client has not yet logged in. */
   get isUnauthenticated(): boolean {
@@ -222,6 +222,7 @@ export class ServerConnection
   /** Stops reading requests, and closes the connection once the in-flight ones have completed. */
   startDrain(): void {
     this.#draining = true
+    this.session.startDrain()
     // A client that has not logged in has executed nothing, and must not make the node wait for it.
     if (this.isUnauthenticated && this.#fatalError === null) this.#abort()
     this.#input.close()

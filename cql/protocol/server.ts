@@ -97,6 +97,8 @@ export interface ProtocolServer {
   suspend(isSuspended: boolean): void
   /** True if any request is in flight. */
   readonly hasRequests: boolean
+  /** False while all connections are held or are being closed, for which requests should end promptly. */
+  readonly isServing: boolean
   /** Rejects new connections from now on. */
   stopAccepting(): void
   /**
@@ -178,8 +180,7 @@ class Server implements ProtocolServer {
       this.#context,
     )
     this.#connections.add(accepted)
-    const isOpen = this.#isAccepting && !this.#isSuspended && this.#closing === null
-    if (!this.#hasRoom(addressOf(connection.remote)) || !isOpen) connection.destroy()
+    if (!this.#hasRoom(addressOf(connection.remote)) || !this.#isOpen) connection.destroy()
     else if (this.#isHeld) accepted.hold(true)
     return accepted
   }
@@ -207,7 +208,7 @@ class Server implements ProtocolServer {
   closeIdle(idleCalls = Infinity): void {
     for (const connection of this.#connections) {
       const requests = connection.session.ready ? connection.session.requestCount : -1
-      if (requests !== connection.requestsSeen || connection.isBusy) connection.silentCalls = 0
+      if (connection.pollBusy() || requests !== connection.requestsSeen) connection.silentCalls = 0
       connection.requestsSeen = requests
       if (++connection.silentCalls > (connection.isUnauthenticated ? MAX_SILENT_CALLS : idleCalls))
         connection.startDrain()
@@ -237,6 +238,12 @@ class Server implements ProtocolServer {
   }
   get hasRequests(): boolean {
     return this.#context.totalBytes > 0
+  }
+  get isServing(): boolean {
+    return this.#isOpen && !this.#isHeld
+  }
+  get #isOpen(): boolean {
+    return this.#isAccepting && !this.#isSuspended && this.#closing === null
   }
   stopAccepting(): void {
     this.#isAccepting = false

@@ -59,6 +59,7 @@ function controlsOf(parts: NodeParts): NodeControls {
     isBinaryOpen: () => parts.isBinaryOpen,
     isGossipActive: () => parts.heartbeats.isSending,
     openBinary: async () => {
+      await parts.binaryClosing
       // Without this check, a node that is draining or whose disk has failed would accept clients again.
       if (!parts.isReady)
         throw new OperationError("The node cannot serve clients: it is starting or stopping, or its disk has failed")

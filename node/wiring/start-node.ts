@@ -25,6 +25,7 @@ import { resultWithin } from "../../runtime/clock.ts"
 
 const PEERS_WAIT_MS = 2000
 const LAST_RESPONSES_MS = 10_000
+const LIFT_FENCES_MS = 3000
 /**
  * How long startup waits for the default superuser, without which no client can log in. The wait is bounded because
  * creating the role needs a majority, whose other nodes may be started only after this one is ready.
@@ -51,7 +52,10 @@ export async function startNode(parts: NodeParts): Promise<void> {
   }
   metadata.subscribe((snapshot, before) => snapshotChanged(parts, snapshot, before))
   setPeers(parts, metadata.current())
-  const watch = new StaleDataWatch(parts, { open: () => openBinary(parts), close: () => closeBinary(parts) })
+  const watch = new StaleDataWatch(parts, {
+    open: () => openBinary(parts),
+    close: () => resultWithin(ports.clock, LAST_RESPONSES_MS, closeBinary(parts), undefined),
+  })
   parts.staleDataWatch = watch
   const hasMoved = await watch.checkFormerAddress()
   const asking = watch.askAll()
@@ -110,6 +114,11 @@ export async function startNode(parts: NodeParts): Promise<void> {
 /** Opens the client (native protocol) port, and warns about insecure settings. */
 export async function openBinary(parts: NodeParts): Promise<void> {
   const { ports, config, log, protocol } = parts
+  if (parts.binaryClosing) {
+    await parts.binaryClosing
+    if (parts.isStopped || parts.isDrained || parts.failures.stoppedBy !== null || parts.admission.rejection !== null)
+      throw new Error("The node has stopped serving clients")
+  }
   if (parts.isBinaryOpen) return
   const nativeAddress = config.nativeAddress ?? config.address
   if (parts.logins === null && !isLoopback(nativeAddress))
@@ -153,11 +162,15 @@ export async function openBinary(parts: NodeParts): Promise<void> {
 
 /** Closes the client port and all client connections. The node continues to serve as a replica. */
 export async function closeBinary(parts: NodeParts): Promise<void> {
-  if (!parts.isBinaryOpen) return
-  parts.log.info("Stop listening for CQL clients")
-  await parts.protocol.closeAll()
-  parts.isBinaryOpen = false
-  await parts.ports.listener.stop()
+  if (parts.isBinaryOpen) {
+    parts.log.info("Stop listening for CQL clients")
+    parts.isBinaryOpen = false
+    parts.binaryClosing = parts.protocol
+      .closeAll()
+      .then(() => parts.ports.listener.stop())
+      .finally(() => (parts.binaryClosing = null))
+  }
+  await parts.binaryClosing
 }
 
 /** Has every view compared with its table, as soon as all replicas are up. */
@@ -365,7 +378,11 @@ export async function stopNode(parts: NodeParts): Promise<void> {
   parts.isBinaryOpen = false
   parts.isStopped = true
   await parts.protocol.drain()
-  await ports.listener.stop()
+  // A client that is slow to close must not delay the sync of the commit log.
+  const disconnected = ports.listener.stop()
+  // The drain does not wait for a conversion whose client has disconnected.
+  const { runs } = parts.conversions
+  if (runs.size > 0) await resultWithin(ports.clock, LIFT_FENCES_MS, Promise.all(runs.values()), null)
   parts.executor.stop()
   parts.transactions.stop()
   parts.conversions.fences.stop()
@@ -398,6 +415,7 @@ export async function stopNode(parts: NodeParts): Promise<void> {
   await parts.viewCheckpoint.save()
   await Promise.all([ports.jobs.stop(), ports.passwordJobs.stop()])
   ports.audit?.close()
+  await disconnected
   parts.lock.release()
   log.info("DRAINED")
 }

@@ -58,6 +58,8 @@ export interface NodeParts extends Base, ClusterParts, StorageParts, RequestPart
   /** Whether the node is ready to serve clients. An operator may still have closed the client port (`isBinaryOpen`). */
   isReady: boolean
   isBinaryOpen: boolean
+  /** Set while closeBinary waits for the last responses. */
+  binaryClosing?: Promise<void> | null
   isStopped: boolean
   /** Set by drainNode. */
   isDrained: boolean

@@ -99,7 +99,8 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     random: random.child("transactions"),
     reportBug: bugs.report,
   })
-  const conversions = wireConversions(base, cluster, storage, { coordinator, repairs })
+  const isServing = (): boolean => protocol.isServing
+  const conversions = wireConversions(base, cluster, storage, { coordinator, repairs }, isServing)
   const parts = { coordinator, transactions, conversions, repairs, storage, viewParts, functions, logins }
   const executor = wireExecutor(base, cluster, parts)
   const { handler, protocol } = wireProtocol(base, cluster, { executor, coordinator, store, functions, logins })
@@ -125,6 +126,7 @@ function wireConversions(
   { self, router, metadata }: ClusterParts,
   { local: store, hints }: StorageParts,
   parts: Pick<RequestParts, "coordinator" | "repairs">,
+  isServing: () => boolean,
 ): ConversionParts {
   const logs = { reportBug: bugs.report, log: (line: string) => log.info(line) }
   const deps = {
@@ -139,7 +141,7 @@ function wireConversions(
     sizes,
     random: random.child("conversions"),
   }
-  return { deps, calls: new StepCalls(deps), fences: new Fences(deps) }
+  return { deps, calls: new StepCalls(deps), fences: new Fences(deps), runs: new Map(), isServing }
 }
 
 function repairingParts(

@@ -10,9 +10,11 @@ import type { ByteConnection, ByteHandlers, ByteListener, Encryption } from "../
 import type { TlsFiles } from "./tls-files.ts"
 import { canonicalAddress, formatEndpoint } from "../endpoint.ts"
 
-/** How long a connection that was ended waits for its peer to read and close, and for a silent peer once all is sent. */
+/** How long a connection that was ended waits for its peer to read and close. */
 const MAX_LINGER_MS = 20_000
+/** The wait for a silent peer that has been sent nothing for RECENT_MS. */
 const LINGER_MS = 1000
+const RECENT_MS = 10_000
 const TLS_HANDSHAKE = 0x16
 /** The timeout for a client's first byte (if TLS is optional) and for the TLS handshake. */
 const HANDSHAKE_MS = 10_000
@@ -23,6 +25,13 @@ export interface TlsOptions {
   readonly isOptional: boolean
   /** Whether client certificates are never requested, verified if presented, or required. */
   readonly clientCertificates: "none" | "optional" | "required"
+}
+
+/** The undocumented handle of a socket. That of a TLS socket has the TCP handle as its parent. */
+interface Handle {
+  readonly _parent?: Handle
+  readonly bytesWritten: number
+  readonly writeQueueSize: number
 }
 
 export class RealByteListener implements ByteListener {
@@ -116,6 +125,7 @@ class RealByteConnection implements ByteConnection {
   readonly #socket: Socket
   readonly #isPlain: boolean
   #isEnded = false
+  #lastSentMs = -Infinity
 
   constructor(socket: Socket) {
     this.#socket = socket
@@ -134,6 +144,7 @@ class RealByteConnection implements ByteConnection {
       if (!this.#isEnded) handlers.data(bytes)
     })
     socket.on("drain", () => {
+      this.#lastSentMs = performance.now()
       if (!this.#isEnded) handlers.drain()
     })
     // Errors such as a reset by the peer need no handling, because `close` follows.
@@ -145,6 +156,7 @@ class RealByteConnection implements ByteConnection {
   }
 
   write(bytes: Uint8Array): boolean {
+    this.#lastSentMs = performance.now()
     return this.#isEnded ? true : this.#socket.write(bytes)
   }
   get encryption(): Encryption | null {
@@ -155,6 +167,12 @@ class RealByteConnection implements ByteConnection {
     // Node.js immediately writes as much as the kernel accepts, and `writableLength` counts the remainder. A TLS socket
     // may keep using the buffer for longer.
     return this.#isPlain && this.#socket.writableLength === 0
+  }
+  get sentBytes(): number {
+    // `writableLength` falls only when a whole batch of writes has left, which may be the entire backlog.
+    const { _handle: handle } = this.#socket as { _handle?: Handle | null }
+    const tcp = handle?._parent ?? handle
+    return tcp ? tcp.bytesWritten - tcp.writeQueueSize : 0
   }
   pause(): void {
     this.#socket.pause()
@@ -170,7 +188,10 @@ class RealByteConnection implements ByteConnection {
     // Closing a socket that has unread bytes resets the connection, and the peer loses the data it has not read yet. So
     // read and discard the peer's bytes until it closes too.
     socket.resume()
-    socket.end(() => socket.setTimeout(LINGER_MS, () => socket.destroy()))
+    // Recent responses may still be in the kernel's buffers, and a stalled peer's next heartbeat would cause that reset.
+    if (socket.writableLength === 0 && performance.now() - this.#lastSentMs > RECENT_MS)
+      socket.setTimeout(LINGER_MS, () => socket.destroy())
+    socket.end()
     const linger = setTimeout(() => socket.destroy(), MAX_LINGER_MS).unref()
     socket.once("close", () => clearTimeout(linger))
   }
