@@ -2,7 +2,7 @@ import { expect, test } from "vitest"
 import { belvedere } from "./command.ts"
 import { sampled } from "../tiers/sample.ts"
 
-const SEEDS = sampled(4, 300)
+const SEEDS = sampled(8, 300)
 
 test(`${SEEDS} seeds over all workloads`, async () => {
   const { code, output } = await belvedere(`simulate --seeds ${SEEDS} --nodes 3..5 --faults 2`)
@@ -19,7 +19,7 @@ test.each([
   expect(output.match(/: ok/g)).toHaveLength(seeds)
 })
 
-test("the checker of transactions finds a planted bug", async () => {
+test.runIf(sampled(false, true))("the checker of transactions finds a planted bug", async () => {
   const { code, output } = await belvedere("simulate --workload transactions --nodes 3 --seeds 100", "no-view-intents")
   expect([code, output]).toEqual([1, expect.stringContaining("not strictly serializable")])
 })

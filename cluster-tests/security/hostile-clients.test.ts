@@ -135,7 +135,7 @@ test("idle connections are closed; heartbeats keep one open", async () => {
   for (const connection of connections) connection.send(startupFrame(), authResponseFrame(Buffer.from("\0u\0own")))
   for (const isIdleClosed of [false, true, true]) {
     await cluster.sleep(9000)
-    expect(connections.map(({ destroyed }) => destroyed)).toEqual([isIdleClosed, false])
+    expect(connections.map(({ ended }) => ended)).toEqual([isIdleClosed, false])
     connections[1]!.send(optionsFrame())
   }
 })
