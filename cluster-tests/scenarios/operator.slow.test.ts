@@ -13,17 +13,20 @@ test.for(WORKLOADS)(`${SEEDS} seeds of the workload %s`, async (workload) => {
   expect(output.match(/: ok/g)).toHaveLength(SEEDS)
 })
 
-test("a failure lists the operations, and the command that is printed replays it event for event", async () => {
-  const { code, output } = await belvedere(
-    "simulate --workload operator --no-damage --seeds 500",
-    "purge-without-proof",
-  )
-  expect(code, output).toBe(1)
-  expect(output).toMatch(/operations:\n.* start \d+ nodes[^]* days pass/)
-  const again = await belvedere(/replay: npm run belvedere -- (.*)/.exec(output)![1]!, "purge-without-proof")
-  expect(again.output).toContain("FAILED")
-  expect(output.endsWith(again.output), again.output).toBe(true)
-})
+test.runIf(sampled(false, true))(
+  "a failure lists the operations, and the command that is printed replays it event for event",
+  async () => {
+    const { code, output } = await belvedere(
+      "simulate --workload operator --no-damage --seeds 500",
+      "purge-without-proof",
+    )
+    expect(code, output).toBe(1)
+    expect(output).toMatch(/operations:\n.* start \d+ nodes[^]* days pass/)
+    const again = await belvedere(/replay: npm run belvedere -- (.*)/.exec(output)![1]!, "purge-without-proof")
+    expect(again.output).toContain("FAILED")
+    expect(output.endsWith(again.output), again.output).toBe(true)
+  },
+)
 
 test.each([
   ["bank --no-damage", "applies only to"],

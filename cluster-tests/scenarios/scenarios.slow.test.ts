@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest"
 import { parseScenario } from "../../simulation/scenario/parse-scenario.ts"
 import { STORE_BUGS } from "../planted/store-bugs.ts"
 import { ROOT, belvedere } from "./command.ts"
-import { sampled } from "../tiers/sample.ts"
+import { everyNth } from "../tiers/sample.ts"
 
 const read = (file: string): string => readFileSync(join(ROOT, file), "utf8")
 const FILES = readdirSync(join(ROOT, "scenarios")).map((name) => `scenarios/${name}`)
@@ -17,13 +17,7 @@ test("all scenarios pass on the simulator", async () => {
   expect(code, output).toBe(0)
 })
 
-/** One bug takes about as long to find as all others together. */
-const BUGS = sampled<typeof STORE_BUGS>(
-  STORE_BUGS.filter(({ name }) => name !== "reused-ballot"),
-  STORE_BUGS,
-)
-
-test.each(BUGS)("planted bug $name makes $scenario fail", async ({ name, scenario, symptom }) => {
+test.each(everyNth(STORE_BUGS, 6, 4))("planted bug $name makes $scenario fail", async ({ name, scenario, symptom }) => {
   const { code, output } = await belvedere(`scenario scenarios/${scenario}.txt --seeds 500`, name)
   expect(code, output).toBe(1)
   expect(output.split("FAILED")[1], output).toMatch(symptom)

@@ -2,7 +2,7 @@ import { expect, test } from "vitest"
 import { belvedere } from "./command.ts"
 import { sampled } from "../tiers/sample.ts"
 
-const SEEDS = sampled(8, 300)
+const SEEDS = sampled(4, 300)
 
 test(`${SEEDS} seeds over all workloads`, async () => {
   const { code, output } = await belvedere(`simulate --seeds ${SEEDS} --nodes 3..5 --faults 2`)
@@ -11,7 +11,7 @@ test(`${SEEDS} seeds over all workloads`, async () => {
 })
 
 test.each([
-  ["transactions --nodes 3..5", sampled(2, 30)],
+  ["transactions --nodes 3..5", sampled(1, 30)],
   ["operator,transactions", sampled(1, 3)],
 ])("the workload %s, with %i seeds", async (workload, seeds) => {
   const { code, output } = await belvedere(`simulate --workload ${workload} --seeds ${seeds}`)

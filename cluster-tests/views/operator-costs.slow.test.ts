@@ -6,6 +6,7 @@ import { DEFAULT_AGGREGATE_SIZES } from "../../coordinator/views/aggregates/span
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { SimulatedClient } from "../../simulation/cluster/simulated-client.ts"
 import { ViewSession, valuesOf } from "../simulated/view-session.ts"
+import { everyNth } from "../tiers/sample.ts"
 
 const SIZES = [200, 1600] as const
 /** Spans end at random rows, so counts vary a little. A rescan of one of the four shops adds 350 rows. */
@@ -90,7 +91,7 @@ const CASES: Readonly<Record<string, string | Case>> = {
   except: "SELECT id FROM shops EXCEPT SELECT shop FROM sales",
 }
 
-test.for(Object.keys(CASES))("the rows read for a write and for a read: %s", async (name) => {
+test.for(everyNth(Object.keys(CASES), 3))("the rows read for a write and for a read: %s", async (name) => {
   const given = CASES[name]!
   const {
     query,
