@@ -269,7 +269,12 @@ describe("simulated byte listener", () => {
   })
 })
 
-it("a real connection that has just answered sets no timeout for its peer's silence", async () => {
+it.each([
+  [9000, 0],
+  [13_000, 1],
+])("a real connection that answered %i ms ago sets %i timeouts for its peer's silence", async (quietMs, count) => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] })
+  stops.push(() => vi.useRealTimers())
   const subject = real()
   const server = new Side()
   const { port } = await subject.listener.listen("127.0.0.1", 0, (connection) => Object.assign(server, { connection }))
@@ -279,8 +284,9 @@ it("a real connection that has just answered sets no timeout for its peer's sile
   stops.push(() => timeouts.mockRestore())
   server.write("answer")
   await subject.until(() => client.received === "answer")
+  vi.advanceTimersByTime(quietMs)
   const { sentBytes } = server.connection!
   server.connection!.end()
   await subject.listener.stop()
-  expect([timeouts.mock.calls.length, sentBytes]).toEqual([0, 6])
+  expect([timeouts.mock.calls.length, sentBytes]).toEqual([count, 6])
 })

@@ -78,6 +78,30 @@ describe("clients", () => {
     expect(connections).toHaveLength(1)
   })
 
+  test.for([false, true])("that read slowly show progress within one write (optional TLS: %s)", async (isOptional) => {
+    const { port, connections } = await serve({ isOptional })
+    const socket = connect({ port, host: "127.0.0.1", ca: readFileSync(certificates.authority) })
+    stops.unshift(() => socket.destroy())
+    await until("connected", () => connections.length > 0)
+    const [connection, totalBytes] = [connections[0]!, 64 << 20]
+    let [readBytes, wantedBytes] = [0, 0]
+    socket.on("data", ({ length }) => {
+      readBytes += length
+      if (readBytes >= wantedBytes) socket.pause()
+    })
+    expect(connection.write(Buffer.alloc(totalBytes))).toBe(false)
+    for (let step = 0; step < 2; step++) {
+      wantedBytes = connection.sentBytes! + 1
+      socket.resume()
+      await until("sending", () => connection.sentBytes! >= wantedBytes)
+      expect(connection.sentBytes).toBeLessThan(totalBytes)
+    }
+    wantedBytes = totalBytes
+    socket.resume()
+    await until("read", () => readBytes === totalBytes)
+    expect(connection.sentBytes).toBeGreaterThan(totalBytes)
+  })
+
   test("may connect with or without TLS when encryption is optional", async () => {
     const { port, connections } = await serve({ isOptional: true })
     expect(await roundTrip(port, null)).toBe("\x04hello")

@@ -15,6 +15,8 @@ const MAX_LINGER_MS = 20_000
 /** The wait for a silent peer that has been sent nothing for RECENT_MS. */
 const LINGER_MS = 1000
 const RECENT_MS = 10_000
+/** A timer measures that time in these steps, so that a write need not read the clock. */
+const TICK_MS = 2000
 const TLS_HANDSHAKE = 0x16
 /** The timeout for a client's first byte (if TLS is optional) and for the TLS handshake. */
 const HANDSHAKE_MS = 10_000
@@ -38,6 +40,7 @@ export class RealByteListener implements ByteListener {
   readonly #connections = new Set<RealByteConnection>()
   readonly #tls: TlsOptions | null
   #server: Server | null = null
+  #ticks: NodeJS.Timeout | undefined
 
   constructor(tls: TlsOptions | null = null) {
     this.#tls = tls
@@ -61,6 +64,9 @@ export class RealByteListener implements ByteListener {
       server.listen(port, address, 1024, () => {
         // A failed accept, for example for lack of file descriptors, must not end the process.
         server.off("error", reject).on("error", () => {})
+        this.#ticks = setInterval(() => {
+          for (const connection of this.#connections) connection.quietMs += TICK_MS
+        }, TICK_MS).unref()
         const bound = server.address()
         resolve({ port: typeof bound === "object" && bound !== null ? bound.port : port })
       })
@@ -70,6 +76,7 @@ export class RealByteListener implements ByteListener {
   stop(): Promise<void> {
     const server = this.#server
     this.#server = null
+    clearInterval(this.#ticks)
     if (server === null) return Promise.resolve()
     const closed = new Promise<void>((resolve) => {
       server.close(() => resolve())
@@ -122,10 +129,11 @@ function listenerWithTls(
 
 class RealByteConnection implements ByteConnection {
   readonly remote: string
+  /** The time since it last sent anything, to within TICK_MS. */
+  quietMs = Infinity
   readonly #socket: Socket
   readonly #isPlain: boolean
   #isEnded = false
-  #lastSentMs = -Infinity
 
   constructor(socket: Socket) {
     this.#socket = socket
@@ -144,7 +152,7 @@ class RealByteConnection implements ByteConnection {
       if (!this.#isEnded) handlers.data(bytes)
     })
     socket.on("drain", () => {
-      this.#lastSentMs = performance.now()
+      this.quietMs = 0
       if (!this.#isEnded) handlers.drain()
     })
     // Errors such as a reset by the peer need no handling, because `close` follows.
@@ -156,7 +164,7 @@ class RealByteConnection implements ByteConnection {
   }
 
   write(bytes: Uint8Array): boolean {
-    this.#lastSentMs = performance.now()
+    this.quietMs = 0
     return this.#isEnded ? true : this.#socket.write(bytes)
   }
   get encryption(): Encryption | null {
@@ -189,8 +197,7 @@ class RealByteConnection implements ByteConnection {
     // read and discard the peer's bytes until it closes too.
     socket.resume()
     // Recent responses may still be in the kernel's buffers, and a stalled peer's next heartbeat would cause that reset.
-    if (socket.writableLength === 0 && performance.now() - this.#lastSentMs > RECENT_MS)
-      socket.setTimeout(LINGER_MS, () => socket.destroy())
+    if (socket.writableLength === 0 && this.quietMs > RECENT_MS) socket.setTimeout(LINGER_MS, () => socket.destroy())
     socket.end()
     const linger = setTimeout(() => socket.destroy(), MAX_LINGER_MS).unref()
     socket.once("close", () => clearTimeout(linger))
