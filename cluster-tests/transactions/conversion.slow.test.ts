@@ -6,6 +6,7 @@ import { closeBinary, openBinary, drainNode, stopNode } from "../../node/wiring/
 import { DeferredMessages } from "./deferred-messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { TestConnection, queryFrame, startupFrame } from "../../cql/protocol/client-side.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 
 const CREATE = "CREATE TABLE ks.o (k int, c int, v int, PRIMARY KEY (k, c))"
 const ALTER = "ALTER TABLE ks.o WITH transactional_mode = 'full' AND comment = 'new'"
@@ -136,4 +137,38 @@ test("closing the client port ends the waits for views, and can be undone at onc
     for (const wait of waits) expect(wait.takeBytes().toString()).toMatch("is closing the connection")
     expect(parts.isBinaryOpen).toBe(close === closeBinary)
   }
+})
+
+test("a read whose repair arrives after the seal starts again", async () => {
+  const bank = await Bank.start()
+  const { cluster } = bank
+  await bank.prepare(CREATE)
+  const restore = bank.drop(VERB.write, [3])
+  await bank.prepare(insert(1))
+  await cluster.sleep(3000)
+  restore()
+  const deferred = new DeferredMessages(cluster)
+  deferred.defer(1, [VERB.readRepair], 50)
+  const read = bank.send(1, "SELECT v FROM ks.o WHERE k = 1", CONSISTENCY.all)
+  await cluster.sleep(50)
+  await bank.prepare(ALTER)
+  deferred.deliver()
+  expect(await cluster.wait(read)).toBe("1")
+})
+
+test("the check of a converted table's views compares only recent rows", async () => {
+  const bank = await Bank.start([], {
+    configure: () => ({
+      hasViewExtensions: true,
+      tokensPerNode: 2,
+      sizes: { ...DEFAULT_SIZES, repairBaselineFromBytes: 1 },
+    }),
+  })
+  const { repairs } = bank.cluster.node(1).parts
+  await bank.prepare(CREATE, insert(1), insert(2))
+  await bank.createView("sums REFRESH ON COMMIT AS SELECT c, sum(v) AS total FROM ks.o GROUP BY c")
+  const run = vi.spyOn(repairs, "run")
+  await bank.prepare(ALTER, "WAIT FOR VIEW ks.sums")
+  const later = run.mock.calls.filter(([{ table }]) => table.descriptor.transactionalMode !== undefined)
+  expect(new Set(later.map(([, , , writtenFrom]) => typeof writtenFrom))).toEqual(new Set(["bigint"]))
 })

@@ -77,7 +77,7 @@ test("a view of release 0.5.0 keeps its cost and its statements until a transact
   expect(await bank.ask(1, ON)).toContain("serial_scans of table ks.t requires every node to be upgraded")
   older.mockRestore()
   await bank.prepare("WAIT FOR VIEW ks.mixed")
-  const repair = vi.spyOn(cluster.node(1).parts.repairs, "run")
+  const repair = vi.spyOn(cluster.node(1).parts.repairs, "repair")
   await bank.prepare(alter(false), alter(true), "WAIT FOR VIEW ks.mixed")
   expect(repair).toHaveBeenCalled()
   expect([(await locksOf(bank, transfer(1))).length, level() < 10]).toEqual([2, true])
@@ -261,7 +261,7 @@ test("a lock that a transaction left after many aborts delays a scan no longer t
 
 test("a wait for a quorum does not need the check of a view with parts for transactions, which needs every node", async () => {
   const bank = await Bank.start()
-  vi.spyOn(bank.cluster.node(1).parts.repairs, "run").mockReturnValue(new Promise(() => {}))
+  vi.spyOn(bank.cluster.node(1).parts.repairs, "repair").mockReturnValue(new Promise(() => {}))
   for (const text of [
     `CREATE MATERIALIZED VIEW ks.${MIXED}`,
     "WAIT FOR VIEW ks.mixed USING CONSISTENCY QUORUM AND TIMEOUT 20s",

@@ -41,6 +41,7 @@ import type { PartitionRepair } from "./read-repair.ts"
 import type { ReadReplicas } from "./read-replicas.ts"
 import { readResponse } from "./response-reader.ts"
 import type { WritePath } from "../writes/write-path.ts"
+import { isSealedOut } from "../../data/write-fence.ts"
 
 export class ReadReconciler {
   readonly #deps: CoordinatorDeps
@@ -161,9 +162,21 @@ export class ReadReconciler {
         )
       }
       return merged
+    } catch (error) {
+      if (!(error instanceof ReadTimeoutError && (await this.#isSealedSince(command, epoch, error)))) throw error
     } finally {
       exchange.release()
     }
+    return this.#mergeAndRepair(command, replicas, consistency, trace)
+  }
+
+  /** Whether replicas refuse the repairs of a read at this epoch, because the table is becoming transactional. */
+  async #isSealedSince({ table }: ReadCommand, readEpoch: Epoch, refusal: RequestError): Promise<boolean> {
+    const { schema, epoch } = this.#view.snapshot()
+    // A replica may learn of the seal first, but every node knows the fence by then.
+    if (schema.tableById(table.id)?.descriptor.fence?.isSealed === false)
+      await caughtUpOr(this.#deps, epoch + 1, refusal)
+    return isSealedOut([table.id], readEpoch, this.#view.snapshot().schema)
   }
 
   /**

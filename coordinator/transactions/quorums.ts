@@ -23,7 +23,7 @@ export interface TransactionDeps {
   readonly metadata: ClusterMetadata
   readonly store: Pick<LocalStore, "read">
   readonly viewJobs: Pick<ViewJobs, "caughtUp" | "waits">
-  readonly repairs: Pick<Repairs, "run">
+  readonly repairs: Pick<Repairs, "repair">
   readonly clock: Clock
   readonly random: Random
   readonly reportBug: ReportBug

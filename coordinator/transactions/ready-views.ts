@@ -35,7 +35,7 @@ export class ReadyViews {
   readonly #preparing = new Set<string>()
   /** For the views that have passed step 3, the epoch of the range owners that were repaired. */
   readonly #repaired = new Map<string, number>()
-  /** For the views whose last repair failed. Each try aborts the keyspace's running attempts, and reads the whole table. */
+  /** For the views whose last repair failed. Each try aborts the keyspace's running attempts, and may read all rows. */
   readonly #retries = new Map<string, { readonly failures: number; readonly dueMs: number }>()
   #isStopped = false
 
@@ -119,8 +119,13 @@ export class ReadyViews {
     if (table === null || pieces.some(({ placement }) => placement.pending.length > 0)) return
     await drainKeyspace(quorums)
     try {
+      // A partial repair skips what earlier repairs have compared, such as those of a conversion, and flushes nothing.
       for (const { range, placement } of pieces)
-        if (placement.read.length > 1) await repairs.run({ table, range, replicas: placement.read }, false)
+        if (placement.read.length > 1)
+          await repairs.repair(
+            { table, range, replicas: placement.read, isPartial: true },
+            { isFull: false, isSlow: false },
+          )
       this.#repaired.set(keyOf(view), snapshot.ownersEpoch(view.keyspace))
       this.#retries.delete(keyOf(view))
     } catch (error) {
