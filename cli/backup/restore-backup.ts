@@ -27,6 +27,7 @@ import { type Part, omittedViewsWarning, withFilesOf } from "./restore-part.ts"
 import type { LoadState } from "../../node/admin/load-controls.ts"
 import { withLoad } from "../../data/table-loads.ts"
 import type { TableDescriptor, TableId } from "../../data/schema.ts"
+import { pendingDropsWarning } from "./pending-drops.ts"
 
 const POLL_MS = 100
 
@@ -108,6 +109,7 @@ export async function restoreTables(
   try {
     const rows = await loadRows({ ...state, tables: [...(state.tables ?? []), ...unmarked], admin, endpoints }, renamed)
     const { added, omitted } = await askNode(admin, part === null ? "restorerest" : "restorepartviews", factor, body)
+    process.stderr.write(pendingDropsWarning(schema, part))
     if (part === null) return { rows, views: immediateViews(manifest) }
     process.stderr.write(omittedViewsWarning(manifest, part, omitted as TableId[]))
     const views = immediateViews(manifest).filter(({ id }) => (added as TableId[]).includes(id))

@@ -1,8 +1,10 @@
 // What clients see while later statements change a pending replacement, and what a replacement must leave unchanged.
 import { expect, test } from "vitest"
-import { OverloadedError, UnpreparedError } from "../../cql/errors.ts"
+import { CONSISTENCY, OverloadedError, UnpreparedError } from "../../cql/errors.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 import { TableLoads } from "../../node/admin/table-loads.ts"
+import { withSameBindings } from "../../cql/lifecycle/same-bindings.ts"
+import { pendingDropsWarning } from "../../cli/backup/pending-drops.ts"
 
 const define = (name: string, query: string): string =>
   `CREATE OR REPLACE MATERIALIZED VIEW k.${name} AS SELECT ${query} WITH semantics = 'sql'`
@@ -29,6 +31,11 @@ test("the old version serves beside later statements, and cancelling says what g
   expect(await session.rows(READ)).toEqual([{ a: 0, s: 105 }])
   await expect(session.run("SELECT n FROM k.v")).rejects.toThrow(/^Undefined column name n.*WAIT FOR VIEW/)
   await expect(session.run("SELECT * FROM k.w")).rejects.toThrow(OverloadedError)
+  const { schema } = session.cluster.state
+  expect(pendingDropsWarning(schema, null)).toMatch(/:\nALTER TABLE k.t DROP b;\n$/)
+  const part = { keyspace: "k", table: "t", toKeyspace: "Other", toTable: "u", isMerge: false }
+  expect(pendingDropsWarning(schema, part)).toContain('ALTER TABLE "Other".u DROP b;')
+  expect(pendingDropsWarning(schema, { ...part, table: "x" })).toBe("")
   expect(await session.operate("cancel", { job: (await session.status())["replacement_job"] })).toEqual({
     undone: ["the new version of v, with its options", "the index i", "the drop of column b of t", "the new view w"],
   })
@@ -96,6 +103,45 @@ test("a replacement cannot make an atomic view asynchronous", async () => {
   const table = "CREATE TABLE k.x (p int PRIMARY KEY, a int) WITH transactional_mode = 'full'"
   const session = await start(1, table, `${view} AND synchronous_updates = true`)
   await expect(session.run(view)).rejects.toThrow("k.v must stay synchronous")
+})
+
+test("a serial read of a view on a pending version waits for the switch", async () => {
+  const atomic = (name: string, query: string): string => `${define(name, query)} AND synchronous_updates = true`
+  const session = await start(
+    2,
+    "ALTER TABLE k.t WITH transactional_mode = 'full' AND serial_scans = true",
+    atomic("v", "p, a FROM t"),
+  )
+  const feed = session.starve(2)
+  await session.run(atomic("v", "p, -a AS a FROM t"))
+  const job = (await session.status())["replacement_job"]
+  await session.operate("pause", { job })
+  await session.run(atomic("w", "p, a FROM v"))
+  feed()
+  await session.cluster.sleep(10_000)
+  const read = () => session.rows("SELECT a FROM k.w WHERE p = 1", { consistency: CONSISTENCY.serial })
+  await expect(read()).rejects.toThrow("the replacement that materialized view k.w needs")
+  await session.operate("resume", { job })
+  await session.run(WAIT)
+  expect(await read()).toEqual([{ a: -1 }])
+})
+
+test("a read that waits for a build reports that its view was dropped", async () => {
+  const session = await start(2)
+  session.starve(2)
+  await session.run(SUMS)
+  const read = session.send(READ).catch((error: Error) => error.message)
+  await session.run("DROP MATERIALIZED VIEW k.v")
+  expect(await session.cluster.wait(read)).toBe("table v does not exist")
+})
+
+test("a query whose old meaning is unknown is not carried over", async () => {
+  const session = await start(1, define("v", "p, b FROM t"))
+  const schema = () => session.cluster.node(1).metadata.current().schema
+  const before = schema()
+  for (const text of [define("v", "p FROM t"), WAIT]) await session.run(text)
+  const ambiguous = "SELECT t.p, b FROM t JOIN v ON v.p = t.p"
+  expect(() => withSameBindings(before.table("k", "v")!, ambiguous, before, schema())).toThrow("cannot be checked")
 })
 
 test("only the statements that bind a retyped column get another id, and not for the Node.js driver", async () => {

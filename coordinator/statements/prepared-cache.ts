@@ -25,7 +25,7 @@ export interface CachedStatement {
   resultMetadataId: string | null
   /** Set if clients may know this id with other bind variables or columns; see prepared-statements.ts. */
   definition: Definition | null
-  /** Set if only the Node.js driver may use this id; see there too. */
+  /** Set if the id does not reflect a changed bind type. Only the Node.js driver, which takes new types, may use it. */
   hasUntypedId?: boolean
   used: boolean
   /** The estimated memory use, from `sizeOf`. */

@@ -22,7 +22,7 @@ import type { ViewStalls } from "../views/jobs/view-stalls.ts"
 import { findKeyspace } from "../../cql/catalog/edit.ts"
 import { joinByBytes } from "../../cql/views/stored/rules.ts"
 import { chainOf } from "../cluster/view-chain.ts"
-import { shownFullName } from "../../data/logical-schema.ts"
+import { shownFullName, shownName } from "../../data/logical-schema.ts"
 import { SWITCH_WAIT_MS } from "./pending-versions.ts"
 import { WRAPPED_SUM } from "../../cql/functions/wrapped-sums.ts"
 
@@ -63,7 +63,7 @@ export class ViewReads {
 
   /**
    * Returns null if the view can be read now. Otherwise returns a promise, after which the caller must call this again.
-   * Throws InvalidRequestError for a serial consistency level.
+   * Throws InvalidRequestError for a serial consistency level or a dropped view.
    */
   admit(view: TableSchema, consistency: Consistency, deadlineMs: number = Infinity): Promise<void> | null {
     if (isSerial(consistency)) {
@@ -71,10 +71,11 @@ export class ViewReads {
         `${consistencyName(consistency)} consistency is not supported on materialized view ${view.keyspace}.${view.name}: read its base table`,
       )
     }
-    if (this.#metadata.current().schema.tableById(view.id) === null)
-      throw new OverloadedError(
-        `Materialized view ${shownFullName(view)} was replaced or dropped while the read waited for it`,
-      )
+    const { schema } = this.#metadata.current()
+    if (schema.tableById(view.id) === null)
+      throw schema.table(view.keyspace, shownName(view)) === null
+        ? new InvalidRequestError(`table ${shownName(view)} does not exist`)
+        : new OverloadedError(`Materialized view ${shownFullName(view)} changed while the read waited for it`)
     if (this.#caveatOf(view)?.state !== "building") return null
     const nowMs = this.#clock.monotonicMs()
     const untilMs =

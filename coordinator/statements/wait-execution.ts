@@ -37,7 +37,8 @@ async function waitFor(
   const { viewJobs, transactions, metadata, clock } = deps
   if (repairsBase) await waitWithRepair(deps, view, isQuorum, deadlineMs)
   else await viewJobs.waitFor(view, deadlineMs - clock.monotonicMs(), isQuorum)
-  // That check needs every node. A wait for a quorum has never included it for other views.
+  // Preparing a view for transactions needs every node, so a wait at QUORUM skips it. Views with plain entries are the
+  // exception: clients of earlier releases rely on reading them in a transaction after such a wait.
   if (isQuorum && !hasPlainEntries(view.descriptor)) return
   if (isAtomicView(view, metadata.current().schema) && !(await transactions.views.waitFor(view, deadlineMs))) {
     const message = `Materialized view ${view.keyspace}.${view.name} is built, but is still being checked for use in transactions`

@@ -13,6 +13,7 @@ import { isUnstored } from "../../data/view-totals.ts"
 
 /** A wait for stages ends this long before its transaction, so that the client gets its more exact error. */
 const MARGIN_MS = 1
+const POLL_MS = 50
 
 export interface PreparationParts {
   readonly deps: TransactionDeps
@@ -44,6 +45,14 @@ export class ReadPreparation {
       const needs = (this.needs = new ReadNeeds(deps.metadata.current(), sources))
       if (needs.isExtended)
         requireFeature(deps.metadata, "serialReads", "A serial read of this view", InvalidRequestError)
+      // Even if it is built, such a view would show a definition that its source does not have yet.
+      const filling = [...needs.views].find(({ descriptor }) => descriptor.isFilling)
+      if (filling !== undefined) {
+        this.awaited = `the replacement that materialized view ${shownFullName(filling)} needs`
+        if (deps.clock.monotonicMs() >= this.deadlineMs) return false
+        await deps.clock.sleep(POLL_MS)
+        continue
+      }
       for (const view of needs.views) {
         this.awaited = `materialized view ${shownFullName(view)} to be built and checked on all nodes`
         if (!(await views.waitFor(view, this.deadlineMs))) return false

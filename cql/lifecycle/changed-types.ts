@@ -38,7 +38,7 @@ export function typeWarnings(old: TableDescriptor, next: TableDescriptor): strin
   )
   if (changes.length === 0) return []
   return [
-    `The new version of ${old.name} changes the type of ${changes.join(" and of ")}: clients must prepare again the statements that bind such values`,
+    `The new version of ${old.name} changes the type of ${changes.join(" and of ")}: clients must prepare again the statements that bind such values, with the Java driver in a new session`,
   ]
 }
 

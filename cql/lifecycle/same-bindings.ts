@@ -20,11 +20,17 @@ export function withSameBindings(view: TableSchema, query: string, before: Schem
     const [old, current] = [namesOf(before.table(view.keyspace, name)), namesOf(after.table(view.keyspace, name))]
     return [...old, ...current].filter((column) => old.includes(column) !== current.includes(column))
   })
-  const old = changed.length === 0 ? null : bindingsOf(view, query, before, before)
-  if (old === null || bindingsOf(view, query, before, after) === old) return query
+  if (changed.length === 0) return query
+  const change = `the change of ${[...new Set(changed)].join(", ")}`
+  const old = bindingsOf(view, query, before, before)
+  if (old === null)
+    throw new InvalidRequestError(
+      `its query is no longer valid, so ${change} cannot be checked: replace that view first`,
+    )
+  if (bindingsOf(view, query, before, after) === old) return query
   const spelled = withNamesSpelledOut(query, changed, (text) => bindingsOf(view, text, before, before) === old)
   if ((bindingsOf(view, spelled, before, after) ?? old) === old) return spelled
-  throw new InvalidRequestError(`the change of ${[...new Set(changed)].join(", ")} gives its query another meaning`)
+  throw new InvalidRequestError(`${change} gives its query another meaning`)
 }
 
 /** Resolves the query in `schema`, except that views have their column names of `named`. Returns null if that fails. */

@@ -1,7 +1,7 @@
 // A statement runs on a keyspace whose pending replacements are switched. The versions that serve reads are predecessors
 // there, which follow the changes of their tables. This file makes them visible again in the statement's result.
 import { isHidden, ownerOf } from "../../data/logical-schema.ts"
-import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
+import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { findKeyspace, withKeyspace, withTables } from "../catalog/edit.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { DdlContext } from "../schema/ddl-context.ts"
@@ -25,8 +25,11 @@ export function switchedBack(
     KeyspaceDescriptor,
     KeyspaceDescriptor,
   ]
+  const [storedIds, replaced] = [new Set(before.tables.map(({ id }) => id)), replacedIn(after)]
   const edits = after.tables.flatMap((view) =>
-    view.view === null || isHidden(view) ? [] : editOf(before, after, view),
+    view.view === null || isHidden(view) || !storedIds.has(view.id)
+      ? []
+      : editOf(before, after, view, replaced.has(view.id)),
   )
   let keyspace = withoutUnusedStages(
     withReplaced(
@@ -35,14 +38,14 @@ export function switchedBack(
       edits.flatMap(({ added }) => added),
     ),
   )
-  const serving = before.tables.filter(
-    (each) => successorOf(before, each)?.view?.rebuild?.kind === "replace" && successorOf(keyspace, each) !== undefined,
-  )
+  const pending = replacedIn(before)
+  const serving = before.tables.filter((each) => pending.has(each.id) && successorOf(keyspace, each) !== undefined)
   for (const view of serving) keyspace = withServingVersion(before, keyspace, view)
   const provisional = keyspace.tables.filter((each) => !isHidden(each) && successorsReadBy(keyspace, each).length > 0)
   keyspace = withTables(keyspace, provisional.map(asFilling))
+  const columnsById = new Map(keyspace.tables.map(({ id, columns }) => [id, columns]))
   for (const table of before.tables) {
-    const { columns } = keyspace.tables.find(({ id }) => id === table.id) ?? table
+    const columns = columnsById.get(table.id) ?? table.columns
     if (table.view === null && !isHidden(table) && columns !== table.columns)
       keyspace = withValidQueryTexts(
         table,
@@ -59,18 +62,21 @@ export function asFilling(view: TableDescriptor): TableDescriptor {
   return { ...view, isFilling: true }
 }
 
+/** Returns the ids of the views that have a pending replacement. */
+function replacedIn({ tables }: KeyspaceDescriptor): Set<TableId> {
+  return new Set(tables.flatMap(({ view }) => (view?.rebuild?.kind === "replace" ? (view.innerOf ?? []) : [])))
+}
+
 /** A view keeps at most two versions: the one that serves reads, and its latest. */
 function editOf(
   before: KeyspaceDescriptor,
   after: KeyspaceDescriptor,
   view: TableDescriptor,
+  isReplaced: boolean,
 ): { removed: Version; added: Version }[] {
-  const stored = before.tables.find(({ id }) => id === view.id)
-  const newest = successorOf(after, view)?.view?.rebuild
-  const isReplaced = newest?.kind === "replace"
-  const pending = stored?.view?.rebuild
-  if (stored === undefined || (pending === undefined && !(isReplaced && successorsReadBy(before, stored).length > 0)))
-    return []
+  const stored = tableWithId(before, view.id)
+  const pending = stored.view?.rebuild
+  if (pending === undefined && !(isReplaced && successorsReadBy(before, stored).length > 0)) return []
   const [old, current, next] = [
     versionOf(after, view, "predecessor"),
     versionOf(after, view),
