@@ -74,9 +74,9 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
   // 9. Pending updates expire.
   {
     name: "pending-updates-expire",
-    file: "coordinator/views/outbox/outbox.ts",
+    file: "coordinator/views/outbox/outbox-dispatcher.ts",
     right: "versions[index])) queue.wait(obligation)",
-    wrong: "versions[index])) this.#complete(obligation)",
+    wrong: "versions[index])) this.#events.complete(obligation)",
     test: ["coordinator/views/outbox/outbox.test.ts"],
   },
   // 10. Updates are dropped under overload.
@@ -98,7 +98,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
   // 12. New replicas miss updates when the replication factor changes.
   {
     name: "new-replicas-skipped",
-    file: "coordinator/views/outbox/outbox.ts",
+    file: "coordinator/views/outbox/outbox-dispatcher.ts",
     right: "if (obligation.owners.includes(owner)) continue",
     wrong: "continue",
     test: ["coordinator/views/outbox/outbox.test.ts"],

@@ -14,8 +14,9 @@
 // 5. An entry that times out or is rejected is built and sent again. For a replica that is down, that happens when it
 //    comes back. When range ownership changes, every open obligation also goes to the new replicas.
 //
-// outbox-obligation.ts describes an obligation's states, target-queue.ts the queues, and outbox-sender.ts steps 2 and
-// 3. The order of sending does not matter, because view entries merge commutatively.
+// This file keeps the obligations, and outbox-obligation.ts describes their states. outbox-dispatcher.ts decides which
+// replica gets which of them when, and outbox-sender.ts builds and sends the batches.
+// The order of sending does not matter, because view entries merge commutatively.
 //
 // INVARIANT: every obligation is here or in a dirty range (a token range marked for repair; see dirty-ranges.ts),
 // unless all replicas of its view key have acknowledged a row state at least as new as the one that caused it.
@@ -26,10 +27,9 @@
 // Memory is bounded (overflow.ts). Above a quarter of MAX_OPEN, obligations that wait only for replicas that are down
 // are parked: they are kept only in the commit log until one of those replicas is up. Above MAX_OPEN, new obligations
 // are kept only in the log too. They are read back when at least half of the limit is free.
-import { maxOf } from "../../../data/arrays.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../../data/internal-sizes.ts"
 import type { LocalStore, LogPosition } from "../../../data/local-store.ts"
-import type { TableId, TableSchema } from "../../../data/schema.ts"
+import type { TableId } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
 import type { Token } from "../../../data/topology.ts"
 import type { ReportBug } from "../../../runtime/bugs.ts"
@@ -40,36 +40,25 @@ import type { Trace } from "../../requests/trace.ts"
 import {
   baseOf,
   checkObligation,
-  isSelfWritten,
   keyEndOf,
   keyStart,
   nameOf,
-  tokenHighOf,
-  tokenLowOf,
   viewOf,
   withoutSelfWritten,
 } from "../entries/obligation.ts"
 import { type BacklogPolicy, Overflow } from "./overflow.ts"
 import { LogHolds } from "./log-holds.ts"
 import { Obligation } from "./outbox-obligation.ts"
-import { RESEND_AFTER_MS } from "./outbox-batch.ts"
-import { type Delivery, OutboxSender } from "./outbox-sender.ts"
+import { OutboxDispatcher } from "./outbox-dispatcher.ts"
+import type { Delivery } from "./outbox-sender.ts"
 import { PartialEntries } from "./partial-entries.ts"
 import { RowObligations } from "./row-obligations.ts"
-import { TargetQueue } from "./target-queue.ts"
 import { VersionTimes } from "./version-times.ts"
 
-/**
- * An unacknowledged batch is forgotten after this time, and a later ack is ignored. Receivers reject batches this old
- * anyway (VIEW_MESSAGE_MAX_AGE_MS).
- */
-const FORGET_AFTER_MS = 90_000
 /**
  * The most obligations that `pendingTokensOf` examines. It hashes a key for each, so more would stall client requests.
  */
 const MAX_LISTED = 10_000
-/** Bounds the work of parking obligations in one event loop iteration. */
-const MAX_PARKED_PER_TURN = 1000
 /**
  * The limit on obligations in memory, at 300 to 400 bytes each. Reading a log segment back can exceed it by one
  * segment.
@@ -77,13 +66,6 @@ const MAX_PARKED_PER_TURN = 1000
 export const MAX_OPEN = 200_000
 /** An obligation with a longer record counts as several towards MAX_OPEN. */
 const USUAL_RECORD_BYTES = 256
-/**
- * The limit on unacknowledged entries per replica. It allows about four batches, so that neither side idles during the
- * other's log sync.
- */
-const MAX_IN_FLIGHT_ENTRIES = 8192
-/** The `#ready` array is compacted once this many of its elements have been consumed. */
-const MAX_TAKEN = 10_000
 
 export interface OutboxOptions {
   readonly self: number
@@ -111,19 +93,13 @@ export class Outbox {
   readonly byRow = new RowObligations()
   readonly overflow: Overflow
   readonly #options: OutboxOptions
-  readonly #sender: OutboxSender
+  readonly #dispatcher: OutboxDispatcher
   readonly #byName = new Map<string, Obligation>()
   /** The total size of the records in `#byName`. */
   #bytes = 0
-  readonly #sizes: InternalSizes
   readonly #partials: PartialEntries
   #lastVersion = 0
   readonly #holds: LogHolds
-  /** The queue of unresolved obligations. Its live part starts at `#firstReady`. */
-  #ready: Obligation[] = []
-  #firstReady = 0
-  #pumpIsSet = false
-  readonly #queues = new Map<number, TargetQueue>()
   readonly #maxOpen: number
   #timer: Timer | null = null
   #stopped = false
@@ -133,11 +109,10 @@ export class Outbox {
     this.#maxOpen = options.maxOpen
     this.overflow = new Overflow(options.store, options.backlog, options.reportBug)
     this.#holds = new LogHolds(options.store, options.clock)
-    this.#sizes = options.sizes ?? DEFAULT_SIZES
     this.#partials = options.partials ?? new PartialEntries()
-    this.#sender = new OutboxSender(
-      { ...options, sizes: this.#sizes, partials: this.#partials },
-      { progressed: () => this.#pumpSoon(), nothingToSend: (obligation) => this.#complete(obligation) },
+    this.#dispatcher = new OutboxDispatcher(
+      { ...options, sizes: options.sizes ?? DEFAULT_SIZES, partials: this.#partials },
+      { complete: (obligation) => this.#complete(obligation), pumped: () => this.#park(this.#maxOpen / 4) },
     )
   }
 
@@ -176,10 +151,7 @@ export class Outbox {
    * are down are excluded, so that an outage does not throttle writes.
    */
   get liveBacklog(): number {
-    const queued = [...this.#queues.values()]
-      .filter(({ target }) => this.#isUp(target))
-      .map(({ length, inFlight }) => length + inFlight)
-    return maxOf(queued, 0) + this.#ready.length - this.#firstReady + this.overflow.unsent
+    return this.#dispatcher.liveBacklog + this.overflow.unsent
   }
 
   /**
@@ -207,7 +179,7 @@ export class Outbox {
 
   stop(): void {
     this.#stopped = true
-    this.#sender.stop()
+    this.#dispatcher.stop()
     if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
   }
 
@@ -290,35 +262,20 @@ export class Outbox {
     if (this.#stopped || this.size === 0 || !this.overflow.isOverLimit(this.#holds.segments)) return
     this.#park(0)
     this.overflow.collapseNext(
-      (node) => this.#isUp(node),
+      (node) => this.#dispatcher.isUp(node),
       () => this.#boundLog(),
     )
   }
 
-  /**
-   * Evicts obligations that wait only for replicas that are down, until the load is at most `maxLoad` or
-   * MAX_PARKED_PER_TURN have been examined. They remain in the commit log.
-   */
+  /** Evicts obligations that wait only for replicas that are down, towards `maxLoad`. They remain in the commit log. */
   #park(maxLoad: number): void {
-    let left = MAX_PARKED_PER_TURN
-    for (const queue of this.#queues.values()) {
-      if (this.#isUp(queue.target)) continue
-      for (let tries = queue.length; tries > 0 && left > 0 && this.#load > maxLoad; tries--, left--) {
-        const obligation = queue.take()
-        if (obligation === null) break
-        if (!obligation.isPendingFor(queue.target)) continue
-        const { hold, missing } = obligation
-        // An obligation that a view builder waits for stays in memory. It may not be in the log, and its callback would
-        // be lost.
-        if (hold === null || obligation.onDone !== null || missing.some((target) => this.#isUp(target)))
-          queue.wait(obligation)
-        else {
-          // Register with the overflow before releasing the obligation's hold, so that the segment is held throughout.
-          this.overflow.park(hold.segment, obligation)
-          obligation.park()
-          this.#forget(obligation)
-        }
-      }
+    if (this.#load <= maxLoad) return
+    for (const { obligation, segment } of this.#dispatcher.takeParkable()) {
+      // Register with the overflow before releasing the obligation's hold, so that the segment is held throughout.
+      this.overflow.park(segment, obligation)
+      obligation.park()
+      this.#forget(obligation)
+      if (this.#load <= maxLoad) return
     }
   }
 
@@ -343,30 +300,17 @@ export class Outbox {
    * must be built and sent again.
    */
   handleAck(target: number, number: number, refused: readonly number[]): void {
-    const queue = this.#queues.get(target)
-    const batch = queue?.acknowledged(number) ?? null
-    if (queue === undefined || batch === null) return
-    const { obligations, versions } = batch
-    for (let index = 0; index < obligations.length; index++) {
-      const obligation = obligations[index] as Obligation
-      if (obligation.version !== versions[index] && !refused.includes(index))
-        obligation.noteEarlier(target, versions[index] as number)
-      // An ack for an older version must not complete the obligation, or the view would keep the older row.
-      if (!obligation.isPendingFor(target, versions[index])) continue
-      if (refused.length > 0 && refused.includes(index)) queue.retryLater(obligation)
-      else if (obligation.acknowledge(target)) this.#complete(obligation)
-    }
-    if (queue.isWaiting) this.#pumpSoon()
+    this.#dispatcher.handleAck(target, number, refused)
   }
 
   /** Allocates a batch number for a backfill batch, which bypasses the outbox. The outbox ignores its ack. */
   nextNumber(target: number): number {
-    return this.#queue(target).nextNumber()
+    return this.#dispatcher.nextNumber(target)
   }
 
   /** Resumes sending when a node comes up. */
   nodeUp(_target: number): void {
-    this.#pumpSoon()
+    this.#dispatcher.pumpSoon()
   }
 
   /**
@@ -376,29 +320,8 @@ export class Outbox {
    */
   metadataChanged(next: Snapshot, previous: Snapshot): void {
     if (next.schema === previous.schema && haveEqualOwners(next, previous)) return
-    for (const obligation of this.#byName.values()) {
-      const view = next.schema.tableById(viewOf(obligation.bytes))
-      if (view === null) this.#complete(obligation)
-      else if (!obligation.isUnresolved) this.#correctTargets(obligation, view, next)
-    }
-    for (const target of this.#queues.keys()) if (!next.nodes.has(target)) this.#queues.delete(target)
+    this.#dispatcher.retarget(this.#byName.values(), next)
     this.overflow.ownersChanged()
-  }
-
-  #correctTargets(obligation: Obligation, view: TableSchema, snapshot: Snapshot): void {
-    const { write } = snapshot.placement(view.keyspace, tokenHighOf(obligation.bytes), tokenLowOf(obligation.bytes))
-    const corrected = obligation.missing.filter((target) => write.includes(target))
-    for (const owner of write) {
-      if (obligation.owners.includes(owner)) continue
-      corrected.push(owner)
-      this.#queue(owner).wait(obligation)
-    }
-    if (corrected.length === 0) {
-      this.#complete(obligation)
-      return
-    }
-    obligation.changeOwners(write, corrected)
-    this.#pumpSoon()
   }
 
   /**
@@ -416,107 +339,8 @@ export class Outbox {
     this.byRow.add(obligation)
     if (partial === null) this.#partials.forget(obligation)
     else this.#partials.add(obligation, before, partial, this.#options.current().epoch)
-    if (isListed) return obligation
-    this.#ready.push(obligation)
-    this.#pumpSoon()
+    if (!isListed) this.#dispatcher.enqueue(obligation)
     return obligation
-  }
-
-  #pumpSoon(): void {
-    if (this.#pumpIsSet || this.#stopped || !this.#mayBuild) return
-    this.#pumpIsSet = true
-    this.#options.clock.atTurnEnd(() => {
-      this.#pumpIsSet = false
-      if (!this.#stopped) this.#pump()
-    })
-  }
-
-  /**
-   * Whether to build entries now. While a log sync is awaited, building is postponed so that repeated changes to a row
-   * are sent once, unless a large backlog has built up.
-   */
-  get #mayBuild(): boolean {
-    if (this.#sender.isIdle) return true
-    return this.#sender.mayWaitMore && this.#ready.length - this.#firstReady >= this.#sizes.viewEntriesPerTurn
-  }
-
-  /**
-   * Builds entries for the unresolved obligations, then for those queued for replicas whose flow-control window has
-   * room. It builds a bounded number per event loop iteration and reschedules itself for the rest. Finally it seals and
-   * sends the batches.
-   */
-  #pump(): void {
-    this.#sender.newRound()
-    let left = this.#sizes.viewEntriesPerTurn
-    const ready = this.#ready
-    while (left > 0 && this.#firstReady < ready.length) {
-      this.#resolve(ready[this.#firstReady++] as Obligation)
-      left--
-    }
-    if (this.#firstReady === ready.length || this.#firstReady > MAX_TAKEN) {
-      this.#ready = ready.slice(this.#firstReady)
-      this.#firstReady = 0
-    }
-    for (const queue of this.#queues.values()) {
-      while (left > 0 && this.#canSend(queue)) {
-        const obligation = queue.take()
-        if (obligation === null) break
-        if (!obligation.isPendingFor(queue.target)) continue
-        this.#sender.build(obligation, [queue])
-        left--
-      }
-    }
-    if (this.#load > this.#maxOpen / 4) this.#park(this.#maxOpen / 4)
-    if (left <= 0 && !this.#sender.hasSealed) this.#pumpSoon()
-    else this.#sender.send(this.#queues.values())
-  }
-
-  #canSend(queue: TargetQueue): boolean {
-    return queue.hasRoom && this.#isUp(queue.target)
-  }
-
-  #isUp(target: number): boolean {
-    return target === this.#options.self || this.#options.liveness.isAlive(target)
-  }
-
-  /**
-   * Looks up the replicas of the view key. It builds the entry for those that can take it now, and queues it for the
-   * others.
-   */
-  #resolve(obligation: Obligation): void {
-    // The obligation was completed while it was queued, because its view was dropped.
-    if (!obligation.isUnresolved) return
-    const { self, current } = this.#options
-    const { bytes } = obligation
-    const view = current().schema.tableById(viewOf(bytes))
-    if (view === null) {
-      this.#complete(obligation)
-      return
-    }
-    const owners = current().placement(view.keyspace, tokenHighOf(bytes), tokenLowOf(bytes)).write
-    const missing: number[] = []
-    for (const target of owners) if (target !== self || !isSelfWritten(bytes)) missing.push(target)
-    if (missing.length === 0) {
-      this.#complete(obligation)
-      return
-    }
-    obligation.resolve(owners, missing)
-    const now: TargetQueue[] = []
-    for (const target of missing) {
-      const queue = this.#queue(target)
-      if (!queue.isWaiting && this.#canSend(queue)) now.push(queue)
-      else queue.wait(obligation)
-    }
-    if (now.length > 0) this.#sender.build(obligation, now)
-  }
-
-  #queue(target: number): TargetQueue {
-    let queue = this.#queues.get(target)
-    if (queue === undefined) {
-      queue = new TargetQueue(target, MAX_IN_FLIGHT_ENTRIES, this.#sizes.viewWindowBytes)
-      this.#queues.set(target, queue)
-    }
-    return queue
   }
 
   #complete(obligation: Obligation): void {
@@ -533,7 +357,7 @@ export class Outbox {
     this.#bytes -= obligation.bytes.length
     assert(this.#bytes > 0 === this.#byName.size > 0, "the bytes are those of the obligations in memory")
     this.#partials.forget(obligation)
-    for (const target of obligation.waitsFor) this.#queues.get(target)?.noteEnded()
+    this.#dispatcher.noteEnded(obligation)
     this.#holds.releaseFor(obligation)
   }
 
@@ -544,17 +368,7 @@ export class Outbox {
   #sweep(): void {
     this.#boundLog()
     this.#readBackOverflow()
-    const nowMs = this.#options.clock.monotonicMs()
-    for (const queue of this.#queues.values()) {
-      queue.readmit()
-      for (const { obligations, versions, target } of queue.expire(nowMs - RESEND_AFTER_MS, nowMs - FORGET_AFTER_MS)) {
-        for (let index = 0; index < obligations.length; index++) {
-          const obligation = obligations[index] as Obligation
-          if (obligation.isPendingFor(target, versions[index])) queue.wait(obligation)
-        }
-      }
-    }
-    this.#pumpSoon()
+    this.#dispatcher.requeue()
   }
 
   /**
@@ -562,23 +376,7 @@ export class Outbox {
    * still needs it. Returns the number of obligations checked.
    */
   check(): number {
-    if (this.#byName.size === 0) return 0
-    // These sets are built lazily, because simulations spend a tenth of their time in this method.
-    let listed: Set<Obligation> | undefined
-    const expected: (Set<Obligation> | undefined)[] = []
-    for (const obligation of this.#byName.values()) {
-      obligation.check()
-      if (obligation.isUnresolved)
-        assert(
-          (listed ??= new Set(this.#ready.slice(this.#firstReady))).has(obligation),
-          "every unresolved obligation is in the ready queue",
-        )
-      for (const target of obligation.missing)
-        assert(
-          (expected[target] ??= this.#queues.get(target)?.expected())?.has(obligation) === true,
-          "an obligation is queued or in flight for every missing replica",
-        )
-    }
+    this.#dispatcher.check(this.#byName.values())
     return this.#byName.size
   }
 }

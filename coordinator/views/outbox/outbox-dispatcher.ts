@@ -1,0 +1,285 @@
+// Takes the outbox's obligations to their replicas: it looks those up, queues for each of them (target-queue.ts), counts
+// their acks, and retries. These are steps 2 to 5 in outbox.ts.
+//
+// INVARIANT: an open obligation is in the ready queue, or else queued or in flight for every replica that lacks it.
+import { maxOf } from "../../../data/arrays.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { assert } from "../../../runtime/pure.ts"
+import type { Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
+import { isSelfWritten, tokenHighOf, tokenLowOf, viewOf } from "../entries/obligation.ts"
+import { RESEND_AFTER_MS } from "./outbox-batch.ts"
+import type { Obligation } from "./outbox-obligation.ts"
+import { OutboxSender, type SenderOptions } from "./outbox-sender.ts"
+import { TargetQueue } from "./target-queue.ts"
+import type { InternalSizes } from "../../../data/internal-sizes.ts"
+
+/**
+ * An unacknowledged batch is forgotten after this time, and a later ack is ignored. Receivers reject batches this old
+ * anyway (VIEW_MESSAGE_MAX_AGE_MS).
+ */
+const FORGET_AFTER_MS = 90_000
+/** Bounds the work of parking obligations in one event loop iteration. */
+const MAX_PARKED_PER_TURN = 1000
+/**
+ * The limit on unacknowledged entries per replica. It allows about four batches, so that neither side idles during the
+ * other's log sync.
+ */
+const MAX_IN_FLIGHT_ENTRIES = 8192
+/** The `#ready` array is compacted once this many of its elements have been consumed. */
+const MAX_TAKEN = 10_000
+
+interface DispatcherOptions extends SenderOptions {
+  readonly sizes: InternalSizes
+  readonly self: number
+  readonly liveness: Liveness
+}
+
+interface DispatcherEvents {
+  /** No replica needs the obligation any more. */
+  complete(obligation: Obligation): void
+  /** The queues of the replicas may have grown. */
+  pumped(): void
+}
+
+export class OutboxDispatcher {
+  readonly #options: DispatcherOptions
+  readonly #events: DispatcherEvents
+  readonly #sender: OutboxSender
+  /** The queue of unresolved obligations. Its live part starts at `#firstReady`. */
+  #ready: Obligation[] = []
+  #firstReady = 0
+  #pumpIsSet = false
+  readonly #queues = new Map<number, TargetQueue>()
+  #stopped = false
+
+  constructor(options: DispatcherOptions, events: DispatcherEvents) {
+    this.#options = options
+    this.#events = events
+    this.#sender = new OutboxSender(options, {
+      progressed: () => this.pumpSoon(),
+      nothingToSend: (obligation) => events.complete(obligation),
+    })
+  }
+
+  /** The longest queue of any live replica, plus the unresolved obligations. */
+  get liveBacklog(): number {
+    const queued = [...this.#queues.values()]
+      .filter(({ target }) => this.isUp(target))
+      .map(({ length, inFlight }) => length + inFlight)
+    return maxOf(queued, 0) + this.#ready.length - this.#firstReady
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#sender.stop()
+  }
+
+  /** REQUIRES: the obligation is unresolved, and not in the ready queue. */
+  enqueue(obligation: Obligation): void {
+    this.#ready.push(obligation)
+    this.pumpSoon()
+  }
+
+  /** Called when an obligation has left the outbox. */
+  noteEnded(obligation: Obligation): void {
+    for (const target of obligation.waitsFor) this.#queues.get(target)?.noteEnded()
+  }
+
+  nextNumber(target: number): number {
+    return this.#queue(target).nextNumber()
+  }
+
+  handleAck(target: number, number: number, refused: readonly number[]): void {
+    const queue = this.#queues.get(target)
+    const batch = queue?.acknowledged(number) ?? null
+    if (queue === undefined || batch === null) return
+    const { obligations, versions } = batch
+    for (let index = 0; index < obligations.length; index++) {
+      const obligation = obligations[index] as Obligation
+      if (obligation.version !== versions[index] && !refused.includes(index))
+        obligation.noteEarlier(target, versions[index] as number)
+      // An ack for an older version must not complete the obligation, or the view would keep the older row.
+      if (!obligation.isPendingFor(target, versions[index])) continue
+      if (refused.length > 0 && refused.includes(index)) queue.retryLater(obligation)
+      else if (obligation.acknowledge(target)) this.#events.complete(obligation)
+    }
+    if (queue.isWaiting) this.pumpSoon()
+  }
+
+  /** Requeues the entries that timed out or were rejected. */
+  requeue(): void {
+    const nowMs = this.#options.clock.monotonicMs()
+    for (const queue of this.#queues.values()) {
+      queue.readmit()
+      for (const { obligations, versions, target } of queue.expire(nowMs - RESEND_AFTER_MS, nowMs - FORGET_AFTER_MS)) {
+        for (let index = 0; index < obligations.length; index++) {
+          const obligation = obligations[index] as Obligation
+          if (obligation.isPendingFor(target, versions[index])) queue.wait(obligation)
+        }
+      }
+    }
+    this.pumpSoon()
+  }
+
+  /** Dequeues logged obligations that wait only for replicas that are down. The caller must park each that it takes. */
+  *takeParkable(): Generator<{ obligation: Obligation; segment: number }> {
+    let left = MAX_PARKED_PER_TURN
+    for (const queue of this.#queues.values()) {
+      if (this.isUp(queue.target)) continue
+      for (let tries = queue.length; tries > 0 && left > 0; tries--, left--) {
+        const obligation = queue.take()
+        if (obligation === null) break
+        if (!obligation.isPendingFor(queue.target)) continue
+        const { hold, missing } = obligation
+        // An obligation that a view builder waits for stays in memory. It may not be in the log, and its callback would
+        // be lost.
+        if (hold === null || obligation.onDone !== null || missing.some((target) => this.isUp(target)))
+          queue.wait(obligation)
+        else yield { obligation, segment: hold.segment }
+      }
+    }
+  }
+
+  /** Gives the open obligations the replicas that they have under new metadata. */
+  retarget(open: Iterable<Obligation>, next: Snapshot): void {
+    for (const obligation of open) {
+      const view = next.schema.tableById(viewOf(obligation.bytes))
+      if (view === null) this.#events.complete(obligation)
+      else if (!obligation.isUnresolved) this.#correctTargets(obligation, view, next)
+    }
+    for (const target of this.#queues.keys()) if (!next.nodes.has(target)) this.#queues.delete(target)
+  }
+
+  #correctTargets(obligation: Obligation, view: TableSchema, snapshot: Snapshot): void {
+    const { write } = snapshot.placement(view.keyspace, tokenHighOf(obligation.bytes), tokenLowOf(obligation.bytes))
+    const corrected = obligation.missing.filter((target) => write.includes(target))
+    for (const owner of write) {
+      if (obligation.owners.includes(owner)) continue
+      corrected.push(owner)
+      this.#queue(owner).wait(obligation)
+    }
+    if (corrected.length === 0) {
+      this.#events.complete(obligation)
+      return
+    }
+    obligation.changeOwners(write, corrected)
+    this.pumpSoon()
+  }
+
+  pumpSoon(): void {
+    if (this.#pumpIsSet || this.#stopped || !this.#mayBuild) return
+    this.#pumpIsSet = true
+    this.#options.clock.atTurnEnd(() => {
+      this.#pumpIsSet = false
+      if (!this.#stopped) this.#pump()
+    })
+  }
+
+  /**
+   * Whether to build entries now. While a log sync is awaited, building is postponed so that repeated changes to a row
+   * are sent once, unless a large backlog has built up.
+   */
+  get #mayBuild(): boolean {
+    if (this.#sender.isIdle) return true
+    return this.#sender.mayWaitMore && this.#ready.length - this.#firstReady >= this.#options.sizes.viewEntriesPerTurn
+  }
+
+  /**
+   * Builds entries for the unresolved obligations, then for those queued for replicas whose flow-control window has
+   * room. It builds a bounded number per event loop iteration and reschedules itself for the rest. Finally it seals and
+   * sends the batches.
+   */
+  #pump(): void {
+    this.#sender.newRound()
+    let left = this.#options.sizes.viewEntriesPerTurn
+    const ready = this.#ready
+    while (left > 0 && this.#firstReady < ready.length) {
+      this.#resolve(ready[this.#firstReady++] as Obligation)
+      left--
+    }
+    if (this.#firstReady === ready.length || this.#firstReady > MAX_TAKEN) {
+      this.#ready = ready.slice(this.#firstReady)
+      this.#firstReady = 0
+    }
+    for (const queue of this.#queues.values()) {
+      while (left > 0 && this.#canSend(queue)) {
+        const obligation = queue.take()
+        if (obligation === null) break
+        if (!obligation.isPendingFor(queue.target)) continue
+        this.#sender.build(obligation, [queue])
+        left--
+      }
+    }
+    this.#events.pumped()
+    if (left <= 0 && !this.#sender.hasSealed) this.pumpSoon()
+    else this.#sender.send(this.#queues.values())
+  }
+
+  #canSend(queue: TargetQueue): boolean {
+    return queue.hasRoom && this.isUp(queue.target)
+  }
+
+  isUp(target: number): boolean {
+    return target === this.#options.self || this.#options.liveness.isAlive(target)
+  }
+
+  /**
+   * Looks up the replicas of the view key. It builds the entry for those that can take it now, and queues it for the
+   * others.
+   */
+  #resolve(obligation: Obligation): void {
+    // The obligation was completed while it was queued, because its view was dropped.
+    if (!obligation.isUnresolved) return
+    const { self, current } = this.#options
+    const { bytes } = obligation
+    const view = current().schema.tableById(viewOf(bytes))
+    if (view === null) {
+      this.#events.complete(obligation)
+      return
+    }
+    const owners = current().placement(view.keyspace, tokenHighOf(bytes), tokenLowOf(bytes)).write
+    const missing: number[] = []
+    for (const target of owners) if (target !== self || !isSelfWritten(bytes)) missing.push(target)
+    if (missing.length === 0) {
+      this.#events.complete(obligation)
+      return
+    }
+    obligation.resolve(owners, missing)
+    const now: TargetQueue[] = []
+    for (const target of missing) {
+      const queue = this.#queue(target)
+      if (!queue.isWaiting && this.#canSend(queue)) now.push(queue)
+      else queue.wait(obligation)
+    }
+    if (now.length > 0) this.#sender.build(obligation, now)
+  }
+
+  #queue(target: number): TargetQueue {
+    let queue = this.#queues.get(target)
+    if (queue === undefined) {
+      queue = new TargetQueue(target, MAX_IN_FLIGHT_ENTRIES, this.#options.sizes.viewWindowBytes)
+      this.#queues.set(target, queue)
+    }
+    return queue
+  }
+
+  /** Asserts the invariant. */
+  check(open: Iterable<Obligation>): void {
+    // These sets are built lazily, because simulations spend a tenth of their time in this method.
+    let listed: Set<Obligation> | undefined
+    const expected: (Set<Obligation> | undefined)[] = []
+    for (const obligation of open) {
+      obligation.check()
+      if (obligation.isUnresolved)
+        assert(
+          (listed ??= new Set(this.#ready.slice(this.#firstReady))).has(obligation),
+          "every unresolved obligation is in the ready queue",
+        )
+      for (const target of obligation.missing)
+        assert(
+          (expected[target] ??= this.#queues.get(target)?.expected())?.has(obligation) === true,
+          "an obligation is queued or in flight for every missing replica",
+        )
+    }
+  }
+}
