@@ -1,8 +1,8 @@
 // Lets reads warn of a view that has stopped converging. Each node watches its own work, and repeats its stalls to the
 // others for as long as they last. A read therefore sends no message, and neither does a healthy cluster.
 // A stage that stores a wrapped sum is reported in the same way.
-import { collectFromTables } from "../../../data/schema-changes.ts"
-import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { collectFromTables, memoized } from "../../../data/schema-changes.ts"
+import type { Schema, TableId, TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 import type { Timer } from "../../../runtime/clock.ts"
 import { supports } from "../../cluster/features.ts"
@@ -11,7 +11,6 @@ import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { isStuck } from "../stages/stage-failures.ts"
 import { Broadcast } from "../state/broadcast.ts"
 import type { ReportDeps } from "./node-reports.ts"
-import { wrappedSums } from "../../../cql/functions/wrapped-sums.ts"
 
 const CHECK_MS = 5000
 /** A node's report outlasts two lost messages, but not the node. */
@@ -32,6 +31,8 @@ export class ViewStalls {
   readonly #deps: ReportDeps
   readonly #broadcast: Broadcast<StallReport, null>
   readonly #reports = new Map<number, StallReport & { readonly atMs: number }>()
+  /** The result tables that any of the reports lists as wrapped. */
+  #wrapped = new Set<TableId>()
   /** Since when each stored view has been behind at every check. */
   #behindSinceMs = new Map<TableId, number>()
   /** The outbox's version at the previous check. */
@@ -64,12 +65,11 @@ export class ViewStalls {
 
   /** Whether a stage below the view stores a wrapped sum. This node's own stages need not wait for the next check. */
   hasWrappedSum(view: TableSchema): boolean {
-    if ((this.#reports.size === 0 && wrappedSums() === 0) || !isWatched(view)) return false
+    if (!isWatched(view)) return false
     const { metadata, stages } = this.#deps
-    const reported = [...this.#reports.values()].flatMap(({ wrapped = [] }) => wrapped)
-    return chainOf(metadata.current().schema, view).some(
-      ({ id }) => reported.includes(id) || stages.of(id)?.pages.hasWrappedSum === true,
-    )
+    for (const { id } of resultsBelow(metadata.current().schema)(view))
+      if (this.#wrapped.has(id) || stages.of(id)?.pages.hasWrappedSum === true) return true
+    return false
   }
 
   #check(): void {
@@ -96,8 +96,8 @@ export class ViewStalls {
     const report = { node: self, causes, wrapped }
     const hasNews = this.#reports.has(self) || !isEmpty(report)
     if (hasNews && supports(metadata, "viewReports")) void this.#broadcast.ask(report)
-    this.#keep(report)
     for (const { node, atMs } of this.#reports.values()) if (nowMs - atMs > REPORT_TTL_MS) this.#reports.delete(node)
+    this.#keep(report)
   }
 
   #causeInStage({ id }: TableSchema): string | null {
@@ -124,6 +124,7 @@ export class ViewStalls {
   #keep(report: StallReport): null {
     if (isEmpty(report)) this.#reports.delete(report.node)
     else this.#reports.set(report.node, { ...report, atMs: this.#deps.clock.monotonicMs() })
+    this.#wrapped = new Set([...this.#reports.values()].flatMap(({ wrapped = [] }) => wrapped))
     return null
   }
 }
@@ -138,3 +139,8 @@ function isWatched({ semantics, view }: TableSchema): boolean {
 }
 
 const watchedViews = collectFromTables(({ views }) => views.filter(isWatched))
+
+/** Cached, because every read of a view needs it. */
+const resultsBelow = memoized((schema: Schema) =>
+  memoized((view: TableSchema) => chainOf(schema, view).filter(isResult)),
+)

@@ -52,6 +52,7 @@ export interface UpdateReplicas extends Participants {
 
 export class StagePages {
   readonly result: TableSchema
+  readonly wrapped = new WrappedExtents()
   isStopped = false
   /** The number of updates that have written rows. */
   writes = 0
@@ -63,7 +64,6 @@ export class StagePages {
   readonly #cluster: ClusterView
   readonly #claims: StageClaims
   readonly #expiries: ChangeTracker
-  readonly #wrapped = new WrappedExtents()
   #rows: StageRows | null = null
   #lastBug: string | null = null
 
@@ -86,13 +86,13 @@ export class StagePages {
   }
 
   get hasWrappedSum(): boolean {
-    return !this.#wrapped.isEmpty
+    return !this.wrapped.isEmpty
   }
 
   /** Finds out in the background whether that still holds. */
   recheckWrappedSums(): void {
     const { self, clock } = this.#deps
-    this.#wrapped
+    this.wrapped
       .recheck(async (extent, tracker) => {
         const { end } = await this.rows.computed({ extent, nodes: [self], nowMs: msOf(clock.nowMicros()) }, tracker)
         await clock.sleep(RECHECK_PAUSE_MS)
@@ -145,7 +145,7 @@ export class StagePages {
       bookmarks !== null && extent.target.kind === "partition"
         ? { bookmarks }
         : { extent: this.#upTo(extent, stored.end) }
-    const wraps = (): void => this.#wrapped.add(extent)
+    const wraps = (): void => this.wrapped.add(extent)
     const computed = await this.rows.computed({ ...request, ...part }, { ...this.#expiries, input, wraps })
     const abandoned = this.#claims.of(this.result.id).abandonedIn(this.result, extent)
     const { differences, rows, end } = comparePages(this.result, stored, computed, abandoned)

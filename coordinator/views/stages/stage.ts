@@ -51,6 +51,7 @@ export interface PendingWork {
   readonly latestSeconds: number
   readonly nextFullScanMs: number
   readonly refreshedSeconds: number | null
+  readonly hasWrappedSum?: true
 }
 
 export class Stage implements StageParts {
@@ -157,6 +158,7 @@ export class Stage implements StageParts {
       latestSeconds: this.pages.latestSeconds,
       nextFullScanMs: this.#nextFullScanMs,
       refreshedSeconds: this.#refreshedSeconds,
+      ...(this.pages.hasWrappedSum && { hasWrappedSum: true }),
     }
   }
 
@@ -257,12 +259,21 @@ export class Stage implements StageParts {
     this.#listeners.push(remove)
   }
 
-  #resume({ groups, buckets, timers, latestSeconds, nextFullScanMs, refreshedSeconds }: PendingWork): void {
+  #resume({
+    groups,
+    buckets,
+    timers,
+    latestSeconds,
+    nextFullScanMs,
+    refreshedSeconds,
+    hasWrappedSum,
+  }: PendingWork): void {
     const { pages, marks, claims, depth } = this
     pages.latestSeconds = latestSeconds
     this.#nextFullScanMs = nextFullScanMs
     this.#refreshedSeconds = refreshedSeconds
     this.#expiries.restore(timers)
+    if (hasWrappedSum === true) pages.wrapped.addEverything()
     if (buckets !== "0") marks.markBuckets(BigInt(`0x${buckets}`))
     for (const id of groups) marks.inputChanged(id)
     for (const { key, prefix } of claims.of(pages.result.id).abandonedIn(pages.result, extentOfRange(FULL_RANGE)))

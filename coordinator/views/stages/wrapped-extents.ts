@@ -1,5 +1,6 @@
 // The readers of a stage see only its stored sums, so the stage remembers where one has wrapped around. One such place is
-// enough for a warning (jobs/view-stalls.ts). They are kept in memory, and a full scan finds them again.
+// enough for a warning (jobs/view-stalls.ts). They are kept in memory. A full scan finds them again, and a stage that
+// resumes without one is told whether there were any.
 import type { ChangeTracker } from "./stage-rows.ts"
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { FULL_RANGE } from "../../../data/token.ts"
@@ -18,7 +19,11 @@ export class WrappedExtents {
 
   add(extent: Extent): void {
     this.#keep(extent)
-    if (this.#extents.size <= MAX_EXTENTS) return
+    if (this.#extents.size > MAX_EXTENTS) this.addEverything()
+  }
+
+  /** Leaves it to `recheck` to find the place. */
+  addEverything(): void {
     this.#extents.clear()
     this.#keep(EVERYTHING)
   }
