@@ -48,6 +48,8 @@ export interface ColumnDescriptor {
   readonly computed?: Computation
   /** Set on a partition key column of a result table that holds key forms, and that views therefore compare by value. */
   readonly isKeyForm?: true
+  /** Set on a clustering column of a result table in which 1.5 and 1.50 are two rows, as they are in its view. Since 0.6.0. */
+  readonly isApart?: true
 }
 
 export type Constraint = { readonly kind: "NOT_NULL" | "JSON" } | Comparison
@@ -69,6 +71,8 @@ export interface Revision {
    * it the construct has its earlier result.
    */
   readonly isRevised?: true
+  /** Set since release 0.6.0 if they compare floating-point numbers within arrays or rows. Without it -0.0 is less than 0.0 there. */
+  readonly equatesZeros?: true
   /** The rules of the time zones that they name, by name in lower case (cql/functions/time/zone-rules.ts). */
   readonly zones?: Readonly<Record<string, string>>
 }

@@ -16,22 +16,25 @@ import type { ColumnSchema, ViewEqualForms } from "./schema.ts"
 import { compareInt64Bytes } from "./types/integers.ts"
 import { type ValueComparator, compareBytes, int32At } from "./types/operations.ts"
 import { compareValues } from "./types/type-operations.ts"
+import { WRAPPER_BYTES } from "./wrapped-values.ts"
 
 /** Compares two encoded clusterings or prefixes: bytes `[from, to)` of each. */
 export type ClusteringComparator = ValueComparator
 
 type ComparedColumn = Pick<ColumnSchema, "type" | "reversed"> & Partial<Pick<ColumnSchema, "id">>
 
+/** `wrapped` has the positions of the columns that a result table wraps, and that must sort as they do in its view. */
 export function clusteringComparator(
   columns: readonly ComparedColumn[],
   equalForms?: ViewEqualForms,
+  wrapped: readonly number[] = [],
 ): ClusteringComparator {
   const [only] = columns
   if (only === undefined) return () => 0
   if (columns.length === 1 && equalForms === undefined) return singleComparator(only)
-  const compares = columns.map(({ id, type }) =>
+  const compares = columns.map(({ id, type }, at) =>
     id !== undefined && equalForms?.apart.includes(id) === true
-      ? thenByBytes(compareValues(type))
+      ? thenByBytes(compareValues(type), wrapped.includes(at) ? WRAPPER_BYTES : 0)
       : compareValues(type),
   )
   const reversed = columns.map((column) => column.reversed)
@@ -59,9 +62,9 @@ export function clusteringComparator(
   }
 }
 
-function thenByBytes(compare: ValueComparator): ValueComparator {
+function thenByBytes(compare: ValueComparator, skipped: number): ValueComparator {
   return (a, aFrom, aTo, b, bFrom, bTo) =>
-    compare(a, aFrom, aTo, b, bFrom, bTo) || compareBytes(a, aFrom, aTo, b, bFrom, bTo)
+    compare(a, aFrom, aTo, b, bFrom, bTo) || compareBytes(a, aFrom + skipped, aTo, b, bFrom + skipped, bTo)
 }
 
 function singleComparator(column: Pick<ColumnSchema, "type" | "reversed">): ClusteringComparator {

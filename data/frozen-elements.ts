@@ -25,7 +25,14 @@ type Values = readonly (Buffer | null)[]
 export const FROZEN_LIMITS: FrozenLimits = { elements: 1000, bytes: 64 << 10 }
 const WRAPPED_LIMITS: FrozenLimits = { elements: 10_000, bytes: 1 << 20 }
 const MAX_REPEATED_BYTES = 64 << 20
-const MAX_NESTED_ROWS = 1_000_000
+export const MAX_NESTED_ROWS = 1_000_000
+/**
+ * By the number of earlier lists, the greatest product of positions that at most MAX_NESTED_ROWS rows can stay within.
+ * Stored rows depend on these.
+ */
+const MAX_PRODUCTS = [MAX_NESTED_ROWS, 132_429, 18_353, 5958, 2639, 1427, 863, 575, 419, 319, 251, 203]
+/** The same for up to 100 levels. */
+const MAX_DEEP_PRODUCT = 15
 const MIN_CACHED_ELEMENTS = 16
 const NO_ELEMENTS: SplitCollection["elements"] = new Map()
 
@@ -38,15 +45,15 @@ export function frozenLimitsOf({ isWrapped }: ViewUnnest): FrozenLimits {
 
 /**
  * The limit of a collection in a row that is itself an element, at these positions of earlier lists. Two lists could
- * otherwise turn one write into 100 million rows. A row does not know the length of those lists, but each has at least
- * as many elements as its position. The sum over all positions is greater: about 5.6 million rows for two lists.
+ * otherwise turn one write into 100 million rows. A row does not know the length of those lists, so the limit is
+ * one that keeps all levels together within MAX_NESTED_ROWS however long they are.
  */
 export function maxNestedElements(positions: Values): number {
   const rows = positions.reduce(
     (product, each) => product * (each?.length === 4 ? Math.max(each.readInt32BE(), 1) : 1),
     1,
   )
-  return Math.floor(MAX_NESTED_ROWS / rows)
+  return Math.floor((MAX_PRODUCTS[positions.length] ?? MAX_DEEP_PRODUCT) / rows)
 }
 
 /** `read` returns the value of a base or computed column in the row. REQUIRES: the view unnests a frozen `type`. */
@@ -69,7 +76,7 @@ export function splitCollection(
   const excess =
     excessOf(unnest, value, repeated) ??
     (value.readInt32BE(0) > maxNestedElements(positions)
-      ? `whose length, times its row's positions in earlier lists, exceeds ${MAX_NESTED_ROWS}`
+      ? `that exceeds its share of the ${MAX_NESTED_ROWS} rows of nested lists`
       : null)
   if (excess !== null) return { elements: NO_ELEMENTS, excess }
   const isLong = value.readInt32BE(0) > MIN_CACHED_ELEMENTS

@@ -22,6 +22,7 @@ import type {
   ColumnKind,
   ColumnSchema,
   KeyForms,
+  TableDescriptor,
   TableSchema,
   ViewDescriptor,
   ViewEqualForms,
@@ -29,6 +30,17 @@ import type {
 import { type KeyForm, keyFormOf } from "./types/key-form.ts"
 
 export const NO_KEY_FORMS: KeyForms = { clustering: null, partition: null }
+
+/** Whether equal values with different bytes in this column of a table or result table belong to different rows. */
+export function isKeyByBytes({ kind, isKeyForm, isApart }: ColumnDescriptor): boolean {
+  return isApart === true || (kind === "partition_key" && isKeyForm !== true)
+}
+
+export function equalFormsOf({ view, columns }: TableDescriptor): ViewEqualForms | undefined {
+  if (view !== null) return view.equalForms
+  const apart = columns.flatMap(({ id, isApart }) => (isApart === true ? id : []))
+  return apart.length === 0 ? undefined : { joined: [], apart }
+}
 
 export function keyFormsOf(
   partitionKey: readonly ColumnSchema[],
@@ -63,7 +75,9 @@ export function viewEqualForms(
   columns: readonly ColumnDescriptor[],
   baseColumns: readonly ColumnDescriptor[],
 ): Pick<ViewDescriptor, "equalForms"> {
-  const baseKinds = baseColumns.map(({ kind, isKeyForm }) => (isKeyForm === true ? "clustering" : kind))
+  const baseKinds = baseColumns.map((column) =>
+    isKeyByBytes(column) ? "partition_key" : column.kind === "partition_key" ? "clustering" : column.kind,
+  )
   const find = (viewKind: ColumnKind, baseKind: ColumnKind): ColumnId[] =>
     columns
       .filter(({ kind, type }, index) => kind === viewKind && baseKinds[index] === baseKind && keyFormOf(type) !== null)

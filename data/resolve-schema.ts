@@ -21,7 +21,7 @@ import type {
   TypeDescriptor,
 } from "./schema.ts"
 import { changedTables, memoized, unshared } from "./schema-changes.ts"
-import { keyFormsOf } from "./key-forms.ts"
+import { equalFormsOf, keyFormsOf } from "./key-forms.ts"
 import { SASI_CLASS, sasiIndex } from "./sasi-index.ts"
 import { formatUuid } from "./types/uuids.ts"
 import { isImmediate } from "./view-maintenance.ts"
@@ -91,8 +91,8 @@ export function resolveTable(
     indexes: (descriptor.indexes ?? []).map((index) => resolveIndex(descriptor, index)),
     options: descriptor.options,
     // `equalForms` lists a view's key columns that treat equal values such as 1.5 and 1.50 specially (key-forms.ts).
-    compareClustering: clusteringComparator(clustering, descriptor.view?.equalForms),
-    keyForms: keyFormsOf(partitionKey, clustering, descriptor.view?.equalForms),
+    compareClustering: clusteringComparator(clustering, equalFormsOf(descriptor), descriptor.stage?.nullable),
+    keyForms: keyFormsOf(partitionKey, clustering, equalFormsOf(descriptor)),
     evaluatorOf,
   }
 }

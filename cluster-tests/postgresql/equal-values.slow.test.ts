@@ -8,7 +8,7 @@ import { PostgresServer } from "./server.ts"
 import { everyNth } from "../tiers/sample.ts"
 
 const FLOATS = ["0.0", "-0.0", "NaN", "NaN", "1.5", "-0.0"]
-const NUMBERS = ["1.5", "1.50", "100", "100.0", "1", "1.500"]
+const NUMBERS = ["1.5", "1.50", "1e2", "100.0", "1", "1.500"]
 /** The type of the column v, its values, and the expression that is compared. */
 const KINDS = [
   ["double", FLOATS, "v"],
@@ -31,6 +31,12 @@ const QUERIES = [
   "SELECT a.id * 10 + coalesce(b.id, 9) AS n FROM t a LEFT JOIN keyed b ON a.X = b.X",
   "SELECT a.id * 10 + b.id AS n FROM t a, keyed b WHERE a.X = b.X",
   "SELECT count(*) AS n FROM t a JOIN t b ON a.X = b.X GROUP BY b.id",
+  "SELECT count(*) AS n FROM t a JOIN keyed b ON a.X = b.X GROUP BY a.id + b.id",
+  "SELECT count(*) AS n, b.X AS x FROM t a LEFT JOIN keyed b ON a.X = b.X GROUP BY 2",
+  "SELECT a.id * 10 + c.id AS n FROM t a JOIN keyed b ON a.id = b.id JOIN t c ON b.X = c.X",
+  "SELECT rank() OVER (ORDER BY b.X) AS n FROM t a JOIN keyed b ON a.X = b.X",
+  "SELECT a.id AS n FROM t a JOIN keyed b ON a.X = b.X UNION ALL SELECT id FROM t",
+  "SELECT a.id AS n FROM t a JOIN t b ON a.id + 1 = b.id WHERE a.X <= b.X",
   "SELECT id AS n FROM t a WHERE a.X IN (SELECT b.X FROM keyed b)",
   "SELECT 1 AS n, a.X AS x FROM t a WHERE id % 2 = 0 INTERSECT SELECT 1, b.X FROM t b WHERE id % 2 = 1",
   "SELECT 1 AS n, a.X AS x FROM t a EXCEPT ALL SELECT 1, b.X FROM t b WHERE id = 0",
@@ -38,6 +44,9 @@ const QUERIES = [
 const OF_NUMBERS = [
   "SELECT id AS n, v AS x FROM t",
   "SELECT id AS n FROM t WHERE v >= 0",
+  "SELECT count(*) AS n FROM keyed GROUP BY v, id",
+  "SELECT id AS n FROM t WHERE ARRAY[v] = ARRAY[-v] AND ARRAY[v] @> ARRAY[-v] AND array_position(ARRAY[v], -v) = 1",
+  "SELECT id AS n FROM t GROUP BY id HAVING array_agg(v) = array_agg(-v)",
   "SELECT count(*) AS n, e AS x FROM t, unnest(ARRAY[v, v]) e GROUP BY e",
   "SELECT id AS n, min(v) AS x FROM t GROUP BY id HAVING min(v) = 0",
   "SELECT id AS n, v AS x FROM t WHERE v IS NOT NULL PRIMARY KEY (x, n)",
@@ -55,7 +64,9 @@ test.for(everyNth(KINDS, 2, 0))("equal values are one key: %s %s as %s", async (
     `CREATE TABLE t (id int PRIMARY KEY, v ${type})`,
     `CREATE TABLE keyed (v ${type} PRIMARY KEY, id int)`,
     ...[...values, "null"].map((value, id) => `INSERT INTO t (id, v) VALUES (${id}, ${value})`),
-    ...[1, 2].map((id) => `INSERT INTO keyed (id, v) VALUES (${id}, ${values[id]})`),
+    ...[0, 1, 2, 3]
+      .filter((id) => id < 3 || values !== FLOATS)
+      .map((id) => `INSERT INTO keyed (id, v) VALUES (${id}, ${values[id]})`),
   ]
   const change = `UPDATE t SET v = ${values[0]} WHERE id = 5`
   const views = [...QUERIES, ...(term === "v" ? OF_NUMBERS : []), QUERIES[4]!].map((text, at, { length }) => ({
@@ -77,7 +88,12 @@ test.for(everyNth(KINDS, 2, 0))("equal values are one key: %s %s as %s", async (
     ({ query, condition }) =>
       `SELECT string_agg(n::text, ',' ORDER BY n::text) FROM (${query.replace(/PRIMARY.*/, "")}) q ${condition};`,
   )
-  const loading = [...setup, change].join(";").replaceAll("TABLE", "TEMPORARY TABLE").replaceAll("double", "float8")
+  // Equal values are different partitions of keyed, which a key in PostgreSQL would reject.
+  const loading = [...setup, change]
+    .join(";")
+    .replaceAll(" PRIMARY KEY, id", ", id")
+    .replaceAll("TABLE", "TEMPORARY TABLE")
+    .replaceAll("double", "float8")
   const expected = server.run([`${loading.replaceAll(/NaN|-0\.0/g, "'$&'")};`, ...script].join("\n")).split("\n")
   for (const [at, { name, query, condition }] of reads.entries()) {
     const rows = await cluster.wait(session.rows(`SELECT n FROM ${name} ${condition}`))

@@ -2,6 +2,7 @@ import { expect, test } from "vitest"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { Session } from "../sql-views/harness/session.ts"
 import { CREATE_KEYSPACE } from "../view-compiler/sample-schema.ts"
+import { MAX_NESTED_ROWS, maxNestedElements } from "../../data/frozen-elements.ts"
 
 async function start(doc: string, views: Record<string, string>, semantics = "sql"): Promise<Session["send"]> {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
@@ -35,14 +36,25 @@ test("the expressions of a row share its parsed documents, and a limit", async (
     await expect(send(`SELECT * FROM ${view}`)).rejects.toThrow("cannot take more than 4000000 steps")
 })
 
-test("a list is omitted if its length times its row's position exceeds a million", async () => {
+test.for([2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 100])("%i nested lists have at most a million rows", (levels) => {
+  const rowsWithin = (product: number, left: number): number => {
+    if (left === 0 || product === 1) return 1
+    let rows = 0
+    for (let at = 1; at <= Math.min(product, 10_000); at++) rows += rowsWithin(Math.floor(product / at), left - 1)
+    return rows
+  }
+  const first = Array.from({ length: levels - 1 }, () => Buffer.of(0, 0, 0, 1))
+  expect(rowsWithin(maxNestedElements(first), levels)).toBeLessThanOrEqual(MAX_NESTED_ROWS)
+})
+
+test("a list is omitted if it exceeds the share of its row's position", async () => {
   const last = "(SELECT n, doc, a FROM t, generate_series(1, n) a WHERE a > 9998) q"
   const send = await start("", {
-    within: `SELECT a, b FROM ${last}, generate_series(1, n / 100) b`,
+    within: `SELECT a, b FROM ${last}, generate_series(1, n / 769) b`,
     beyond: `SELECT a, b FROM ${last}, generate_series(1, n) b`,
-    split: `SELECT a, b FROM ${last}, unnest(string_to_array(doc || repeat('a,', 100), ',')) b`,
+    split: `SELECT a, b FROM ${last}, unnest(string_to_array(doc || repeat('a,', 13), ',')) b`,
   })
-  expect((await send("SELECT * FROM within")).rows).toHaveLength(200)
+  expect((await send("SELECT * FROM within")).rows).toHaveLength(26)
   for (const view of ["beyond", "split"])
     expect(await send(`SELECT * FROM ${view}`)).toMatchObject({
       rows: [],
@@ -50,14 +62,15 @@ test("a list is omitted if its length times its row's position exceeds a million
     })
 })
 
-test("under 'cql' a stage stores null for an expression beyond the limit", async () => {
+test("under 'cql' an expression beyond the limit is null, with or without a stage", async () => {
   const costly = `length(concat(${repeated(130, () => "doc ->> 0")}) || (doc ->> 0))`
   const views = {
+    direct: `SELECT ${costly} AS c FROM t`,
     grouped: `SELECT max(${costly}) AS c, n, count(*) AS total FROM t GROUP BY n HAVING count(*) > 0 ORDER BY total LIMIT 5`,
     framed: `SELECT max(c) FROM (SELECT max(${costly}) OVER (ORDER BY id) AS c FROM t) q`,
   }
   const send = await start(JSON.stringify(Array.from({ length: 500_000 }, () => 1)), views, "cql")
-  expect((await send("SELECT c FROM grouped")).rows).toEqual([[null]])
+  for (const view of ["direct", "grouped"]) expect((await send(`SELECT c FROM ${view}`)).rows).toEqual([[null]])
   expect((await send("SELECT max_c FROM framed")).rows).toEqual([[null]])
 })
 

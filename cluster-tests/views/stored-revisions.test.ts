@@ -127,3 +127,12 @@ test("a read may still give a timestamp as a count that cannot be a date", async
   await create(session, "v", "SELECT p, to_timestamp(b + 1) AS at FROM k.t")
   for (const count of ["0", "-1"]) expect(await session.rows(`SELECT p FROM k.v WHERE at > '${count}'`)).toHaveLength(1)
 })
+
+test("a view of release 0.5.0 tells the zeros in arrays apart, also for new views on it", async () => {
+  const [zero, negative] = ["ARRAY[a::float8 * 0]", "ARRAY[(-a)::float8 * 0]"]
+  const query = `SELECT p, a, ${negative} AS z, ${zero} = ${negative} AS x FROM k.t WHERE ${zero} > ${negative}`
+  const session = await withEdited(query, (field, value) => (field === "equatesZeros" ? undefined : value))
+  await create(session, "w", `SELECT p, x, z FROM k.v WHERE z = ${zero} AND z = [0.0]`)
+  for (const rest of ["v", "w", "w WHERE z = [0.0]"])
+    expect(await session.rows(`SELECT x FROM k.${rest}`)).toEqual([{ x: false }])
+})

@@ -13,6 +13,7 @@ test.for<[string, Record<string, string>]>([
       "(x, c) >= (0, 5)": "9,5,2",
       "(x, c) > (0, 5) LIMIT 1": "9",
       "(x, c) < (0, 5) AND x > -1": "3,1",
+      "x < 1 ORDER BY x, c": "7,1,3,5,9",
       "(x) = (0) ORDER BY c": "1,3,5,9",
     },
   ],

@@ -40,7 +40,12 @@ export function compileOverClock(
 ): (row: readonly (Buffer | null)[]) => AsOf {
   const node = withClockColumn(parseExpression(text))
   const scope = withClock(table)
-  const { isRevised: _isRevised, zones: _zones, ...computation } = computationOf(node, scope)
+  const {
+    isRevised: _isRevised,
+    equatesZeros: _equatesZeros,
+    zones: _zones,
+    ...computation
+  } = computationOf(node, scope)
   const evaluate = evaluatorOf(scope, { ...computation, ...mergedRevision([table.view ?? {}]) })
   const indexes = columnsIn(node).map((name) => names.indexOf(name))
   const now = Buffer.alloc(8)

@@ -11,7 +11,7 @@ import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { DETERMINISTIC_CONTEXT } from "../functions/context.ts"
 import { isNative, isNonDeterministic } from "../functions/registry.ts"
-import { type SemanticRules, mergedRevision, storedRules } from "../functions/semantics.ts"
+import { NESTED_ZEROS, type SemanticRules, mergedRevision, storedRules } from "../functions/semantics.ts"
 import { withoutValues } from "../functions/sql/errors.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { BindVariables, NO_VALUES } from "../terms/bind-variables.ts"
@@ -31,7 +31,7 @@ import type { TermContext } from "../terms/term.ts"
 import { isEvaluationFailure, placeholderOf } from "./failing-expressions.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { SelectableCompiler } from "./selectable.ts"
-import { beginRowWork, endRowWork, workLimitOf } from "../functions/json/row-work.ts"
+import { MAX_ROW_STEPS, beginRowWork, endRowWork, workLimitOf } from "../functions/json/row-work.ts"
 import { isSymbolOperator } from "../language/sql-symbols.ts"
 import { isViewFunction } from "../functions/view-function-names.ts"
 import { jsonFormOf } from "../values/json-type.ts"
@@ -152,7 +152,15 @@ export function mayReadJson(expression: Selectable, table: TableSchema): boolean
 export function revisionOf(node: Selectable, table: TableSchema): Revision {
   if (table.semantics === "cql" && nodesIn(node).every((each) => inheritedIn(each) === null)) return {}
   const { revisions, usedZones } = constructsIn(node, table)
-  return revisions.size === 0 ? {} : mergedRevision([{ isRevised: true, zones: Object.fromEntries(usedZones) }])
+  return revisions.size === 0
+    ? {}
+    : mergedRevision([
+        {
+          isRevised: true,
+          ...(revisions.has(NESTED_ZEROS) && { equatesZeros: true }),
+          zones: Object.fromEntries(usedZones),
+        },
+      ])
 }
 
 /** Returns the reason why this syntax node is not allowed in a view definition, or null if it is allowed. */
@@ -218,8 +226,7 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
   const columns = [...sources.columnByName.values()]
   const { compiler, expression, terms } = compileExpression(parseExpression(computation.text), sources, rules)
   const indexOfSlot = compiler.fetched.map((column) => columns.indexOf(column))
-  // A key must fail like any other expression, because no error may fail a write.
-  const limit = !isWritten ? workLimitOf(table) : "isBounded" in computation ? "sql" : null
+  const limit = !isWritten ? workLimitOf(table) : "isBounded" in computation ? MAX_ROW_STEPS : Infinity
   return (values) => {
     beginRowWork(limit)
     const row = { value: (slot: number) => values[indexOfSlot[slot] as number] ?? null, cells: () => [] }

@@ -182,14 +182,14 @@ export class SelectableCompiler {
     return { ...this.#aggregate({ node, function: COUNT_ROWS, arguments: [] }), name: "count" }
   }
 
-  #inherited({ node, semantics, isUnrevised }: Inherited): Expression {
+  #inherited({ node, ...rules }: Inherited): Expression {
     const outer = this.#context
     // Release 0.4.0 does not know the call that asks for its own results.
-    if (isUnrevised === true) outer.revisions?.add("an inherited expression")
-    this.#context = { ...outer, semantics, isUnrevised: isUnrevised ?? outer.isUnrevised, differences: undefined }
+    if (rules.isUnrevised === true) outer.revisions?.add("an inherited expression")
+    this.#context = { ...outer, ...rules, differences: undefined }
     const expression = this.compile(node)
     this.#context = outer
-    return semantics === "cql" ? nullOnFailure(expression) : expression
+    return rules.semantics === "cql" ? nullOnFailure(expression) : expression
   }
 
   #modifiedCall(node: FunctionNode<Selectable>): Expression {

@@ -112,7 +112,7 @@ function applied(
   const { context } = compiler
   context.revisions?.add(name)
   const args = operands.map((each) => functionArgument(each, context))
-  const found = define({ name, args }) as ScalarFunction
+  const found = define({ name, args, rules: context }) as ScalarFunction
   if (args.some((each, at) => each.test(found.argumentTypes[at] as CqlType) === "none")) {
     const texts = args.map(({ text, type }) => (type === null ? text : described({ name: text, type })))
     throw new InvalidRequestError(`The operator ${name} does not take ${texts.join(" and ")}`)

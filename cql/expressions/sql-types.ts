@@ -30,6 +30,7 @@ import {
 } from "../values/numbers.ts"
 import { testType } from "../values/value-compatibility.ts"
 import { inferType } from "../terms/test-assignment.ts"
+import { comparedForm } from "../functions/sql/equal-keys.ts"
 
 export type Order = (a: Uint8Array, b: Uint8Array) => number
 
@@ -99,11 +100,12 @@ export function orderOf(
   }
   const compare = compareValues(type)
   const ofParts = revised(rules, "comparisons of arrays, rows and JSON", () => compositeOrder(type))
+  const formed = comparedForm(type, rules) ?? ((value: Uint8Array) => value)
   const widenLeft = widening(left, type, functions, rules)
   const widenRight = widening(right, type, functions, rules)
   return (leftValue, rightValue) => {
-    const a = widenLeft(leftValue)
-    const b = widenRight(rightValue)
+    const a = formed(widenLeft(leftValue))
+    const b = formed(widenRight(rightValue))
     return ofParts?.(a, b) ?? compare(a, 0, a.length, b, 0, b.length)
   }
 }

@@ -213,7 +213,7 @@ function findFunction(name: FunctionName, args: readonly FunctionArgument[], sit
   if (ofDurations !== null && (isInDefinition(name, site) || (site.userFunctions?.(name) ?? []).length === 0))
     return ofDurations
   if (callsViewFunction(name, args.length, site)) {
-    const found = VIEW_FUNCTIONS.get(name.name)?.({ name: name.name, args }) as CqlFunction
+    const found = VIEW_FUNCTIONS.get(name.name)?.({ name: name.name, args, rules: site }) as CqlFunction
     checkArguments(found, args)
     return found
   }

@@ -20,6 +20,8 @@ export interface SemanticRules {
   readonly corrections?: Set<string> | undefined
   /** True for the expressions that release 0.4.0 stored, which keep that release's results under 'sql'. */
   readonly isUnrevised?: boolean | undefined
+  /** True for the expressions that were stored before release 0.6.0, in whose arrays and rows -0.0 is less than 0.0. */
+  readonly keepsZerosApart?: boolean | undefined
   /** If present, collects the names of the constructs that release 0.4.0 lacks, or computes differently. */
   readonly revisions?: Set<string> | undefined
   /** The stored rules of time zones. Others are read from Node.js. */
@@ -27,6 +29,11 @@ export interface SemanticRules {
   /** If present, collects the rules of the time zones that are named. */
   readonly usedZones?: Map<string, string> | undefined
 }
+
+export type StoredRules = Pick<SemanticRules, "isUnrevised" | "keepsZerosApart" | "zones">
+
+/** The construct among the `revisions` that `Revision.equatesZeros` records. */
+export const NESTED_ZEROS = "zeros within arrays and rows"
 
 /** Returns the result of `find` under 'sql', and null under 'cql'. `construct` names it for users. */
 export function underSql<T>(rules: SemanticRules, construct: string, find: () => T | null): T | null {
@@ -57,13 +64,17 @@ export function revised<T>(rules: SemanticRules, construct: string, find: () => 
 }
 
 /** Returns the rules under which stored expressions keep their results. */
-export function storedRules({ isRevised, zones }: Revision): Pick<SemanticRules, "isUnrevised" | "zones"> {
-  return { isUnrevised: isRevised !== true, zones }
+export function storedRules({ isRevised, equatesZeros, zones }: Revision): StoredRules {
+  return { isUnrevised: isRevised !== true, keepsZerosApart: equatesZeros !== true, zones }
 }
 
 /** Returns the revision that covers all of these. */
 export function mergedRevision(revisions: readonly Revision[]): Revision {
   if (revisions.every(({ isRevised }) => isRevised !== true)) return {}
   const zones = revisions.flatMap((each) => Object.entries(each.zones ?? {}))
-  return zones.length === 0 ? { isRevised: true } : { isRevised: true, zones: Object.fromEntries(zones) }
+  return {
+    isRevised: true,
+    ...(revisions.some(({ equatesZeros }) => equatesZeros) && { equatesZeros: true }),
+    ...(zones.length > 0 && { zones: Object.fromEntries(zones) }),
+  }
 }

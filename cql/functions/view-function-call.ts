@@ -7,12 +7,15 @@ import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { type NumericName, decodeInteger, isInteger, numericName } from "../values/numbers.ts"
 import { type CqlFunction, type FunctionArgument, type ScalarFunction, native } from "./function.ts"
+import type { SemanticRules } from "./semantics.ts"
 
 export interface Call {
   readonly name: string
   readonly args: readonly FunctionArgument[]
   /** True if the name has the keyspace `system`, as the parser writes it for forms such as EXTRACT. */
   readonly isQualified?: boolean
+  /** The rules of the calling expression, for functions that compare values. */
+  readonly rules?: SemanticRules
 }
 
 /**

@@ -38,7 +38,7 @@ import { isSliceWithGaps } from "./view-exclusions.ts"
 import { withListedColumns, withWrappedGroups, withWrappedKeys } from "./wrapped-columns.ts"
 import { withSqlClock } from "./sql-clock.ts"
 import { compileFilters, compileLookup } from "./select-lookup.ts"
-import { equatesZeros, maySelectBothZeros } from "../where/equal-zeros.ts"
+import { equatesZeros, mayHaveTwoRuns } from "../where/equal-zeros.ts"
 
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
@@ -161,10 +161,12 @@ function compileInOrder(
   if (!maySort || !isOrdered || query.orderBy.some(({ ann }) => ann !== null))
     return compileClauses(query, context, mayFilter, null)
   const table = shownTable(findTable(query.table, context))
-  const hasTwoRuns =
-    equatesZeros(table, context.semantics) && query.where.some((each) => maySelectBothZeros(table, each))
-  const stored = hasTwoRuns && query.perPartitionLimit === null ? null : inStoredOrder(query, table)
-  const clauses = stored === null ? null : unlessInvalid(() => compileClauses(stored, context, mayFilter, null))
+  const stored = inStoredOrder(query, table)
+  const mergesZeros = equatesZeros(table, context.semantics) && query.perPartitionLimit === null
+  const clauses =
+    stored === null || (mergesZeros && mayHaveTwoRuns(table, stored))
+      ? null
+      : unlessInvalid(() => compileClauses(stored, context, mayFilter, null))
   if (clauses !== null) return clauses
   const { statement, sorting } = sortedQuery(query, table, context)
   return compileClauses(statement, context, mayFilter, sorting)

@@ -7,9 +7,11 @@ export interface Inherited {
   readonly node: Selectable
   readonly semantics: ViewSemantics
   readonly isUnrevised?: true
+  readonly keepsZerosApart?: true
 }
 
 const UNREVISED = "sql$unrevised"
+const ZEROS_APART = "sql$zeros_apart"
 
 /** Returns an expression that means what `node` meant under 'sql' in release 0.4.0. */
 export function unrevised(node: Selectable): Selectable {
@@ -17,8 +19,13 @@ export function unrevised(node: Selectable): Selectable {
 }
 
 /** Returns an expression that means under `outer` what `node` means under its own semantics. */
-export function inherit({ node, semantics, isUnrevised }: Inherited, outer: ViewSemantics): Selectable {
+export function inherit(
+  { node, semantics, isUnrevised, keepsZerosApart }: Inherited,
+  outer: ViewSemantics,
+): Selectable {
   if (isUnrevised === true) return unrevised(node)
+  if (keepsZerosApart === true)
+    return { kind: "function", name: { keyspace: null, name: ZEROS_APART }, arguments: [node] }
   if (semantics === outer || node.kind === "column") return node
   return { kind: "function", name: { keyspace: null, name: `${semantics}$` }, arguments: [node] }
 }
@@ -28,6 +35,8 @@ export function inheritedIn(call: Selectable): Inherited | null {
   if (call.kind !== "function" || call.name.keyspace !== null || call.arguments.length !== 1) return null
   if (call.name.name === UNREVISED)
     return { node: call.arguments[0] as Selectable, semantics: "sql", isUnrevised: true }
+  if (call.name.name === ZEROS_APART)
+    return { node: call.arguments[0] as Selectable, semantics: "sql", keepsZerosApart: true }
   const semantics = call.name.name === "cql$" ? "cql" : call.name.name === "sql$" ? "sql" : null
   return semantics === null ? null : { node: call.arguments[0] as Selectable, semantics }
 }

@@ -4,7 +4,7 @@ import type { CqlType } from "../../data/cql-type.ts"
 import type { Schema, TableSchema, ViewSemantics } from "../../data/schema.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { FunctionContext } from "../functions/context.ts"
-import type { SemanticRules } from "../functions/semantics.ts"
+import type { SemanticRules, StoredRules } from "../functions/semantics.ts"
 import type { Reference, Selectable } from "../language/ast-terms.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import type { BoundValues } from "../request.ts"
@@ -62,7 +62,7 @@ export interface TermContext extends CompileContext, Omit<SemanticRules, "allows
   /** The nodes of a selection that come from a view's definition. They yield null instead of failing. */
   readonly viewNodes?: ReadonlySet<Selectable> | undefined
   /** The rules of those nodes, where they differ from the query's. */
-  readonly viewRules?: Pick<SemanticRules, "isUnrevised" | "zones"> | undefined
+  readonly viewRules?: StoredRules | undefined
 }
 
 /** Returns a receiver that is not a real column, such as `[limit]`, `in(k)` or `value(m)`. */

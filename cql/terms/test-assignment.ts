@@ -183,6 +183,7 @@ export function functionSite(context: TermContext, receiver: CqlType | null): Fu
     additions: context.additions,
     corrections: context.corrections,
     isUnrevised: context.isUnrevised,
+    keepsZerosApart: context.keepsZerosApart,
     revisions: context.revisions,
     zones: context.zones,
     usedZones: context.usedZones,

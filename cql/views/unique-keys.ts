@@ -166,9 +166,11 @@ class Proof {
   }
 }
 
-/** A partition key is compared by its bytes, and a clustering column by its value. */
-function sameKey(rows: RowPair, { name, kind, type }: ColumnSchema): Fact {
-  return rows.column(name)[kind === "partition_key" || hasLooseEquality(type) ? "identical" : "equal"]
+/** A partition key is compared by its bytes, and a clustering column by its value unless it `isApart`. */
+function sameKey(rows: RowPair, { name, kind, type, isApart }: ColumnSchema): Fact {
+  return rows.column(name)[
+    kind === "partition_key" || isApart === true || hasLooseEquality(type) ? "identical" : "equal"
+  ]
 }
 
 /** Rows that agree in what ON reads from the earlier tables have the same matches. */

@@ -6,13 +6,14 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { type KeyRestriction, type Restriction, type Tuple, columnNamed } from "../expressions/select-restriction.ts"
 import type { ViewSemantics } from "../../data/view-descriptor.ts"
 import { WRAPPER_BYTES } from "../../data/wrapped-values.ts"
-import { equalKeyOrder, isFloatingType, withZeroSign } from "../functions/sql/equal-keys.ts"
+import { equalKeyOrder, holdsFloats, isFloatingType, withZeroSign } from "../functions/sql/equal-keys.ts"
 import { hasCurrentPlan } from "../../data/view-semantics.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { type FilterSource, compileFilter } from "./row-filter.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import { columnsTestedBy } from "../terms/expression-tree.ts"
 import { InvalidRequestError } from "../errors.ts"
+import type { SelectStatement } from "../language/ast-dml.ts"
 
 type Slice = Extract<Restriction, { kind: "slice" }>
 
@@ -69,8 +70,26 @@ export function tupleFilter(slice: Slice, slotOf: (column: ColumnSchema) => numb
   )
 }
 
-/** Whether an equality on the key may select two runs of rows, which are then in no common order. */
-export function maySelectBothZeros(table: TableSchema, relation: Relation): boolean {
+/** Whether a filter on the column would tell the zeros within its values apart. A key or an index is still looked up. */
+export function filtersNestedZeros({ view }: TableSchema, { name, kind, type }: ColumnSchema): boolean {
+  if (kind !== "regular" || isFloatingType(type) || !holdsFloats(type)) return false
+  const indexed = view?.indexes?.flatMap(({ columns }) => columns) ?? []
+  return (
+    !indexed.some((each) => each.name === name) && view?.wrappedColumns?.some(({ column }) => column === name) !== true
+  )
+}
+
+/** Whether the rows of -0.0 and those of 0.0 may be two runs in the key, which the query's order has to merge. */
+export function mayHaveTwoRuns(table: TableSchema, { where, orderBy }: SelectStatement): boolean {
+  return (
+    where.some((each) => maySelectBothZeros(table, each)) ||
+    orderBy
+      .slice(0, -1)
+      .some(({ column }) => table.clustering.some(({ name, type }) => name === column && isFloatingType(type)))
+  )
+}
+
+function maySelectBothZeros(table: TableSchema, relation: Relation): boolean {
   if ((relation.kind !== "comparison" && relation.kind !== "tupleComparison") || relation.operator !== "=") return false
   if (relation.value.kind === "constant" && Math.fround(Number(relation.value.text)) !== 0) return false
   return columnsTestedBy(relation)

@@ -16,6 +16,7 @@ import { allOf, conditionOf } from "../language/conditions.ts"
 import type { TermContext } from "../terms/term.ts"
 import type { FilterSource } from "./row-filter.ts"
 import { beginRowWork, endRowWork, workLimitOf } from "../functions/json/row-work.ts"
+import { equatesZeros, filtersNestedZeros } from "./equal-zeros.ts"
 
 export interface WherePredicate {
   readonly columns: readonly ColumnSchema[]
@@ -110,7 +111,9 @@ function needsSql(table: TableSchema, relation: Relation, context: TermContext):
       return relation.operator !== "="
     case "comparison":
     case "in": {
-      const { type } = columnNamed(table, relation.column)
+      const column = columnNamed(table, relation.column)
+      const { type } = column
+      if (equatesZeros(table, context.semantics) && filtersNestedZeros(table, column)) return true
       return (context.semantics === "sql" && isMultiCell(type)) || hasSqlTypedValue(relation, type, context)
     }
     case "tupleComparison":

@@ -4,14 +4,9 @@
 // INVARIANT: nothing outlives the row, so the steps depend only on its values and expressions, and every node agrees on
 // which rows exceed the limit. Keys are computed under it, so the costs of the steps are part of the format.
 import type { JsonForm } from "../../../data/cql-type.ts"
-import { ResultTooLargeError } from "../../errors.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import type { ViewSemantics } from "../../../data/view-descriptor.ts"
-import { hasCurrentPlan, isTolerant } from "../../../data/view-semantics.ts"
+import { hasCurrentPlan } from "../../../data/view-semantics.ts"
 import { sqlError } from "../sql/errors.ts"
-
-/** The semantics decide the error. Null is for the views of earlier releases, which have no limit. */
-export type WorkLimit = ViewSemantics | null
 
 export interface KnownDocument {
   readonly bytes: Buffer
@@ -27,21 +22,18 @@ export const MAX_ROW_STEPS = 4_000_000
 const MAX_DOCUMENTS = 16
 const TOO_MUCH = `the JSON expressions of one row cannot take more than ${MAX_ROW_STEPS} steps`
 
-/** Fails a read under 'cql'. A stage then reads again with `toleratesRowWork`. */
-export class RowWorkError extends ResultTooLargeError {}
-
 let depth = 0
 let steps = 0
-let limit: WorkLimit = null
+let limit = Infinity
 let documents: KnownDocument[] = []
 
-export function workLimitOf(table: TableSchema): WorkLimit {
-  if (!hasCurrentPlan(table.descriptor)) return null
-  return isTolerant(table) ? "sql" : table.semantics
+/** The views of earlier releases have no limit. */
+export function workLimitOf(table: TableSchema): number {
+  return hasCurrentPlan(table.descriptor) ? MAX_ROW_STEPS : Infinity
 }
 
 /** Starts a row, or a part of the current one. The caller must call `endRowWork`, and must not yield before that. */
-export function beginRowWork(own: WorkLimit): void {
+export function beginRowWork(own: number): void {
   if (depth++ > 0) return
   steps = 0
   limit = own
@@ -49,7 +41,7 @@ export function beginRowWork(own: WorkLimit): void {
 
 export function endRowWork(): void {
   if (--depth > 0) return
-  limit = null
+  limit = Infinity
   if (documents.length > 0) documents = []
 }
 
@@ -58,7 +50,7 @@ export function outsideRowWork<Result>(work: () => Result): Result {
   if (depth === 0) return work()
   const row = { depth, steps, limit, documents }
   depth = 0
-  limit = null
+  limit = Infinity
   documents = []
   try {
     return work()
@@ -70,10 +62,9 @@ export function outsideRowWork<Result>(work: () => Result): Result {
   }
 }
 
-/** Called before the work. Under 'cql' an ordinary failure would be a null that depends on the other selected columns. */
+/** Called before the work. Beyond the limit the expression fails, as it does for a malformed document. */
 export function spendSteps(count: number): void {
-  if (limit === null || (steps += count) <= MAX_ROW_STEPS) return
-  throw limit === "sql" ? sqlError("program_limit_exceeded", TOO_MUCH) : new RowWorkError(TOO_MUCH)
+  if ((steps += count) > limit) throw sqlError("program_limit_exceeded", TOO_MUCH)
 }
 
 /** Returns the row's document that `matches`, which is created if there is none. The largest documents are kept. */

@@ -23,6 +23,7 @@ import {
 import { type Nullable, arrayParameter, arrayType, packArray, packBoundedArray, unpackArray } from "./arrays.ts"
 import { nullsLastOrder } from "./composite-order.ts"
 import { sqlError } from "./errors.ts"
+import { comparedForm } from "./equal-keys.ts"
 
 /** An argument as a list: the elements of an array, or a single element. Null stands for a null array. */
 type Elements = readonly Nullable[] | null
@@ -70,7 +71,7 @@ export function arrayContainment(call: Call, operator: "@>" | "<@" | "&&"): Scal
 }
 
 function concatenating(call: Call, roles: readonly Role[]): ScalarFunction {
-  const { element, types, read } = signatureOf(call, roles)
+  const { element, types, read } = signatureOf({ ...call, rules: {} }, roles)
   return nonStrict(call, types, arrayType(element), (values) => {
     const parts = read(values).filter((part) => part !== null)
     return parts.length === 0 ? null : packBoundedArray(element, parts.flat())
@@ -172,7 +173,9 @@ function signatureOf(call: Call, roles: readonly Role[]): Signature {
       const elements = role === "element" ? [value] : value && unpackArray(own, value)
       return elements?.map((each) => each && widen(each)) ?? null
     })
-  return { element, types: parameters.map(({ type }) => type), order: nullsLastOrder(element), read }
+  const [compare, form] = [nullsLastOrder(element), comparedForm(element, call.rules ?? {})]
+  const order: Signature["order"] = form === null ? compare : (a, b) => compare(a && form(a), b && form(b))
+  return { element, types: parameters.map(({ type }) => type), order, read }
 }
 
 /** Only strings, lists of strings and nulls can be arrays of two unrelated types. */

@@ -14,6 +14,9 @@ import { packTuple, unpackTuple } from "../../../data/types/tuples.ts"
 import { packVector, unpackVector } from "../../../data/types/pack-values.ts"
 import { parseDocument } from "../json/parse-document.ts"
 import { unpackNullable } from "../../../data/types/collections.ts"
+import { NESTED_ZEROS, type SemanticRules, revised } from "../semantics.ts"
+import { isKeyByBytes } from "../../../data/key-forms.ts"
+import type { TableSchema } from "../../../data/schema.ts"
 
 export const EQUAL_KEY = "key$equal"
 
@@ -54,6 +57,30 @@ export function equalKeyOrder(type: CqlType, compare: ValueComparator): ValueCom
     const [a, b] = [keyOf(left.subarray(leftFrom, leftTo)), keyOf(right.subarray(rightFrom, rightTo))]
     return compare(a, 0, a.length, b, 0, b.length)
   }
+}
+
+/** Returns the form in which an expression compares arrays, rows or their elements, or null if it takes them as they are. */
+export function comparedForm(type: CqlType, rules: SemanticRules): ((value: Uint8Array) => Uint8Array) | null {
+  const form = revised(rules, NESTED_ZEROS, () =>
+    rules.keepsZerosApart !== true && holdsFloats(type) ? equalKeyForm(type) : null,
+  )
+  return form && ((value) => (value.length === 0 ? value : form(asBuffer(value))))
+}
+
+/** Whether two rows of the table can have primary keys that are equal in SQL. */
+export function hasEqualRowKeys({ partitionKey, clustering }: TableSchema): boolean {
+  const holdsDecimals = (type: CqlType): boolean =>
+    type.kind === "native" ? type.name === "decimal" : directParts(type).some(holdsDecimals)
+  return [...partitionKey, ...clustering].some(
+    (column) => holdsFloats(column.type) || (isKeyByBytes(column) && holdsDecimals(column.type)),
+  )
+}
+
+/** A wrapper does not count, because it is a key already. */
+export function holdsFloats(type: CqlType): boolean {
+  return (
+    isFloatingType(type) || (!(type.kind === "tuple" && type.isWrapper === true) && directParts(type).some(holdsFloats))
+  )
 }
 
 export function isFloatingType(type: CqlType): boolean {

@@ -169,6 +169,8 @@ function duplicatesTable({ view, columns }: TableDescriptor, table: TableSchema)
     filters.length === 0 &&
     keyColumns.every((id, index) => {
       const [here, there] = [columns[index] as ColumnDescriptor, table.columnById[id]]
+      // A result table may order equal values in another way than its views (data/comparator.ts).
+      if (there?.isApart === true) return false
       return here.kind === there?.kind && here.position === there.position && here.reversed === there.reversed
     })
   )

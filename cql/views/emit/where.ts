@@ -45,7 +45,7 @@ import { isElement } from "../../../data/view-shape.ts"
 import { dialectOf } from "../../../data/dialect.ts"
 import { canFail } from "../../expressions/fallible-expressions.ts"
 import { isStrictByDefinition } from "../plan/null-inputs.ts"
-import { isFloatingType } from "../../functions/sql/equal-keys.ts"
+import { holdsFloats } from "../../functions/sql/equal-keys.ts"
 
 const NO_TOKEN = "Cannot use token relation when defining a materialized view"
 
@@ -188,7 +188,7 @@ function needsPredicate(relation: Relation, source: ViewSource, selection: ViewS
   if (!("column" in relation)) return false
   const { id, type } = columnNamed(relation.column, source, selection)
   if (hasSqlTypedValue(relation, type, constantContext(source.from, scope))) return true
-  if (source.from.semantics === "sql" && isFloatingType(type) && separatesZeros(relation)) return true
+  if (source.from.semantics === "sql" && holdsFloats(type) && separatesZeros(relation)) return true
   const node = source.definitionOf(id)
   if (node.kind === "column" && relation.kind === "isNotNull") return false
   return (

@@ -69,7 +69,7 @@ export class Joins {
     const [source, other] = from
     if (source === undefined || other !== undefined || source.unnest !== undefined || where.some(hasSubquery))
       return null
-    const key = "table" in source.rows ? source.rows.key : null
+    const key = "table" in source.rows && source.rows.hasEqualKeys !== true ? source.rows.key : null
     const equal = where.flatMap((node) => {
       const found = correlationOf(node, from)
       return found?.operator === "=" && !found.matchesNull && isReference(found.inner) ? found.inner.field : []

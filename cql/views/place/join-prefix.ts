@@ -119,6 +119,10 @@ export class JoinPrefix {
   }
 }
 
-function isComparedByBytes({ column: { kind, type } }: JoinColumn): boolean {
-  return kind === "partition_key" && keyFormOf(type) !== null && !PRACTICALLY_UNIQUE.has(typeName(type))
+function isComparedByBytes({ column: { kind, type, isApart } }: JoinColumn): boolean {
+  return (
+    (kind === "partition_key" || isApart === true) &&
+    keyFormOf(type) !== null &&
+    !PRACTICALLY_UNIQUE.has(typeName(type))
+  )
 }

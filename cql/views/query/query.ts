@@ -67,6 +67,8 @@ export interface Table extends Pick<ViewDescriptor, "order"> {
   readonly table: TableName
   /** The primary key. Null for a view, whose visible columns may not identify a row. */
   readonly key: readonly string[] | null
+  /** Set if SQL can find several rows by one key, such as 1.5 and 1.50. */
+  readonly hasEqualKeys?: true
   /** The non-frozen collections and user types. */
   readonly multiCell: readonly string[]
 }

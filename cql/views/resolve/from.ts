@@ -36,6 +36,7 @@ import {
   joinedLevel,
 } from "./scope.ts"
 import { mayReturnArrays } from "./arrays.ts"
+import { hasEqualRowKeys } from "../../functions/sql/equal-keys.ts"
 
 /** A column that is added to a subquery, to tell whether an outer join found a row of it. */
 const PRESENCE = "row$found"
@@ -118,6 +119,7 @@ export class From {
       table: item.table,
       key: view === null ? key : null,
       multiCell,
+      ...(scan.table.semantics === "sql" && hasEqualRowKeys(scan.table) && { hasEqualKeys: true as const }),
       ...(view?.order && { order: view.order }),
     }
     const range = { alias, presence: (): Selectable => reference(alias, key[0] as string), isTable: true }

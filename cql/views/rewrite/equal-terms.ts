@@ -18,6 +18,7 @@ import { nullableKey, wrappedIn } from "../plan/nullable-keys.ts"
 import { sqlTypeName } from "../../values/json-type.ts"
 import { sqlTypeOver } from "./sorted-terms.ts"
 import { withSpanOf } from "../../language/source-spans.ts"
+import { isKeyByBytes } from "../../../data/key-forms.ts"
 
 export interface EqualityRules {
   /** False under 'cql', and for a definition that is possible only with the keys of earlier releases. */
@@ -100,9 +101,7 @@ function ofSortedCall(call: SortedCall, keyOf: Replace): Selectable | null {
 
 /** A table's own partition key is compared by bytes. */
 function isDecimalPartitionKey(node: Selectable, join: Join): boolean {
-  if (node.kind !== "column") return false
-  const { kind, isKeyForm } = join.named(node.name).column
-  return kind === "partition_key" && isKeyForm !== true && hasDecimals(node, join)
+  return node.kind === "column" && isKeyByBytes(join.named(node.name).column) && hasDecimals(node, join)
 }
 
 /** A wrapper does not count, because it has been made a key already. */

@@ -16,7 +16,7 @@ import { rowKeyOf } from "../stored/source.ts"
 import { aggregating } from "./bare-columns.ts"
 import { type Block, type Source, filterOf, isBlock, sourceOf } from "./merge.ts"
 import { type EqualityRules, equalTerm, hasDecimals, hasEqualValues, hasJsonb } from "./equal-terms.ts"
-import { isFloatingType } from "../../functions/sql/equal-keys.ts"
+import { hasEqualRowKeys, isFloatingType } from "../../functions/sql/equal-keys.ts"
 
 /** A view's key can add four columns to that of its table, and count(DISTINCT) needs one of them. */
 const MAX_ADDED_TERMS = 3
@@ -39,7 +39,7 @@ export function withNullGroups(aggregate: Aggregate, given: Key, rules: GroupRul
   const losesValue = (node: Selectable): boolean =>
     hasIntervals(node, filter) || (rules.equatesValues && !rules.hasTotals && hasJsonb(node, filter))
   const taken = new Set([...aggregate.names, ...source.names])
-  const kept = aggregate.keys.filter(({ node }) => isGiven(given) || !isDetermined(node, aggregate))
+  const kept = aggregate.keys.filter(({ node }) => isGiven(given) || !isDetermined(node, aggregate, rules))
   const added = kept.filter(
     ({ node }) => source instanceof Join || !isAmong(node, rowKeyOf(source.table).map(columnNode)),
   )
@@ -121,10 +121,13 @@ function needsWrapping(node: Selectable, input: Operator): boolean {
 }
 
 /** Whether the term can be null, and reads only a table whose whole key is among the other terms. */
-function isDetermined(term: Selectable, aggregate: Aggregate): boolean {
+function isDetermined(term: Selectable, aggregate: Aggregate, { equatesValues }: EqualityRules): boolean {
   const source = sourceOf(aggregate) as Source
   const others = nodesOf(aggregate.keys).filter((node) => node !== term)
   if (columnsIn(term).length === 0 || !canBeNull(term, filterOf(aggregate))) return false
+  const tables =
+    source instanceof Join ? source.sidesOf(term).flatMap((side) => source.tables[side] ?? []) : [source.table]
+  if (equatesValues && tables.some(hasEqualRowKeys)) return false
   if (source instanceof Join) return source.sidesOf(term).every((side) => coversKey(others, side, source))
   const { table } = source
   return (

@@ -19,6 +19,7 @@ import type { TableLookup } from "../../../data/stages.ts"
 import { isWrapperType } from "../../functions/key-functions.ts"
 import { directParts } from "../../values/types.ts"
 import { typeName } from "../../../data/types/type-name.ts"
+import { isKeyByBytes } from "../../../data/key-forms.ts"
 
 /**
  * One side of a join. `rows` is the view or table that holds its rows by the join columns, and `base` is their source
@@ -107,13 +108,14 @@ export function withPartitionKeyByValue(table: TableDescriptor, ids: readonly Co
 
 /**
  * Returns true if the key column `id` of `rows` comes from the base table's partition key. That is always the case for
- * a right side that is the table itself, since it is joined by its own partition key. Key forms do not count.
+ * a right side that is the table itself, since it is joined by its own partition key. Key forms do not count, and a
+ * partition key that a stage has made a clustering column does.
  */
 export function holdsPartitionKey({ rows, base }: Side, id: ColumnId): boolean {
   if (rows.view === null) return rows.columns[id]?.isKeyForm !== true
   const held = rows.view.keyColumns[id]
   return [...base.columns, ...(rows.view.unnest?.columns ?? [])].some(
-    (column) => column.id === held && column.kind === "partition_key" && column.isKeyForm !== true,
+    (column) => column.id === held && isKeyByBytes(column),
   )
 }
 

@@ -74,6 +74,7 @@ export function resultColumns(
 ): ColumnDescriptor[] {
   const stored = resolveTable(source)
   const maskOf = masksOf(keyspace, source)
+  const apart = shownTable(stored).view?.equalForms?.apart ?? []
   const shown = shownTable(stored).columns.map((column): Omit<ColumnDescriptor, "id"> => {
     const { name, type, kind, position, reversed } = column
     const mask = maskOf(column)
@@ -86,6 +87,7 @@ export function resultColumns(
       reversed,
       hidden: null,
       ...(isKeyForm ? { isKeyForm } : {}),
+      ...(apart.includes(column.id) && { isApart: true }),
       ...(mask === undefined ? {} : { mask }),
     }
   })
@@ -101,7 +103,12 @@ export function resultColumns(
       ...(column.mask === undefined ? {} : { mask: MASK_NULL }),
     }
   })
-  const values = wrapped.map((column) => ({ ...column, kind: "regular" as const, position: -1, reversed: false }))
+  const values = wrapped.map(({ isApart: _, ...column }) => ({
+    ...column,
+    kind: "regular" as const,
+    position: -1,
+    reversed: false,
+  }))
   const columns = [...key, ...values, ...shown.filter(({ kind }) => kind === "regular")].map((column, id) => ({
     id,
     ...column,
@@ -157,8 +164,9 @@ function stateObstacle(keyspace: KeyspaceDescriptor, source: TableDescriptor): s
 function keyObstacle(source: TableDescriptor): string | null {
   const { clustering, view } = shownTable(resolveTable(source))
   if (view?.groups !== undefined) return null
-  if (!clustering.some(({ id, hidden }) => hidden !== null || view?.equalForms?.apart.includes(id) === true))
-    return null
+  // Under 'cql', a later join on such a column would compare its bytes.
+  const apart = view?.semantics === "sql" ? [] : (view?.equalForms?.apart ?? [])
+  if (clustering.every(({ id, hidden }) => hidden === null && !apart.includes(id))) return null
   return "can have several rows with equal keys, such as repeated elements or 1.5 and 1.50: define it over a view with GROUP BY, or, to filter it, write its query as a subquery in FROM"
 }
 

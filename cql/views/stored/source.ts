@@ -279,10 +279,16 @@ function overSources(computed: ComputedColumn, base: TableSchema): Selectable {
   )
 }
 
-/** An expression that is inherited from a view of release 0.4.0 keeps the results that it has in that view. */
-function asStored(node: Selectable, { semantics, isRevised }: Computation, base: TableSchema): Selectable {
-  const hasChanged = semantics === "sql" && isRevised !== true && revisionOf(node, base).isRevised === true
-  return hasChanged ? unrevised(node) : node
+/** An expression that is inherited from a view of an earlier release keeps the results that it has in that view. */
+function asStored(
+  node: Selectable,
+  { semantics, isRevised, equatesZeros }: Computation,
+  base: TableSchema,
+): Selectable {
+  if (semantics !== "sql" || equatesZeros === true) return node
+  const current = revisionOf(node, base)
+  if (isRevised !== true && current.isRevised === true) return unrevised(node)
+  return current.equatesZeros === true ? inherit({ node, semantics, keepsZerosApart: true }, semantics) : node
 }
 
 function baseNode(base: TableSchema, id: ColumnId): Selectable {
