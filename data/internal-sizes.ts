@@ -91,6 +91,8 @@ export const DEFAULT_SIZES = {
   nearestKeptBytes: 8 << 20,
   /** Bytes of index entries that a sweep collects before it reads their rows, so that it reads each row once. */
   indexSweepBytes: 32 << 20,
+  /** An index is swept again once it has grown by at least this much, and by at least 50%. */
+  indexGrowthBytes: 4 << 20,
 
   /** A table of at least this size on a source is streamed as SSTable blocks, in pages and segments of about these sizes. */
   streamBlocksFromBytes: 4 << 20,

@@ -4,7 +4,6 @@ import { parseToken } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
 import { type BackupManifest, partsOf } from "../../node/admin/backup-manifest.ts"
 import { type Disk, DiskError } from "../../runtime/disk.ts"
-import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { type SnapshotPart, checkBlocks, mutationsOf } from "../../storage/snapshot-rows.ts"
 import type { DamagedReplica } from "../../node/admin/backup-gaps.ts"
 import { CorruptFileError } from "../../storage/directory/errors.ts"
@@ -16,8 +15,7 @@ import type { TableId } from "../../data/schema.ts"
 const MUTATION_BYTES = 512 * 1024
 
 /** Reads every block of the backup in `directory`, and returns the replicas that have a corrupt or missing file. */
-export function findDamage(directory: string, { nodes }: BackupManifest): DamagedReplica[] {
-  const disk = new RealDisk()
+export function findDamage(disk: Disk, directory: string, { nodes }: BackupManifest): DamagedReplica[] {
   const damaged: DamagedReplica[] = []
   for (const node of nodes) {
     for (const part of partsOf(directory, [node])) {

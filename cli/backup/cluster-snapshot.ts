@@ -18,6 +18,7 @@ import { type BackupManifest, type NodeBackup, type NodeFiles, formatOf } from "
 import type { BackupRing, RingMember } from "../../node/admin/backup-ring.ts"
 import { withoutReplicas } from "./damaged-replicas.ts"
 import type { ReachableNodes } from "../client/reachable-nodes.ts"
+import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
 
 const CLEANUP_TIMEOUT_MS = 60_000
 
@@ -31,19 +32,23 @@ export interface ClusterSnapshot {
 }
 
 /** Takes a snapshot called `name` on every node. After a failure, the caller must call `clearSnapshot` too. */
-export async function snapshotCluster({ targets, isPartial }: ReachableNodes, name: string): Promise<ClusterSnapshot> {
+export async function snapshotCluster(
+  { targets, isPartial }: ReachableNodes,
+  name: string,
+  { clock }: CommandPorts = THIS_MACHINE,
+): Promise<ClusterSnapshot> {
   const partial: Parameters = isPartial ? [["partial", ""]] : []
   const tag: Parameters = [["tag", name], ["bypass", ""], ...partial]
   const everywhere = (verb: string) => allAfterSettling(targets.map((target) => askNode(target, verb, tag)))
   await everywhere("flush")
-  const heldAtMs = Date.now()
+  const heldAtMs = Math.floor(clock.nowMicros() / 1000)
   const hasTransactions = (await everywhere("backuphold")).some((held) => held["hasTransactions"] === true)
   const unfinished = hasTransactions
     ? ((await askNode(targets[0] as Target, "backupdrain", tag))["unfinished"] as string[])
     : []
   const parts = (await everywhere("backupsnapshot")) as unknown as [NodeBackup, ...NodeBackup[]]
   await everywhere("backuprelease")
-  const heldMs = Date.now() - heldAtMs
+  const heldMs = Math.floor(clock.nowMicros() / 1000) - heldAtMs
   checkOneCluster(parts, isPartial)
   const ring = isPartial ? agreedRing(parts) : null
   const [{ schema, roles }] = parts

@@ -17,7 +17,6 @@ import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { backupTables, findDamage } from "./backup-rows.ts"
 import { adminEndpoints } from "../load/routes.ts"
 import { gapsWarning } from "../../node/admin/backup-gaps.ts"
-import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { withoutReplicas } from "./damaged-replicas.ts"
 import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
 import { upstreamOf } from "../../data/stages.ts"
@@ -28,6 +27,7 @@ import type { LoadState } from "../../node/admin/load-controls.ts"
 import { withLoad } from "../../data/table-loads.ts"
 import type { TableDescriptor, TableId } from "../../data/schema.ts"
 import { pendingDropsWarning } from "./pending-drops.ts"
+import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
 
 const POLL_MS = 100
 
@@ -55,11 +55,12 @@ export async function restoreBackup(
   replicationFactor: string | null,
   hosts: readonly Target[] | null = null,
   part: Part | null = null,
+  { ports = THIS_MACHINE }: Pick<RestoreOptions, "ports"> = {},
 ): Promise<RestoreResult> {
-  const manifest = withFilesOf(readManifest(directory), part)
-  const intact = withoutReplicas(manifest, findDamage(directory, manifest))
-  const sources = backupTables(() => new RealDisk(), directory, intact)
-  const result = await restoreTables(target, intact, sources, { replicationFactor, hosts, part })
+  const manifest = withFilesOf(readManifest(directory, ports.disk), part)
+  const intact = withoutReplicas(manifest, findDamage(ports.disk, directory, manifest))
+  const sources = backupTables(() => ports.disk, directory, intact)
+  const result = await restoreTables(target, intact, sources, { replicationFactor, hosts, part, ports })
   return { ...result, manifest, hasFoundDamage: intact !== manifest }
 }
 
@@ -67,6 +68,7 @@ export interface RestoreOptions {
   readonly replicationFactor: string | null
   readonly hosts: readonly Target[] | null
   readonly part: Part | null
+  readonly ports?: CommandPorts
 }
 
 /** Like `restoreBackup`, for a backup whose files the caller has checked. */
@@ -74,12 +76,12 @@ export async function restoreTables(
   admin: Target,
   manifest: BackupManifest,
   sources: readonly LoadSource[],
-  { replicationFactor, hosts, part }: RestoreOptions,
+  { replicationFactor, hosts, part, ports = THIS_MACHINE }: RestoreOptions,
 ): Promise<Pick<RestoreResult, "rows" | "views">> {
   const factor: Parameters = replicationFactor === null ? [] : [["replication-factor", replicationFactor]]
   const parameters: Parameters = part?.isMerge === true ? [...factor, ["merge", ""]] : factor
   const { schema, roles, takenAt, gaps } = manifest
-  if (gaps !== undefined) process.stderr.write(gapsWarning(gaps))
+  if (gaps !== undefined) ports.print(gapsWarning(gaps))
   const body = jsonBody({
     schema,
     roles,
@@ -107,11 +109,14 @@ export async function restoreTables(
     table: part?.toTable ?? each.table,
   }))
   try {
-    const rows = await loadRows({ ...state, tables: [...(state.tables ?? []), ...unmarked], admin, endpoints }, renamed)
+    const rows = await loadRows(
+      { ...state, tables: [...(state.tables ?? []), ...unmarked], admin, endpoints, ports },
+      renamed,
+    )
     const { added, omitted } = await askNode(admin, part === null ? "restorerest" : "restorepartviews", factor, body)
-    process.stderr.write(pendingDropsWarning(schema, part))
+    ports.print(pendingDropsWarning(schema, part))
     if (part === null) return { rows, views: immediateViews(manifest) }
-    process.stderr.write(omittedViewsWarning(manifest, part, omitted as TableId[]))
+    ports.print(omittedViewsWarning(manifest, part, omitted as TableId[]))
     const views = immediateViews(manifest).filter(({ id }) => (added as TableId[]).includes(id))
     return { rows, views: views.map((each) => ({ ...each, keyspace: part.toKeyspace })) }
   } catch (cause) {

@@ -1,9 +1,6 @@
 // Writes a backup to a directory, in the format of node/admin/backup-manifest.ts.
-import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readdirSync, renameSync, writeFileSync } from "node:fs"
-import { open } from "node:fs/promises"
 import { dirname } from "node:path"
-import { IS_WINDOWS, retryWhileBusy } from "../../runtime/real/windows-files.ts"
-import { sstablePath } from "../../storage/directory/data-directory.ts"
+import { sstablePath, writeWhole } from "../../storage/directory/data-directory.ts"
 import { type Parameters, type Target, askNode } from "../../node/admin/admin-client.ts"
 import type { BackupGaps } from "../../node/admin/backup-gaps.ts"
 import { type BackupManifest, type NodeFiles, manifestPath, partsOf } from "../../node/admin/backup-manifest.ts"
@@ -12,6 +9,8 @@ import { type ReachableNodes, reachableNodes } from "../client/reachable-nodes.t
 import { findDamage } from "./backup-rows.ts"
 import { withoutReplicas } from "./damaged-replicas.ts"
 import { sizeOf } from "./s3/format.ts"
+import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
+import { type AppendFile, type Disk, syncDirectory, syncFile } from "../../runtime/disk.ts"
 
 export interface BackupResult {
   readonly bytes: number
@@ -27,76 +26,69 @@ export interface BackupResult {
  * Writes a backup to `directory`, which must be empty or absent. `endpoints` must include the admin endpoint of every
  * live node. Throws an Error whose message is meant for the user.
  */
-export async function takeBackup(endpoints: readonly Target[], directory: string): Promise<BackupResult> {
-  if (existsSync(directory) && readdirSync(directory).length > 0) throw new Error(`${directory} is not empty`)
+export async function takeBackup(
+  endpoints: readonly Target[],
+  directory: string,
+  ports: CommandPorts = THIS_MACHINE,
+): Promise<BackupResult> {
+  const { disk, clock } = ports
+  if (disk.exists(directory) && disk.list(directory).length > 0) throw new Error(`${directory} is not empty`)
   const reached = await reachableNodes(endpoints)
-  // Only the owner gets access, because the directory will hold all data and all password hashes.
-  mkdirSync(directory, { recursive: true, mode: 0o700 })
-  const name = `backup-${Date.now()}-${process.pid}`
-  const { manifest: copied, heldMs } = await copySnapshot(reached, name, directory).finally(() =>
+  // The directory will hold all data and all password hashes.
+  ports.createPrivate("directory", directory)
+  const name = `backup-${Math.floor(clock.nowMicros() / 1000)}-${ports.pid}`
+  const { manifest: copied, heldMs } = await copySnapshot(ports, reached, name, directory).finally(() =>
     clearSnapshot(reached.targets, name),
   )
-  const manifest = withoutReplicas(copied, findDamage(directory, copied))
-  writeManifest(directory, manifest)
+  const manifest = withoutReplicas(copied, findDamage(disk, directory, copied))
+  ports.createPrivate("file", `${manifestPath(directory)}.tmp`)
+  await writeWhole(disk, manifestPath(directory), Buffer.from(`${JSON.stringify(manifest)}\n`))
+  await syncDirectory(disk, dirname(directory))
   return { bytes: sizeOf(manifest), heldMs, nodes: manifest.nodes.length, gaps: manifest.gaps ?? null }
 }
 
-async function copySnapshot(reached: ReachableNodes, name: string, directory: string): Promise<ClusterSnapshot> {
-  const snapshot = await snapshotCluster(reached, name)
+async function copySnapshot(
+  ports: CommandPorts,
+  reached: ReachableNodes,
+  name: string,
+  directory: string,
+): Promise<ClusterSnapshot> {
+  const snapshot = await snapshotCluster(reached, name, ports)
   await allAfterSettling(
     snapshot.manifest.nodes.map((part, index) =>
-      fetchPart(reached.targets[index] as Target, [["tag", name]], part, directory),
+      fetchPart(ports.disk, reached.targets[index] as Target, [["tag", name]], part, directory),
     ),
   )
   return snapshot
 }
 
 /** Downloads one node's snapshot. Resolves once the files are synced to disk. */
-async function fetchPart(target: Target, tag: Parameters, part: NodeFiles, directory: string): Promise<void> {
+async function fetchPart(
+  disk: Disk,
+  target: Target,
+  tag: Parameters,
+  part: NodeFiles,
+  directory: string,
+): Promise<void> {
   for (const { folder, info } of partsOf(directory, [part])) {
-    mkdirSync(folder, { recursive: true })
+    disk.makeDirectory(folder)
     for (const { number, bytes } of info.sstables) {
-      await fetchFile(
-        target,
-        [...tag, ["table", String(info.table.id)], ["number", String(number)]],
-        bytes,
-        sstablePath(folder, number),
-      )
+      const path = sstablePath(folder, number)
+      if (disk.exists(path)) throw new Error(`Another backup is being written to ${directory}`)
+      const file = disk.appendFile(path)
+      const name: Parameters = [...tag, ["table", String(info.table.id)], ["number", String(number)]]
+      await fetchFile(target, name, bytes, file).finally(() => file.close())
     }
-    for (const path of [folder, dirname(folder)]) syncDirectory(path)
+    for (const path of [folder, dirname(folder)]) await syncDirectory(disk, path)
   }
 }
 
-async function fetchFile(target: Target, name: Parameters, bytes: number, path: string): Promise<void> {
-  const file = await open(path, "wx")
-  try {
-    for (let at = 0; at < bytes;) {
-      const piece = Buffer.from(
-        (await askNode(target, "backupread", [...name, ["at", String(at)]]))["base64"] as string,
-        "base64",
-      )
-      // The file is truncated, which its verification then reports.
-      if (piece.length === 0) break
-      await file.appendFile(piece)
-      at += piece.length
-    }
-    await file.sync()
-  } finally {
-    await file.close()
+async function fetchFile(target: Target, name: Parameters, bytes: number, file: AppendFile): Promise<void> {
+  while (file.size < bytes) {
+    const { base64 } = await askNode(target, "backupread", [...name, ["at", String(file.size)]])
+    // The file is truncated, which its verification then reports.
+    if (base64 === "") break
+    file.write(Buffer.from(base64 as string, "base64"))
   }
-}
-
-function writeManifest(directory: string, manifest: BackupManifest): void {
-  const path = manifestPath(directory)
-  writeFileSync(`${path}.new`, `${JSON.stringify(manifest)}\n`, { flush: true, mode: 0o600 })
-  retryWhileBusy(() => renameSync(`${path}.new`, path))
-  for (const folder of [directory, dirname(directory)]) syncDirectory(folder)
-}
-
-/** Syncs a directory, so that the names of new files survive a power failure. Skipped on Windows. */
-function syncDirectory(folder: string): void {
-  if (IS_WINDOWS) return
-  const descriptor = openSync(folder, "r")
-  fsyncSync(descriptor)
-  closeSync(descriptor)
+  await syncFile(file)
 }

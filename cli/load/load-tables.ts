@@ -12,6 +12,7 @@ import { type Parameters, type Target, UnreachableError, askNode } from "../../n
 import type { LoadState } from "../../node/admin/load-controls.ts"
 import { adminEndpoints, routesOf } from "./routes.ts"
 import { sendRows } from "./send-rows.ts"
+import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
 
 /** Progress is recorded and printed after this many bytes of rows, because it takes a schema change. */
 const PROGRESS_BYTES = 64 << 20
@@ -40,6 +41,7 @@ export interface BegunLoad extends Pick<LoadState, "tables">, Partial<Pick<LoadS
   readonly admin: Target
   readonly endpoints: ReadonlyMap<string, Target>
   readonly progressBytes?: number
+  readonly ports?: CommandPorts
 }
 
 /** Loads existing tables. Resolves with the number of rows and tombstones that this run has written. */
@@ -59,7 +61,7 @@ export async function loadTables(
 
 /** Sends the rows that the tables still lack, and records that they are complete. Resolves with their number. */
 export async function loadRows(begun: BegunLoad, sources: readonly LoadSource[]): Promise<number> {
-  const { admin, endpoints, ring, tables, progressBytes = PROGRESS_BYTES } = begun
+  const { admin, endpoints, ring, tables, progressBytes = PROGRESS_BYTES, ports = THIS_MACHINE } = begun
   const routes = ring === undefined ? null : routesOf(ring, endpoints)
   const id = tables[0]?.load?.id
   const reached: Record<TableId, LoadProgress> = {}
@@ -72,7 +74,7 @@ export async function loadRows(begun: BegunLoad, sources: readonly LoadSource[])
     ) as TableDescriptor
     const { keyspace, name, truncationEpoch, load } = table
     const from = load?.progress?.truncationEpoch === truncationEpoch ? load.progress.from : null
-    if (from !== null) process.stderr.write(`${keyspace}.${name}: continuing at ${percentOf(from)} %\n`)
+    if (from !== null) ports.print(`${keyspace}.${name}: continuing at ${percentOf(from)} %\n`)
     const mutations =
       from === "end" ? [] : source.mutations(resolveTable(table), from === null ? null : parseToken(from))
     rows += await sendRows(
@@ -86,9 +88,10 @@ export async function loadRows(begun: BegunLoad, sources: readonly LoadSource[])
           if (load !== undefined) reached[table.id] = { from: token, truncationEpoch }
           bytes = 0
           await record()
-          process.stderr.write(`${keyspace}.${name}: ${percentOf(token)} %, ${count} rows\n`)
+          ports.print(`${keyspace}.${name}: ${percentOf(token)} %, ${count} rows\n`)
         },
       },
+      ports.clock,
     )
     if (load !== undefined) reached[table.id] = { from: "end", truncationEpoch }
   }

@@ -1,10 +1,11 @@
 // Sends the rows of a table in batches, several at a time, so that the nodes write while the command merges. Memory
 // holds one unfinished batch for each node, and the batches in flight.
-import { setImmediate } from "node:timers/promises"
 import { ByteWriter } from "../../data/bytes.ts"
 import type { RowMutation } from "../../data/row-parts.ts"
 import type { Target } from "../../node/admin/admin-client.ts"
 import type { Route } from "./routes.ts"
+import { THIS_MACHINE } from "../client/command-ports.ts"
+import { type Clock, turnEnd } from "../../runtime/clock.ts"
 
 export const BATCH_BYTES = 128 * 1024
 /** A batch ends with a whole mutation, which can be as large as a cell. The limit is therefore in bytes. */
@@ -25,6 +26,7 @@ export async function sendRows(
   route: Route,
   send: (target: Target, batch: Buffer) => Promise<unknown>,
   checkpoints?: Checkpoints,
+  clock: Clock = THIS_MACHINE.clock,
 ): Promise<number> {
   const unfinished = new Map<Target, ByteWriter>()
   const inFlight = new Set<Promise<unknown>>()
@@ -41,7 +43,7 @@ export async function sendRows(
     inFlight.add(sending)
     inFlightBytes += out.length
     // The merge is synchronous, and a request leaves only when the event loop runs.
-    await setImmediate()
+    await turnEnd(clock)
     while (inFlight.size > 0 && inFlightBytes >= IN_FLIGHT_BYTES) await Promise.race(inFlight)
     if (failures.length > 0) throw failures[0]
   }

@@ -33,8 +33,6 @@ import { RowCollector, type StoredRow, entriesOf } from "./row-entries.ts"
 import { prefixSlice } from "./row-lookups.ts"
 
 const SWEEP_MS = 10 * 60_000
-/** An index is swept again once it has grown by at least this many bytes and by at least 50%. */
-const MIN_GROWTH_BYTES = 4 << 20
 const ENTRIES_PER_STEP = 200
 /**
  * The sweep pauses after this many units of work. Deriving an entry, deleting one and reading a KiB each count as one.
@@ -52,7 +50,7 @@ export interface IndexSweeperOptions {
   readonly clock: Clock
   readonly log: (line: string) => void
   readonly reportBug: ReportBug
-  /** Overrides MIN_GROWTH_BYTES in tests. */
+  /** Overrides `indexGrowthBytes` in tests. */
   readonly minGrowthBytes?: number
   readonly sizes?: InternalSizes
   /** How far the clock has jumped ahead. Rows that look expired only because of that keep their entries. */
@@ -110,7 +108,8 @@ export class IndexSweeper {
 
   #hasGrown({ table }: IndexSchema): boolean {
     const before = this.#swept.get(table.id) ?? 0
-    return this.#bytes(table.id) - before >= Math.max(this.#options.minGrowthBytes ?? MIN_GROWTH_BYTES, before / 2)
+    const { sizes = DEFAULT_SIZES, minGrowthBytes = sizes.indexGrowthBytes } = this.#options
+    return this.#bytes(table.id) - before >= Math.max(minGrowthBytes, before / 2)
   }
 
   async #sweepIndex(table: TableSchema, index: IndexSchema): Promise<number> {

@@ -7,6 +7,8 @@ import { canonicalAddress, formatEndpoint } from "../../runtime/endpoint.ts"
 export interface Target {
   readonly host: string
   readonly port: string
+  /** Replaces HTTP, in a simulation. */
+  readonly send?: (verb: string, query: URLSearchParams, body?: Buffer) => Promise<Record<string, unknown>>
 }
 
 /** Query parameters as name-value pairs. A name may be repeated. */
@@ -42,13 +44,14 @@ export class UnreachableError extends Error {}
  * error with the node's message. This uses node:http because loading `fetch` takes as long as the rest of the command.
  */
 export async function askNode(
-  { host, port }: Target,
+  { host, port, send }: Target,
   verb: string,
   parameters: Parameters,
   body?: Buffer,
   signal?: AbortSignal,
 ): Promise<Record<string, unknown>> {
   const query = new URLSearchParams(parameters.map(([name, value]): [string, string] => [name, value]))
+  if (send !== undefined) return send(verb, query, body)
   const path = `/operations/${verb}?${query.toString()}`
   const first = await post({ host: canonicalAddress(host), port, path }, body, signal)
   // A node does not know all of its names, such as that of a compose service, but it always accepts its IP address.

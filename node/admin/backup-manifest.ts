@@ -12,7 +12,6 @@
 //
 // Drawbacks: a backup holds every replica's copy of the data, and two backups share no files.
 import { dialectUses } from "../../data/dialect-usage.ts"
-import { existsSync, readFileSync } from "node:fs"
 import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import type { RolesDescriptor } from "../../data/roles.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
@@ -21,6 +20,8 @@ import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
 import type { BackupGaps, DamagedReplica } from "./backup-gaps.ts"
 import type { BackupRange, BackupRing } from "./backup-ring.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { type Disk, readWhole } from "../../runtime/disk.ts"
+import { RealDisk } from "../../runtime/real/real-disk.ts"
 
 export const BACKUP_FORMAT = 1
 export const PARTIAL_BACKUP_FORMAT = 2
@@ -99,10 +100,10 @@ export function partsOf(
   )
 }
 
-export function readManifest(directory: string): BackupManifest {
+export function readManifest(directory: string, disk: Disk = new RealDisk()): BackupManifest {
   const path = manifestPath(directory)
-  if (!existsSync(path)) throw new Error(`${directory} is not a complete backup: it has no backup.json`)
-  return checkFormat(JSON.parse(readFileSync(path, "utf8")) as BackupManifest, path)
+  if (!disk.exists(path)) throw new Error(`${directory} is not a complete backup: it has no backup.json`)
+  return checkFormat(JSON.parse(readWhole(disk, path).toString()) as BackupManifest, path)
 }
 
 /** Returns the manifest, or throws if this release cannot read it. */

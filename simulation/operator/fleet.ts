@@ -299,7 +299,17 @@ export class Fleet {
     }
     // Leave out the node's own address, because a node that is its own first seed may create a new cluster.
     const seeds = this.machines.filter((other) => other !== machine).map(({ address }) => `${address}:7000`)
-    return { dataCenter, rack, tokensPerNode, storage, seeds, hasViewExtensions, begin: false, ...options }
+    return {
+      dataCenter,
+      rack,
+      tokensPerNode,
+      storage,
+      seeds,
+      hasViewExtensions,
+      begin: false,
+      ...this.#plan.config,
+      ...options,
+    }
   }
 
   #portsOf(ports: NodePorts, { node, clock }: SimulatedProcess): NodePorts {

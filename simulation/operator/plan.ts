@@ -6,6 +6,7 @@ import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { StoreOptions } from "../../storage/tables/store-options.ts"
 import { oneIn, pick, shuffled } from "./draws.ts"
+import type { NodeConfig } from "../../node/settings/config.ts"
 
 export const OPERATION_KINDS = [
   "add",
@@ -80,6 +81,7 @@ export interface Plan {
   /** Node settings for a run with an extension (extension.ts). They are never drawn. */
   readonly hasViewExtensions?: boolean
   readonly storeOptions?: Partial<StoreOptions>
+  readonly config?: Partial<NodeConfig>
 }
 
 export function drawPlan(seed: number, { nodes: range, operations, allowsDamage = true }: PlanOptions = {}): Plan {

@@ -1,0 +1,26 @@
+// The machine on which a backup, restore or import runs. Tests replace it, and run these commands in a simulation.
+import { mkdirSync, writeFileSync } from "node:fs"
+import type { Clock } from "../../runtime/clock.ts"
+import type { Disk } from "../../runtime/disk.ts"
+import { RealClock } from "../../runtime/real/real-clock.ts"
+import { RealDisk } from "../../runtime/real/real-disk.ts"
+
+export interface CommandPorts {
+  readonly disk: Disk
+  readonly clock: Clock
+  /** Distinguishes commands that start in the same millisecond. */
+  readonly pid: number
+  /** Prints warnings and progress. */
+  print(text: string): void
+  /** Creates a directory, or an empty file, that only its owner may read. */
+  createPrivate(kind: "directory" | "file", path: string): void
+}
+
+export const THIS_MACHINE: CommandPorts = {
+  disk: new RealDisk(),
+  clock: new RealClock(),
+  pid: process.pid,
+  print: (text) => void process.stderr.write(text),
+  createPrivate: (kind, path) =>
+    kind === "file" ? writeFileSync(path, "", { mode: 0o600 }) : void mkdirSync(path, { recursive: true, mode: 0o700 }),
+}
