@@ -60,7 +60,13 @@ export interface BlockStreams {
   send(table: TableId, range: TokenRange, limits: { rows: number; bytes: number } | null): OutgoingSegment
   /**
    * `comparedRows` is about how many rows the first source has, or 0 if it is the only one. `claim` is called before bytes
-   * are written, and may throw.
+   * are written, and may throw. The files of a refill are provisional (DamageStore.abandonRefill).
    */
-  receive(table: TableId, range: TokenRange, comparedRows: number, claim?: (bytes: number) => void): IncomingSegment
+  receive(
+    table: TableId,
+    range: TokenRange,
+    comparedRows: number,
+    claim?: (bytes: number) => void,
+    isRefill?: boolean,
+  ): IncomingSegment
 }

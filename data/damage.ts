@@ -6,6 +6,7 @@
 import type { ReadCommand } from "./read-command.ts"
 import type { TableId, TableSchema } from "./schema.ts"
 import type { TokenRange } from "./topology.ts"
+import type { CopyRecord } from "./source-choice.ts"
 
 /**
  * Why a range is incomplete. The values are stored, and appear in reports.
@@ -25,6 +26,10 @@ export interface Mark {
   readonly ranges: readonly TokenRange[]
   /** The number of the quarantined SSTable that had these ranges. */
   readonly file?: number
+  /** That file's identity, by which it is recognized if it returns. */
+  readonly identity?: string | undefined
+  /** The highest timestamp of what is lost, in decimal, if that is known. */
+  readonly upTo?: string | undefined
 }
 
 /** A read or another use of data reached a marked range. */
@@ -43,6 +48,8 @@ export interface DamageStore {
   onChange: () => void
   marksOf(table: TableId): readonly Mark[]
   rangesOf(table: TableId): readonly TokenRange[]
+  /** Describes this replica. With `isSuspect`, the baselines describe only its data from before the marks. */
+  recordOf(table: TableId, isSuspect?: boolean): CopyRecord
   /** Whether the table has no mark, and no file that is being examined after an error. */
   isSound(table: TableId): boolean
   /** Whether the read needs a marked range. */
@@ -57,6 +64,12 @@ export interface DamageStore {
   recheck(table: TableId): Promise<void>
   /** Whether the ranges may have any data, or with `isSuspect`, any from before the marks. */
   holds(table: TableId, ranges: readonly TokenRange[], isSuspect?: boolean): boolean
+  /** The free space that a refill of the ranges lacks, for a second copy of the files that have rows in them. */
+  lackingBytes(table: TableId, ranges: readonly TokenRange[]): number
+  /** The checkpoint of a refill. It is kept only as long as that refill's provisional files, and the version, are. */
+  progressOf(table: TableId): { read(): unknown; write(progress: unknown): Promise<void> }
+  /** Removes the provisional files: those that a refill has streamed, unless `discard` has begun to rely on them. */
+  abandonRefill(table: TableId): Promise<void>
   /** Removes the data from before the marks, within the ranges. Does nothing if the version has changed. */
   discard(table: TableId, ranges: readonly TokenRange[], version: number): Promise<void>
   /** Unmarks the ranges at once, for one cause or for all. A quarantined file is removed together with its last range. */

@@ -113,7 +113,7 @@ export const DEFAULT_SIZES = {
   repairHashBytes: 64 << 20,
   /** Partitions that a repair reconciles concurrently. */
   repairConcurrentReads: 32,
-  /** A table of at least this size keeps repair baselines. A smaller one is not worth their flushes. */
+  /** A repair of a table of at least this size skips the data below its baselines. */
   repairBaselineFromBytes: 4 << 20,
   /** Hints in flight to one peer. */
   hintBatch: 64,

@@ -253,6 +253,8 @@ test("manifest.hex", () => {
   reader.uint32("version")
   const length = reader.uint32("length of the text")
   reader.uint32("crc")
+  const span = ["-8839064797231613816", "8833996863197925870"]
+  const file = { number: 1, identity: "91970c0f60573aa5", span, maxTimestamp: "30" }
   expect(JSON.parse(reader.bytes(length, "JSON").toString())).toEqual({
     nextNumber: 2,
     dropped: [],
@@ -261,7 +263,7 @@ test("manifest.hex", () => {
       {
         id: 1000,
         replayFrom: { segment: 1, offset: expect.any(Number) },
-        sstables: [{ number: 1, level: 0, arrivedBy: 1735689601, createdAt: 1735689601 }],
+        sstables: [{ number: 1, file, level: 0, arrivedBy: 1735689601, createdAt: 1735689601 }],
         purgedUpTo: null,
         late: [],
       },

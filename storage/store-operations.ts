@@ -111,14 +111,14 @@ export class StoreOperations implements FileDigests {
   suspendPurging(table: TableId): () => void {
     return this.#files.suspendPurging(this.#table(table))
   }
-  /** Adds streamed rows to the table as a new SSTable. REQUIRES: the table has no views or indexes to update. */
-  async ingest(id: TableId, rows: readonly CopiedRows[]): Promise<void> {
+  /** Adds streamed rows to the table as a new SSTable. Only a refill, which rebuilds them, may bypass views or indexes. */
+  async ingest(id: TableId, rows: readonly CopiedRows[], isRefill = false): Promise<void> {
     const table = this.#table(id)
     assert(
-      table.schema.views.length === 0 && table.schema.indexes.length === 0,
+      isRefill || (table.schema.views.length === 0 && table.schema.indexes.length === 0),
       "a table that ingests rows has no views or indexes",
     )
-    await this.#files.ingest(table, rows)
+    await this.#files.ingest(table, rows, isRefill)
   }
 
   readonly blocks: BlockStreams = {
@@ -128,8 +128,8 @@ export class StoreOperations implements FileDigests {
       await this.flush([id])
     },
     send: (id, range, limits) => this.#files.send(this.#table(id), range, limits),
-    receive: (id, range, comparedRows, claim = () => undefined) =>
-      this.#files.receive(this.#table(id), range, comparedRows, claim),
+    receive: (id, range, comparedRows, claim = () => undefined, isRefill = false) =>
+      this.#files.receive(this.#table(id), range, comparedRows, claim, isRefill),
   }
 
   get baselines(): BaselineStore {
@@ -215,7 +215,11 @@ export class StoreOperations implements FileDigests {
       const verified = await this.#files.withFiles(table, (live) =>
         this.#state.jobs.run(
           "verify",
-          { table: table.schema.descriptor, paths: [...new Set([...live, ...quarantined])] },
+          {
+            table: table.schema.descriptor,
+            paths: [...new Set([...live, ...quarantined])],
+            identities: this.#files.damage.identitiesOf(table),
+          },
           signal,
         ),
       )

@@ -6,13 +6,13 @@ import { type OperatedCluster, startOperated } from "../simulated/disk-copies.ts
 import { operate, run } from "../simulated/members.ts"
 import {
   BEST_EFFORT,
+  LIVE,
+  SCAN,
   damageSeenBy,
   flip,
   keys,
-  LIVE,
   newestFile,
   refill,
-  SCAN,
   startRefill,
   startWithPurgedRows,
 } from "./damaged-cluster.ts"
@@ -144,6 +144,8 @@ test("with two replicas damaged in one place, only --accept-loss refills, and ke
   const lost = []
   for (const node of [2, 3]) {
     await run(cluster, 2, `INSERT INTO ks.t (k, v) VALUES (${node}, 1)`)
+    // Both files then span the same tokens.
+    await run(cluster, 2, `DELETE FROM ks.t WHERE k IN (${keys(100, 200).join()})`)
     for (const each of [2, 3]) await operate(cluster, each, "flush", { keyspace: "ks" })
     lost.push(newestFile(cluster, node))
   }

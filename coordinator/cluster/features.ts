@@ -62,6 +62,8 @@ export const FEATURE_LEVEL = {
   serialReads: 10,
   /** An ordinary table can become transactional (`TableDescriptor.fence`). */
   tableConversions: 10,
+  /** Replicas describe their copy of a table on request (data/source-choice.ts). */
+  copyRecords: 10,
 } as const
 
 export type Feature = keyof typeof FEATURE_LEVEL

@@ -19,7 +19,7 @@ export interface DamageDeps {
   readonly liveness: Liveness
   readonly clock: Clock
   readonly damage: DamageStore
-  readonly mover: Pick<Mover, "stream">
+  readonly mover: Pick<Mover, "stream" | "records">
   readonly views: Pick<ViewManager, "dirty" | "indexBuilder">
   readonly transactions: Pick<Transactions, "deps">
   /** Reads all files of the tables, which marks what is lost and takes back what is intact. */

@@ -17,6 +17,7 @@ import { intentsInDoubt, laneRange } from "../transactions/in-doubt.ts"
 import { Quorums } from "../transactions/quorums.ts"
 import { type DamageDeps, markedFor, markedTables, suspectViews } from "./damage-deps.ts"
 import { Refill, type RefilledTable } from "./refill.ts"
+import type { Records } from "../moves/copy-records.ts"
 
 const RETRY_MS = 5000
 const FIRST_RECHECK_MS = 30_000
@@ -69,8 +70,20 @@ export class Healer {
   }
 
   async #plan(tables: readonly TableSchema[]): Promise<Refill> {
-    for (const { id } of tables) await this.#deps.damage.settle(id)
-    return new Refill(this.#deps, tables, () => this.#task.isStopped)
+    const { self, damage, mover, metadata } = this.#deps
+    const records = new Map<TableId, Records>()
+    // Only a user's tables are repaired, so the others have nothing to add to their reported marks.
+    for (const table of tables.filter(({ kind, keyspace }) => kind === "table" && !isBuiltInKeyspace(keyspace))) {
+      const peers = metadata
+        .current()
+        .ranges(table.keyspace)
+        .flatMap(({ placement: { read } }) => (read.includes(self) ? read : []))
+      records.set(table.id, await mover.records.of(table, peers))
+    }
+    for (const { id } of tables) await damage.settle(id)
+    // This node's record must match the marks from which the plan is made.
+    for (const [id, known] of records) records.set(id, new Map(known).set(self, damage.recordOf(id, true)))
+    return new Refill(this.#deps, tables, records, () => this.#task.isStopped)
   }
 
   async #heal(): Promise<void> {

@@ -125,7 +125,7 @@ export class NodeDamage {
   async #suspectUnfedViews(table: TableSchema): Promise<void> {
     if (table.immediateViews.length === 0) return
     const unproven = planRefill({ ...this.#deps, snapshot: this.#deps.metadata.current() }, [table]).filter(
-      ({ isProven }) => !isProven,
+      ({ isLossy }) => isLossy,
     )
     if (unproven.length > 0)
       await suspectViews(

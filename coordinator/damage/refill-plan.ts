@@ -1,8 +1,7 @@
 // Decides, for each incomplete range of this node, from which replicas it can be refilled, and whether that loses data.
 import type { DamageStore, Mark } from "../../data/damage.ts"
 import { intersectionOf, overlaps, unionOf } from "../../data/range-set.ts"
-import type { TableSchema } from "../../data/schema.ts"
-import type { TokenRange } from "../../data/topology.ts"
+import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { incompleteIn, type IncompleteRanges, splitAtMarks } from "../cluster/cluster-damage.ts"
 import type { Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
@@ -11,23 +10,26 @@ import { isLost } from "../cluster/moves.ts"
 import { readReplication, type Sources, sourcesOfRebuild } from "../moves/copy-sources.ts"
 import { ownedRanges } from "../moves/move-ranges.ts"
 import { paxosTable } from "../paxos/paxos-table.ts"
+import { type SourceChoice, chooseSources } from "../../data/source-choice.ts"
+import { type Records, copiesOf } from "../moves/copy-records.ts"
 
 export interface PlanInputs {
   readonly self: NodeId
   readonly snapshot: Snapshot
   readonly liveness: Liveness
   readonly damage: Pick<DamageStore, "marksOf">
+  /** What the replicas of each table say about themselves. Without that, only their reported marks are known. */
+  readonly records?: ReadonlyMap<TableId, Records>
 }
 
 /** A range of one table that has one set of replicas, each of which is complete in all of it or in none of it. */
-export interface RefillPiece {
+export interface RefillPiece extends SourceChoice<NodeId> {
   /** For system.paxos, the keyspace whose rounds are meant. */
   readonly keyspace: string
   readonly table: TableSchema
-  readonly range: TokenRange
   readonly sources: Sources
-  /** Whether the sources are complete and intersect every quorum. Otherwise they are all other replicas, to be merged. */
-  readonly isProven: boolean
+  /** Whether the suspect data stays as it is. Otherwise the sources, which may include this node, replace it. */
+  readonly keepsOwn: boolean
   /** Whether no operator is needed: the range is new here, and no surviving replica has lost a part of it. */
   readonly isAutomatic: boolean
   /** Whether a write at QUORUM may have been only on replicas that are lost or damaged. */
@@ -58,24 +60,21 @@ function piecesOf(inputs: PlanInputs, keyspace: string, table: TableSchema, mark
   return ownedRanges(snapshot, keyspace, self)
     .flatMap((owned) => intersectionOf([owned], marked))
     .flatMap((range) => splitAtMarks([...marks, ...reported], range))
-    .map((range) => {
+    .flatMap((range) => {
       const isGain = marks.every(({ cause, ranges }) => cause === "gained" || !overlaps(ranges, range))
-      return { keyspace, table, range, ...judge(inputs, keyspace, range, reported, isGain) }
+      return judge(inputs, { keyspace, table, range }, reported, isGain)
     })
 }
 
 function judge(
-  { self, snapshot, liveness }: PlanInputs,
-  keyspace: string,
-  range: TokenRange,
+  { self, snapshot, liveness, records }: PlanInputs,
+  { keyspace, table, range }: Pick<RefillPiece, "keyspace" | "table" | "range">,
   reported: readonly IncompleteRanges[],
   isGain: boolean,
-): Omit<RefillPiece, "keyspace" | "table" | "range"> {
+): RefillPiece[] {
   const placement = snapshot.placement(keyspace, range.end.high, range.end.low)
   const others = placement.read.filter((node) => node !== self)
   const survivors = others.filter((node) => !isLost(snapshot, node))
-  const incomplete = incompleteIn(reported, range)
-  const complete = survivors.filter((node) => !incomplete.includes(node))
   const gainers = incompleteIn(
     reported.filter(({ cause }) => cause === "gained"),
     range,
@@ -89,17 +88,26 @@ function judge(
   const countLocal = (nodes: readonly NodeId[]): number =>
     nodes.filter((node) => snapshot.nodes.get(node)?.dataCenter === dataCenter).length
   const localFactor = dataCenters.get(dataCenter) ?? 0
-  const isProven =
-    complete.length >= (isGain ? Math.max(1, Math.min(witnesses.length, intersecting)) : intersecting) &&
-    (localFactor === 0 || countLocal(complete) >= Math.min(countLocal(witnesses), outsideQuorum(localFactor) + 1))
-  const merged = isGain ? witnesses : survivors
-  const sources = isProven
-    ? sourcesOfRebuild(snapshot, liveness, self, { ...placement, read: complete }, null, keyspace)
-    : { nodes: merged, awaited: merged.filter((node) => !liveness.isAlive(node)) }
-  return {
-    sources,
-    isProven,
-    isAutomatic: isGain && (isProven || witnesses.length === 0),
-    mayLoseWrites: !isProven || (isGain && complete.length < intersecting),
-  }
+  const areEnough = (nodes: readonly NodeId[]): boolean =>
+    nodes.length >= (isGain ? Math.max(1, Math.min(witnesses.length, intersecting)) : intersecting) &&
+    (localFactor === 0 || countLocal(nodes) >= Math.min(countLocal(witnesses), outsideQuorum(localFactor) + 1))
+  const known = records?.get(table.id) ?? new Map<NodeId, never>()
+  const readable = isGain ? witnesses : [...survivors, ...(known.has(self) ? [self] : [])]
+  return chooseSources(range, copiesOf(readable, known, reported), areEnough).map((choice) => {
+    const { complete, isLossy } = choice
+    const suspects = choice.suspects.filter(({ id, from }) => id !== self || from !== null)
+    const nodes = [...complete, ...suspects.map(({ id }) => id)]
+    return {
+      ...choice,
+      keyspace,
+      table,
+      suspects,
+      sources: areEnough(complete)
+        ? sourcesOfRebuild(snapshot, liveness, self, { ...placement, read: complete }, null, keyspace)
+        : { nodes, awaited: nodes.filter((node) => node !== self && !liveness.isAlive(node)) },
+      keepsOwn: isLossy && !nodes.includes(self),
+      isAutomatic: isGain && (!isLossy || witnesses.length === 0),
+      mayLoseWrites: isLossy || (isGain && nodes.length < intersecting),
+    }
+  })
 }

@@ -1,26 +1,27 @@
 // Refills this node's incomplete ranges from the other replicas (docs/internals/damage.md).
 //
 // 1. Fence: replicas reject the writes and Paxos rounds that may have counted on what this node has lost.
-// 2. Stream the Paxos state and the rows, as a movement does.
+// 2. Stream the Paxos state, and then, for one table at a time, the rows that data/source-choice.ts has chosen.
 // 3. Take a snapshot, and discard the data from before the marks. If the sources prove too little, it stays instead.
 // 4. Schedule the indexes and views, and clear the marks.
 //
 // INVARIANT: nothing is discarded before its replacement is durable. After a crash the marks remain, and the next refill
-// starts again.
-import { differenceOf, type StoredRange, storedRanges, unionOf } from "../../data/range-set.ts"
+// continues from the checkpoint. A refill that runs out of space removes what it has streamed.
+import { type StoredRange, differenceOf, rangesText, storedRanges, unionOf } from "../../data/range-set.ts"
 import type { TableId } from "../../data/schema-ids.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { rangeContains, rangesIntersect } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
-import type { StateFile } from "../../runtime/state-file.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
-import { requireFeature } from "../cluster/features.ts"
+import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
 import { Checkpoint } from "../moves/checkpoint.ts"
 import { doubtLanes, reportLoss } from "../moves/lost-writes.ts"
 import { type DamageDeps, markedFor, suspectViews } from "./damage-deps.ts"
 import { planRefill, type RefillPiece } from "./refill-plan.ts"
-
-const NO_CHECKPOINT: StateFile = { read: () => null, write: () => Promise.resolve() }
+import type { Records } from "../moves/copy-records.ts"
+import { StreamSpaceError } from "../moves/stream-space.ts"
+import { isDiskFull } from "../../runtime/disk.ts"
+import { md5 } from "../../runtime/pure.ts"
 
 /** A refill was refused or interrupted. */
 export class RefillError extends Error {
@@ -45,14 +46,21 @@ export class Refill {
   readonly #snapshot: Snapshot
   readonly #pieces: readonly RefillPiece[]
   readonly #versions: ReadonlyMap<TableId, number>
+  readonly #records: ReadonlyMap<TableId, Records>
   readonly #isStopped: () => boolean
 
   /** REQUIRES: the tables are settled. */
-  constructor(deps: DamageDeps, tables: readonly TableSchema[], isStopped: () => boolean) {
+  constructor(
+    deps: DamageDeps,
+    tables: readonly TableSchema[],
+    records: ReadonlyMap<TableId, Records>,
+    isStopped: () => boolean,
+  ) {
+    this.#records = records
     this.#deps = deps
     this.#isStopped = isStopped
     this.#snapshot = deps.metadata.current()
-    this.#pieces = planRefill({ ...deps, snapshot: this.#snapshot }, tables)
+    this.#pieces = planRefill({ ...deps, snapshot: this.#snapshot, records }, tables)
     this.#versions = new Map(tables.map(({ id }) => [id, deps.damage.versionOf(id)]))
   }
 
@@ -73,21 +81,28 @@ export class Refill {
     const { metadata } = this.#deps
     // The scrub or the next refresh restores a view better than a merge.
     const pieces = this.#pieces.filter(
-      ({ table, isProven, isAutomatic }) =>
-        table.kind !== "view" || !canRestoreViews(this.#snapshot, table.keyspace) || isProven || isAutomatic,
+      ({ table, isLossy, isAutomatic }) =>
+        table.kind !== "view" || !canRestoreViews(this.#snapshot, table.keyspace) || !isLossy || isAutomatic,
     )
     if (pieces.length === 0) return []
-    requireFeature(metadata, "damage", "A refill", RefillError)
+    const outdated = metadata.outdatedMember(FEATURE_LEVEL.damage)
+    if (outdated !== null)
+      throw new RefillError(
+        `${outdatedMessage(outdated, "A refill")}. Until the refill, this node counts as down for its incomplete ranges, ` +
+          "so QUORUM fails there while another replica restarts. Finish the upgrade when clients can bear that, and then " +
+          "run nodetool refill. Or first replace this node, with an empty data directory and --replace",
+      )
     const [down] = pieces.flatMap(({ sources }) => sources.awaited)
     if (down !== undefined)
       throw new RefillError(
         `Nothing was changed: the refill needs ${this.#snapshot.nodes.get(down)?.listenAddress}, which is down. Start it, or remove it`,
       )
-    const unproven = new Set(pieces.filter(({ isProven, isAutomatic }) => !isProven && !isAutomatic).map(nameOf))
+    const lossy = pieces.filter(({ isLossy, isAutomatic }) => isLossy && !isAutomatic)
+    const unproven = new Set(lossy.map(nameOf))
     if (unproven.size > 0 && !acceptsLoss)
       throw new RefillError(
         `Nothing was changed: too few complete replicas are left of ${[...unproven].join(", ")}. With --accept-loss, ` +
-          "what is readable is merged, although writes may be missing and deleted rows may return",
+          `what is readable is merged, although writes may be missing and deleted rows may return, in ${rangesText(rangesOf(lossy))}`,
       )
     await metadata.propose({ kind: "fence" })
     return this.#run(pieces)
@@ -98,36 +113,62 @@ export class Refill {
 
   async #run(pieces: readonly RefillPiece[]): Promise<RefilledTable[]> {
     // The Paxos state of a range must be copied before its rows (moves/paxos-copy.ts).
-    for (const isPaxos of [true, false])
-      for (const isProven of [true, false])
-        await this.#stream(
-          pieces.filter((piece) => isOfPaxos(piece) === isPaxos && piece.isProven === isProven),
-          !isProven,
-        )
+    for (const own of Map.groupBy(pieces.filter(isOfPaxos), ({ keyspace }) => keyspace).values())
+      await this.#stream(own)
     const refilled: RefilledTable[] = []
-    for (const [table, own] of Map.groupBy(pieces, (piece) => piece.table))
-      if (this.#versions.has(table.id) && this.#deps.damage.tables.has(table.id))
-        refilled.push(await this.#finish(table, own))
+    const { damage } = this.#deps
+    // Conditional updates may resume once their state is complete, because the tables refuse them until they are too.
+    for (const [table, own] of Map.groupBy(pieces, (piece) => piece.table)) {
+      if (!this.#versions.has(table.id) || !damage.tables.has(table.id)) continue
+      if (!own.some(isOfPaxos)) await this.#streamRows(table, own)
+      if (damage.tables.has(table.id)) refilled.push(await this.#finish(table, own))
+    }
     return refilled
   }
 
-  async #stream(pieces: readonly RefillPiece[], acceptsIncomplete: boolean): Promise<void> {
-    if (pieces.length === 0) return
-    const byKeyspace = Map.groupBy(pieces, ({ keyspace }) => keyspace)
-    const piecesOf = (keyspace: string, { id }: TableSchema): RefillPiece[] =>
-      byKeyspace.get(keyspace)?.filter(({ table }) => table.id === id) ?? []
-    await this.#deps.mover.stream({
+  async #streamRows({ id, keyspace, name }: TableSchema, pieces: readonly RefillPiece[]): Promise<void> {
+    const { damage } = this.#deps
+    try {
+      const lacking = damage.lackingBytes(id, rangesOf(pieces))
+      if (lacking > 0) throw new StreamSpaceError(`not enough disk space: at least ${lacking} more bytes must be free`)
+      await this.#stream(pieces)
+    } catch (error) {
+      if (!(error instanceof StreamSpaceError) && !isDiskFull(error)) throw error
+      await damage.abandonRefill(id)
+      throw new RefillError(
+        `${keyspace}.${name} is not refilled, and no partial copy is left: ${(error as Error).message}`,
+      )
+    }
+  }
+
+  /** REQUIRES: the pieces have one keyspace and table. */
+  async #stream(pieces: readonly RefillPiece[]): Promise<void> {
+    const { damage, mover } = this.#deps
+    const {
+      keyspace: ownKeyspace,
+      table: { id },
+    } = pieces[0] as RefillPiece
+    const piecesOf = (keyspace: string, table: TableSchema): readonly RefillPiece[] =>
+      keyspace === ownKeyspace && table.id === id ? pieces : []
+    // Each attempt has its own fence, which changes no owners. Progress counts only for the same owners and sources.
+    const request = md5(
+      pieces.map(({ range, complete, isLossy }) => [storedRanges([range]), complete, isLossy].join()).join(" "),
+    ).toString("hex")
+    const checkpoint = new Checkpoint(damage.progressOf(id), this.#snapshot.unfencedRingEpoch, request)
+    if (checkpoint.isEmpty) await damage.abandonRefill(id)
+    await mover.stream({
       title: "Refill",
       snapshot: this.#snapshot,
-      checkpoint: new Checkpoint(NO_CHECKPOINT, 0),
+      checkpoint: {
+        rangesOf: (table, _, ranges) => checkpoint.rangesOf(table, 0, ranges),
+        save: (table, _, ranges) => checkpoint.save(table, 0, ranges),
+      },
       shouldContinue: this.#shouldContinue,
-      acceptsIncomplete,
+      refill: { choices: pieces, records: this.#records.get(id) ?? new Map() },
       rangesOf: (keyspace, table) => {
         const own = piecesOf(keyspace, table).map(({ range }) => range)
         // Without sources, the step for Paxos only writes this node's recorded commits again, whose rows may be lost.
-        return own.length > 0 || table.keyspace === keyspace
-          ? own
-          : unionOf(byKeyspace.get(keyspace)?.map(({ range }) => range) ?? [])
+        return own.length > 0 || table.keyspace === keyspace || keyspace !== ownKeyspace ? own : rangesOf(pieces)
       },
       sourcesOf: (keyspace, table, { end }) =>
         piecesOf(keyspace, table).find(({ range }) => rangeContains(range, end.high, end.low))?.sources ?? {
@@ -140,10 +181,9 @@ export class Refill {
   async #finish(table: TableSchema, pieces: readonly RefillPiece[]): Promise<RefilledTable> {
     const { damage, metadata, preserve, warn } = this.#deps
     const { id, keyspace, kind } = table
-    const rangesWhere = (isChosen: (piece: RefillPiece) => boolean): TokenRange[] =>
-      unionOf(pieces.filter(isChosen).map(({ range }) => range))
-    const [all, merged] = [rangesWhere(() => true), rangesWhere(({ isProven }) => !isProven)]
-    const replaced = differenceOf(all, merged)
+    const rangesWhere = (isChosen: (piece: RefillPiece) => boolean): TokenRange[] => rangesOf(pieces.filter(isChosen))
+    const [all, merged] = [rangesWhere(() => true), rangesWhere(({ isLossy }) => isLossy)]
+    const replaced = rangesWhere(({ keepsOwn }) => !keepsOwn)
     const version = this.#checkedVersion(table)
     const isPreserved =
       kind === "table" && (pieces.some(({ isAutomatic }) => !isAutomatic) || damage.holds(id, replaced, true))
@@ -166,7 +206,13 @@ export class Refill {
     await Promise.all([cleared, doubtLanes(this.#deps, table, lossy)])
     if (snapshot !== null)
       warn(`${keyspace}.${table.name} is refilled. Writes below QUORUM may remain only in the snapshot ${snapshot}`)
-    return { keyspace, table: table.name, replaced: storedRanges(replaced), merged: storedRanges(merged), snapshot }
+    return {
+      keyspace,
+      table: table.name,
+      replaced: storedRanges(differenceOf(all, merged)),
+      merged: storedRanges(merged),
+      snapshot,
+    }
   }
 
   #checkedVersion({ id, keyspace, name }: TableSchema): number {
@@ -182,6 +228,10 @@ export class Refill {
 function canRestoreViews(snapshot: Snapshot, keyspace: string): boolean {
   const { factor } = snapshot.replication(keyspace)
   return snapshot.move === null && snapshot.ranges(keyspace).every(({ placement }) => placement.read.length >= factor)
+}
+
+function rangesOf(pieces: readonly RefillPiece[]): TokenRange[] {
+  return unionOf(pieces.map(({ range }) => range))
 }
 
 function isOfPaxos({ keyspace, table }: RefillPiece): boolean {

@@ -118,7 +118,13 @@ export class BlockCopy {
         try {
           range = opened.range
           const rows = opened.slices.reduce((sum, slice) => sum + slice.rows, 1)
-          incoming ??= this.#streams.receive(table, range, sources.length > 1 ? rows : 0)
+          incoming ??= this.#streams.receive(
+            table,
+            range,
+            sources.length > 1 ? rows : 0,
+            undefined,
+            this.#deps.isRefill,
+          )
           needed.beginSource(usesBaselines ? await blockClient.repairState(node, opened.id, this.#isWanted) : null)
           await this.#receive(node, opened, needed, incoming, isFirst)
         } finally {

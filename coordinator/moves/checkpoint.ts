@@ -52,6 +52,10 @@ export class Checkpoint {
     this.#tables = saved?.move === move && (saved.request ?? "") === request ? { ...saved.tables } : {}
   }
 
+  get isEmpty(): boolean {
+    return Object.keys(this.#tables).length === 0
+  }
+
   /** Splits the ranges so that none wraps around, and returns each with its saved progress. */
   rangesOf(table: TableId, since: Epoch, ranges: readonly TokenRange[]): CopiedRange[] {
     const saved = this.#tables[table]

@@ -8,6 +8,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import { Buffer } from "../../runtime/pure.ts"
+import { writtenFrom } from "../../data/newer-cells.ts"
 
 export class CopiedPage implements RowSink {
   /** The number of rows, live or not, excluding static rows. */
@@ -17,10 +18,10 @@ export class CopiedPage implements RowSink {
   readonly #rows: RowMutations
 
   /** Resets `out` and uses it as the page's buffer. The page is valid until `out` is reused. */
-  constructor(table: TableSchema, maxMutationBytes: number, out = new ByteWriter(1024)) {
+  constructor(table: TableSchema, maxMutationBytes: number, out = new ByteWriter(1024), from: bigint | null = null) {
     out.reset()
     this.#out = out
-    this.#rows = new RowMutations(table.id, maxMutationBytes)
+    this.#rows = new RowMutations(table.id, maxMutationBytes, writtenFrom(from))
   }
 
   get bytes(): number {

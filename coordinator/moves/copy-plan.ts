@@ -12,6 +12,7 @@ import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import type { BuildScope } from "../indexes/index-builder.ts"
 import type { CopySession } from "../node-coordinator.ts"
 import type { BlockClient } from "./block-client.ts"
+import type { CopyRecords } from "./copy-records.ts"
 
 /** The interface of a store that can write streamed rows directly as SSTables, bypassing the commit log. */
 export interface RowFiles {
@@ -25,6 +26,7 @@ export interface RowFiles {
   ingest(
     table: TableId,
     rows: readonly { readonly memory: Uint8Array<SharedArrayBuffer>; isTruncatedOrDropped(): boolean }[],
+    isRefill?: boolean,
   ): Promise<void>
 }
 
@@ -45,6 +47,9 @@ export interface CopierDeps {
   openSession(): CopySession
   readonly damage?: DamageStore | undefined
   readonly blockClient: BlockClient
+  readonly records: CopyRecords
+  /** Set for a refill. It writes only provisional SSTables, and afterwards brings the views and indexes up to date. */
+  readonly isRefill?: boolean
   /** Durably indexes this node's rows in the range. Resolves with false if that was interrupted. */
   buildIndex(index: TableId, scope: BuildScope): Promise<boolean>
   /** Null if the store cannot ingest rows as SSTables. */
@@ -73,6 +78,8 @@ export interface CopyPlan {
    * if the copy is no longer needed.
    */
   sources(range: TokenRange): Promise<readonly NodeId[] | null>
+  /** Set if the source is incomplete. Returns the timestamp below which its data in the range is left out, if any. */
+  readonly suspectFrom?: (range: TokenRange) => bigint | null
   /** Returns false once the copy is no longer needed. */
   shouldContinue(): boolean
   /** Saves the `upTo` of all ranges, and resolves when that is durable. */

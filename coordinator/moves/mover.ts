@@ -27,6 +27,7 @@ import { StepFailure } from "./step-failure.ts"
 import { StepReports, type StepReportsOptions } from "./step-reports.ts"
 import { type DiskSpace, withinDiskSpace } from "./stream-space.ts"
 import type { CopierDeps, CopyStats } from "./copy-plan.ts"
+import type { CopyRecords } from "./copy-records.ts"
 
 const CHECK_INTERVAL_MS = 400
 const RETRY_MS = 1000
@@ -241,6 +242,10 @@ export class Mover {
       // An abandoned copy will never complete, so its tables must not be shown as active streams.
       if (this.#copying === copying && !plan.shouldContinue()) this.#copying = null
     }
+  }
+
+  get records(): CopyRecords {
+    return this.#options.records
   }
 
   async #clean({ since }: Move, shouldContinue: () => boolean): Promise<void> {

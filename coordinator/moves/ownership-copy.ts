@@ -16,6 +16,11 @@ import { PageRetries, StreamStalledError } from "./page-retries.ts"
 import { copyProposals, reapplyCommits } from "./paxos-copy.ts"
 import type { CopierDeps, CopyStats } from "./copy-plan.ts"
 import { RANGES_AT_ONCE, TableCopy } from "./table-copy.ts"
+import { type ChosenSources, acceptingIncomplete, copySuspects } from "./suspect-copy.ts"
+import { copiesOf } from "./copy-records.ts"
+import { chooseSources } from "../../data/source-choice.ts"
+import { overlaps } from "../../data/range-set.ts"
+import { isLost } from "../cluster/moves.ts"
 
 const WAIT_MS = 200
 /** A wait for a source is logged only after this long, since all nodes look down just after this one has started. */
@@ -26,13 +31,13 @@ export interface OwnershipCopyPlan {
   /** The prefix of log lines. */
   readonly title: string
   readonly snapshot: Snapshot
-  readonly checkpoint: Checkpoint
+  readonly checkpoint: Pick<Checkpoint, "rangesOf" | "save">
   /** The table is one of the keyspace, or system.paxos. */
   rangesOf(keyspace: string, table: TableSchema): readonly TokenRange[]
   /** `usable` tells which nodes are up and complete in the range. */
   sourcesOf(keyspace: string, table: TableSchema, range: TokenRange, usable: Liveness): Sources
-  /** Set if an operator has accepted that the sources are incomplete. */
-  readonly acceptsIncomplete?: boolean
+  /** Set by a refill, which copies one table or the Paxos state, and has already chosen the incomplete sources. */
+  readonly refill?: ChosenSources
   /** Returns false once the copy is no longer needed. */
   shouldContinue(): boolean
 }
@@ -52,14 +57,7 @@ export class OwnershipCopy {
   readonly #plan: OwnershipCopyPlan
 
   constructor(deps: OwnershipCopyDeps, plan: OwnershipCopyPlan) {
-    const { acceptsIncomplete = false } = plan
-    this.#deps = acceptsIncomplete
-      ? {
-          ...deps,
-          readFrom: (command, nodes, sink) => deps.readFrom({ ...command, acceptsIncomplete }, nodes, sink),
-          reconcile: (command, nodes, sink) => deps.reconcile({ ...command, acceptsIncomplete }, nodes, sink),
-        }
-      : deps
+    this.#deps = { ...deps, isRefill: plan.refill !== undefined }
     this.#plan = plan
   }
 
@@ -122,7 +120,9 @@ export class OwnershipCopy {
       const sources = (await this.#sources(keyspace, paxosTable(schema), range)) ?? []
       let queriedNodes = sources
       try {
-        for (const source of sources) await copyProposals(this.#deps, schema, keyspace, range, source)
+        const isMerged = this.#plan.refill?.choices.some((each) => each.isLossy && overlaps([each.range], range))
+        const deps = isMerged === true ? acceptingIncomplete(this.#deps) : this.#deps
+        for (const source of sources) await copyProposals(deps, schema, keyspace, range, source)
         queriedNodes = [this.#deps.self]
         if (isWanted()) await reapplyCommits(this.#deps, schema, keyspace, range, this.#deps.self)
         return
@@ -170,6 +170,31 @@ export class OwnershipCopy {
     return null
   }
 
+  /** Finds the ranges that have too few complete sources, but lose nothing with the newer data of incomplete ones. */
+  async #chooseAmongDamaged(table: TableSchema, wanted: readonly TokenRange[]): Promise<ChosenSources> {
+    const { self, metadata, liveness } = this.#deps
+    const { snapshot, sourcesOf } = this.#plan
+    const reported = metadata.current().damage.of(table)
+    const damaged = wanted.filter((range) => incompleteIn(reported, range).length > 0)
+    const ownersOf = ({ end }: TokenRange): NodeId[] =>
+      snapshot
+        .placement(table.keyspace, end.high, end.low)
+        .read.filter((node) => liveness.isAlive(node) && !isLost(metadata.current(), node))
+    const records = await this.#deps.records.of(
+      table,
+      damaged.flatMap(ownersOf).filter((node) => node !== self),
+    )
+    const choices = damaged.flatMap((range) => {
+      const areEnough = (nodes: readonly NodeId[]): boolean =>
+        sourcesOf(table.keyspace, table, range, { isAlive: (node) => nodes.includes(node) }).awaited.length === 0
+      const pieces = chooseSources(range, copiesOf(ownersOf(range), records, reported), areEnough)
+      // Different sets mean that a mark is not reported yet. The next attempt cuts the range there.
+      const isUniform = new Set(pieces.map(({ complete }) => complete.join())).size === 1
+      return isUniform && !pieces.some(({ isLossy }) => isLossy) ? pieces : []
+    })
+    return { choices, records }
+  }
+
   async #copyTable(table: TableSchema, wanted: readonly TokenRange[]): Promise<void> {
     const { metadata } = this.#deps
     const { snapshot, checkpoint, shouldContinue } = this.#plan
@@ -177,13 +202,16 @@ export class OwnershipCopy {
     const { since } = snapshot.placement(table.keyspace, 0, 0)
     const ranges = checkpoint.rangesOf(table.id, since, wanted)
     const currentSchema = (): TableSchema | null => metadata.current().schema.tableById(table.id)
+    // Stop if the table is dropped.
+    const plan = { table, currentSchema, shouldContinue: () => shouldContinue() && currentSchema() !== null }
+    const chosen = this.#plan.refill ?? (await this.#chooseAmongDamaged(table, wanted))
+    await copySuspects(this.#deps, plan, chosen)
     const copy = new TableCopy(this.#deps, {
-      table,
+      ...plan,
       ranges,
-      currentSchema,
-      sources: (range) => this.#sources(table.keyspace, table, range),
-      // Stop if the table is dropped.
-      shouldContinue: () => shouldContinue() && currentSchema() !== null,
+      sources: async (range) =>
+        chosen.choices.find((each) => each.suspects.length > 0 && overlaps([each.range], range))?.complete ??
+        this.#sources(table.keyspace, table, range),
       saveProgress: () => checkpoint.save(table.id, since, ranges),
     })
     this.stats.push(copy.stats)

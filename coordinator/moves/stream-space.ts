@@ -59,12 +59,13 @@ export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: ()
         : {
             blocks: {
               ...files.blocks,
-              receive: (table, range, comparedRows) => files.blocks.receive(table, range, comparedRows, claim),
+              receive: (table, range, comparedRows, _, isRefill) =>
+                files.blocks.receive(table, range, comparedRows, claim, isRefill),
             },
             suspendPurging: (table) => files.suspendPurging(table),
-            ingest: async (table, rows) => {
+            ingest: async (table, rows, isRefill) => {
               claim(rows.reduce((sum, { memory }) => sum + memory.length, 0))
-              await files.ingest(table, rows)
+              await files.ingest(table, rows, isRefill)
             },
           },
   }

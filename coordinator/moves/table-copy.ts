@@ -92,7 +92,7 @@ export class TableCopy {
     const { files } = this.#deps
     const end = files?.suspendPurging(this.#plan.table.id)
     try {
-      if (files !== null)
+      if (files !== null && this.#plan.suspectFrom === undefined)
         await new BlockCopy(this.#deps, files.blocks, this.#plan, this.stats).run(this.#remainingRanges)
       this.#remainingRanges = this.#remainingRanges.filter(isUnfinished)
       // Wait for all #work loops before throwing, so that none of them overlaps with a retry.
@@ -114,7 +114,8 @@ export class TableCopy {
    */
   get #files(): RowFiles | null {
     const table = this.#plan.currentSchema()
-    return table?.views.length === 0 && table.indexes.length === 0 ? this.#deps.files : null
+    if (table === null) return null
+    return this.#deps.isRefill === true || table.views.length + table.indexes.length === 0 ? this.#deps.files : null
   }
 
   get #shouldContinue(): boolean {
@@ -187,7 +188,7 @@ export class TableCopy {
     this.#reached = new Map()
     if (chunk.length + reached.size === 0) return
     const files = this.#files
-    if (chunk.length > 0) await files?.ingest(this.#plan.table.id, chunk)
+    if (chunk.length > 0) await files?.ingest(this.#plan.table.id, chunk, this.#deps.isRefill)
     // Check again: if an index was created during the ingest, its build has not seen the new SSTable.
     if (files === null || this.#files === null)
       for (const { memory, session } of chunk)
@@ -207,7 +208,7 @@ export class TableCopy {
     const { table } = this.#plan
     const retries = new PageRetries(table, range)
     while (this.#shouldContinue) {
-      const page = new CopiedPage(table, maxMutationBytes, out)
+      const page = new CopiedPage(table, maxMutationBytes, out, this.#plan.suspectFrom?.(range))
       const waitedSinceMs = clock.monotonicMs()
       const sources = await this.#plan.sources(range)
       if (sources === null) return null

@@ -25,6 +25,7 @@ import type { RepairProofs } from "./repair-proofs.ts"
 import { ProofRound } from "./proof-round.ts"
 import { type RangeRepairOptions, RepairError, type RepairSession, notAlive, repairRange } from "./range-repair.ts"
 import { splitRange } from "./merkle-tree.ts"
+import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 
 /** The target amount of table data per session. Larger ranges are split. */
 const BYTES_PER_SESSION = 64 << 20
@@ -147,10 +148,17 @@ export class Repairs {
     // A comparison that may have left out old tombstones cannot stand in for one that includes them.
     const name = `${table.id} ${rangeText(range)} ${replicas.join()} ${since} ${unprovenFrom === Infinity}`
     const isUnchanged = !isFull && this.#writes.get(name) === counts.join()
-    const hasBaseline = !isUnchanged && unprovenFrom !== Infinity && this.#keepsBaselines(table)
+    const bytes = this.#bytesOf(table)
+    const isLarge = bytes >= this.#options.sizes.repairBaselineFromBytes
+    // A user's small table needs its baselines only for a recovery (data/source-choice.ts).
+    const keepsBaselines =
+      supports(metadata, "largeClusters") && (isLarge || (bytes > 0 && !isBuiltInKeyspace(table.keyspace)))
+    const hasBaseline = !isUnchanged && unprovenFrom !== Infinity && keepsBaselines
     const baseline = hasBaseline ? await rows.openBaseline(replicas, table.id, range, random.uint32()) : null
     const writtenFrom =
-      isFull || isUnchanged ? undefined : (baseline?.agreedBelow ?? (await this.#partlyAgreedBelow(session)))
+      isFull || isUnchanged || !isLarge
+        ? undefined
+        : (baseline?.agreedBelow ?? (await this.#partlyAgreedBelow(session)))
     const mutations = isUnchanged ? 0 : await this.run(session, isSlow, unprovenFrom, writtenFrom)
     if (this.#writes.size >= MAX_REMEMBERED) this.#writes.clear()
     if (!counts.includes(null)) this.#writes.set(name, counts.join())
@@ -169,12 +177,11 @@ export class Repairs {
     return rows.agreedBelow(replicas, table.id, range)
   }
 
-  #keepsBaselines({ id }: TableSchema): boolean {
-    const { metadata, store, sizes } = this.#options
-    if (!supports(metadata, "largeClusters")) return false
-    if (metadata.current().schema.tableById(id) === null) return false
-    const { memtableBytes, diskBytes } = store.stats(id)
-    return memtableBytes + diskBytes >= sizes.repairBaselineFromBytes
+  #bytesOf({ id }: TableSchema): number {
+    const { metadata, store } = this.#options
+    if (metadata.current().schema.tableById(id) === null) return 0
+    const { memtableBytes, memtableRows, memtablePartitions, diskBytes } = store.stats(id)
+    return (memtableRows + memtablePartitions > 0 ? memtableBytes : 0) + diskBytes
   }
 
   /** Whether the session's replicas are the only owners of all of its range. Sessions may be planned hours ahead. */

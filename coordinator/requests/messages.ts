@@ -87,6 +87,8 @@ export const VERB = {
   hasSnapshotAnswer: 81,
   conversionStep: 82,
   conversionStepAnswer: 83,
+  copyRecord: 84,
+  copyRecordAnswer: 85,
 } as const
 
 /**

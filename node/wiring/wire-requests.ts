@@ -31,6 +31,7 @@ import type { FunctionContext } from "../../cql/functions/context.ts"
 import type { ConversionParts } from "../../coordinator/conversions/conversion.ts"
 import { Fences } from "../../coordinator/conversions/fences.ts"
 import { StepCalls } from "../../coordinator/conversions/step-calls.ts"
+import { CopyRecords } from "../../coordinator/moves/copy-records.ts"
 
 export interface RequestParts extends RepairingParts, ViewWorkParts {
   readonly coordinator: NodeCoordinator
@@ -267,6 +268,14 @@ function wireMover(
     sizes,
   } = base
   const { operations } = store
+  const calls = {
+    router: cluster.router,
+    metadata,
+    liveness: heartbeats,
+    clock,
+    random: base.ports.random,
+    reportBug: base.bugs.report,
+  }
   return new Mover({
     self,
     metadata,
@@ -282,14 +291,8 @@ function wireMover(
     totalsCounted: (shouldContinue) => storage.totals.allCounted(shouldContinue),
     openSession: () => coordinator.openCopySession(),
     files: operations ?? null,
-    blockClient: new BlockClient({
-      router: cluster.router,
-      metadata,
-      liveness: heartbeats,
-      clock,
-      random: base.ports.random,
-      reportBug: base.bugs.report,
-    }),
+    blockClient: new BlockClient(calls),
+    records: new CopyRecords({ ...calls, self: cluster.self, damage: store.damage }),
     buildIndex: (index, scope) => views.indexBuilder.build(index, scope),
     durable: () => allDurable(store),
     checkpoint: stateFile(disk, config.dataDirectory, "copied"),

@@ -21,7 +21,7 @@
 // state. Version 3 adds the last durable commit log segment, and version 4 the base. Versions 1 and 2 are rejected,
 // because they do not record when the data arrived or which segments were released.
 //
-// Drawback: a change costs two syncs and rewrites the entry of every SSTable of the listed tables, 70 bytes each, and
+// Drawback: a change costs two syncs and rewrites the entry of every SSTable of the listed tables, 210 bytes each, and
 // 90 more for each arrival group and 80 for each repair baseline.
 import type { Mark } from "../../data/damage.ts"
 import type { StoredRange } from "../../data/range-set.ts"
@@ -31,6 +31,7 @@ import type { LogPosition } from "../../data/local-store.ts"
 import type { TableId } from "../../data/schema.ts"
 import { writeWhole } from "./data-directory.ts"
 import { CorruptFileError, DataDirectoryError } from "./errors.ts"
+import type { StoredBaseline } from "../../data/source-choice.ts"
 
 const MAGIC = 0x424c566d
 const VERSION = 3
@@ -39,9 +40,21 @@ const VERSION_WITH_MARKS = 5
 const HEADER_BYTES = 16
 const MAX_LISTED = 128
 
+/** Identifies an SSTable, and says what is lost with it. Serialized as JSON; property names are part of the format. */
+export interface FileRecord {
+  readonly number: number
+  /** See SSTable.identity. */
+  readonly identity: string
+  readonly span: StoredRange
+  /** In decimal. */
+  readonly maxTimestamp: string
+}
+
 /** The manifest's entry for one SSTable. Serialized as JSON; property names are part of the format. */
 export interface ManifestSSTable {
   readonly number: number
+  /** Absent before 0.6.0. Release 0.5.0 may copy it to the entry of another file, whose number then differs. */
+  readonly file?: FileRecord
   /** The level in leveled compaction, where SSTables of a level above 0 are disjoint. Always 0 for other strategies. */
   readonly level: number
   /** When the SSTable's last write had arrived, in Unix seconds on this node's clock. */
@@ -87,7 +100,7 @@ export interface ManifestTable {
    * The repair baselines (tables/baselines.ts), in token order. A release that does not know them drops them with its
    * first change of the table, so they never become stale.
    */
-  readonly baselines?: readonly ManifestBaseline[]
+  readonly baselines?: readonly StoredBaseline[]
   /** The digest of the table's summary (tables/summary-file.ts). Older releases drop it like the baselines. */
   readonly summary?: string
   /** Present while the table has incomplete ranges. */
@@ -99,10 +112,12 @@ export interface ManifestDamage {
   readonly marks: readonly (Omit<Mark, "ranges"> & { readonly ranges: readonly StoredRange[] })[]
   /** If absent, all SSTables and the commit log are suspect. */
   readonly suspects?: readonly number[]
+  /** The baselines of the suspect data, and the lowest timestamp that has arrived since the first mark. */
+  readonly repaired?: readonly StoredBaseline[]
+  readonly arrivedFrom?: string
+  /** The SSTables and the checkpoint of an unfinished refill. */
+  readonly refill?: { readonly files: readonly number[]; readonly progress: unknown }
 }
-
-/** Tokens and the timestamp are in decimal. */
-export type ManifestBaseline = readonly [start: string, end: string, repair: number, unchangedBelow: string]
 
 /** The contents of the manifest. Serialized as JSON; property names are part of the format. */
 export interface ManifestState {

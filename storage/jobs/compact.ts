@@ -22,6 +22,7 @@ import { writerOptions } from "../sstable/sstable-output.ts"
 import { SSTableCursor } from "../sstable/sstable-source.ts"
 import { SSTableWriter } from "../sstable/sstable-writer.ts"
 import { SSTable } from "../sstable/sstable.ts"
+import type { Identities } from "../sstable/file-record.ts"
 
 /** Inputs are read sequentially, so the cache needs only a few blocks for each. */
 const CACHE_BYTES = 1 << 20
@@ -37,6 +38,7 @@ export interface CompactSpec {
   readonly maxBlockBytes?: number
   /** The paths of the input SSTables, newest first. */
   readonly inputs: readonly string[]
+  readonly identities?: Identities
   readonly output: OutputSpec
   /** The limits on purging, or null if nothing may be purged. */
   readonly purge: PurgeSpec | null
@@ -77,7 +79,7 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
   const cache = new BlockCache(CACHE_BYTES)
   const opened: SSTable[] = []
   const open = (from: Pick<Disk, "readFile">, path: string): SSTable => {
-    const sstable = SSTable.open(from, 0, path, cache, null)
+    const sstable = SSTable.open(from, 0, path, cache, null).expect(spec.identities?.[path])
     opened.push(sstable)
     return sstable
   }

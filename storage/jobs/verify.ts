@@ -13,12 +13,14 @@ import { BlockCache } from "../sstable/block-cache.ts"
 import { CorruptFileError, DataDirectoryError, isResourceExhausted } from "../directory/errors.ts"
 import type { SSTableBlock } from "../sstable/sstable-block.ts"
 import { SSTable } from "../sstable/sstable.ts"
+import type { Identities } from "../sstable/file-record.ts"
 
 const CACHE_BYTES = 1 << 20
 
 export interface VerifySpec {
   readonly table: TableDescriptor
   readonly paths: readonly string[]
+  readonly identities?: Identities
 }
 
 /** The result for one file. `problem` is null if the file is intact. */
@@ -45,12 +47,12 @@ export function run(spec: VerifySpec, disk: Disk, signal: AbortSignal): Promise<
   const files: VerifiedFile[] = []
   for (const path of spec.paths) {
     signal.throwIfAborted()
-    files.push(verifyFile(disk, table, path))
+    files.push(verifyFile(disk, table, path, spec.identities?.[path]))
   }
   return Promise.resolve(files)
 }
 
-function verifyFile(disk: Disk, table: TableSchema, path: string): VerifiedFile {
+function verifyFile(disk: Disk, table: TableSchema, path: string, identity: string | undefined): VerifiedFile {
   const errors: Error[] = []
   const attempt = (work: () => void): boolean => {
     try {
@@ -65,7 +67,7 @@ function verifyFile(disk: Disk, table: TableSchema, path: string): VerifiedFile 
   }
   let found = { bytes: 0, blocks: 0, ranges: WHOLE_RING }
   attempt(() => {
-    const sstable = SSTable.open(disk, 0, path, new BlockCache(CACHE_BYTES), null)
+    const sstable = SSTable.open(disk, 0, path, new BlockCache(CACHE_BYTES), null).expect(identity)
     try {
       found = { bytes: sstable.bytes, ...verifyBlocks(sstable, table, attempt) }
       sstable.filter.verify()

@@ -127,6 +127,8 @@ export interface SSTableStatistics {
    */
   readonly minClustering: string | null
   readonly maxClustering: string | null
+  /** A hash of the CRCs of all blocks, so that different files have different statistics. Absent before 0.6.0. */
+  readonly checksum?: string
 }
 
 export interface Section {

@@ -39,6 +39,7 @@ const WRITE_BYTES = 256 * 1024
  * other files.
  */
 const SYNC_BYTES = 8 << 20
+const FNV_PRIME = 0x01000193
 
 export interface SSTableWriterOptions {
   readonly compression: Compression
@@ -63,6 +64,7 @@ export class SSTableWriter {
   readonly #options: SSTableWriterOptions
   readonly #file: AppendFile
   readonly #statistics: StatisticsCollector
+  #checksum = 0
   readonly #large: LargePartitions | null
   /** The output buffer: stored blocks that have not been written to the file yet. */
   readonly #out = new ByteWriter()
@@ -205,11 +207,9 @@ export class SSTableWriter {
     writeOffsets(this.#summary, this.#summaryEntries)
     const summary = this.#section(this.#summary.view())
     const filter = this.#section(this.#filters.take())
-    const statistics = this.#statistics.finish(
-      this.#firstToken,
-      int64Text(this.#tokenHigh, this.#tokenLow >>> 0),
-      this.#plainBytes,
-    )
+    const lastToken = int64Text(this.#tokenHigh, this.#tokenLow >>> 0)
+    const checksum = (this.#checksum >>> 0).toString(16).padStart(8, "0")
+    const statistics = { ...this.#statistics.finish(this.#firstToken, lastToken, this.#plainBytes), checksum }
     const statisticsSection = this.#section(Buffer.from(JSON.stringify(statistics)))
     const dictionary = this.#section(this.#dictionary as Buffer)
     const { directory } = this.#filters
@@ -385,6 +385,8 @@ export class SSTableWriter {
     this.#appended(bytes.length)
   }
   #appended(size: number): void {
+    // Every block and section begins with its CRC.
+    this.#checksum = Math.imul(this.#checksum ^ this.#out.buffer.readInt32BE(this.#out.length - size), FNV_PRIME)
     this.#offset += size
     if (this.#out.length >= WRITE_BYTES) this.#writeOut()
   }

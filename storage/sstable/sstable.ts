@@ -7,7 +7,7 @@
 import { parseToken, tokenBefore } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import type { Disk, DiskError, ReadFile } from "../../runtime/disk.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import { Buffer, md5 } from "../../runtime/pure.ts"
 import { type ByteWriter, CorruptionError } from "../../data/bytes.ts"
 import { compareToBound } from "../../data/range-tombstones.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
@@ -63,6 +63,7 @@ export class SSTable {
   #reading = 0
   #users = 1
   #isRetired = false
+  #identity: string | null = null
 
   private constructor(
     number: number,
@@ -126,6 +127,18 @@ export class SSTable {
       file.close()
       throw error instanceof CorruptionError ? CorruptFileError.from(path, error) : error
     }
+  }
+
+  /** Tells this file from an older one or a peer's, whose checksums are valid too. */
+  get identity(): string {
+    return (this.#identity ??= md5(`${this.bytes} ${JSON.stringify(this.statistics)}`).toString("hex", 0, 8))
+  }
+
+  /** Returns this file, or closes it and throws CorruptFileError. Copies from before 0.6.0 have recorded no identity. */
+  expect(identity: string | undefined): this {
+    if (identity === undefined || identity === this.identity) return this
+    this.retire()
+    throw new CorruptFileError(this.path, 0, "expected the SSTable that was written here, but found another one")
   }
 
   /** The tokens from the first partition to the last. */

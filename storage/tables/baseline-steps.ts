@@ -13,7 +13,7 @@ import { SAME_ROWS, type SSTableFiles } from "./sstable-files.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 
-const SAVE_AFTER_MS = 5000
+const SAVE_AFTER_MS = 1000
 
 export class BaselineSteps implements BaselineStore {
   readonly #state: StoreState
@@ -89,7 +89,7 @@ export function baselineOf(table: TableStore, range: TokenRange): Baseline | nul
   return table.damage.isMarked ? null : table.baselines.of(range, lowestUnflushed(table))
 }
 
-function lowestUnflushed({ active, flushing, deferred }: TableStore): bigint {
+export function lowestUnflushed({ active, flushing, deferred }: TableStore): bigint {
   return [active, ...flushing, deferred.memtable ?? active]
     .map(({ lowest }) => toBigInt(lowest.high, lowest.low))
     .reduce(lower)

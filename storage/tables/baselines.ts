@@ -10,10 +10,13 @@ import type { Baseline } from "../../data/repair-baseline.ts"
 import { highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { md5 } from "../../runtime/pure.ts"
-import type { ManifestBaseline } from "../directory/manifest.ts"
+
 import type { SSTableStatistics } from "../sstable/sstable-format.ts"
+import type { StoredBaseline } from "../../data/source-choice.ts"
 
 export const MAX_TIMESTAMP = 2n ** 63n - 1n
+/** A part with this timestamp vouches for no data, but still shows that the replica has all data of its repair. */
+export const MIN_TIMESTAMP = -(2n ** 63n)
 /** Beyond this many open repairs the oldest is dropped, which most likely has failed. */
 const MAX_OPEN = 64
 /** Bounds the manifest. Further ranges get no baseline. */
@@ -31,7 +34,7 @@ export class Baselines {
   #parts: Part[] = []
   #open: Part[] = []
 
-  restore(stored: readonly ManifestBaseline[]): void {
+  restore(stored: readonly StoredBaseline[]): void {
     this.#parts = stored.map(([start, end, id, below]) => ({
       start: BigInt(start),
       end: BigInt(end),
@@ -40,7 +43,7 @@ export class Baselines {
     }))
   }
 
-  stored(): ManifestBaseline[] {
+  stored(): StoredBaseline[] {
     return this.#parts.map(({ start, end, id, below }) => [String(start), String(end), id, String(below)])
   }
 
@@ -52,7 +55,7 @@ export class Baselines {
     let unchangedBelow = unflushed
     for (const { start, end, id, below } of this.#parts) {
       if (end <= reached) continue
-      if (start > reached) break
+      if (start > reached || below === MIN_TIMESTAMP) break
       ids.timestamp(highOfBigInt(reached), lowOfBigInt(reached))
       ids.uint32(id)
       unchangedBelow = lower(unchangedBelow, below)
@@ -95,9 +98,9 @@ export class Baselines {
 
   /** A tombstone that is purged before it was compared leaves no trace of the older data that it removed. */
   purged(highestTimestamp: bigint): void {
-    const isAffected = ({ below }: Part): boolean => below <= highestTimestamp
+    const isAffected = ({ below }: Part): boolean => below !== MIN_TIMESTAMP && below <= highestTimestamp
     if (this.#parts.some(isAffected) || this.#open.some(isAffected)) this.#open = []
-    this.#parts = this.#parts.filter((part) => !isAffected(part))
+    for (const part of this.#parts) if (isAffected(part)) part.below = MIN_TIMESTAMP
   }
 
   clear(): void {
@@ -108,6 +111,10 @@ export class Baselines {
 
 function boundsOf({ start, end }: TokenRange): Pick<Part, "start" | "end"> {
   return { start: toBigInt(start.high, start.low), end: toBigInt(end.high, end.low) }
+}
+
+export function loweredTo(baselines: readonly StoredBaseline[], timestamp: bigint): StoredBaseline[] {
+  return baselines.map(([start, end, id, below]) => [start, end, id, String(lower(BigInt(below), timestamp))])
 }
 
 export function lower(a: bigint, b: bigint): bigint {

@@ -26,6 +26,7 @@ import type { PurgeResult } from "../compaction/purger.ts"
 import { TokenSet } from "../compaction/token-set.ts"
 import type { CompactResult, CompactSpec } from "../jobs/compact.ts"
 import { WHOLE_RING, complementOf } from "../../data/range-set.ts"
+import { fileRecordOf, identitiesOf } from "../sstable/file-record.ts"
 
 /** The interval and the maximum number of waits for pending view updates that block a purge. */
 const PENDING_WAIT_MS = 100
@@ -136,6 +137,7 @@ export class CompactionRunner {
     return {
       table: table.schema.descriptor,
       inputs: inputs.map(({ path }) => path),
+      identities: identitiesOf(table.sstables),
       control: control.shared,
       partitionLimits,
       maxBlockBytes,
@@ -222,8 +224,9 @@ export class CompactionRunner {
   ): Promise<boolean> {
     const { table, choice, inputs, arrivedBy } = task
     const nowSeconds = Math.floor(this.#state.clock.nowMicros() / 1e6)
-    const added = written.map(({ number, arrivals }): ManifestSSTable => ({
+    const added = written.map(({ number, arrivals }, index): ManifestSSTable => ({
       number,
+      file: fileRecordOf(opened[index] as SSTable),
       level: choice.level,
       arrivedBy,
       createdAt: nowSeconds,

@@ -307,9 +307,11 @@ export class Compactor {
     })
   }
 
-  /** Suspect files are left out. The others can be chosen without regard to them, as a marked table purges nothing. */
+  /** Suspect and provisional files are left out. The others need not regard them, as a marked table purges nothing. */
   #mergeable(table: TableStore): SSTableInfo[] {
-    return this.#sstablesOf(table).filter(({ number }) => !table.damage.isSuspect(number))
+    return this.#sstablesOf(table).filter(
+      ({ number }) => !table.damage.isSuspect(number) && !table.damage.provisional.has(number),
+    )
   }
 
   #sstablesOf(table: TableStore): SSTableInfo[] {

@@ -31,6 +31,7 @@ import { PERIODS_PER_WAIT } from "../compaction/entry-arrivals.ts"
 import { retractionWaitSeconds } from "./purge-fence.ts"
 import { parseCompactionOptions } from "../compaction/compaction-options.ts"
 import { PendingSummary } from "./summary-file.ts"
+import { fileRecordOf } from "../sstable/file-record.ts"
 
 /** The delay before retrying an operation that failed with a disk error. */
 export const RETRY_MS = 1000
@@ -375,8 +376,8 @@ function loadedWindowSize({ schema }: TableStore): number | null {
   return options?.strategy === "TimeWindowCompactionStrategy" ? Number(options.windows.windowTimestamps) : null
 }
 
-function manifestEntryOf({ arrivedBy }: FlushTask, { number }: SSTable): ManifestSSTable {
-  return { number, level: 0, arrivedBy, createdAt: arrivedBy }
+function manifestEntryOf({ arrivedBy }: FlushTask, sstable: SSTable): ManifestSSTable {
+  return { number: sstable.number, file: fileRecordOf(sstable), level: 0, arrivedBy, createdAt: arrivedBy }
 }
 
 /** Resolves when everything before the position is durable. */

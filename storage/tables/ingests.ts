@@ -18,6 +18,7 @@ import { hasPartitionsIn } from "../compaction/cleanup.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { CorruptFileError } from "../directory/errors.ts"
 import type { TokenRange } from "../../data/topology.ts"
+import { fileRecordOf } from "../sstable/file-record.ts"
 
 const TRUNCATION_WAIT_MS = 10
 
@@ -57,12 +58,13 @@ export class Ingests {
    * Resolves when the rows are durable and visible to reads. Skips rows that were read before a truncation. On a disk
    * error, it rejects and the table is unchanged.
    */
-  async ingest(table: TableStore, rows: readonly CopiedRows[]): Promise<void> {
+  async ingest(table: TableStore, rows: readonly CopiedRows[], isRefill: boolean): Promise<void> {
     // The rows themselves detect an earlier truncation. A truncation from here on increments the generation.
     const { generation } = table
     const mutations = rows.filter((each) => !each.isTruncatedOrDropped()).map(({ memory }) => memory)
     if (mutations.length === 0) return
     const number = this.#files.reserve(1)
+    if (isRefill) table.damage.streamed([number])
     await this.install(table, generation, [number], async () => {
       const path = sstablePath(await this.#files.directory(table), number)
       const { partitionLimits } = this.#state.options
@@ -112,8 +114,9 @@ export class Ingests {
   async #commit(table: TableStore, generation: number, sstables: readonly SSTable[]): Promise<boolean> {
     await this.truncationSaved(table)
     const arrivedBy = Math.ceil(this.#state.clock.nowMicros() / 1e6)
-    const entries = sstables.map(({ number }): ManifestSSTable => ({
-      number,
+    const entries = sstables.map((sstable): ManifestSSTable => ({
+      number: sstable.number,
+      file: fileRecordOf(sstable),
       level: 0,
       arrivedBy,
       createdAt: arrivedBy,

@@ -1,6 +1,6 @@
 // Restores each table's state from the manifest at startup, and marks what turns out to be lost.
 import type { StoreEvents } from "../../data/local-store.ts"
-import { WHOLE_RING } from "../../data/range-set.ts"
+import { WHOLE_RING, parseRanges } from "../../data/range-set.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { sstablePath } from "../directory/data-directory.ts"
 import { CorruptFileError, isResourceExhausted } from "../directory/errors.ts"
@@ -27,14 +27,23 @@ export function openTables({ directory, manifest, tables, cache, readPolicy, opt
     if (damage !== undefined) table.damage.restore(damage)
     for (const entry of sstables) {
       const path = sstablePath(directory.tablePath(id), entry.number)
+      const known = entry.file?.number === entry.number ? entry.file : undefined
       const sstable = openTwice(
-        () => SSTable.open(directory.disk, entry.number, path, cache, readPolicy),
+        () => SSTable.open(directory.disk, entry.number, path, cache, readPolicy).expect(known?.identity),
         options,
         events,
       )
-      // Only the file itself knows which tokens it has.
-      if (sstable === null) table.damage.add({ cause: "file", ranges: WHOLE_RING, file: entry.number })
-      else {
+      if (sstable === null) {
+        // The marks of an index are tokens of its table, which its files do not record.
+        const ranges = known === undefined || table.schema.kind === "index" ? WHOLE_RING : parseRanges([known.span])
+        table.damage.add({
+          cause: "file",
+          ranges,
+          file: entry.number,
+          identity: known?.identity,
+          upTo: known?.maxTimestamp,
+        })
+      } else {
         table.sstables.push(sstable)
         table.manifestEntries.set(entry.number, entry)
       }
@@ -77,7 +86,6 @@ export function markLostLog({ tables, manifest }: Opening, lastLost: number): vo
 export async function saveMarks({ tables, manifest }: Opening): Promise<void> {
   const marked = [...tables.values()].filter(({ damage }) => !damage.isSealed)
   if (marked.length === 0) return
-  for (const { baselines } of marked) baselines.clear()
   const withMarks = (state: ManifestState, { id, damage, manifestEntries }: TableStore): ManifestState =>
     withTable(state, id, ({ baselines: _, summary: _summary, ...old }) => {
       const sstables = old.sstables.filter(({ number }) => manifestEntries.has(number))

@@ -11,6 +11,7 @@ import type { Background } from "./background.ts"
 import type { SSTableFiles } from "./sstable-files.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
+import { fileRecordOf } from "../sstable/file-record.ts"
 
 export interface SalvageParts {
   readonly state: StoreState
@@ -48,7 +49,8 @@ export async function salvage(
   const { files } = parts
   const { generation } = table
   const number = files.reserve(1)
-  const entry = { ...(table.manifestEntries.get(damaged.number) as ManifestSSTable), number }
+  const original = table.manifestEntries.get(damaged.number) as ManifestSSTable
+  const entryOf = (copy: SSTable): ManifestSSTable => ({ ...original, number, file: fileRecordOf(copy) })
   const ranges = differenceOf(table.schema.kind === "index" ? WHOLE_RING : [damaged.span], lost)
   // The attempt is repeated, and must not fill the disk each time.
   if (ranges.length > 0 && parts.state.disk.freeBytes(parts.state.directory.path) < damaged.bytes)
@@ -59,7 +61,7 @@ export async function salvage(
     if (await copyRanges(parts, table, { from: damaged.number, number, ranges }))
       copies.push(await files.openInTurns(table, number))
     isLive = await files.commit(table, generation, {
-      sstables: (old) => old.flatMap((other) => (other.number === damaged.number ? copies.map(() => entry) : other)),
+      sstables: (old) => old.flatMap((other) => (other.number === damaged.number ? copies.map(entryOf) : other)),
       arrived: [],
       removesData: true,
     })
@@ -70,7 +72,7 @@ export async function salvage(
     }
   }
   if (!isLive) return
-  if (copies.length > 0) table.manifestEntries.set(number, entry)
+  for (const copy of copies) table.manifestEntries.set(number, entryOf(copy))
   table.sstables = table.sstables.flatMap((other) => (other === damaged ? copies : other))
   // Cached blocks may have hidden the loss so far.
   table.damage.version++

@@ -16,6 +16,7 @@ import { Removals } from "./removals.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 import { removeSummary } from "./summary-file.ts"
+import { fileRecordOf } from "../sstable/file-record.ts"
 
 /** The change that a flush or a compaction makes to a table's manifest entry. */
 export interface TableChange {
@@ -144,8 +145,12 @@ export class SSTableFiles {
 }
 
 /** If the change then fails, the baselines are only more cautious than they need to be. */
-function updateBaselines({ baselines }: TableStore, { arrived, removesData, purgedUpTo = null }: TableChange): void {
+function updateBaselines(
+  { baselines, damage }: TableStore,
+  { arrived, removesData, purgedUpTo = null }: TableChange,
+): void {
   for (const { statistics } of arrived) baselines.arrived(statistics)
+  for (const sstable of arrived) damage.arrived(sstable)
   if (purgedUpTo !== null) baselines.purged(purgedUpTo)
   if (removesData === true) baselines.clear()
 }
@@ -171,7 +176,7 @@ function changeTable(
     ...(old.withheld ?? []).filter((position) => replayFrom === undefined || !isBefore(position, replayFrom)),
   ]
   const baselines = table.baselines.stored()
-  const live = sstables(old.sstables)
+  const live = sstables(old.sstables).map((entry) => withFileRecord(entry, table))
   return {
     id: old.id,
     replayFrom: replayFrom === undefined || isBefore(replayFrom, old.replayFrom) ? old.replayFrom : replayFrom,
@@ -182,4 +187,11 @@ function changeTable(
     ...(baselines.length === 0 ? {} : { baselines }),
     ...table.damage.afterChange(old.sstables, live),
   }
+}
+
+/** Completes an entry that an earlier release has written. */
+function withFileRecord(entry: ManifestSSTable, { sstables }: TableStore): ManifestSSTable {
+  if (entry.file?.number === entry.number) return entry
+  const sstable = sstables.find(({ number }) => number === entry.number)
+  return sstable === undefined ? entry : { ...entry, file: fileRecordOf(sstable) }
 }

@@ -19,6 +19,9 @@ import type { Flushes } from "./flushes.ts"
 import type { Ingests } from "./ingests.ts"
 import { copyRanges, salvage, type SalvageParts } from "./salvage.ts"
 import type { TableStore } from "./table-store.ts"
+import type { CopyRecord } from "../../data/source-choice.ts"
+import { lowestUnflushed } from "./baseline-steps.ts"
+import { type Identities, identitiesOf } from "../sstable/file-record.ts"
 
 const IO_ERROR_PAUSE_MS = 1000
 
@@ -54,6 +57,12 @@ export class StoreDamage implements DamageStore {
 
   rangesOf(id: TableId): readonly TokenRange[] {
     return this.#table(id)?.damage.ranges ?? []
+  }
+
+  recordOf(id: TableId, isSuspect = false): CopyRecord {
+    const table = this.#table(id)
+    if (table === undefined) return { incomplete: [], repaired: [] }
+    return table.damage.record(isSuspect && table.damage.isSealed ? null : lowestUnflushed(table))
   }
 
   versionOf(id: TableId): number {
@@ -137,7 +146,8 @@ export class StoreDamage implements DamageStore {
   #lose(table: TableStore, sstable: SSTable, unreadable: readonly TokenRange[]): void {
     const ranges = table.schema.kind === "index" ? WHOLE_RING : intersectionOf(unreadable, [sstable.span])
     this.#lost.set(sstable, ranges)
-    this.#add(table, { cause: "file", ranges, file: sstable.number })
+    const { number: file, identity, statistics } = sstable
+    this.#add(table, { cause: "file", ranges, file, identity, upTo: statistics.maxTimestamp })
   }
 
   mark(id: TableId, cause: DamageCause, ranges: readonly TokenRange[]): void {
@@ -149,7 +159,6 @@ export class StoreDamage implements DamageStore {
 
   #add(table: TableStore, mark: Mark): void {
     table.damage.add(mark)
-    table.baselines.clear()
     this.changed(table)
   }
 
@@ -245,6 +254,42 @@ export class StoreDamage implements DamageStore {
     }
   }
 
+  lackingBytes(id: TableId, ranges: readonly TokenRange[]): number {
+    const { disk, directory } = this.#parts.state
+    const table = this.#table(id)
+    if (table === undefined) return 0
+    let needed = 0
+    for (const one of table.sstables) {
+      if (table.damage.provisional.has(one.number)) needed -= one.bytes
+      else if (table.damage.isSuspect(one.number) && hasPartitionsIn(one, table.schema, ranges)) needed += one.bytes
+    }
+    return Math.max(0, needed - disk.freeBytes(directory.path))
+  }
+
+  progressOf(id: TableId): ReturnType<DamageStore["progressOf"]> {
+    const [table, version] = [this.#table(id), this.versionOf(id)]
+    return {
+      read: () => table?.damage.progress ?? null,
+      write: async (progress) => {
+        if (table?.damage.version !== version || table.damage.provisional.size === 0) return
+        table.damage.progress = structuredClone(progress)
+        await this.#save(table)
+      },
+    }
+  }
+
+  async abandonRefill(id: TableId): Promise<void> {
+    const table = this.#table(id)
+    if (table === undefined) return
+    const { damage } = table
+    damage.progress = null
+    await this.#parts.compactor.cleanUp(
+      table,
+      () => [],
+      (number) => damage.provisional.has(number),
+    )
+  }
+
   async discard(id: TableId, ranges: readonly TokenRange[], version: number): Promise<void> {
     const table = this.#table(id)
     if (table === undefined || table.damage.version !== version) return
@@ -253,6 +298,7 @@ export class StoreDamage implements DamageStore {
     if (!damage.isSealed) return this.settle(id)
     // A quarantined file may have rows whose tombstones are about to go. Each change of the manifest records this.
     damage.detachFiles(ranges)
+    damage.endRefill()
     await this.#parts.compactor.cleanUp(
       table,
       () => complementOf(intersectionOf(ranges, damage.ranges)),
@@ -289,9 +335,19 @@ export class StoreDamage implements DamageStore {
     })
   }
 
-  async #verify({ schema }: TableStore, path: string): Promise<VerifiedFile> {
+  /** The identities of the table's live and quarantined files. */
+  identitiesOf({ id, sstables, damage }: TableStore): Identities {
+    const folder = this.#parts.state.directory.tablePath(id)
+    const quarantined = damage.marks.flatMap(({ file, identity }) =>
+      file === undefined ? [] : [[sstablePath(folder, file), identity] as const],
+    )
+    return { ...Object.fromEntries(quarantined), ...identitiesOf(sstables) }
+  }
+
+  async #verify(table: TableStore, path: string): Promise<VerifiedFile> {
     const { state, background } = this.#parts
-    const [file] = await state.jobs.run("verify", { table: schema.descriptor, paths: [path] }, background.signal)
+    const spec = { table: table.schema.descriptor, paths: [path], identities: this.identitiesOf(table) }
+    const [file] = await state.jobs.run("verify", spec, background.signal)
     return file as VerifiedFile
   }
 

@@ -2,10 +2,16 @@
 // keeps them apart from the others, so that a refill can discard the old data and keep the writes since the mark.
 //
 // After a mark, all SSTables are suspect until the memtable has been flushed and the list is sealed.
+//
+// The first mark takes the table's baselines over. From then on they describe the suspect data alone, so later writes
+// lower them only if those become suspect too.
 import type { DamageCause, Mark } from "../../data/damage.ts"
 import { differenceOf, intersectionOf, parseRanges, storedRanges, unionOf } from "../../data/range-set.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { ManifestDamage, ManifestSSTable } from "../directory/manifest.ts"
+import { type Baselines, MAX_TIMESTAMP, MIN_TIMESTAMP, lower, loweredTo } from "./baselines.ts"
+import type { CopyRecord, StoredBaseline } from "../../data/source-choice.ts"
+import type { SSTable } from "../sstable/sstable.ts"
 
 export class TableDamage {
   marks: readonly Mark[] = []
@@ -13,7 +19,18 @@ export class TableDamage {
   ranges: readonly TokenRange[] = []
   /** See DamageStore.versionOf. */
   version = 0
+  /** The SSTables that an unfinished refill has streamed. Nothing relies on them yet, and they are merged with nothing. */
+  readonly provisional = new Set<number>()
+  /** That refill's checkpoint. */
+  progress: unknown = null
   #suspects: Set<number> | null = null
+  readonly #baselines: Baselines
+  #repaired: readonly StoredBaseline[] = []
+  #arrivedFrom = MAX_TIMESTAMP
+
+  constructor(baselines: Baselines) {
+    this.#baselines = baselines
+  }
 
   get isMarked(): boolean {
     return this.marks.length > 0
@@ -34,6 +51,9 @@ export class TableDamage {
 
   add(mark: Mark): void {
     if (mark.ranges.length === 0) return
+    if (!this.isMarked) [this.#repaired, this.#arrivedFrom] = [this.#baselines.stored(), MAX_TIMESTAMP]
+    this.#baselines.clear()
+    this.endRefill()
     this.#set([...this.marks, mark])
     this.#suspects = null
     this.version++
@@ -44,12 +64,48 @@ export class TableDamage {
     this.version++
   }
 
+  /** Accounts for an SSTable that was flushed or streamed. */
+  arrived({ number, statistics }: SSTable): void {
+    if (!this.provisional.has(number)) this.#arrivedFrom = lower(this.#arrivedFrom, BigInt(statistics.minTimestamp))
+  }
+
+  /** Must be called before the files of a refill become live. */
+  streamed(numbers: readonly number[]): void {
+    if (this.isMarked) for (const number of numbers) this.provisional.add(number)
+  }
+
+  /** Makes the provisional files ordinary ones. */
+  endRefill(): void {
+    this.provisional.clear()
+    this.progress = null
+  }
+
+  /** Describes all data, given the lowest timestamp in the memtables, or with null only the sealed, suspect data. */
+  record(unflushed: bigint | null): CopyRecord {
+    if (!this.isMarked)
+      return { incomplete: [], repaired: loweredTo(this.#baselines.stored(), unflushed ?? MAX_TIMESTAMP) }
+    const incomplete = this.marks.map(({ cause, ranges, upTo }) => ({
+      ranges: storedRanges(ranges),
+      upTo: cause === "restored" ? String(MIN_TIMESTAMP) : upTo,
+    }))
+    const newer = unflushed === null ? MAX_TIMESTAMP : lower(unflushed, this.#arrivedFrom)
+    return { incomplete, repaired: loweredTo(this.#repaired, newer) }
+  }
+
   seal(suspects: readonly number[]): void {
+    this.#repaired = loweredTo(this.#repaired, this.#arrivedFrom)
+    this.endRefill()
     this.#suspects = new Set(suspects)
     this.version++
   }
 
   remove(ranges: readonly TokenRange[], cause?: DamageCause): void {
+    this.endRefill()
+    // The data in these ranges has been replaced or removed.
+    if (cause === undefined)
+      this.#repaired = this.#repaired.filter(
+        ([start, end]) => intersectionOf(ranges, parseRanges([[start, end]])).length === 0,
+      )
     const isChosen = (mark: Mark): boolean => (cause ?? mark.cause) === mark.cause
     this.#set(
       this.marks.map((mark) => (isChosen(mark) ? { ...mark, ranges: differenceOf(mark.ranges, ranges) } : mark)),
@@ -61,7 +117,7 @@ export class TableDamage {
     this.#set(
       this.marks.flatMap((mark) => [
         { ...mark, ranges: differenceOf(mark.ranges, ranges) },
-        { cause: mark.cause, ranges: intersectionOf(mark.ranges, ranges) },
+        { cause: mark.cause, ranges: intersectionOf(mark.ranges, ranges), upTo: mark.upTo },
       ]),
     )
   }
@@ -70,7 +126,11 @@ export class TableDamage {
     this.#set(this.marks.map((mark) => (mark.file === file ? { cause: "restored", ranges: mark.ranges } : mark)))
   }
 
-  restore({ marks, suspects }: ManifestDamage): void {
+  restore({ marks, suspects, repaired = [], arrivedFrom, refill }: ManifestDamage): void {
+    this.#repaired = repaired
+    this.#arrivedFrom = BigInt(arrivedFrom ?? MAX_TIMESTAMP)
+    for (const number of refill?.files ?? []) this.provisional.add(number)
+    this.progress = refill?.progress ?? null
     this.#set(marks.map((mark) => ({ ...mark, ranges: parseRanges(mark.ranges) })))
     this.#suspects = suspects === undefined ? null : new Set(suspects)
     this.version++
@@ -90,13 +150,19 @@ export class TableDamage {
     if (inputs.includes(true)) for (const number of live) if (!old.has(number)) this.#suspects?.add(number)
     if (inputs.includes(true) && inputs.includes(false)) this.version++
     const marks = this.marks.map((mark) => ({ ...mark, ranges: storedRanges(mark.ranges) }))
+    const files = [...live].filter((number) => this.provisional.has(number))
     return {
-      damage: this.isSealed ? { marks, suspects: [...live].filter((number) => this.isSuspect(number)) } : { marks },
+      damage: {
+        marks,
+        ...(this.isSealed && { suspects: [...live].filter((number) => this.isSuspect(number)) }),
+        ...(this.#repaired.length > 0 && { repaired: this.#repaired, arrivedFrom: String(this.#arrivedFrom) }),
+        ...(files.length > 0 && { refill: { files, progress: this.progress } }),
+      },
     }
   }
 
   #set(marks: readonly Mark[]): void {
-    const groups = Map.groupBy(marks, ({ cause, file }) => `${cause} ${file}`)
+    const groups = Map.groupBy(marks, ({ cause, file, upTo }) => `${cause} ${file} ${upTo}`)
     this.marks = [...groups.values()]
       .map((alike) => ({ ...(alike[0] as Mark), ranges: unionOf(alike.flatMap(({ ranges }) => ranges)) }))
       .filter(({ ranges }) => ranges.length > 0)

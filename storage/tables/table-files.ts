@@ -115,16 +115,23 @@ export class TableFiles {
     this.damage.check(table, range)
     return openSegment(table, range, limits, this.#files.removals)
   }
-  receive(table: TableStore, range: TokenRange, comparedRows: number, claim: (bytes: number) => void): IncomingSegment {
+  receive(
+    table: TableStore,
+    range: TokenRange,
+    comparedRows: number,
+    claim: (bytes: number) => void,
+    isRefill: boolean,
+  ): IncomingSegment {
     const { generation } = table
     const install = async (numbers: readonly number[]): Promise<void> => {
+      if (isRefill) table.damage.streamed(numbers)
       await this.#ingests.install(table, generation, numbers)
       this.#compactor.check(table)
     }
     return new SegmentWriter({ state: this.#state, files: this.#files, table, claim, install }, range, comparedRows)
   }
-  async ingest(table: TableStore, rows: readonly CopiedRows[]): Promise<void> {
-    await this.#ingests.ingest(table, rows)
+  async ingest(table: TableStore, rows: readonly CopiedRows[], isRefill: boolean): Promise<void> {
+    await this.#ingests.ingest(table, rows, isRefill)
     this.#compactor.check(table)
   }
   get compactor(): Pick<Compactor, "limitBytes" | "throughputBytes" | "interrupt"> {

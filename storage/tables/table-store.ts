@@ -57,7 +57,6 @@ export class TableStore {
   sstables: SSTable[] = []
   /** The compaction backlog, in SSTables. See compaction/backlog.ts. */
   sstablesBehind = 0
-  readonly damage = new TableDamage()
   /** The number of streams in progress into this table. Nothing is purged while there are any (ingests.ts). */
   activeStreams = 0
   /** Commit log records before this position have been flushed or truncated. */
@@ -78,6 +77,7 @@ export class TableStore {
   /** Tracks writes that are no newer than what compaction has purged. */
   readonly late = new LateWrites()
   readonly baselines = new Baselines()
+  readonly damage = new TableDamage(this.baselines)
   /** Detect whether individual rows are written or purged, for the view scrub and apply/row-contexts.ts. */
   readonly watches = new RowWatches()
   /**

@@ -1,0 +1,53 @@
+// Streams what incomplete replicas can still read, as far as data/source-choice.ts has chosen it. Each replica is read
+// alone, so that no read repair spreads its rows.
+import type { CopyRecord, SourceChoice } from "../../data/source-choice.ts"
+import { rangeContains } from "../../data/token.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { CopierDeps, CopyPlan } from "./copy-plan.ts"
+import type { Records } from "./copy-records.ts"
+import { StreamStalledError } from "./page-retries.ts"
+import { TableCopy } from "./table-copy.ts"
+
+export interface ChosenSources {
+  readonly choices: readonly SourceChoice<NodeId>[]
+  /** The records on which the choices rest. */
+  readonly records: Records
+}
+
+/** Returns dependencies whose reads an incomplete replica serves. */
+export function acceptingIncomplete<Deps extends CopierDeps>(deps: Deps): Deps {
+  const reads: Pick<CopierDeps, "readFrom"> = {
+    readFrom: (command, nodes, sink) => deps.readFrom({ ...command, acceptsIncomplete: true }, nodes, sink),
+  }
+  return { ...deps, ...reads }
+}
+
+/** Rejects with StreamStalledError if a source has lost more meanwhile, which these reads would not notice. */
+export async function copySuspects(
+  deps: CopierDeps,
+  plan: Pick<CopyPlan, "table" | "currentSchema" | "shouldContinue">,
+  { choices, records }: ChosenSources,
+): Promise<void> {
+  const { table } = plan
+  const parts = choices.flatMap(({ range, suspects }) => suspects.map((suspect) => ({ range, ...suspect })))
+  for (const [node, own] of Map.groupBy(parts, ({ id }) => id)) {
+    await new TableCopy(acceptingIncomplete(deps), {
+      ...plan,
+      ranges: own.map(({ range }) => ({ range, upTo: range.start })),
+      sources: () => Promise.resolve([node]),
+      suspectFrom: ({ end }) => own.find(({ range }) => rangeContains(range, end.high, end.low))?.from ?? null,
+      saveProgress: () => Promise.resolve(),
+    }).run()
+    const now = await deps.records.of(table, [node])
+    if (records.has(node) && plan.shouldContinue() && lossesOf(now.get(node)) !== lossesOf(records.get(node))) {
+      const address = deps.metadata.current().nodes.get(node)?.listenAddress
+      throw new StreamStalledError(
+        `The marks of ${table.keyspace}.${table.name} on ${address} have changed during the copy`,
+      )
+    }
+  }
+}
+
+function lossesOf(record: CopyRecord | undefined): string {
+  return JSON.stringify(record?.incomplete ?? null)
+}
