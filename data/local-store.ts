@@ -206,6 +206,8 @@ export interface CursorPosition {
 
 /** Callbacks through which the store reports events to the node, and asks it what compaction may purge. */
 export interface StoreEvents {
+  /** Explains marks that the start has added although no file has failed. */
+  lossFound?(message: string): void
   /**
    * Reports an obligation that a Derive wrote. It is called after the record is appended (`replayed` is false), or
    * during commit log replay before `open` resolves (`replayed` is true). The callee may keep `bytes`.

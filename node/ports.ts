@@ -17,8 +17,8 @@ import type { Identity } from "./support/identity.ts"
 import type { AuditLog } from "./security/audit-log.ts"
 import type { NodeActivity } from "./system-tables/system-source.ts"
 
-/** The storage engine. `operations` and `compactions` are absent when a simulation substitutes its own store. */
-export type NodeStore = LocalStore & Partial<Pick<Store, "operations" | "compactions">>
+/** The storage engine. The optional members are absent when a simulation substitutes its own store. */
+export type NodeStore = LocalStore & Partial<Pick<Store, "operations" | "compactions" | "drain">>
 
 export interface NodePorts {
   readonly clock: Clock

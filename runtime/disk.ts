@@ -126,3 +126,14 @@ export function syncFile(file: Pick<AppendFile, "sync">): Promise<void> {
 export function syncDirectory(disk: Disk, path: string): Promise<void> {
   return completed((done) => disk.syncDirectory(path, done))
 }
+
+/** Runs work that may be left undone. Returns false if it throws DiskError. */
+export function attemptOnDisk(work: () => unknown): boolean {
+  try {
+    work()
+    return true
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error
+    return false
+  }
+}

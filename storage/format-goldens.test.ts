@@ -91,11 +91,11 @@ const { log, sstable, manifest } = await files()
 test("commit-log.hex", () => {
   const reader = new AnnotatingReader(log)
   const header = decodeSegmentHeader(log, 1)
-  expect(header).toEqual({ segment: 1, generation: header?.generation, previous: 0, previousBytes: 0 })
+  expect(header).toEqual({ owner: 7014265, segment: 1, generation: header?.generation, previous: 0, previousBytes: 0 })
   reader.heading("segment header")
   reader.bytes(4, "magic")
   reader.uint8("version")
-  reader.bytes(3, "reserved")
+  reader.bytes(3, "owner")
   reader.uint32("segment")
   reader.uint32("generation")
   reader.uint32("previous segment")
@@ -259,6 +259,7 @@ test("manifest.hex", () => {
     nextNumber: 2,
     dropped: [],
     durableSegment: 1,
+    origin: { hostId: "h", sequence: 2, baseSequence: 0 },
     tables: [
       {
         id: 1000,

@@ -7,20 +7,20 @@ import { Buffer } from "../runtime/pure.ts"
 import type { CreateVectorGraph } from "../runtime/vector-graph.ts"
 import type { SegmentHold, StoreEvents } from "../data/local-store.ts"
 import type { TableId } from "../data/schema.ts"
-import { RECORD_KIND } from "./log/commit-log-format.ts"
+import { RECORD_KIND, ownerTagOf } from "./log/commit-log-format.ts"
 import { replayCommitLog } from "./log/commit-log-replay.ts"
 import { type ScannedLog, scanCommitLog } from "./log/commit-log-scan.ts"
 import { CommitLog } from "./log/commit-log.ts"
-import { DataDirectory, sstablePath } from "./directory/data-directory.ts"
+import { DataDirectory, sstableOfName, sstablePath } from "./directory/data-directory.ts"
 import { DataDirectoryError, UnknownTableError } from "./directory/errors.ts"
 import { ExpectedSegments } from "./log/expected-segments.ts"
 import { BlockCache } from "./sstable/block-cache.ts"
-import { filesOf, Manifest } from "./directory/manifest.ts"
+import { MANIFEST_REMEDY, Manifest, filesOf } from "./directory/manifest.ts"
 import { MemorySpace } from "./memtable/memory-space.ts"
 import { TombstoneSpace } from "./merge/range-tombstone-cache.ts"
 import { applyMutation, checkTablesKnown } from "./apply/mutation-apply.ts"
 import { BlockingReadPolicy } from "./sstable/blocking-read-policy.ts"
-import { markLostLog, type Opening, openTables, saveMarks } from "./tables/open-tables.ts"
+import { type Opening, markLostLog, markUnaccounted, openTables, saveMarks } from "./tables/open-tables.ts"
 import { DEFAULT_STORE_OPTIONS, type StoreOptions } from "./tables/store-options.ts"
 import { Store } from "./store.ts"
 import { TableFiles, withoutTable } from "./tables/table-files.ts"
@@ -28,6 +28,7 @@ import type { StoreState } from "./tables/store-state.ts"
 import { TableStore } from "./tables/table-store.ts"
 import { restoreObservers } from "./read/observed-rows.ts"
 import { SUMMARY_FILE } from "./tables/summary-file.ts"
+import { ManifestWitness } from "./directory/manifest-witness.ts"
 
 export interface StoreParts {
   readonly disk: Disk
@@ -53,7 +54,7 @@ export async function openStore(parts: StoreParts): Promise<Store> {
   const options: StoreOptions = { ...DEFAULT_STORE_OPTIONS, ...parts.options }
   const directory = await DataDirectory.open(disk, parts.directory, parts.hostId, parts.clusterName)
   try {
-    const manifest = await openManifest(directory)
+    const manifest = await openManifest(directory, parts.hostId)
     const space = new MemorySpace(options.memtableSpaceBytes)
     const cache = new BlockCache(options.blockCacheBytes, clock)
     const readPolicy = new BlockingReadPolicy(clock, options.alwaysWaitForDisk)
@@ -61,13 +62,8 @@ export async function openStore(parts: StoreParts): Promise<Store> {
     const stored = options.tables.filter((table) => table.kind !== "virtual")
     const tables = new Map(stored.map((table) => [table.id, new TableStore(table, space, tombstoneSpace)]))
     const wasDropped = droppedTables(options, manifest)
-    await forgetDropped(manifest, tables, wasDropped, directory.manifestPath)
-    removeOrphans(directory, manifest, (error) => events.failed?.(error))
-    // The previous process may have been killed after creating a table's directory but before syncing its entry.
-    await syncDirectory(disk, directory.tablesPath)
     const opening = { disk, clock, events, options, directory, manifest, tables, cache, readPolicy }
-    openTables(opening)
-    const { scanned, expected } = await checkCommitLog(opening)
+    const { scanned, expected } = await accountForFiles(opening, ownerTagOf(parts.hostId), wasDropped)
     const log = openCommitLog(opening, scanned, expected, () => files)
     const state = { ...opening, jobs, createVectorGraph, log, space, tombstoneSpace }
     const files: TableFiles = new TableFiles(state)
@@ -94,30 +90,73 @@ export async function openStore(parts: StoreParts): Promise<Store> {
 }
 
 /** The folder of expected segments is created after the manifest, and so proves that there must be one. */
-async function openManifest({ disk, manifestPath, expectedSegmentsPath }: DataDirectory): Promise<Manifest> {
+async function openManifest(
+  { disk, manifestPath, expectedSegmentsPath }: DataDirectory,
+  hostId: string,
+): Promise<Manifest> {
   const isNew = !disk.exists(manifestPath)
   if (isNew && disk.exists(expectedSegmentsPath))
-    throw new DataDirectoryError("damaged", `${manifestPath} is missing: restore the file, or replace the node`)
-  const manifest = Manifest.open(disk, manifestPath)
+    throw new DataDirectoryError("damaged", `${manifestPath} is missing: ${MANIFEST_REMEDY}`)
+  const manifest = Manifest.open(disk, manifestPath, {
+    hostId,
+    witness: new ManifestWitness(disk, expectedSegmentsPath),
+  })
   if (isNew) await manifest.commit((state) => state)
   disk.makeDirectory(expectedSegmentsPath)
   return manifest
 }
 
+interface CheckedLog {
+  readonly scanned: ScannedLog
+  readonly expected: ExpectedSegments
+}
+
+/** Compares the files with their records. The checks that refuse the start come before the first change. */
+async function accountForFiles(
+  opening: Opening,
+  owner: number,
+  wasDropped: (id: TableId) => boolean,
+): Promise<CheckedLog> {
+  const { directory, manifest, tables, events } = opening
+  const gone = manifest.state.tables.filter(({ id }) => !tables.has(id))
+  for (const { id } of gone) if (!wasDropped(id)) throw new UnknownTableError(id, directory.manifestPath)
+  // The previous process may have been killed after creating a table's directory but before syncing its entry.
+  await syncDirectory(directory.disk, directory.tablesPath)
+  openTables(opening)
+  if (manifest.wasStale) markUnaccounted(opening)
+  const log = await checkCommitLog(opening, owner)
+  if (gone.length > 0) await manifest.commit((state) => gone.reduce((left, { id }) => withoutTable(left, id), state))
+  manifest.renewWitness()
+  removeOrphans(
+    directory,
+    manifest,
+    (id) => tables.has(id) || wasDropped(id),
+    (error) => events.failed?.(error),
+  )
+  return log
+}
+
 /** Scans the commit log, marks what it has lost, and saves all marks of this start. */
-async function checkCommitLog(opening: Opening): Promise<{ scanned: ScannedLog; expected: ExpectedSegments }> {
+async function checkCommitLog(opening: Opening, owner: number): Promise<CheckedLog> {
   const { directory, manifest, options, events } = opening
   const { disk, commitLogPath, expectedSegmentsPath } = directory
   const ignore = options.commitFailurePolicy === "ignore" ? (error: Error): void => events.logFailed?.(error) : null
-  const { segments, nextSegment } = await scanCommitLog(disk, commitLogPath, manifest.state.durableSegment, ignore)
   await syncDirectory(disk, expectedSegmentsPath)
-  const expected = new ExpectedSegments(disk, expectedSegmentsPath)
+  const expected = new ExpectedSegments(disk, expectedSegmentsPath, owner)
+  const { segments, nextSegment } = await scanCommitLog(
+    disk,
+    commitLogPath,
+    manifest.state.durableSegment,
+    expected,
+    ignore,
+  )
   const missing = expected.all.filter((segment) => !segments.some(({ id }) => id === segment))
   const lost = [...missing, ...segments.filter(({ isDamaged }) => isDamaged).map(({ id }) => id)]
   if (lost.length > 0) markLostLog(opening, maxOf(lost))
   await saveMarks(opening)
   for (const segment of missing) expected.withdraw(segment, () => undefined)
-  for (const { id } of segments) expected.add(id)
+  for (const { id, generation, end } of segments) expected.add(id, { generation: generation ?? 0, syncedBytes: end })
+  expected.save()
   return { scanned: { segments, nextSegment: Math.max(nextSegment, maxOf(missing, 0) + 1) }, expected }
 }
 
@@ -138,7 +177,7 @@ function openCommitLog(
   // Never reuse the number of a segment that a power loss removed, because the manifest may still refer to it.
   const nextSegment = manifest.state.tables.reduce(
     (next, { replayFrom }) => Math.max(next, replayFrom.segment + 1),
-    scanned.nextSegment,
+    Math.max(scanned.nextSegment, manifest.state.durableSegment + 1),
   )
   return new CommitLog(
     disk,
@@ -154,7 +193,9 @@ function openCommitLog(
       groupWindowMs: options.commitlogSyncGroupWindowMs,
       ignoreFailures: options.commitFailurePolicy === "ignore",
       onSegment: () => clock.atTurnEnd(() => files().shortenLog()),
-      onSynced: (segment) => expected.add(segment),
+      owner: expected.owner,
+      onSynced: ({ id, generation, syncedBytes }) => expected.add(id, { generation, syncedBytes }),
+      onCheckpoint: () => expected.save(),
       withdraw: (segment) => expected.withdraw(segment, () => files().recycle()),
       onFailure: (error) => events.logFailed?.(error),
     },
@@ -162,27 +203,14 @@ function openCommitLog(
 }
 
 /**
- * Removes from the manifest the tables that were dropped while this node was down. Throws UnknownTableError for a table
- * that neither exists nor was dropped.
- */
-async function forgetDropped(
-  manifest: Manifest,
-  tables: ReadonlyMap<TableId, TableStore>,
-  wasDropped: (id: TableId) => boolean,
-  path: string,
-): Promise<void> {
-  const gone = manifest.state.tables.filter(({ id }) => !tables.has(id))
-  for (const { id } of gone) if (!wasDropped(id)) throw new UnknownTableError(id, path)
-  if (gone.length > 0) await manifest.commit((state) => gone.reduce((left, { id }) => withoutTable(left, id), state))
-}
-
-/**
  * Removes files that the manifest does not list: leftovers of interrupted flushes and compactions, and of dropped
- * tables. They are harmless, so a failed removal is only reported, and the next start retries it.
+ * tables. They are harmless, so a failed removal is only reported, and the next start retries it. Names that the
+ * store never gives, and folders of unknown tables, are left alone. REQUIRES: the manifest is current.
  */
 function removeOrphans(
-  { disk, tablesPath, expectedSegmentsPath }: DataDirectory,
+  { disk, tablesPath }: DataDirectory,
   manifest: Manifest,
+  isKnown: (id: TableId) => boolean,
   onFailure: (error: DiskError) => void,
 ): void {
   const live = new Map(manifest.state.tables.map((table) => [String(table.id), table]))
@@ -196,16 +224,20 @@ function removeOrphans(
   }
   for (const name of disk.list(tablesPath)) {
     const path = `${tablesPath}/${name}`
-    if (path === expectedSegmentsPath) continue
+    if (!isKnown(Number(name))) continue
     const table = live.get(name)
-    if (table === undefined) {
-      remove("removeTree", path)
-      continue
-    }
-    const wanted = new Set(filesOf(table).map((number) => sstablePath(path, number)))
-    if (table.summary !== undefined) wanted.add(`${path}/${SUMMARY_FILE}`)
-    for (const file of disk.list(path)) if (!wanted.has(`${path}/${file}`)) remove("remove", `${path}/${file}`)
+    const wanted = new Set((table === undefined ? [] : filesOf(table)).map((number) => sstablePath(path, number)))
+    if (table?.summary !== undefined) wanted.add(`${path}/${SUMMARY_FILE}`)
+    const files = disk.list(path)
+    const leftovers = files.filter((file) => isOwnName(file) && !wanted.has(`${path}/${file}`))
+    if (table === undefined && leftovers.length === files.length) remove("removeTree", path)
+    else for (const file of leftovers) remove("remove", `${path}/${file}`)
   }
+}
+
+function isOwnName(file: string): boolean {
+  const name = file.replace(/\.tmp$/, "")
+  return name === SUMMARY_FILE || sstableOfName(name) !== null
 }
 
 function droppedTables(options: StoreOptions, manifest: Manifest): (id: TableId) => boolean {

@@ -89,6 +89,7 @@ export class Store implements LocalStore {
   /** Includes the listeners of tables that this node has not created yet. */
   readonly #listeners = new Map<TableId, TableListeners>()
   #rowsMergedInDropped = 0
+  #refusesWrites = false
   #isClosed = false
   #areFilesClosed = false
   readonly operations: StoreOperations
@@ -117,7 +118,7 @@ export class Store implements LocalStore {
 
   apply(mutation: MutationBytes, source: ApplySource, derive: Derive | null, timeoutMs = 0): MaybePromise<LogPosition> {
     // A caller that reads before it writes, such as a Paxos step, may finish its disk read after the node has stopped.
-    if (this.#isClosed) throw new WriteRefusedError("the store is being closed")
+    if (this.#refusesWrites) throw new WriteRefusedError("the store is being closed")
     const bytes = asBuffer(mutation)
     const hasViews = checkMutation(bytes, 0, this.#tables)
     // The entry is a duplicate, so it is durable once everything that is already in the commit log is.
@@ -180,7 +181,7 @@ export class Store implements LocalStore {
     const waiting = this.#copyForWait(bytes)
     const { copy } = waiting
     await wait
-    if (this.#isClosed) throw new WriteRefusedError("the store is being closed")
+    if (this.#refusesWrites) throw new WriteRefusedError("the store is being closed")
     const remainder = this.#withoutTruncated(waiting)
     if (remainder !== copy) return this.#applyRemainder(remainder, source, derive)
     if (this.#space.isOverfull) return this.apply(copy, source, derive)
@@ -400,9 +401,17 @@ export class Store implements LocalStore {
     return this.#files.runningCompactions()
   }
 
+  /** Refuses all further writes, and flushes the earlier ones. Only pending view updates then need the commit log. */
+  async drain(): Promise<void> {
+    this.#refusesWrites = true
+    await this.flush()
+    this.#files.recycle()
+  }
+
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
+    this.#refusesWrites = true
     this.#writes.largeDeletions.close()
     for (const table of this.#tables.values()) this.#nearestReader.forget(table)
     await this.#files.close()

@@ -3,6 +3,7 @@ import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { operate, run } from "../simulated/members.ts"
 import { damageSeenBy, flip, newestFile, refill, startWithPurgedRows } from "./damaged-cluster.ts"
+import { startOperated } from "../simulated/disk-copies.ts"
 
 const VIEWS = {
   grouped: "SELECT v, count(*) AS n FROM ks.t WHERE v IS NOT NULL GROUP BY v",
@@ -42,3 +43,24 @@ test.for(["the base table", "all other tables"])(
     expect(cluster.running.map(({ parts }) => parts.bugs.count)).toEqual([0, 0, 0])
   },
 )
+
+test("writes at ALL with a synchronous view pass an incomplete replica, but not a drained one", async () => {
+  const { cluster, start } = await startOperated({ configure: () => ({ hasViewExtensions: true }) })
+  const write = (v: number) => run(cluster, 1, `INSERT INTO ks.t (k, v) VALUES (1, ${v})`, CONSISTENCY.all)
+  await run(
+    cluster,
+    1,
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT v, k FROM ks.t PRIMARY KEY (v, k) WITH synchronous_updates = true",
+  )
+  await run(cluster, 1, "WAIT FOR VIEW ks.by_v")
+  await write(0)
+  await operate(cluster, 3, "flush")
+  cluster.kill(3)
+  cluster.simulation.disk(3).remove(newestFile(cluster, 3))
+  await cluster.wait(start(3))
+  await cluster.sleep(1000)
+  await write(1)
+  expect(await run(cluster, 3, "SELECT v, k FROM ks.by_v", CONSISTENCY.one)).toEqual(["1 1"])
+  await operate(cluster, 3, "drain")
+  await expect(write(2)).rejects.toThrow(/Operation|Cannot achieve/)
+})

@@ -237,10 +237,37 @@ test("no spare is recommended after an earlier release has run", async () => {
 })
 
 test("a damaged or removed metadata log stops the node, and names the remedy", async () => {
-  const { cluster, disk, start } = await withRow({ nodes: 1 })
+  const operated = await withRow({ nodes: 1 })
+  const { cluster, disk } = operated
   cluster.kill(1)
   disk.corrupt("node1/metadata.log", 40)
-  await expect(cluster.wait(start(1))).rejects.toThrow(/metadata.log: .*CRC.*--replace/)
+  expect(await refusal(operated)).toMatch(/metadata.log: .*CRC.*--replace/)
   disk.remove("node1/metadata.log")
-  await expect(cluster.wait(start(1))).rejects.toThrow(/metadata.log is missing.*--replace/)
+  expect(await refusal(operated)).toMatch(/metadata.log is missing.*--replace/)
+})
+
+test("an older copy or a peer's copy counts as lost, but a file of an earlier release does not", async () => {
+  const operated = await withRow({})
+  const { cluster, disk, log, start } = operated
+  const copyOf = (name: string, node = 1) => Buffer.from(cluster.simulation.disk(node).contents(`node${node}/${name}`))
+  const wrong = ["identity", "runs", "metadata.log"].map((name) => [name, copyOf(name)] as const)
+  await cluster.wait(start(1))
+  await run(cluster, 1, "ALTER TABLE ks.t ADD more int")
+  cluster.kill(1)
+  for (const name of ["identity", "metadata", "metadata.log"]) wrong.push([name, copyOf(name, 2)])
+  for (const [name, bytes] of wrong) {
+    const right = copyOf(name)
+    put(disk, `node1/${name}`, bytes)
+    expect(await refusal(operated)).toContain(`node1/${name}`)
+    put(disk, `node1/${name}`, name === "metadata.log" ? right : copyOf(`${name}.spare`))
+  }
+  for (const isOfEarlierRelease of [false, true]) {
+    await cluster.wait(start(1))
+    const { identity } = cluster.node(1).parts
+    await lose(operated, "dirty", (_, path) => put(disk, path, encodeStateFile(Buffer.from("{ }"))))
+    if (isOfEarlierRelease)
+      put(disk, "node1/identity", encodeStateFile({ ...identity, incarnation: identity.incarnation + 1 }))
+    await cluster.wait(start(1))
+    expect(log).toEqual(isOfEarlierRelease ? [] : [expect.stringContaining(STATE_FILES.dirty.effect)])
+  }
 })

@@ -16,6 +16,7 @@ import { STATE_FILE_NAMES } from "../support/state-files.ts"
 import { JoinRefusedError, type Membership, readMembership } from "./membership.ts"
 import { withRecordedPlacement } from "./recorded-placement.ts"
 import { LOG_COMPANION } from "../raft/log-file.ts"
+import { CHECKSUMS } from "../support/state-checksums.ts"
 
 const NOTE = "superseded"
 /**
@@ -23,7 +24,7 @@ const NOTE = "superseded"
  * file looks lost. Other files stay in place: logs, captured changes and an operator's files.
  */
 const OWN_FILES: readonly (readonly string[])[] = [
-  [...STATE_FILE_NAMES.flatMap((name) => companionOf(name) ?? []), LOG_COMPANION],
+  [...STATE_FILE_NAMES.flatMap((name) => companionOf(name) ?? []), LOG_COMPANION, CHECKSUMS],
   [...STATE_FILE_NAMES.filter((name) => name !== NOTE && name !== "identity"), "metadata.log", "data", "hints"],
   ["identity"],
 ]

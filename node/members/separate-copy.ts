@@ -12,6 +12,7 @@ import { LogFile } from "../raft/log-file.ts"
 import { forgetDuplicate } from "./duplicate.ts"
 import { openMembership, writeMembership } from "./membership.ts"
 import { endpointOf } from "./peer-judge.ts"
+import { dropOutdatedChecksums } from "../support/state-file.ts"
 
 const DEFAULT_PORT = 7000
 
@@ -46,6 +47,7 @@ function takeLock(disk: Disk, directory: string): DiskLock {
 }
 
 async function rewrite(disk: Disk, directory: string, addresses: Map<string, Endpoint>): Promise<SeparatedCopy> {
+  await dropOutdatedChecksums(disk, directory)
   const membership = await openMembership(disk, directory)
   assert(membership !== null, "the file exists")
   const saved = membership.unfinished ?? membership.state

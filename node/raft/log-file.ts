@@ -15,7 +15,8 @@
 // When the file has grown, it is rewritten under a temporary name and renamed, so it is never much larger than its live
 // content.
 //
-// Version 1 is the only version. Drawback: damage to the last record looks like a torn write.
+// Version 1 is the only version. A checksum outside the file (../support/state-checksums.ts) shows that synced records
+// are gone. Drawback: after a power loss it may be behind, and damage to the last record then looks like a torn write.
 import { CorruptionError } from "../../data/bytes.ts"
 import { type AppendFile, type Disk, readWhole, syncDirectory, syncFile } from "../../runtime/disk.ts"
 import { Buffer, crc32 } from "../../runtime/pure.ts"
@@ -23,6 +24,8 @@ import type { LogStart } from "./raft-log.ts"
 import { type LogRecord, type SavedLog, addRecord, reconcileWithState } from "./saved-log.ts"
 import { writeCompanion } from "../support/state-companions.ts"
 import { REPLACE_NODE } from "../support/state-files.ts"
+import { CHECKSUMS, NOT_LAST_WRITTEN, StateChecksum } from "../support/state-checksums.ts"
+import { LostStateError } from "../support/state-file.ts"
 
 const NAME = "metadata.log"
 /** An empty file that shows that the log has existed. */
@@ -38,16 +41,17 @@ export class LogFile<Data> {
   readonly #directory: string
   #saved: SavedLog<Data>
   /** The open file, or null if the next write must rewrite the whole log into a new file. */
-  #file: AppendFile | null
+  #file: AppendFile | null = null
+  readonly #checksum: StateChecksum
   /** The file's size after its last rewrite. */
   #firstSize = 0
   #queue: Promise<unknown> = Promise.resolve()
 
-  private constructor(disk: Disk, directory: string, saved: SavedLog<Data>, file: AppendFile | null) {
+  private constructor(disk: Disk, directory: string, saved: SavedLog<Data>) {
     this.#disk = disk
     this.#directory = directory
     this.#saved = saved
-    this.#file = file
+    this.#checksum = new StateChecksum(disk, directory, NAME)
   }
 
   static exists(disk: Disk, directory: string): boolean {
@@ -55,18 +59,25 @@ export class LogFile<Data> {
   }
 
   /**
-   * Opens the log that belongs to the metadata state on this disk, which ends at `state`. Throws an Error that names
-   * the file if it is damaged.
+   * Opens the log that belongs to the metadata state on this disk, which ends at `state`. Throws LostStateError
+   * if it is damaged or has been replaced.
    */
   static open<Data>(disk: Disk, directory: string, state: LogStart): LogFile<Data> {
     const { saved, end } = readLog<Data>(disk, directory, state)
-    if (LogFile.exists(disk, directory)) writeCompanion(disk, `${directory}/${LOG_COMPANION}`, null)
-    return new LogFile(
-      disk,
-      directory,
-      saved,
-      end === null ? null : disk.appendFile(`${directory}/${NAME}`, { truncateTo: end }),
-    )
+    const log = new LogFile(disk, directory, saved)
+    if (!LogFile.exists(disk, directory)) return log
+    const path = `${directory}/${NAME}`
+    const bytes = readWhole(disk, path)
+    if (log.#checksum.matches(bytes) === false) {
+      const lastResort = `Deleting ${directory}/${CHECKSUMS} accepts the file, which can undo changes of the schema and the ring`
+      throw new LostStateError(`${path} ${NOT_LAST_WRITTEN}. To recover, ${REPLACE_NODE}. ${lastResort}`, 0)
+    }
+    writeCompanion(disk, `${directory}/${LOG_COMPANION}`, null)
+    if (end !== null) {
+      log.#file = disk.appendFile(path, { truncateTo: end })
+      log.#checksum.resume(bytes.subarray(0, end))
+    }
+    return log
   }
 
   get saved(): SavedLog<Data> {
@@ -101,8 +112,10 @@ export class LogFile<Data> {
 
   async #append(file: AppendFile, record: LogRecord<Data>): Promise<void> {
     try {
-      file.write(encodeRecord(record))
+      const bytes = encodeRecord(record)
+      file.write(bytes)
       await syncFile(file)
+      this.#checksum.extend(bytes)
     } catch (error) {
       // The file may end in a partial record, so nothing more can be appended to it.
       this.close()
@@ -115,9 +128,11 @@ export class LogFile<Data> {
     const temporary = `${this.#directory}/${NAME}.tmp`
     if (this.#disk.exists(temporary)) this.#disk.remove(temporary)
     const file = this.#disk.appendFile(temporary)
+    const bytes = Buffer.concat([header(), encodeRecord({ hardState, start, entries, commit })])
     try {
-      file.write(Buffer.concat([header(), encodeRecord({ hardState, start, entries, commit })]))
+      file.write(bytes)
       await syncFile(file)
+      await this.#checksum.withdraw()
       this.#disk.rename(temporary, `${this.#directory}/${NAME}`)
       await syncDirectory(this.#disk, this.#directory)
     } catch (error) {
@@ -126,6 +141,7 @@ export class LogFile<Data> {
     }
     this.#file = file
     this.#firstSize = file.size
+    this.#checksum.record(bytes)
     writeCompanion(this.#disk, `${this.#directory}/${LOG_COMPANION}`, null)
   }
 
@@ -144,8 +160,7 @@ export class LogFile<Data> {
 
 /**
  * Reads the log and reconciles it with the metadata state on this disk. `end` is the offset after the last valid
- * record, or null if the file must be rewritten instead of appended to. Throws an Error that names the file if it is
- * damaged.
+ * record, or null if the file must be rewritten instead of appended to. Throws LostStateError if it is damaged.
  */
 export function readLog<Data>(
   disk: Disk,
@@ -160,7 +175,8 @@ export function readLog<Data>(
     commit: state.index,
   }
   if (!disk.exists(path)) {
-    if (disk.exists(`${directory}/${LOG_COMPANION}`)) throw new Error(`${path} is missing. To recover, ${REPLACE_NODE}`)
+    if (disk.exists(`${directory}/${LOG_COMPANION}`))
+      throw new LostStateError(`${path} is missing. To recover, ${REPLACE_NODE}`, 0)
     return { saved: empty, end: null }
   }
   try {
@@ -169,7 +185,7 @@ export function readLog<Data>(
     return { saved: fitting, end: fitting.start === saved.start ? end : null }
   } catch (error) {
     if (error instanceof CorruptionError)
-      throw new Error(`${path}: ${error.message}. To recover, ${REPLACE_NODE}`, { cause: error })
+      throw new LostStateError(`${path}: ${error.message}. To recover, ${REPLACE_NODE}`, error.offset)
     throw error
   }
 }

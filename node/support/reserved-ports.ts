@@ -8,8 +8,8 @@ import type {} from "../../storage/jobs/flush.ts"
 
 type CountedJobs = Jobs & Partial<Pick<RealJobs, "stats">>
 
-/** Matches the small files at the top of the node's and the store's directories, and the descriptions of snapshots. */
-const METADATA_PATH = /^\/((data\/)?[^/]+|data\/snapshots\/.*)$/
+/** Matches the small files at the top of the node's and the store's directories, and those that describe other files. */
+const METADATA_PATH = /^\/((data\/)?[^/]+|(checksums|data\/snapshots|data\/tables\/segments)\/.*)$/
 
 export function reservedJobs(jobs: CountedJobs, reserve: DiskReserve): CountedJobs {
   return {

@@ -20,6 +20,8 @@ import type { StateFile } from "../../runtime/state-file.ts"
 import { DataDirectoryError } from "../../storage/directory/errors.ts"
 import { companionOf, hasCompanion, removeSpare, renewCompanion } from "./state-companions.ts"
 import { STATE_FILES, type StateFileName, hasAnswer } from "./state-files.ts"
+import { CHECKSUMS, NOT_LAST_WRITTEN, StateChecksum } from "./state-checksums.ts"
+import { readIdentity } from "../../storage/directory/data-directory.ts"
 
 const MAGIC = 0x42565354
 const VERSION = 1
@@ -63,12 +65,61 @@ export function readStateFile(disk: Disk, path: `${string}/${StateFileName}`): u
   throw found
 }
 
-/** Returns the error if the file is lost, and otherwise renews its companion. Throws for a newer version. */
+/** Returns the error if the file is lost or replaced, and otherwise renews its companion. Throws for a newer version. */
 export function checkStateFile(disk: Disk, directory: string, name: StateFileName): LostStateError | null {
   const found = load(disk, directory, name)
-  if (found instanceof LostStateError) return found
-  if (found !== null) renewCompanion(disk, directory, name, found)
+  if (found === null || found instanceof LostStateError) return found
+  const checksum = new StateChecksum(disk, directory, name)
+  if (checksum.matches(found) === false) return replacedError(disk, directory, name)
+  renewCompanion(disk, directory, name, found)
+  checksum.record(found)
   return null
+}
+
+/**
+ * Removes all checksums if an earlier release may have run since they were recorded. Throws LostStateError if the
+ * identity is lost, or has changed in a way that no release explains.
+ */
+export async function dropOutdatedChecksums(disk: Disk, directory: string): Promise<void> {
+  const identity = load(disk, directory, "identity")
+  if (identity instanceof LostStateError) throw identity
+  if (!disk.exists(`${directory}/${CHECKSUMS}`)) return
+  if (identity !== null) {
+    if (new StateChecksum(disk, directory, "identity").matches(identity) === true) return
+    const spare = provenSpare(disk, directory, "identity")
+    if (spare !== null && !isSuccessor(disk, directory, parse(identity) as Start, parse(spare) as Start))
+      throw replacedError(disk, directory, "identity")
+  }
+  disk.removeTree(`${directory}/${CHECKSUMS}`)
+  await syncDirectory(disk, directory)
+}
+
+/** A part of the identity (identity.ts). */
+interface Start {
+  readonly hostId: string
+  readonly incarnation: number
+}
+
+/** A node changes its host id only when it replaces itself, and then it leaves its store behind. */
+function isSuccessor(disk: Disk, directory: string, found: Start, last: Start): boolean {
+  if (found.hostId === last.hostId) return found.incarnation > last.incarnation
+  const path = `${directory}/data/belvedere.json`
+  return !disk.exists(path) || readIdentity(disk, path).hostId === found.hostId
+}
+
+function provenSpare(disk: Disk, directory: string, name: StateFileName): Buffer | null {
+  const spare = readVerified(disk, `${directory}/${name}.spare`)
+  return spare instanceof Error || new StateChecksum(disk, directory, name).matches(spare) !== true ? null : spare
+}
+
+function replacedError(disk: Disk, directory: string, name: StateFileName): LostStateError {
+  const problem = `${directory}/${name} ${NOT_LAST_WRITTEN}`
+  if (!hasAnswer(name, "stop")) return new LostStateError(problem, 0)
+  const advice =
+    provenSpare(disk, directory, name) === null
+      ? "To recover"
+      : `Replace the file with its spare copy, ${directory}/${name}.spare. If that is not possible`
+  return new LostStateError(`${problem}. ${advice}, ${STATE_FILES[name].remedy}`, 0)
 }
 
 /** Resolves once the new content is durable. REQUIRES: one write of the same file at a time. */
@@ -81,10 +132,13 @@ export async function writeStateFile(
   const bytes = encodeStateFile(value)
   const temporary = `${directory}/${name}.tmp`
   if (disk.exists(temporary)) disk.remove(temporary)
+  const checksum = new StateChecksum(disk, directory, name)
   const file = disk.appendFile(temporary)
   try {
     file.write(bytes)
-    await syncFile(file)
+    // The two syncs run side by side, and the file must stay open until its own has ended.
+    for (const result of await Promise.allSettled([syncFile(file), checksum.withdraw()]))
+      if (result.status === "rejected") throw result.reason
   } finally {
     file.close()
   }
@@ -92,6 +146,7 @@ export async function writeStateFile(
   disk.rename(temporary, `${directory}/${name}`)
   await syncDirectory(disk, directory)
   renewCompanion(disk, directory, name, bytes)
+  checksum.record(bytes)
 }
 
 /** The removal is durable once the directory has been synced. */

@@ -9,7 +9,7 @@ import { allDirty } from "../../coordinator/views/outbox/dirty-ranges.ts"
 import { allClaimed } from "../../coordinator/views/stages/stage-claims.ts"
 import { allViews } from "../../coordinator/views/state/view-state.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
-import { checkStateFile, removeStateFile, writeStateFile } from "../support/state-file.ts"
+import { checkStateFile, dropOutdatedChecksums, removeStateFile, writeStateFile } from "../support/state-file.ts"
 import { type NameWith, STATE_FILES, STATE_FILE_NAMES, hasAnswer } from "../support/state-files.ts"
 import type { Base } from "./base.ts"
 import { type Disk, syncDirectory } from "../../runtime/disk.ts"
@@ -18,7 +18,8 @@ import { type Disk, syncDirectory } from "../../runtime/disk.ts"
  * Throws if a file stops the node. The identity's spare is renewed last, because it shows whether the others are current.
  * REQUIRES: the directory has been synced, and this start has not written the identity.
  */
-export function checkVitalFiles(disk: Disk, directory: string): void {
+export async function checkVitalFiles(disk: Disk, directory: string): Promise<void> {
+  await dropOutdatedChecksums(disk, directory)
   const others = STATE_FILE_NAMES.filter((name) => name !== "identity" && hasAnswer(name, "stop"))
   for (const name of [...others, "identity"] as const) {
     const loss = checkStateFile(disk, directory, name)

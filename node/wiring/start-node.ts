@@ -344,7 +344,7 @@ function stopTransports(parts: NodeParts): void {
 }
 
 /**
- * Implements `nodetool drain`. It finishes the clients' requests and disconnects them, stops heartbeats so that peers
+ * Implements `nodetool drain`. It finishes the clients' requests and disconnects them, closes the links so that peers
  * store hints for this node, and flushes all memtables so that the next start has no commit log to replay. Resolves
  * with false if the node was already drained.
  */
@@ -356,8 +356,10 @@ export async function drainNode(parts: NodeParts): Promise<boolean> {
   parts.isBinaryOpen = false
   await parts.protocol.drain()
   await parts.ports.listener.stop()
-  parts.heartbeats.stop()
+  // Pending view updates are still delivered during this flush, which leaves little for the second.
   await parts.store.flush()
+  await (parts.workStopped ??= stopWork(parts))
+  await parts.store.drain?.()
   parts.log.info("DRAINED")
   return true
 }
@@ -380,9 +382,22 @@ export async function stopNode(parts: NodeParts): Promise<void> {
   await parts.protocol.drain()
   // A client that is slow to close must not delay the sync of the commit log.
   const disconnected = ports.listener.stop()
+  await (parts.workStopped ??= stopWork(parts))
+  await parts.changes.close()
+  await parts.store.close()
+  await parts.viewCheckpoint.save()
+  await Promise.all([ports.jobs.stop(), ports.passwordJobs.stop()])
+  ports.audit?.close()
+  await disconnected
+  parts.lock.release()
+  log.info("DRAINED")
+}
+
+/** Stops all background work above the store, and closes the links to the peers. */
+async function stopWork(parts: NodeParts): Promise<void> {
   // The drain does not wait for a conversion whose client has disconnected.
   const { runs } = parts.conversions
-  if (runs.size > 0) await resultWithin(ports.clock, LIFT_FENCES_MS, Promise.all(runs.values()), null)
+  if (runs.size > 0) await resultWithin(parts.ports.clock, LIFT_FENCES_MS, Promise.all(runs.values()), null)
   parts.executor.stop()
   parts.transactions.stop()
   parts.conversions.fences.stop()
@@ -410,12 +425,4 @@ export async function stopNode(parts: NodeParts): Promise<void> {
   parts.metadata.stop()
   parts.coordinator.stop()
   await parts.network.stop()
-  await parts.changes.close()
-  await parts.store.close()
-  await parts.viewCheckpoint.save()
-  await Promise.all([ports.jobs.stop(), ports.passwordJobs.stop()])
-  ports.audit?.close()
-  await disconnected
-  parts.lock.release()
-  log.info("DRAINED")
 }

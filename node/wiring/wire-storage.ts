@@ -132,6 +132,7 @@ function openNodeStore(
       writesSlowed: ({ keyspace, name }, behind) =>
         log.warn(`Writes to ${keyspace}.${name} are slowed: compaction is ${behind} SSTables behind`),
       largePartition: (table, path, partition) => guardrails.largePartition(table, path, partition),
+      lossFound: (message) => log.warn(message),
       ...purging.events,
       failed: failures.backgroundFailed,
       diskFailed: failures.diskFailed,

@@ -5,7 +5,8 @@
 //   manifest                which SSTables are live (manifest.ts)
 //   commitlog/NNNNNNNNNN.log
 //   tables/<table id>/<number>.sst
-//   tables/segments/        the commit log segments that a start expects (log/expected-segments.ts)
+//   tables/segments/        the commit log segments that a start expects (log/expected-segments.ts), and the
+//                           manifest's witness (manifest-witness.ts)
 //
 // Opening fails if the directory belongs to another node or cluster, or has a newer format than this release reads.
 import { Buffer } from "../../runtime/pure.ts"
@@ -19,6 +20,11 @@ export const DIRECTORY_FORMAT = 1
 /** Returns the path of an SSTable within its table's directory. */
 export function sstablePath(directory: string, number: number): string {
   return `${directory}/${String(number).padStart(8, "0")}.sst`
+}
+
+/** Returns the number in a file name, or null if the file is not an SSTable. */
+export function sstableOfName(name: string): number | null {
+  return /^\d{8,}\.sst$/.test(name) ? Number.parseInt(name, 10) : null
 }
 
 /** The contents of belvedere.json. Serialized as JSON; property names are part of the format. */

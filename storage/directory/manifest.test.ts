@@ -81,3 +81,15 @@ test.each(["write", "sync", "rename", "syncDirectory"] as const)(
     }
   },
 )
+
+test("an older base is refused", async () => {
+  const machine = new Machine()
+  const manifest = await opened(machine)
+  const bases = []
+  for (let round = 0; round < 2; round++) {
+    for (const change of CHANGES.slice(0, 2)) await machine.settle(manifest.commit(change))
+    bases.push(Buffer.from(machine.disk.contents(`${PATH}-base`)))
+  }
+  machine.write(`${PATH}-base`, bases[0]!)
+  expect(() => Manifest.open(machine.disk, PATH)).toThrow("manifest-base is an older copy")
+})

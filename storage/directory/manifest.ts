@@ -32,6 +32,7 @@ import type { TableId } from "../../data/schema.ts"
 import { writeWhole } from "./data-directory.ts"
 import { CorruptFileError, DataDirectoryError } from "./errors.ts"
 import type { StoredBaseline } from "../../data/source-choice.ts"
+import type { ManifestWitness } from "./manifest-witness.ts"
 
 const MAGIC = 0x424c566d
 const VERSION = 3
@@ -135,11 +136,34 @@ export interface ManifestState {
 interface StoredState extends ManifestState {
   /** Present if there is a base file. Its tables are included, except those listed here again or in `gone`. */
   readonly base?: { readonly gone: readonly TableId[] }
+  /** Absent before 0.6.0. Release 0.5.0 keeps it unchanged. */
+  readonly origin?: Origin
 }
+
+/** Serialized as JSON; property names are part of the format. */
+interface Origin {
+  readonly hostId: string | undefined
+  /** Increases with every change. A base has the number of the change that it includes last. */
+  readonly sequence: number
+  /** The lowest sequence number that the base may have. */
+  readonly baseSequence: number
+}
+
+/** The node that opens a manifest in order to use it. */
+interface Owner {
+  readonly hostId: string
+  readonly witness: ManifestWitness
+}
+
+export const MANIFEST_REMEDY = "restore the file, or replace the node"
 
 export const EMPTY_MANIFEST: ManifestState = { nextNumber: 1, tables: [], dropped: [], durableSegment: 0 }
 
 export class Manifest {
+  /** Whether an older copy was found at startup. The first change hides that, so it must record the loss. */
+  readonly wasStale: boolean
+  readonly #witness: ManifestWitness | undefined
+  #origin: Origin
   readonly #disk: Disk
   readonly #path: string
   #state: ManifestState
@@ -153,13 +177,20 @@ export class Manifest {
   readonly #possiblyReferenced = new Set<string>()
   #tail: Promise<void> = Promise.resolve()
 
-  private constructor(disk: Disk, path: string, { base, ...state }: StoredState) {
+  private constructor(disk: Disk, path: string, owner?: Owner) {
+    const { base, origin, ...state }: StoredState = disk.exists(path) ? read(disk, path, owner) : EMPTY_MANIFEST
     this.#disk = disk
     this.#path = path
-    this.#base = base === undefined ? [] : decode(readWhole(disk, this.#basePath), this.#basePath).tables
+    this.#witness = owner?.witness
+    this.#origin = { sequence: 0, baseSequence: 0, ...origin, hostId: owner?.hostId ?? origin?.hostId }
+    this.#base = base === undefined ? [] : read(disk, this.#basePath, owner, origin?.baseSequence).tables
+    const { sequence = 0, nextNumber = 0, durableSegment = 0 } = owner?.witness.found ?? {}
+    this.wasStale = this.#origin.sequence < sequence
     const replaced = new Set([...state.tables.map(({ id }) => id), ...(base?.gone ?? [])])
     this.#state = {
       ...state,
+      nextNumber: Math.max(state.nextNumber, nextNumber),
+      durableSegment: Math.max(state.durableSegment, durableSegment),
       tables: [...this.#base.filter(({ id }) => !replaced.has(id)), ...state.tables].toSorted((a, b) => a.id - b.id),
     }
     this.#listed = state.tables.length
@@ -169,9 +200,14 @@ export class Manifest {
     return `${this.#path}-base`
   }
 
-  /** Throws CorruptFileError, DiskError, or DataDirectoryError for an unsupported version. */
-  static open(disk: Disk, path: string): Manifest {
-    return new Manifest(disk, path, disk.exists(path) ? decode(readWhole(disk, path), path) : EMPTY_MANIFEST)
+  /** Changes nothing. Throws CorruptFileError, DiskError or DataDirectoryError. */
+  static open(disk: Disk, path: string, owner?: Owner): Manifest {
+    return new Manifest(disk, path, owner)
+  }
+
+  /** Brings the witness up to date. REQUIRES: the file is durable, and has been changed if it was stale. */
+  renewWitness(): void {
+    this.#witness?.advance({ ...this.#state, sequence: this.#origin.sequence })
   }
 
   /** The state after the last change that reached the disk. */
@@ -187,13 +223,15 @@ export class Manifest {
     const result = this.#tail.then(async () => {
       // If this fails, either base may be on disk, so no change is written until it has succeeded.
       if (this.#listed > MAX_LISTED) {
-        await writeWhole(this.#disk, this.#basePath, encode(this.#state))
+        await writeWhole(this.#disk, this.#basePath, encode({ ...this.#state, origin: this.#origin }))
+        this.#origin = { ...this.#origin, baseSequence: this.#origin.sequence }
         this.#base = this.#state.tables
         this.#listed = 0
       }
       const state = change(this.#state)
       if (state === null) return
-      const stored = diffFromBase(state, this.#base)
+      const sequence = Math.max(this.#origin.sequence, this.#witness?.found.sequence ?? 0) + 1
+      const stored = { ...diffFromBase(state, this.#base), origin: { ...this.#origin, sequence } }
       const isMarked = state.tables.some(({ damage }) => damage !== undefined)
       let mayBeRenamed = false
       try {
@@ -207,6 +245,8 @@ export class Manifest {
       this.#state = state
       this.#listed = stored.tables.length
       this.#possiblyReferenced.clear()
+      this.#origin = stored.origin
+      this.renewWitness()
     })
     // A failed change is reported to its caller and does not block later changes.
     this.#tail = result.catch(() => undefined)
@@ -225,6 +265,15 @@ export class Manifest {
   settled(): Promise<void> {
     return this.#tail
   }
+}
+
+function read(disk: Disk, path: string, owner: Owner | undefined, minSequence = 0): StoredState {
+  const stored = decode(readWhole(disk, path), path)
+  const { hostId, sequence = 0 } = stored.origin ?? {}
+  if (owner !== undefined && hostId !== undefined && hostId !== owner.hostId)
+    throw new DataDirectoryError("other_host", `${path} belongs to the node ${hostId}: ${MANIFEST_REMEDY}`)
+  if (sequence < minSequence) throw new DataDirectoryError("damaged", `${path} is an older copy: ${MANIFEST_REMEDY}`)
+  return stored
 }
 
 /** Returns the difference between the state and the base. Both lists of tables are sorted by id. */

@@ -3,7 +3,7 @@
 //   segment header
 //   0       u32  magic           "BLVs"
 //   4       u8   version         2
-//   5       3×u8 reserved        0
+//   5       u24  owner           a hash of the node's host id; 0 before 0.6.0, whose releases ignore it
 //   8       u32  segment         increases over the lifetime of the data directory
 //   12      u32  generation      taken from the clock when the log was opened
 //   16      u32  previous        the previous segment written by this process, or 0
@@ -41,7 +41,7 @@
 // This is version 2, whose earliest writers produced no records of kind 2. Version 1 had no generation and is rejected.
 // testdata/commit-log.hex is an annotated example.
 //
-// Drawbacks: corruption of the last synced chunk looks like a torn write if nothing follows it; a record cannot be
+// Drawbacks: after a crash, corruption of the last synced chunk can look like a torn write; a record cannot be
 // found without reading its chunk; and one flipped bit loses all records of a chunk.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { ByteReader } from "../../data/bytes.ts"
@@ -59,6 +59,7 @@ const SEGMENT_CRC_AT = 24
 const CHUNK_CRC_AT = 28
 
 export interface SegmentHeader {
+  readonly owner: number
   readonly segment: number
   readonly generation: number
   /** The previous segment written by the same process, or 0 if there is none. */
@@ -87,10 +88,16 @@ export function isSpareName(name: string): boolean {
   return /^\d{10}\.spare$/.test(name)
 }
 
-export function encodeSegmentHeader({ segment, generation, previous, previousBytes }: SegmentHeader): Buffer {
+/** Returns the `owner` of a node's segments, which is never 0. */
+export function ownerTagOf(hostId: string): number {
+  return 1 + (crc32(Buffer.from(hostId)) % 0xffffff)
+}
+
+export function encodeSegmentHeader({ owner, segment, generation, previous, previousBytes }: SegmentHeader): Buffer {
   const header = Buffer.alloc(SEGMENT_HEADER_BYTES)
   header.writeUInt32BE(SEGMENT_MAGIC, 0)
   header[4] = COMMIT_LOG_VERSION
+  header.writeUIntBE(owner, 5, 3)
   header.writeUInt32BE(segment, 8)
   header.writeUInt32BE(generation, 12)
   header.writeUInt32BE(previous, 16)
@@ -112,6 +119,7 @@ export function decodeSegmentHeader(bytes: Buffer, segment: number): SegmentHead
   if (bytes[4] !== COMMIT_LOG_VERSION)
     new ByteReader(bytes, 4).fail(`commit log version ${COMMIT_LOG_VERSION}, found ${bytes[4] as number}`)
   return {
+    owner: bytes.readUIntBE(5, 3),
     segment,
     generation: bytes.readUInt32BE(12),
     previous: bytes.readUInt32BE(16),

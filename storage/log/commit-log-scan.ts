@@ -9,8 +9,8 @@
 // A segment is missing if the next one refers to it and the manifest does not record it as durable, since only durable
 // segments are released.
 //
-// The log ends at the first such gap. If that is before the highest position that any chunk records as synced, the log
-// is corrupt. Otherwise the gap is a torn write from a crash.
+// The log ends at the first such gap. If that is before the highest position that any chunk or expected-segments.ts
+// records as synced, the log is corrupt. Otherwise the gap is a torn write from a crash.
 import { Buffer } from "../../runtime/pure.ts"
 import { type Disk, syncDirectory, syncFile } from "../../runtime/disk.ts"
 import { CorruptionError } from "../../data/bytes.ts"
@@ -29,6 +29,7 @@ import {
 } from "./commit-log-format.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
 import { CorruptFileError } from "../directory/errors.ts"
+import type { ExpectedSegments } from "./expected-segments.ts"
 
 export interface ScannedSegment {
   readonly id: number
@@ -59,6 +60,8 @@ interface SegmentScan {
   /** A valid chunk follows the gap at `end`. */
   readonly hasMore: boolean
   readonly highestSynced: LogPosition
+  /** The offset that the chunks are known to have reached. */
+  readonly expectedEnd: number
 }
 
 /** Reads whole files, one at a time, into a reused buffer. */
@@ -92,13 +95,14 @@ export async function scanCommitLog(
   disk: Disk,
   directory: string,
   durableSegment: number,
+  expected: ExpectedSegments,
   ignore: ((error: CorruptFileError) => void) | null,
 ): Promise<ScannedLog> {
   const names = disk.list(directory)
   for (const name of names) if (isSpareName(name)) removeQuietly(disk, `${directory}/${name}`)
   const ids = names.map(segmentOfName).filter((segment) => segment !== null)
   const reader = new LogReader(disk)
-  const found = ids.map((id) => scanSegment(reader, `${directory}/${segmentName(id)}`, id))
+  const found = ids.map((id) => scanSegment(reader, `${directory}/${segmentName(id)}`, id, expected))
   const synced = found.reduce(
     (highest, { highestSynced }) => (isBefore(highest, highestSynced) ? highestSynced : highest),
     { segment: 0, offset: 0 },
@@ -109,7 +113,10 @@ export async function scanCommitLog(
     const error = new CorruptFileError(
       `${directory}/${segmentName(tear.segment)}`,
       tear.offset,
-      "expected a commit log chunk that was synced to the disk",
+      "expected a commit log chunk that was synced to the disk" +
+        (ignore === null
+          ? ". Restore the file, or start once with --commit-failure-policy ignore and run nodetool refill"
+          : ""),
     )
     if (ignore === null && ids.includes(tear.segment)) throw error
     ignore?.(error)
@@ -128,7 +135,7 @@ export async function scanCommitLog(
   return { segments, nextSegment: (ids.at(-1) ?? 0) + 1 }
 }
 
-function scanSegment(reader: LogReader, path: string, id: number): SegmentScan {
+function scanSegment(reader: LogReader, path: string, id: number, expected: ExpectedSegments): SegmentScan {
   const bytes = reader.read(path)
   let header: SegmentHeader | null
   try {
@@ -137,7 +144,12 @@ function scanSegment(reader: LogReader, path: string, id: number): SegmentScan {
     throw error instanceof CorruptionError ? CorruptFileError.from(path, error) : error
   }
   const generation = header?.generation ?? null
-  let highestSynced: LogPosition = { segment: 0, offset: 0 }
+  const recorded = expected.read(id)
+  const expectedEnd = recorded?.syncedBytes ?? 0
+  const isOfOtherRun = expectedEnd > 0 && recorded?.generation !== generation
+  if (header !== null && (isOfOtherRun || (header.owner !== 0 && header.owner !== expected.owner)))
+    throw new CorruptFileError(path, 0, "expected the segment that this node wrote. Restore the file, or remove it")
+  let highestSynced: LogPosition = { segment: expectedEnd > 0 ? id : 0, offset: expectedEnd }
   const note = (chunk: number): void => {
     const synced = syncedThroughOf(bytes, chunk)
     if (isBefore(highestSynced, synced)) highestSynced = synced
@@ -158,12 +170,12 @@ function scanSegment(reader: LogReader, path: string, id: number): SegmentScan {
       hasMore = true
     }
   }
-  return { id, header, size: bytes.length, end, isEnded, hasMore, highestSynced }
+  return { id, header, size: bytes.length, end, isEnded, hasMore, highestSynced, expectedEnd }
 }
 
 /** Returns the position of the first gap, or null if the log is complete. */
 function findTear(found: readonly SegmentScan[], synced: LogPosition, durableSegment: number): LogPosition | null {
-  for (const [index, { id, header, size, end, isEnded, hasMore }] of found.entries()) {
+  for (const [index, { id, header, size, end, isEnded, hasMore, expectedEnd }] of found.entries()) {
     if (header === null) return { segment: id, offset: 0 }
     // The previous segment is missing, and the manifest does not show that it could have been released.
     if (header.previous > durableSegment && found[index - 1]?.id !== header.previous)
@@ -172,7 +184,7 @@ function findTear(found: readonly SegmentScan[], synced: LogPosition, durableSeg
     const wantedEnd = next !== null && next.previous === id ? next.previousBytes : 0
     // After a failed write, the chunk was rewritten in the next segment, so bytes beyond `wantedEnd` do not matter.
     const isWhole = isEnded || end === size || wantedEnd > 0 || (index === found.length - 1 && !hasMore)
-    if (!isWhole || end < wantedEnd || (synced.segment === id && synced.offset > end))
+    if (!isWhole || end < Math.max(wantedEnd, expectedEnd) || (synced.segment === id && synced.offset > end))
       return { segment: id, offset: end }
   }
   return null

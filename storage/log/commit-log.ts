@@ -50,7 +50,11 @@ export interface CommitLogOptions {
   /** Called when the disk fails (CommitLogError), and for the first write that a full disk rejects (DiskFullError). */
   readonly onFailure?: (error: Error) => void
   /** Called when records of the segment have been synced. */
-  readonly onSynced?: (segment: number) => void
+  readonly onSynced?: (segment: Segment) => void
+  /** Called when it is worth recording how far the log is synced: after `recycle`, which follows a flush, and `close`. */
+  readonly onCheckpoint?: () => void
+  /** See ownerTagOf. */
+  readonly owner: number
   /** Called when none of the segment's records is needed. It is kept until this returns true. */
   readonly withdraw?: (segment: number) => boolean
   readonly segmentBytes: number
@@ -125,7 +129,7 @@ export class CommitLog {
       writeOutQuietly: () => this.#writeOutQuietly(),
       unsynced: () => this.#unsynced(),
       synced: (segments) => {
-        for (const { id } of segments) if (this.#segments.has(id)) options.onSynced?.(id)
+        for (const segment of segments) if (this.#segments.has(segment.id)) options.onSynced?.(segment)
         this.#closeSynced()
       },
       syncFailed: (error, isPermanent) => void (isPermanent ? this.#fail(error) : this.#report(error)),
@@ -317,6 +321,7 @@ export class CommitLog {
       if (why === null) this.#segments.delete(id)
       refused ??= why
     }
+    this.#options.onCheckpoint?.()
     return refused
   }
 
@@ -332,6 +337,7 @@ export class CommitLog {
     if (last !== undefined) await this.durable({ segment: last.id, offset: last.length - 1 }).catch(() => undefined)
     this.#closed = true
     this.#sync.close()
+    this.#options.onCheckpoint?.()
     for (const segment of this.#segments.values()) segment.file?.close()
   }
 
@@ -422,6 +428,7 @@ export class CommitLog {
     const previous = this.#current
     if (previous !== null && continues === null) this.#endSegment(previous)
     const header = {
+      owner: this.#options.owner,
       segment,
       generation: this.#generation,
       previous: previous?.id ?? 0,

@@ -1,15 +1,32 @@
 // Remembers, outside the commit log's directory, which segments have synced records that are still needed. A start that
 // misses one of them knows that data is lost, while the log of a drained node may be removed.
 //
-// Each such segment has an empty file, named by its number. The folder lies among those of the tables, where releases
-// before 0.5.0 remove it as an orphan, so it is never out of date after a downgrade.
+// Each such segment has a file, named by its number. The folder lies among those of the tables, where releases
+// before 0.5.0 remove it as an orphan, so it is never out of date after a downgrade. Release 0.5.0 leaves the file
+// empty, and ignores its content. Other content than the following says only that the segment exists:
+//
+//   0   u32  generation    see commit-log-format.ts
+//   4   u32  syncedBytes   the segment's chunks were durable up to here
+//   8   u32  crc           of the text "OWNER SEGMENT" and the preceding bytes
 //
 // INVARIANT: a segment is released only after the removal of its file is durable.
 //
-// Drawback: a new file is not synced. A power loss that takes both it and the segment goes unnoticed.
-import { type Disk, DiskError } from "../../runtime/disk.ts"
+// Drawback: the files are not synced, and are written only at a segment's first sync, at flushes and at a clean stop.
+// After a crash, a loss of later records looks like a power failure.
+import { type Disk, attemptOnDisk, readWhole } from "../../runtime/disk.ts"
+import { Buffer, crc32 } from "../../runtime/pure.ts"
+
+const RECORD_BYTES = 12
+
+export interface SyncedPart {
+  readonly generation: number
+  readonly syncedBytes: number
+}
 
 export class ExpectedSegments {
+  /** See ownerTagOf. */
+  readonly owner: number
+  readonly #unsaved = new Map<number, SyncedPart>()
   readonly #disk: Disk
   readonly #path: string
   readonly #listed: Set<number>
@@ -17,7 +34,8 @@ export class ExpectedSegments {
   readonly #leaving = new Map<number, object | null>()
 
   /** REQUIRES: the folder exists, and is synced. */
-  constructor(disk: Disk, path: string) {
+  constructor(disk: Disk, path: string, owner: number) {
+    this.owner = owner
     this.#disk = disk
     this.#path = path
     this.#listed = new Set(
@@ -32,17 +50,47 @@ export class ExpectedSegments {
     return [...this.#listed]
   }
 
-  /** After a disk error, the segment's next sync tries again. */
-  add(segment: number): void {
-    if (this.#listed.has(segment)) return
-    if (attempt(() => this.#disk.appendFile(`${this.#path}/${segment}`).close())) this.#listed.add(segment)
+  /** Returns what the segment's file records, if anything. Throws DiskError. */
+  read(segment: number): SyncedPart | null {
+    if (!this.#listed.has(segment)) return null
+    const bytes = readWhole(this.#disk, `${this.#path}/${segment}`)
+    if (bytes.length !== RECORD_BYTES) return null
+    const part = { generation: bytes.readUInt32BE(0), syncedBytes: bytes.readUInt32BE(4) }
+    return bytes.equals(this.#encode(segment, part)) ? part : null
+  }
+
+  /** Touches the disk only for a segment that has no file yet. */
+  add(segment: number, part: SyncedPart): void {
+    this.#unsaved.set(segment, part)
+    if (!this.#listed.has(segment)) this.save()
+  }
+
+  /** After a disk error, the next call tries again. */
+  save(): void {
+    for (const [segment, part] of this.#unsaved) {
+      attemptOnDisk(() => {
+        const file = this.#disk.appendFile(`${this.#path}/${segment}`, { truncateTo: 0 })
+        this.#listed.add(segment)
+        if (attemptOnDisk(() => file.write(this.#encode(segment, part)))) this.#unsaved.delete(segment)
+        file.close()
+      })
+    }
+  }
+
+  #encode(segment: number, { generation, syncedBytes }: SyncedPart): Buffer {
+    const bytes = Buffer.alloc(RECORD_BYTES)
+    bytes.writeUInt32BE(generation, 0)
+    bytes.writeUInt32BE(syncedBytes, 4)
+    bytes.writeUInt32BE(crc32(bytes.subarray(0, 8), crc32(Buffer.from(`${this.owner} ${segment}`))), 8)
+    return bytes
   }
 
   /** Returns true if no start will expect the segment. Otherwise it works towards that, and then calls `done`. */
   withdraw(segment: number, done: () => void): boolean {
     const path = `${this.#path}/${segment}`
+    this.#unsaved.delete(segment)
     if (this.#listed.has(segment)) {
-      if (!attempt(() => this.#disk.exists(path) && this.#disk.remove(path))) return false
+      if (!attemptOnDisk(() => this.#disk.exists(path) && this.#disk.remove(path))) return false
       this.#listed.delete(segment)
     } else if (this.#leaving.get(segment) !== null) return !this.#leaving.has(segment)
     const sync = {}
@@ -53,16 +101,6 @@ export class ExpectedSegments {
       this.#leaving.delete(segment)
       done()
     })
-    return false
-  }
-}
-
-function attempt(work: () => unknown): boolean {
-  try {
-    work()
-    return true
-  } catch (error) {
-    if (!(error instanceof DiskError)) throw error
     return false
   }
 }

@@ -93,6 +93,7 @@ export class Flushes {
 
   /** Flushes the table's active memtable. Resolves when that flush and the table's earlier ones are complete. */
   flush(table: TableStore, when?: "even if empty"): Promise<void> {
+    if (this.#background.isClosed) return Promise.reject(this.#background.signal.reason)
     if (table.active.isEmpty && when === undefined) {
       const last = this.#queue.findLast((task) => task.table === table)
       return last === undefined ? Promise.resolve() : last.done.promise
@@ -221,18 +222,19 @@ export class Flushes {
     if (!this.#space.isOverfull) this.#waiting.wake()
   }
 
-  cancelRetry(): void {
+  /**
+   * Rejects all queued flushes and waiting writes at shutdown. That must precede the wait for background work, which
+   * may itself be waiting for a flush that will never start. Unflushed data stays in the commit log.
+   */
+  stop(): void {
     if (this.#retry !== null) this.#state.clock.cancel(this.#retry)
+    this.#failed(this.#background.signal.reason)
+    this.#waiting.close()
   }
 
-  /** Rejects all queued flushes and waiting writes at shutdown. Unflushed data stays in the commit log. */
+  /** Closes the files of unfinished flushes. REQUIRES: none is running. */
   end(): void {
-    for (const { done, sstables } of this.#queue.splice(0)) {
-      done.promise.catch(() => undefined)
-      done.reject(this.#background.signal.reason)
-      for (const sstable of sstables) sstable.retire()
-    }
-    this.#waiting.close()
+    for (const { sstables } of this.#queue.splice(0)) for (const sstable of sstables) sstable.retire()
   }
 
   #flushQuietly(table: TableStore): void {

@@ -2,13 +2,14 @@
 import type { StoreEvents } from "../../data/local-store.ts"
 import { WHOLE_RING, parseRanges } from "../../data/range-set.ts"
 import { DiskError } from "../../runtime/disk.ts"
-import { sstablePath } from "../directory/data-directory.ts"
+import { sstableOfName, sstablePath } from "../directory/data-directory.ts"
 import { CorruptFileError, isResourceExhausted } from "../directory/errors.ts"
 import { type ManifestState, withTable } from "../directory/manifest.ts"
 import { SSTable } from "../sstable/sstable.ts"
 import { skipsUnreadableFiles, type StoreOptions } from "./store-options.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
+import { maxOf } from "../../data/arrays.ts"
 
 export type Opening = Pick<
   StoreState,
@@ -19,12 +20,14 @@ export type Opening = Pick<
 export function openTables({ directory, manifest, tables, cache, readPolicy, options, events }: Opening): void {
   for (const { id, replayFrom, withheld: deferred, sstables, purgedUpTo, late, baselines, damage } of manifest.state
     .tables) {
-    const table = tables.get(id) as TableStore
+    const table = tables.get(id)
+    // The table was dropped while the node was down.
+    if (table === undefined) continue
     table.replayFrom = replayFrom
     table.deferred.restore(deferred ?? [])
-    table.baselines.restore(baselines ?? [])
+    if (!manifest.wasStale) table.baselines.restore(baselines ?? [])
     table.late.restore(purgedUpTo, late)
-    if (damage !== undefined) table.damage.restore(damage)
+    if (damage !== undefined) table.damage.restore(manifest.wasStale ? { marks: damage.marks } : damage)
     for (const entry of sstables) {
       const path = sstablePath(directory.tablePath(id), entry.number)
       const known = entry.file?.number === entry.number ? entry.file : undefined
@@ -71,6 +74,22 @@ function openTwice(open: () => SSTable, options: StoreOptions, events: StoreEven
   }
 }
 
+/**
+ * Marks what a stale manifest leaves unknown. Any table may have been changed or marked since, even if no file shows it.
+ * The SSTables that it does not list are quarantined, and so become suspect data if they are intact.
+ */
+export function markUnaccounted({ directory, tables, events }: Opening): void {
+  const { disk, manifestPath } = directory
+  events.lossFound?.(`${manifestPath} is an older copy, so all tables are incomplete. Their newer files are kept`)
+  for (const { id, damage, manifestEntries } of tables.values()) {
+    damage.add({ cause: "file", ranges: WHOLE_RING })
+    const folder = directory.tablePath(id)
+    const known = new Set([...manifestEntries.keys(), ...damage.files])
+    for (const file of disk.exists(folder) ? disk.list(folder).map(sstableOfName) : [])
+      if (file !== null && !known.has(file)) damage.add({ cause: "file", ranges: WHOLE_RING, file })
+  }
+}
+
 /** Marks the tables that may have had unflushed records in the segments up to `lastLost`. */
 export function markLostLog({ tables, manifest }: Opening, lastLost: number): void {
   const deferred = new Map(manifest.state.tables.map(({ id, withheld }) => [id, withheld ?? []]))
@@ -85,11 +104,18 @@ export function markLostLog({ tables, manifest }: Opening, lastLost: number): vo
 /** Saves the new marks in one change, which also takes the quarantined files off the lists of live ones. */
 export async function saveMarks({ tables, manifest }: Opening): Promise<void> {
   const marked = [...tables.values()].filter(({ damage }) => !damage.isSealed)
-  if (marked.length === 0) return
+  if (marked.length === 0 && !manifest.wasStale) return
   const withMarks = (state: ManifestState, { id, damage, manifestEntries }: TableStore): ManifestState =>
     withTable(state, id, ({ baselines: _, summary: _summary, ...old }) => {
       const sstables = old.sstables.filter(({ number }) => manifestEntries.has(number))
       return { ...old, sstables, ...damage.afterChange(sstables, sstables) }
     })
-  await manifest.commit((state) => marked.reduce(withMarks, state))
+  const unused =
+    maxOf(
+      marked.flatMap(({ damage }) => damage.files),
+      0,
+    ) + 1
+  await manifest.commit((state) =>
+    marked.reduce(withMarks, { ...state, nextNumber: Math.max(state.nextNumber, unused) }),
+  )
 }

@@ -3,7 +3,7 @@ import { IncompleteError } from "../../data/damage.ts"
 import { WHOLE_RING } from "../../data/range-set.ts"
 import { MAX_TOKEN, tokenOf } from "../../data/token.ts"
 import type { Store } from "../store.ts"
-import { LOG, logs, Machine, TABLE, values } from "../testing-machine.ts"
+import { LOG, Machine, TABLE, chunkStarts, logs, values } from "../testing-machine.ts"
 import { simplePut } from "../testing.ts"
 
 const PATH = "data/tables/1000/00000001.sst"
@@ -115,4 +115,93 @@ test("a damaged file is marked, but not copied, while the copy would fill the di
   machine.disk.capacityBytes = null
   await machine.settle(store.damage.settle(TABLE.id))
   expect(refused(store).length).toBeLessThan(5)
+})
+
+const copyOf = ({ disk }: Machine, path: string): Buffer => Buffer.from(disk.contents(path))
+
+/** Writes two chunks that are synced one after the other. */
+async function logged(hostId = "h", afterMs = 0): Promise<{ machine: Machine; store: Store }> {
+  const machine = new Machine()
+  await machine.pass(afterMs)
+  const store = await machine.open({ commitlogSync: "batch" }, {}, { hostId, clusterName: "c" })
+  for (const row of [1, 2])
+    await machine.settle(Promise.resolve(store.apply(simplePut("k", row, 1, "v"), "client", null)))
+  return { machine, store }
+}
+
+test.for(["flush", "compaction", "mark"])(
+  "a manifest from before a %s marks all, and costs no file",
+  async (change) => {
+    const { machine, store } = await logged()
+    await machine.settle(store.flush())
+    const older = copyOf(machine, "data/manifest")
+    if (change === "mark") store.damage.mark(TABLE.id, "gained", WHOLE_RING)
+    else void store.apply(simplePut("k", 3, 1, "v"), "client", null)
+    await machine.settle(Promise.all([store.flush(), store.damage.settle(TABLE.id)]))
+    if (change === "compaction") await machine.settle(store.compact(TABLE.id))
+    machine.write(`${PATH}.bak`, older)
+    machine.write("data/manifest", older)
+    const files = machine.disk.list("data/tables/1000")
+    for (let starts = 0; starts < 2; starts++) {
+      machine.kill()
+      expect((await machine.open()).damage.marksOf(TABLE.id)).toContainEqual({ cause: "file", ranges: WHOLE_RING })
+      expect(machine.disk.list("data/tables/1000")).toEqual(files)
+    }
+    machine.kill()
+    const again = await machine.open()
+    await machine.settle(again.damage.recheck(TABLE.id))
+    expect(() => values(again)).toThrow(IncompleteError)
+    await machine.settle(again.damage.clear(TABLE.id, WHOLE_RING))
+    expect(values(again)).toHaveLength(change === "mark" ? 2 : 3)
+  },
+)
+
+test("a changed log or a peer's manifest is refused after a clean stop, until the file is back", async () => {
+  const [{ machine, store }, peer, later] = [await logged(), await logged("peer"), await logged("h", 5000)]
+  await machine.settle(store.close())
+  const segment = `${LOG}/${logs(machine)[0]}`
+  const lastChunk = chunkStarts(copyOf(machine, segment), 1)[1]!
+  for (const [path, bytes] of [
+    ["data/manifest", copyOf(peer.machine, "data/manifest")],
+    [segment, copyOf(peer.machine, segment)],
+    [segment, copyOf(later.machine, segment)],
+    [segment, copyOf(machine, segment).subarray(0, lastChunk)],
+    [segment, copyOf(machine, segment).fill(0)],
+    [segment, copyOf(machine, segment).fill(9, lastChunk + 40, lastChunk + 41)],
+  ] as const) {
+    const right = copyOf(machine, path)
+    machine.kill()
+    machine.write(path, bytes)
+    await expect(machine.open()).rejects.toThrow(path)
+    machine.write(path, right)
+  }
+  machine.kill()
+  expect(values(await machine.open())).toHaveLength(2)
+  machine.kill()
+  machine.write(segment, copyOf(machine, segment).subarray(0, lastChunk))
+  const { damage } = await machine.open({ commitFailurePolicy: "ignore" })
+  expect(damage.marksOf(TABLE.id)).toEqual([{ cause: "log", ranges: WHOLE_RING }])
+})
+
+test("a drained store refuses writes, needs no log, and replays none of a peer", async () => {
+  const { machine, store } = await logged()
+  await machine.settle(store.drain())
+  expect(() => store.apply(simplePut("k", 3, 1, "v"), "hint", null)).toThrow("being closed")
+  machine.kill()
+  const segment = `${LOG}/${logs(machine)[0]}`
+  machine.write(segment, copyOf((await logged("peer")).machine, segment))
+  await expect(machine.open()).rejects.toThrow("that this node wrote")
+  machine.kill()
+  machine.disk.remove(segment)
+  expect(values(await machine.open())).toHaveLength(2)
+})
+
+test("a store closes while a mark waits for a queued flush", async () => {
+  const { machine, store } = await logged()
+  const flushes = [store.flush()]
+  void store.apply(simplePut("k", 3, 1, "v"), "client", null)
+  store.damage.mark(TABLE.id, "gained", WHOLE_RING)
+  await machine.simulation.run(() => machine.disk.contents("data/manifest").includes("identity"))
+  const [closed] = await machine.settle(Promise.allSettled([store.close(), ...flushes]))
+  expect(closed.status).toBe("fulfilled")
 })

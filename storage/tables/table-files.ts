@@ -219,7 +219,7 @@ export class TableFiles {
   async close(): Promise<void> {
     this.#background.close()
     this.#compactor.stop()
-    this.#flushes.cancelRetry()
+    this.#flushes.stop()
     await this.baselines.close()
     await this.#background.settled()
     await this.#state.manifest.settled()

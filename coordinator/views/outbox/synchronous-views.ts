@@ -11,7 +11,7 @@
 //    the row later.
 import type { Consistency } from "../../../cql/errors.ts"
 import type { LocalStore } from "../../../data/local-store.ts"
-import { mutationTokenHigh } from "../../../data/mutation.ts"
+import { mutationTokenHigh, mutationTokenLow } from "../../../data/mutation.ts"
 import { tablesOf } from "../../../data/mutation-updates.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isSynchronous } from "../../../data/view-maintenance.ts"
@@ -27,6 +27,7 @@ import type { Outbox } from "./outbox.ts"
 import type { Obligation } from "./outbox-obligation.ts"
 import { type TouchedRows, deletesManyRows, touchedRows } from "./row-obligations.ts"
 import type { Shortfall, ViewQuorums } from "./view-quorums.ts"
+import { rangeContains } from "../../../data/token.ts"
 
 const POLL_MS = 50
 /** The counts that are reported for obligations that are not in memory. */
@@ -87,8 +88,13 @@ export class SynchronousViews implements ViewWaits {
     apply: () => MaybePromise<boolean>,
   ): MaybePromise<boolean> {
     if (!tablesOf(mutation).some((table) => this.#bases.has(table))) return apply()
-    const touched = touchedRows(mutation, this.#bases)
-    const bucket = bucketIndex(mutationTokenHigh(mutation))
+    const [high, low] = [mutationTokenHigh(mutation), mutationTokenLow(mutation)]
+    const { damage } = this.#options.store()
+    // An incomplete range derives no updates, and cannot send its earlier ones. The complete replicas wait instead.
+    const touched = touchedRows(mutation, this.#bases).filter(
+      ({ table }) => damage?.rangesOf(table.id).some((range) => rangeContains(range, high, low)) !== true,
+    )
+    const bucket = bucketIndex(high)
     const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs
     return this.#applyAndWait({ touched, bucket, level, deadlineMs, awaited: null }, apply)
   }
