@@ -153,6 +153,8 @@ export interface ViewDescriptor extends Revision {
    * placeholders, and HAVING does not apply.
    */
   readonly toleratesFailures?: true
+  /** Never stored either. An expression under 'cql' that exceeds a row's work is null, instead of failing the read. */
+  readonly toleratesRowWork?: true
   /**
    * If set, only the values count towards the size limit of the view's clustering. Otherwise each column counts four
    * more bytes.

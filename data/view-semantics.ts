@@ -23,5 +23,5 @@ export function hasCurrentPlan({ view, featureLevel, hasEarlierPlan }: TableDesc
 
 /** Whether this is a copy of a view with which a stage reads the rows whose expressions fail. */
 export function isTolerant({ view }: TableSchema): boolean {
-  return view?.toleratesFailures === true
+  return view?.toleratesFailures === true || view?.toleratesRowWork === true
 }

@@ -62,15 +62,14 @@ test("a list is omitted if it exceeds the share of its row's position", async ()
     })
 })
 
-test("under 'cql' an expression beyond the limit is null, with or without a stage", async () => {
+test("under 'cql' a stage stores null for an expression beyond the limit", async () => {
   const costly = `length(concat(${repeated(130, () => "doc ->> 0")}) || (doc ->> 0))`
   const views = {
-    direct: `SELECT ${costly} AS c FROM t`,
     grouped: `SELECT max(${costly}) AS c, n, count(*) AS total FROM t GROUP BY n HAVING count(*) > 0 ORDER BY total LIMIT 5`,
     framed: `SELECT max(c) FROM (SELECT max(${costly}) OVER (ORDER BY id) AS c FROM t) q`,
   }
   const send = await start(JSON.stringify(Array.from({ length: 500_000 }, () => 1)), views, "cql")
-  for (const view of ["direct", "grouped"]) expect((await send(`SELECT c FROM ${view}`)).rows).toEqual([[null]])
+  expect((await send("SELECT c FROM grouped")).rows).toEqual([[null]])
   expect((await send("SELECT max_c FROM framed")).rows).toEqual([[null]])
 })
 

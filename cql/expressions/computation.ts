@@ -31,7 +31,7 @@ import type { TermContext } from "../terms/term.ts"
 import { isEvaluationFailure, placeholderOf } from "./failing-expressions.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { SelectableCompiler } from "./selectable.ts"
-import { MAX_ROW_STEPS, beginRowWork, endRowWork, workLimitOf } from "../functions/json/row-work.ts"
+import { beginRowWork, endRowWork, workLimitOf } from "../functions/json/row-work.ts"
 import { isSymbolOperator } from "../language/sql-symbols.ts"
 import { isViewFunction } from "../functions/view-function-names.ts"
 import { jsonFormOf } from "../values/json-type.ts"
@@ -226,7 +226,8 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
   const columns = [...sources.columnByName.values()]
   const { compiler, expression, terms } = compileExpression(parseExpression(computation.text), sources, rules)
   const indexOfSlot = compiler.fetched.map((column) => columns.indexOf(column))
-  const limit = !isWritten ? workLimitOf(table) : "isBounded" in computation ? MAX_ROW_STEPS : Infinity
+  // A key must fail like any other expression, because no error may fail a write.
+  const limit = !isWritten ? workLimitOf(table) : "isBounded" in computation ? "sql" : null
   return (values) => {
     beginRowWork(limit)
     const row = { value: (slot: number) => values[indexOfSlot[slot] as number] ?? null, cells: () => [] }

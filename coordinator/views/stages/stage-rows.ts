@@ -29,6 +29,7 @@ import { WindowBookmarks } from "./window-bookmarks.ts"
 import { type Reach, reachOf, widened } from "./window-reach.ts"
 import { TurnBudget } from "../../../runtime/turn-budget.ts"
 import { hasWrapWarning } from "../../../cql/functions/wrapped-sums.ts"
+import { RowWorkError } from "../../../cql/functions/json/row-work.ts"
 
 /** The first page is small, because the size of the rows is not known yet. */
 const FIRST_PAGE_ROWS = 16
@@ -93,6 +94,7 @@ export class StageRows {
   readonly #selectIndexes: readonly number[]
   readonly #storesFailures: boolean
   #tolerant: StageSelect | null = null
+  #withNulls: StageSelect | null = null
   #pageRows: number
 
   constructor(deps: StageDeps, schema: Schema, result: TableSchema, refreshedAt: RefreshedAt = () => null) {
@@ -171,10 +173,23 @@ export class StageRows {
    */
   async #readWithFailures(request: PageRequest, tracker: ChangeTracker): Promise<SourcePage> {
     const read = (each: PageRequest): Promise<SourcePage | Buffer> =>
-      this.#read(this.#select, each, tracker).catch((error: unknown) => this.#failureOf(error))
+      this.#read(this.#select, each, tracker).catch((error: unknown) => {
+        if (!(error instanceof RowWorkError)) return this.#failureOf(error)
+        // A stage always selects the same columns, so all replicas get the same nulls.
+        this.#withNulls ??= new StageSelect(
+          this.#source,
+          tolerantSchema(this.schema, "toleratesRowWork"),
+          this.#deps.functions,
+        )
+        return this.#read(this.#withNulls, each, tracker).catch((other: unknown) => this.#failureOf(other))
+      })
     const exact = await read(request)
     if (!Buffer.isBuffer(exact)) return exact
-    this.#tolerant ??= new StageSelect(this.#source, tolerantSchema(this.schema), this.#deps.functions)
+    this.#tolerant ??= new StageSelect(
+      this.#source,
+      tolerantSchema(this.schema, "toleratesFailures"),
+      this.#deps.functions,
+    )
     const page = await this.#read(this.#tolerant, request, tracker)
     const rows: SourceRow[] = []
     for (const row of page.rows) {

@@ -4,9 +4,14 @@
 // INVARIANT: nothing outlives the row, so the steps depend only on its values and expressions, and every node agrees on
 // which rows exceed the limit. Keys are computed under it, so the costs of the steps are part of the format.
 import type { JsonForm } from "../../../data/cql-type.ts"
+import { ResultTooLargeError } from "../../errors.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import { hasCurrentPlan } from "../../../data/view-semantics.ts"
+import type { ViewSemantics } from "../../../data/view-descriptor.ts"
+import { hasCurrentPlan, isTolerant } from "../../../data/view-semantics.ts"
 import { sqlError } from "../sql/errors.ts"
+
+/** The semantics decide the error. Null is for the views of earlier releases, which have no limit. */
+export type WorkLimit = ViewSemantics | null
 
 export interface KnownDocument {
   readonly bytes: Buffer
@@ -22,18 +27,21 @@ export const MAX_ROW_STEPS = 4_000_000
 const MAX_DOCUMENTS = 16
 const TOO_MUCH = `the JSON expressions of one row cannot take more than ${MAX_ROW_STEPS} steps`
 
+/** Fails a read under 'cql'. A stage then reads again with `toleratesRowWork`. */
+export class RowWorkError extends ResultTooLargeError {}
+
 let depth = 0
 let steps = 0
-let limit = Infinity
+let limit: WorkLimit = null
 let documents: KnownDocument[] = []
 
-/** The views of earlier releases have no limit. */
-export function workLimitOf(table: TableSchema): number {
-  return hasCurrentPlan(table.descriptor) ? MAX_ROW_STEPS : Infinity
+export function workLimitOf(table: TableSchema): WorkLimit {
+  if (!hasCurrentPlan(table.descriptor)) return null
+  return isTolerant(table) ? "sql" : table.semantics
 }
 
 /** Starts a row, or a part of the current one. The caller must call `endRowWork`, and must not yield before that. */
-export function beginRowWork(own: number): void {
+export function beginRowWork(own: WorkLimit): void {
   if (depth++ > 0) return
   steps = 0
   limit = own
@@ -41,7 +49,7 @@ export function beginRowWork(own: number): void {
 
 export function endRowWork(): void {
   if (--depth > 0) return
-  limit = Infinity
+  limit = null
   if (documents.length > 0) documents = []
 }
 
@@ -50,7 +58,7 @@ export function outsideRowWork<Result>(work: () => Result): Result {
   if (depth === 0) return work()
   const row = { depth, steps, limit, documents }
   depth = 0
-  limit = Infinity
+  limit = null
   documents = []
   try {
     return work()
@@ -62,9 +70,10 @@ export function outsideRowWork<Result>(work: () => Result): Result {
   }
 }
 
-/** Called before the work. Beyond the limit the expression fails, as it does for a malformed document. */
+/** Called before the work. Under 'cql' an ordinary failure would be a null that depends on the other selected columns. */
 export function spendSteps(count: number): void {
-  if ((steps += count) > limit) throw sqlError("program_limit_exceeded", TOO_MUCH)
+  if (limit === null || (steps += count) <= MAX_ROW_STEPS) return
+  throw limit === "sql" ? sqlError("program_limit_exceeded", TOO_MUCH) : new RowWorkError(TOO_MUCH)
 }
 
 /** Returns the row's document that `matches`, which is created if there is none. The largest documents are kept. */
