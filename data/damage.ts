@@ -66,12 +66,17 @@ export interface DamageStore {
   holds(table: TableId, ranges: readonly TokenRange[], isSuspect?: boolean): boolean
   /** The free space that a refill of the ranges lacks, for a second copy of the files that have rows in them. */
   lackingBytes(table: TableId, ranges: readonly TokenRange[]): number
-  /** The checkpoint of a refill. It is kept only as long as that refill's provisional files, and the version, are. */
+  /** The checkpoint of a refill. It is void once the marks change, or the refill is abandoned. */
   progressOf(table: TableId): { read(): unknown; write(progress: unknown): Promise<void> }
   /** Removes the provisional files: those that a refill has streamed, unless `discard` has begun to rely on them. */
   abandonRefill(table: TableId): Promise<void>
-  /** Removes the data from before the marks, within the ranges. Does nothing if the version has changed. */
-  discard(table: TableId, ranges: readonly TokenRange[], version: number): Promise<void>
+  /** Makes the provisional files ordinary ones. */
+  keepRefill(table: TableId): void
+  /**
+   * Removes the data from before the marks, within the ranges. In `copied`, a part of them, the refill has kept what lies
+   * above the baseline. Does nothing if the version has changed.
+   */
+  discard(table: TableId, ranges: readonly TokenRange[], version: number, copied?: readonly TokenRange[]): Promise<void>
   /** Unmarks the ranges at once, for one cause or for all. A quarantined file is removed together with its last range. */
   clear(table: TableId, ranges: readonly TokenRange[], cause?: DamageCause): Promise<void>
 }

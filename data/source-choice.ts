@@ -13,8 +13,17 @@ import { type StoredRange, overlaps, parseRanges, splitBy } from "./range-set.ts
 import { toBigInt } from "./timestamp.ts"
 import type { TokenRange } from "./topology.ts"
 
-/** Tokens and the timestamp are in decimal. See Baseline in repair-baseline.ts. */
-export type StoredBaseline = readonly [start: string, end: string, repair: number, unchangedBelow: string]
+/**
+ * Tokens and the timestamp are in decimal. See Baseline in repair-baseline.ts. The replica also has the data of the
+ * `earlier` repairs, one of which may be another replica's last: concurrent repairs end in any order.
+ */
+export type StoredBaseline = readonly [
+  start: string,
+  end: string,
+  repair: number,
+  unchangedBelow: string,
+  ...earlier: number[],
+]
 
 /** What a copy says about itself. Serialized as JSON; property names are part of the format. */
 export interface CopyRecord {
@@ -69,7 +78,7 @@ export function chooseSources<Id>(
     const bounds = [...copies.values()].flatMap((record) => baselinesIn(record, marked))
     return splitBy(marked, parseRanges(bounds.map(([start, end]) => [start, end]))).map((piece) => {
       const baselineOf = (id: Id): StoredBaseline | undefined => baselinesIn(copies.get(id) as CopyRecord, piece)[0]
-      const shared = complete.map((id) => baselineOf(id)?.[2])
+      const shared = complete.flatMap((id) => repairsOf(baselineOf(id)))
       const suspects = [...lost.keys()].map((id) => {
         const own = baselineOf(id)
         return { id, from: own !== undefined && shared.includes(own[2]) ? BigInt(own[3]) : null }
@@ -90,4 +99,10 @@ function baselinesIn({ repaired }: CopyRecord, range: TokenRange): StoredBaselin
     partitionPoint(repaired, ([, end]) => BigInt(end) <= from),
     partitionPoint(repaired, ([start]) => BigInt(start) < to),
   )
+}
+
+function repairsOf(baseline: StoredBaseline | undefined): number[] {
+  if (baseline === undefined) return []
+  const [, , last, , ...earlier] = baseline
+  return [last, ...earlier]
 }

@@ -118,7 +118,7 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
     symptom: /a deleted row is back/,
     needsDamage: true,
     file: "coordinator/damage/refill.ts",
-    right: "await damage.discard(id, replaced, version)",
+    right: "await damage.discard(id, replaced, version, copied)",
     wrong: "void version",
   },
   {

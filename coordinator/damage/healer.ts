@@ -16,7 +16,7 @@ import { paxosTable } from "../paxos/paxos-table.ts"
 import { intentsInDoubt, laneRange } from "../transactions/in-doubt.ts"
 import { Quorums } from "../transactions/quorums.ts"
 import { type DamageDeps, markedFor, markedTables, suspectViews } from "./damage-deps.ts"
-import { Refill, type RefilledTable } from "./refill.ts"
+import { NoRoomError, Refill, type RefilledTable } from "./refill.ts"
 import type { Records } from "../moves/copy-records.ts"
 
 const RETRY_MS = 5000
@@ -30,6 +30,7 @@ export class Healer {
   /** How often each table's quarantined files were read again, and when that is next due. */
   readonly #rechecks = new Map<TableId, { readonly count: number; readonly dueMs: number }>()
   readonly #logged = new Set<string>()
+  #noRoomUntilMs = 0
   #last: Promise<unknown> = Promise.resolve()
 
   constructor(deps: DamageDeps) {
@@ -90,9 +91,20 @@ export class Healer {
     const deps = this.#deps
     await this.#healLocally()
     const gained = markedTables(deps).filter((table) => markedFor(deps, table, "gained").length > 0)
-    if (gained.length > 0) await this.#attempt(async () => (await this.#plan(gained)).gained())
+    if (gained.length > 0 && deps.clock.monotonicMs() >= this.#noRoomUntilMs)
+      await this.#attempt(() => this.#refillGained(gained))
     if (deps.damage.tables.size > 0) this.#task.runAfter(RETRY_MS)
     else this.#logged.clear()
+  }
+
+  /** An attempt that does not fit fills the disk and empties it again, so such attempts take at most a tenth of the time. */
+  async #refillGained(tables: readonly TableSchema[]): Promise<void> {
+    const { clock } = this.#deps
+    const begunMs = clock.monotonicMs()
+    await (await this.#plan(tables)).gained().catch((error: unknown) => {
+      if (error instanceof NoRoomError) this.#noRoomUntilMs = begunMs + 10 * (clock.monotonicMs() - begunMs)
+      throw error
+    })
   }
 
   async #healLocally(): Promise<void> {

@@ -3,7 +3,7 @@
 // 1. Fence: replicas reject the writes and Paxos rounds that may have counted on what this node has lost.
 // 2. Stream the Paxos state, and then, for one table at a time, the rows that data/source-choice.ts has chosen.
 // 3. Take a snapshot, and discard the data from before the marks. If the sources prove too little, it stays instead.
-// 4. Schedule the indexes and views, and clear the marks.
+// 4. Schedule the scrub of the views, and clear the marks. The indexes are then rebuilt.
 //
 // INVARIANT: nothing is discarded before its replacement is durable. After a crash the marks remain, and the next refill
 // continues from the checkpoint. A refill that runs out of space removes what it has streamed.
@@ -27,6 +27,9 @@ import { md5 } from "../../runtime/pure.ts"
 export class RefillError extends Error {
   override readonly name = "RefillError"
 }
+
+/** Some tables did not fit on the disk. The others are refilled. */
+export class NoRoomError extends RefillError {}
 
 /** Serialized as JSON for nodetool; property names are part of the format. */
 export interface RefilledTable {
@@ -117,46 +120,60 @@ export class Refill {
       await this.#stream(own)
     const refilled: RefilledTable[] = []
     const { damage } = this.#deps
-    // Conditional updates may resume once their state is complete, because the tables refuse them until they are too.
+    const failures: string[] = []
     for (const [table, own] of Map.groupBy(pieces, (piece) => piece.table)) {
       if (!this.#versions.has(table.id) || !damage.tables.has(table.id)) continue
-      if (!own.some(isOfPaxos)) await this.#streamRows(table, own)
-      if (damage.tables.has(table.id)) refilled.push(await this.#finish(table, own))
+      const failure = own.some(isOfPaxos) ? null : await this.#streamRows(table, own)
+      if (failure !== null) failures.push(failure)
+      else if (damage.tables.has(table.id)) refilled.push(await this.#finish(table, own))
     }
+    if (failures.length > 0) throw new NoRoomError(failures.join("; "))
     return refilled
   }
 
-  async #streamRows({ id, keyspace, name }: TableSchema, pieces: readonly RefillPiece[]): Promise<void> {
-    const { damage } = this.#deps
+  /** Resolves with a message if the table does not fit, and otherwise with null. */
+  async #streamRows({ id, keyspace, name }: TableSchema, pieces: readonly RefillPiece[]): Promise<string | null> {
+    const { damage, metadata } = this.#deps
+    // What an earlier attempt has streamed may now be the last copy of some writes.
+    if (pieces.some(({ mayLoseWrites }) => mayLoseWrites)) damage.keepRefill(id)
     try {
-      const lacking = damage.lackingBytes(id, rangesOf(pieces))
-      if (lacking > 0) throw new StreamSpaceError(`not enough disk space: at least ${lacking} more bytes must be free`)
+      if (this.#checkpointOf(id, pieces).isEmpty) {
+        await damage.abandonRefill(id)
+        const lacking = damage.lackingBytes(id, rangesOf(pieces))
+        if (lacking > 0)
+          throw new StreamSpaceError(`not enough disk space: at least ${lacking} more bytes must be free`)
+      }
+      // The rows bypass the indexes, which may also have deleted the entry of a value that comes back.
+      const indexes = metadata.current().schema.tableById(id)?.indexes ?? []
+      for (const index of indexes) damage.mark(index.table.id, "base", rangesOf(pieces))
+      for (const index of indexes) await damage.settle(index.table.id)
       await this.#stream(pieces)
+      return null
     } catch (error) {
       if (!(error instanceof StreamSpaceError) && !isDiskFull(error)) throw error
       await damage.abandonRefill(id)
-      throw new RefillError(
-        `${keyspace}.${name} is not refilled, and no partial copy is left: ${(error as Error).message}`,
-      )
+      return `${keyspace}.${name} is not refilled, and its partial copy is removed: ${(error as Error).message}`
     }
+  }
+
+  /** Progress counts only for the same owners and sources. The fence of each attempt changes neither. */
+  #checkpointOf(id: TableId, pieces: readonly RefillPiece[]): Checkpoint {
+    const request = pieces.map(({ range, complete }) => [storedRanges([range]), complete].join()).join(" ")
+    return new Checkpoint(
+      this.#deps.damage.progressOf(id),
+      this.#snapshot.unfencedRingEpoch,
+      md5(request).toString("hex"),
+    )
   }
 
   /** REQUIRES: the pieces have one keyspace and table. */
   async #stream(pieces: readonly RefillPiece[]): Promise<void> {
-    const { damage, mover } = this.#deps
-    const {
-      keyspace: ownKeyspace,
-      table: { id },
-    } = pieces[0] as RefillPiece
+    const { keyspace: ownKeyspace, table: ownTable } = pieces[0] as RefillPiece
+    const { id } = ownTable
     const piecesOf = (keyspace: string, table: TableSchema): readonly RefillPiece[] =>
       keyspace === ownKeyspace && table.id === id ? pieces : []
-    // Each attempt has its own fence, which changes no owners. Progress counts only for the same owners and sources.
-    const request = md5(
-      pieces.map(({ range, complete, isLossy }) => [storedRanges([range]), complete, isLossy].join()).join(" "),
-    ).toString("hex")
-    const checkpoint = new Checkpoint(damage.progressOf(id), this.#snapshot.unfencedRingEpoch, request)
-    if (checkpoint.isEmpty) await damage.abandonRefill(id)
-    await mover.stream({
+    const checkpoint = this.#checkpointOf(id, pieces)
+    await this.#deps.mover.stream({
       title: "Refill",
       snapshot: this.#snapshot,
       checkpoint: {
@@ -189,12 +206,10 @@ export class Refill {
       kind === "table" && (pieces.some(({ isAutomatic }) => !isAutomatic) || damage.holds(id, replaced, true))
     const snapshot = isPreserved ? `refill-${metadata.current().ringEpoch}` : null
     if (snapshot !== null) await preserve(table, snapshot)
+    const copied = rangesWhere(({ suspects }) => suspects.some((each) => each.id === this.#deps.self))
     // Old Paxos state is harmless, because later ballots supersede it.
-    if (!pieces.some(isOfPaxos)) await damage.discard(id, replaced, version)
+    if (!pieces.some(isOfPaxos)) await damage.discard(id, replaced, version, copied)
     const current = metadata.current().schema.tableById(id) ?? table
-    // An index may have deleted the entry of a value that is now back.
-    for (const index of current.indexes) damage.mark(index.table.id, "base", all)
-    for (const index of current.indexes) await damage.settle(index.table.id)
     await suspectViews(this.#deps, current, all)
     this.#checkedVersion(table)
     const lossy = differenceOf(

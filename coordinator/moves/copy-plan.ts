@@ -78,8 +78,13 @@ export interface CopyPlan {
    * if the copy is no longer needed.
    */
   sources(range: TokenRange): Promise<readonly NodeId[] | null>
-  /** Set if the source is incomplete. Returns the timestamp below which its data in the range is left out, if any. */
-  readonly suspectFrom?: (range: TokenRange) => bigint | null
+  /** Set if the source is incomplete. */
+  readonly suspect?: {
+    /** The timestamp below which its data in the range is left out, if any. */
+    from(range: TokenRange): bigint | null
+    /** Called before a page is stored. Rejects with StreamStalledError if the source has lost more than was known. */
+    check(): Promise<void>
+  }
   /** Returns false once the copy is no longer needed. */
   shouldContinue(): boolean
   /** Saves the `upTo` of all ranges, and resolves when that is durable. */

@@ -31,20 +31,25 @@ export async function copySuspects(
   const { table } = plan
   const parts = choices.flatMap(({ range, suspects }) => suspects.map((suspect) => ({ range, ...suspect })))
   for (const [node, own] of Map.groupBy(parts, ({ id }) => id)) {
-    await new TableCopy(acceptingIncomplete(deps), {
-      ...plan,
-      ranges: own.map(({ range }) => ({ range, upTo: range.start })),
-      sources: () => Promise.resolve([node]),
-      suspectFrom: ({ end }) => own.find(({ range }) => rangeContains(range, end.high, end.low))?.from ?? null,
-      saveProgress: () => Promise.resolve(),
-    }).run()
-    const now = await deps.records.of(table, [node])
-    if (records.has(node) && plan.shouldContinue() && lossesOf(now.get(node)) !== lossesOf(records.get(node))) {
+    const check = async (): Promise<void> => {
+      if (!records.has(node)) return
+      const now = await deps.records.of(table, [node])
+      if (lossesOf(now.get(node)) === lossesOf(records.get(node))) return
       const address = deps.metadata.current().nodes.get(node)?.listenAddress
       throw new StreamStalledError(
         `The marks of ${table.keyspace}.${table.name} on ${address} have changed during the copy`,
       )
     }
+    await new TableCopy(acceptingIncomplete(deps), {
+      ...plan,
+      ranges: own.map(({ range }) => ({ range, upTo: range.start })),
+      sources: () => Promise.resolve([node]),
+      suspect: {
+        from: ({ end }) => own.find(({ range }) => rangeContains(range, end.high, end.low))?.from ?? null,
+        check,
+      },
+      saveProgress: () => Promise.resolve(),
+    }).run()
   }
 }
 

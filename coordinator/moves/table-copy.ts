@@ -92,7 +92,7 @@ export class TableCopy {
     const { files } = this.#deps
     const end = files?.suspendPurging(this.#plan.table.id)
     try {
-      if (files !== null && this.#plan.suspectFrom === undefined)
+      if (files !== null && this.#plan.suspect === undefined)
         await new BlockCopy(this.#deps, files.blocks, this.#plan, this.stats).run(this.#remainingRanges)
       this.#remainingRanges = this.#remainingRanges.filter(isUnfinished)
       // Wait for all #work loops before throwing, so that none of them overlaps with a retry.
@@ -115,7 +115,9 @@ export class TableCopy {
   get #files(): RowFiles | null {
     const table = this.#plan.currentSchema()
     if (table === null) return null
-    return this.#deps.isRefill === true || table.views.length + table.indexes.length === 0 ? this.#deps.files : null
+    // A TRUNCATE ends the marks, and with them the rebuilding of views and indexes that follows a refill.
+    const isRebuilt = this.#deps.isRefill === true && this.#deps.damage?.tables.has(table.id) === true
+    return isRebuilt || table.views.length + table.indexes.length === 0 ? this.#deps.files : null
   }
 
   get #shouldContinue(): boolean {
@@ -143,6 +145,7 @@ export class TableCopy {
     while (this.#shouldContinue) {
       const found = await this.#read(range, from, out)
       if (found === null) return
+      if (this.#plan.suspect !== undefined) await this.#plan.suspect.check()
       await this.#storePage(found.page, found.session)
       from = found.end
       // The last partition may continue on the next page, so only the tokens before it are complete.
@@ -208,7 +211,7 @@ export class TableCopy {
     const { table } = this.#plan
     const retries = new PageRetries(table, range)
     while (this.#shouldContinue) {
-      const page = new CopiedPage(table, maxMutationBytes, out, this.#plan.suspectFrom?.(range))
+      const page = new CopiedPage(table, maxMutationBytes, out, this.#plan.suspect?.from(range))
       const waitedSinceMs = clock.monotonicMs()
       const sources = await this.#plan.sources(range)
       if (sources === null) return null

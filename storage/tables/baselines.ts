@@ -21,12 +21,15 @@ export const MIN_TIMESTAMP = -(2n ** 63n)
 const MAX_OPEN = 64
 /** Bounds the manifest. Further ranges get no baseline. */
 const MAX_PARTS = 65_536
+const MAX_EARLIER = 4
 
 interface Part {
   readonly start: bigint
   readonly end: bigint
   readonly id: number
   below: bigint
+  /** See StoredBaseline. For an open repair, the overlapping ones that have been confirmed meanwhile. */
+  earlier: readonly number[]
 }
 
 export class Baselines {
@@ -35,16 +38,23 @@ export class Baselines {
   #open: Part[] = []
 
   restore(stored: readonly StoredBaseline[]): void {
-    this.#parts = stored.map(([start, end, id, below]) => ({
+    this.#parts = stored.map(([start, end, id, below, ...earlier]) => ({
       start: BigInt(start),
       end: BigInt(end),
       id,
       below: BigInt(below),
+      earlier,
     }))
   }
 
   stored(): StoredBaseline[] {
-    return this.#parts.map(({ start, end, id, below }) => [String(start), String(end), id, String(below)])
+    return this.#parts.map(({ start, end, id, below, earlier }) => [
+      String(start),
+      String(end),
+      id,
+      String(below),
+      ...earlier,
+    ])
   }
 
   /** The range's baseline, or null if part of it has none. `unflushed` is the lowest timestamp in the memtables. */
@@ -66,7 +76,7 @@ export class Baselines {
   }
 
   open(range: TokenRange, id: number): void {
-    this.#open = [...this.#open.slice(1 - MAX_OPEN), { ...boundsOf(range), id, below: MAX_TIMESTAMP }]
+    this.#open = [...this.#open.slice(1 - MAX_OPEN), { ...boundsOf(range), id, below: MAX_TIMESTAMP, earlier: [] }]
   }
 
   /** Returns false if nothing changed. */
@@ -75,11 +85,14 @@ export class Baselines {
     if (added === undefined) return false
     this.#open = this.#open.filter((part) => part.id !== id)
     const { start, end } = added
+    const overlaps = (part: Part): boolean => part.start < end && start < part.end
+    for (const part of this.#open.filter(overlaps)) part.earlier = [id, ...part.earlier].slice(0, MAX_EARLIER)
+    const earlier = [...new Set([...added.earlier, ...this.#parts.filter(overlaps).map((part) => part.id)])]
     const parts = [
       ...this.#parts
         .filter((part) => part.start < start)
         .map((part) => (part.end > start ? { ...part, end: start } : part)),
-      { ...added, below: lower(added.below, unflushed) },
+      { ...added, below: lower(added.below, unflushed), earlier: earlier.slice(0, MAX_EARLIER) },
       ...this.#parts
         .filter((part) => part.end > end)
         .map((part) => (part.start < end ? { ...part, start: end } : part)),
@@ -114,7 +127,13 @@ function boundsOf({ start, end }: TokenRange): Pick<Part, "start" | "end"> {
 }
 
 export function loweredTo(baselines: readonly StoredBaseline[], timestamp: bigint): StoredBaseline[] {
-  return baselines.map(([start, end, id, below]) => [start, end, id, String(lower(BigInt(below), timestamp))])
+  return baselines.map(([start, end, id, below, ...earlier]) => [
+    start,
+    end,
+    id,
+    String(lower(BigInt(below), timestamp)),
+    ...earlier,
+  ])
 }
 
 export function lower(a: bigint, b: bigint): bigint {

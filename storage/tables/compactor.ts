@@ -307,11 +307,17 @@ export class Compactor {
     })
   }
 
-  /** Suspect and provisional files are left out. The others need not regard them, as a marked table purges nothing. */
+  /**
+   * Suspect files are left out, and the provisional files of a refill are merged only with each other, once they are
+   * many. Either group can be chosen without regard to the other files, as a marked table purges nothing.
+   */
   #mergeable(table: TableStore): SSTableInfo[] {
-    return this.#sstablesOf(table).filter(
-      ({ number }) => !table.damage.isSuspect(number) && !table.damage.provisional.has(number),
-    )
+    const { damage } = table
+    const sound = this.#sstablesOf(table).filter(({ number }) => !damage.isSuspect(number))
+    const streamed = sound.filter(({ number, busy }) => !busy && damage.provisional.has(number))
+    return streamed.length >= MAX_STREAMED_FILES
+      ? streamed
+      : sound.filter(({ number }) => !damage.provisional.has(number))
   }
 
   #sstablesOf(table: TableStore): SSTableInfo[] {

@@ -258,11 +258,9 @@ export class StoreDamage implements DamageStore {
     const { disk, directory } = this.#parts.state
     const table = this.#table(id)
     if (table === undefined) return 0
-    let needed = 0
-    for (const one of table.sstables) {
-      if (table.damage.provisional.has(one.number)) needed -= one.bytes
-      else if (table.damage.isSuspect(one.number) && hasPartitionsIn(one, table.schema, ranges)) needed += one.bytes
-    }
+    const needed = table.sstables
+      .filter((one) => table.damage.isSuspect(one.number) && hasPartitionsIn(one, table.schema, ranges))
+      .reduce((sum, { bytes }) => sum + bytes, 0)
     return Math.max(0, needed - disk.freeBytes(directory.path))
   }
 
@@ -278,9 +276,13 @@ export class StoreDamage implements DamageStore {
     }
   }
 
+  keepRefill(id: TableId): void {
+    this.#table(id)?.damage.provisional.clear()
+  }
+
   async abandonRefill(id: TableId): Promise<void> {
     const table = this.#table(id)
-    if (table === undefined) return
+    if (table === undefined || table.damage.provisional.size === 0) return
     const { damage } = table
     damage.progress = null
     await this.#parts.compactor.cleanUp(
@@ -290,15 +292,20 @@ export class StoreDamage implements DamageStore {
     )
   }
 
-  async discard(id: TableId, ranges: readonly TokenRange[], version: number): Promise<void> {
+  async discard(
+    id: TableId,
+    ranges: readonly TokenRange[],
+    version: number,
+    copied: readonly TokenRange[] = [],
+  ): Promise<void> {
     const table = this.#table(id)
     if (table === undefined || table.damage.version !== version) return
     const { damage } = table
     // All data is suspect until then, even what was meant to replace it.
     if (!damage.isSealed) return this.settle(id)
     // A quarantined file may have rows whose tombstones are about to go. Each change of the manifest records this.
-    damage.detachFiles(ranges)
-    damage.endRefill()
+    damage.detachFiles(ranges, copied)
+    this.keepRefill(id)
     await this.#parts.compactor.cleanUp(
       table,
       () => complementOf(intersectionOf(ranges, damage.ranges)),

@@ -19,7 +19,7 @@ export class TableDamage {
   ranges: readonly TokenRange[] = []
   /** See DamageStore.versionOf. */
   version = 0
-  /** The SSTables that an unfinished refill has streamed. Nothing relies on them yet, and they are merged with nothing. */
+  /** The SSTables that an unfinished refill has streamed. Nothing relies on them yet, so they are kept apart. */
   readonly provisional = new Set<number>()
   /** That refill's checkpoint. */
   progress: unknown = null
@@ -53,7 +53,7 @@ export class TableDamage {
     if (mark.ranges.length === 0) return
     if (!this.isMarked) [this.#repaired, this.#arrivedFrom] = [this.#baselines.stored(), MAX_TIMESTAMP]
     this.#baselines.clear()
-    this.endRefill()
+    this.#endRefill()
     this.#set([...this.marks, mark])
     this.#suspects = null
     this.version++
@@ -65,8 +65,8 @@ export class TableDamage {
   }
 
   /** Accounts for an SSTable that was flushed or streamed. */
-  arrived({ number, statistics }: SSTable): void {
-    if (!this.provisional.has(number)) this.#arrivedFrom = lower(this.#arrivedFrom, BigInt(statistics.minTimestamp))
+  arrived({ statistics }: SSTable): void {
+    this.#arrivedFrom = lower(this.#arrivedFrom, BigInt(statistics.minTimestamp))
   }
 
   /** Must be called before the files of a refill become live. */
@@ -74,8 +74,8 @@ export class TableDamage {
     if (this.isMarked) for (const number of numbers) this.provisional.add(number)
   }
 
-  /** Makes the provisional files ordinary ones. */
-  endRefill(): void {
+  /** Makes the provisional files ordinary ones, and voids the checkpoint. */
+  #endRefill(): void {
     this.provisional.clear()
     this.progress = null
   }
@@ -94,13 +94,13 @@ export class TableDamage {
 
   seal(suspects: readonly number[]): void {
     this.#repaired = loweredTo(this.#repaired, this.#arrivedFrom)
-    this.endRefill()
+    this.#endRefill()
     this.#suspects = new Set(suspects)
     this.version++
   }
 
   remove(ranges: readonly TokenRange[], cause?: DamageCause): void {
-    this.endRefill()
+    this.#endRefill()
     // The data in these ranges has been replaced or removed.
     if (cause === undefined)
       this.#repaired = this.#repaired.filter(
@@ -112,12 +112,16 @@ export class TableDamage {
     )
   }
 
-  /** Keeps the ranges marked, but lets no quarantined file bring them back. */
-  detachFiles(ranges: readonly TokenRange[]): void {
+  /**
+   * Keeps the ranges marked, but lets no quarantined file bring them back. Their suspect files are about to be rewritten
+   * one by one, so any of their data may soon be lost, except where it was `copied`.
+   */
+  detachFiles(ranges: readonly TokenRange[], copied: readonly TokenRange[] = []): void {
     this.#set(
       this.marks.flatMap((mark) => [
         { ...mark, ranges: differenceOf(mark.ranges, ranges) },
-        { cause: mark.cause, ranges: intersectionOf(mark.ranges, ranges), upTo: mark.upTo },
+        { cause: mark.cause, ranges: intersectionOf(mark.ranges, copied), upTo: mark.upTo },
+        { cause: mark.cause, ranges: intersectionOf(mark.ranges, differenceOf(ranges, copied)) },
       ]),
     )
   }
@@ -146,9 +150,14 @@ export class TableDamage {
       Set<number>,
       Set<number>,
     ]
-    const inputs = [...old].filter((number) => !live.has(number)).map((number) => this.isSuspect(number))
-    if (inputs.includes(true)) for (const number of live) if (!old.has(number)) this.#suspects?.add(number)
-    if (inputs.includes(true) && inputs.includes(false)) this.version++
+    const [inputs, outputs] = [[...old].filter((one) => !live.has(one)), [...live].filter((one) => !old.has(one))]
+    const { length: suspectInputs } = inputs.filter((number) => this.isSuspect(number))
+    if (suspectInputs > 0) for (const number of outputs) this.#suspects?.add(number)
+    if (suspectInputs > 0 && suspectInputs < inputs.length) {
+      this.version++
+      this.#endRefill()
+    }
+    if (inputs.length > 0 && inputs.every((number) => this.provisional.has(number))) this.streamed(outputs)
     const marks = this.marks.map((mark) => ({ ...mark, ranges: storedRanges(mark.ranges) }))
     const files = [...live].filter((number) => this.provisional.has(number))
     return {
@@ -156,7 +165,7 @@ export class TableDamage {
         marks,
         ...(this.isSealed && { suspects: [...live].filter((number) => this.isSuspect(number)) }),
         ...(this.#repaired.length > 0 && { repaired: this.#repaired, arrivedFrom: String(this.#arrivedFrom) }),
-        ...(files.length > 0 && { refill: { files, progress: this.progress } }),
+        ...((files.length > 0 || this.progress !== null) && { refill: { files, progress: this.progress } }),
       },
     }
   }

@@ -8,6 +8,7 @@ import { Site } from "./site.ts"
 import { type Snapshot, importTable, takeSnapshot } from "./snapshots.ts"
 import { anyStatement, createSchema } from "./statements.ts"
 import { age, anyVerbs, onSomeNodes } from "./verbs.ts"
+import { TABLES } from "./rows.ts"
 
 /** Runs the work in a new cluster. Throws the first failure, with the history. */
 export async function inSite(seed: number, work: (site: Site) => Promise<void>): Promise<void> {
@@ -53,6 +54,7 @@ export async function recover(site: Site): Promise<void> {
       await faults.add()
       await steps(site.random.below(4))
     }
+    if (site.oneIn(3)) await site.pick([keepSnapshot, keepSnapshot, keepBackup])()
     if (site.oneIn(8)) await age(site)
     await faults.heal()
     await check()
@@ -62,7 +64,7 @@ export async function recover(site: Site): Promise<void> {
     if (backups.length === 0) await keepBackup()
     if (backups.length === 0) throw new Error("it was refused")
   })
-  await importTable(site, site.pick(snapshots), site.pick(snapshots))
+  for (const table of TABLES) await importTable(site, table, site.pick(snapshots), site.pick(snapshots))
   await check()
   const backup = site.pick(backups)
   harmBackup(site, backup, backups)

@@ -4,7 +4,7 @@ import { shuffled } from "../../../simulation/operator/draws.ts"
 import type { Machine } from "../../../simulation/operator/fleet.ts"
 import { type Files, filesIn } from "./file-faults.ts"
 import { interrupted } from "./processes.ts"
-import { type Rows, TABLES, type Table, noteLoss, noteMerge } from "./rows.ts"
+import { type Rows, type Table, noteLoss, noteMerge } from "./rows.ts"
 import type { Site } from "./site.ts"
 
 export interface Snapshot {
@@ -27,8 +27,7 @@ export async function takeSnapshot(site: Site): Promise<Snapshot> {
 }
 
 /** Imports one table, after a TRUNCATE or into its rows. The operator may begin with the wrong snapshot. */
-export async function importTable(site: Site, snapshot: Snapshot, wrong: Snapshot): Promise<void> {
-  const table = site.pick(["wide", ...TABLES] as const)
+export async function importTable(site: Site, table: Table, snapshot: Snapshot, wrong: Snapshot): Promise<void> {
   const isMerge = table !== "accounts" && site.oneIn(2)
   const intact = intactOn(site, snapshot)
   if (snapshot.files.size - intact.length > 2) return

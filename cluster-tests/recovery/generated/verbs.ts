@@ -86,7 +86,7 @@ export async function age(site: Site): Promise<void> {
   if ((await Promise.all(repairs)).every((refusal) => refusal === null) && site.harmed.size === 0) noteRepair(site.rows)
   await site.clock.sleep(500)
   await onSomeNodes(site, "compact")
-  await jump(site.pick([10, 1000]))
+  await jump(1000)
 }
 
 async function repair(site: Site, machine: Machine, parameters: Record<string, string>): Promise<void> {
