@@ -26,6 +26,8 @@ test("a node of an older release cannot join", async () => {
   const session = await start(0)
   const { cluster } = session
   await session.run(NEW_RULES)
+  // A leader that is applying the end of the build would only tell the node to ask again.
+  await session.run("WAIT FOR VIEW k.g")
   const leader = cluster.running.find(({ metadata }) => metadata.isLeader)!.parts.config
   const { featureLevel: _, ...member } = cluster.state.nodes[0]!
   const old = { ...member, node: 0, hostId: "old", listenAddress: "127.0.0.9", nativeAddress: "127.0.0.9", tokens: [] }

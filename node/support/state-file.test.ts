@@ -3,7 +3,14 @@ import { CorruptionError } from "../../data/bytes.ts"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
-import { decodeStateFile, encodeStateFile, makeDurableDirectory, readStateFile, writeStateFile } from "./state-file.ts"
+import {
+  checkStateFile,
+  decodeStateFile,
+  encodeStateFile,
+  makeDurableDirectory,
+  readStateFile,
+  writeStateFile,
+} from "./state-file.ts"
 
 test("survives a round trip, and every corrupt byte or truncation is detected", () => {
   const file = encodeStateFile({ epoch: 3, name: "ä" })
@@ -50,6 +57,7 @@ test("a power loss at any disk operation leaves the old or the new content", asy
     expect([done === "" ? null : "old", done === "" ? "old" : "new", done]).toContain(found)
     const spare = disk.exists("top/d/metadata.spare") ? disk.contents("top/d/metadata.spare") : null
     if (done === "new") expect(spare).not.toEqual(encodeStateFile("old"))
+    expect(checkStateFile(disk, "top/d", "metadata")).toBeNull()
     if (ended) return
     expect(operation).toBeLessThan(100)
   }

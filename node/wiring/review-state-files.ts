@@ -16,9 +16,11 @@ import { type Disk, syncDirectory } from "../../runtime/disk.ts"
 
 /**
  * Throws if a file stops the node. The identity's spare is renewed last, because it shows whether the others are current.
- * REQUIRES: the directory has been synced, and this start has not written the identity.
+ * REQUIRES: this start has not written the identity.
  */
 export async function checkVitalFiles(disk: Disk, directory: string): Promise<void> {
+  // A killed process may have renamed a file without a sync, and a checksum must describe only durable bytes.
+  if (disk.exists(`${directory}/identity`)) await syncDirectory(disk, directory)
   await dropOutdatedChecksums(disk, directory)
   const others = STATE_FILE_NAMES.filter((name) => name !== "identity" && hasAnswer(name, "stop"))
   for (const name of [...others, "identity"] as const) {
