@@ -51,6 +51,9 @@ export class ForwardingReply implements Reply {
   dropRows(): void {
     this.#reply.dropRows()
   }
+  markReadOnly(): void {
+    this.#reply.markReadOnly?.()
+  }
   markConsensus(): void {
     this.#reply.markConsensus?.()
   }

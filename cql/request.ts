@@ -120,6 +120,8 @@ export interface Reply {
   tracingId: Buffer | null
   /** Says that the request is a conditional update or a transaction, of which a node admits only so many at once. */
   markConsensus?(): void
+  /** Says that the request changes no table, schema or role, so that a backup need not wait for it. */
+  markReadOnly?(): void
   /** Says that the request may have changed data, so that its result must not be replaced with a refusal. */
   markCommitted?(): void
   /** Reserves room for a result before its commit. Throws OverloadedError if the client has too much to read. */

@@ -8,21 +8,63 @@ import { decodeRow } from "../data/row-format.ts"
 import type { RowRewriter } from "../data/row-parts.ts"
 import type { ColumnDescriptor, ColumnId, TableDescriptor } from "../data/schema.ts"
 import { SnapshotError } from "./directory/snapshots.ts"
+import { type CqlType, isMultiCell } from "../data/cql-type.ts"
+import { canonicalJson } from "../data/canonical-json.ts"
 
 /** Throws SnapshotError unless the table has the snapshot's primary key, and has or has dropped each other column. */
 export function checkColumns(then: TableDescriptor, now: TableDescriptor): void {
   const isSameTable = isSame(then, now)
-  const dropped = new Set(isSameTable ? now.droppedColumns.map(({ id }) => id) : [])
-  const shapeOf = ({ id, name, kind, position, reversed, type }: ColumnDescriptor): string =>
-    JSON.stringify([isSameTable ? id : null, name, kind, position, reversed, type])
-  const shapes = new Set(now.columns.map(shapeOf))
-  const missing = then.columns.find((column) => !dropped.has(column.id) && !shapes.has(shapeOf(column)))
+  const missing = then.columns.find((column) => {
+    const isDropped = now.droppedColumns.some(({ id, name }) => (isSameTable ? id === column.id : name === column.name))
+    if (isDropped && isSameTable) return false
+    const next = successorOf(column, now, isSameTable)
+    if (next === undefined) return !isDropped
+    const isAlike = next.kind === column.kind && next.position === column.position && next.reversed === column.reversed
+    return !isAlike || !isAlteredType(column.type, next.type, isSameTable)
+  })
   const keySize = ({ columns }: TableDescriptor): number => columns.filter(({ position }) => position >= 0).length
   if (missing === undefined && keySize(then) === keySize(now)) return
   const what = missing === undefined ? "primary key" : `column ${missing.name}`
   throw new SnapshotError(
     `the snapshot's ${what} is not that of ${now.keyspace}.${now.name}: create the table with the columns of the snapshot's schema.cql`,
   )
+}
+
+/** Only key columns can be renamed. */
+function successorOf(
+  { id, name, kind, position }: ColumnDescriptor,
+  { columns }: TableDescriptor,
+  isSameTable: boolean,
+): ColumnDescriptor | undefined {
+  const named = columns.find((each) => each.name === name && (!isSameTable || each.id === id))
+  return named ?? columns.find((each) => position >= 0 && each.kind === kind && each.position === position)
+}
+
+/**
+ * Whether ALTER TYPE leads from one type to the other, by adding and renaming fields. A name that has moved to another
+ * field more likely means that the type was recreated in another order, unless the table is known to be the same.
+ */
+export function isAlteredType(then: CqlType, now: CqlType, isSameTable = false): boolean {
+  const fits = (a: CqlType, b: CqlType | undefined): boolean => b !== undefined && isAlteredType(a, b, isSameTable)
+  if (isMultiCell(then) !== isMultiCell(now)) return false
+  if (then.kind === "udt" && now.kind === "udt") {
+    const hasMoved = (name: string, at: number): boolean =>
+      now.fields.some((each, to) => each.name === name && to !== at)
+    return (
+      then.name === now.name &&
+      then.fields.every(
+        ({ name, type }, at) => fits(type, now.fields[at]?.type) && (isSameTable || !hasMoved(name, at)),
+      )
+    )
+  }
+  if (then.kind === "map" && now.kind === "map") return fits(then.key, now.key) && fits(then.value, now.value)
+  if (then.kind === "tuple" && now.kind === "tuple")
+    return (
+      then.elements.length === now.elements.length && then.elements.every((each, at) => fits(each, now.elements[at]))
+    )
+  const element =
+    "element" in then && "element" in now && fits(then.element, now.element) ? { element: now.element } : {}
+  return canonicalJson({ ...then, ...element }) === canonicalJson(now)
 }
 
 /**
@@ -33,7 +75,7 @@ export function rowRewriter(then: TableDescriptor, now: TableDescriptor): RowRew
   if (isSame(then, now)) return null
   const hidden = resolveTable(then).dropped?.hidden ?? null
   const idsByName = new Map(now.columns.map(({ name, id }) => [name, id]))
-  const ids = new Map(then.columns.map(({ name, id }) => [id, idsByName.get(name) as ColumnId]))
+  const ids = new Map(then.columns.map(({ name, id }) => [id, idsByName.get(name)]))
   if ([...ids].every(([from, to]) => from === to)) return hidden
   return {
     touches: () => true,
@@ -49,14 +91,18 @@ function isSame(then: TableDescriptor, now: TableDescriptor): boolean {
   return then.id === now.id && then.uuid === now.uuid
 }
 
-function renumbered(row: Row, ids: ReadonlyMap<ColumnId, ColumnId>): Row {
+function renumbered(row: Row, ids: ReadonlyMap<ColumnId, ColumnId | undefined>): Row {
+  const isKept = ({ column }: { readonly column: ColumnId }): boolean => ids.get(column) !== undefined
   const moved = <T extends { readonly column: ColumnId }>(part: T): T => ({
     ...part,
     column: ids.get(part.column) as ColumnId,
   })
   return {
     ...row,
-    cells: row.cells.map(moved).sort(compareCellPositions),
-    complexDeletions: row.complexDeletions.map(moved).sort((a, b) => a.column - b.column),
+    cells: row.cells.filter(isKept).map(moved).sort(compareCellPositions),
+    complexDeletions: row.complexDeletions
+      .filter(isKept)
+      .map(moved)
+      .sort((a, b) => a.column - b.column),
   }
 }

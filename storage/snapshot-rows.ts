@@ -8,29 +8,34 @@
 import { minOf } from "../data/arrays.ts"
 import type { Disk } from "../runtime/disk.ts"
 import { resolveTable } from "../data/resolve-schema.ts"
-import { type RowMutation, RowMutations } from "../data/row-parts.ts"
+import { type RowMutation, RowMutations, type RowRewriter } from "../data/row-parts.ts"
 import { rowRewriter } from "./snapshot-columns.ts"
 import type { TableSchema } from "../data/schema.ts"
-import { FULL_RANGE, MIN_TOKEN } from "../data/token.ts"
-import type { Token, TokenRange } from "../data/topology.ts"
+import { compareTokens, MIN_TOKEN } from "../data/token.ts"
+import type { Token } from "../data/topology.ts"
 import { BlockCache } from "./sstable/block-cache.ts"
 import { EVERY_ROW, PartitionMerge, STEP } from "./merge/partition-merge.ts"
 import { PartitionWalk } from "./merge/partition-walk.ts"
 import { SnapshotCursor } from "./snapshot-cursor.ts"
 import { SSTable } from "./sstable/sstable.ts"
 import { sstablePath } from "./directory/data-directory.ts"
-import type { SnapshotInfo } from "./directory/snapshots.ts"
+import type { SnapshotInfo, SnapshotSSTable } from "./directory/snapshots.ts"
+import { type Selection, spanOf } from "./snapshot-sources.ts"
+import { WHOLE_RING, differenceOf, intersectionOf, parseRanges } from "../data/range-set.ts"
+import { rowBytes } from "../data/row-format.ts"
+import { writtenFrom } from "../data/newer-cells.ts"
+import { mutationTokenHigh, mutationTokenLow } from "../data/mutation.ts"
 
 const CACHE_BYTES = 1 << 20
 /** Each node after the first adds this many windows, so that a window spans about one token range. */
 const WINDOWS_PER_NODE = 16
 
+type Rows = Generator<RowMutation | null>
+
 /** One node's snapshot of a table. */
-export interface SnapshotPart {
+export interface SnapshotPart extends Selection {
   readonly folder: string
   readonly info: SnapshotInfo
-  /** If set, the node's partitions outside these ranges are skipped. */
-  readonly ranges?: readonly TokenRange[] | undefined
 }
 
 /**
@@ -46,12 +51,69 @@ export function* mutationsOf(
   from: Token = MIN_TOKEN,
 ): Generator<RowMutation | null> {
   const descriptor = (parts[0] as SnapshotPart).info.table
-  const mutations = new RowMutations(table.id, limitBytes, rowRewriter(descriptor, table.descriptor))
-  const stored = resolveTable(descriptor)
+  const rewriter = rowRewriter(descriptor, table.descriptor)
   const cache = new BlockCache(CACHE_BYTES)
+  const merged = (some: readonly SnapshotPart[], filter: RowRewriter | null): Rows =>
+    mergedRows(disk, cache, some, new RowMutations(table.id, limitBytes, chained(filter, rewriter)), from)
+  // A filter applies to one node's rows, so those are merged apart. The mark of a load keeps the tombstones meanwhile.
+  function* newerRows(part: SnapshotPart): Rows {
+    for (const each of (part.newer ?? []).toSorted((a, b) => compareTokens(a.range.end, b.range.end)))
+      yield* merged([{ ...part, ranges: [each.range] }], writtenFrom(each.from))
+  }
+  yield* parts
+    .filter(({ newer = [] }) => newer.length > 0)
+    .map(newerRows)
+    .reduce(inTokenOrder, merged(parts, null))
+}
+
+function chained(first: RowRewriter | null, second: RowRewriter | null): RowRewriter | null {
+  if (first === null || second === null) return first ?? second
+  return {
+    touches: () => true,
+    filterAt: (bytes, at) => {
+      const row = first.filterAt(bytes, at)
+      return row === null ? null : second.filterAt(rowBytes(row), 0)
+    },
+  }
+}
+
+/** The progress of a load is a token, so its rows must be in order. */
+function* inTokenOrder(main: Rows, other: Rows): Rows {
+  const tokenOf = ({ mutation }: RowMutation): Token => ({
+    high: mutationTokenHigh(mutation),
+    low: mutationTokenLow(mutation),
+  })
+  const precedes = (a: RowMutation | null, b: RowMutation | null): boolean =>
+    a === null || (b !== null && compareTokens(tokenOf(a), tokenOf(b)) < 0)
+  try {
+    let waiting = other.next()
+    for (const next of main) {
+      for (; waiting.done !== true && precedes(waiting.value, next); waiting = other.next()) yield waiting.value
+      yield next
+    }
+    for (; waiting.done !== true; waiting = other.next()) yield waiting.value
+  } finally {
+    other.return(undefined)
+  }
+}
+
+function* mergedRows(
+  disk: Pick<Disk, "readFile">,
+  cache: BlockCache,
+  parts: readonly SnapshotPart[],
+  mutations: RowMutations,
+  from: Token,
+): Rows {
+  const stored = resolveTable((parts[0] as SnapshotPart).info.table)
   const merge = new PartitionMerge()
-  const cursors = parts.flatMap((part) =>
-    openersOf(disk, part, cache).map((open) => new SnapshotCursor(open, stored, part.ranges ?? [FULL_RANGE])),
+  const cursors = parts.flatMap(({ folder, info, ranges = WHOLE_RING }) =>
+    info.sstables.flatMap((file) => {
+      const lost = parseRanges(file.lost ?? [])
+      const wanted = differenceOf(intersectionOf(ranges, spanOf(file)), lost)
+      return wanted.length === 0
+        ? []
+        : new SnapshotCursor(() => openFile(disk, folder, file, cache), stored, wanted, lost)
+    }),
   )
   try {
     for (const walk of partitionsOf(cursors, 1 + WINDOWS_PER_NODE * (parts.length - 1), from)) {
@@ -64,25 +126,25 @@ export function* mutationsOf(
   }
 }
 
-/** Reads every data block of the parts, which verifies its checksum. Throws CorruptFileError or DiskError. */
-export function checkBlocks(disk: Pick<Disk, "readFile">, parts: readonly SnapshotPart[]): void {
-  const cache = new BlockCache(CACHE_BYTES)
-  for (const open of parts.flatMap((part) => openersOf(disk, part, cache))) {
-    const sstable = open()
-    const ahead = sstable.readAhead()
-    try {
-      for (let index = 0; index < sstable.index.count; index++) sstable.block(index, ahead)
-    } finally {
-      ahead.release()
-      sstable.retire()
-    }
+/** Reads every data block of the file, which verifies its checksum. Throws like `SSTable.open`. */
+export function checkBlocks(disk: Pick<Disk, "readFile">, folder: string, file: SnapshotSSTable): void {
+  const sstable = openFile(disk, folder, file, new BlockCache(CACHE_BYTES))
+  const ahead = sstable.readAhead()
+  try {
+    for (let index = 0; index < sstable.index.count; index++) sstable.block(index, ahead)
+  } finally {
+    ahead.release()
+    sstable.retire()
   }
 }
 
-function openersOf(disk: Pick<Disk, "readFile">, { folder, info }: SnapshotPart, cache: BlockCache): (() => SSTable)[] {
-  return info.sstables.map(
-    (file) => () => SSTable.open(disk, file.number, sstablePath(folder, file.number), cache, null),
-  )
+function openFile(
+  disk: Pick<Disk, "readFile">,
+  folder: string,
+  { number, identity }: SnapshotSSTable,
+  cache: BlockCache,
+): SSTable {
+  return SSTable.open(disk, number, sstablePath(folder, number), cache, null).expect(identity)
 }
 
 /** Yields a walk that is on each partition in turn. Windows are bounded by the high halves of tokens. */

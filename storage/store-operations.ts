@@ -18,8 +18,14 @@ import type { CompactionOptions } from "./compaction/compaction-options.ts"
 import { UnknownTableError } from "./directory/errors.ts"
 import type { VerifiedFile } from "./jobs/verify.ts"
 import { checkColumns } from "./snapshot-columns.ts"
-import { mutationsOf } from "./snapshot-rows.ts"
-import { type SnapshotInfo, SnapshotError, type SnapshotSource, Snapshots } from "./directory/snapshots.ts"
+import { type SnapshotPart, mutationsOf } from "./snapshot-rows.ts"
+import {
+  SnapshotError,
+  type SnapshotInfo,
+  type SnapshotOrigin,
+  type SnapshotSource,
+  Snapshots,
+} from "./directory/snapshots.ts"
 import { compactionOptionsOf } from "./tables/compaction-inputs.ts"
 import { digestFiles } from "./read/file-digests.ts"
 import { heldBytes } from "./tables/held-bytes.ts"
@@ -31,6 +37,10 @@ import type { TableStore } from "./tables/table-store.ts"
 
 import type {} from "./jobs/verify.ts"
 import { TurnBudget } from "../runtime/turn-budget.ts"
+import { withLost } from "./snapshot-sources.ts"
+import { fileRecordOf } from "./sstable/file-record.ts"
+import { lowestUnflushed } from "./tables/baseline-steps.ts"
+import { MAX_TIMESTAMP } from "./tables/baselines.ts"
 
 /** The number of rows that an import applies before it yields to the event loop. */
 const ROWS_PER_TURN = 200
@@ -45,6 +55,7 @@ export interface SnapshotTable {
   readonly id: TableId
   /** The CREATE statement, saved for operators who inspect the snapshot. Null if it is not available. */
   readonly createStatement: string | null
+  readonly origin?: SnapshotOrigin
 }
 
 export interface ImportResult {
@@ -267,6 +278,8 @@ export class StoreOperations implements FileDigests {
     // An open file can be read after it was deleted, but not linked.
     for (const { path } of tables.flatMap(({ id }) => this.#table(id).sstables))
       if (!this.#state.disk.exists(path)) await this.#files.damage.examine(path)
+    // A refill that ends during the flush may leave its rows in the next memtable.
+    const before = tables.map(({ id }) => this.#files.damage.recordOf(id))
     if (options.isFlushed) {
       const untilMs = this.#state.clock.monotonicMs() + SNAPSHOT_WAIT_MS
       // Start the flush in a turn of the event loop in which no table has a deferred deletion. Otherwise the snapshot
@@ -280,9 +293,16 @@ export class StoreOperations implements FileDigests {
         await this.#awaitDeferredDeletions(deferring, untilMs)
       await this.flush(tables.map(({ id }) => id))
     }
-    const sources = tables.map(({ id, createStatement }): SnapshotSource => {
-      const { schema, sstables } = this.#table(id)
-      return { table: schema.descriptor, sstables, createStatement }
+    const sources = tables.map(({ id, ...described }, at): SnapshotSource => {
+      const table = this.#table(id)
+      const sstables = table.sstables.map((file) => ({ ...fileRecordOf(file), bytes: file.bytes, path: file.path }))
+      const isUnflushed = !options.isFlushed && lowestUnflushed(table) !== MAX_TIMESTAMP
+      const { incomplete, repaired } = this.#files.damage.recordOf(id)
+      const copy = {
+        incomplete: [...(before[at]?.incomplete ?? []), ...incomplete],
+        repaired: isUnflushed ? [] : repaired,
+      }
+      return { ...described, table: table.schema.descriptor, sstables, copy, ...(isUnflushed && { isUnflushed }) }
     })
     await this.#snapshots.take(name, sources, this.#state.clock.nowMicros())
   }
@@ -305,6 +325,32 @@ export class StoreOperations implements FileDigests {
 
   snapshotFolder(name: string, table: TableId): string {
     return this.#snapshots.folder(name, table)
+  }
+
+  unreadableSnapshots(table: TableId): string[] {
+    return this.#snapshots.unreadable(table)
+  }
+
+  /**
+   * Reads the snapshot's files, and adds what they have lost. Resolves with null if snapshot.json describes other files,
+   * as an older one or a peer's does. A snapshot from before release 0.6.0 is not checked.
+   */
+  async checkSnapshot(info: SnapshotInfo, hostId: string, readsOwnFiles: boolean): Promise<SnapshotInfo | null> {
+    if (info.copy === undefined) return info
+    if (this.#snapshots.hasUnlistedFiles(info)) return null
+    const isOwn = (info.origin?.hostId ?? hostId) === hostId
+    if (isOwn && !readsOwnFiles) return info
+    const folder = this.#snapshots.folder(info.name, info.table.id)
+    const identities = Object.fromEntries(
+      info.sstables.map(({ number, identity }) => [sstablePath(folder, number), identity]),
+    )
+    const spec = { table: info.table, paths: Object.keys(identities), identities }
+    const verified = await this.#state.jobs.run("verify", spec, new AbortController().signal)
+    for (const { problem, loss } of verified)
+      if (problem !== null && loss === undefined) throw new SnapshotError(problem)
+    // An operator may have copied another node's snapshot here, but then with its files.
+    if (!isOwn && verified.some(({ bytes }) => bytes === 0)) return null
+    return { ...info, sstables: info.sstables.map((file, at) => withLost(file, verified[at]?.loss?.ranges ?? [])) }
   }
 
   listSnapshots(): SnapshotInfo[] {
@@ -335,6 +381,7 @@ export class StoreOperations implements FileDigests {
     from: TableId,
     table: TableId,
     apply: (mutation: Buffer) => MaybePromise<unknown>,
+    checked?: Omit<SnapshotPart, "folder">,
   ): Promise<ImportResult> {
     const { schema } = this.#table(table)
     const info = this.#snapshots.find(name, from)
@@ -349,7 +396,7 @@ export class StoreOperations implements FileDigests {
     // This is the same limit as for mutations from clients.
     const limitBytes = this.#state.options.commitlogSegmentBytes / 2
     const folder = this.#snapshots.folder(name, from)
-    for (const next of mutationsOf(this.#state.disk, [{ folder, info }], schema, limitBytes)) {
+    for (const next of mutationsOf(this.#state.disk, [{ folder, info, ...checked }], schema, limitBytes)) {
       if (next !== null) await apply(next.mutation)
       rows += next?.items ?? 0
       await budget.spend(next?.items ?? 1, next?.mutation.length ?? 0)

@@ -2,7 +2,7 @@
 // partial backup, or a restore that finds damage, exits with one of the codes in PARTIAL_EXIT_CODE.
 import { Command } from "commander"
 import { DEFAULTS } from "../../node/settings/config.ts"
-import { type Target, UnreachableError, run } from "../../node/admin/admin-client.ts"
+import { type Target, UnreachableError, adminToken, run } from "../../node/admin/admin-client.ts"
 import { sizeText } from "../nodetool/text.ts"
 import { directoryPath } from "../options/path-option.ts"
 import { gapsWarning } from "../../node/admin/backup-gaps.ts"
@@ -13,6 +13,8 @@ import { type S3Location, type S3Options, addS3Options, locationOf } from "./s3/
 import { restoreFromS3 } from "./s3/restore.ts"
 import { takeBackup } from "./take-backup.ts"
 import { type PartOptions, partOf } from "./restore-part.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
+import { THIS_MACHINE } from "../client/command-ports.ts"
 
 /**
  * Exit codes for a backup that is missing nodes. Such a backup is still written, but it never exits with 0, so that a
@@ -26,19 +28,20 @@ Exit codes:
   1  usage error
   2  no backup was taken
   3  nodes are down or files are damaged; the backup has every write at QUORUM or LOCAL_QUORUM
-  4  nodes are down or tables are being loaded; the backup is incomplete where it says`
+  4  nodes are down, tables are being loaded or a loss was accepted; the backup is incomplete where it says`
 
 interface Options extends Target, S3Options, PartOptions {
   readonly hosts?: string
   readonly replicationFactor?: string
   readonly backup?: string
+  readonly acceptLoss?: true
 }
 
 export async function runBackupCommand(args: readonly string[]): Promise<void> {
   await commandOf("backup", "write a point-in-time backup of the whole cluster to a new directory or to S3")
     .option(
       "--hosts <list>",
-      "admin address:port of every node, comma separated (default: each node's address, with --port)",
+      "admin address:port of every node, comma separated (default: each node's address, with --port; with an admin token, only --host)",
     )
     .addHelpText("after", EXIT_CODES_HELP)
     .action((location: string, options: Options, command: Command) =>
@@ -46,8 +49,8 @@ export async function runBackupCommand(args: readonly string[]): Promise<void> {
         const s3 = s3Of(location, options, command)
         const targets = await targetsOf(options)
         const { bytes, heldMs, nodes, gaps } = await (s3 === null
-          ? takeBackup(targets, location)
-          : backUpToS3(targets, s3))
+          ? takeBackup(targets, location, THIS_MACHINE, options.acceptLoss)
+          : backUpToS3(targets, s3, options.acceptLoss))
         const count = gaps === null ? `of ${nodes}` : `from ${nodes} of ${nodes + gaps.missingNodes.length}`
         const pause = `clients waited for at most ${heldMs} ms`
         console.log(`Backed up ${sizeText(bytes)} ${count} nodes to ${location}; ${pause}`)
@@ -82,13 +85,16 @@ export async function runRestoreCommand(args: readonly string[]): Promise<void> 
         const part = partOf(options)
         if (typeof part === "string") return command.error(`error: ${part}`)
         const hosts = options.hosts === undefined ? null : parseHosts(options.hosts, options.port)
+        const acceptsLoss = options.acceptLoss === true
         const factor = options.replicationFactor ?? null
         const { rows, views, manifest, hasFoundDamage } = await (s3 === null
-          ? restoreBackup(options, location, factor, hosts, part)
-          : restoreFromS3(options, s3, options.backup ?? null, { replicationFactor: factor, hosts, part }))
+          ? restoreBackup(options, location, factor, hosts, part, { acceptsLoss })
+          : restoreFromS3(options, s3, options.backup ?? null, { replicationFactor: factor, hosts, part, acceptsLoss }))
         console.log(`Restored the backup of ${manifest.takenAt}: ${rows} rows`)
         for await (const view of verifyViews(options, views)) console.log(`Built and verified ${view}`)
-        if (hasFoundDamage) process.exitCode = PARTIAL_EXIT_CODE.nodesMissing
+        if (manifest.gaps?.incompleteRanges.some(({ kind }) => kind === "damaged") === true)
+          process.exitCode = PARTIAL_EXIT_CODE.rangesIncomplete
+        else if (hasFoundDamage) process.exitCode = PARTIAL_EXIT_CODE.nodesMissing
       }),
     )
     .parseAsync(args, { from: "user" })
@@ -101,6 +107,7 @@ function commandOf(name: string, description: string): Command {
     .argument("<location>", "a directory on this machine, or s3://bucket/prefix", directoryPath)
     .option("-h, --host <host>", "admin address of a node", "127.0.0.1")
     .option("-p, --port <port>", "admin port of that node", String(DEFAULTS.adminPort))
+    .option("--accept-loss", "continue even if ranges have too few intact replicas; deleted rows may return")
 }
 
 /** Returns null if the location is a directory. Exits on a usage error. */
@@ -124,5 +131,12 @@ async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Pr
     throw new Error("Nodes share an address: name their admin ports with --hosts")
   }
   const contactedAddress = members.find(({ hostId }) => hostId === self)?.address
-  return [...addresses].map((address) => ({ host: address === contactedAddress ? host : address, port }))
+  const targets = [...addresses].map((address) => ({ host: address === contactedAddress ? host : address, port }))
+  if (adminToken() === undefined) return targets
+  // Whatever listens at a guessed endpoint would receive the token in clear text.
+  if (members.every(({ hostId, isUp }) => hostId === self || !isUp)) return [{ host, port }]
+  const guessed = targets.map((each) => formatEndpoint(each.host, port)).join(",")
+  throw new Error(
+    `The admin token is sent only to endpoints that you name. If these are the nodes' admin ports, pass --hosts ${guessed}`,
+  )
 }

@@ -5,47 +5,84 @@ import type { Token } from "../../data/topology.ts"
 import { type BackupManifest, partsOf } from "../../node/admin/backup-manifest.ts"
 import { type Disk, DiskError } from "../../runtime/disk.ts"
 import { type SnapshotPart, checkBlocks, mutationsOf } from "../../storage/snapshot-rows.ts"
-import type { DamagedReplica } from "../../node/admin/backup-gaps.ts"
-import { CorruptFileError } from "../../storage/directory/errors.ts"
+import { CorruptFileError, DataDirectoryError } from "../../storage/directory/errors.ts"
 import { damagedReplica } from "./damaged-replicas.ts"
 import type { LoadSource } from "../load/load-tables.ts"
 import type { TableId } from "../../data/schema.ts"
+import { type Damage, choicesOf } from "./backup-sources.ts"
+import type { SnapshotSSTable } from "../../storage/directory/snapshots.ts"
+import { verifyFile } from "../../storage/jobs/verify.ts"
+import { resolveTable } from "../../data/resolve-schema.ts"
+import { sstablePath } from "../../storage/directory/data-directory.ts"
+import { WHOLE_RING } from "../../data/range-set.ts"
+import { selectionOf, withLost } from "../../storage/snapshot-sources.ts"
+import type { KeyspaceBytes } from "../../node/admin/table-loads.ts"
+import { parseReplication } from "../../coordinator/cluster/replication.ts"
 
 /** The size at which rows are split into mutations. Any node accepts it, regardless of its commit log segment size. */
 const MUTATION_BYTES = 512 * 1024
 
-/** Reads every block of the backup in `directory`, and returns the replicas that have a corrupt or missing file. */
-export function findDamage(disk: Disk, directory: string, { nodes }: BackupManifest): DamagedReplica[] {
-  const damaged: DamagedReplica[] = []
-  for (const node of nodes) {
-    for (const part of partsOf(directory, [node])) {
-      try {
-        checkBlocks(disk, [part])
-      } catch (error) {
-        if (!(error instanceof CorruptFileError || (error instanceof DiskError && error.code === "ENOENT"))) throw error
-        damaged.push(damagedReplica(node.hostId, part.info, error))
-      }
-    }
+/** Reads every block of the backup in `directory`, and returns the damage that its manifest does not record. */
+export function findDamage(disk: Disk, directory: string, { nodes }: BackupManifest): Damage[] {
+  return nodes.flatMap((node) =>
+    partsOf(directory, [node]).flatMap((part) =>
+      part.info.sstables.flatMap((file) => checkFile(disk, node.hostId, part, file) ?? []),
+    ),
+  )
+}
+
+/** Returns null if the file has no new damage. Throws DiskError for an I/O error. */
+export function checkFile(
+  disk: Pick<Disk, "readFile">,
+  hostId: string,
+  { folder, info }: SnapshotPart,
+  file: SnapshotSSTable,
+): Damage | null {
+  try {
+    checkBlocks(disk, folder, file)
+    return null
+  } catch (error) {
+    const isMissing = error instanceof DiskError && error.code === "ENOENT"
+    // An unknown version is a flipped bit, because the manifest's format is known.
+    if (!(isMissing || error instanceof CorruptFileError || error instanceof DataDirectoryError)) throw error
+    const { number, identity } = file
+    const lost =
+      verifyFile(disk, resolveTable(info.table), sstablePath(folder, number), identity).loss?.ranges ?? WHOLE_RING
+    return withLost(file, lost) === file
+      ? null
+      : { replica: damagedReplica(hostId, info, error), file: { number, lost } }
   }
-  return damaged
+}
+
+/** Estimates the size of one copy of each keyspace's rows. */
+export function keyspaceBytes({ schema, nodes }: BackupManifest): KeyspaceBytes[] {
+  return schema.keyspaces.flatMap(({ name, replication }): KeyspaceBytes[] => {
+    const files = nodes.flatMap(({ tables }) =>
+      tables.flatMap(({ table, sstables }) => (table.keyspace === name ? sstables : [])),
+    )
+    if (files.length === 0) return []
+    const copies = Math.max(1, Math.min(nodes.length, parseReplication(replication, 0).factor))
+    return [[name, files.reduce((sum, { bytes }) => sum + bytes, 0) / copies]]
+  })
 }
 
 /** Lists the tables of a backup whose files are in `directory`. */
 export function backupTables(
   diskOf: (table: TableId) => Pick<Disk, "readFile">,
   directory: string,
-  { nodes }: BackupManifest,
+  manifest: BackupManifest,
 ): LoadSource[] {
-  const parts = nodes.flatMap((node) =>
-    partsOf(directory, [node]).map(({ folder, info }): SnapshotPart => {
-      const ranges = node.ownedRanges
-        ?.filter(({ keyspace }) => keyspace === info.table.keyspace)
+  const parts = manifest.nodes.flatMap((node) => partsOf(directory, [node]).map((part) => ({ ...part, node })))
+  return [...Map.groupBy(parts, ({ info }) => info.table.id).values()].map((copies) => {
+    const descriptor = (copies[0] as SnapshotPart).info.table
+    const { id, keyspace, name } = descriptor
+    const choices = choicesOf(manifest, descriptor)
+    const replicas = copies.map(({ node, folder, info }): SnapshotPart => {
+      const owned = node.ownedRanges
+        ?.filter((range) => range.keyspace === keyspace)
         .map(({ start, end }) => ({ start: manifestToken(start), end: manifestToken(end) }))
-      return { folder, info, ranges }
-    }),
-  )
-  return [...Map.groupBy(parts, ({ info }) => info.table.id).values()].map((replicas) => {
-    const { id, keyspace, name } = (replicas[0] as SnapshotPart).info.table
+      return { folder, info, ...selectionOf(node.hostId, info, choices, owned) }
+    })
     return {
       keyspace,
       table: name,

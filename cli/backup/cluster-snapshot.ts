@@ -1,7 +1,7 @@
 // Takes a point-in-time snapshot of a whole cluster, for a backup.
 //
 // 1. Every node flushes, so that little is left to flush in step 3.
-// 2. Every node holds its clients: it stops reading requests and finishes those in flight. No client can write now.
+// 2. Every node holds its clients: it stops reading requests and finishes the writes in flight. No client can write now.
 //    One node then finishes or aborts the transactions that remain.
 // 3. Every node takes a snapshot. When all have done so, they resume serving clients.
 // 4. The caller copies the files, and then removes the snapshots from the nodes.
@@ -16,7 +16,7 @@ import { type Parameters, type Target, askNode } from "../../node/admin/admin-cl
 import { gapsOf, mergeAdjacentRanges, withLoadingTables } from "../../node/admin/backup-gaps.ts"
 import { type BackupManifest, type NodeBackup, type NodeFiles, formatOf } from "../../node/admin/backup-manifest.ts"
 import type { BackupRing, RingMember } from "../../node/admin/backup-ring.ts"
-import { withoutReplicas } from "./damaged-replicas.ts"
+import { withDamage } from "./backup-sources.ts"
 import type { ReachableNodes } from "../client/reachable-nodes.ts"
 import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
 
@@ -36,9 +36,10 @@ export async function snapshotCluster(
   { targets, isPartial }: ReachableNodes,
   name: string,
   { clock }: CommandPorts = THIS_MACHINE,
+  acceptsLoss = false,
 ): Promise<ClusterSnapshot> {
   const partial: Parameters = isPartial ? [["partial", ""]] : []
-  const tag: Parameters = [["tag", name], ["bypass", ""], ...partial]
+  const tag: Parameters = [["tag", name], ["bypass", ""], ["records", ""], ...partial]
   const everywhere = (verb: string) => allAfterSettling(targets.map((target) => askNode(target, verb, tag)))
   await everywhere("flush")
   const heldAtMs = Math.floor(clock.nowMicros() / 1000)
@@ -56,10 +57,24 @@ export async function snapshotCluster(
   const reached = parts.map(({ hostId }) => hostId)
   const gaps = withLoadingTables(ring === null ? null : gapsOf(ring, reached, unfinished), schema)
   const format = formatOf(schema, gaps !== null)
-  const manifest = { format, takenAt: new Date(heldAtMs).toISOString(), schema, roles, nodes }
+  const hasRecords = parts.every(
+    (part) => part.ring !== undefined && part.tables.every(({ copy }) => copy !== undefined),
+  )
+  const manifest = {
+    format,
+    takenAt: new Date(heldAtMs).toISOString(),
+    schema,
+    roles,
+    nodes,
+    ...(hasRecords && { ring: agreedRing(parts) }),
+  }
   const clusterId = parts.every((part) => part.clusterId !== undefined) ? (parts[0].clusterId as string) : null
-  const damaged = parts.flatMap((part) => part.damaged ?? [])
-  return { manifest: withoutReplicas(gaps === null ? manifest : { ...manifest, gaps }, damaged), heldMs, clusterId }
+  const damaged = parts.flatMap((part) => part.damaged ?? []).map((replica) => ({ replica }))
+  return {
+    manifest: withDamage(gaps === null ? manifest : { ...manifest, gaps }, damaged, acceptsLoss),
+    heldMs,
+    clusterId,
+  }
 }
 
 /** Resumes the clients if they are still paused, and removes the snapshot from the nodes that respond. */

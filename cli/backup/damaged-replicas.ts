@@ -1,4 +1,4 @@
-// Leaves damaged replicas out of a backup or a restore.
+// Leaves damaged replicas out of a backup that records no ring, as before release 0.6.0. Others use backup-sources.ts.
 //
 // A replica here is one node's files of one table. They are left out together, because the damaged file may have held
 // the tombstones of rows in the others, which the intact replicas may already have purged.
@@ -33,8 +33,11 @@ export function withoutReplicas(manifest: BackupManifest, damaged: readonly Dama
   throw new Error(`Too few intact replicas of ${needed.keyspace}.${needed.table} are left: ${needed.reason}`)
 }
 
-/** A backup does not record the ring, so this assumes that all absent replicas of the table own one common range. */
-function hasQuorumWrites({ schema, nodes, gaps }: Required<BackupManifest>, replica: DamagedReplica): boolean {
+/** Assumes that all absent replicas of the table own one common range. */
+function hasQuorumWrites(
+  { schema, nodes, gaps }: Required<Omit<BackupManifest, "ring">>,
+  replica: DamagedReplica,
+): boolean {
   const keyspace = schema.keyspaces.find(({ name }) => name === replica.keyspace)
   // During a range movement, the schema may have a factor whose replicas are still empty.
   if (keyspace === undefined || nodes.some(({ ownedRanges }) => ownedRanges !== undefined)) return false
@@ -50,6 +53,6 @@ function hasQuorumWrites({ schema, nodes, gaps }: Required<BackupManifest>, repl
   return intact.length > 0 && [factor, ...dataCenters.values()].every((each) => 2 * absent <= each)
 }
 
-function isOfTable({ keyspace, table }: DamagedReplica, info: SnapshotInfo): boolean {
+export function isOfTable({ keyspace, table }: DamagedReplica, info: SnapshotInfo): boolean {
   return info.table.keyspace === keyspace && info.table.name === table
 }

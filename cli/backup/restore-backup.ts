@@ -1,6 +1,6 @@
 // Restores a backup into a new cluster of any size, or a part of it into any cluster (restore-part.ts).
 //
-// 1. Read every file once, so that damage is found before anything changes (damaged-replicas.ts).
+// 1. Read every file once, so that damage is found before anything changes (backup-sources.ts).
 // 2. Create the tables (node/admin/restore-controls.ts).
 // 3. Merge the files of all replicas, and load the rows (../load/load-tables.ts).
 // 4. Create the views and roles. Views are built from their base tables and then verified.
@@ -14,10 +14,10 @@ import { isImmediate } from "../../data/view-maintenance.ts"
 import { type Parameters, type Target, askNode } from "../../node/admin/admin-client.ts"
 import { type BackupManifest, readManifest } from "../../node/admin/backup-manifest.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
-import { backupTables, findDamage } from "./backup-rows.ts"
+import { backupTables, findDamage, keyspaceBytes } from "./backup-rows.ts"
 import { adminEndpoints } from "../load/routes.ts"
 import { gapsWarning } from "../../node/admin/backup-gaps.ts"
-import { withoutReplicas } from "./damaged-replicas.ts"
+import { withDamage } from "./backup-sources.ts"
 import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
 import { upstreamOf } from "../../data/stages.ts"
 import { lookupOf } from "../../cql/views/stored/dependencies.ts"
@@ -37,10 +37,11 @@ export class UnfinishedRestoreError extends Error {}
 export interface RestoreResult {
   /** The number of rows and tombstones written, after the replicas' copies were merged. */
   readonly rows: number
+  /** Includes the damage that the restore has found. */
   readonly manifest: BackupManifest
   /** The restored views that every write updates. */
   readonly views: readonly Pick<TableDescriptor, "keyspace" | "name" | "unstored">[]
-  /** Whether the restore left out replicas that the backup lists as intact. */
+  /** Whether the restore found damage in files that the backup lists as intact. */
   readonly hasFoundDamage: boolean
 }
 
@@ -55,19 +56,22 @@ export async function restoreBackup(
   replicationFactor: string | null,
   hosts: readonly Target[] | null = null,
   part: Part | null = null,
-  { ports = THIS_MACHINE }: Pick<RestoreOptions, "ports"> = {},
+  { ports = THIS_MACHINE, acceptsLoss = false }: Pick<RestoreOptions, "ports" | "acceptsLoss"> = {},
 ): Promise<RestoreResult> {
   const manifest = withFilesOf(readManifest(directory, ports.disk), part)
-  const intact = withoutReplicas(manifest, findDamage(ports.disk, directory, manifest))
+  const damage = findDamage(ports.disk, directory, manifest)
+  const intact = withDamage(manifest, damage, acceptsLoss)
   const sources = backupTables(() => ports.disk, directory, intact)
   const result = await restoreTables(target, intact, sources, { replicationFactor, hosts, part, ports })
-  return { ...result, manifest, hasFoundDamage: intact !== manifest }
+  return { ...result, manifest: intact, hasFoundDamage: damage.length > 0 }
 }
 
 export interface RestoreOptions {
   readonly replicationFactor: string | null
   readonly hosts: readonly Target[] | null
   readonly part: Part | null
+  /** Restores what is left of the ranges that have too few intact replicas. */
+  readonly acceptsLoss?: boolean
   readonly ports?: CommandPorts
 }
 
@@ -88,6 +92,7 @@ export async function restoreTables(
     takenAt,
     nodes: manifest.nodes.map(({ hostId }) => ({ hostId })),
     names: part,
+    bytes: keyspaceBytes(manifest).map(([keyspace, bytes]) => [part?.toKeyspace ?? keyspace, bytes]),
   })
   await checkKnowsDialects(admin, manifest)
   const required = requiredRelease(schema)
@@ -100,7 +105,8 @@ export async function restoreTables(
     part === null ? "restoretables" : "restorepart",
     parameters,
     body,
-  )) as Partial<LoadState>
+  )) as Partial<LoadState> & { warnings?: string[] }
+  for (const warning of state.warnings ?? []) ports.print(`warning: ${warning}\n`)
   // A cluster with an older node marks no table, and records no progress.
   const unmarked = schema.keyspaces.flatMap((keyspace) => keyspace.tables).map((table) => withLoad(table, null))
   const renamed = sources.map((each) => ({

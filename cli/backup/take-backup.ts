@@ -7,10 +7,13 @@ import { type NodeFiles, manifestPath, partsOf } from "../../node/admin/backup-m
 import { type ClusterSnapshot, allAfterSettling, clearSnapshot, snapshotCluster } from "./cluster-snapshot.ts"
 import { type ReachableNodes, reachableNodes } from "../client/reachable-nodes.ts"
 import { findDamage } from "./backup-rows.ts"
-import { withoutReplicas } from "./damaged-replicas.ts"
+import { withDamage } from "./backup-sources.ts"
 import { sizeOf } from "./s3/format.ts"
 import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
 import { type AppendFile, type Disk, syncDirectory, syncFile } from "../../runtime/disk.ts"
+import { beginCopy, endCopy, isUnused, partialCopyIn, removeCopy } from "./partial-copy.ts"
+import { withChecksum } from "../../data/checked-json.ts"
+import { sizeText } from "../nodetool/text.ts"
 
 export interface BackupResult {
   readonly bytes: number
@@ -23,28 +26,48 @@ export interface BackupResult {
 }
 
 /**
- * Writes a backup to `directory`, which must be empty or absent. `endpoints` must include the admin endpoint of every
- * live node. Throws an Error whose message is meant for the user.
+ * Writes a backup to `directory`, which must be empty or absent, or have an interrupted backup. `endpoints` must include
+ * the admin endpoint of every live node. Throws an Error whose message is meant for the user.
  */
 export async function takeBackup(
   endpoints: readonly Target[],
   directory: string,
   ports: CommandPorts = THIS_MACHINE,
+  acceptsLoss = false,
 ): Promise<BackupResult> {
-  const { disk, clock } = ports
-  if (disk.exists(directory) && disk.list(directory).length > 0) throw new Error(`${directory} is not empty`)
+  const { disk, clock, pid } = ports
   const reached = await reachableNodes(endpoints)
+  const earlier = partialCopyIn(disk, directory)
+  if (earlier !== null) {
+    if (ports.isRunning?.(earlier.pid) === true)
+      throw new Error(`Another backup is being written to ${directory}, by process ${earlier.pid}`)
+    ports.print(`Removing the interrupted backup in ${directory}\n`)
+    await clearSnapshot(reached.targets, earlier.tag)
+    if (partialCopyIn(disk, directory)?.tag === earlier.tag) removeCopy(disk, directory, earlier)
+  }
+  if (!isUnused(disk, directory)) throw new Error(`${directory} is not empty`)
   // The directory will hold all data and all password hashes.
   ports.createPrivate("directory", directory)
-  const name = `backup-${Math.floor(clock.nowMicros() / 1000)}-${ports.pid}`
-  const { manifest: copied, heldMs } = await copySnapshot(ports, reached, name, directory).finally(() =>
-    clearSnapshot(reached.targets, name),
-  )
-  const manifest = withoutReplicas(copied, findDamage(disk, directory, copied))
-  ports.createPrivate("file", `${manifestPath(directory)}.tmp`)
-  await writeWhole(disk, manifestPath(directory), Buffer.from(`${JSON.stringify(manifest)}\n`))
-  await syncDirectory(disk, dirname(directory))
-  return { bytes: sizeOf(manifest), heldMs, nodes: manifest.nodes.length, gaps: manifest.gaps ?? null }
+  const copy = { tag: `backup-${Math.floor(clock.nowMicros() / 1000)}-${pid}`, pid, hostIds: reached.hostIds }
+  const isOwn = (): boolean => partialCopyIn(disk, directory)?.tag === copy.tag
+  await beginCopy(disk, directory, copy)
+  try {
+    const { manifest: copied, heldMs } = await copySnapshot(ports, reached, copy.tag, directory, acceptsLoss).finally(
+      () => clearSnapshot(reached.targets, copy.tag),
+    )
+    const manifest = withDamage(copied, findDamage(disk, directory, copied), acceptsLoss)
+    for (const path of [`${manifestPath(directory)}.spare`, manifestPath(directory)]) {
+      if (!isOwn()) throw new Error(`Another backup is being written to ${directory}`)
+      ports.createPrivate("file", `${path}.tmp`)
+      await writeWhole(disk, path, Buffer.from(`${JSON.stringify(withChecksum(manifest))}\n`))
+    }
+    endCopy(disk, directory)
+    await syncDirectory(disk, dirname(directory))
+    return { bytes: sizeOf(manifest), heldMs, nodes: manifest.nodes.length, gaps: manifest.gaps ?? null }
+  } catch (error) {
+    if (isOwn()) removeCopy(disk, directory, copy)
+    throw error
+  }
 }
 
 async function copySnapshot(
@@ -52,8 +75,14 @@ async function copySnapshot(
   reached: ReachableNodes,
   name: string,
   directory: string,
+  acceptsLoss: boolean,
 ): Promise<ClusterSnapshot> {
-  const snapshot = await snapshotCluster(reached, name, ports)
+  const snapshot = await snapshotCluster(reached, name, ports, acceptsLoss)
+  const [needed, free] = [sizeOf(snapshot.manifest), ports.disk.freeBytes(directory)]
+  if (needed > free)
+    throw new Error(
+      `Not enough disk space in ${directory}: the backup needs ${sizeText(needed)}, and ${sizeText(free)} are free`,
+    )
   await allAfterSettling(
     snapshot.manifest.nodes.map((part, index) =>
       fetchPart(ports.disk, reached.targets[index] as Target, [["tag", name]], part, directory),

@@ -10,6 +10,8 @@ export interface CommandPorts {
   readonly clock: Clock
   /** Distinguishes commands that start in the same millisecond. */
   readonly pid: number
+  /** Whether another process on this machine has this id. */
+  isRunning?(pid: number): boolean
   /** Prints warnings and progress. */
   print(text: string): void
   /** Creates a directory, or an empty file, that only its owner may read. */
@@ -20,6 +22,13 @@ export const THIS_MACHINE: CommandPorts = {
   disk: new RealDisk(),
   clock: new RealClock(),
   pid: process.pid,
+  isRunning: (pid) => {
+    try {
+      return pid !== process.pid && process.kill(pid, 0)
+    } catch (error) {
+      return (error as NodeJS.ErrnoException).code === "EPERM"
+    }
+  },
   print: (text) => void process.stderr.write(text),
   createPrivate: (kind, path) =>
     kind === "file" ? writeFileSync(path, "", { mode: 0o600 }) : void mkdirSync(path, { recursive: true, mode: 0o700 }),

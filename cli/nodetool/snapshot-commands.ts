@@ -72,21 +72,29 @@ function addImportCommands(tool: Command, ask: PrintingRequester): void {
     .command("import <keyspace> <table> <snapshot>")
     .description("merge the rows of a local snapshot into the table; truncate first to get only the snapshot's rows")
     .option("--from <table>", "the [KEYSPACE.]TABLE of the snapshot, if it has another name")
-    .action((keyspace: string, table: string, snapshot: string, { from }: { from?: string }) =>
-      run(async () => {
-        const { rows, awaitedNodes = [] } = await ask("import", [
-          ["keyspace", keyspace],
-          ["table", table],
-          ["snapshot", snapshot],
-          ...(from === undefined ? [] : [["from", from] as const]),
-        ])
-        ask.print(`Imported ${String(rows)} rows of snapshot ${snapshot} into ${keyspace}.${table}\n`)
-        const awaited = (awaitedNodes as string[]).join(", ")
-        if (awaited !== "")
-          process.stderr.write(
-            `The load ends once ${awaited} have imported too, or with: nodetool endload ${keyspace} ${table}\n`,
-          )
-      }),
+    .option("--accept-loss", "import even if the snapshot has too few intact copies; deleted rows may return")
+    .action(
+      (keyspace: string, table: string, snapshot: string, { from, acceptLoss }: { from?: string; acceptLoss?: true }) =>
+        run(async () => {
+          const {
+            rows,
+            awaitedNodes = [],
+            warnings = [],
+          } = await ask("import", [
+            ["keyspace", keyspace],
+            ["table", table],
+            ["snapshot", snapshot],
+            ...(from === undefined ? [] : [["from", from] as const]),
+            ...(acceptLoss === undefined ? [] : [["accept-loss", ""] as const]),
+          ])
+          for (const warning of warnings as string[]) process.stderr.write(`warning: ${warning}\n`)
+          ask.print(`Imported ${String(rows)} rows of snapshot ${snapshot} into ${keyspace}.${table}\n`)
+          const awaited = (awaitedNodes as string[]).join(", ")
+          if (awaited !== "")
+            process.stderr.write(
+              `The load ends once ${awaited} have imported too, or with: nodetool endload ${keyspace} ${table}\n`,
+            )
+        }),
     )
   tool
     .command("listloads")

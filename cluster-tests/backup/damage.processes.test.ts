@@ -8,7 +8,7 @@ import { prune } from "../../cli/backup/s3/prune.ts"
 import { askNode } from "../../node/admin/admin-client.ts"
 import { readManifest } from "../../node/admin/backup-manifest.ts"
 import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
-import { temporaryDirectory } from "../processes/launcher.ts"
+import { belvedere, temporaryDirectory } from "../processes/launcher.ts"
 import { type Outcome, S3Server, refuse } from "../s3/server.ts"
 
 const NODE = { host: FIRST_ADDRESS, port: "7199" }
@@ -51,6 +51,8 @@ beforeAll(async () => {
     const tombstones = files().find((file) => file !== rows)!
     writeFileSync(tombstones, flipped(readFileSync(tombstones)), { flag: "r+" })
     for (const location of Object.values(DAMAGED)) outcomes.set(location, await backUp(location))
+    // The damaged file is in a finished backup now, but must not count as verified.
+    expect(await backUp(DAMAGED.s3)).toMatchObject({ code: 3 })
     expect(await askNode(NODE, "listsnapshots", [])).toEqual({ snapshots: [] })
   } finally {
     await cluster.stop()
@@ -76,7 +78,9 @@ async function newCluster(nodes = 1): Promise<() => Promise<void>> {
 test("a backup of a damaged replica is partial, and its restore brings back no deleted row", async () => {
   const expectRestored = await newCluster()
   expect(outcomes.get(DAMAGED.directory)).toMatchObject({ code: 3, error: BYPASSED })
-  expect(readManifest(DAMAGED.directory).nodes.filter(({ tables }) => tables.length === 0)).toHaveLength(1)
+  expect(
+    readManifest(DAMAGED.directory).nodes.filter(({ tables }) => tables[0]!.sstables.some(({ lost }) => lost)),
+  ).toHaveLength(1)
   expect(await restore(DAMAGED.directory)).toMatchObject({ code: 0, error: BYPASSED })
   await expectRestored()
 })
@@ -85,7 +89,7 @@ test("so is one in S3, and a restore with read-only keys warns that it cannot ho
   const expectRestored = await newCluster()
   expect(outcomes.get(DAMAGED.s3)).toMatchObject({ code: 3, error: BYPASSED })
   const backups = await listBackups(await server.store(DAMAGED.s3))
-  expect(backups.map(({ state }) => state)).toEqual(["failed", "partial"])
+  expect(backups.map(({ state }) => state)).toEqual(["failed", "partial", "failed", "partial"])
   server.intercept = (line, response) => !line.startsWith("GET") && refuse(response, 403, "AccessDenied")
   const { code, error } = await restore(DAMAGED.s3, "--backup", backups[1]!.id)
   expect([code, error]).toEqual([0, BYPASSED])
@@ -132,9 +136,11 @@ test("a prune keeps a backup until its restore has ended", async () => {
   expect((await prune(store, { keep: 1 })).deleted).toMatchObject([{ id }])
 })
 
-test("with an admin token, a restore contacts only the endpoints that were named", async () => {
+test("with an admin token, a backup and a restore contact only the endpoints that were named", async () => {
   vi.stubEnv("BELVEDERE_ADMIN_TOKEN", "a-token-for-this-test-only")
   onTestFinished(() => void vi.unstubAllEnvs())
   await newCluster(2)
   expect([...(await adminEndpoints(NODE, null)).values()]).toEqual([NODE])
+  const refused = await belvedere("backup", "-h", FIRST_ADDRESS, `${path}/token`)
+  expect(refused).toMatchObject({ code: 2, error: expect.stringContaining(`pass --hosts ${FIRST_ADDRESS}:7199,`) })
 })

@@ -123,9 +123,9 @@ test.each([false, true])("an interrupted load continues, unless the table was tr
 
 test("a load awaits the nodes that have the snapshot, and after a truncation awaits them again", async () => {
   const cluster = await startMembers({ seed: 1, nodes: 3, factor: 2, rows: 10 })
-  for (const node of [1, 2]) await operate(cluster, node, "snapshot", { keyspace: "ks", tag: `s${node}` })
+  for (const node of [1, 2]) await operate(cluster, node, "snapshot", { keyspace: "ks", tag: `179880000000${node}` })
   const awaited = async (node: number): Promise<unknown> =>
-    (await operate(cluster, node, "import", { ...W, table: "t", snapshot: `s${node}` }))["awaitedNodes"]
+    (await operate(cluster, node, "import", { ...W, table: "t", snapshot: `179880000000${node}` }))["awaitedNodes"]
   expect(await awaited(1)).toHaveLength(1)
   await run(cluster, 1, "TRUNCATE ks.t")
   expect(await awaited(2)).toHaveLength(1)

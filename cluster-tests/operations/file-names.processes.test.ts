@@ -109,7 +109,7 @@ test("files that no snapshot created are neither listed nor removed", async () =
 test("a backup's manifest cannot name files outside the backup, or folders outside a node", async () => {
   const directory = `${scratch.path}/backups/one`
   await takeBackup([NODE], directory)
-  const text = readFileSync(`${directory}/backup.json`, "utf8")
+  const text = readFileSync(`${directory}/backup.json`, "utf8").replace(/,"checksum":"\w+"/, "")
   for (const field of [/(?<="hostId":)"[^"]*"/, /(?<="table":\{[^{]*"id":)\d+/, /(?<="number":)\d+/]) {
     writeFileSync(`${directory}/backup.json`, text.replace(field, '"../other"'))
     await expect(restoreBackup(NODE, directory, null), String(field)).rejects.toThrow("Invalid file name '../other'")

@@ -301,5 +301,5 @@ test("a dropped table returns while the cluster serves requests", async () => {
   await succeeds(...restore, "--as", "copy", "--merge")
   expect(await rowsOf(client, "* FROM shop.copy")).toHaveLength(49)
   for (const change of ["DROP customer", "ADD customer int"]) await client.execute(`ALTER TABLE shop.copy ${change}`)
-  await fails(2, "was dropped after the backup", ...restore, "--as", "copy", "--merge")
+  await fails(0, "was dropped after the backup", ...restore, "--as", "copy", "--merge")
 })

@@ -64,6 +64,8 @@ export const FEATURE_LEVEL = {
   tableConversions: 10,
   /** Replicas describe their copy of a table on request (data/source-choice.ts). */
   copyRecords: 10,
+  /** The requests of node/wiring/load-peers.ts, and loads that name their snapshot. */
+  loadPeers: 10,
 } as const
 
 export type Feature = keyof typeof FEATURE_LEVEL

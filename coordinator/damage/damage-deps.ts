@@ -41,7 +41,7 @@ export function markedFor({ damage }: DamageDeps, { id }: TableSchema, cause: Da
 
 /** Durably schedules the scrub that must follow when these ranges of a table or view have changed without view updates. */
 export async function suspectViews(
-  { views }: DamageDeps,
+  { views }: Pick<DamageDeps, "views">,
   table: TableSchema,
   ranges: readonly TokenRange[],
 ): Promise<void> {

@@ -12,7 +12,7 @@
 // 3. The deletions are written as mutations of the index's hidden table. Compaction purges them with the entries.
 //
 // INVARIANT: entries are deleted only where the node has all its rows: in ranges that it serves, and in tables without an
-// incomplete range. Elsewhere a missing row may return with its old timestamps, and the tombstone would hide it.
+// incomplete range or a load. Elsewhere a missing row may return with its old timestamps, and the tombstone would hide it.
 // Cleanup removes the entries of other ranges, without tombstones.
 //
 // The sweep is deliberately slow, since queries are correct with any number of stale entries.
@@ -149,6 +149,7 @@ export class IndexSweeper {
   #hasAllRows({ table }: Sweep, { row }: StoredRow): boolean {
     const { metadata, self, store } = this.#options
     if (store().damage?.tables.has(table.id) === true) return false
+    if (metadata.current().schema.tableById(table.id)?.descriptor.load !== undefined) return false
     const { high, low } = decodeEntry(row.clustering).token
     return metadata.current().placement(table.keyspace, high, low).read.includes(self)
   }

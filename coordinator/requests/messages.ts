@@ -89,6 +89,8 @@ export const VERB = {
   conversionStepAnswer: 83,
   copyRecord: 84,
   copyRecordAnswer: 85,
+  loadStep: 86,
+  loadStepAnswer: 87,
 } as const
 
 /**

@@ -74,6 +74,8 @@ const MAX_MARKERS = 0xffff
 const MAX_CACHED_TEXT = 2_000
 /** The plans whose execution checks further permissions. */
 const AUTHORIZED_LATER: ReadonlySet<Plan["kind"]> = new Set(["read", "preview", "explain", "schema", "role"])
+/** These change at most views, which a backup does not hold. */
+const READ_ONLY: ReadonlySet<string> = new Set(["read", "preview", "explain", "viewWait", "viewJob"])
 
 export class StatementExecutor implements Executor {
   readonly #deps: ExecutorDeps
@@ -422,6 +424,7 @@ export class StatementExecutor implements Executor {
     const { client } = reply
     const { plan, needs } = prepared
     if (plan.kind !== "read" || plan.subscription === undefined) this.#deps.markActive()
+    if (READ_ONLY.has(plan.kind)) reply.markReadOnly?.()
     checkFences(plan, options.consistency)
     // Reset the budget of user-defined functions, so that this request is not charged for the previous one.
     if (prepared.userFunctions.length > 0) this.#deps.scripts?.begin()

@@ -20,6 +20,8 @@ export interface ConnectionResources {
   /** The limit on the bytes of in-flight requests across all connections. `totalBytes` is the current amount. */
   readonly maxTotalBytes: number
   totalBytes: number
+  /** The number of requests in flight that are not known to be read-only. */
+  possibleWrites: number
   readonly earlyFlushBytes: number
   readonly maxGatheredBytes: number
   /** The bytes of partially received requests, across all connections. */

@@ -273,6 +273,7 @@ export class ServerConnection
     const reply = this.#replies.pop() ?? new ServerReply(this.session, this)
     reply.open(stream, end - at, (flags & FRAME_FLAG.tracing) !== 0)
     this.#inFlight++
+    this.#context.possibleWrites++
     this.#inFlightBytes += end - at
     this.#context.totalBytes += end - at + REQUEST_BYTES
     const { admission, totalBytes, maxTotalBytes } = this.#context
@@ -397,7 +398,12 @@ export class ServerConnection
     this.#context.admission.countConsensus(this, 1)
   }
 
-  #requestEnded({ requestSize, needsConsensus, reservedBytes }: ServerReply): void {
+  readOnlyBegins(): void {
+    this.#context.possibleWrites--
+  }
+
+  #requestEnded({ requestSize, needsConsensus, isReadOnly, reservedBytes }: ServerReply): void {
+    if (!isReadOnly) this.#context.possibleWrites--
     if (reservedBytes > 0) this.backlog.reserve(-reservedBytes)
     if (needsConsensus) this.#context.admission.countConsensus(this, -1)
     this.#inFlight--

@@ -35,6 +35,7 @@ export interface ReplyOwner {
   /** Sends an error in place of a response that could not be encoded. If it cannot, the connection is closed. */
   failReply(reply: ServerReply, error: unknown): void
   consensusBegins(): void
+  readOnlyBegins(): void
   readonly reportBug: ReportBug
 }
 
@@ -50,6 +51,7 @@ export class ServerReply implements Reply {
   skipMetadata = false
   answered = true
   needsConsensus = false
+  isReadOnly = false
   isCommitted = false
   /** Whether a first response could not be sent. */
   hasFailed = false
@@ -77,6 +79,7 @@ export class ServerReply implements Reply {
     this.skipMetadata = false
     this.answered = false
     this.needsConsensus = false
+    this.isReadOnly = false
     this.isCommitted = false
     this.hasFailed = false
     this.reservedBytes = 0
@@ -93,6 +96,11 @@ export class ServerReply implements Reply {
     if (this.needsConsensus || this.answered) return
     this.needsConsensus = true
     this.#owner.consensusBegins()
+  }
+  markReadOnly(): void {
+    if (this.isReadOnly || this.answered) return
+    this.isReadOnly = true
+    this.#owner.readOnlyBegins()
   }
   markCommitted(): void {
     this.isCommitted = true

@@ -97,6 +97,8 @@ export interface ProtocolServer {
   suspend(isSuspended: boolean): void
   /** True if any request is in flight. */
   readonly hasRequests: boolean
+  /** True if one of them may change a table, the schema or a role. */
+  readonly hasWrites: boolean
   /** False while all connections are held or are being closed, for which requests should end promptly. */
   readonly isServing: boolean
   /** Rejects new connections from now on. */
@@ -155,6 +157,7 @@ class Server implements ProtocolServer {
       maxInFlightBytes: options.maxInFlightBytes ?? DEFAULT_MAX_FRAME_SIZE,
       maxTotalBytes: options.maxTotalBytes ?? DEFAULT_MAX_TOTAL_BYTES,
       totalBytes: 0,
+      possibleWrites: 0,
       errors: new Map(),
       earlyFlushBytes: options.earlyFlushBytes ?? DEFAULT_EARLY_FLUSH_BYTES,
       maxGatheredBytes: options.maxGatheredBytes ?? DEFAULT_MAX_GATHERED_BYTES,
@@ -238,6 +241,9 @@ class Server implements ProtocolServer {
   }
   get hasRequests(): boolean {
     return this.#context.totalBytes > 0
+  }
+  get hasWrites(): boolean {
+    return this.#context.possibleWrites > 0
   }
   get isServing(): boolean {
     return this.#isOpen && !this.#isHeld

@@ -203,7 +203,7 @@ function renamedFields(
 /**
  * Returns the keyspace with the new definition of the type substituted in all types, tables, functions and aggregates.
  */
-function withChangedType(keyspace: KeyspaceDescriptor, changedType: TypeDescriptor): KeyspaceDescriptor {
+export function withChangedType(keyspace: KeyspaceDescriptor, changedType: TypeDescriptor): KeyspaceDescriptor {
   const types = keyspace.types.map((type) =>
     type.name === changedType.name ? changedType : withFields(type, keyspace.name, changedType),
   )

@@ -1,11 +1,12 @@
 // A node's side of a backup, as admin operations (control.ts). cli/backup/take-backup.ts drives the steps: `backuphold`
-// pauses the node's clients and waits for their running requests, `backupdrain` on one node finishes or aborts the
+// pauses the node's clients and waits for their running writes, `backupdrain` on one node finishes or aborts the
 // transactions that have outlived their requests, `backupsnapshot` snapshots the base tables, `backuprelease` resumes
 // the clients, and `backupread` downloads a piece of an SSTable. With `digest=BYTES`, `backupread` returns only the
 // SHA-256 of that many bytes, so that an incremental backup need not download what it already has.
 //
 // The parameter `tag` names the backup. `partial` is present if some nodes are down. With `bypass`, a node leaves out and
-// reports the tables in which it is incomplete. An older command does not send it, and gets an error.
+// reports the tables in which it is incomplete. An older command does not send it, and gets an error. With `records`,
+// the node includes those tables, because the command chooses sources for each range.
 import { createHash } from "node:crypto"
 import { isHidden } from "../../data/logical-schema.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
@@ -45,7 +46,7 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
     checkNoMovement(node, parameters)
     HOLDS.set(node, { tag: parameters.get("tag"), timer: clock.after(MAX_HOLD_MS, () => release(node)) })
     protocol.hold(true)
-    while (protocol.hasRequests) {
+    while (protocol.hasWrites) {
       await clock.sleep(1)
       checkHeld(node, parameters)
     }
@@ -61,7 +62,7 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
   backupsnapshot: async (node, parameters) => {
     checkHeld(node, parameters)
     checkNoMovement(node, parameters)
-    const ring = parameters.has("partial") ? backupRing(node.metadata.current()) : null
+    const ring = parameters.has("partial") || parameters.has("records") ? backupRing(node.metadata.current()) : null
     const tag = parameters.get("tag") ?? ""
     const { schemaDescriptor, roles, nodes } = node.metadata.current()
     const schema = portable(schemaDescriptor)
@@ -86,7 +87,10 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
     const damaged = incomplete.map(({ keyspace, name }) => ({ hostId, keyspace, table: name, reason: INCOMPLETE }))
     const tables = storageOf(node)
       .listSnapshots()
-      .filter(({ name, table }) => name === tag && !incomplete.some(({ id }) => id === table.id))
+      .filter(
+        ({ name, table }) =>
+          name === tag && (parameters.has("records") || !incomplete.some(({ id }) => id === table.id)),
+      )
     const members = [...nodes.values()].map((member) => member.hostId)
     const { clusterId } = node.metadata.state()
     const part = { hostId, clusterId, members, schema, roles, tables, damaged }

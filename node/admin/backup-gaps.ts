@@ -6,16 +6,19 @@ import type { SchemaDescriptor } from "../../data/schema.ts"
 import { whyClosed } from "../../data/table-loads.ts"
 import { pushAll } from "../../data/arrays.ts"
 import type { BackupRange, BackupRing, RingKeyspace, RingMember, RingRange } from "./backup-ring.ts"
+import { rangesText, ringFraction } from "../../data/range-set.ts"
+import type { TokenRange } from "../../data/topology.ts"
 
 /** The maximum number of ranges printed per keyspace and kind of gap. The manifest lists all of them. */
 const PRINTED_RANGES = 20
 const RING_SIZE = 2 ** 64
 
-/** The kinds of gap, from most to least severe. The keys are stored in the manifest. */
+/** The kinds of gap. The keys are stored in the manifest. */
 const GAP_TEXTS = {
   noReplica: "no replica was reached, so rows are missing",
   quorum: "too few replicas were reached, so writes and deletions at QUORUM may be missing",
   localQuorum: "too few replicas of a data centre were reached, so writes and deletions at LOCAL_QUORUM may be missing",
+  damaged: "too few replicas are intact, so writes may be missing, and deleted rows may return",
 } as const
 
 export type GapKind = keyof typeof GAP_TEXTS
@@ -40,7 +43,7 @@ export interface BackupGaps {
   readonly incompleteRanges: readonly IncompleteRange[]
   /** The keyspaces that may have part of a transaction. Absent if there are none. */
   readonly unfinishedTransactions?: readonly string[]
-  /** The replicas that were left out although their nodes were reached. Absent if there are none. */
+  /** The replicas that are left out, wholly or in some ranges, although their nodes were reached. Absent if there are none. */
   readonly damagedReplicas?: readonly DamagedReplica[]
   /** The tables that had only part of a load. Absent if there are none. */
   readonly loadingTables?: readonly string[]
@@ -63,7 +66,7 @@ export function gapsOf(
 ): BackupGaps {
   const missing = members.filter(({ hostId }) => !reached.includes(hostId))
   const incompleteRanges = keyspaces.flatMap((keyspace) => {
-    const kinds = keyspace.ranges.map((range) => kindOf(range, keyspace, members, missing))
+    const kinds = keyspace.ranges.map((range) => gapKindOf(replicasOf(range, keyspace, members), reached))
     return (Object.keys(GAP_TEXTS) as GapKind[]).flatMap((kind) =>
       mergeAdjacentRanges(keyspace.ranges.filter((_, index) => kinds[index] === kind)).map((range) => ({
         keyspace: keyspace.name,
@@ -120,20 +123,32 @@ export function gapsWarning({
   return `${lines.join("\n")}\n`
 }
 
-function kindOf(
+/** The host ids of a range's replicas, grouped by data centre if each has its own quorum. */
+export function replicasOf(
   { read }: RingRange,
   { isPerDataCenter }: RingKeyspace,
   members: readonly RingMember[],
-  missing: readonly RingMember[],
-): GapKind | null {
+): string[][] {
   const replicas = members.filter(({ node }) => read.includes(node))
-  const lacksMajority = (group: readonly RingMember[]): boolean =>
-    group.filter((replica) => missing.includes(replica)).length * 2 > group.length
+  return [...Map.groupBy(replicas, ({ dataCenter }) => isPerDataCenter && dataCenter).values()].map((group) =>
+    group.map(({ hostId }) => hostId),
+  )
+}
+
+/** Returns null if the `present` replicas intersect every quorum. */
+export function gapKindOf(replicas: readonly (readonly string[])[], present: readonly string[]): GapKind | null {
+  const all = replicas.flat()
+  const isMissing = (hostId: string): boolean => !present.includes(hostId)
+  const lacksMajority = (group: readonly string[]): boolean => group.filter(isMissing).length * 2 > group.length
   // A range that has no replicas at all holds no data.
-  if (replicas.length > 0 && replicas.every((replica) => missing.includes(replica))) return "noReplica"
-  if (lacksMajority(replicas)) return "quorum"
-  const dataCenters = isPerDataCenter ? [...Map.groupBy(replicas, ({ dataCenter }) => dataCenter).values()] : []
-  return dataCenters.some(lacksMajority) ? "localQuorum" : null
+  if (all.length > 0 && all.every(isMissing)) return "noReplica"
+  if (lacksMajority(all)) return "quorum"
+  return replicas.some(lacksMajority) ? "localQuorum" : null
+}
+
+export function lossAdvice(ranges: readonly TokenRange[]): string {
+  const percent = (100 * ringFraction(ranges)).toPrecision(3)
+  return `Writes may be lost, and deleted rows may return, in ${percent}% of the ring: ${rangesText(ranges)}. To use what is left, pass --accept-loss`
 }
 
 function ringFractionOf({ start, end }: BackupRange): number {

@@ -1,6 +1,7 @@
 // The backup format. A backup is a directory:
 //
 //   backup.json                  BackupManifest; written last, so a directory without it is an unfinished backup
+//   backup.json.spare            a copy, which is read if backup.json does not match its checksum
 //   HOST-ID/TABLE-ID/N.sst       each node's SSTables, except those of views and indexes
 //
 // Format 1 contains the files of every node. Format 2 adds `gaps` and `ownedRanges`. It is written only when replicas are
@@ -8,7 +9,8 @@
 // fields, and is written only when a view has newer semantics (`rules` in its descriptor), for which older releases
 // would compute different rows. Format 4 does the same for a view with `needsSqlViews`, format 5 for a schema that
 // uses features of a dialect, format 6 for a schema that needs FEATURE_LEVEL.purgeProof or above, format 7 for one
-// that needs FEATURE_LEVEL.viewVersions, and format 8 for FEATURE_LEVEL.viewStamps.
+// that needs FEATURE_LEVEL.viewVersions, and format 8 for FEATURE_LEVEL.viewStamps. Format 9 is written only when the
+// backup has the files of an incomplete replica, which older releases would take for complete.
 //
 // Drawbacks: a backup holds every replica's copy of the data, and two backups share no files.
 import { dialectUses } from "../../data/dialect-usage.ts"
@@ -22,6 +24,7 @@ import type { BackupRange, BackupRing } from "./backup-ring.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { type Disk, readWhole } from "../../runtime/disk.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
+import { parseChecked } from "../../data/checked-json.ts"
 
 export const BACKUP_FORMAT = 1
 export const PARTIAL_BACKUP_FORMAT = 2
@@ -30,7 +33,9 @@ const SQL_VIEWS_BACKUP_FORMAT = 4
 const DIALECT_BACKUP_FORMAT = 5
 const SEMANTICS_BACKUP_FORMAT = 6
 const VIEW_VERSIONS_BACKUP_FORMAT = 7
-const LATEST_BACKUP_FORMAT = 8
+const VIEW_STAMPS_BACKUP_FORMAT = 8
+export const INCOMPLETE_BACKUP_FORMAT = 9
+const LATEST_BACKUP_FORMAT = 9
 
 /** The contents of backup.json. Serialized as JSON; property names are part of the format. */
 export interface BackupManifest {
@@ -41,6 +46,8 @@ export interface BackupManifest {
   readonly nodes: readonly NodeFiles[]
   /** Absent if the backup is complete. */
   readonly gaps?: BackupGaps
+  /** Absent if a node or the command ran a release before 0.6.0, whose copies do not describe themselves. */
+  readonly ring?: BackupRing
 }
 
 export interface NodeFiles {
@@ -59,16 +66,16 @@ export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> &
     readonly members: readonly string[]
     /** Absent up to release 0.3.0, whose nodes also cannot compute the digests that a backup to S3 needs. */
     readonly clusterId?: string
-    /** Present only for a partial backup, and only if the node's release supports partial backups. */
+    /** Before release 0.6.0, present only for a partial backup, if at all. */
     readonly ring?: BackupRing
-    /** The tables that the node has left out. Absent before release 0.5.0. */
+    /** The tables in which the node is incomplete. Absent before release 0.5.0. */
     readonly damaged?: readonly DamagedReplica[]
   }
 
 /** Returns the lowest format version that is rejected by every release that would misread the backup. */
 export function formatOf(schema: SchemaDescriptor, isPartial: boolean): number {
   const { level } = requiredRelease(schema)
-  if (level >= FEATURE_LEVEL.viewStamps) return LATEST_BACKUP_FORMAT
+  if (level >= FEATURE_LEVEL.viewStamps) return VIEW_STAMPS_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.viewVersions) return VIEW_VERSIONS_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.purgeProof) return SEMANTICS_BACKUP_FORMAT
   if (dialectUses(schema).length > 0) return DIALECT_BACKUP_FORMAT
@@ -103,7 +110,11 @@ export function partsOf(
 export function readManifest(directory: string, disk: Disk = new RealDisk()): BackupManifest {
   const path = manifestPath(directory)
   if (!disk.exists(path)) throw new Error(`${directory} is not a complete backup: it has no backup.json`)
-  return checkFormat(JSON.parse(readWhole(disk, path).toString()) as BackupManifest, path)
+  const read = (file: string): BackupManifest | null =>
+    disk.exists(file) ? parseChecked(readWhole(disk, file).toString()) : null
+  const manifest = read(path) ?? read(`${path}.spare`)
+  if (manifest === null) throw new Error(`${path} is damaged, and has no intact spare copy`)
+  return checkFormat(manifest, path)
 }
 
 /** Returns the manifest, or throws if this release cannot read it. */

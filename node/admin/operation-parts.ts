@@ -8,6 +8,7 @@ import { closeBinary, drainNode, modeOf, openBinary } from "../wiring/start-node
 import { loadBytes } from "../wiring/disk-usage.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { TableLoads } from "./table-loads.ts"
+import { ImportSources } from "./import-sources.ts"
 
 /** Builds the OperationParts of a node. The node must have a store with files, not one of the simulator's stores. */
 export function operationParts(parts: NodeParts): OperationParts {
@@ -42,6 +43,7 @@ export function operationParts(parts: NodeParts): OperationParts {
     storage: store.operations as StoreOperations,
     nowMicros: () => clock.nowMicros(),
     beginImport: () => coordinator.beginImport(),
+    importSources: new ImportSources(parts),
     loads: new TableLoads(parts),
     repairs: parts.repairCommands,
     viewJobs: parts.viewJobs,

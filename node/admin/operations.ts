@@ -15,6 +15,8 @@ import { type ImportParts, importSnapshot } from "./snapshot-import.ts"
 import { TABLE_REPORTS } from "./table-reports.ts"
 import { VIEW_OPERATIONS, type ViewParts } from "./view-operations.ts"
 import { snapshotTable } from "../wiring/auto-snapshot.ts"
+import { originOf } from "../members/snapshot-identity.ts"
+import { unreadableError } from "./import-sources.ts"
 
 export interface OperationParts extends ReportParts, RepairParts, ViewParts, ImportParts {
   readonly members: MemberParts
@@ -64,9 +66,13 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   snapshot: async (parts, parameters) => {
     const name = parameters.get("tag") ?? String(Math.floor(parts.nowMicros() / 1000))
     const tables = chosenTables(parts, parameters)
+    const { metadata, self } = parts.members
     await parts.storage.snapshot(
       name,
-      tables.map((table) => snapshotTable(parts.schema(), table)),
+      tables.map((table) => ({
+        ...snapshotTable(parts.schema(), table),
+        ...(!isBuiltInKeyspace(table.keyspace) && { origin: originOf(metadata.current(), table.keyspace, self) }),
+      })),
       { isFlushed: !parameters.has("skip-flush") },
     )
     return { snapshot: name, tables: tables.map(nameOf) }
@@ -95,7 +101,12 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     const table = onlyTable(parts, parameters)
     return {
       table: nameOf(table),
-      ...(await importSnapshot(parts, sourceTable(parts, name, table, parameters.get("from")), table)),
+      ...(await importSnapshot(
+        parts,
+        sourceTable(parts, name, table, parameters.get("from")),
+        table,
+        parameters.has("accept-loss"),
+      )),
     }
   },
   listloads: (parts, parameters) => ({
@@ -156,6 +167,7 @@ function sourceTable({ storage }: OperationParts, name: string, table: TableSche
   const wanted = from?.includes(".") === true ? from : `${table.keyspace}.${from ?? table.name}`
   const candidates = storage.listSnapshots().filter((info) => info.name === name && nameOf(info.table) === wanted)
   const found = candidates.find((info) => info.table.id === table.id) ?? candidates.at(-1)
+  if (found === undefined && storage.unreadableSnapshots(table.id).includes(name)) throw unreadableError(name, table)
   if (found === undefined) throw new OperationError(`Snapshot [${name}] of ${wanted} does not exist`)
   if (from !== null && found.table.view !== null) throw new OperationError(`${wanted} is a view: import its base table`)
   return found

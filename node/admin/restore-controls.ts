@@ -27,8 +27,8 @@ import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Controls, wholeNumber, requiringAdminToken } from "./control.ts"
 import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantics.ts"
 import { LOADING_GRACE_SECONDS, LOAD_CONTROLS, loadState, loadableTable, loadedTables } from "./load-controls.ts"
-import { TableLoads } from "./table-loads.ts"
-import { type RestoredNames, RestoredPart, checkNotReadded } from "./restored-part.ts"
+import { type KeyspaceBytes, TableLoads } from "./table-loads.ts"
+import { type RestoredNames, RestoredPart, readdedWarnings } from "./restored-part.ts"
 import { withLoad } from "../../data/table-loads.ts"
 import { withEditedTables } from "../../data/schema-changes.ts"
 import { isHidden } from "../../data/logical-schema.ts"
@@ -43,6 +43,8 @@ type Definitions = Pick<BackupManifest, "schema" | "roles">
 /** The body of a request. Commands before release 0.5.0 do not send the properties that identify the backup. */
 interface RestoreRequest extends Definitions {
   readonly takenAt?: string
+  /** The size of one copy of the rows, by the keyspace that receives them. Sent from release 0.6.0 on. */
+  readonly bytes?: readonly KeyspaceBytes[]
   readonly nodes?: readonly { readonly hostId: string }[]
 }
 
@@ -54,6 +56,7 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
     const { now, loading, isBegun, id } = await planOf(node, parameters, body)
     if (!isBegun) {
       checkIsNew(now.schemaDescriptor)
+      await new TableLoads(node).checkSpace(bytesOf(body), loading)
       await proposeAndWait(node, { kind: "schema", expected: now.schemaEpoch, schema: loading })
     }
     return loadState(node, id)
@@ -66,17 +69,21 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
       const { schema } = node.metadata.current()
       const existing = part.tables.filter(({ keyspace, name }) => schema.table(keyspace, name) !== null)
       const tables = existing.map(({ keyspace, name }) => loadableTable(schema, keyspace, name))
-      for (const [at, { descriptor }] of tables.entries())
-        for (const check of [checkColumns, checkNotReadded]) check(existing[at] as TableDescriptor, descriptor)
+      for (const [at, { descriptor }] of tables.entries()) checkColumns(existing[at] as TableDescriptor, descriptor)
       return loads.begin(id, tables, parameters.has("merge"))
     }
     // Every refusal comes before the first change.
-    part.withTables(node.metadata.current().schemaDescriptor, id, replicated)
+    const planned = part.withTables(node.metadata.current().schemaDescriptor, id, replicated)
+    if (loads.tablesOf(id).length === 0) await loads.checkSpace(bytesOf(body), planned)
     await markExisting()
     await loads.change(({ schemaDescriptor }) => part.withTables(schemaDescriptor, id, replicated))
     // A client may have created a table meanwhile.
     await markExisting()
-    return loadState(node, id)
+    const state = loadState(node, id)
+    const warnings = part.tables.flatMap((then) =>
+      readdedWarnings(then, state.tables.find(({ name }) => name === then.name) ?? then),
+    )
+    return { ...state, warnings }
   },
   restorepartviews: async (node, _, body) => {
     const { loads, part, id } = await partOf(node, body)
@@ -150,7 +157,7 @@ async function partOf(node: NodeParts, body: Buffer): Promise<{ loads: TableLoad
   try {
     return {
       loads,
-      part: new RestoredPart(schema, names, () => random.uuid()),
+      part: new RestoredPart(schema, names, () => random.uuid(), node.metadata.current().schemaDescriptor),
       id: `${nameOf(backup)} (${from} as ${to})`,
     }
   } catch (error) {
@@ -168,6 +175,10 @@ function checkedSchema({ metadata, config }: NodeParts, schema: SchemaDescriptor
     withEditedTables(schema, all, (table) => withLoad(table, null)),
     metadata,
   )
+}
+
+function bytesOf(body: Buffer): readonly KeyspaceBytes[] {
+  return (JSON.parse(body.toString()) as RestoreRequest).bytes ?? []
 }
 
 function factorOf(parameters: URLSearchParams): number | null {

@@ -11,7 +11,7 @@ import {
 import { freeIndexName, indexNamesOf, withIndex } from "../../cql/schema/indexes.ts"
 import { withRenamedSource } from "../../cql/schema/rename-view.ts"
 import { withStateTables } from "../../cql/schema/transactional-tables.ts"
-import { referencesUserType } from "../../cql/values/types.ts"
+import { referencesUserType, userType } from "../../cql/values/types.ts"
 import { lookupOf, versionOf, withDependents } from "../../cql/views/stored/dependencies.ts"
 import { withoutUnusedStages } from "../../cql/views/stored/stage-changes.ts"
 import { renumbered } from "../../cql/views/stored/versions.ts"
@@ -20,6 +20,8 @@ import { isHidden, ownerOf } from "../../data/logical-schema.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { inDependencyOrder, sourceIdsOf } from "../../data/stages.ts"
 import { OperationError } from "./operation-error.ts"
+import { withChangedType } from "../../cql/schema/user-types.ts"
+import { isAlteredType } from "../../storage/snapshot-columns.ts"
 
 /** What to restore, and under which names. Serialized as JSON. */
 export interface RestoredNames {
@@ -38,15 +40,14 @@ export function restoredTables(backup: SchemaDescriptor, { keyspace, table }: Re
   return tables
 }
 
-/** A column that was dropped and added again hides its earlier cells, so they would be restored in vain. */
-export function checkNotReadded(then: TableDescriptor, now: TableDescriptor): void {
-  for (const { name, droppedAtMicros } of now.droppedColumns) {
+/** A column that was dropped and added again hides its earlier cells, which the operator may not expect. */
+export function readdedWarnings(then: TableDescriptor, now: TableDescriptor): string[] {
+  return now.droppedColumns.flatMap(({ name, droppedAtMicros }) => {
     const isInBoth = [then, now].every(({ columns }) => columns.some((each) => each.name === name))
-    if (isInBoth && !then.droppedColumns.some((each) => each.name === name && each.droppedAtMicros >= droppedAtMicros))
-      throw new OperationError(
-        `Column ${name} of ${now.keyspace}.${now.name} was dropped after the backup, which hides its cells: restore into a new table with --as`,
-      )
-  }
+    if (!isInBoth || then.droppedColumns.some((each) => each.name === name && each.droppedAtMicros >= droppedAtMicros))
+      return []
+    return `Column ${name} of ${now.keyspace}.${now.name} was dropped after the backup, which hides its cells: to get them, restore into a new table with --as`
+  })
 }
 
 /** Changes the keyspace of every table, user type and function that the value names. */
@@ -65,17 +66,27 @@ export class RestoredPart {
   readonly #names: RestoredNames
   readonly #newUuid: () => string
 
-  constructor(backup: SchemaDescriptor, names: RestoredNames, newUuid: () => string) {
+  /** The types that have a renamed field, which the definitions of views may still name. */
+  readonly #renamed: string[] = []
+
+  /** The backup's user types are altered as those in `present` have been. */
+  constructor(backup: SchemaDescriptor, names: RestoredNames, newUuid: () => string, present: SchemaDescriptor) {
     checkKeyspaceName(names.toKeyspace)
-    this.tables = inKeyspace(restoredTables(backup, names), names).map((each) => ({
-      ...each,
-      name: names.toTable ?? each.name,
-    }))
-    for (const { keyspace, name } of this.tables) checkTableName(keyspace, name)
-    this.#source = {
+    const restored = restoredTables(backup, names)
+    let source = {
       ...inKeyspace(findKeyspace(backup, names.keyspace) as KeyspaceDescriptor, names),
       name: names.toKeyspace,
     }
+    for (const then of source.types) {
+      const now = findKeyspace(present, source.name)?.types.find(({ name }) => name === then.name)
+      if (now === undefined || canonicalJson(then) === canonicalJson(now)) continue
+      if (!isAlteredType(userType(source.name, then, true), userType(source.name, now, true))) continue
+      source = withChangedType(source, now)
+      if (then.fields.some(({ name }, at) => name !== now.fields[at]?.name)) this.#renamed.push(then.name)
+    }
+    this.#source = source
+    this.tables = restored.map(({ id, name }) => ({ ...lookupOf(source)(id), name: names.toTable ?? name }))
+    for (const { keyspace, name } of this.tables) checkTableName(keyspace, name)
     this.#names = names
     this.#newUuid = newUuid
   }
@@ -122,7 +133,7 @@ export class RestoredPart {
       const isTaken =
         findTable(keyspace, view.name) !== null ||
         indexNamesOf(view).some((name) => freeIndexName(keyspace, name) !== name)
-      const fits = !isTaken && [...sources].every(({ id }) => ids.has(id))
+      const fits = !isTaken && [...sources].every((each) => ids.has(each.id) && !this.#hasRenamedFields(each))
       ;(fits ? added : omitted).push(view.id)
       if (!fits) continue
       for (const { id } of version) ids.set(id, nextTableId++)
@@ -132,6 +143,10 @@ export class RestoredPart {
       )
     }
     return { schema: { ...withKeyspace(schema, withoutUnusedStages(keyspace)), nextTableId }, added, omitted }
+  }
+
+  #hasRenamedFields({ keyspace, columns }: TableDescriptor): boolean {
+    return this.#renamed.some((name) => columns.some(({ type }) => referencesUserType(type, keyspace, name)))
   }
 
   #withNewTexts(table: TableDescriptor, sources: readonly TableDescriptor[]): TableDescriptor {

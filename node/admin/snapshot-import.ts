@@ -1,6 +1,6 @@
 // `nodetool import`: reads one table of a local snapshot and writes its rows to their present owners. Each write waits
 // for other nodes, so several are in flight at once.
-import type { TableId, TableSchema } from "../../data/schema.ts"
+import type { TableSchema } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer, type MaybePromise } from "../../runtime/pure.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
@@ -11,6 +11,8 @@ import type { TableLoads } from "./table-loads.ts"
 import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
 import { checkColumns } from "../../storage/snapshot-columns.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
+import type { ImportSources } from "./import-sources.ts"
+import type { SnapshotPart } from "../../storage/snapshot-rows.ts"
 
 /** The import waits for its writes whenever they reach either limit. */
 const MAX_WRITES = 256
@@ -20,6 +22,7 @@ export interface ImportParts {
   readonly storage: StoreOperations
   readonly clock: Clock
   readonly loads: TableLoads
+  readonly importSources: ImportSources
   /** Starts a snapshot import; see NodeCoordinator.beginImport. */
   beginImport(): (mutation: Buffer) => MaybePromise<boolean>
 }
@@ -32,34 +35,44 @@ export async function importSnapshot(
   parts: ImportParts,
   snapshot: SnapshotInfo,
   table: TableSchema,
-): Promise<{ rows: number; awaitedNodes: string[] }> {
-  const { loads } = parts
-  const { name, table: from } = snapshot
+  acceptsLoss: boolean,
+): Promise<{ rows: number; awaitedNodes: string[]; warnings?: string[] }> {
+  const { loads, importSources } = parts
   if (table.descriptor.isTransactionState) throw new OperationError("Cannot import the state of transactions")
   if (isTransactional(table)) loads.checkSupported("Importing into a transactional table")
   const isMarked = loads.isSupported && table.kind === "table" && !isBuiltInKeyspace(table.keyspace)
-  // The automatic snapshots of one moment have a different name on each node.
-  const id = `snapshots of ${from.keyspace}.${from.name}`
-  if (!isMarked) return { rows: await writeRows(parts, name, from.id, table, () => true), awaitedNodes: [] }
-  checkColumns(from, table.descriptor)
-  await loads.begin(id, [table], true)
+  if (isMarked) checkColumns(snapshot.table, table.descriptor)
+  const { part, warnings } = await importSources.select(snapshot, acceptsLoss)
+  const warned = warnings.length > 0 && { warnings }
+  if (!isMarked) return { rows: await writeRows(parts, part, table, () => true), awaitedNodes: [], ...warned }
+  await loads.checkSpace([[table.keyspace, snapshot.sstables.reduce((sum, { bytes }) => sum + bytes, 0)]])
+  let id = importSources.loadId(snapshot, table)
+  await loads.begin(id, [table], true, adviceFor(table)).catch((error: unknown) => {
+    // Another node may have just begun the load of the same untagged snapshot, under its own name.
+    if (id === importSources.loadId(snapshot, table)) throw error
+    id = importSources.loadId(snapshot, table)
+    return loads.begin(id, [table], true, adviceFor(table))
+  })
   await loads.setImported(id, table, false)
   // Only a transactional table cannot take rows without its mark.
   const takesRows = (): boolean => !isTransactional(table) || loads.tablesOf(id).some((each) => each.id === table.id)
-  const rows = await writeRows(parts, name, from.id, table, takesRows)
+  const rows = await writeRows(parts, part, table, takesRows)
   await loads.setImported(id, table, true)
-  return { rows, awaitedNodes: await loads.awaitedNodes(id, table, snapshot) }
+  return { rows, awaitedNodes: await loads.awaitedNodes(id, table, await importSources.holders(snapshot)), ...warned }
+}
+
+function adviceFor({ keyspace, name }: TableSchema): string {
+  return `Some rows of ${keyspace}.${name} are not imported: run the import again when all nodes are up`
 }
 
 async function writeRows(
   parts: ImportParts,
-  snapshot: string,
-  from: TableId,
+  part: Omit<SnapshotPart, "folder">,
   table: TableSchema,
   takesRows: () => boolean,
 ): Promise<number> {
   const name = `${table.keyspace}.${table.name}`
-  const advice = `Some rows of ${name} are not imported: run the import again when all nodes are up`
+  const advice = adviceFor(table)
   const write = parts.beginImport()
   const deliver = async (mutation: Buffer): Promise<void> => {
     if (!(await retriedWrite(parts.clock, advice, () => write(mutation))))
@@ -75,11 +88,12 @@ async function writeRows(
     batch = []
     bytes = 0
   }
-  const { rows } = await parts.storage.importSnapshot(snapshot, from, table.id, (mutation) => {
+  const add = (mutation: Buffer): MaybePromise<void> => {
     batch.push(Buffer.from(mutation))
     bytes += mutation.length
     return batch.length < MAX_WRITES && bytes < MAX_BYTES ? undefined : flush()
-  })
+  }
+  const { rows } = await parts.storage.importSnapshot(part.info.name, part.info.table.id, table.id, add, part)
   await flush()
   return rows
 }

@@ -1,5 +1,4 @@
 // Begins and ends the loads of tables (data/table-loads.ts), for a restore, `nodetool import` and `import --sstables`.
-import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
 import { MetadataUnavailableError, type Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { requireFeature, supports } from "../../coordinator/cluster/features.ts"
 import { ownersOf } from "../../coordinator/cluster/range-ownership.ts"
@@ -20,6 +19,9 @@ import { dropsIn, dropText } from "../../cql/lifecycle/planned-schema.ts"
 
 const APPLY_TIMEOUT_MS = 30_000
 const ADVICE = "Run the command again when all nodes are up"
+
+/** The size of one copy of the rows that a keyspace receives. */
+export type KeyspaceBytes = readonly [keyspace: string, bytes: number]
 
 /** Methods reject with OperationError. */
 export class TableLoads {
@@ -45,7 +47,7 @@ export class TableLoads {
   }
 
   /** Marks the tables, or continues their load. Unless `isMerge` is set, a table must have no rows. */
-  async begin(id: string, tables: readonly TableSchema[], isMerge: boolean): Promise<void> {
+  async begin(id: string, tables: readonly TableSchema[], isMerge: boolean, advice = ADVICE): Promise<void> {
     for (const table of tables) checkNotDropping(this.#node.metadata.current().schemaDescriptor, table)
     const fresh = tables.filter(({ descriptor }) => checkedLoad(descriptor, id) === undefined)
     for (const table of fresh)
@@ -56,6 +58,42 @@ export class TableLoads {
     )
     for (const table of this.tablesOf(id))
       if (table.descriptor.load?.isUnchecked === true) await this.#checkClosed(table)
+    // One node at a time, so that the others serve queries while it rebuilds.
+    for (const table of tables.filter(({ indexes }) => indexes.length > 0))
+      for (const node of this.#upgradedOwners(table))
+        if ((await this.#node.loadPeers.ask(node, "resetIndexes", table.id)) === null)
+          throw new OperationError(`Cannot achieve consistency level ALL. ${advice}`)
+  }
+
+  /** Rejects if a node has less free space than its share of the rows, were they spread evenly. */
+  async checkSpace(
+    sizes: readonly KeyspaceBytes[],
+    { keyspaces } = this.#node.metadata.current().schemaDescriptor,
+  ): Promise<void> {
+    const { metadata, loadPeers } = this.#node
+    if (!supports(metadata, "loadPeers")) return
+    const nodes = [...metadata.current().nodes.values()]
+    const fractionOf = (keyspace: string, dataCenter: string): number => {
+      const { replication = {} } = keyspaces.find(({ name }) => name === keyspace) ?? {}
+      const local = replication[dataCenter]
+      const sharing = nodes.filter((each) => local === undefined || each.dataCenter === dataCenter)
+      return Math.min(1, Number(local ?? replication["replication_factor"] ?? 0) / sharing.length)
+    }
+    const free = await Promise.all(nodes.map(({ node }) => loadPeers.ask(node, "freeBytes", null)))
+    for (const [at, { dataCenter, listenAddress }] of nodes.entries()) {
+      const needed = Math.ceil(
+        sizes.reduce((sum, [keyspace, bytes]) => sum + bytes * fractionOf(keyspace, dataCenter), 0),
+      )
+      if (needed > (free[at] ?? Infinity))
+        throw new OperationError(
+          `Not enough disk space on ${listenAddress}: the rows need about ${needed} bytes, and ${free[at]} are free`,
+        )
+    }
+  }
+
+  #upgradedOwners({ keyspace }: TableSchema): readonly number[] {
+    const { metadata, self } = this.#node
+    return supports(metadata, "loadPeers") ? ownersOf(metadata.current(), keyspace) : [self]
   }
 
   /** Records whether this node has imported its snapshot since the last truncation that `table` knows. */
@@ -70,13 +108,9 @@ export class TableLoads {
   }
 
   /** Resolves with the addresses of the nodes that have yet to import the snapshot. Ends the load if there are none. */
-  async awaitedNodes(id: string, table: TableSchema, snapshot: SnapshotInfo): Promise<string[]> {
-    const { self, metadata, snapshotHolders } = this.#node
+  async awaitedNodes(id: string, table: TableSchema, holders: readonly number[]): Promise<string[]> {
+    const { metadata } = this.#node
     const { nodes } = metadata.current()
-    const holders = await snapshotHolders.among(
-      [...nodes.keys()].filter((node) => node !== self),
-      snapshot,
-    )
     const load = metadata.current().schema.tableById(table.id)?.descriptor.load
     if (load?.id !== id) return []
     const awaited = holders.filter((node) => load.imports?.nodes.includes(node) !== true)
@@ -89,7 +123,10 @@ export class TableLoads {
     tables: readonly TableSchema[],
     complete = (schema: SchemaDescriptor): SchemaDescriptor => schema,
   ): Promise<void> {
-    const { viewJobs, ports } = this.#node
+    const { viewJobs, ports, loadPeers } = this.#node
+    // A load can be ended while a node is down. The other replicas of its ranges then ask for the scrub.
+    for (const table of tables.filter(({ views }) => views.length > 0))
+      await Promise.all(this.#upgradedOwners(table).map((node) => loadPeers.ask(node, "scrubViews", table.id)))
     // Transactions keep a view exact only if it starts so.
     for (const view of tables.filter(isTransactional).flatMap(({ views }) => views.filter(isSynchronous)))
       await retriedWrite(ports.clock, ADVICE, () => viewJobs.caughtUp(view, APPLY_TIMEOUT_MS))

@@ -13,6 +13,7 @@ import type { SnapshotTable, StoreOperations } from "../../storage/store-operati
 import type { Log } from "../support/log.ts"
 import { tableElement } from "../../cql/describe/describe-elements.ts"
 import { defaultSemantics } from "../../data/view-semantics.ts"
+import { originOf } from "../members/snapshot-identity.ts"
 
 /**
  * Snapshots the tables that `next` truncates or drops; call it before `next` is applied. Rejects if a snapshot lacks
@@ -20,11 +21,12 @@ import { defaultSemantics } from "../../data/view-semantics.ts"
  */
 export async function takeAutoSnapshots(
   storage: StoreOperations,
-  { schema, schemaDescriptor }: Snapshot,
+  { self, previous }: { readonly self: number; readonly previous: Snapshot },
   next: MetadataState,
   nowMicros: number,
   log: Log,
 ): Promise<void> {
+  const { schema, schemaDescriptor } = previous
   const { removed, added } = changedDescriptors(schemaDescriptor, next.schema)
   const nextTables = new Map(added.map((table) => [table.id, table]))
   const ended = removed.flatMap((table): { table: TableDescriptor; how: "truncated" | "dropped" }[] => {
@@ -44,7 +46,8 @@ export async function takeAutoSnapshots(
     const name = `${how}-${Math.floor(nowMicros / 1000)}-${table.name}`
     const resolved = schema.tableById(table.id)
     if (resolved === null) continue
-    await storage.snapshot(name, [snapshotTable(schema, resolved)], { isFlushed: true }).catch((error: unknown) => {
+    const described = { ...snapshotTable(schema, resolved), origin: originOf(previous, table.keyspace, self) }
+    await storage.snapshot(name, [described], { isFlushed: true }).catch((error: unknown) => {
       throwIfNoRoom(error)
       log.error(`No snapshot of ${table.keyspace}.${table.name} before it is ${how}: ${String(error)}`)
     })

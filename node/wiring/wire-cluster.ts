@@ -67,7 +67,7 @@ export function wireCluster(
     discardData: async (next, snapshot, previous) => {
       const { store } = wired()
       if (config.autoSnapshot && store.operations !== undefined)
-        await takeAutoSnapshots(store.operations, previous, next, clock.nowMicros(), failureLog)
+        await takeAutoSnapshots(store.operations, { self, previous }, next, clock.nowMicros(), failureLog)
       await truncateThenPersist(store, truncationBarrier, snapshot, previous, () => save(next))
     },
   })

@@ -44,12 +44,14 @@ import { type ClusterParts, wireCluster } from "./wire-cluster.ts"
 import { wireDamage } from "./wire-damage.ts"
 import { type RequestParts, wireRequests } from "./wire-requests.ts"
 import { type StorageParts, wireStorage } from "./wire-storage.ts"
+import { LoadPeers } from "./load-peers.ts"
 
 /** The interval of periodic housekeeping, such as updating the moving averages of metrics. */
 const TICK_MS = 5000
 
 export interface NodeParts extends Base, ClusterParts, StorageParts, RequestParts {
   readonly ticker: Ticker
+  readonly loadPeers: LoadPeers
   readonly snapshotHolders: SnapshotHolders
   /** Null if the store has no files. */
   readonly damage: NodeDamage | null
@@ -151,16 +153,15 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
     requests.protocol.closeIdle(Math.ceil((config.security ?? OPEN).idleTimeoutMs / TICK_MS))
     storage.local.tick(seconds, isKnown)
   })
+  const calls = { ...ports, router: cluster.router, reportBug: base.bugs.report }
   parts = {
     ...base,
     ...cluster,
     ...storage,
     ...requests,
     ticker,
-    snapshotHolders: new SnapshotHolders(
-      { ...ports, router: cluster.router, reportBug: base.bugs.report },
-      () => storage.store.operations?.listSnapshots() ?? [],
-    ),
+    snapshotHolders: new SnapshotHolders(calls, () => storage.store.operations?.listSnapshots() ?? []),
+    loadPeers: new LoadPeers(calls, wired),
     damage: wireDamage(base, cluster, storage, requests),
     isReady: false,
     isBinaryOpen: false,

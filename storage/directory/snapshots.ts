@@ -1,7 +1,7 @@
 // Snapshots are hard links to SSTables, so they take no space until compaction removes the originals.
 //
 //   snapshots/<name>/<table id>/<number>.sst
-//   snapshots/<name>/<table id>/snapshot.json      the SnapshotInfo; written last, by an atomic rename
+//   snapshots/<name>/<table id>/snapshot.json      the SnapshotInfo and a checksum; written last, by an atomic rename
 //   snapshots/<name>/<table id>/schema.cql         the CREATE statement of the table, for operators
 //
 // All links are created in one turn of the event loop, so they represent one point in time. While a folder is being
@@ -18,6 +18,10 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { TableDescriptor, TableId } from "../../data/schema.ts"
 import { fileNameFault } from "./file-name.ts"
 import { removeQuietly, sstablePath, writeWhole } from "./data-directory.ts"
+import { parseChecked, withChecksum } from "../../data/checked-json.ts"
+import type { CopyRecord } from "../../data/source-choice.ts"
+import type { StoredRange } from "../../data/range-set.ts"
+import type { FileRecord } from "./manifest.ts"
 
 /** Incremented when an older release could misread a snapshot. */
 const SNAPSHOT_FORMAT = 1
@@ -33,17 +37,34 @@ export interface SnapshotInfo {
   readonly table: TableDescriptor
   readonly createdAtMicros: number
   readonly sstables: readonly SnapshotSSTable[]
+  /** The replica's record at that moment. Absent before release 0.6.0. */
+  readonly copy?: CopyRecord
+  /** Set if a memtable was left out. The copy is not suspect, but vouches for no write. */
+  readonly isUnflushed?: true
+  /** Absent from a backup, which records the ring once, and from the snapshots that a node takes alone. */
+  readonly origin?: SnapshotOrigin | undefined
 }
 
-export interface SnapshotSSTable {
+export interface SnapshotOrigin {
+  readonly hostId: string
+  /** The ranges that the node served, by their replicas. Those are grouped by data centre, if that has its own quorum. */
+  readonly placements: readonly {
+    readonly replicas: readonly (readonly string[])[]
+    readonly ranges: readonly StoredRange[]
+  }[]
+}
+
+/** Releases before 0.6.0 recorded only the number and the size. */
+export interface SnapshotSSTable extends Partial<FileRecord> {
   readonly number: number
   readonly bytes: number
+  /** The ranges that a check has found unreadable. */
+  readonly lost?: readonly StoredRange[]
 }
 
 /** A table and its SSTables to link into a snapshot. */
-export interface SnapshotSource {
-  readonly table: TableDescriptor
-  readonly sstables: readonly { readonly number: number; readonly path: string; readonly bytes: number }[]
+export interface SnapshotSource extends Pick<SnapshotInfo, "table" | "copy" | "isUnflushed" | "origin"> {
+  readonly sstables: readonly (SnapshotSSTable & { readonly path: string })[]
   /** The statements that create the table, or null if they are not available. */
   readonly createStatement: string | null
 }
@@ -100,7 +121,7 @@ export class Snapshots {
     for (const source of sources) this.#link(name, source)
     const parent = this.#path.slice(0, this.#path.lastIndexOf("/"))
     for (const directory of [parent, this.#path, this.#directory(name)]) await syncDirectory(this.#disk, directory)
-    for (const { table, sstables, createStatement } of sources) {
+    for (const { table, sstables, createStatement, ...records } of sources) {
       const folder = this.folder(name, table.id)
       if (createStatement !== null)
         await writeWhole(this.#disk, `${folder}/schema.cql`, Buffer.from(`${createStatement}\n`))
@@ -109,16 +130,35 @@ export class Snapshots {
         name,
         table,
         createdAtMicros,
-        sstables: sstables.map(({ number, bytes }) => ({ number, bytes })),
+        sstables: sstables.map(({ path: _, ...file }) => file),
+        ...records,
       }
-      await writeWhole(this.#disk, `${folder}/${INFO}`, Buffer.from(`${JSON.stringify(info, null, 2)}\n`))
+      await writeWhole(this.#disk, `${folder}/${INFO}`, Buffer.from(`${JSON.stringify(withChecksum(info), null, 2)}\n`))
     }
   }
 
-  /** Lists all snapshots, ordered by name and then by table. */
+  /** Lists all snapshots, ordered by name and then by table. Leaves out those whose snapshot.json is damaged. */
   list(): SnapshotInfo[] {
+    return this.#list(parseChecked)
+  }
+
+  /** The names under which the table has a folder, but no valid snapshot.json. */
+  unreadable(table: TableId): string[] {
+    return this.#snapshotNames().filter(
+      (name) => this.#tablesOf(name).includes(table) && this.#read(name, table) === null,
+    )
+  }
+
+  /** Whether the folder has SSTables that its snapshot.json does not list, so that it describes another snapshot. */
+  hasUnlistedFiles({ name, table, sstables }: SnapshotInfo): boolean {
+    const listed = new Set(sstables.map(({ number }) => number))
+    const files = this.#entries(this.folder(name, table.id)) ?? []
+    return files.some((file) => /^\d{8,}\.sst$/.test(file) && !listed.has(Number.parseInt(file, 10)))
+  }
+
+  #list(parse: typeof parseInfo): SnapshotInfo[] {
     return this.#snapshotNames().flatMap((name) =>
-      this.#tablesOf(name).flatMap((table) => this.#read(name, table) ?? []),
+      this.#tablesOf(name).flatMap((table) => this.#read(name, table, parse) ?? []),
     )
   }
 
@@ -129,11 +169,11 @@ export class Snapshots {
   }
 
   /** Returns the snapshot in the folder to which `name` leads. Its own name may differ in case. */
-  #read(name: string, table: TableId): SnapshotInfo | null {
+  #read(name: string, table: TableId, parse: typeof parseInfo = parseChecked): SnapshotInfo | null {
     const path = `${this.folder(name, table)}/${INFO}`
     if (!this.#disk.exists(path)) return null
-    const info = parseInfo(readWhole(this.#disk, path).toString())
-    if (info === null) return null
+    const info = parse(readWhole(this.#disk, path).toString())
+    if (typeof info?.format !== "number") return null
     if (info.format > SNAPSHOT_FORMAT) {
       throw new SnapshotError(`${path} has format ${info.format}; this version reads up to ${SNAPSHOT_FORMAT}`)
     }
@@ -146,7 +186,7 @@ export class Snapshots {
   /** Removes the chosen table snapshots with this name, or with any name if it is null. Returns how many it removed. */
   async clear(name: string | null, isChosen: (info: SnapshotInfo) => boolean): Promise<number> {
     if (name !== null) checkSnapshotName(name)
-    const chosen = this.list().filter((info) => (name === null || info.name === name) && isChosen(info))
+    const chosen = this.#list(parseInfo).filter((info) => (name === null || info.name === name) && isChosen(info))
     await this.#markUnfinished(chosen.map((info) => this.folder(info.name, info.table.id)))
     for (const each of name === null ? this.#snapshotNames() : [name]) {
       const hadRemains = this.#removeRemains(each, name !== null)
@@ -273,11 +313,10 @@ export function checkSnapshotName(name: string): void {
   if (fault !== null) throw new SnapshotError(`Invalid snapshot name '${name}': ${fault}`)
 }
 
-/** Returns null if the text is not JSON or has no format version. */
+/** Ignores the checksum, so that a damaged snapshot can be cleared. Returns null if the text is not JSON. */
 function parseInfo(text: string): SnapshotInfo | null {
   try {
-    const info = JSON.parse(text) as SnapshotInfo | null
-    return typeof info?.format === "number" ? info : null
+    return JSON.parse(text) as SnapshotInfo | null
   } catch {
     return null
   }

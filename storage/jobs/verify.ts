@@ -52,7 +52,12 @@ export function run(spec: VerifySpec, disk: Disk, signal: AbortSignal): Promise<
   return Promise.resolve(files)
 }
 
-function verifyFile(disk: Disk, table: TableSchema, path: string, identity: string | undefined): VerifiedFile {
+export function verifyFile(
+  disk: Pick<Disk, "readFile">,
+  table: TableSchema,
+  path: string,
+  identity: string | undefined,
+): VerifiedFile {
   const errors: Error[] = []
   const attempt = (work: () => void): boolean => {
     try {

@@ -16,8 +16,8 @@ import type { ObjectStore } from "./object-store.ts"
 import { openStore } from "./s3-store.ts"
 import { DamagedFilesError, verifyFiles } from "./stored-files.ts"
 import { uploadBackup } from "./upload.ts"
-import type { DamagedReplica } from "../../../node/admin/backup-gaps.ts"
-import { withoutReplicas } from "../damaged-replicas.ts"
+import { type Damage, withDamage } from "../backup-sources.ts"
+import { THIS_MACHINE } from "../../client/command-ports.ts"
 
 interface Run {
   readonly location: S3Location
@@ -26,30 +26,35 @@ interface Run {
 }
 
 /** Like `takeBackup`. Prints its progress. */
-export async function backUpToS3(endpoints: readonly Target[], location: S3Location): Promise<BackupResult> {
+export async function backUpToS3(
+  endpoints: readonly Target[],
+  location: S3Location,
+  acceptsLoss = false,
+): Promise<BackupResult> {
   const store = await openStore(location)
   await resumeEarlier({ location, store, nodes: await reachableNodes(endpoints) })
   // Resuming may have taken hours, so each attempt looks for the nodes again.
-  const attempt = async (damaged: readonly DamagedReplica[]): Promise<BackupResult> =>
-    backUpWithout(damaged, { location, store, nodes: await reachableNodes(endpoints) })
+  const attempt = async (damaged: readonly Damage[]): Promise<BackupResult> =>
+    backUpWithout(damaged, acceptsLoss, { location, store, nodes: await reachableNodes(endpoints) })
   try {
     return await attempt([])
   } catch (error) {
     if (!(error instanceof DamagedFilesError) || error.files.some(({ isInBucket }) => isInBucket)) throw error
     // A stored manifest never changes, so this takes another backup. It reuses the chunks of the failed one.
-    return attempt(error.files.map(({ replica }) => replica))
+    return attempt(error.files)
   }
 }
 
 async function backUpWithout(
-  damaged: readonly DamagedReplica[],
+  damaged: readonly Damage[],
+  acceptsLoss: boolean,
   { location, store, nodes }: Run,
 ): Promise<BackupResult> {
   const id = idAfter((await backupIds(store)).at(-1))
   let isResumable = false
   try {
-    const { manifest: whole, heldMs, clusterId } = await snapshotCluster(nodes, tagOf(id))
-    const manifest = withoutReplicas(whole, damaged)
+    const { manifest: whole, heldMs, clusterId } = await snapshotCluster(nodes, tagOf(id), THIS_MACHINE, acceptsLoss)
+    const manifest = withDamage(whole, damaged, acceptsLoss)
     if (clusterId === null) throw new Error("A backup to S3 requires every node to be upgraded: use a directory")
     await writeRecord(store, recordKey(id, "snapshot"), { clusterId, manifest } satisfies SnapshotRecord)
     console.log(`Started backup ${id}`)

@@ -11,7 +11,7 @@ import type { S3Location } from "./location.ts"
 import type { ObjectStore } from "./object-store.ts"
 import { openStore } from "./s3-store.ts"
 import { ROOT, checkFiles, mergeDisk } from "./stored-files.ts"
-import { withoutReplicas } from "../damaged-replicas.ts"
+import { withDamage } from "../backup-sources.ts"
 import { statusOf } from "../../client/reachable-nodes.ts"
 import { whileHolding } from "./holds.ts"
 import { withFilesOf } from "../restore-part.ts"
@@ -36,8 +36,8 @@ export async function restoreFromS3(
     options.part === null ? self : `${self}-${hash("md5", `${options.part.toKeyspace}.${options.part.toTable}`)}`
   return whileHolding(store, backup, holder, () =>
     withBlockingReads(location, async (read) => {
-      const damaged = (await checkFiles(read, files, keys)).map(({ replica }) => replica)
-      const intact = withoutReplicas(manifest, damaged)
+      const damaged = await checkFiles(read, files, keys)
+      const intact = withDamage(manifest, damaged, options.acceptsLoss === true)
       const tables = backupTables(
         (table) =>
           mergeDisk(
@@ -49,7 +49,7 @@ export async function restoreFromS3(
         intact,
       )
       const result = await restoreTables(target, intact, tables, options)
-      return { ...result, manifest, hasFoundDamage: damaged.length > 0 }
+      return { ...result, manifest: intact, hasFoundDamage: damaged.length > 0 }
     }),
   )
 }

@@ -4,15 +4,16 @@ import { setImmediate } from "node:timers/promises"
 import { partsOf } from "../../../node/admin/backup-manifest.ts"
 import type { Disk, ReadFile } from "../../../runtime/disk.ts"
 import { sstablePath } from "../../../storage/directory/data-directory.ts"
-import { type SnapshotPart, checkBlocks } from "../../../storage/snapshot-rows.ts"
+import type { SnapshotPart } from "../../../storage/snapshot-rows.ts"
 import { type BlockingRead, DamagedChunkError, withBlockingReads } from "./blocking-reads.ts"
 import { type BackupFile, CHUNK_BYTES, hashOfKey } from "./format.ts"
 import type { S3Location } from "./location.ts"
 import type { ByteRange } from "./object-store.ts"
-import type { DamagedReplica } from "../../../node/admin/backup-gaps.ts"
-import { CorruptFileError } from "../../../storage/directory/errors.ts"
 import { damagedReplica } from "../damaged-replicas.ts"
 import { MergeReads, type Read } from "./merge-reads.ts"
+import type { Damage } from "../backup-sources.ts"
+import { checkFile } from "../backup-rows.ts"
+import { WHOLE_RING } from "../../../data/range-set.ts"
 
 type Chunk = BackupFile["chunks"][number]
 
@@ -60,8 +61,7 @@ function readerOf({ chunks }: BackupFile, read: (chunk: Chunk, range: ByteRange)
   }
 }
 
-export interface DamagedFile {
-  readonly replica: DamagedReplica
+export interface DamagedFile extends Damage {
   /** False if the file was already damaged on its node. */
   readonly isInBucket: boolean
 }
@@ -96,12 +96,10 @@ export async function checkFiles(
   keys: readonly string[],
 ): Promise<DamagedFile[]> {
   const damaged: DamagedFile[] = []
-  const checked = new Set<string>()
+  const isIntact = new Map<string, boolean>()
   const readChunk = (key: string, { bytes }: ByteRange): Buffer => {
     const chunk = read(key, { at: 0, bytes })
-    if (hash("sha256", chunk) !== hashOfKey(key))
-      throw new DamagedChunkError(`The object ${key} is damaged. Delete it, so that later backups do not reuse it`)
-    checked.add(key)
+    isIntact.set(key, hash("sha256", chunk) === hashOfKey(key))
     return chunk
   }
   const readCached = cached(readChunk)
@@ -111,17 +109,24 @@ export async function checkFiles(
     ),
   )
   for (const file of files) {
+    const { hostId, info, sstable } = file
+    let lost = WHOLE_RING
     try {
-      checkBlocks(disk, [partOf(file)])
-      for (const chunk of file.chunks) {
-        const key = keys[chunk.index] as string
-        if (!checked.has(key)) readChunk(key, chunk)
-      }
+      const found = checkFile(disk, hostId, partOf(file), sstable)
+      const own = file.chunks.map((chunk) => ({ ...chunk, key: keys[chunk.index] as string }))
+      for (const chunk of own) if (!isIntact.has(chunk.key)) readChunk(chunk.key, chunk)
+      // If no block explains a wrong hash, the chunk may be a valid part of another file.
+      lost = found?.file?.lost ?? WHOLE_RING
+      const key = own.find((chunk) => isIntact.get(chunk.key) === false)?.key
+      if (key !== undefined)
+        throw new DamagedChunkError(`The object ${key} is damaged. Delete it, so that later backups do not reuse it`)
+      if (found !== null) damaged.push({ ...found, isInBucket: false })
     } catch (error) {
-      if (!(error instanceof DamagedChunkError || error instanceof CorruptFileError)) throw error
+      if (!(error instanceof DamagedChunkError)) throw error
       damaged.push({
-        replica: damagedReplica(file.hostId, file.info, error),
-        isInBucket: error instanceof DamagedChunkError,
+        replica: damagedReplica(hostId, info, error),
+        file: { number: sstable.number, lost },
+        isInBucket: true,
       })
     }
     // The second of these follows a poll for I/O, which discards the idle connections that the nodes have closed.

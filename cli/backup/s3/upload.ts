@@ -6,6 +6,7 @@ import { backupIds } from "./catalog.ts"
 import { forEachLimited } from "../../client/concurrency.ts"
 import {
   type BackupFile,
+  type SnapshotRecord,
   filesOf,
   hashOfKey,
   newChunkKey,
@@ -87,11 +88,14 @@ async function reusableChunks(store: ObjectStore, sizes: ReadonlyMap<string, num
   return keys
 }
 
-/** Returns the keys of the newest finished backup. An unreadable record only means that more is verified. */
+/** Returns the keys of the intact files of the newest finished backup. An unreadable record only means that more is verified. */
 async function verifiedChunks(store: ObjectStore): Promise<Set<string>> {
   for (const id of (await backupIds(store)).reverse()) {
     const keys = await readRecord<string[]>(store, recordKey(id, "finished")).catch(() => null)
-    if (keys !== null) return new Set(keys)
+    if (keys === null) continue
+    const record = await readRecord<SnapshotRecord>(store, recordKey(id, "snapshot")).catch(() => null)
+    const intact = record === null ? [] : filesOf(record.manifest).filter(({ sstable }) => sstable.lost === undefined)
+    return new Set(intact.flatMap(({ chunks }) => chunks.map(({ index }) => keys[index] as string)))
   }
   return new Set()
 }

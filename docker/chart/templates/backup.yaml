@@ -31,15 +31,18 @@ spec:
               command: [sh, -ec]
               args:
                 - |
-                  host=$(node /opt/belvedere/dist/node/kubernetes/live-node.js)
                   {{- if eq $task "restore" }}
+                  host=$(node /opt/belvedere/dist/node/kubernetes/live-node.js)
                   belvedere restore --host "$host" "$LOCATION" "$@"
                 - restore
                 {{- range $.Values.backup.restoreArgs }}
                 - {{ quote . }}
                 {{- end }}
                   {{- else }}
-                  belvedere backup --host "$host" "$LOCATION"
+                  hosts=$(node /opt/belvedere/dist/node/kubernetes/live-node.js --all)
+                  # An image before 0.6.0 prints one host, and finds the others itself.
+                  case "$hosts" in *,*) flag=--hosts ;; *) flag=--host ;; esac
+                  belvedere backup "$flag" "$hosts" "$LOCATION"
                   {{- with $.Values.backup.keep }}
                   belvedere backups prune "$LOCATION" --keep {{ int . }}
                   {{- end }}

@@ -1,0 +1,46 @@
+// Decides which snapshots of different nodes are parts of one, and records where a part comes from.
+//
+// Parts have the same tag, unless each node has put its own time into the name. Automatic snapshots then belong together
+// if they precede the same TRUNCATE or DROP, and untagged ones if they are closest in time.
+import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
+import type { StoredRange } from "../../data/range-set.ts"
+import { int64Text } from "../../data/timestamp.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { SnapshotInfo, SnapshotOrigin } from "../../storage/directory/snapshots.ts"
+
+/** How long an operator may take to run `nodetool snapshot` on all nodes. */
+export const ONE_MOMENT_MS = 3_600_000
+const UNTAGGED = /^\d{13}$/
+const AUTOMATIC = /^(truncated|dropped)-\d{13}-/
+
+/** Names the snapshot of which this is a part. */
+export function sourceOf({ name, table }: Pick<SnapshotInfo, "name"> & { table: { truncationEpoch: number } }): string {
+  return AUTOMATIC.test(name) ? `${name.replace(AUTOMATIC, "$1-*-")} (epoch ${table.truncationEpoch})` : name
+}
+
+/** Finds a node's part of `source` among its snapshots of the table. */
+export function partOf<Part extends Parameters<typeof sourceOf>[0]>(
+  source: string,
+  snapshots: readonly Part[],
+): Part | undefined {
+  if (!UNTAGGED.test(source)) return snapshots.find((each) => sourceOf(each) === source)
+  const distance = ({ name }: Part): number =>
+    UNTAGGED.test(name) ? Math.abs(Number(name) - Number(source)) : Infinity
+  return snapshots.filter((each) => distance(each) <= ONE_MOMENT_MS).sort((a, b) => distance(a) - distance(b))[0]
+}
+
+export function originOf(snapshot: Snapshot, keyspace: string, self: NodeId): SnapshotOrigin {
+  const hostOf = (node: NodeId): string => snapshot.nodes.get(node)?.hostId ?? ""
+  const groupOf = (node: NodeId): unknown =>
+    snapshot.replication(keyspace).kind === "simple" || snapshot.nodes.get(node)?.dataCenter
+  const served = snapshot.ranges(keyspace).filter(({ placement }) => placement.read.includes(self))
+  const alike = Map.groupBy(served, ({ placement }) => placement.read.toSorted((a, b) => a - b).join())
+  const placements = [...alike.values()].map((ranges) => ({
+    replicas: [...Map.groupBy(ranges[0]?.placement.read ?? [], groupOf).values()].map((nodes) => nodes.map(hostOf)),
+    ranges: ranges.map((each): StoredRange => [
+      int64Text(each.startHigh, each.startLow),
+      int64Text(each.endHigh, each.endLow),
+    ]),
+  }))
+  return { hostId: hostOf(self), placements }
+}

@@ -1,0 +1,53 @@
+// Applies data/source-choice.ts to snapshots, for an import, a backup and a restore.
+import { WHOLE_RING, differenceOf, intersectionOf, parseRanges, storedRanges, unionOf } from "../data/range-set.ts"
+import type { CopyRecord, SourceChoice } from "../data/source-choice.ts"
+import type { TokenRange } from "../data/topology.ts"
+import type { SnapshotInfo, SnapshotSSTable } from "./directory/snapshots.ts"
+
+/** What is read of one node's snapshot. */
+export interface Selection {
+  /** The ranges that are read entirely. The default is the whole ring. */
+  readonly ranges?: readonly TokenRange[] | undefined
+  /** Further ranges, of which only the writes from a timestamp on are read. */
+  readonly newer?: readonly { readonly range: TokenRange; readonly from: bigint }[]
+}
+
+export function spanOf({ span }: SnapshotSSTable): readonly TokenRange[] {
+  return span === undefined ? WHOLE_RING : parseRanges([span])
+}
+
+/** Records that these ranges of the file cannot be read. Returns the same object if that is nothing new. */
+export function withLost(file: SnapshotSSTable, ranges: readonly TokenRange[]): SnapshotSSTable {
+  const known = parseRanges(file.lost ?? [])
+  const added = differenceOf(intersectionOf(ranges, spanOf(file)), known)
+  return added.length === 0 ? file : { ...file, lost: storedRanges(unionOf([...known, ...added])) }
+}
+
+/** Combines what the replica lacked with what its snapshot has lost since. */
+export function copyRecordOf({ copy, sstables }: SnapshotInfo): CopyRecord {
+  const lost = sstables.flatMap((file) =>
+    file.lost === undefined ? [] : { ranges: file.lost, upTo: file.maxTimestamp },
+  )
+  return { incomplete: [...(copy?.incomplete ?? []), ...lost], repaired: copy?.repaired ?? [] }
+}
+
+export function incompleteRangesOf(info: SnapshotInfo): TokenRange[] {
+  return unionOf(copyRecordOf(info).incomplete.flatMap(({ ranges }) => parseRanges(ranges)))
+}
+
+/** Selects the ranges in which the snapshot of node `id` is complete, and those in which it is chosen as a suspect. */
+export function selectionOf<Id>(
+  id: Id,
+  info: SnapshotInfo,
+  choices: readonly SourceChoice<Id>[],
+  owned = WHOLE_RING,
+): Selection {
+  const suspect = choices.flatMap(({ range, suspects }) =>
+    suspects.flatMap((each) => (each.id === id ? { range, from: each.from } : [])),
+  )
+  const entire = suspect.flatMap(({ range, from }) => (from === null ? range : []))
+  return {
+    ranges: unionOf([...differenceOf(owned, incompleteRangesOf(info)), ...entire]),
+    newer: suspect.flatMap(({ range, from }) => (from === null ? [] : { range, from })),
+  }
+}
