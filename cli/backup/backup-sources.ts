@@ -15,6 +15,8 @@ import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
 import { copyRecordOf, withLost } from "../../storage/snapshot-sources.ts"
 import { isOfTable, withoutReplicas } from "./damaged-replicas.ts"
 
+const PRINTED_REASONS = 5
+
 export interface Damage {
   readonly replica: DamagedReplica
   /** Absent if the replica's own record says what it lacks. */
@@ -40,7 +42,8 @@ export function withDamage(manifest: BackupManifest, damage: readonly Damage[], 
       isLossy && suspects.length > 0 ? range : [],
     )
     if (ranges.length > 0 && !acceptsLoss) {
-      const reason = damagedReplicas.findLast((each) => isOfTable(each, info))?.reason
+      const reasons = damagedReplicas.flatMap((each) => (isOfTable(each, info) ? each.reason : []))
+      const reason = reasons.slice(0, PRINTED_REASONS).join("; ")
       throw new Error(
         `Too few intact replicas of ${keyspace}.${name} are left: ${reason}. ${lossAdvice(unionOf(ranges))}`,
       )

@@ -83,8 +83,8 @@ async function start(...statements: string[]) {
       await passDays(0.1)
       await tool("repair", [1], { full: "" })
       await cluster.sleep(3000)
-      await tool("compact", nodes)
-      await passDays(0.01)
+      // `nodetool compact` would purge the tombstones of the index too.
+      for (const node of nodes) await cluster.wait(cluster.node(node).parts.store.operations.compact([id]))
     },
   }
 }
