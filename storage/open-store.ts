@@ -90,17 +90,12 @@ export async function openStore(parts: StoreParts): Promise<Store> {
 }
 
 /** The folder of expected segments is created after the manifest, and so proves that there must be one. */
-async function openManifest(
-  { disk, manifestPath, expectedSegmentsPath }: DataDirectory,
-  hostId: string,
-): Promise<Manifest> {
+async function openManifest(directory: DataDirectory, hostId: string): Promise<Manifest> {
+  const { disk, manifestPath, expectedSegmentsPath } = directory
   const isNew = !disk.exists(manifestPath)
   if (isNew && disk.exists(expectedSegmentsPath))
     throw new DataDirectoryError("damaged", `${manifestPath} is missing: ${MANIFEST_REMEDY}`)
-  const manifest = Manifest.open(disk, manifestPath, {
-    hostId,
-    witness: new ManifestWitness(disk, expectedSegmentsPath),
-  })
+  const manifest = Manifest.open(disk, manifestPath, { hostId, witness: new ManifestWitness(directory) })
   if (isNew) await manifest.commit((state) => state)
   disk.makeDirectory(expectedSegmentsPath)
   return manifest

@@ -64,6 +64,7 @@ import { TableListeners } from "./tables/table-listeners.ts"
 import { TableStore } from "./tables/table-store.ts"
 import { TurnBudget } from "../runtime/turn-budget.ts"
 import { ObservedRows } from "./read/observed-rows.ts"
+import { syncDirectory } from "../runtime/disk.ts"
 
 interface WaitingMutation {
   readonly copy: Buffer
@@ -299,7 +300,14 @@ export class Store implements LocalStore {
     this.#log.onDurable(position, done, urgency)
   }
   hold(position: LogPosition): SegmentHold {
-    return this.#log.hold(position)
+    const hold = this.#log.hold(position)
+    return {
+      release: () => {
+        hold.release()
+        // After a drain, no flush follows that would release the segment.
+        if (this.#refusesWrites) this.#files.recycle()
+      },
+    }
   }
   lastPosition(): LogPosition {
     return this.#log.last
@@ -404,8 +412,9 @@ export class Store implements LocalStore {
   /** Refuses all further writes, and flushes the earlier ones. Only pending view updates then need the commit log. */
   async drain(): Promise<void> {
     this.#refusesWrites = true
-    await this.flush()
+    await this.#writes.largeDeletions.finished().finally(() => this.flush())
     this.#files.recycle()
+    await syncDirectory(this.#state.disk, this.#state.directory.expectedSegmentsPath)
   }
 
   async close(): Promise<void> {

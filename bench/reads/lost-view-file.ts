@@ -46,6 +46,6 @@ export const workload: ReadsWorkload = {
 /** Deletes the SSTables of the table with the highest id. */
 function removeNewestTable(directory: string): void {
   const tables = join(directory, "data", "tables")
-  const newest = readdirSync(tables).reduce((a, b) => (Number(a) > Number(b) ? a : b))
+  const newest = readdirSync(tables).reduce((a, b) => (Number(b) > Number(a) ? b : a), "0")
   for (const file of readdirSync(join(tables, newest))) rmSync(join(tables, newest, file))
 }

@@ -177,7 +177,7 @@ test("sstabledump prints a file's contents, and verify detects a corrupt byte", 
   expect((await nodetool(2, "flush", "ks")).code).toBe(0)
   const folder = join(cluster.local.node(2).dataDirectory, "data/tables")
   const files = readdirSync(folder).flatMap((table) =>
-    Number(table) < 1000 ? [] : readdirSync(join(folder, table)).map((name) => join(folder, table, name)),
+    Number(table) >= 1000 ? readdirSync(join(folder, table)).map((name) => join(folder, table, name)) : [],
   )
   const dumps = await Promise.all(
     files.map(async (file) => ({ file, dump: JSON.parse((await belvedere("sstabledump", file)).out) as Dump })),

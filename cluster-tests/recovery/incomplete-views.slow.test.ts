@@ -1,9 +1,10 @@
 // Views of every kind, and live queries, stay right while one replica is incomplete in any of their tables.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { operate, run } from "../simulated/members.ts"
 import { damageSeenBy, flip, newestFile, refill, startWithPurgedRows } from "./damaged-cluster.ts"
 import { startOperated } from "../simulated/disk-copies.ts"
+import { drainNode } from "../../node/wiring/start-node.ts"
 
 const VIEWS = {
   grouped: "SELECT v, count(*) AS n FROM ks.t WHERE v IS NOT NULL GROUP BY v",
@@ -63,4 +64,39 @@ test("writes at ALL with a synchronous view pass an incomplete replica, but not 
   expect(await run(cluster, 3, "SELECT v, k FROM ks.by_v", CONSISTENCY.one)).toEqual(["1 1"])
   await operate(cluster, 3, "drain")
   await expect(write(2)).rejects.toThrow(/Operation|Cannot achieve/)
+})
+
+test("a drain can be repeated after a failure, fails no write at QUORUM, and leaves the metadata running", async () => {
+  const { cluster, start } = await startOperated()
+  const cql = (text: string) => run(cluster, 1, text, CONSISTENCY.quorum)
+  const insert = (k: number) => `INSERT INTO ks.t (k, v) VALUES (${k}, 1)`
+  await cql("CREATE TABLE ks.counts (k int PRIMARY KEY, n counter)")
+  vi.spyOn(cluster.node(3).parts.store, "flush").mockRejectedValueOnce(new Error("full"))
+  const drains = await cluster.wait(Promise.allSettled([1, 2].map(() => drainNode(cluster.node(3).parts))))
+  expect(drains.map(({ status }) => status)).toEqual(["rejected", "rejected"])
+  expect(await operate(cluster, 3, "drain")).toEqual({ isNew: true })
+  for (let k = 0; k < 15; k += 3) {
+    await cql(insert(k))
+    await cql(`UPDATE ks.counts SET n = n + 1 WHERE k = ${k}`)
+    await cql(`${insert(k)} IF NOT EXISTS`)
+    await cql(`BEGIN BATCH ${insert(k + 1)}; ${insert(k + 2)}; APPLY BATCH`)
+  }
+  await cql("ALTER TABLE ks.t ADD more int")
+  await cluster.sleep(2000)
+  expect(cluster.node(1).liveness.isAlive(3)).toBe(false)
+  expect(cluster.node(3).parts.metadata.current().epoch).toBe(cluster.node(1).parts.metadata.current().epoch)
+  await cluster.wait(start(3))
+  await cluster.sleep(15_000)
+  expect(await run(cluster, 3, "SELECT k FROM ks.t", CONSISTENCY.one)).toHaveLength(15)
+})
+
+test("a drain lets hints reach a peer that returns later", async () => {
+  const { cluster, start } = await startOperated()
+  cluster.kill(2)
+  await cluster.sleep(5000)
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.quorum)
+  await operate(cluster, 1, "drain")
+  await cluster.wait(start(2))
+  await cluster.sleep(15_000)
+  expect(cluster.node(2).store.stats(cluster.table("ks", "t").id).memtableRows).toBe(1)
 })

@@ -271,3 +271,19 @@ test("an older copy or a peer's copy counts as lost, but a file of an earlier re
     expect(log).toEqual(isOfEarlierRelease ? [] : [expect.stringContaining(STATE_FILES.dirty.effect)])
   }
 })
+
+test("`keep` accepts a copy of a running node, and no spare of another cluster is recommended", async () => {
+  const operated = await withRow({ nodes: 1 })
+  const { cluster, disk, start } = operated
+  const copies = ["node1/runs", "node1/metadata.log"].map((path) => [path, Buffer.from(disk.contents(path))] as const)
+  await cluster.wait(start(1))
+  await run(cluster, 1, "ALTER TABLE ks.t ADD more int")
+  cluster.kill(1)
+  for (const [path, bytes] of copies) put(disk, path, bytes)
+  expect(await refusal(operated)).toMatch(/--on-stale-data keep.*delete node1\/checksums/)
+  await cluster.wait(start(1, { onStaleData: "keep" }))
+  cluster.kill(1)
+  const saved = readStateFile(disk, "node1/metadata") as { state: object }
+  put(disk, "node1/metadata", encodeStateFile({ ...saved, state: { ...saved.state, clusterId: "other" } }))
+  expect(await refusal(operated)).not.toContain("spare")
+})

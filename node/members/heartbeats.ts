@@ -38,6 +38,8 @@ import { Quiescence } from "./quiescence.ts"
 
 export const HEARTBEAT_INTERVAL_MS = CLOCK_TICK_MS
 const PHI_CONVICT_THRESHOLD = 8
+/** Peers convict a silent node after 3.7 s, or a little later if its heartbeats were slow. */
+const CONVICTED_AFTER_MS = 5000
 const IDLE = 1
 const CANNOT_STORE = 2
 const ANSWER = 4
@@ -109,6 +111,7 @@ export class Heartbeats implements Liveness {
   readonly tightDisks = new Map<number, number>()
   /** Set by `nodetool disablegossip`: no heartbeats are sent, so peers mark this node as down. */
   isSilent = false
+  #isWithdrawn = false
   #timer: Timer | null = null
   #lastRaftHeartbeat: RaftHeartbeat | null = null
 
@@ -128,7 +131,9 @@ export class Heartbeats implements Liveness {
       if (up) this.#linked.add(peer)
       else this.#linked.delete(peer)
       this.quiescence.markActive()
-      if (up && this.#partners === null) this.sendHeartbeats()
+      // A restarted peer needs one heartbeat to admit this node.
+      if (up && this.#isWithdrawn) this.#send([peer])
+      else if (up && this.#partners === null) this.sendHeartbeats()
       else if (up) this.#probe([peer])
       this.updateLiveness(peer)
     })
@@ -251,6 +256,13 @@ export class Heartbeats implements Liveness {
     this.quiescence.markActive()
   }
 
+  /** Also stops the heartbeats that announce epochs. Resolves when the peers have had time to mark this node as down. */
+  async withdraw(): Promise<void> {
+    this.#isWithdrawn = true
+    this.stop()
+    if (this.#alive.size > 0) await this.#clock.sleep(CONVICTED_AFTER_MS)
+  }
+
   get isSending(): boolean {
     return this.#timer !== null && !this.isSilent
   }
@@ -260,6 +272,7 @@ export class Heartbeats implements Liveness {
    * after an epoch is applied, so that they learn of it immediately.
    */
   sendHeartbeats(): void {
+    if (this.#isWithdrawn) return
     this.#send(this.#partners ?? this.#peers())
     if (this.#partners === null) return
     const reached = [...this.#aheadEpochs].flatMap(([peer, epoch]) => (epoch <= this.#events.epoch() ? peer : []))

@@ -24,7 +24,7 @@ import type { LogStart } from "./raft-log.ts"
 import { type LogRecord, type SavedLog, addRecord, reconcileWithState } from "./saved-log.ts"
 import { writeCompanion } from "../support/state-companions.ts"
 import { REPLACE_NODE } from "../support/state-files.ts"
-import { CHECKSUMS, NOT_LAST_WRITTEN, StateChecksum } from "../support/state-checksums.ts"
+import { NOT_LAST_WRITTEN, StateChecksum, waysToAccept } from "../support/state-checksums.ts"
 import { LostStateError } from "../support/state-file.ts"
 
 const NAME = "metadata.log"
@@ -69,7 +69,7 @@ export class LogFile<Data> {
     const path = `${directory}/${NAME}`
     const bytes = readWhole(disk, path)
     if (log.#checksum.matches(bytes) === false) {
-      const lastResort = `Deleting ${directory}/${CHECKSUMS} accepts the file, which can undo changes of the schema and the ring`
+      const lastResort = waysToAccept(directory)
       throw new LostStateError(`${path} ${NOT_LAST_WRITTEN}. To recover, ${REPLACE_NODE}. ${lastResort}`, 0)
     }
     writeCompanion(disk, `${directory}/${LOG_COMPANION}`, null)

@@ -1,5 +1,5 @@
 // Tells a state file or the metadata log from an intact copy that is older or another node's. For each, the folder
-// `checksums` has an empty file named NAME@LENGTH-CRC, which describes the bytes that the file must begin with.
+// `checksums` has a record of the same name, with the length and the CRC of the bytes that the file must begin with.
 //
 // INVARIANT: a checksum is recorded once its bytes are durable, and its removal is durable before they are replaced.
 // After a crash it is therefore right or absent.
@@ -8,6 +8,7 @@
 // that of the identity matches (../wiring/review-state-files.ts).
 import { type Disk, attemptOnDisk, syncDirectory } from "../../runtime/disk.ts"
 import { type Buffer, crc32 } from "../../runtime/pure.ts"
+import { readNumbers, writeNumbers } from "../../storage/directory/number-record.ts"
 
 export const CHECKSUMS = "checksums"
 export const NOT_LAST_WRITTEN = "is not what this node wrote last"
@@ -15,29 +16,25 @@ export const NOT_LAST_WRITTEN = "is not what this node wrote last"
 export class StateChecksum {
   readonly #disk: Disk
   readonly #folder: string
-  readonly #prefix: string
+  readonly #path: string
   #length = 0
   #crc = 0
 
   constructor(disk: Disk, directory: string, name: string) {
     this.#disk = disk
     this.#folder = `${directory}/${CHECKSUMS}`
-    this.#prefix = `${name}@`
+    this.#path = `${this.#folder}/${name}`
   }
 
   /** Returns null if nothing is recorded. */
   matches(bytes: Buffer): boolean | null {
-    const names = this.#names()
-    if (names.length === 0) return null
-    return names.some((name) => {
-      const [length = 0, crc] = name.slice(this.#prefix.length).split("-").map(Number)
-      return length <= bytes.length && crc32(bytes.subarray(0, length)) === crc
-    })
+    const [length, crc] = readNumbers(this.#disk, this.#path, 2) ?? []
+    return length === undefined ? null : length <= bytes.length && crc32(bytes.subarray(0, length)) === crc
   }
 
   /** Resolves once the file may be replaced. Rejects with DiskError. */
   async withdraw(): Promise<void> {
-    for (const name of this.#names()) this.#disk.remove(`${this.#folder}/${name}`)
+    if (this.#disk.exists(this.#path)) this.#disk.remove(this.#path)
     if (this.#disk.exists(this.#folder)) await syncDirectory(this.#disk, this.#folder)
   }
 
@@ -61,17 +58,17 @@ export class StateChecksum {
   }
 
   #save(): void {
-    const name = `${this.#prefix}${this.#length}-${this.#crc}`
     attemptOnDisk(() => {
-      const names = this.#names()
       if (!this.#disk.exists(this.#folder)) this.#disk.makeDirectory(this.#folder)
-      if (!names.includes(name)) this.#disk.appendFile(`${this.#folder}/${name}`).close()
-      for (const old of names) if (old !== name) this.#disk.remove(`${this.#folder}/${old}`)
+      writeNumbers(this.#disk, this.#path, [this.#length, this.#crc])
     })
   }
+}
 
-  #names(): string[] {
-    const all = this.#disk.exists(this.#folder) ? this.#disk.list(this.#folder) : []
-    return all.filter((name) => name.startsWith(this.#prefix))
-  }
+/** Ends the message about a file that does not match its checksum. */
+export function waysToAccept(directory: string): string {
+  return (
+    "If the whole directory is a copy, --on-stale-data keep accepts its files. " +
+    `As a last resort, delete ${directory}/${CHECKSUMS}. Both can undo changes of the schema and the ring`
+  )
 }

@@ -20,7 +20,7 @@ import type { StateFile } from "../../runtime/state-file.ts"
 import { DataDirectoryError } from "../../storage/directory/errors.ts"
 import { companionOf, hasCompanion, removeSpare, renewCompanion } from "./state-companions.ts"
 import { STATE_FILES, type StateFileName, hasAnswer } from "./state-files.ts"
-import { CHECKSUMS, NOT_LAST_WRITTEN, StateChecksum } from "./state-checksums.ts"
+import { CHECKSUMS, NOT_LAST_WRITTEN, StateChecksum, waysToAccept } from "./state-checksums.ts"
 import { readIdentity } from "../../storage/directory/data-directory.ts"
 
 const MAGIC = 0x42565354
@@ -70,7 +70,7 @@ export function checkStateFile(disk: Disk, directory: string, name: StateFileNam
   const found = load(disk, directory, name)
   if (found === null || found instanceof LostStateError) return found
   const checksum = new StateChecksum(disk, directory, name)
-  if (checksum.matches(found) === false) return replacedError(disk, directory, name)
+  if (checksum.matches(found) === false) return replacedError(disk, directory, name, found)
   renewCompanion(disk, directory, name, found)
   checksum.record(found)
   return null
@@ -78,17 +78,17 @@ export function checkStateFile(disk: Disk, directory: string, name: StateFileNam
 
 /**
  * Removes all checksums if an earlier release may have run since they were recorded. Throws LostStateError if the
- * identity is lost, or has changed in a way that no release explains.
+ * identity is lost, or has changed in a way that no release explains. `isKept` allows an older identity of this node.
  */
-export async function dropOutdatedChecksums(disk: Disk, directory: string): Promise<void> {
+export async function dropOutdatedChecksums(disk: Disk, directory: string, isKept = false): Promise<void> {
   const identity = load(disk, directory, "identity")
   if (identity instanceof LostStateError) throw identity
   if (!disk.exists(`${directory}/${CHECKSUMS}`)) return
   if (identity !== null) {
     if (new StateChecksum(disk, directory, "identity").matches(identity) === true) return
     const spare = provenSpare(disk, directory, "identity")
-    if (spare !== null && !isSuccessor(disk, directory, parse(identity) as Start, parse(spare) as Start))
-      throw replacedError(disk, directory, "identity")
+    if (spare !== null && !isSuccessor(disk, directory, parse(identity) as Start, parse(spare) as Start, isKept))
+      throw replacedError(disk, directory, "identity", identity)
   }
   disk.removeTree(`${directory}/${CHECKSUMS}`)
   await syncDirectory(disk, directory)
@@ -101,8 +101,8 @@ interface Start {
 }
 
 /** A node changes its host id only when it replaces itself, and then it leaves its store behind. */
-function isSuccessor(disk: Disk, directory: string, found: Start, last: Start): boolean {
-  if (found.hostId === last.hostId) return found.incarnation > last.incarnation
+function isSuccessor(disk: Disk, directory: string, found: Start, last: Start, isKept: boolean): boolean {
+  if (found.hostId === last.hostId) return isKept || found.incarnation > last.incarnation
   const path = `${directory}/data/belvedere.json`
   return !disk.exists(path) || readIdentity(disk, path).hostId === found.hostId
 }
@@ -112,14 +112,22 @@ function provenSpare(disk: Disk, directory: string, name: StateFileName): Buffer
   return spare instanceof Error || new StateChecksum(disk, directory, name).matches(spare) !== true ? null : spare
 }
 
-function replacedError(disk: Disk, directory: string, name: StateFileName): LostStateError {
+function replacedError(disk: Disk, directory: string, name: StateFileName, found: Buffer): LostStateError {
   const problem = `${directory}/${name} ${NOT_LAST_WRITTEN}`
   if (!hasAnswer(name, "stop")) return new LostStateError(problem, 0)
+  const spare = provenSpare(disk, directory, name)
   const advice =
-    provenSpare(disk, directory, name) === null
+    spare === null
       ? "To recover"
-      : `Replace the file with its spare copy, ${directory}/${name}.spare. If that is not possible`
-  return new LostStateError(`${problem}. ${advice}, ${STATE_FILES[name].remedy}`, 0)
+      : clusterIdOf(spare) === clusterIdOf(found)
+        ? `Replace the file with its spare copy, ${directory}/${name}.spare. If that is not possible`
+        : `It has another cluster id. If an earlier release ran separate-copy here, delete ${directory}/${CHECKSUMS}. Otherwise`
+  return new LostStateError(`${problem}. ${advice}, ${STATE_FILES[name].remedy}. ${waysToAccept(directory)}`, 0)
+}
+
+/** Only `metadata` has one (../members/membership.ts). */
+function clusterIdOf(file: Buffer): string | undefined {
+  return (parse(file) as { state?: { clusterId?: string } } | null)?.state?.clusterId
 }
 
 /** Resolves once the new content is durable. REQUIRES: one write of the same file at a time. */

@@ -13,16 +13,19 @@ import { checkStateFile, dropOutdatedChecksums, removeStateFile, writeStateFile 
 import { type NameWith, STATE_FILES, STATE_FILE_NAMES, hasAnswer } from "../support/state-files.ts"
 import type { Base } from "./base.ts"
 import { type Disk, syncDirectory } from "../../runtime/disk.ts"
+import { StateChecksum } from "../support/state-checksums.ts"
 
 /**
  * Throws if a file stops the node. The identity's spare is renewed last, because it shows whether the others are current.
  * REQUIRES: this start has not written the identity.
  */
-export async function checkVitalFiles(disk: Disk, directory: string): Promise<void> {
+export async function checkVitalFiles(disk: Disk, directory: string, isKept = false): Promise<void> {
   // A killed process may have renamed a file without a sync, and a checksum must describe only durable bytes.
   if (disk.exists(`${directory}/identity`)) await syncDirectory(disk, directory)
-  await dropOutdatedChecksums(disk, directory)
+  await dropOutdatedChecksums(disk, directory, isKept)
   const others = STATE_FILE_NAMES.filter((name) => name !== "identity" && hasAnswer(name, "stop"))
+  // In a copy of a running node, a file and its checksum may be from opposite sides of a change.
+  if (isKept) for (const name of [...others, "metadata.log"]) await new StateChecksum(disk, directory, name).withdraw()
   for (const name of [...others, "identity"] as const) {
     const loss = checkStateFile(disk, directory, name)
     if (loss !== null) throw loss

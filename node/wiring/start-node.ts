@@ -344,32 +344,42 @@ function stopTransports(parts: NodeParts): void {
 }
 
 /**
- * Implements `nodetool drain`. It finishes the clients' requests and disconnects them, closes the links so that peers
- * store hints for this node, and flushes all memtables so that the next start has no commit log to replay. Resolves
- * with false if the node was already drained.
+ * Implements `nodetool drain`. It finishes the clients' requests and disconnects them, stops heartbeats so that peers
+ * mark this node as down, and refuses writes, for which they store hints. It then flushes all memtables, so that the
+ * next start has no commit log to replay. The node still follows the metadata, and sends its hints and view updates.
+ * Resolves with false if another call drained the node. A drain that has failed can be repeated.
  */
 export async function drainNode(parts: NodeParts): Promise<boolean> {
-  if (parts.isDrained) return false
+  if (parts.drain === "done") return false
+  if (parts.drain !== undefined) return parts.drain.then(() => false)
+  try {
+    await (parts.drain = runDrain(parts))
+  } finally {
+    parts.drain = undefined
+  }
+  parts.drain = "done"
+  return true
+}
+
+async function runDrain(parts: NodeParts): Promise<void> {
   parts.isDrained = true
   parts.log.info("DRAINING: starting drain process")
   parts.isReady = false
   parts.isBinaryOpen = false
   await parts.protocol.drain()
   await parts.ports.listener.stop()
-  // Pending view updates are still delivered during this flush, which leaves little for the second.
-  await parts.store.flush()
-  await (parts.workStopped ??= stopWork(parts))
-  await parts.store.drain?.()
+  // Until then, peers may choose this node for a batch log or as a counter leader, where a refusal fails the request.
+  await parts.heartbeats.withdraw()
+  await (parts.store.drain?.() ?? parts.store.flush())
   parts.log.info("DRAINED")
-  return true
 }
 
 /** Returns the node's operation mode as Cassandra names it, such as NORMAL or JOINING. */
-export function modeOf({ self, metadata, isDrained, isReady }: NodeParts): string {
+export function modeOf({ self, metadata, drain, isDrained, isReady }: NodeParts): string {
   const node = metadata.current().nodes.get(self)
   if (node === undefined) return "DECOMMISSIONED"
   const state = stateOf(node)
-  if (isDrained) return "DRAINED"
+  if (isDrained) return drain === "done" ? "DRAINED" : "DRAINING"
   return state === "normal" && !isReady ? "STARTING" : state.toUpperCase()
 }
 
@@ -382,22 +392,9 @@ export async function stopNode(parts: NodeParts): Promise<void> {
   await parts.protocol.drain()
   // A client that is slow to close must not delay the sync of the commit log.
   const disconnected = ports.listener.stop()
-  await (parts.workStopped ??= stopWork(parts))
-  await parts.changes.close()
-  await parts.store.close()
-  await parts.viewCheckpoint.save()
-  await Promise.all([ports.jobs.stop(), ports.passwordJobs.stop()])
-  ports.audit?.close()
-  await disconnected
-  parts.lock.release()
-  log.info("DRAINED")
-}
-
-/** Stops all background work above the store, and closes the links to the peers. */
-async function stopWork(parts: NodeParts): Promise<void> {
   // The drain does not wait for a conversion whose client has disconnected.
   const { runs } = parts.conversions
-  if (runs.size > 0) await resultWithin(parts.ports.clock, LIFT_FENCES_MS, Promise.all(runs.values()), null)
+  if (runs.size > 0) await resultWithin(ports.clock, LIFT_FENCES_MS, Promise.all(runs.values()), null)
   parts.executor.stop()
   parts.transactions.stop()
   parts.conversions.fences.stop()
@@ -425,4 +422,12 @@ async function stopWork(parts: NodeParts): Promise<void> {
   parts.metadata.stop()
   parts.coordinator.stop()
   await parts.network.stop()
+  await parts.changes.close()
+  await parts.store.close()
+  await parts.viewCheckpoint.save()
+  await Promise.all([ports.jobs.stop(), ports.passwordJobs.stop()])
+  ports.audit?.close()
+  await disconnected
+  parts.lock.release()
+  log.info("DRAINED")
 }

@@ -65,8 +65,8 @@ export interface NodeParts extends Base, ClusterParts, StorageParts, RequestPart
   isStopped: boolean
   /** Set by drainNode. */
   isDrained: boolean
-  /** Set once a drain or a stop has begun to end the node's work in the cluster. */
-  workStopped?: Promise<void>
+  /** The drain that is running or has succeeded. */
+  drain?: Promise<void> | "done" | undefined
 }
 
 /** Event handlers that need the fully assembled node. */
@@ -93,7 +93,7 @@ export async function wireNode(
   const clusterName = clusterNameFor(disk, initialConfig.dataDirectory, initialConfig.clusterName)
   refuseKnownDuplicate(disk, initialConfig)
   const given = await putSupersededAside(disk, { ...initialConfig, clusterName }, log)
-  await checkVitalFiles(disk, given.dataDirectory)
+  await checkVitalFiles(disk, given.dataDirectory, given.onStaleData === "keep")
   const identity = await openIdentity(disk, given.dataDirectory, given.clusterName, ports, given.onStaleData)
   const saved = await openMembership(disk, given.dataDirectory)
   const config = withRecordedPlacement(given, saved, log)

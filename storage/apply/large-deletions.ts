@@ -17,7 +17,13 @@ import type { Derive, LogPosition } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import { CommitLogError, CorruptFileError, UnknownTableError, WriteRefusedError } from "../directory/errors.ts"
+import {
+  CommitLogError,
+  CorruptFileError,
+  StoreClosedError,
+  UnknownTableError,
+  WriteRefusedError,
+} from "../directory/errors.ts"
 import type { StoreDamage } from "../tables/store-damage.ts"
 import { putInMemtable } from "./mutation-apply.ts"
 import { type DerivedRecord, type ChunkLimits, addMissingForChunk, deriveChunk } from "./derive-rows.ts"
@@ -54,6 +60,8 @@ export class LargeDeletions {
   /** The queue of deletions for each table and partition, in commit log order. The map's first entry runs next. */
   readonly #partitions = new Map<string, Work[]>()
   readonly #emptyMutationWriter = new MutationWriter(64)
+  /** What the callers of `finished` wait for. */
+  readonly #waiters: { resolve(): void; reject(error: unknown): void }[] = []
   #isRunning = false
   #isClosed = false
 
@@ -111,9 +119,16 @@ export class LargeDeletions {
     return size
   }
 
+  /** Resolves when no deletion is left. Rejects when a chunk fails, because its retries may never succeed. */
+  async finished(): Promise<void> {
+    if (this.#isRunning && !this.#isClosed)
+      await new Promise<void>((resolve, reject) => void this.#waiters.push({ resolve, reject }))
+  }
+
   /** Stops processing. Unfinished deletions are replayed from the commit log at the next start. */
   close(): void {
     this.#isClosed = true
+    for (const waiter of this.#waiters.splice(0)) waiter.reject(new StoreClosedError("the store is being closed"))
   }
 
   async #run(): Promise<void> {
@@ -129,6 +144,7 @@ export class LargeDeletions {
         this.#next(name, work, this.#processChunk(work))
       } catch (error) {
         if (this.#isClosed) return
+        for (const waiter of this.#waiters.splice(0)) waiter.reject(error)
         if (!isTransient(error)) throw error
         this.#state.events.failed?.(this.#damage.report(error) as Error)
         this.#next(name, work, true)
@@ -136,6 +152,7 @@ export class LargeDeletions {
       }
     }
     this.#isRunning = false
+    for (const waiter of this.#waiters.splice(0)) waiter.resolve()
   }
 
   /** Moves the partition to the back of the queue, and removes `work` if it is complete. */

@@ -1,11 +1,13 @@
-// Shows how far the manifest has come, so that a start recognizes an older copy of it. The witness is an empty file named
-// `manifest-SEQUENCE-NEXTNUMBER-DURABLESEGMENT`, which is renamed after each change.
+// Shows how far the manifest has come, so that a start recognizes an older copy of it. The witness is a record
+// (number-record.ts) of a ManifestProgress, which is overwritten after each change.
 //
 // INVARIANT: the witness describes a manifest that was durable. It needs no sync, because a crash can only leave it
 // behind. Release 0.5.0 keeps both it and the manifest's sequence number, and earlier ones remove its folder.
 //
 // Drawback: a manifest that is put back together with its witness looks current.
-import { type Disk, attemptOnDisk } from "../../runtime/disk.ts"
+import { attemptOnDisk } from "../../runtime/disk.ts"
+import { readNumbers, writeNumbers } from "./number-record.ts"
+import { type DataDirectory, sstableOfName } from "./data-directory.ts"
 
 export interface ManifestProgress {
   readonly sequence: number
@@ -15,31 +17,34 @@ export interface ManifestProgress {
 
 export class ManifestWitness {
   /** What the witness showed at startup. */
-  readonly found: ManifestProgress = { sequence: 0, nextNumber: 0, durableSegment: 0 }
-  readonly #disk: Disk
-  readonly #folder: string
-  #path: string | null = null
+  readonly found: ManifestProgress
+  readonly #directory: DataDirectory
+  readonly #path: string
 
-  constructor(disk: Disk, folder: string) {
-    this.#disk = disk
-    this.#folder = folder
-    for (const name of disk.exists(folder) ? disk.list(folder) : []) {
-      const [, sequence = 0, nextNumber = 0, durableSegment = 0] =
-        /^manifest-(\d+)-(\d+)-(\d+)$/.exec(name)?.map(Number) ?? []
-      if (sequence <= this.found.sequence) continue
-      this.found = { sequence, nextNumber, durableSegment }
-      this.#path = `${folder}/${name}`
-    }
+  constructor(directory: DataDirectory) {
+    this.#directory = directory
+    this.#path = `${directory.expectedSegmentsPath}/witness`
+    const [sequence = 0, nextNumber = 0, durableSegment = 0] = readNumbers(directory.disk, this.#path, 3) ?? []
+    this.found = { sequence, nextNumber, durableSegment }
+  }
+
+  /**
+   * Whether the manifest is an older copy. One from before 0.6.0, whose sequence number is 0, may instead have been
+   * restored with the whole directory and used by that release, which has then removed the newer SSTables.
+   */
+  isAheadOf(sequence: number, nextNumber: number): boolean {
+    if (sequence >= this.found.sequence) return false
+    if (sequence > 0) return true
+    const { disk, tablesPath } = this.#directory
+    return disk
+      .list(tablesPath)
+      .filter((name) => /^\d+$/.test(name))
+      .flatMap((name) => disk.list(`${tablesPath}/${name}`).map(sstableOfName))
+      .some((number) => number !== null && number >= nextNumber && number < this.found.nextNumber)
   }
 
   /** After a disk error, the witness stays behind until the next change. */
   advance({ sequence, nextNumber, durableSegment }: ManifestProgress): void {
-    const path = `${this.#folder}/manifest-${sequence}-${nextNumber}-${durableSegment}`
-    if (sequence === 0 || path === this.#path) return
-    attemptOnDisk(() => {
-      if (this.#path !== null && this.#disk.exists(this.#path)) this.#disk.rename(this.#path, path)
-      else this.#disk.appendFile(path).close()
-      this.#path = path
-    })
+    attemptOnDisk(() => writeNumbers(this.#directory.disk, this.#path, [sequence, nextNumber, durableSegment]))
   }
 }

@@ -184,8 +184,8 @@ export class Manifest {
     this.#witness = owner?.witness
     this.#origin = { sequence: 0, baseSequence: 0, ...origin, hostId: owner?.hostId ?? origin?.hostId }
     this.#base = base === undefined ? [] : read(disk, this.#basePath, owner, origin?.baseSequence).tables
-    const { sequence = 0, nextNumber = 0, durableSegment = 0 } = owner?.witness.found ?? {}
-    this.wasStale = this.#origin.sequence < sequence
+    this.wasStale = owner?.witness.isAheadOf(this.#origin.sequence, state.nextNumber) ?? false
+    const { nextNumber, durableSegment } = owner !== undefined && this.wasStale ? owner.witness.found : state
     const replaced = new Set([...state.tables.map(({ id }) => id), ...(base?.gone ?? [])])
     this.#state = {
       ...state,

@@ -5,6 +5,7 @@ import { MAX_TOKEN, tokenOf } from "../../data/token.ts"
 import type { Store } from "../store.ts"
 import { LOG, Machine, TABLE, chunkStarts, logs, values } from "../testing-machine.ts"
 import { simplePut } from "../testing.ts"
+import { crc32 } from "../../runtime/pure.ts"
 
 const PATH = "data/tables/1000/00000001.sst"
 const KEYS = Array.from({ length: 120 }, (_, index) => `key ${index}`)
@@ -204,4 +205,38 @@ test("a store closes while a mark waits for a queued flush", async () => {
   await machine.simulation.run(() => machine.disk.contents("data/manifest").includes("identity"))
   const [closed] = await machine.settle(Promise.allSettled([store.close(), ...flushes]))
   expect(closed.status).toBe("fulfilled")
+})
+
+test("a manifest that is restored over the directory with its witness marks nothing", async () => {
+  const { machine, store } = await logged()
+  await machine.settle(store.flush())
+  const records = machine.disk.list("data/tables/segments").map((name) => `data/tables/segments/${name}`)
+  const copies = ["data/manifest", ...records].map((path) => [path, copyOf(machine, path)] as const)
+  void store.apply(simplePut("k", 3, 1, "v"), "client", null)
+  await machine.settle(store.flush())
+  machine.kill()
+  for (const [path, bytes] of copies) machine.write(path, bytes)
+  expect((await machine.open()).damage.tables.size).toBe(0)
+})
+
+test.for([false, true])("a manifest of 0.5.0 is stale only beside newer SSTables: %s", async (hasNewer) => {
+  const { machine, store } = await logged()
+  const older = copyOf(machine, "data/manifest")
+  older.write("unused", older.indexOf("origin"))
+  older.writeUInt32BE(crc32(older.subarray(16)), 12)
+  await machine.settle(store.flush())
+  machine.kill()
+  machine.write("data/manifest", older)
+  if (!hasNewer) machine.disk.remove(PATH)
+  expect((await machine.open()).damage.tables.has(TABLE.id)).toBe(hasNewer)
+})
+
+test("a drain waits for the sync of the segment records, and a hold that ends later frees the log", async () => {
+  const { machine, store } = await logged()
+  const hold = store.hold(store.lastPosition())
+  machine.disk.failNext("syncDirectory", "EIO", "segments")
+  await expect(machine.settle(store.drain())).rejects.toThrow("EIO")
+  await machine.settle(store.drain())
+  hold.release()
+  expect(machine.disk.list("data/tables/segments")).toEqual(["witness"])
 })
