@@ -490,3 +490,13 @@ test("range deletions derive only the rows that they cover and the rows of the s
   expect(recorder.rows.get(7)).toBe("7 marker@1 3=v7@1 + 7 deleted@5 4=b@8")
   expect(rowsOf(store, "k")).toBe(ROWS - 20 + 1)
 })
+
+test("a drain waits for a large deletion", async () => {
+  const machine = new Machine()
+  const store = await machine.open(OPTIONS)
+  fill(store)
+  void store.apply(mutationOf({ key: "k", deletion: 5 }), "client", new DeriveRecorder(machine).derive)
+  expect(store.deferredDeletionCount()).toBe(1)
+  await machine.settle(store.drain())
+  expect(store.deferredDeletionCount()).toBe(0)
+})
