@@ -2,11 +2,14 @@
 import { readFileSync } from "node:fs"
 import { expect, test } from "vitest"
 import { parseStatement } from "../../cql/language/parse.ts"
-import { inSite } from "./generated/run.ts"
+import { inSite, recover } from "./generated/run.ts"
 import { EXEMPT_STATEMENTS, SCHEMA, STATEMENTS } from "./generated/statements.ts"
 import { ALL_VERBS, DRAWN_VERBS, EXEMPT_VERBS, sendVerb } from "./generated/verbs.ts"
+import { forSeeds } from "../simulated/seeds.ts"
 
 const namesIn = (exempt: Record<string, string>): string[] => Object.keys(exempt).join(" ").split(" ")
+
+forSeeds("generated recovery", 50, (seed) => inSite(seed, recover))
 
 test("every kind of schema statement is drawn and can succeed, or is exempt with a reason", async () => {
   const source = readFileSync("cql/language/ast-schema.ts", "utf8")

@@ -63,3 +63,16 @@ test("a full restore may lose only what was written after its oldest copy", () =
   model.restoreAll(5)
   expect([allowed(before), allowed(after)]).toEqual([[1], [null, 2]])
 })
+
+test("an exempt row keeps the value of an intact replica, until that is lost too", () => {
+  const model = new Model()
+  const row = model.row("registers", 0)
+  for (const value of [1, 2]) write(row, { value })
+  row.noteCopy("a", 2, 1)
+  write(row, { value: 3 })
+  const possible = (): Value[] => allowed(row).filter((value) => !row.isDisprovedBy("a", value))
+  for (const hostId of ["b", "c"]) model.loseDisk(hostId, () => true, 2)
+  expect(possible()).toEqual([2, 3])
+  model.damageDisk("a", () => true, 2)
+  expect(possible()).toEqual([null, 1, 2, 3])
+})

@@ -1,5 +1,5 @@
 // The reference model of the operator workload (run-operator.ts). It records the outcomes that clients saw, and derives
-// the values that a quorum read may return. It never inspects the database's state.
+// the values that a quorum read may return. Of the database's state, it knows only which replicas had a value.
 //
 // Every modelled table has the columns (k, c, v), and each statement other than an increment writes a value that is
 // unique in the run, so a row that appears in the wrong table or under the wrong key is recognized. Except for
@@ -11,7 +11,8 @@
 //   - the operator ran `refill --accept-loss` on its range;
 //   - all disks were restored from copies that are older than its last write;
 //   - a node with a wrong clock coordinated a statement on it.
-// An exempt row may be absent or hold any value that was ever written to it, but no other value.
+// An exempt row may be absent or hold any value that was ever written to it, but no other value. Even so, what an intact
+// copy proves must survive: it never falls behind a value that one of its unharmed replicas is known to have had.
 import { maxOf } from "../../data/arrays.ts"
 
 /** The value of a row's column `v`, or null if the row is absent. */
@@ -45,6 +46,8 @@ export class RowModel {
   exemption: string | null = null
   /** The host ids of its replicas whose disks were lost since the cluster last had full redundancy. */
   readonly lostCopies = new Set<string>()
+  /** By host id, the last acknowledged value that was found on each replica that has not been harmed since. */
+  readonly intactCopies = new Map<string, { readonly value: number; readonly seenMs: number }>()
   readonly #isCounter: boolean
   readonly #versions: Version[] = []
 
@@ -98,6 +101,23 @@ export class RowModel {
         (written === value && nowMs <= endedMs + ttlMs + marginMs) ||
         (value === null && nowMs >= begunMs + ttlMs - marginMs),
     )
+  }
+
+  noteCopy(hostId: string, value: Value, seenMs: number): void {
+    if (this.exemption === null && !this.#isCounter && value !== null && value === this.acknowledged)
+      this.intactCopies.set(hostId, { value, seenMs })
+  }
+
+  /** Whether the host's copy rules out `value`. A later deletion or expiry may have been purged, and ends the proof. */
+  isDisprovedBy(hostId: string, value: Value): boolean {
+    const copy = this.intactCopies.get(hostId)
+    if (copy === undefined) return false
+    const since = this.#versions.findIndex((each) => each.value === copy.value)
+    return this.#versions
+      .filter(
+        ({ outcome, isConditional }, index) => index >= since || (outcome === "unknown" && isConditional === true),
+      )
+      .every((each) => each.value !== value && each.value !== null && each.ttlMs === undefined)
   }
 
   /** Describes the row's last writes, for a failure message. */
@@ -190,6 +210,7 @@ export class Model {
   loseDisk(hostId: string, isReplica: (row: RowModel) => boolean, quorum: number): void {
     this.loseBatchlog()
     for (const row of this.rows) {
+      row.intactCopies.delete(hostId)
       if (!isReplica(row)) continue
       row.lostCopies.add(hostId)
       this.#countCopies(row, quorum)
@@ -200,6 +221,7 @@ export class Model {
   damageDisk(hostId: string, isAffected: (row: RowModel) => boolean, quorum: number): void {
     const earlier = this.damagedCopies.get(hostId)
     this.damagedCopies.set(hostId, (row) => isAffected(row) || earlier?.(row) === true)
+    for (const row of this.rows.filter(isAffected)) row.intactCopies.delete(hostId)
     for (const row of this.rows) if (isAffected(row) && row.lostCopies.size > 0) this.#countCopies(row, quorum)
   }
 
@@ -233,6 +255,7 @@ export class Model {
   restoreAll(oldestCopyMs: number): void {
     for (const row of this.rows) {
       if (row.lastWrittenMs >= oldestCopyMs) row.exemption ??= "it was written after the backup"
+      for (const [hostId, { seenMs }] of row.intactCopies) if (seenMs >= oldestCopyMs) row.intactCopies.delete(hostId)
     }
   }
 }

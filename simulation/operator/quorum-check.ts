@@ -33,6 +33,8 @@ export interface QuorumResponse {
   readonly reader: string
   readonly partition: number
   readonly rows: readonly FoundRow[]
+  /** What each readable replica has by itself, by host id. */
+  readonly copies: ReadonlyMap<string, readonly FoundRow[]>
 }
 
 /** Fails the run at the first row that the model does not allow. REQUIRES: no client statement is running. */
@@ -41,13 +43,22 @@ export async function checkQuorums(world: World): Promise<void> {
   for (const table of world.fleet.snapshot.schema.keyspaces.get("ks")?.tables.values() ?? []) {
     if (!TABLES.includes(table.name) && !model.extraTables.has(table.name)) continue
     const expected = Map.groupBy(model.rowsOf(table.name), ({ k }) => k)
-    for (const { reader, partition, rows } of await readQuorums(world, table, [...expected.keys()])) {
+    for (const { reader, partition, rows, copies } of await readQuorums(world, table, [...expected.keys()])) {
       const foreign = rows.find(({ key: [, c = 0] }) => model.find(table.name, partition, c) === null)
       if (foreign !== undefined) {
         world.fail(`${reader} finds a row in ks.${table.name} that was never written to it: ${JSON.stringify(foreign)}`)
       }
       for (const row of expected.get(partition) ?? []) {
-        world.expectValue(row, rows.find(({ key }) => key[1] === row.c)?.value ?? null, reader)
+        const valueIn = (found: readonly FoundRow[]): Value => found.find(({ key }) => key[1] === row.c)?.value ?? null
+        world.expectValue(row, valueIn(rows), reader)
+        for (const [hostId, own] of copies) {
+          if (row.isDisprovedBy(hostId, valueIn(rows)))
+            world.fail(
+              `a write of an intact replica is lost: ${reader} finds ${valueIn(rows)} in ks.${table.name} k=${row.k} c=${row.c}`,
+            )
+          if (!model.damagedCopies.has(hostId) && !world.lostHosts.has(hostId))
+            row.noteCopy(hostId, valueIn(own), world.nowMs)
+        }
       }
     }
   }
@@ -93,9 +104,12 @@ export async function readQuorumsAmong(
       if (held === undefined || isKeyIn(held.marked, partition)) return []
       return [{ node, partitions: [held.partitions.get(partition) ?? []].flat() }]
     })
+    const copies = new Map(
+      replicas.map((one) => [snapshot.nodes.get(one.node)?.hostId ?? "", mergedRows(command, partition, [one])]),
+    )
     return subsets(replicas, size).map((versions) => {
       const reader = `the quorum of ${versions.map(({ node }) => snapshot.nodes.get(node)?.listenAddress).join(", ")}`
-      return { reader, partition, rows: mergedRows(command, partition, versions) }
+      return { reader, partition, rows: mergedRows(command, partition, versions), copies }
     })
   })
 }

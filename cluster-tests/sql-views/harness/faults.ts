@@ -60,6 +60,7 @@ function crash({ world, healthy }: Operator, random: Random): void {
   world.note(`${machine.name} ${how === "kill" ? "crashes" : "loses power"}`)
   if (how === "powerLoss" && world.plan.storeOptions?.commitlogSync === "periodic") {
     const recent = world.model.rows.filter(({ lastWrittenMs }) => lastWrittenMs > world.nowMs - UNSYNCED_MS)
+    for (const row of recent) row.intactCopies.clear()
     for (const row of recent) row.exemption ??= "a node lost power before its commit log was synced"
   }
   world.fleet.kill(machine, how)
