@@ -340,7 +340,8 @@ export function decode(bytes: Buffer, path: string): StoredState {
   }
   const length = bytes.readUInt32BE(8)
   const text = bytes.subarray(HEADER_BYTES, HEADER_BYTES + length)
-  if (text.length !== length || crc32(text) !== bytes.readUInt32BE(12))
+  // A zeroed header is consistent, because the CRC of nothing is 0.
+  if (length === 0 || text.length !== length || crc32(text) !== bytes.readUInt32BE(12))
     throw new CorruptFileError(path, HEADER_BYTES, `expected ${length} bytes with a matching CRC`)
   return JSON.parse(text.toString()) as StoredState
 }
