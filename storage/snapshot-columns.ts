@@ -30,6 +30,14 @@ export function checkColumns(then: TableDescriptor, now: TableDescriptor): void 
   )
 }
 
+/** The key columns of another table that match only by position. They were renamed, or the tables are unrelated. */
+export function renamedKeys(then: TableDescriptor, now: TableDescriptor): (readonly [from: string, to: string])[] {
+  if (isSame(then, now)) return []
+  return then.columns
+    .map((column) => [column.name, successorOf(column, now, false)?.name ?? column.name] as const)
+    .filter(([from, to]) => from !== to)
+}
+
 /** Only key columns can be renamed. */
 function successorOf(
   { id, name, kind, position }: ColumnDescriptor,

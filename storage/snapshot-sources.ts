@@ -2,7 +2,8 @@
 import { WHOLE_RING, differenceOf, intersectionOf, parseRanges, storedRanges, unionOf } from "../data/range-set.ts"
 import type { CopyRecord, SourceChoice } from "../data/source-choice.ts"
 import type { TokenRange } from "../data/topology.ts"
-import type { SnapshotInfo, SnapshotSSTable } from "./directory/snapshots.ts"
+import { SNAPSHOT_FORMAT, type SnapshotInfo, type SnapshotSSTable } from "./directory/snapshots.ts"
+import type { TableDescriptor } from "../data/schema.ts"
 
 /** What is read of one node's snapshot. */
 export interface Selection {
@@ -21,6 +22,13 @@ export function withLost(file: SnapshotSSTable, ranges: readonly TokenRange[]): 
   const known = parseRanges(file.lost ?? [])
   const added = differenceOf(intersectionOf(ranges, spanOf(file)), known)
   return added.length === 0 ? file : { ...file, lost: storedRanges(unionOf([...known, ...added])) }
+}
+
+/** Stands in for a snapshot.json that cannot be trusted. Any file may be missing, so the whole ring is incomplete. */
+export function undescribed(name: string, table: TableDescriptor, files: readonly number[] = []): SnapshotInfo {
+  const copy = { incomplete: [{ ranges: storedRanges(WHOLE_RING) }], repaired: [] }
+  const sstables = files.map((number) => ({ number, bytes: 0 }))
+  return { format: SNAPSHOT_FORMAT, name, table, createdAtMicros: 0, sstables, copy, isUndescribed: true }
 }
 
 /** Combines what the replica lacked with what its snapshot has lost since. */

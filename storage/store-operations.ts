@@ -37,7 +37,7 @@ import type { TableStore } from "./tables/table-store.ts"
 
 import type {} from "./jobs/verify.ts"
 import { TurnBudget } from "../runtime/turn-budget.ts"
-import { withLost } from "./snapshot-sources.ts"
+import { undescribed, withLost } from "./snapshot-sources.ts"
 import { fileRecordOf } from "./sstable/file-record.ts"
 import { lowestUnflushed } from "./tables/baseline-steps.ts"
 import { MAX_TIMESTAMP } from "./tables/baselines.ts"
@@ -332,12 +332,15 @@ export class StoreOperations implements FileDigests {
   }
 
   /**
-   * Reads the snapshot's files, and adds what they have lost. Resolves with null if snapshot.json describes other files,
+   * Reads the snapshot's files, and adds what they have lost. It is `undescribed` if snapshot.json lists other files,
    * as an older one or a peer's does. A snapshot from before release 0.6.0 is not checked.
    */
-  async checkSnapshot(info: SnapshotInfo, hostId: string, readsOwnFiles: boolean): Promise<SnapshotInfo | null> {
+  async checkSnapshot(info: SnapshotInfo, hostId: string, readsOwnFiles: boolean): Promise<SnapshotInfo> {
     if (info.copy === undefined) return info
-    if (this.#snapshots.hasUnlistedFiles(info)) return null
+    const [found, listed] = [this.#snapshots.fileNumbers(info), new Set(info.sstables.map(({ number }) => number))]
+    const checkFound = (): Promise<SnapshotInfo> =>
+      this.checkSnapshot(undescribed(info.name, info.table, found), hostId, readsOwnFiles)
+    if (found.some((number) => !listed.has(number))) return checkFound()
     const isOwn = (info.origin?.hostId ?? hostId) === hostId
     if (isOwn && !readsOwnFiles) return info
     const folder = this.#snapshots.folder(info.name, info.table.id)
@@ -349,7 +352,7 @@ export class StoreOperations implements FileDigests {
     for (const { problem, loss } of verified)
       if (problem !== null && loss === undefined) throw new SnapshotError(problem)
     // An operator may have copied another node's snapshot here, but then with its files.
-    if (!isOwn && verified.some(({ bytes }) => bytes === 0)) return null
+    if (!isOwn && verified.some(({ bytes }) => bytes === 0)) return checkFound()
     return { ...info, sstables: info.sstables.map((file, at) => withLost(file, verified[at]?.loss?.ranges ?? [])) }
   }
 
@@ -384,7 +387,7 @@ export class StoreOperations implements FileDigests {
     checked?: Omit<SnapshotPart, "folder">,
   ): Promise<ImportResult> {
     const { schema } = this.#table(table)
-    const info = this.#snapshots.find(name, from)
+    const info = checked?.info ?? this.#snapshots.find(name, from)
     if (info === null) throw new SnapshotError(`Snapshot [${name}] does not exist`)
     if (schema.kind === "view")
       throw new SnapshotError(

@@ -6,14 +6,13 @@ import { type Target, UnreachableError, adminToken, run } from "../../node/admin
 import { sizeText } from "../nodetool/text.ts"
 import { directoryPath } from "../options/path-option.ts"
 import { gapsWarning } from "../../node/admin/backup-gaps.ts"
-import { parseHosts, statusOf } from "../client/reachable-nodes.ts"
+import { checkGuessable, parseHosts, statusOf } from "../client/reachable-nodes.ts"
 import { restoreBackup, verifyViews } from "./restore-backup.ts"
 import { backUpToS3 } from "./s3/backup.ts"
 import { type S3Location, type S3Options, addS3Options, locationOf } from "./s3/location.ts"
 import { restoreFromS3 } from "./s3/restore.ts"
 import { takeBackup } from "./take-backup.ts"
 import { type PartOptions, partOf } from "./restore-part.ts"
-import { formatEndpoint } from "../../runtime/endpoint.ts"
 import { THIS_MACHINE } from "../client/command-ports.ts"
 
 /**
@@ -132,11 +131,8 @@ async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Pr
   }
   const contactedAddress = members.find(({ hostId }) => hostId === self)?.address
   const targets = [...addresses].map((address) => ({ host: address === contactedAddress ? host : address, port }))
-  if (adminToken() === undefined) return targets
-  // Whatever listens at a guessed endpoint would receive the token in clear text.
-  if (members.every(({ hostId, isUp }) => hostId === self || !isUp)) return [{ host, port }]
-  const guessed = targets.map((each) => formatEndpoint(each.host, port)).join(",")
-  throw new Error(
-    `The admin token is sent only to endpoints that you name. If these are the nodes' admin ports, pass --hosts ${guessed}`,
-  )
+  const isAlone = members.every(({ hostId, isUp }) => hostId === self || !isUp)
+  if (isAlone && adminToken() !== undefined) return [{ host, port }]
+  checkGuessable(targets, "--hosts")
+  return targets
 }

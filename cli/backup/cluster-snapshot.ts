@@ -19,6 +19,7 @@ import type { BackupRing, RingMember } from "../../node/admin/backup-ring.ts"
 import { withDamage } from "./backup-sources.ts"
 import type { ReachableNodes } from "../client/reachable-nodes.ts"
 import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
+import { isOfTable } from "./damaged-replicas.ts"
 
 const CLEANUP_TIMEOUT_MS = 60_000
 
@@ -57,16 +58,13 @@ export async function snapshotCluster(
   const reached = parts.map(({ hostId }) => hostId)
   const gaps = withLoadingTables(ring === null ? null : gapsOf(ring, reached, unfinished), schema)
   const format = formatOf(schema, gaps !== null)
-  const hasRecords = parts.every(
-    (part) => part.ring !== undefined && part.tables.every(({ copy }) => copy !== undefined),
-  )
   const manifest = {
     format,
     takenAt: new Date(heldAtMs).toISOString(),
     schema,
     roles,
     nodes,
-    ...(hasRecords && { ring: agreedRing(parts) }),
+    ...(parts.every(hasRecords) && { ring: agreedRing(parts) }),
   }
   const clusterId = parts.every((part) => part.clusterId !== undefined) ? (parts[0].clusterId as string) : null
   const damaged = parts.flatMap((part) => part.damaged ?? []).map((replica) => ({ replica }))
@@ -95,6 +93,15 @@ export async function clearSnapshot(targets: readonly Target[], name: string): P
 export async function allAfterSettling<T>(work: readonly Promise<T>[]): Promise<T[]> {
   await Promise.allSettled(work)
   return Promise.all(work)
+}
+
+/** A node of release 0.5.0 leaves out the tables in which it is incomplete, which may be all of them. */
+function hasRecords({ ring, tables, damaged = [] }: NodeBackup): boolean {
+  return (
+    ring !== undefined &&
+    tables.every(({ copy }) => copy !== undefined) &&
+    damaged.every((replica) => tables.some((info) => isOfTable(replica, info)))
+  )
 }
 
 function checkOneCluster(parts: readonly NodeBackup[], isPartial: boolean): void {

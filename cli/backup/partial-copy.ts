@@ -12,6 +12,8 @@ export interface PartialCopy {
   /** The name of the snapshot on the nodes. */
   readonly tag: string
   readonly pid: number
+  /** The machine or container of that process. */
+  readonly hostName?: string | undefined
   readonly hostIds: readonly string[]
 }
 

@@ -35,10 +35,14 @@ export async function takeBackup(
   ports: CommandPorts = THIS_MACHINE,
   acceptsLoss = false,
 ): Promise<BackupResult> {
-  const { disk, clock, pid } = ports
+  const { disk, clock, pid, hostName } = ports
   const reached = await reachableNodes(endpoints)
   const earlier = partialCopyIn(disk, directory)
   if (earlier !== null) {
+    if (earlier.hostName !== hostName)
+      throw new Error(
+        `Another backup may be writing to ${directory}, from host ${earlier.hostName}. If it has ended, empty the directory, and run nodetool clearsnapshot -t ${earlier.tag} on each node`,
+      )
     if (ports.isRunning?.(earlier.pid) === true)
       throw new Error(`Another backup is being written to ${directory}, by process ${earlier.pid}`)
     ports.print(`Removing the interrupted backup in ${directory}\n`)
@@ -48,7 +52,7 @@ export async function takeBackup(
   if (!isUnused(disk, directory)) throw new Error(`${directory} is not empty`)
   // The directory will hold all data and all password hashes.
   ports.createPrivate("directory", directory)
-  const copy = { tag: `backup-${Math.floor(clock.nowMicros() / 1000)}-${pid}`, pid, hostIds: reached.hostIds }
+  const copy = { tag: `backup-${Math.floor(clock.nowMicros() / 1000)}-${pid}`, pid, hostName, hostIds: reached.hostIds }
   const isOwn = (): boolean => partialCopyIn(disk, directory)?.tag === copy.tag
   await beginCopy(disk, directory, copy)
   try {

@@ -1,5 +1,6 @@
 // The machine on which a backup, restore or import runs. Tests replace it, and run these commands in a simulation.
 import { mkdirSync, writeFileSync } from "node:fs"
+import { hostname } from "node:os"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { RealClock } from "../../runtime/real/real-clock.ts"
@@ -10,6 +11,7 @@ export interface CommandPorts {
   readonly clock: Clock
   /** Distinguishes commands that start in the same millisecond. */
   readonly pid: number
+  readonly hostName?: string
   /** Whether another process on this machine has this id. */
   isRunning?(pid: number): boolean
   /** Prints warnings and progress. */
@@ -22,6 +24,7 @@ export const THIS_MACHINE: CommandPorts = {
   disk: new RealDisk(),
   clock: new RealClock(),
   pid: process.pid,
+  hostName: hostname(),
   isRunning: (pid) => {
     try {
       return pid !== process.pid && process.kill(pid, 0)

@@ -1,5 +1,5 @@
 // Finds the admin ports that a backup, a restore or an import can reach.
-import { type Target, UnreachableError, askNode } from "../../node/admin/admin-client.ts"
+import { type Target, UnreachableError, adminToken, askNode } from "../../node/admin/admin-client.ts"
 import type { ListedMember } from "./listed-member.ts"
 import { formatEndpoint, parseEndpoint } from "../../runtime/endpoint.ts"
 
@@ -70,4 +70,13 @@ export function parseHosts(hosts: string, defaultPort: string, flag = "--hosts")
     const { address, port } = parseEndpoint(text.trim(), Number(defaultPort))
     return { host: address, port: String(port) }
   })
+}
+
+/** Throws if there is an admin token, which whatever listens at a guessed endpoint would receive in clear text. */
+export function checkGuessable(targets: readonly Target[], option: string): void {
+  if (adminToken() === undefined) return
+  const guessed = targets.map(({ host, port }) => formatEndpoint(host, port)).join(",")
+  throw new Error(
+    `The admin token is sent only to endpoints that you name. If these are the nodes' admin ports, pass ${option} ${guessed}`,
+  )
 }

@@ -1,7 +1,7 @@
 // Takes the snapshot that keeps the rows which a correction overwrites or deletes.
 import { type Target, askNode, tableParameters } from "../../node/admin/admin-client.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
-import { parseHosts, statusOf } from "../client/reachable-nodes.ts"
+import { checkGuessable, parseHosts, statusOf } from "../client/reachable-nodes.ts"
 import type { Table } from "./read-schema.ts"
 
 export interface TargetNodes {
@@ -40,5 +40,7 @@ async function adminPorts({ host, hosts }: TargetNodes): Promise<Target[]> {
   const port = String(DEFAULTS.adminPort)
   if (hosts !== undefined) return parseHosts(hosts, port, "--snapshot-hosts")
   const { self, members } = await statusOf({ host, port })
-  return members.map(({ hostId, address }) => ({ host: hostId === self ? host : address, port }))
+  const targets = members.map(({ hostId, address }) => ({ host: hostId === self ? host : address, port }))
+  if (targets.length > 1) checkGuessable(targets, "--snapshot-hosts")
+  return targets
 }

@@ -11,6 +11,8 @@ import { OPERATIONS } from "../../node/admin/operations.ts"
 import { filesIn, replaceFile } from "../recovery/generated/file-faults.ts"
 import { startOperated } from "../simulated/disk-copies.ts"
 import { connect, operate, run } from "../simulated/members.ts"
+import { readManifest } from "../../node/admin/backup-manifest.ts"
+import { withChecksum } from "../../data/checked-json.ts"
 
 const NODES = [1, 2, 3]
 
@@ -192,6 +194,7 @@ test("a backup waits for no refresh, removes only its own partial copies, and su
     verb === "backupread" ? new Promise(() => {}) : targets[0]!.send(verb, query)
   void takeBackup(targets.with(0, { ...targets[0]!, send: hanging }), "b", ports)
   await cluster.sleep(1000)
+  await expect(cluster.wait(takeBackup(targets, "b", { ...ports, hostName: "other" }))).rejects.toThrow("from host")
   replaceFile(disk, "b/notes", Buffer.from("mine"))
   await expect(backUp()).rejects.toThrow("b is not empty")
   expect([...filesIn(disk, "b").keys()]).toEqual(["notes"])
@@ -205,4 +208,54 @@ test("a backup waits for no refresh, removes only its own partial copies, and su
   expect(await count()).toBe(30)
   flip("b/backup.json.spare")
   await expect(load("backup")).rejects.toThrow("b/backup.json is damaged")
+})
+
+test("a backup trusts neither old nodes without tables, nor another backup's manifest", async () => {
+  const { cluster, disk, ports, targets, backUp } = await start()
+  const old = targets.map((target) => ({
+    ...target,
+    send: async (verb: string, query: URLSearchParams) => {
+      const part = await target.send(verb, query)
+      const damaged = [{ hostId: part.hostId, keyspace: "ks", table: "w", reason: "incomplete" }]
+      return verb === "backupsnapshot" ? { ...part, tables: [], damaged } : part
+    },
+  }))
+  await expect.soft(cluster.wait(takeBackup(old.with(0, targets[0]!), "a", ports))).rejects.toThrow("Too few intact")
+  await backUp()
+  const manifest = readManifest("b", disk)
+  replaceFile(disk, "b/backup.json", Buffer.from(JSON.stringify(withChecksum({ ...manifest, takenAt: "earlier" }))))
+  expect(() => readManifest("b", disk)).toThrow("differ")
+  disk.remove("b/backup.json")
+  expect(readManifest("b", disk)).toEqual(manifest)
+  replaceFile(disk, "b/backup.json.unfinished", Buffer.from("{}"))
+  expect(() => readManifest("b", disk)).toThrow("not a complete backup")
+})
+
+test("a damaged part imports its newer writes, because its peers may go bad later", async () => {
+  const { cluster, cql, tool, flip, count, purge, copyOf } = await start()
+  await purge([1])
+  cluster.kill(1)
+  for (const node of [2, 3]) cluster.node(node).parts.hints.isEnabled = false
+  await run(cluster, 2, "UPDATE ks.w SET v = 2 WHERE k IN (1, 2)", CONSISTENCY.quorum)
+  await cluster.restart(1)
+  await cluster.sleep(3000)
+  flip(2, "live", 0.02)
+  await tool("snapshot")
+  await cql("TRUNCATE ks.w")
+  await tool("import", [2])
+  const { on, folder } = copyOf(3, "snapshot")
+  on.remove(`${folder}/snapshot.json`)
+  await tool("import", [1])
+  expect(await count()).toBe(27)
+  await tool("import", [3])
+  expect(await operate(cluster, 1, "listloads")).toEqual({ loads: [] })
+})
+
+test("parts from after a truncation do not make up for a damaged one", async () => {
+  const { cql, tool, flip } = await start()
+  await tool("snapshot", [1])
+  await cql("TRUNCATE ks.w")
+  await tool("snapshot", [2, 3])
+  flip(1, "snapshot", 0.5)
+  await expect(tool("import", [1])).rejects.toThrow("--accept-loss")
 })

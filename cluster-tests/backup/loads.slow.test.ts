@@ -11,7 +11,7 @@ import { runControl } from "../../node/admin/controls.ts"
 import type { LoadState } from "../../node/admin/load-controls.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { mutationsOf } from "../../storage/snapshot-rows.ts"
-import { firstRows, operate, rowsOf, run, startMembers } from "../simulated/members.ts"
+import { firstRows, operate, rowsOf, run, startMembers, untilMembers } from "../simulated/members.ts"
 import { compact, holders, pass, repair } from "../simulated/purging.ts"
 
 const W = { keyspace: "ks", table: "w", snapshot: "s" }
@@ -142,4 +142,34 @@ test("a loaded count adds to one that was made since the truncation", async () =
   await run(cluster, 1, "UPDATE ks.w SET v += 1 WHERE k = 1")
   for (const _ of [1, 2]) await operate(cluster, 1, "import", W)
   expect(await run(cluster, 1, "SELECT CAST(v AS int) FROM ks.w")).toEqual(["101"])
+})
+
+test("names that differ in digits form one load, unless a node has both", async () => {
+  const cluster = await startMembers({ seed: 1, nodes: 3, factor: 1, rows: 10 })
+  const send = (node: number, verb: string, tag: string) =>
+    operate(cluster, node, verb, { keyspace: "ks", table: "t", tag, snapshot: tag })
+  for (const node of [1, 2]) await send(node, "snapshot", `s${node}`)
+  for (const node of [1, 2, 3]) await send(node, "snapshot", "s9")
+  expect(await send(1, "import", "s1")).toMatchObject({ awaitedNodes: ["10.0.0.2"] })
+  await expect(send(3, "import", "s9")).rejects.toThrow("is being loaded from snapshot s1")
+  expect(await send(2, "import", "s2")).toMatchObject({ awaitedNodes: [] })
+})
+
+test("the only copy is read without its snapshot.json, given consent", async () => {
+  const cluster = await startMembers({ seed: 1, nodes: 1, factor: 1, rows: 10 })
+  await snapshot(cluster)
+  await run(cluster, 1, "TRUNCATE ks.t")
+  cluster.simulation.disk(1).remove(`node1/data/snapshots/s/${cluster.table("ks", "t").id}/snapshot.json`)
+  await expect(operate(cluster, 1, "import", { ...W, table: "t" })).rejects.toThrow("--accept-loss")
+  await operate(cluster, 1, "import", { ...W, table: "t", "accept-loss": "" })
+  expect(await rowsOf(cluster, 1, "t")).toEqual(firstRows(10))
+})
+
+test("one node's snapshot only warns after another replica has left", async () => {
+  const cluster = await startMembers({ seed: 1, nodes: 4, factor: 3, rows: 10 })
+  await operate(cluster, 1, "snapshot", { keyspace: "ks", tag: "s" })
+  const { hostId } = cluster.node(4).parts.identity
+  await operate(cluster, 4, "decommission")
+  await untilMembers(cluster, 3)
+  expect(String((await operate(cluster, 1, "import", { ...W, table: "t" }))["warnings"])).toContain(hostId)
 })

@@ -64,6 +64,13 @@ export class Healer {
     })
   }
 
+  /** Makes one attempt to heal the table locally, and rejects if that fails. */
+  healNow(table: TableSchema): Promise<void> {
+    return this.#inTurn(async () => {
+      if (this.#deps.damage.tables.has(table.id)) await this.#healTable(table)
+    })
+  }
+
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#last.then(work)
     this.#last = result.catch(() => undefined)

@@ -155,7 +155,7 @@ function checkNoMovement({ metadata }: NodeParts, parameters: URLSearchParams): 
 function checkHeld(node: NodeParts, parameters: URLSearchParams): void {
   if (HOLDS.get(node)?.tag === parameters.get("tag")) return
   throw new OperationError(
-    `Clients are not held for longer than ${MAX_HOLD_MS} ms: take the backup when no long request is running`,
+    `Clients are not held for longer than ${MAX_HOLD_MS} ms: take the backup when no long write or schema change is running`,
   )
 }
 

@@ -1,7 +1,8 @@
 // The backup format. A backup is a directory:
 //
-//   backup.json                  BackupManifest; written last, so a directory without it is an unfinished backup
-//   backup.json.spare            a copy, which is read if backup.json does not match its checksum
+//   backup.json                  BackupManifest; written last
+//   backup.json.spare            a copy, which is read if backup.json is lost or does not match its checksum
+//   backup.json.unfinished       present until backup.json is written
 //   HOST-ID/TABLE-ID/N.sst       each node's SSTables, except those of views and indexes
 //
 // Format 1 contains the files of every node. Format 2 adds `gaps` and `ownedRanges`. It is written only when replicas are
@@ -109,10 +110,19 @@ export function partsOf(
 
 export function readManifest(directory: string, disk: Disk = new RealDisk()): BackupManifest {
   const path = manifestPath(directory)
-  if (!disk.exists(path)) throw new Error(`${directory} is not a complete backup: it has no backup.json`)
-  const read = (file: string): BackupManifest | null =>
-    disk.exists(file) ? parseChecked(readWhole(disk, file).toString()) : null
-  const manifest = read(path) ?? read(`${path}.spare`)
+  const sparePath = `${path}.spare`
+  if (!disk.exists(path) && (!disk.exists(sparePath) || disk.exists(`${path}.unfinished`)))
+    throw new Error(`${directory} is not a complete backup: it has no backup.json`)
+  const texts = [path, sparePath].map((file) => (disk.exists(file) ? readWhole(disk, file).toString() : ""))
+  const [main = null, spare = null] = texts.map((text) => parseChecked<BackupManifest>(text))
+  if (main !== null && spare !== null) {
+    const checksums = new Set(texts.flatMap((text) => (JSON.parse(text) as { checksum?: string }).checksum ?? []))
+    if (checksums.size > 1)
+      throw new Error(
+        `${path} (${main.takenAt}) and ${sparePath} (${spare.takenAt}) differ: remove the one that belongs to another backup`,
+      )
+  }
+  const manifest = main ?? spare
   if (manifest === null) throw new Error(`${path} is damaged, and has no intact spare copy`)
   return checkFormat(manifest, path)
 }

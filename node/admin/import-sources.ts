@@ -1,22 +1,26 @@
 // Compares this node's part of a snapshot with those of the other nodes, for `nodetool import`. Each node imports the ranges
-// in which it is complete, and leaves the others to its peers if they are enough (data/source-choice.ts).
+// in which it is complete, and leaves the others to its peers if they are enough (import-choice.ts).
 import { supports } from "../../coordinator/cluster/features.ts"
-import { parseRanges, rangesText, unionOf } from "../../data/range-set.ts"
-import type { TableDescriptor, TableSchema } from "../../data/schema.ts"
-import { type SourceChoice, chooseSources } from "../../data/source-choice.ts"
+import { rangesText, unionOf } from "../../data/range-set.ts"
+import type { TableSchema } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
 import type { SnapshotPart } from "../../storage/snapshot-rows.ts"
-import { incompleteRangesOf, selectionOf } from "../../storage/snapshot-sources.ts"
+import { incompleteRangesOf, selectionOf, undescribed } from "../../storage/snapshot-sources.ts"
 import { type HeldPart, heldPart } from "../wiring/load-steps.ts"
-import { ONE_MOMENT_MS, partOf, sourceOf } from "../members/snapshot-identity.ts"
+import { type PartName, isAlias, partOf, sourceOf } from "../members/snapshot-identity.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
-import { gapKindOf, lossAdvice } from "./backup-gaps.ts"
+import { lossAdvice } from "./backup-gaps.ts"
 import { OperationError } from "./operation-error.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
+import { type KnownParts, chooseImport } from "./import-choice.ts"
+
+const MIXED_PROBLEM =
+  "is incomplete, and older nodes cannot say what they have: finish the upgrade, or import on the other nodes and run nodetool endload"
 
 /** Null stands for a node that did not respond. */
-type Answers = ReadonlyMap<NodeId, HeldPart | "none" | "unreadable" | null>
+type Answer = HeldPart | "none" | "unreadable" | null
+type Answers = ReadonlyMap<NodeId, Answer>
 
 /** Methods reject with OperationError. */
 export class ImportSources {
@@ -26,22 +30,31 @@ export class ImportSources {
     this.#node = node
   }
 
-  /** Returns the id of the table's load if the snapshot belongs to it, and otherwise the id of a new one. */
-  loadId(info: SnapshotInfo, { id }: TableSchema): string {
-    const { metadata } = this.#node
+  /** Finds a folder without a valid snapshot.json. `wanted` is KEYSPACE.TABLE. */
+  findUndescribed(name: string, wanted: string): SnapshotInfo | undefined {
+    const [keyspace = "", tableName = ""] = wanted.split(".")
+    const table = this.#node.metadata.current().schema.keyspaces.get(keyspace)?.tables.get(tableName)
+    const isFound = table !== undefined && this.#storage.unreadableSnapshots(table.id).includes(name)
+    return isFound ? undescribed(name, table.descriptor) : undefined
+  }
+
+  /** Resolves with the id of the table's load if the snapshot belongs to it, and otherwise with the id of a new one. */
+  async loadId(info: SnapshotInfo, { id }: TableSchema): Promise<string> {
+    const { metadata, self } = this.#node
     const begun = metadata.current().schema.tableById(id)?.descriptor.load?.id ?? ""
+    if (!supports(metadata, "loadPeers") || begun === sharedId(info)) return sharedId(info)
     const suffix = ` of ${info.table.keyspace}.${info.table.name}`
-    // Release 0.5.0 has one id for all snapshots of a table.
-    if (!supports(metadata, "loadPeers") || begun === `snapshots${suffix}`) return `snapshots${suffix}`
-    const own = this.#storage.listSnapshots().filter(({ table }) => table.id === info.table.id)
+    const fresh = info.copy === undefined ? sharedId(info) : `snapshot ${sourceOf(info)}${suffix}`
     const source = begun.slice("snapshot ".length, -suffix.length)
-    return `snapshot ${partOf(source, own)?.name === info.name ? source : sourceOf(info)}${suffix}`
+    if (begun === fresh || begun !== `snapshot ${source}${suffix}`) return fresh
+    const lists = await this.#lists(info)
+    const named = partOf(source, lists.get(self) ?? [])
+    return (named === undefined ? isAlias(source, info, [...lists.values()]) : named.name === info.name) ? begun : fresh
   }
 
   /** The other nodes that have a part to import. A node that does not respond counts. */
-  async holders(info: SnapshotInfo): Promise<NodeId[]> {
-    const { metadata, snapshotHolders } = this.#node
-    if (!supports(metadata, "loadPeers")) return snapshotHolders.among(this.#peers, info)
+  async holders(info: SnapshotInfo, loadId: string): Promise<NodeId[]> {
+    if (loadId === sharedId(info)) return this.#node.snapshotHolders.among(this.#peers, info)
     return [...(await this.#ask(info, false))].flatMap(([node, part]) => (typeof part === "string" ? [] : node))
   }
 
@@ -50,63 +63,53 @@ export class ImportSources {
     listed: SnapshotInfo,
     acceptsLoss: boolean,
   ): Promise<{ part: Omit<SnapshotPart, "folder">; warnings: string[] }> {
-    const { hostId } = this.#node.identity
-    const info = await this.#storage.checkSnapshot(listed, hostId, true)
-    if (info === null) throw unreadableError(listed.name, listed.table)
-    const [own, incomplete] = [heldPart(info, hostId), incompleteRangesOf(info)]
+    const { identity, metadata } = this.#node
+    const info = await this.#storage.checkSnapshot(listed, identity.hostId, true)
+    const [own, incomplete] = [heldPart(info, identity.hostId), incompleteRangesOf(info)]
+    const [hasPeers, canAsk] = [info.isUndescribed ?? info.origin !== undefined, supports(metadata, "loadPeers")]
     // The peers read their files only if this node relies on them. Otherwise their own imports find their damage.
-    const answers: Answers = info.origin === undefined ? new Map() : await this.#ask(info, incomplete.length > 0)
-    const choices = this.#choose(info, own, answers)
+    const answers: Answers = hasPeers && canAsk ? await this.#ask(listed, incomplete.length > 0) : new Map()
+    const { choices, doubtful, departed } = chooseImport(info, this.#known(own, answers), acceptsLoss)
     const lossy = unionOf(choices.flatMap(({ range, isLossy }) => (isLossy ? range : [])))
     const name = `Snapshot [${info.name}] of ${info.table.keyspace}.${info.table.name}`
+    const causes = [
+      ...(info.isUndescribed
+        ? ["Its snapshot.json is missing or damaged, or lists other files than the folder has"]
+        : []),
+      ...(departed.length > 0 ? [`These hosts have left the cluster: ${departed.join(", ")}`] : []),
+    ]
     if (lossy.length > 0 && [...answers.values()].includes(null))
       throw new OperationError(
         `${name} is incomplete, and a node does not respond: run the import again when all nodes are up`,
       )
-    if (lossy.length > 0 && !acceptsLoss)
-      throw new OperationError(`${name} has too few intact copies. ${lossAdvice(lossy)}`)
+    if (lossy.length > 0 && !acceptsLoss) {
+      const problem = hasPeers && !canAsk ? MIXED_PROBLEM : "has too few intact copies"
+      throw new OperationError([`${name} ${problem}`, ...causes, lossAdvice(lossy)].join(". "))
+    }
     const warnings = []
     if (incomplete.length > 0)
       warnings.push(`${name} is incomplete on this node in ${rangesText(incomplete)}: import it on the other nodes too`)
     if (lossy.length > 0) warnings.push(`Writes may be lost, and deleted rows may be back, in ${rangesText(lossy)}`)
-    return { part: { info, ...selectionOf(own.hostId, info, choices) }, warnings }
+    else if (doubtful.length > 0)
+      warnings.push(`${name} may lack writes and deletions that only other replicas had, in ${rangesText(doubtful)}`)
+    const part = { info, ...selectionOf(own.hostId, info, choices) }
+    return { part, warnings: warnings.length > 0 ? [...warnings, ...causes] : [] }
   }
 
-  #choose(info: SnapshotInfo, own: HeldPart, answers: Answers): SourceChoice<string>[] {
+  #known(own: HeldPart, answers: Answers): KnownParts {
     const { metadata, identity } = this.#node
-    if (info.origin === undefined)
-      return incompleteRangesOf(info).flatMap((range) =>
-        chooseSources(range, new Map([[own.hostId, own.record]]), () => false),
-      )
-    const parts = [...answers.values(), own].filter((part) => typeof part === "object" && part !== null)
-    // A much older part is left over from an earlier use of the tag. The automatic ones are late on a node that was down.
-    const oldestMicros = sourceOf(info) === info.name ? own.createdAtMicros - 1000 * ONE_MOMENT_MS : 0
-    const vouching = parts
-      .filter((part) => !part.isUnflushed && part.createdAtMicros >= oldestMicros)
-      .map(({ hostId }) => hostId)
-    const members = new Map([...metadata.current().nodes.values()].map(({ hostId, node }) => [hostId, node]))
-    const isLost = (hostId: string): boolean => {
-      const node = members.get(hostId)
-      // A part that was copied here may come from another cluster.
-      if (node === undefined) return own.hostId === identity.hostId
+    const members = [...metadata.current().nodes.values()]
+    const unreadable = members.flatMap(({ node, hostId }) => {
       const answer = answers.get(node) ?? "none"
-      return answer === "unreadable" || (answer !== "none" && answer.hostId !== hostId)
-    }
-    return info.origin.placements.flatMap(({ replicas, ranges }) => {
-      const all = replicas.flat()
-      const copies = new Map(
-        parts.filter(({ hostId }) => all.includes(hostId)).map(({ hostId, record }) => [hostId, record]),
-      )
-      // A snapshot that only some nodes took has lost nothing while all of its parts are complete.
-      const taken = all.filter((hostId) => copies.has(hostId) || isLost(hostId))
-      const areEnough = (witnesses: readonly string[]): boolean =>
-        taken.every((hostId) => witnesses.includes(hostId)) ||
-        gapKindOf(
-          replicas,
-          witnesses.filter((hostId) => vouching.includes(hostId)),
-        ) === null
-      return parseRanges(ranges).flatMap((range) => chooseSources(range, copies, areEnough))
+      return answer === "unreadable" || (answer !== "none" && answer.hostId !== hostId) ? hostId : []
     })
+    return {
+      own,
+      peers: [...answers.values()].filter((part) => typeof part === "object" && part !== null),
+      unreadable,
+      // A part that was copied here may come from another cluster.
+      hasLeft: (hostId) => own.hostId === identity.hostId && members.every((each) => each.hostId !== hostId),
+    }
   }
 
   get #storage(): StoreOperations {
@@ -117,22 +120,30 @@ export class ImportSources {
     return [...this.#node.metadata.current().nodes.keys()].filter((node) => node !== this.#node.self)
   }
 
+  /** The snapshots of the table on each node that responds, including this one. */
+  async #lists({ table: { id, truncationEpoch } }: SnapshotInfo): Promise<Map<NodeId, PartName[]>> {
+    const { self, loadPeers } = this.#node
+    const nodes = [self, ...this.#peers]
+    const lists = await Promise.all(nodes.map((node) => loadPeers.ask(node, "list", { id, truncationEpoch })))
+    return new Map(lists.flatMap((list, at) => (list === null ? [] : [[nodes[at] as NodeId, list] as const])))
+  }
+
   async #ask(info: SnapshotInfo, readsFiles: boolean): Promise<Answers> {
-    const { metadata, loadPeers } = this.#node
-    const { id, truncationEpoch } = info.table
-    const request = { table: { id, truncationEpoch }, source: sourceOf(info), readsFiles }
-    const peers = supports(metadata, "loadPeers") ? this.#peers : []
-    return new Map(
-      await Promise.all(peers.map(async (node) => [node, await loadPeers.ask(node, "describe", request)] as const)),
-    )
+    const [source, lists] = [sourceOf(info), await this.#lists(info)]
+    const distance = ({ createdAtMicros }: PartName): number => Math.abs(createdAtMicros - info.createdAtMicros)
+    const answers = this.#peers.map(async (node) => {
+      const held = lists.get(node)?.toSorted((a, b) => distance(a) - distance(b))
+      if (held === undefined) return [node, null] as const
+      const part = partOf(source, held) ?? held.find((each) => isAlias(source, each, [...lists.values()]))
+      if (part === undefined) return [node, "none"] as const
+      const request = { table: info.table.id, name: part.name, readsFiles }
+      return [node, await this.#node.loadPeers.ask(node, "describe", request)] as const
+    })
+    return new Map<NodeId, Answer>(await Promise.all(answers))
   }
 }
 
-export function unreadableError(
-  snapshot: string,
-  { keyspace, name }: Pick<TableDescriptor, "keyspace" | "name">,
-): OperationError {
-  return new OperationError(
-    `Snapshot [${snapshot}] of ${keyspace}.${name} does not exist on this node: its snapshot.json is missing or damaged, or lists other files. Import it on the other nodes`,
-  )
+/** Release 0.5.0 has one id for all snapshots of a table, and its snapshots keep that. */
+function sharedId({ table }: SnapshotInfo): string {
+  return `snapshots of ${table.keyspace}.${table.name}`
 }

@@ -16,7 +16,6 @@ import { TABLE_REPORTS } from "./table-reports.ts"
 import { VIEW_OPERATIONS, type ViewParts } from "./view-operations.ts"
 import { snapshotTable } from "../wiring/auto-snapshot.ts"
 import { originOf } from "../members/snapshot-identity.ts"
-import { unreadableError } from "./import-sources.ts"
 
 export interface OperationParts extends ReportParts, RepairParts, ViewParts, ImportParts {
   readonly members: MemberParts
@@ -163,11 +162,18 @@ function onlyTable(parts: OperationParts, parameters: URLSearchParams): TableSch
  * Returns the table's id within the snapshot: its current id or, failing that, the id of a dropped table of the same
  * name.
  */
-function sourceTable({ storage }: OperationParts, name: string, table: TableSchema, from: string | null): SnapshotInfo {
+function sourceTable(
+  { storage, importSources }: OperationParts,
+  name: string,
+  table: TableSchema,
+  from: string | null,
+): SnapshotInfo {
   const wanted = from?.includes(".") === true ? from : `${table.keyspace}.${from ?? table.name}`
   const candidates = storage.listSnapshots().filter((info) => info.name === name && nameOf(info.table) === wanted)
-  const found = candidates.find((info) => info.table.id === table.id) ?? candidates.at(-1)
-  if (found === undefined && storage.unreadableSnapshots(table.id).includes(name)) throw unreadableError(name, table)
+  const found =
+    candidates.find((info) => info.table.id === table.id) ??
+    candidates.at(-1) ??
+    importSources.findUndescribed(name, wanted)
   if (found === undefined) throw new OperationError(`Snapshot [${name}] of ${wanted} does not exist`)
   if (from !== null && found.table.view !== null) throw new OperationError(`${wanted} is a view: import its base table`)
   return found

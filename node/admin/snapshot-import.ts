@@ -9,7 +9,7 @@ import { retriedWrite } from "./retried-write.ts"
 import { isTransactional } from "../../data/transactional.ts"
 import type { TableLoads } from "./table-loads.ts"
 import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
-import { checkColumns } from "../../storage/snapshot-columns.ts"
+import { checkColumns, renamedKeys } from "../../storage/snapshot-columns.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import type { ImportSources } from "./import-sources.ts"
 import type { SnapshotPart } from "../../storage/snapshot-rows.ts"
@@ -43,14 +43,19 @@ export async function importSnapshot(
   const isMarked = loads.isSupported && table.kind === "table" && !isBuiltInKeyspace(table.keyspace)
   if (isMarked) checkColumns(snapshot.table, table.descriptor)
   const { part, warnings } = await importSources.select(snapshot, acceptsLoss)
+  for (const [from, to] of renamedKeys(snapshot.table, table.descriptor))
+    warnings.push(`The snapshot is of another table, whose key column ${from} is imported as ${to}`)
   const warned = warnings.length > 0 && { warnings }
   if (!isMarked) return { rows: await writeRows(parts, part, table, () => true), awaitedNodes: [], ...warned }
-  await loads.checkSpace([[table.keyspace, snapshot.sstables.reduce((sum, { bytes }) => sum + bytes, 0)]])
-  let id = importSources.loadId(snapshot, table)
-  await loads.begin(id, [table], true, adviceFor(table)).catch((error: unknown) => {
-    // Another node may have just begun the load of the same untagged snapshot, under its own name.
-    if (id === importSources.loadId(snapshot, table)) throw error
-    id = importSources.loadId(snapshot, table)
+  let id = await importSources.loadId(snapshot, table)
+  // Once the load has begun, its own rows take up the space.
+  if (!loads.tablesOf(id).some((each) => each.id === table.id))
+    await loads.checkSpace([[table.keyspace, snapshot.sstables.reduce((sum, { bytes }) => sum + bytes, 0)]])
+  await loads.begin(id, [table], true, adviceFor(table)).catch(async (error: unknown) => {
+    // Another node may have just begun the load of the same snapshot, under its own name.
+    const tried = id
+    id = await importSources.loadId(snapshot, table)
+    if (id === tried) throw error
     return loads.begin(id, [table], true, adviceFor(table))
   })
   await loads.setImported(id, table, false)
@@ -58,7 +63,11 @@ export async function importSnapshot(
   const takesRows = (): boolean => !isTransactional(table) || loads.tablesOf(id).some((each) => each.id === table.id)
   const rows = await writeRows(parts, part, table, takesRows)
   await loads.setImported(id, table, true)
-  return { rows, awaitedNodes: await loads.awaitedNodes(id, table, await importSources.holders(snapshot)), ...warned }
+  return {
+    rows,
+    awaitedNodes: await loads.awaitedNodes(id, table, await importSources.holders(snapshot, id)),
+    ...warned,
+  }
 }
 
 function adviceFor({ keyspace, name }: TableSchema): string {

@@ -62,7 +62,9 @@ export class TableLoads {
     for (const table of tables.filter(({ indexes }) => indexes.length > 0))
       for (const node of this.#upgradedOwners(table))
         if ((await this.#node.loadPeers.ask(node, "resetIndexes", table.id)) === null)
-          throw new OperationError(`Cannot achieve consistency level ALL. ${advice}`)
+          throw new OperationError(
+            `${this.#node.metadata.current().nodes.get(node)?.listenAddress} is down, or its log says why it cannot rebuild an index. Cannot achieve consistency level ALL. ${advice}`,
+          )
   }
 
   /** Rejects if a node has less free space than its share of the rows, were they spread evenly. */

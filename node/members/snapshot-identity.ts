@@ -1,7 +1,8 @@
 // Decides which snapshots of different nodes are parts of one, and records where a part comes from.
 //
 // Parts have the same tag, unless each node has put its own time into the name. Automatic snapshots then belong together
-// if they precede the same TRUNCATE or DROP, and untagged ones if they are closest in time.
+// if they precede the same TRUNCATE or DROP, and untagged ones if they are closest in time. Failing that, names
+// that differ only in digits belong together, unless a node has both.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { StoredRange } from "../../data/range-set.ts"
 import { int64Text } from "../../data/timestamp.ts"
@@ -13,20 +14,31 @@ export const ONE_MOMENT_MS = 3_600_000
 const UNTAGGED = /^\d{13}$/
 const AUTOMATIC = /^(truncated|dropped)-\d{13}-/
 
+export interface PartName extends Pick<SnapshotInfo, "name" | "createdAtMicros"> {
+  readonly table: { readonly truncationEpoch: number }
+}
+
 /** Names the snapshot of which this is a part. */
-export function sourceOf({ name, table }: Pick<SnapshotInfo, "name"> & { table: { truncationEpoch: number } }): string {
+export function sourceOf({ name, table }: PartName): string {
   return AUTOMATIC.test(name) ? `${name.replace(AUTOMATIC, "$1-*-")} (epoch ${table.truncationEpoch})` : name
 }
 
 /** Finds a node's part of `source` among its snapshots of the table. */
-export function partOf<Part extends Parameters<typeof sourceOf>[0]>(
-  source: string,
-  snapshots: readonly Part[],
-): Part | undefined {
+export function partOf(source: string, snapshots: readonly PartName[]): PartName | undefined {
   if (!UNTAGGED.test(source)) return snapshots.find((each) => sourceOf(each) === source)
-  const distance = ({ name }: Part): number =>
+  const distance = ({ name }: PartName): number =>
     UNTAGGED.test(name) ? Math.abs(Number(name) - Number(source)) : Infinity
   return snapshots.filter((each) => distance(each) <= ONE_MOMENT_MS).sort((a, b) => distance(a) - distance(b))[0]
+}
+
+/** Whether `part` may stand for `source` on a node that has no part of that name. `nodes` lists each node's snapshots. */
+export function isAlias(source: string, part: PartName, nodes: readonly (readonly PartName[])[]): boolean {
+  const other = sourceOf(part)
+  const hasBoth = (held: readonly PartName[]): boolean => {
+    const [a, b] = [partOf(source, held), partOf(other, held)]
+    return a !== undefined && b !== undefined && a !== b
+  }
+  return source.replaceAll(/\d/g, "") === other.replaceAll(/\d/g, "") && !nodes.some(hasBoth)
 }
 
 export function originOf(snapshot: Snapshot, keyspace: string, self: NodeId): SnapshotOrigin {

@@ -10,6 +10,7 @@ import { LOAD_STEPS, type StepParts } from "./load-steps.ts"
 
 const PENDING_MS = 3000
 const TIMEOUT_MS = 10_000
+const FLAG_REPEATED = 1
 
 type Steps = typeof LOAD_STEPS
 type Answer = { readonly result: unknown } | "pending"
@@ -20,6 +21,8 @@ export class LoadPeers {
   readonly #calls: Calls<Answer>
   /** By the text of the request. */
   readonly #running = new Map<string, Promise<Answer>>()
+  /** By caller and request, until the result is sent, because a step may end between two requests. */
+  readonly #unanswered = new Map<string, Promise<Answer>>()
 
   /** REQUIRES: the router has not started. */
   constructor(deps: CallDeps, node: () => StepParts) {
@@ -30,8 +33,13 @@ export class LoadPeers {
       VERB.loadStepAnswer,
       ({ bytes, at }) => JSON.parse(bytes.toString("utf8", at)) as Answer,
     )
-    router.handle(VERB.loadStep, ({ from, requestId, bytes, at }) => {
-      void resultWithin(clock, PENDING_MS, this.#join(bytes.toString("utf8", at)), "pending").then((answer) => {
+    router.handle(VERB.loadStep, ({ from, flags, requestId, bytes, at }) => {
+      const request = bytes.toString("utf8", at)
+      const key = `${from} ${request}`
+      const step = (flags === FLAG_REPEATED ? this.#unanswered.get(key) : undefined) ?? this.#join(request)
+      this.#unanswered.set(key, step)
+      void resultWithin(clock, PENDING_MS, step, "pending").then((answer) => {
+        if (answer !== "pending") this.#unanswered.delete(key)
         router.begin(VERB.loadStepAnswer, 0, requestId).bytes(Buffer.from(JSON.stringify(answer)))
         return router.send(from, LANE.bulk)
       })
@@ -46,10 +54,11 @@ export class LoadPeers {
   ): Promise<Awaited<ReturnType<Steps[Step]>> | null> {
     const { self, heartbeats } = this.#node()
     const request = JSON.stringify([step, argument])
+    let flags = 0
     const write = (id: number): void =>
-      this.#deps.router.begin(VERB.loadStep, 0, id, TIMEOUT_MS).bytes(Buffer.from(request))
+      this.#deps.router.begin(VERB.loadStep, flags, id, TIMEOUT_MS).bytes(Buffer.from(request))
     const options = { isHopeless: () => !heartbeats.isAlive(node) }
-    for (;;) {
+    for (; ; flags = FLAG_REPEATED) {
       const answer = await (node === self ? this.#join(request) : this.#calls.call(node, TIMEOUT_MS, write, options))
       if (answer !== "pending") return (answer?.result ?? null) as Awaited<ReturnType<Steps[Step]>> | null
     }

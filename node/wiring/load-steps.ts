@@ -1,27 +1,29 @@
 // What every node does for a load that another node runs (load-peers.ts). Requests and results are JSON; property names are
 // part of the format.
 import { suspectViews } from "../../coordinator/damage/damage-deps.ts"
-import { WHOLE_RING, complementOf, parseRanges, storedRanges } from "../../data/range-set.ts"
+import { WHOLE_RING } from "../../data/range-set.ts"
 import type { TableId } from "../../data/schema.ts"
 import type { CopyRecord } from "../../data/source-choice.ts"
-import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
-import { copyRecordOf } from "../../storage/snapshot-sources.ts"
+import type { SnapshotInfo, SnapshotOrigin } from "../../storage/directory/snapshots.ts"
+import { copyRecordOf, undescribed } from "../../storage/snapshot-sources.ts"
 import { diskSpaceOf } from "./disk-usage.ts"
 import type { Base } from "./base.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
 import type { RequestParts } from "./wire-requests.ts"
 import type { StorageParts } from "./wire-storage.ts"
-import { partOf } from "../members/snapshot-identity.ts"
+import type { PartName } from "../members/snapshot-identity.ts"
+import type { NodeDamage } from "../../coordinator/damage/node-damage.ts"
 
 const POLL_MS = 50
 
 export interface StepParts extends Base, ClusterParts, StorageParts, RequestParts {
   readonly isReady: boolean
+  readonly damage: NodeDamage | null
 }
 
 interface PartRequest {
-  readonly table: { readonly id: TableId; readonly truncationEpoch: number }
-  readonly source: string
+  readonly table: TableId
+  readonly name: string
   readonly readsFiles: boolean
 }
 
@@ -30,27 +32,34 @@ export interface HeldPart {
   /** That of the node that took it. */
   readonly hostId: string
   readonly record: CopyRecord
-  readonly isUnflushed: boolean
+  readonly placements: SnapshotOrigin["placements"] | undefined
+  /** Whether the record says all that the part lacks. */
+  readonly canVouch: boolean
   readonly createdAtMicros: number
+  readonly truncationEpoch: number
 }
 
 export const LOAD_STEPS = {
   freeBytes: (node: StepParts, _: null): number => diskSpaceOf(node, node.metadata, node.store).freeBytes,
 
+  /** A part without a valid snapshot.json is given the epoch of the request. */
+  list: ({ store: { operations } }: StepParts, wanted: { id: TableId; truncationEpoch: number }): PartName[] => [
+    ...(operations?.listSnapshots() ?? []).flatMap(({ name, createdAtMicros, table: { id, truncationEpoch } }) =>
+      id === wanted.id ? { name, createdAtMicros, table: { truncationEpoch } } : [],
+    ),
+    ...(operations?.unreadableSnapshots(wanted.id) ?? []).map((name) => ({ name, createdAtMicros: 0, table: wanted })),
+  ],
+
+  /** Without a valid snapshot.json, only the table itself knows the columns. */
   describe: async (
-    { store: { operations }, identity }: StepParts,
-    { table, source, readsFiles }: PartRequest,
-  ): Promise<HeldPart | "none" | "unreadable"> => {
-    if (operations === undefined) return "none"
-    const listed = operations.listSnapshots().filter((each) => each.table.id === table.id)
-    const found = partOf(source, [
-      ...listed,
-      ...operations.unreadableSnapshots(table.id).map((name) => ({ name, table })),
-    ])
-    if (found === undefined) return "none"
-    const info = listed.find((each) => each === found)
-    const checked = info === undefined ? null : await operations.checkSnapshot(info, identity.hostId, readsFiles)
-    return checked === null ? "unreadable" : heldPart(checked, identity.hostId)
+    { store: { operations }, identity: { hostId }, metadata }: StepParts,
+    { table, name, readsFiles }: PartRequest,
+  ): Promise<HeldPart | "unreadable"> => {
+    const info = operations?.listSnapshots().find((each) => each.table.id === table && each.name === name)
+    if (operations !== undefined && info !== undefined)
+      return heldPart(await operations.checkSnapshot(info, hostId, readsFiles), hostId)
+    const live = metadata.current().schema.tableById(table)
+    return live === null ? "unreadable" : heldPart(undescribed(name, live.descriptor), hostId)
   },
 
   /** A sweep's tombstone would hide the entry of a row that returns, so an index that has any is built again. */
@@ -64,7 +73,10 @@ export const LOAD_STEPS = {
       damage.mark(id, "base", WHOLE_RING)
       await damage.settle(id)
       // The index of an incomplete table is rebuilt only after the refill.
-      while (node.isReady && damage.tables.has(id) && !damage.tables.has(table)) await node.ports.clock.sleep(POLL_MS)
+      while (node.isReady && damage.tables.has(id) && !damage.tables.has(table)) {
+        await node.damage?.healer.healNow(index.table)
+        await node.ports.clock.sleep(POLL_MS)
+      }
     }
     return true
   },
@@ -78,10 +90,12 @@ export const LOAD_STEPS = {
 }
 
 export function heldPart(info: SnapshotInfo, hostId: string): HeldPart {
-  const { origin, isUnflushed = false, createdAtMicros } = info
-  const { incomplete, repaired } = copyRecordOf(info)
-  // The ring may have changed between the snapshots of two nodes.
-  const served = origin?.placements.flatMap(({ ranges }) => parseRanges(ranges)) ?? WHOLE_RING
-  const record = { incomplete: [...incomplete, { ranges: storedRanges(complementOf(served)) }], repaired }
-  return { hostId: origin?.hostId ?? hostId, record, isUnflushed, createdAtMicros }
+  return {
+    hostId: info.origin?.hostId ?? hostId,
+    record: copyRecordOf(info),
+    placements: info.origin?.placements,
+    canVouch: info.copy !== undefined && !info.isUnflushed && !info.isUndescribed,
+    createdAtMicros: info.createdAtMicros,
+    truncationEpoch: info.table.truncationEpoch,
+  }
 }

@@ -24,7 +24,7 @@ import type { StoredRange } from "../../data/range-set.ts"
 import type { FileRecord } from "./manifest.ts"
 
 /** Incremented when an older release could misread a snapshot. */
-const SNAPSHOT_FORMAT = 1
+export const SNAPSHOT_FORMAT = 1
 const INFO = "snapshot.json"
 /** The name under which `writeWhole` prepares INFO. */
 const UNFINISHED = `${INFO}.tmp`
@@ -41,6 +41,8 @@ export interface SnapshotInfo {
   readonly copy?: CopyRecord
   /** Set if a memtable was left out. The copy is not suspect, but vouches for no write. */
   readonly isUnflushed?: true
+  /** Set if snapshot.json is missing or damaged, or lists other files. It is never stored. */
+  readonly isUndescribed?: true
   /** Absent from a backup, which records the ring once, and from the snapshots that a node takes alone. */
   readonly origin?: SnapshotOrigin | undefined
 }
@@ -149,11 +151,10 @@ export class Snapshots {
     )
   }
 
-  /** Whether the folder has SSTables that its snapshot.json does not list, so that it describes another snapshot. */
-  hasUnlistedFiles({ name, table, sstables }: SnapshotInfo): boolean {
-    const listed = new Set(sstables.map(({ number }) => number))
+  /** The numbers of the SSTables in the folder, whatever its snapshot.json lists. */
+  fileNumbers({ name, table }: SnapshotInfo): number[] {
     const files = this.#entries(this.folder(name, table.id)) ?? []
-    return files.some((file) => /^\d{8,}\.sst$/.test(file) && !listed.has(Number.parseInt(file, 10)))
+    return files.flatMap((file) => (/^\d{8,}\.sst$/.test(file) ? Number.parseInt(file, 10) : []))
   }
 
   #list(parse: typeof parseInfo): SnapshotInfo[] {
