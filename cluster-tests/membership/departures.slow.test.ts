@@ -10,6 +10,7 @@ import type { CqlClient } from "../../simulation/client/cql-client.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { hold } from "../simulated/hold-moves.ts"
 import { connect, operate, rowsOf, run, startMembers, startOperation, untilMembers } from "../simulated/members.ts"
+import { responseText } from "../../simulation/client/response-text.ts"
 
 const LEAVER = 4
 const OTHERS = [1, 2, 3]
@@ -199,11 +200,11 @@ test("a statement that waits for the decommission does not block it", async () =
   const client = await cluster.wait(connect(cluster, LEAVER))
   const release = holdReports(cluster)
   await operate(cluster, LEAVER, "decommission")
-  const repair = client.query("REPAIR MATERIALIZED VIEW ks.by_v", { consistency: CONSISTENCY.one }).catch(String)
+  const repair = client.query("REPAIR MATERIALIZED VIEW ks.by_v", { consistency: CONSISTENCY.one })
   await cluster.sleep(1000)
   release()
   await untilMembers(cluster, 3)
-  expect(await cluster.wait(repair)).toMatch("closed the connection")
+  expect(responseText(await cluster.wait(repair)).lines.join()).toMatch("The node is closing the connection")
 })
 
 test("a replica gets the hints for the last writes that the leaving node acknowledged", async () => {

@@ -98,9 +98,8 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "view-from-one-source",
     file: "coordinator/moves/ownership-copy.ts",
-    right: "(range) => this.#sources(table.keyspace, table, range),",
-    wrong:
-      "async (range) => (await this.#sources(table.keyspace, table, range))?.slice(0, table.view === null ? 9 : 1) ?? null,",
+    right: "this.#sources(table.keyspace, table, range),",
+    wrong: "(await this.#sources(table.keyspace, table, range))?.slice(0, table.view === null ? 9 : 1) ?? null,",
     test: [VIEWS, "another is removed"],
   },
   {

@@ -150,7 +150,8 @@ test("under best_effort, a file is skipped for as long as its I/O errors last", 
   const cluster = await startMembers({ seed: 2, nodes: 2, factor: 2, rows: 6, configure, onError: () => undefined })
   const table = cluster.table("ks", "t")
   await repair(cluster)
-  await operate(cluster, 2, "flush", { keyspace: "ks" })
+  // The repair has flushed the table and read it, whereas a new file is not cached.
+  await operate(cluster, 2, "compact", { keyspace: "ks" })
   const disk = cluster.simulation.disk(2)
   disk.onOperation = ({ kind, path }) => {
     if (kind === "read" && path.includes(`tables/${table.id}/`)) throw new DiskError("EIO", path, kind)

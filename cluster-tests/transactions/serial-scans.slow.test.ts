@@ -187,6 +187,8 @@ test("a reader of stages names a node that is down, and holds back no writer", a
   expect(await bank.serial(READ_STAGED)).toBe("400")
   cluster.kill(3)
   const failed = cluster.client(1).query(READ_STAGED, { consistency: CONSISTENCY.serial })
+  // The read may fail before the write ends.
+  failed.catch(() => undefined)
   expect(await bank.ask(2, transfer(1))).toBe("")
   await expect(cluster.wait(failed)).rejects.toThrow(OverloadedError)
   await expect(failed).rejects.toThrow("10.0.0.3")

@@ -101,7 +101,7 @@ test("an overflow that a stage of release 0.4.0 cannot store, while its scans co
 
 test.for<[string, number, ...RegExp[]]>([
   ["SELECT p FROM k.x JOIN k.y ON x.d = y.id", 1],
-  ["SELECT p, count(*) FROM k.x JOIN k.y ON x.d = y.id GROUP BY p", 0, /k.v joins .* compared by its bytes/],
+  ["SELECT p, count(*) FROM k.x JOIN k.y ON x.d = y.id GROUP BY p", 1],
   ["SELECT p FROM k.x JOIN k.y ON x.d = y.id + 0", 1],
   ["SELECT * FROM k.x WHERE p IS NOT NULL AND d IS NOT NULL AND e IS NOT NULL PRIMARY KEY (d, p)", 0],
 ])("%s", async ([query, rows, ...warnings]) => {

@@ -61,13 +61,15 @@ async function expectSteady(setup: Setup, total: number, event: () => void): Pro
 }
 
 /** Lets the first replica compute the total 9, and pauses it just before it writes. Returns the function that resumes. */
-async function pauseBeforeWrite(setup: Setup): Promise<() => void> {
+async function pauseBeforeWrite(setup: Setup, furtherDelayMs = 0): Promise<() => void> {
   const { cluster } = setup.session
   const { coordinator, process } = cluster.node(setup.first)
   const write = coordinator.write.bind(coordinator)
   vi.spyOn(coordinator, "write").mockImplementationOnce((...request) => {
     process.clock.isPaused = true
-    process.clock.after(0, () => write(...request))
+    process.clock.after(0, () =>
+      furtherDelayMs === 0 ? write(...request) : process.clock.after(furtherDelayMs, () => write(...request)),
+    )
   })
   await setTotal(setup, 9)
   await cluster.simulation.run(() => process.clock.isPaused, { maxMs: DETECTION_MS })
@@ -123,7 +125,9 @@ test("a paused write loses although the clocks were ahead", async () => {
 test("a paused write loses although the other replicas lost power", async () => {
   const setup = await start()
   const { cluster } = setup.session
-  const resume = await pauseBeforeWrite(setup)
+  // The newer result reaches the paused replica only as a hint. Until then that replica would pass its own write on to
+  // the view, which may briefly show a row at both keys (docs/views/guarantees.md).
+  const resume = await pauseBeforeWrite(setup, 1000)
   await setTotal(setup, 1)
   await cluster.sleep(50)
   for (const node of setup.others) cluster.powerLoss(node)

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest"
 import { withoutTable } from "../tables/table-files.ts"
 import { Machine } from "../testing-machine.ts"
-import { EMPTY_MANIFEST, Manifest, type ManifestState, encode, withTable } from "./manifest.ts"
+import { EMPTY_MANIFEST, Manifest, type ManifestState, decode, encode, withTable } from "./manifest.ts"
 import { makeDirectoryDurably } from "./data-directory.ts"
 
 const PATH = "data/manifest"
@@ -92,4 +92,8 @@ test("an older base is refused", async () => {
   }
   machine.write(`${PATH}-base`, bases[0]!)
   expect(() => Manifest.open(machine.disk, PATH)).toThrow("manifest-base is an older copy")
+})
+
+test("a zeroed length and CRC count as corruption", () => {
+  expect(() => decode(encode(EMPTY_MANIFEST).fill(0, 8), PATH)).toThrow("matching CRC")
 })

@@ -3,13 +3,13 @@
 //
 //   0    f64  numbers   N of them
 //   8N   u32  crc       of the numbers
-import { type Disk, attemptOnDisk, readWhole } from "../../runtime/disk.ts"
+import { type Disk, readWhole } from "../../runtime/disk.ts"
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 
-/** Returns null if the record is missing, torn or unreadable. */
+/** Returns null if the record is missing or torn. Throws DiskError. */
 export function readNumbers(disk: Disk, path: string, count: number): number[] | null {
-  let bytes: Buffer = Buffer.alloc(0)
-  if (disk.exists(path)) attemptOnDisk(() => (bytes = readWhole(disk, path)))
+  if (!disk.exists(path)) return null
+  const bytes = readWhole(disk, path)
   const end = 8 * count
   if (bytes.length < end + 4 || bytes.readUInt32BE(end) !== crc32(bytes.subarray(0, end))) return null
   return Array.from({ length: count }, (_, index) => bytes.readDoubleBE(8 * index))
