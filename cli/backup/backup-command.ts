@@ -40,7 +40,7 @@ export async function runBackupCommand(args: readonly string[]): Promise<void> {
   await commandOf("backup", "write a point-in-time backup of the whole cluster to a new directory or to S3")
     .option(
       "--hosts <list>",
-      "admin address:port of every node, comma separated (default: each node's address, with --port; with an admin token, only --host)",
+      "admin address:port of every node, comma separated (default: each node's address, with --port; required with an admin token and several nodes)",
     )
     .addHelpText("after", EXIT_CODES_HELP)
     .action((location: string, options: Options, command: Command) =>

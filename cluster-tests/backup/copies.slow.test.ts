@@ -259,3 +259,14 @@ test("parts from after a truncation do not make up for a damaged one", async () 
   flip(1, "snapshot", 0.5)
   await expect(tool("import", [1])).rejects.toThrow("--accept-loss")
 })
+
+test("a range needs the flag if no part that can be read describes it", async () => {
+  const { cluster, tool } = await start(
+    "ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
+  )
+  await cluster.simulation.run(() => cluster.state.move === null && cluster.isStable)
+  await tool("snapshot")
+  for (const node of [1, 3])
+    cluster.simulation.disk(node).remove(`node${node}/data/snapshots/s-1/${cluster.table("ks", "w").id}/snapshot.json`)
+  await expect(tool("import", [1])).rejects.toThrow("--accept-loss")
+})

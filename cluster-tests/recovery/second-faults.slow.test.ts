@@ -114,6 +114,7 @@ test("a refill that does not fit removes its copy, and an interrupted one resume
   disk.capacityBytes = disk.usedBytes + 300_000
   await expect(refill(cluster, 3)).rejects.toThrow("its partial copy is removed")
   expect(bytes()).toBe(0)
+  expect(damageSeenBy(cluster, 3)).toEqual(["10.0.0.3 t file"])
   disk.capacityBytes = null
   await interruptRefill(operated)
   await refill(cluster, 3)

@@ -50,3 +50,17 @@ export async function suspectViews(
   if (table.view !== null && isImmediate(table)) await views.dirty.suspect(table.id, ALL_BUCKETS)
   await Promise.all(table.immediateViews.map(({ id }) => views.dirty.suspect(id, buckets)))
 }
+
+/**
+ * Must precede the unmarking of ranges that a refill may have written to, even an unfinished one. Its rows bypass the
+ * indexes, which may also have deleted the entry of a value that is now back.
+ */
+export async function suspectDerived(
+  deps: DamageDeps,
+  table: TableSchema,
+  ranges: readonly TokenRange[],
+): Promise<void> {
+  for (const index of table.indexes) deps.damage.mark(index.table.id, "base", ranges)
+  for (const index of table.indexes) await deps.damage.settle(index.table.id)
+  await suspectViews(deps, table, ranges)
+}

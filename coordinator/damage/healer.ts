@@ -15,7 +15,7 @@ import { ownedRanges } from "../moves/move-ranges.ts"
 import { paxosTable } from "../paxos/paxos-table.ts"
 import { intentsInDoubt, laneRange } from "../transactions/in-doubt.ts"
 import { Quorums } from "../transactions/quorums.ts"
-import { type DamageDeps, markedFor, markedTables, suspectViews } from "./damage-deps.ts"
+import { type DamageDeps, markedFor, markedTables, suspectDerived } from "./damage-deps.ts"
 import { NoRoomError, Refill, type RefilledTable } from "./refill.ts"
 import type { Records } from "../moves/copy-records.ts"
 
@@ -127,7 +127,7 @@ export class Healer {
     if (table.kind === "index") return this.#rebuildIndex(table)
     await this.#recheckIfDue(id)
     const restored = markedFor(deps, table, "restored")
-    if (restored.length > 0) await suspectViews(deps, table, restored)
+    if (restored.length > 0) await suspectDerived(deps, table, restored)
     await damage.clear(id, restored, "restored")
     const snapshot = metadata.current()
     if (isBuiltInKeyspace(table.keyspace) && id !== paxosTable(snapshot.schema).id) {

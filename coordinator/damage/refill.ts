@@ -3,7 +3,7 @@
 // 1. Fence: replicas reject the writes and Paxos rounds that may have counted on what this node has lost.
 // 2. Stream the Paxos state, and then, for one table at a time, the rows that data/source-choice.ts has chosen.
 // 3. Take a snapshot, and discard the data from before the marks. If the sources prove too little, it stays instead.
-// 4. Schedule the scrub of the views, and clear the marks. The indexes are then rebuilt.
+// 4. Schedule the indexes and views, and clear the marks.
 //
 // INVARIANT: nothing is discarded before its replacement is durable. After a crash the marks remain, and the next refill
 // continues from the checkpoint. A refill that runs out of space removes what it has streamed.
@@ -16,7 +16,7 @@ import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
 import { Checkpoint } from "../moves/checkpoint.ts"
 import { doubtLanes, reportLoss } from "../moves/lost-writes.ts"
-import { type DamageDeps, markedFor, suspectViews } from "./damage-deps.ts"
+import { type DamageDeps, markedFor, suspectDerived } from "./damage-deps.ts"
 import { planRefill, type RefillPiece } from "./refill-plan.ts"
 import type { Records } from "../moves/copy-records.ts"
 import { StreamSpaceError } from "../moves/stream-space.ts"
@@ -133,7 +133,7 @@ export class Refill {
 
   /** Resolves with a message if the table does not fit, and otherwise with null. */
   async #streamRows({ id, keyspace, name }: TableSchema, pieces: readonly RefillPiece[]): Promise<string | null> {
-    const { damage, metadata } = this.#deps
+    const { damage } = this.#deps
     // What an earlier attempt has streamed may now be the last copy of some writes.
     if (pieces.some(({ mayLoseWrites }) => mayLoseWrites)) damage.keepRefill(id)
     try {
@@ -143,10 +143,6 @@ export class Refill {
         if (lacking > 0)
           throw new StreamSpaceError(`not enough disk space: at least ${lacking} more bytes must be free`)
       }
-      // The rows bypass the indexes, which may also have deleted the entry of a value that comes back.
-      const indexes = metadata.current().schema.tableById(id)?.indexes ?? []
-      for (const index of indexes) damage.mark(index.table.id, "base", rangesOf(pieces))
-      for (const index of indexes) await damage.settle(index.table.id)
       await this.#stream(pieces)
       return null
     } catch (error) {
@@ -210,7 +206,7 @@ export class Refill {
     // Old Paxos state is harmless, because later ballots supersede it.
     if (!pieces.some(isOfPaxos)) await damage.discard(id, replaced, version, copied)
     const current = metadata.current().schema.tableById(id) ?? table
-    await suspectViews(this.#deps, current, all)
+    await suspectDerived(this.#deps, current, all)
     this.#checkedVersion(table)
     const lossy = differenceOf(
       rangesWhere(({ mayLoseWrites }) => mayLoseWrites),

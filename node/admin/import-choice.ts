@@ -41,10 +41,8 @@ export function chooseImport(info: SnapshotInfo, known: KnownParts, acceptsLoss:
       .map((range) => choosePiece(range, replicas, parts, known)),
   )
   // Nothing says who else has these ranges.
-  const unplaced =
-    own.placements === undefined && (placements.length === 0 || acceptsLoss)
-      ? differenceOf(incompleteRangesOf(info), rangesOf(placements))
-      : []
+  const described = placements.length === 0 || acceptsLoss ? placements : peers.flatMap((part) => part.placements ?? [])
+  const unplaced = own.placements === undefined ? differenceOf(incompleteRangesOf(info), rangesOf(described)) : []
   const alone = unplaced.flatMap((range) => chooseSources(range, new Map([[own.hostId, own.record]]), () => false))
   return {
     choices: [...pieces.flatMap(({ choices }) => choices), ...alone],
