@@ -115,12 +115,27 @@ export const DEFAULT_SIZES = {
   repairConcurrentReads: 32,
   /** A repair of a table of at least this size skips the data below its baselines. */
   repairBaselineFromBytes: 4 << 20,
+  /** A repair splits a range into sessions with about this much data. */
+  repairSessionBytes: 64 << 20,
   /** Hints in flight to one peer. */
   hintBatch: 64,
   hintFileBytes: 4 << 20,
   /** Batches that are read from the batch log with one command. */
   batchLogPage: 100,
   batchLogPageBytes: 4 << 20,
+
+  /** A manifest that lists more tables moves them to its base file. */
+  manifestListedTables: 128,
+  /** The part of a file that a backup downloads with one request. */
+  backupPieceBytes: 1 << 20,
+  /** A restore splits rows into mutations of this size, which any node accepts. */
+  loadMutationBytes: 512 << 10,
+  /** The rows that a load sends with one request. */
+  loadBatchBytes: 128 << 10,
+  /** A load records its progress after this many bytes of rows, because that takes a schema change. */
+  loadProgressBytes: 64 << 20,
+  /** The import of a snapshot waits for its writes whenever they reach this size. */
+  importBatchBytes: 1 << 20,
 
   /** The maximum number of view entries in one message. The receiver applies a message in one event loop iteration. */
   viewBatchEntries: 1000,

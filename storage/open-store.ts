@@ -54,7 +54,7 @@ export async function openStore(parts: StoreParts): Promise<Store> {
   const options: StoreOptions = { ...DEFAULT_STORE_OPTIONS, ...parts.options }
   const directory = await DataDirectory.open(disk, parts.directory, parts.hostId, parts.clusterName)
   try {
-    const manifest = await openManifest(directory, parts.hostId)
+    const manifest = await openManifest(directory, parts.hostId, options.manifestListedTables)
     const space = new MemorySpace(options.memtableSpaceBytes)
     const cache = new BlockCache(options.blockCacheBytes, clock)
     const readPolicy = new BlockingReadPolicy(clock, options.alwaysWaitForDisk)
@@ -90,12 +90,12 @@ export async function openStore(parts: StoreParts): Promise<Store> {
 }
 
 /** The folder of expected segments is created after the manifest, and so proves that there must be one. */
-async function openManifest(directory: DataDirectory, hostId: string): Promise<Manifest> {
+async function openManifest(directory: DataDirectory, hostId: string, maxListed: number): Promise<Manifest> {
   const { disk, manifestPath, expectedSegmentsPath } = directory
   const isNew = !disk.exists(manifestPath)
   if (isNew && disk.exists(expectedSegmentsPath))
     throw new DataDirectoryError("damaged", `${manifestPath} is missing: ${MANIFEST_REMEDY}`)
-  const manifest = Manifest.open(disk, manifestPath, { hostId, witness: new ManifestWitness(directory) })
+  const manifest = Manifest.open(disk, manifestPath, { hostId, witness: new ManifestWitness(directory) }, maxListed)
   if (isNew) await manifest.commit((state) => state)
   disk.makeDirectory(expectedSegmentsPath)
   return manifest

@@ -356,8 +356,8 @@ export class StoreOperations implements FileDigests {
     return { ...info, sstables: info.sstables.map((file, at) => withLost(file, verified[at]?.loss?.ranges ?? [])) }
   }
 
-  listSnapshots(): SnapshotInfo[] {
-    return this.#snapshots.list()
+  listSnapshots(table?: TableId): SnapshotInfo[] {
+    return this.#snapshots.list(table)
   }
 
   /**

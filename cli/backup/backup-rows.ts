@@ -18,9 +18,7 @@ import { WHOLE_RING } from "../../data/range-set.ts"
 import { selectionOf, withLost } from "../../storage/snapshot-sources.ts"
 import type { KeyspaceBytes } from "../../node/admin/table-loads.ts"
 import { parseReplication } from "../../coordinator/cluster/replication.ts"
-
-/** The size at which rows are split into mutations. Any node accepts it, regardless of its commit log segment size. */
-const MUTATION_BYTES = 512 * 1024
+import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 
 /** Reads every block of the backup in `directory`, and returns the damage that its manifest does not record. */
 export function findDamage(disk: Disk, directory: string, { nodes }: BackupManifest): Damage[] {
@@ -71,6 +69,7 @@ export function backupTables(
   diskOf: (table: TableId) => Pick<Disk, "readFile">,
   directory: string,
   manifest: BackupManifest,
+  { loadMutationBytes }: InternalSizes = DEFAULT_SIZES,
 ): LoadSource[] {
   const parts = manifest.nodes.flatMap((node) => partsOf(directory, [node]).map((part) => ({ ...part, node })))
   return [...Map.groupBy(parts, ({ info }) => info.table.id).values()].map((copies) => {
@@ -86,7 +85,7 @@ export function backupTables(
     return {
       keyspace,
       table: name,
-      mutations: (table, from) => mutationsOf(diskOf(id), replicas, table, MUTATION_BYTES, from ?? undefined),
+      mutations: (table, from) => mutationsOf(diskOf(id), replicas, table, loadMutationBytes, from ?? undefined),
     }
   })
 }

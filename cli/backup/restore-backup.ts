@@ -61,7 +61,7 @@ export async function restoreBackup(
   const manifest = withFilesOf(readManifest(directory, ports.disk), part)
   const damage = findDamage(ports.disk, directory, manifest)
   const intact = withDamage(manifest, damage, acceptsLoss)
-  const sources = backupTables(() => ports.disk, directory, intact)
+  const sources = backupTables(() => ports.disk, directory, intact, ports.sizes)
   const result = await restoreTables(target, intact, sources, { replicationFactor, hosts, part, ports })
   return { ...result, manifest: intact, hasFoundDamage: damage.length > 0 }
 }

@@ -5,10 +5,12 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { RealClock } from "../../runtime/real/real-clock.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
+import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 
 export interface CommandPorts {
   readonly disk: Disk
   readonly clock: Clock
+  readonly sizes: InternalSizes
   /** Distinguishes commands that start in the same millisecond. */
   readonly pid: number
   readonly hostName?: string
@@ -23,6 +25,7 @@ export interface CommandPorts {
 export const THIS_MACHINE: CommandPorts = {
   disk: new RealDisk(),
   clock: new RealClock(),
+  sizes: DEFAULT_SIZES,
   pid: process.pid,
   hostName: hostname(),
   isRunning: (pid) => {

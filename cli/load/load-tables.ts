@@ -14,9 +14,6 @@ import { adminEndpoints, routesOf } from "./routes.ts"
 import { sendRows } from "./send-rows.ts"
 import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
 
-/** Progress is recorded and printed after this many bytes of rows, because it takes a schema change. */
-const PROGRESS_BYTES = 64 << 20
-
 export interface LoadSource {
   readonly keyspace: string
   readonly table: string
@@ -61,7 +58,7 @@ export async function loadTables(
 
 /** Sends the rows that the tables still lack, and records that they are complete. Resolves with their number. */
 export async function loadRows(begun: BegunLoad, sources: readonly LoadSource[]): Promise<number> {
-  const { admin, endpoints, ring, tables, progressBytes = PROGRESS_BYTES, ports = THIS_MACHINE } = begun
+  const { admin, endpoints, ring, tables, ports = THIS_MACHINE, progressBytes = ports.sizes.loadProgressBytes } = begun
   const routes = ring === undefined ? null : routesOf(ring, endpoints)
   const id = tables[0]?.load?.id
   const reached: Record<TableId, LoadProgress> = {}
@@ -91,7 +88,7 @@ export async function loadRows(begun: BegunLoad, sources: readonly LoadSource[])
           ports.print(`${keyspace}.${name}: ${percentOf(token)} %, ${count} rows\n`)
         },
       },
-      ports.clock,
+      ports,
     )
     if (load !== undefined) reached[table.id] = { from: "end", truncationEpoch }
   }

@@ -6,8 +6,10 @@ import type { Target } from "../../node/admin/admin-client.ts"
 import type { BackupRing } from "../../node/admin/backup-ring.ts"
 import { simplePut } from "../../storage/testing.ts"
 import { type Route, routesOf } from "./routes.ts"
-import { BATCH_BYTES, IN_FLIGHT_BYTES, sendRows } from "./send-rows.ts"
+import { sendRows } from "./send-rows.ts"
 
+const BATCH_BYTES = 128 << 10
+const IN_FLIGHT_BYTES = 1 << 20
 const KEYS = Array.from({ length: 1000 }, (_, key) => `k${key}`)
 const ROWS = KEYS.map((key) => ({ mutation: simplePut(key, 0, 1, "v".repeat(4000)), items: 1 }))
 const BOUND = 2n ** 62n

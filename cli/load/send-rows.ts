@@ -4,12 +4,11 @@ import { ByteWriter } from "../../data/bytes.ts"
 import type { RowMutation } from "../../data/row-parts.ts"
 import type { Target } from "../../node/admin/admin-client.ts"
 import type { Route } from "./routes.ts"
-import { THIS_MACHINE } from "../client/command-ports.ts"
-import { type Clock, turnEnd } from "../../runtime/clock.ts"
+import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
+import { turnEnd } from "../../runtime/clock.ts"
 
-export const BATCH_BYTES = 128 * 1024
-/** A batch ends with a whole mutation, which can be as large as a cell. The limit is therefore in bytes. */
-export const IN_FLIGHT_BYTES = 8 * BATCH_BYTES
+/** A batch ends with a whole mutation, which can be as large as a cell. This limit therefore counts full batches' bytes. */
+const BATCHES_IN_FLIGHT = 8
 
 export interface Checkpoints {
   isDue(next: Buffer): boolean
@@ -26,7 +25,7 @@ export async function sendRows(
   route: Route,
   send: (target: Target, batch: Buffer) => Promise<unknown>,
   checkpoints?: Checkpoints,
-  clock: Clock = THIS_MACHINE.clock,
+  { clock, sizes: { loadBatchBytes } }: CommandPorts = THIS_MACHINE,
 ): Promise<number> {
   const unfinished = new Map<Target, ByteWriter>()
   const inFlight = new Set<Promise<unknown>>()
@@ -44,7 +43,7 @@ export async function sendRows(
     inFlightBytes += out.length
     // The merge is synchronous, and a request leaves only when the event loop runs.
     await turnEnd(clock)
-    while (inFlight.size > 0 && inFlightBytes >= IN_FLIGHT_BYTES) await Promise.race(inFlight)
+    while (inFlight.size > 0 && inFlightBytes >= BATCHES_IN_FLIGHT * loadBatchBytes) await Promise.race(inFlight)
     if (failures.length > 0) throw failures[0]
   }
   const drain = async (): Promise<number> => {
@@ -59,10 +58,10 @@ export async function sendRows(
       if (checkpoints?.isDue(next.mutation) === true) await checkpoints.reached(next.mutation, await drain())
       const target = route(next.mutation)
       let out = unfinished.get(target)
-      if (out === undefined) unfinished.set(target, (out = new ByteWriter(BATCH_BYTES)))
+      if (out === undefined) unfinished.set(target, (out = new ByteWriter(loadBatchBytes)))
       out.copy(next.mutation, 0, next.mutation.length)
       rows += next.items
-      if (out.length >= BATCH_BYTES) await finish(target, out)
+      if (out.length >= loadBatchBytes) await finish(target, out)
     }
     return await drain()
   } finally {

@@ -5,14 +5,12 @@ import { restoreBackup } from "../../cli/backup/restore-backup.ts"
 import { takeBackup } from "../../cli/backup/take-backup.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
-import { runControl } from "../../node/admin/controls.ts"
-import { operationParts } from "../../node/admin/operation-parts.ts"
-import { OPERATIONS } from "../../node/admin/operations.ts"
 import { filesIn, replaceFile } from "../recovery/generated/file-faults.ts"
 import { startOperated } from "../simulated/disk-copies.ts"
 import { connect, operate, run } from "../simulated/members.ts"
 import { readManifest } from "../../node/admin/backup-manifest.ts"
 import { withChecksum } from "../../data/checked-json.ts"
+import { askParts, commandPorts } from "../simulated/commands.ts"
 
 const NODES = [1, 2, 3]
 
@@ -22,20 +20,11 @@ async function start(...statements: string[]) {
   const { cluster, passDays } = await startOperated({ seed: 1, configure })
   const { simulation } = cluster
   const disk = simulation.disk(99)
-  const createPrivate = (kind: string, path: string) =>
-    kind === "file" ? disk.appendFile(path).close() : disk.makeDirectory(path)
-  const ports = { disk, clock: simulation.clock, pid: 1, print: () => {}, createPrivate }
+  const ports = commandPorts(disk, simulation.clock)
   const targets = NODES.map((node) => ({
     host: String(node),
     port: "7199",
-    send: async (verb: string, query: URLSearchParams, body: Buffer = Buffer.alloc(0)) => {
-      const { parts } = cluster.node(node)
-      return JSON.parse(
-        JSON.stringify(
-          await (OPERATIONS[verb]?.(operationParts(parts), query) ?? runControl(parts, verb, query, body)),
-        ),
-      )
-    },
+    send: (...request: [string, URLSearchParams, Buffer?]) => askParts(cluster.node(node).parts, ...request),
   }))
   const cql = (text: string) => run(cluster, 1, text, CONSISTENCY.all)
   const tool = async (verb: string, nodes = NODES, more = {}) => {

@@ -27,8 +27,6 @@ import { type RangeRepairOptions, RepairError, type RepairSession, notAlive, rep
 import { splitRange } from "./merkle-tree.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 
-/** The target amount of table data per session. Larger ranges are split. */
-const BYTES_PER_SESSION = 64 << 20
 const MAX_SESSIONS = 4096
 /**
  * Bounds the remembered write counts. Session boundaries shift as a table grows, which leaves useless entries behind.
@@ -102,9 +100,10 @@ export class Repairs {
   #splitter({ id }: TableSchema, pieces: ReturnType<typeof ownPieces>): Splitter {
     const width = pieces.reduce((sum, piece) => sum + widthOf(piece.range), 0)
     const { memtableBytes, diskBytes } = this.#options.store.stats(id)
+    const { repairSessionBytes } = this.#options.sizes
     return (range) => {
       const bytes = width === 0 ? 0 : ((memtableBytes + diskBytes) * widthOf(range)) / width
-      return splitRange(range, Math.min(MAX_SESSIONS, Math.max(1, Math.ceil(bytes / BYTES_PER_SESSION))))
+      return splitRange(range, Math.min(MAX_SESSIONS, Math.max(1, Math.ceil(bytes / repairSessionBytes))))
     }
   }
 

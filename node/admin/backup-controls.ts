@@ -30,7 +30,7 @@ import { withEditedTables } from "../../data/schema-changes.ts"
  */
 const MAX_HOLD_MS = 8000
 const INCOMPLETE = "the replica is incomplete, and needs nodetool refill"
-const PIECE_BYTES = 1024 * 1024
+const DIGEST_STEP_BYTES = 1024 * 1024
 
 /** The backup for which each node is currently holding (pausing) its clients, with the timer that ends the hold. */
 const HOLDS = new WeakMap<NodeParts, { readonly tag: string | null; readonly timer: Timer }>()
@@ -107,7 +107,7 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
     const file = node.ports.disk.readFile(sstablePath(folder, wholeNumber(parameters, "number")))
     try {
       if (parameters.has("digest")) return { sha256: await digestOf(file, at, wholeNumber(parameters, "digest", 1)) }
-      return { base64: (await readInto(Buffer.allocUnsafe(PIECE_BYTES), file, at)).toString("base64") }
+      return { base64: (await readInto(Buffer.allocUnsafe(node.sizes.backupPieceBytes), file, at)).toString("base64") }
     } finally {
       file.close()
     }
@@ -130,7 +130,7 @@ function readInto(buffer: Buffer, file: ReadFile, at: number): Promise<Buffer> {
 async function digestOf(file: ReadFile, start: number, bytes: number): Promise<string> {
   if (start + bytes > file.size) throw new OperationError(`The file ends after ${file.size} of ${start + bytes} bytes`)
   const digest = createHash("sha256")
-  const buffer = Buffer.allocUnsafe(Math.min(bytes, PIECE_BYTES))
+  const buffer = Buffer.allocUnsafe(Math.min(bytes, DIGEST_STEP_BYTES))
   for (let done = 0; done < bytes; done += buffer.length)
     digest.update(await readInto(buffer.subarray(0, bytes - done), file, start + done))
   return digest.digest("hex")

@@ -49,6 +49,7 @@ export function operationParts(parts: NodeParts): OperationParts {
     viewJobs: parts.viewJobs,
     system,
     clock,
+    sizes: parts.sizes,
     controls: controlsOf(parts),
     unexpectedExceptions: () => parts.bugs.count,
     phi: (node) => heartbeats.phi(node),

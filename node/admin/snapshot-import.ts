@@ -13,14 +13,15 @@ import { checkColumns, renamedKeys } from "../../storage/snapshot-columns.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import type { ImportSources } from "./import-sources.ts"
 import type { SnapshotPart } from "../../storage/snapshot-rows.ts"
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 
-/** The import waits for its writes whenever they reach either limit. */
+/** The import waits for its writes whenever they reach this number, or `importBatchBytes`. */
 const MAX_WRITES = 256
-const MAX_BYTES = 1 << 20
 
 export interface ImportParts {
   readonly storage: StoreOperations
   readonly clock: Clock
+  readonly sizes: InternalSizes
   readonly loads: TableLoads
   readonly importSources: ImportSources
   /** Starts a snapshot import; see NodeCoordinator.beginImport. */
@@ -100,7 +101,7 @@ async function writeRows(
   const add = (mutation: Buffer): MaybePromise<void> => {
     batch.push(Buffer.from(mutation))
     bytes += mutation.length
-    return batch.length < MAX_WRITES && bytes < MAX_BYTES ? undefined : flush()
+    return batch.length < MAX_WRITES && bytes < parts.sizes.importBatchBytes ? undefined : flush()
   }
   const { rows } = await parts.storage.importSnapshot(part.info.name, part.info.table.id, table.id, add, part)
   await flush()

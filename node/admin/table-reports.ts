@@ -90,7 +90,7 @@ function tableStats({ system, storage }: ReportParts, table: TableSchema): Repor
   const sstables = storage.sstableStats(table.id)
   const sum = (value: (sstable: (typeof sstables)[number]) => number): number =>
     sstables.reduce((total, sstable) => total + value(sstable), 0)
-  const snapshots = storage.listSnapshots().filter((info) => info.table.id === table.id)
+  const snapshots = storage.listSnapshots(table.id)
   const { reads, writes, rows, tombstones } = histogramsOf(system.activity, table)
   const plainBytes = sum((sstable) => sstable.plainBytes)
   return {

@@ -60,7 +60,7 @@ async function corrupt(disk: Disk, operations: StoreOperations, id: TableId, pat
   const bytes = readWhole(disk, path)
   const file = disk.writeFile(path)
   try {
-    for (const { name } of operations.listSnapshots().filter(({ table }) => table.id === id)) {
+    for (const { name } of operations.listSnapshots(id)) {
       const link = operations.snapshotFolder(name, id) + path.slice(path.lastIndexOf("/"))
       if (disk.exists(link)) await writeWhole(disk, link, readWhole(disk, link))
     }

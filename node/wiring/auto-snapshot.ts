@@ -64,7 +64,7 @@ export async function preserveTable(
   table: TableSchema,
   name: string,
 ): Promise<void> {
-  const taken = new Set(storage.listSnapshots().flatMap((info) => (info.table.id === table.id ? info.name : [])))
+  const taken = new Set(storage.listSnapshots(table.id).map((info) => info.name))
   const described = snapshotTable(schema, table)
   if (!taken.has(name)) await storage.snapshot(name, [described], { isFlushed: true })
   if (!taken.has(`${name}-unreadable`)) await storage.snapshotQuarantined(`${name}-unreadable`, described)

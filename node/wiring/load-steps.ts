@@ -44,9 +44,11 @@ export const LOAD_STEPS = {
 
   /** A part without a valid snapshot.json is given the epoch of the request. */
   list: ({ store: { operations } }: StepParts, wanted: { id: TableId; truncationEpoch: number }): PartName[] => [
-    ...(operations?.listSnapshots() ?? []).flatMap(({ name, createdAtMicros, table: { id, truncationEpoch } }) =>
-      id === wanted.id ? { name, createdAtMicros, table: { truncationEpoch } } : [],
-    ),
+    ...(operations?.listSnapshots(wanted.id) ?? []).map(({ name, createdAtMicros, table: { truncationEpoch } }) => ({
+      name,
+      createdAtMicros,
+      table: { truncationEpoch },
+    })),
     ...(operations?.unreadableSnapshots(wanted.id) ?? []).map((name) => ({ name, createdAtMicros: 0, table: wanted })),
   ],
 
@@ -55,7 +57,7 @@ export const LOAD_STEPS = {
     { store: { operations }, identity: { hostId }, metadata }: StepParts,
     { table, name, readsFiles }: PartRequest,
   ): Promise<HeldPart | "unreadable"> => {
-    const info = operations?.listSnapshots().find((each) => each.table.id === table && each.name === name)
+    const info = operations?.listSnapshots(table).find((each) => each.name === name)
     if (operations !== undefined && info !== undefined)
       return heldPart(await operations.checkSnapshot(info, hostId, readsFiles), hostId)
     const live = metadata.current().schema.tableById(table)

@@ -12,13 +12,24 @@ export type SizesMode = "production" | "mixed" | "small"
 const SMALL_COUNTS = [1, 2, 3, 5, 8]
 const SMALL_BYTES = [1, 60, 200, 1000]
 
+type Choices = Partial<Record<keyof InternalSizes, readonly number[]>>
+
+/** Crossing one of these costs a sync or several round trips, so they shrink only where a workload gives its choices. */
+const COSTLY_SIZES: readonly (keyof InternalSizes)[] = [
+  "repairSessionBytes",
+  "manifestListedTables",
+  "backupPieceBytes",
+  "loadProgressBytes",
+]
+
 /** Draws the sizes. Each has its own generator, named after it, so that adding a size does not change the others. */
-export function drawSizes(seed: number | string, mode: SizesMode = "small"): InternalSizes {
+export function drawSizes(seed: number | string, mode: SizesMode = "small", given: Choices = {}): InternalSizes {
   const sizes = { ...DEFAULT_SIZES }
   if (mode === "production") return sizes
   for (const name of Object.keys(sizes) as (keyof InternalSizes)[]) {
+    if (COSTLY_SIZES.includes(name) && !(name in given)) continue
     const random = new SimulatedRandom(`size ${name} ${seed}`)
-    const choices = /bytes/i.test(name) ? SMALL_BYTES : SMALL_COUNTS
+    const choices = given[name] ?? (/bytes/i.test(name) ? SMALL_BYTES : SMALL_COUNTS)
     const small = choices[random.below(choices.length)] as number
     if (mode === "small" || random.below(2) === 0) sizes[name] = small
   }

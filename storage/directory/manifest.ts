@@ -6,7 +6,7 @@
 // after the rename, a restart could find either version, until a later change succeeds. `mayReference` therefore
 // considers both.
 //
-// With thousands of tables, each change would write megabytes. So when the file lists more than MAX_LISTED tables, the
+// With thousands of tables, each change would write megabytes. So when the file lists more than 128 tables, the
 // state is first written to a second file, the base, and the manifest then lists only the tables that differ from it.
 // Writing the base is crash-safe, because the manifest on disk yields the same state over the new base as over the old
 // one. Both files have this layout:
@@ -33,13 +33,13 @@ import { writeWhole } from "./data-directory.ts"
 import { CorruptFileError, DataDirectoryError } from "./errors.ts"
 import type { StoredBaseline } from "../../data/source-choice.ts"
 import type { ManifestWitness } from "./manifest-witness.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 
 const MAGIC = 0x424c566d
 const VERSION = 3
 const VERSION_WITH_BASE = 4
 const VERSION_WITH_MARKS = 5
 const HEADER_BYTES = 16
-const MAX_LISTED = 128
 
 /** Identifies an SSTable, and says what is lost with it. Serialized as JSON; property names are part of the format. */
 export interface FileRecord {
@@ -163,6 +163,7 @@ export class Manifest {
   /** Whether an older copy was found at startup. The first change hides that, so it must record the loss. */
   readonly wasStale: boolean
   readonly #witness: ManifestWitness | undefined
+  readonly #maxListed: number
   #origin: Origin
   readonly #disk: Disk
   readonly #path: string
@@ -177,11 +178,12 @@ export class Manifest {
   readonly #possiblyReferenced = new Set<string>()
   #tail: Promise<void> = Promise.resolve()
 
-  private constructor(disk: Disk, path: string, owner?: Owner) {
+  private constructor(disk: Disk, path: string, owner: Owner | undefined, maxListed: number) {
     const { base, origin, ...state }: StoredState = disk.exists(path) ? read(disk, path, owner) : EMPTY_MANIFEST
     this.#disk = disk
     this.#path = path
     this.#witness = owner?.witness
+    this.#maxListed = maxListed
     this.#origin = { sequence: 0, baseSequence: 0, ...origin, hostId: owner?.hostId ?? origin?.hostId }
     this.#base = base === undefined ? [] : read(disk, this.#basePath, owner, origin?.baseSequence).tables
     this.wasStale = owner?.witness.isAheadOf(this.#origin.sequence, state.nextNumber) ?? false
@@ -201,8 +203,13 @@ export class Manifest {
   }
 
   /** Changes nothing. Throws CorruptFileError, DiskError or DataDirectoryError. */
-  static open(disk: Disk, path: string, owner?: Owner): Manifest {
-    return new Manifest(disk, path, owner)
+  static open(
+    disk: Disk,
+    path: string,
+    owner?: Owner,
+    maxListed: number = DEFAULT_SIZES.manifestListedTables,
+  ): Manifest {
+    return new Manifest(disk, path, owner, maxListed)
   }
 
   /** Brings the witness up to date. REQUIRES: the file is durable, and has been changed if it was stale. */
@@ -222,7 +229,7 @@ export class Manifest {
   commit(change: (state: ManifestState) => ManifestState | null): Promise<void> {
     const result = this.#tail.then(async () => {
       // If this fails, either base may be on disk, so no change is written until it has succeeded.
-      if (this.#listed > MAX_LISTED) {
+      if (this.#listed > this.#maxListed) {
         await writeWhole(this.#disk, this.#basePath, encode({ ...this.#state, origin: this.#origin }))
         this.#origin = { ...this.#origin, baseSequence: this.#origin.sequence }
         this.#base = this.#state.tables

@@ -139,9 +139,9 @@ export class Snapshots {
     }
   }
 
-  /** Lists all snapshots, ordered by name and then by table. Leaves out those whose snapshot.json is damaged. */
-  list(): SnapshotInfo[] {
-    return this.#list(parseChecked)
+  /** Lists the snapshots of one table or of all, by name and then by table. Leaves out those whose snapshot.json is damaged. */
+  list(table?: TableId): SnapshotInfo[] {
+    return this.#list(parseChecked, table)
   }
 
   /** The names under which the table has a folder, but no valid snapshot.json. */
@@ -157,9 +157,11 @@ export class Snapshots {
     return files.flatMap((file) => (/^\d{8,}\.sst$/.test(file) ? Number.parseInt(file, 10) : []))
   }
 
-  #list(parse: typeof parseInfo): SnapshotInfo[] {
+  #list(parse: typeof parseInfo, only?: TableId): SnapshotInfo[] {
     return this.#snapshotNames().flatMap((name) =>
-      this.#tablesOf(name).flatMap((table) => this.#read(name, table, parse) ?? []),
+      this.#tablesOf(name)
+        .filter((table) => table === (only ?? table))
+        .flatMap((table) => this.#read(name, table, parse) ?? []),
     )
   }
 

@@ -22,6 +22,7 @@ type StoreSizes = Pick<
   | "hiddenRunEntries"
   | "hiddenBucketBits"
   | "refreshBucketTokens"
+  | "manifestListedTables"
 >
 
 export interface StoreOptions extends StoreSizes {
@@ -125,6 +126,7 @@ export function storeSizes(sizes: InternalSizes): StoreSizes {
     hiddenRunEntries: sizes.hiddenRunEntries,
     hiddenBucketBits: sizes.hiddenBucketBits,
     refreshBucketTokens: sizes.refreshBucketTokens,
+    manifestListedTables: sizes.manifestListedTables,
   }
 }
 

@@ -2,9 +2,6 @@
 import type { CommandPorts } from "../../../cli/client/command-ports.ts"
 import { CONSISTENCY, RequestError } from "../../../cql/errors.ts"
 import { type Target, UnreachableError } from "../../../node/admin/admin-client.ts"
-import { runControl } from "../../../node/admin/controls.ts"
-import { operationParts } from "../../../node/admin/operation-parts.ts"
-import { OPERATIONS } from "../../../node/admin/operations.ts"
 import { kindOfError } from "../../../runtime/bugs.ts"
 import { type Clock, resultWithin } from "../../../runtime/clock.ts"
 import { SimulatedRandom } from "../../../runtime/simulated/simulated-random.ts"
@@ -16,6 +13,7 @@ import { drawPlan } from "../../../simulation/operator/plan.ts"
 import { timeText } from "../../../simulation/operator/world.ts"
 import { connect } from "../../simulated/members.ts"
 import { type Value, emptyRows } from "./rows.ts"
+import { askParts, commandPorts } from "../../simulated/commands.ts"
 
 /** The number of the disk that holds the backups. */
 export const BACKUP_DISK = 99
@@ -42,7 +40,12 @@ export class Site {
 
   constructor(seed: number) {
     this.random = new SimulatedRandom(`recovery ${seed}`)
-    const sizes = drawSizes(seed, this.pick(["production", "mixed", "mixed", "small"] as const))
+    const sizes = drawSizes(seed, this.pick(["production", "mixed", "mixed", "small"] as const), {
+      repairSessionBytes: [500, 2000],
+      manifestListedTables: [1, 3, 8],
+      backupPieceBytes: [300, 1000],
+      loadProgressBytes: [500, 2000],
+    })
     const plan = { ...drawPlan(seed, { allowsDamage: false }), racks: 1, hasViewExtensions: true }
     this.fleet = new Fleet(
       { ...plan, config: { sizes, autoSnapshot: this.oneIn(2) } },
@@ -57,11 +60,9 @@ export class Site {
     const disk = simulation.disk(BACKUP_DISK)
     this.clock = simulation.clock
     this.ports = {
-      disk,
-      clock: this.clock,
-      pid: 1,
+      ...commandPorts(disk, this.clock),
+      sizes,
       print: (text) => void (text !== "" && this.note(`    ${text.trim()}`)),
-      createPrivate: (kind, path) => (kind === "file" ? disk.appendFile(path).close() : disk.makeDirectory(path)),
     }
   }
 
@@ -164,9 +165,7 @@ export class Site {
     return this.#reach(machine, async () => {
       const parts = this.fleet.partsOf(machine)
       try {
-        const operation = OPERATIONS[verb]
-        const response = await (operation?.(operationParts(parts), query) ?? runControl(parts, verb, query, body))
-        return JSON.parse(JSON.stringify(response)) as Response
+        return await askParts(parts, verb, query, body)
       } catch (error) {
         if (kindOfError(error) !== "expected") this.fail(`${verb} has a bug: ${(error as Error).stack}`)
         throw new Error((error as Error).message, { cause: error })
