@@ -92,9 +92,12 @@ export class StoreOperations implements FileDigests {
   }
 
   /** Flushes each table and runs a major compaction, which merges its SSTables as far as its strategy allows. */
-  async compact(tables: readonly TableId[]): Promise<void> {
+  async compact(tables: readonly TableId[], begin?: (table: TableId) => void): Promise<void> {
     await this.flush(tables)
-    for (const id of tables) await this.#files.compact(this.#table(id))
+    for (const id of tables) {
+      begin?.(id)
+      await this.#files.compact(this.#table(id))
+    }
   }
 
   /** Removes all of the table's data that lies outside the owned ranges, and then its index entries. */
@@ -215,10 +218,11 @@ export class StoreOperations implements FileDigests {
   }
 
   /** Checks every byte of the tables' SSTables. It marks what is lost, and takes back quarantined files that are intact. */
-  async verify(tables: readonly TableId[]): Promise<readonly VerifiedFile[]> {
+  async verify(tables: readonly TableId[], begin?: (table: TableId) => void): Promise<readonly VerifiedFile[]> {
     const signal = new AbortController().signal
     const files: VerifiedFile[] = []
     for (const id of tables) {
+      begin?.(id)
       const table = this.#table(id)
       if (table.damage.isMarked) await this.#files.damage.recheck(id)
       const quarantined = this.#quarantined(table).map(({ path }) => path)

@@ -8,6 +8,7 @@ import { addClusterCommands } from "./cluster-commands.ts"
 import { addControlCommands } from "./control-commands.ts"
 import { addMemberCommands } from "./member-commands.ts"
 import { addNodeCommands } from "./node-commands.ts"
+import { addOperationCommands } from "./operation-commands.ts"
 import { addOwnershipCommands } from "./ownership-commands.ts"
 import { addRecoveryCommand } from "./recovery-command.ts"
 import { addRefillCommand } from "./refill-command.ts"
@@ -82,6 +83,7 @@ function nodetoolCommand(): Command {
   addStatisticsCommands(tool, ask)
   addNodeCommands(tool, ask)
   addRepairCommand(tool, ask)
+  addOperationCommands(tool, ask)
   addOwnershipCommands(tool, ask)
   addControlCommands(tool, ask)
   addRecoveryCommand(tool, ask)

@@ -66,6 +66,8 @@ export const FEATURE_LEVEL = {
   copyRecords: 10,
   /** The requests of node/wiring/load-peers.ts, and loads that name their snapshot. */
   loadPeers: 10,
+  /** Nodes list and cancel their long operations on request (node/operations). */
+  operationList: 10,
 } as const
 
 export type Feature = keyof typeof FEATURE_LEVEL

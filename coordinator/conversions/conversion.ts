@@ -14,6 +14,7 @@ import { type ConversionDeps, ConversionError } from "./conversion-deps.ts"
 import { type Fences, MAX_PAUSE_MS } from "./fences.ts"
 import type { Step } from "./node-step.ts"
 import { ABANDONED_MS, type StepCalls, type StepRequest } from "./step-calls.ts"
+import type { Run, Runs } from "../cluster/runs.ts"
 
 const POLL_MS = 20
 /** Each preparation handles the writes that arrived during the one before. A short one predicts a short pause. */
@@ -27,6 +28,8 @@ export interface ConversionParts {
   readonly fences: Fences
   /** The running conversions. Each resolves at its end, with the cause to report if its table is still ordinary. */
   readonly runs: Map<TableId, Promise<string>>
+  /** The conversions that an operator can still cancel. */
+  readonly listed: Runs<"conversion">
   /** False while the node waits for its clients' requests to end. */
   isServing(): boolean
 }
@@ -43,6 +46,7 @@ export class Conversion {
   readonly #ended = Promise.withResolvers<string>()
   readonly #id: number
   #pause: Pause | null = null
+  #listed: Run | null = null
   #hasEnded = false
   #table: TableId | null = null
   #failure = OTHER_FAILED
@@ -71,7 +75,10 @@ export class Conversion {
       const running = runs.get(table.id)
       if (running !== undefined && running !== this.#ended.promise) throw new ConversionError(await running)
       runs.set(table.id, this.#ended.promise)
-      await this.#run(table.id, name)
+      await this.#parts.listed.during("conversion", table, (run) => {
+        this.#listed = run
+        return this.#run(table.id, name)
+      })
     } catch (error) {
       if (!(error instanceof ConversionError)) throw error
       this.#failure = error.message
@@ -164,6 +171,7 @@ export class Conversion {
         if (answer.state === "done") return
         if (answer.state === "failed") throw new ConversionError(`on ${address}, ${answer.text}`)
       } else if (clock.monotonicMs() - heardMs > ABANDONED_MS) throw new ConversionError(`${address} does not answer`)
+      if (this.#listed !== null) this.#listed.waitsFor = `${answer?.text ?? "an answer"} on ${address}`
       if (this.#pausedMs > MAX_PAUSE_MS)
         throw new ConversionError(
           `its writes would pause for over ${MAX_PAUSE_MS / 1000} s, waiting for ${answer?.text ?? "an answer"} on ${address}: try again under less load`,
@@ -187,6 +195,7 @@ export class Conversion {
   }
 
   #interruption({ descriptor }: TableSchema, { ringEpoch }: Snapshot): string | null {
+    if (this.#listed?.isCancelled === true) return "an operator has cancelled the statement"
     // The work continues for a client that has disconnected, whose driver may just have timed out.
     if (!this.#parts.isServing()) return "its coordinator is stopping or taking a backup"
     if (this.#pause === null) return null

@@ -4,8 +4,8 @@ import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import { complementOf, differenceOf, WHOLE_RING } from "../../data/range-set.ts"
 import type { TableId } from "../../data/schema-ids.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { formatToken, tokenOf } from "../../data/token.ts"
-import type { TokenRange } from "../../data/topology.ts"
+import { formatToken, fractionWalked, tokenOf } from "../../data/token.ts"
+import type { Token, TokenRange } from "../../data/topology.ts"
 import { reportIfBug } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { backoffMs, ScheduledTask } from "../../runtime/scheduled-task.ts"
@@ -18,6 +18,7 @@ import { Quorums } from "../transactions/quorums.ts"
 import { type DamageDeps, markedFor, markedTables, suspectDerived } from "./damage-deps.ts"
 import { NoRoomError, Refill, type RefilledTable } from "./refill.ts"
 import type { Records } from "../moves/copy-records.ts"
+import { type Run, Runs } from "../cluster/runs.ts"
 
 const RETRY_MS = 5000
 const FIRST_RECHECK_MS = 30_000
@@ -25,6 +26,7 @@ const MAX_RECHECK_MS = 86_400_000
 const ACTIVITY = "Healing incomplete ranges"
 
 export class Healer {
+  readonly runs: Runs<"refill" | "automatic_refill" | "index_healing">
   readonly #deps: DamageDeps
   readonly #task: ScheduledTask
   /** How often each table's quarantined files were read again, and when that is next due. */
@@ -35,6 +37,7 @@ export class Healer {
 
   constructor(deps: DamageDeps) {
     this.#deps = deps
+    this.runs = new Runs(deps.clock)
     this.#task = new ScheduledTask(deps.clock, () => this.#inTurn(() => this.#heal()), {
       reportBug: deps.reportBug,
       doing: ACTIVITY,
@@ -55,12 +58,17 @@ export class Healer {
   /** Refills the chosen tables. Rejects with RefillError, or with the error of a stream or of the disk. */
   refill(isChosen: (table: TableSchema) => boolean, acceptsLoss: boolean): Promise<RefilledTable[]> {
     const chosen = (): TableSchema[] => markedTables(this.#deps).filter(isChosen)
-    return this.#inTurn(async () => {
-      await this.#deps.verify(chosen().map(({ id }) => id))
-      await this.#healLocally()
-      const refilled = await (await this.#plan(chosen())).all(acceptsLoss)
-      await this.#healLocally()
-      return refilled
+    return this.runs.during("refill", null, (run) => {
+      run.waitsFor = "earlier healing on this node"
+      return this.#inTurn(async () => {
+        run.waitsFor = "the verification of its files"
+        await this.#deps.verify(chosen().map(({ id }) => id))
+        run.waitsFor = null
+        await this.#healLocally()
+        const refilled = await (await this.#plan(chosen())).all(acceptsLoss, run)
+        await this.#healLocally()
+        return refilled
+      })
     })
   }
 
@@ -108,10 +116,13 @@ export class Healer {
   async #refillGained(tables: readonly TableSchema[]): Promise<void> {
     const { clock } = this.#deps
     const begunMs = clock.monotonicMs()
-    await (await this.#plan(tables)).gained().catch((error: unknown) => {
-      if (error instanceof NoRoomError) this.#noRoomUntilMs = begunMs + 10 * (clock.monotonicMs() - begunMs)
-      throw error
-    })
+    const refill = await this.#plan(tables)
+    await this.runs
+      .during("automatic_refill", null, (run) => refill.gained(run))
+      .catch((error: unknown) => {
+        if (error instanceof NoRoomError) this.#noRoomUntilMs = begunMs + 10 * (clock.monotonicMs() - begunMs)
+        throw error
+      })
   }
 
   async #healLocally(): Promise<void> {
@@ -124,7 +135,7 @@ export class Healer {
     const { damage, metadata } = deps
     const { id } = table
     await damage.settle(id)
-    if (table.kind === "index") return this.#rebuildIndex(table)
+    if (table.kind === "index") return this.runs.during("index_healing", table, (run) => this.#rebuildIndex(table, run))
     await this.#recheckIfDue(id)
     const restored = markedFor(deps, table, "restored")
     if (restored.length > 0) await suspectDerived(deps, table, restored)
@@ -154,13 +165,16 @@ export class Healer {
     })
   }
 
-  async #rebuildIndex({ id, descriptor }: TableSchema): Promise<void> {
+  async #rebuildIndex({ id, descriptor }: TableSchema, run: Run): Promise<void> {
     const { damage, views } = this.#deps
     const version = damage.versionOf(id)
     const ranges = differenceOf(damage.rangesOf(id), damage.rangesOf(descriptor.indexOf as TableId))
     if (ranges.length === 0) return
     const isWanted = (): boolean => !this.#task.isStopped && damage.versionOf(id) === version
-    for (const range of ranges) if (!(await views.indexBuilder.build(id, { range, isWanted }))) return
+    for (const [at, range] of ranges.entries()) {
+      const reached = (token: Token): void => void (run.measure = () => fractionWalked(ranges, at, token))
+      if (!(await views.indexBuilder.build(id, { range, isWanted, reached }))) return
+    }
     await damage.discard(id, ranges, version)
     if (isWanted()) await damage.clear(id, ranges)
   }

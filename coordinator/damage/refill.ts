@@ -22,6 +22,7 @@ import type { Records } from "../moves/copy-records.ts"
 import { StreamSpaceError } from "../moves/stream-space.ts"
 import { isDiskFull } from "../../runtime/disk.ts"
 import { md5 } from "../../runtime/pure.ts"
+import type { Run } from "../cluster/runs.ts"
 
 /** A refill was refused or interrupted. */
 export class RefillError extends Error {
@@ -51,6 +52,7 @@ export class Refill {
   readonly #versions: ReadonlyMap<TableId, number>
   readonly #records: ReadonlyMap<TableId, Records>
   readonly #isStopped: () => boolean
+  #streamedPieces = 0
 
   /** REQUIRES: the tables are settled. */
   constructor(
@@ -68,7 +70,7 @@ export class Refill {
   }
 
   /** Refills the gained ranges whose sources are up. The change of owners was their fence. */
-  async gained(): Promise<void> {
+  async gained(run: Run): Promise<void> {
     const isReady = ({ isAutomatic, sources }: RefillPiece): boolean => isAutomatic && sources.awaited.length === 0
     const withoutPaxos = this.#pieces.filter((piece) => isOfPaxos(piece) && !isReady(piece))
     const ready = this.#pieces.filter(
@@ -76,11 +78,11 @@ export class Refill {
         isReady(piece) &&
         !withoutPaxos.some(({ keyspace, range }) => keyspace === piece.keyspace && rangesIntersect(range, piece.range)),
     )
-    if (!ready.every(isOfPaxos)) await this.#run(ready)
+    if (!ready.every(isOfPaxos)) await this.#run(ready, run)
   }
 
   /** Refills everything, or rejects with RefillError before it changes anything. */
-  async all(acceptsLoss: boolean): Promise<RefilledTable[]> {
+  async all(acceptsLoss: boolean, run: Run): Promise<RefilledTable[]> {
     const { metadata } = this.#deps
     // The scrub or the next refresh restores a view better than a merge.
     const pieces = this.#pieces.filter(
@@ -107,23 +109,24 @@ export class Refill {
         `Nothing was changed: too few complete replicas are left of ${[...unproven].join(", ")}. With --accept-loss, ` +
           `what is readable is merged, although writes may be missing and deleted rows may return, in ${rangesText(rangesOf(lossy))}`,
       )
+    checkNotCancelled(run)
     await metadata.propose({ kind: "fence" })
-    return this.#run(pieces)
+    return this.#run(pieces, run)
   }
 
   readonly #shouldContinue = (): boolean =>
     !this.#isStopped() && this.#deps.metadata.current().unfencedRingEpoch === this.#snapshot.unfencedRingEpoch
 
-  async #run(pieces: readonly RefillPiece[]): Promise<RefilledTable[]> {
+  async #run(pieces: readonly RefillPiece[], run: Run): Promise<RefilledTable[]> {
     // The Paxos state of a range must be copied before its rows (moves/paxos-copy.ts).
     for (const own of Map.groupBy(pieces.filter(isOfPaxos), ({ keyspace }) => keyspace).values())
-      await this.#stream(own)
+      await this.#stream(own, run)
     const refilled: RefilledTable[] = []
     const { damage } = this.#deps
     const failures: string[] = []
     for (const [table, own] of Map.groupBy(pieces, (piece) => piece.table)) {
       if (!this.#versions.has(table.id) || !damage.tables.has(table.id)) continue
-      const failure = own.some(isOfPaxos) ? null : await this.#streamRows(table, own)
+      const failure = own.some(isOfPaxos) ? null : await this.#streamRows(table, own, run)
       if (failure !== null) failures.push(failure)
       else if (damage.tables.has(table.id)) refilled.push(await this.#finish(table, own))
     }
@@ -132,7 +135,11 @@ export class Refill {
   }
 
   /** Resolves with a message if the table does not fit, and otherwise with null. */
-  async #streamRows({ id, keyspace, name }: TableSchema, pieces: readonly RefillPiece[]): Promise<string | null> {
+  async #streamRows(
+    { id, keyspace, name }: TableSchema,
+    pieces: readonly RefillPiece[],
+    run: Run,
+  ): Promise<string | null> {
     const { damage } = this.#deps
     // What an earlier attempt has streamed may now be the last copy of some writes.
     if (pieces.some(({ mayLoseWrites }) => mayLoseWrites)) damage.keepRefill(id)
@@ -143,7 +150,7 @@ export class Refill {
         if (lacking > 0)
           throw new StreamSpaceError(`not enough disk space: at least ${lacking} more bytes must be free`)
       }
-      await this.#stream(pieces)
+      await this.#stream(pieces, run)
       return null
     } catch (error) {
       if (!(error instanceof StreamSpaceError) && !isDiskFull(error)) throw error
@@ -163,7 +170,7 @@ export class Refill {
   }
 
   /** REQUIRES: the pieces have one keyspace and table. */
-  async #stream(pieces: readonly RefillPiece[]): Promise<void> {
+  async #stream(pieces: readonly RefillPiece[], run: Run): Promise<void> {
     const { keyspace: ownKeyspace, table: ownTable } = pieces[0] as RefillPiece
     const { id } = ownTable
     const piecesOf = (keyspace: string, table: TableSchema): readonly RefillPiece[] =>
@@ -176,7 +183,12 @@ export class Refill {
         rangesOf: (table, _, ranges) => checkpoint.rangesOf(table, 0, ranges),
         save: (table, _, ranges) => checkpoint.save(table, 0, ranges),
       },
-      shouldContinue: this.#shouldContinue,
+      shouldContinue: () => this.#shouldContinue() && !run.isCancelled,
+      begun: (measure) => {
+        const before = this.#streamedPieces
+        run.subject = pieces.some(isOfPaxos) ? { keyspace: ownKeyspace } : ownTable
+        run.measure = () => (before + pieces.length * measure()) / this.#pieces.length
+      },
       refill: { choices: pieces, records: this.#records.get(id) ?? new Map() },
       rangesOf: (keyspace, table) => {
         const own = piecesOf(keyspace, table).map(({ range }) => range)
@@ -189,6 +201,9 @@ export class Refill {
           awaited: [],
         },
     })
+    // A table whose copy has passed this check is finished, so a cancellation never falls between its later steps.
+    checkNotCancelled(run)
+    this.#streamedPieces += pieces.length
   }
 
   async #finish(table: TableSchema, pieces: readonly RefillPiece[]): Promise<RefilledTable> {
@@ -233,6 +248,10 @@ export class Refill {
       throw new RefillError(`More of ${keyspace}.${name} became suspect during the refill: run it again`)
     return version
   }
+}
+
+function checkNotCancelled({ isCancelled }: Run): void {
+  if (isCancelled) throw new RefillError("The refill was cancelled: run it again to continue")
 }
 
 /** Scrubs and refreshes wait for movements, and read at ALL, which needs as many replicas as the factor. */

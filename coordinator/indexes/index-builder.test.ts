@@ -114,6 +114,8 @@ async function build(refusals: number, failures: number): Promise<ReturnType<typ
   const made = parts(refusals, failures)
   const builder = new IndexBuilder({
     self: 1,
+    incarnation: 1,
+    indexFile: { read: () => null, write: () => Promise.resolve() },
     store: () => made.store,
     metadata: made.metadata,
     clock,

@@ -7,20 +7,22 @@
 // 2. Once the last entry is durable, the node records the finished build in the metadata log. Until then, queries scan
 //    the base table instead of using the index.
 //
-// Builds are not resumable. After a restart a build starts from the beginning, which is safe because it writes
-// the same entries again.
+// After a restart or a failure, a build resumes at the partition that it last saved (build-positions.ts).
 import { type LocalStore, allDurable } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import type { IndexSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { collectFromTables } from "../../data/schema-changes.ts"
-import { FULL_RANGE } from "../../data/token.ts"
-import type { TokenRange } from "../../data/topology.ts"
+import { FULL_RANGE, MIN_TOKEN, equalTokens, fractionWalked, rangeFromToken } from "../../data/token.ts"
+import type { Token, TokenRange } from "../../data/topology.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { TurnBudget } from "../../runtime/turn-budget.ts"
 import { BuildWatch } from "../cluster/build-watch.ts"
-import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
+import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { RowCollector, type StoredRow, entriesOf } from "./row-entries.ts"
+import { Run } from "../cluster/runs.ts"
+import { WHOLE_RING } from "../../data/range-set.ts"
+import { BuildPositions, type PositionOptions } from "./build-positions.ts"
 
 const ROWS_PER_STEP = 250
 /** SASI indexes split text into terms, so one row can produce hundreds of entries. */
@@ -30,13 +32,11 @@ const ENTRIES_PER_TURN = 1000
 const ROWS_PER_REPORT = 100_000
 /** The pause between two steps, which lets client requests run. */
 const PAUSE_MS = 1
+const CHECKPOINT_MS = 5000
 
-export interface IndexBuilderOptions {
-  readonly self: number
+export interface IndexBuilderOptions extends PositionOptions {
   readonly store: () => LocalStore
-  readonly metadata: ClusterMetadata
   readonly clock: Clock
-  readonly log: (line: string) => void
   readonly reportBug: ReportBug
 }
 
@@ -46,9 +46,11 @@ export interface BuildScope {
   isWanted(): boolean
   /** Called with the size of each mutation before it is applied. It may throw. */
   claim?(bytes: number): void
+  /** Called when the entries of all rows before the token have been applied. */
+  reached?(token: Token): Promise<void> | void
+  /** Whether to log the end of the build. */
+  readonly isLogged?: boolean
 }
-
-const ALL_ROWS: BuildScope = { range: FULL_RANGE, isWanted: () => true }
 
 interface IndexedTable {
   readonly table: TableSchema
@@ -58,11 +60,15 @@ interface IndexedTable {
 export class IndexBuilder {
   readonly #options: IndexBuilderOptions
   readonly #watch: BuildWatch
+  readonly #positions: BuildPositions
+  /** The latest attempt of each unfinished build. */
+  readonly attempts = new Map<TableId, Run>()
   /** The indexes that are built, but not yet recorded. A retry repeats only the proposal for them. */
   readonly #built = new Set<TableId>()
 
   constructor(options: IndexBuilderOptions) {
     this.#options = options
+    this.#positions = new BuildPositions(options)
     this.#watch = new BuildWatch({
       ...options,
       doing: "Index build",
@@ -81,13 +87,46 @@ export class IndexBuilder {
 
   async #run(id: TableId): Promise<void> {
     const { metadata, self } = this.#options
-    if (this.#built.has(id) || (await this.build(id))) {
+    if (this.#built.has(id) || (await this.#resume(id))) {
       this.#built.add(id)
       if (this.#find(id) !== null)
         await metadata.propose({ kind: "viewBuild", view: id, node: self, status: "SUCCESS" })
     }
     this.#built.delete(id)
+    this.attempts.delete(id)
     this.#watch.forget(id)
+  }
+
+  async #resume(id: TableId): Promise<boolean> {
+    const { clock, store } = this.#options
+    const { from, save } = this.#positions.open(id)
+    const run = new Run(clock, "index_build", null)
+    run.resumedAt = fractionWalked(WHOLE_RING, 0, from)
+    run.measure = () => run.resumedAt
+    this.attempts.set(id, run)
+    const rest = equalTokens(from, MIN_TOKEN) ? null : rangeFromToken(WHOLE_RING[0] as TokenRange, from)
+    // The next process trusts only what this one has saved.
+    if (rest !== null) await save(from)
+    let savedMs = clock.monotonicMs()
+    const reached = async (token: Token): Promise<void> => {
+      run.measure = () => fractionWalked(WHOLE_RING, 0, token)
+      if (clock.monotonicMs() - savedMs < CHECKPOINT_MS) return
+      await allDurable(store())
+      if (!this.#watch.isStopped) await save(token)
+      savedMs = clock.monotonicMs()
+    }
+    try {
+      return await this.build(id, { range: rest ?? FULL_RANGE, isWanted: () => true, reached, isLogged: true })
+    } catch (error) {
+      run.waitsFor = `another attempt after ${(error as Error).name}`
+      throw error
+    }
+  }
+
+  /** Rewrites the entries of all rows while the index stays in use. */
+  async rebuild(id: TableId, run: Run): Promise<void> {
+    const reached = (token: Token): void => void (run.measure = () => fractionWalked(WHOLE_RING, 0, token))
+    await this.build(id, { range: FULL_RANGE, isWanted: () => !run.isCancelled, reached, isLogged: true })
   }
 
   #find(id: TableId): IndexedTable | null {
@@ -98,7 +137,7 @@ export class IndexBuilder {
   }
 
   /** Indexes the local rows. Resolves false if the index is dropped or the builder is stopped before it finishes. */
-  async build(id: TableId, scope: BuildScope = ALL_ROWS): Promise<boolean> {
+  async build(id: TableId, scope: BuildScope): Promise<boolean> {
     const { clock, log } = this.#options
     // Yield first, so that the store learns of the index and the CREATE INDEX request can proceed.
     await clock.sleep(PAUSE_MS)
@@ -117,6 +156,8 @@ export class IndexBuilder {
         const rows = sink.take()
         count += rows.length
         await this.#write(store, begun, rows, scope)
+        const last = rows.at(-1)
+        if (isMore && last !== undefined) await scope.reached?.(last.token)
         if (count - loggedCount >= ROWS_PER_REPORT) {
           loggedCount = count
           log(`Index ${begun.table.keyspace}.${begun.index.name}: ${loggedCount} rows so far`)
@@ -127,7 +168,7 @@ export class IndexBuilder {
       cursor.close()
     }
     await allDurable(store)
-    if (scope === ALL_ROWS) log(`Index ${begun.table.keyspace}.${begun.index.name} is built: ${count} rows`)
+    if (scope.isLogged === true) log(`Index ${begun.table.keyspace}.${begun.index.name} is built: ${count} rows`)
     return true
   }
 

@@ -28,6 +28,7 @@ import { StepReports, type StepReportsOptions } from "./step-reports.ts"
 import { type DiskSpace, withinDiskSpace } from "./stream-space.ts"
 import type { CopierDeps, CopyStats } from "./copy-plan.ts"
 import type { CopyRecords } from "./copy-records.ts"
+import { type Progress, Run, type Runs } from "../cluster/runs.ts"
 
 const CHECK_INTERVAL_MS = 400
 const RETRY_MS = 1000
@@ -66,6 +67,7 @@ export class Mover {
   #copied: Promise<void> = Promise.resolve()
   /** The streams in progress, with the epochs at which they were planned. */
   readonly #streams = new Map<Promise<void>, Epoch>()
+  #lastCopy: { readonly move: Epoch; readonly run: Run } | null = null
   #isStopped = false
   #timer: Timer | null = null
   #unsubscribe: (() => void) | null = null
@@ -95,6 +97,15 @@ export class Mover {
   /** Per-table progress of this node's current or most recent streaming, for operators. */
   get copies(): readonly Readonly<CopyStats>[] {
     return this.#copying?.stats ?? []
+  }
+
+  /** The progress of this node's streaming for the move, or null if it has not begun. */
+  progressIn({ epoch }: Move): Progress | null {
+    return this.#lastCopy?.move === epoch ? this.#lastCopy.run.progress : null
+  }
+
+  get rebuilds(): Runs<"rebuild"> {
+    return this.#rebuild.runs
   }
 
   /** The down nodes that the move is waiting for, as far as this node knows, for operators. */
@@ -212,7 +223,10 @@ export class Mover {
     if (!shouldContinue()) return
     const snapshot = metadata.current()
     const write = (value: unknown): Promise<void> => checkpoint.write(value).then(() => this.#failure.recovered(move))
+    const run = new Run(this.#options.clock, move.kind, null)
+    this.#lastCopy = { move: move.epoch, run }
     const copying = this.stream({
+      begun: (measure) => (run.measure = measure),
       title: nameOf(move),
       snapshot,
       shouldContinue,

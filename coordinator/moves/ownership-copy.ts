@@ -21,6 +21,7 @@ import { copiesOf } from "./copy-records.ts"
 import { chooseSources } from "../../data/source-choice.ts"
 import { overlaps } from "../../data/range-set.ts"
 import { isLost } from "../cluster/moves.ts"
+import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 
 const WAIT_MS = 200
 /** A wait for a source is logged only after this long, since all nodes look down just after this one has started. */
@@ -38,6 +39,8 @@ export interface OwnershipCopyPlan {
   sourcesOf(keyspace: string, table: TableSchema, range: TokenRange, usable: Liveness): Sources
   /** Set by a refill, which copies one table or the Paxos state, and has already chosen the incomplete sources. */
   readonly refill?: ChosenSources
+  /** Called at the start, with a function that returns the part that is done. */
+  begun?(measure: () => number): void
   /** Returns false once the copy is no longer needed. */
   shouldContinue(): boolean
 }
@@ -61,17 +64,30 @@ export class OwnershipCopy {
     this.#plan = plan
   }
 
+  /** The part that is done. The size of the data is unknown, so all ranges of users' tables have the same weight. */
+  get #fraction(): number {
+    const { snapshot, rangesOf } = this.#plan
+    const tables = [...snapshot.schema.keyspaces.values()]
+      .flatMap((keyspace) => (isBuiltInKeyspace(keyspace.name) ? [] : [...keyspace.tables.values()]))
+      .filter((table) => isStreamed(table) && rangesOf(table.keyspace, table).length > 0)
+    const done = this.stats
+      .filter(({ keyspace }) => !isBuiltInKeyspace(keyspace))
+      .reduce((sum, { ranges, rangesDone }) => sum + rangesDone / ranges, 0)
+    return done / Math.max(1, tables.length)
+  }
+
   async run(): Promise<void> {
     const { clock, log } = this.#deps
     const { title, snapshot, rangesOf, shouldContinue } = this.#plan
     const startedMs = clock.monotonicMs()
+    this.#plan.begun?.(() => this.#fraction)
     for (const { name, tables } of snapshot.schema.keyspaces.values()) {
       const { length } = rangesOf(name, paxosTable(snapshot.schema))
       if (length === 0) continue
       log(`${title}: copying ${length} ranges of ${name}`)
       // Base tables go first, because applying their rows generates view updates.
       const stored = [...tables.values()]
-        .filter(({ kind }) => kind === "table" || kind === "view")
+        .filter(isStreamed)
         .sort((a, b) => Number(a.kind === "view") - Number(b.kind === "view"))
       if (stored.length > 0 && snapshot.schemaDescriptor.keyspaces.some((keyspace) => keyspace.name === name))
         await this.#copyProposals(name)
@@ -217,4 +233,8 @@ export class OwnershipCopy {
     this.stats.push(copy.stats)
     await copy.run()
   }
+}
+
+function isStreamed({ kind }: TableSchema): boolean {
+  return kind === "table" || kind === "view"
 }

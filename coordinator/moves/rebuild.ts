@@ -7,6 +7,7 @@ import { Checkpoint } from "./checkpoint.ts"
 import { type Sources, sourcesOfRebuild } from "./copy-sources.ts"
 import { ownedRanges } from "./move-ranges.ts"
 import type { OwnershipCopyDeps, OwnershipCopyPlan } from "./ownership-copy.ts"
+import { type Run, Runs } from "../cluster/runs.ts"
 
 /**
  * How long a required source may be down before the rebuild fails. Unlike a move (a range movement), a rebuild has a
@@ -28,15 +29,15 @@ export class InsufficientSourcesError extends Error {
 }
 
 export class Rebuild {
+  readonly runs: Runs<"rebuild">
   readonly #options: RebuildOptions
   readonly #copy: (plan: OwnershipCopyPlan) => Promise<void>
   readonly #downSinceMs = new Map<NodeId, number>()
-  #isRunning = false
-  #isAborted = false
 
   constructor(options: RebuildOptions, copy: (plan: OwnershipCopyPlan) => Promise<void>) {
     this.#options = options
     this.#copy = copy
+    this.runs = new Runs(options.clock)
   }
 
   /**
@@ -49,19 +50,17 @@ export class Rebuild {
     dataCenter: string | null,
     untilStable?: (shouldContinue: () => boolean) => Promise<void>,
   ): Promise<RebuildOutcome> {
-    if (this.#isRunning) return "busy"
-    this.#isRunning = true
-    this.#isAborted = false
-    try {
+    if (this.runs.active.size > 0) return "busy"
+    return this.runs.during("rebuild", { keyspace }, async (run) => {
       for (;;) {
-        await untilStable?.(() => !this.#isAborted)
-        if (this.#isAborted) return "aborted"
-        if (await this.#runOnce(keyspace, dataCenter)) return "done"
-        if (untilStable === undefined && !this.#isAborted) return "interrupted"
+        run.waitsFor = "the range movement"
+        await untilStable?.(() => !run.isCancelled)
+        run.waitsFor = null
+        if (run.isCancelled) return "aborted"
+        if (await this.#runOnce(run, keyspace, dataCenter)) return "done"
+        if (untilStable === undefined && !run.isCancelled) return "interrupted"
       }
-    } finally {
-      this.#isRunning = false
-    }
+    })
   }
 
   /**
@@ -69,22 +68,23 @@ export class Rebuild {
    * running.
    */
   abort(): boolean {
-    this.#isAborted = true
-    return this.#isRunning
+    for (const run of this.runs.active) run.isCancelled = true
+    return this.runs.active.size > 0
   }
 
   /** Makes one attempt. Returns false if it was interrupted or aborted. */
-  async #runOnce(keyspace: string | null, dataCenter: string | null): Promise<boolean> {
+  async #runOnce(run: Run, keyspace: string | null, dataCenter: string | null): Promise<boolean> {
     const { self, rebuilding, metadata } = this.#options
     const snapshot = metadata.current()
     const names = [...snapshot.schema.keyspaces.keys()]
     const shouldContinue = (): boolean =>
-      !this.#isAborted && names.every((name) => metadata.current().placement(name, 0, 0).since <= snapshot.epoch)
+      !run.isCancelled && names.every((name) => metadata.current().placement(name, 0, 0).since <= snapshot.epoch)
     this.#downSinceMs.clear()
     // Only an identical command resumes from the checkpoint, because other sources may have rows that these lacked.
     const checkpoint = new Checkpoint(rebuilding, 0, JSON.stringify([keyspace, dataCenter]))
     await this.#copy({
       title: "Rebuild",
+      begun: (measure) => (run.measure = measure),
       snapshot,
       checkpoint,
       shouldContinue,

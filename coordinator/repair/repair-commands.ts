@@ -8,6 +8,7 @@ import { kindOfError } from "../../runtime/bugs.ts"
 import { type RepairHistory, rangeText } from "./repair-history.ts"
 import { RepairError, type RepairSession } from "./range-repair.ts"
 import type { RepairScope, Repairs } from "./repairs.ts"
+import { type Run, Runs } from "../cluster/runs.ts"
 
 /** The number of finished commands whose progress is kept. */
 const MAX_ENDED = 20
@@ -55,12 +56,14 @@ class Command implements RepairProgress {
 }
 
 export class RepairCommands {
+  readonly runs: Runs<"repair">
   readonly #options: RepairCommandsOptions
   readonly #commands = new Map<number, Command>()
   #last = 0
 
   constructor(options: RepairCommandsOptions) {
     this.#options = options
+    this.runs = new Runs(options.clock)
   }
 
   /**
@@ -75,13 +78,15 @@ export class RepairCommands {
     for (const [number, { state }] of this.#commands)
       if (state !== "running" && this.#last - number > MAX_ENDED) this.#commands.delete(number)
     const startedMs = clock.monotonicMs()
-    this.#run(command, request, sessions).then(
-      (failure) => this.#end(command, startedMs, failure),
-      (error: unknown) => {
-        if (kindOfError(error) === "sharedState") throw error
-        this.#end(command, startedMs, String(error))
-      },
-    )
+    this.runs
+      .during("repair", null, (run) => this.#run(command, request, sessions, run))
+      .then(
+        (failure) => this.#end(command, startedMs, failure),
+        (error: unknown) => {
+          if (kindOfError(error) === "sharedState") throw error
+          this.#end(command, startedMs, String(error))
+        },
+      )
     return command.number
   }
 
@@ -95,6 +100,7 @@ export class RepairCommands {
     command: Command,
     { keyspace, tables, isPrimary, isFull, range, options }: RepairRequest,
     sessions: readonly RepairSession[],
+    run: Run,
   ): Promise<string | null> {
     const { repairs, history } = this.#options
     const names = tables.map(({ name }) => name)
@@ -116,11 +122,17 @@ export class RepairCommands {
     let mutations = 0
     const failed: TokenRange[] = []
     for (const [index, session] of sessions.entries()) {
+      if (run.isCancelled) {
+        failure ??= "Repair was stopped"
+        failed.push(session.range)
+        continue
+      }
+      run.step(index, sessions.length, session.table)
       const historyRow = history.sessionBegun(command.id, session)
       const name = `Repair session ${historyRow.id} for range [${rangeText(session.range)}] of ${session.table.name}`
       const progress = `(progress: ${Math.floor((100 * (index + 1)) / sessions.length)}%)`
       try {
-        mutations += await repairs.repair(session, { isFull, isSlow: false })
+        mutations += await repairs.repair({ ...session, isWanted: () => !run.isCancelled }, { isFull, isSlow: false })
         history.sessionEnded(historyRow, null)
         this.#report(command, `${name} finished ${progress}`)
       } catch (error) {

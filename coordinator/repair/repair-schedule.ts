@@ -33,6 +33,7 @@ import type { RepairRecords } from "./repair-records.ts"
 import { RepairedRanges } from "./repaired-ranges.ts"
 import type { Repairs } from "./repairs.ts"
 import { ReplicaChanges, type ReplicaChangesOptions } from "./replica-changes.ts"
+import { Runs, type Run } from "../cluster/runs.ts"
 
 const CHECK_INTERVAL_MS = 60_000
 const FIRST_AFTER_SECONDS = 3600
@@ -58,6 +59,7 @@ interface Candidate {
 }
 
 export class RepairSchedule {
+  readonly runs: Runs<"scheduled_repair">
   readonly #options: RepairScheduleOptions
   readonly #startedMs: number
   readonly #changes: ReplicaChanges
@@ -75,6 +77,7 @@ export class RepairSchedule {
 
   constructor(options: RepairScheduleOptions) {
     this.#options = options
+    this.runs = new Runs(options.clock)
     this.#startedMs = options.clock.monotonicMs()
     this.#ringEpoch = options.metadata.current().ringEpoch
     this.#ringSinceMs = this.#startedMs
@@ -112,8 +115,15 @@ export class RepairSchedule {
         .sort(
           (a, b) => repairPriority(b.session.table.options) - repairPriority(a.session.table.options) || a.at - b.at,
         )
+      if (due.length > 0) await this.runs.during("scheduled_repair", null, (run) => this.#repairAll(due, run))
+    }
+  }
+
+  async #repairAll(due: readonly Candidate[], run: Run): Promise<void> {
+    for (const [index, candidate] of due.entries()) {
+      run.step(index, due.length, candidate.session.table)
       // Check again before each repair, because another replica may have repaired the range in the meantime.
-      for (const candidate of due) if (!this.#task.isStopped && this.#isDue(candidate)) await this.#repair(candidate)
+      if (!this.#task.isStopped && this.#isDue(candidate)) await this.#repair(candidate)
     }
   }
 

@@ -28,6 +28,7 @@
 //   dirtyRound  JSON (dirty-scrubs.ts; feature level 7)     "open", "done" or "failed"
 //   omittedRows JSON (omission-reports.ts; feature level 9) empty
 //   stalls      JSON (jobs/view-stalls.ts; feature level 9) null as JSON
+//   operations  JSON (node/operations; feature level 10)    JSON; so is cancelOperation
 //   digest...   see scrub/digest-protocol.ts
 //
 // The envelope of a response carries the responder's metadata epoch. A request that fails on the receiver gets no
@@ -65,6 +66,8 @@ export const SCRUB_REQUEST = {
   digestSums: 20,
   omittedRows: 25,
   stalls: 26,
+  operations: 27,
+  cancelOperation: 28,
 } as const
 export type ScrubRequestKind = (typeof SCRUB_REQUEST)[keyof typeof SCRUB_REQUEST]
 

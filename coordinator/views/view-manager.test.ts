@@ -74,6 +74,7 @@ class Setting {
       maxSegments: Infinity,
       dirtyFile: { read: () => null, write: () => Promise.resolve() },
       rateLimiter: NO_RATE_LIMIT,
+      indexFile: { read: () => null, write: () => Promise.resolve() },
       buildFile: { read: () => null, write: () => Promise.resolve() },
       truncationBarrier: new TruncationBarrier(),
       waiting: new WaitingRequests(this.clock),

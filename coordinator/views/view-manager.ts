@@ -66,6 +66,7 @@ export interface ViewManagerOptions {
   readonly maxSegments: number
   readonly dirtyFile: StateFile
   readonly buildFile: StateFile
+  readonly indexFile: StateFile
   readonly totals: Pick<NodeTotals, "counted">
   readonly rateLimiter: RateLimiter
   readonly sizes?: InternalSizes
@@ -291,11 +292,6 @@ export class ViewManager {
 
   nodeUp(node: number): void {
     this.#outbox.nodeUp(node)
-  }
-
-  /** Rewrites the index entries of all rows while the index stays in use. `id` is that of the index's hidden table. */
-  async rebuildIndex(id: TableId): Promise<void> {
-    await this.indexBuilder.build(id)
   }
 
   stop(): void {

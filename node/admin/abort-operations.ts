@@ -30,6 +30,11 @@ export async function abortMovement(parts: MemberParts): Promise<string> {
   return abort(parts, () => true, "No range movement is in progress")
 }
 
+/** Aborts the movement that has this epoch, and no later one. */
+export function abortMovementOf(parts: MemberParts, epoch: number, refusal: string): Promise<string> {
+  return abort(parts, (move) => move.epoch === epoch, refusal)
+}
+
 /** Aborts the bootstrap of the named node, which may be a new node, a replacement, or running `nodetool join`. */
 export async function abortBootstrap(parts: MemberParts, name: string | null): Promise<string> {
   if (name === null) throw new UsageError("Either --node or --ip needs to be set")

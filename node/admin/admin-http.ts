@@ -35,7 +35,7 @@ import { FOREIGN_HOST } from "./admin-client.ts"
 /** The limit on a request body. It has room for a mutation of the maximum size, or for a schema. */
 const MAX_BODY_BYTES = 64 * 1024 * 1024
 /** Operations that are not logged, because clients call them many times a second. */
-const UNLOGGED = new Set(["repairprogress", "viewprogress", "backupread", "restorerows"])
+const UNLOGGED = new Set(["operations", "repairprogress", "viewprogress", "backupread", "restorerows"])
 const KNOWN_PATHS = "/ready, /health, /metrics, /activity, /operations/VERB, /faults, /fault"
 const NOT_TESTING = "this node was not started for testing (--testing): fault injection is disabled"
 

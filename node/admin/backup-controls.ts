@@ -91,6 +91,7 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
         ({ name, table }) =>
           name === tag && (parameters.has("records") || !incomplete.some(({ id }) => id === table.id)),
       )
+    node.operationList.local.backups.begun(tag, tables)
     const members = [...nodes.values()].map((member) => member.hostId)
     const { clusterId } = node.metadata.state()
     const part = { hostId, clusterId, members, schema, roles, tables, damaged }
@@ -104,10 +105,13 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
     const tag = parameters.get("tag") ?? ""
     const at = wholeNumber(parameters, "at", 0, Number.MAX_SAFE_INTEGER)
     const folder = storageOf(node).snapshotFolder(tag, wholeNumber(parameters, "table"))
-    const file = node.ports.disk.readFile(sstablePath(folder, wholeNumber(parameters, "number")))
+    const path = sstablePath(folder, wholeNumber(parameters, "number"))
+    const bytes = parameters.has("digest") ? wholeNumber(parameters, "digest", 1) : node.sizes.backupPieceBytes
+    const file = node.ports.disk.readFile(path)
+    node.operationList.local.backups.read(tag, path, Math.min(file.size, at + bytes))
     try {
-      if (parameters.has("digest")) return { sha256: await digestOf(file, at, wholeNumber(parameters, "digest", 1)) }
-      return { base64: (await readInto(Buffer.allocUnsafe(node.sizes.backupPieceBytes), file, at)).toString("base64") }
+      if (parameters.has("digest")) return { sha256: await digestOf(file, at, bytes) }
+      return { base64: (await readInto(Buffer.allocUnsafe(bytes), file, at)).toString("base64") }
     } finally {
       file.close()
     }

@@ -4,6 +4,9 @@ import { type OperationResponse, idsWithIndexes } from "./operations.ts"
 import { readHistory } from "../system-tables/compaction-history.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Control, type Controls, storageOf, tableOf, tablesOf, wholeNumber } from "./control.ts"
+import { checkNotCancelled, tableCommand } from "./table-commands.ts"
+import { operationParts } from "./operation-parts.ts"
+import type { TableId } from "../../data/schema.ts"
 
 const MEBIBYTE = 1024 * 1024
 
@@ -43,16 +46,26 @@ export const COMPACTION_CONTROLS: Controls = {
     compactions: await readHistory(store, metadata.current().schema, ports.clock.nowMicros()),
   }),
   // Run a major compaction, because only a merge of all SSTables finds rows whose tombstones are in another SSTable.
-  garbagecollect: (node, parameters) => storageOf(node).compact(idsWithIndexes(tablesOf(node, parameters))),
-  upgradesstables: rewrite,
-  scrub: async (node, parameters) => {
+  garbagecollect: (node, parameters) => {
+    const ids = idsWithIndexes(tablesOf(node, parameters))
+    return tableCommand(operationParts(node), "garbagecollect", ids.length, (begin) =>
+      storageOf(node).compact(ids, begin),
+    )
+  },
+  upgradesstables: (node, parameters) => {
+    const ids = idsWithIndexes(tablesOf(node, parameters))
+    return tableCommand(operationParts(node), "upgradesstables", ids.length, (begin) => rewrite(node, ids, begin))
+  },
+  scrub: (node, parameters) => {
     const tables = tablesOf(node, parameters)
-    const files = await storageOf(node).verify(idsWithIndexes(tables))
-    const problems = files.flatMap(({ problem }) => problem ?? [])
-    const remedy = tables.some(({ indexes }) => indexes.length > 0) ? "repair and rebuild the indexes" : "repair"
-    if (problems.length > 0)
-      throw new OperationError(`Nothing was rewritten. Remove these files, then ${remedy}:\n${problems.join("\n")}`)
-    await rewrite(node, parameters)
+    const ids = idsWithIndexes(tables)
+    return tableCommand(operationParts(node), "scrub", 2 * ids.length, async (begin) => {
+      const problems = (await storageOf(node).verify(ids, begin)).flatMap(({ problem }) => problem ?? [])
+      const remedy = tables.some(({ indexes }) => indexes.length > 0) ? "repair and rebuild the indexes" : "repair"
+      if (problems.length > 0)
+        throw new OperationError(`Nothing was rewritten. Remove these files, then ${remedy}:\n${problems.join("\n")}`)
+      await rewrite(node, idsWithIndexes(tablesOf(node, parameters)), begin)
+    })
   },
   rebuild_index: async (node, parameters) => {
     const table = tableOf(node, parameters)
@@ -64,7 +77,11 @@ export const COMPACTION_CONTROLS: Controls = {
         if (index === undefined) throw new OperationError(`${table.keyspace}.${table.name} has no index ${name}`)
         return index
       })
-    for (const index of indexes) await node.views.rebuildIndex(index.table.id)
+    for (const index of indexes)
+      await node.operationList.local.commands.during("rebuild_index", index.table, async (run) => {
+        await node.views.indexBuilder.rebuild(index.table.id, run)
+        checkNotCancelled(run)
+      })
   },
 }
 
@@ -82,6 +99,9 @@ function thresholds(node: NodeParts, parameters: URLSearchParams): OperationResp
   return { min: options.tiers.minThreshold, max: options.tiers.maxThreshold }
 }
 
-async function rewrite(node: NodeParts, parameters: URLSearchParams): Promise<void> {
-  for (const id of idsWithIndexes(tablesOf(node, parameters))) await storageOf(node).rewrite(id)
+async function rewrite(node: NodeParts, ids: readonly TableId[], begin: (table: TableId) => void): Promise<void> {
+  for (const id of ids) {
+    begin(id)
+    await storageOf(node).rewrite(id)
+  }
 }

@@ -10,6 +10,7 @@ import { RECOVERY_CONTROLS } from "./recovery-controls.ts"
 import { REPLICATION_CONTROLS } from "./replication-controls.ts"
 import { RESTORE_CONTROLS } from "./restore-controls.ts"
 import { SECURITY_CONTROLS } from "./security-controls.ts"
+import { OPERATION_CONTROLS } from "./operation-controls.ts"
 
 export const CONTROLS: Controls = {
   ...BACKUP_CONTROLS,
@@ -19,6 +20,7 @@ export const CONTROLS: Controls = {
   ...RESTORE_CONTROLS,
   ...SECURITY_CONTROLS,
   ...RECOVERY_CONTROLS,
+  ...OPERATION_CONTROLS,
 }
 
 /** Runs the control for `verb`. Resolves with null if there is none. */

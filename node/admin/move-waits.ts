@@ -6,18 +6,11 @@ import { isLost, subjectsOf } from "../../coordinator/cluster/moves.ts"
 import type { Mover } from "../../coordinator/moves/mover.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { OperationError } from "./operation-error.ts"
+import { MOVE_NAMES } from "../operations/movements.ts"
 
 /** How long a movement may be stuck before the wait fails. This is longer than a typical node restart. */
 const STUCK_TIMEOUT_MS = 30_000
 const POLL_MS = 100
-const MOVE_NAMES: Readonly<Record<Move["kind"], string>> = {
-  join: "bootstrap",
-  replace: "replacement",
-  leave: "decommission",
-  remove: "removal",
-  tokens: "move",
-  replication: "replication change",
-}
 
 export interface WaitParts {
   readonly metadata: ClusterMetadata

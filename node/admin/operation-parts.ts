@@ -45,6 +45,7 @@ export function operationParts(parts: NodeParts): OperationParts {
     beginImport: () => coordinator.beginImport(),
     importSources: new ImportSources(parts),
     loads: new TableLoads(parts),
+    commands: parts.operationList.local.commands,
     repairs: parts.repairCommands,
     viewJobs: parts.viewJobs,
     system,

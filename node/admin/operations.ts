@@ -16,8 +16,9 @@ import { TABLE_REPORTS } from "./table-reports.ts"
 import { VIEW_OPERATIONS, type ViewParts } from "./view-operations.ts"
 import { snapshotTable } from "../wiring/auto-snapshot.ts"
 import { originOf } from "../members/snapshot-identity.ts"
+import { type CommandParts, tableCommand } from "./table-commands.ts"
 
-export interface OperationParts extends ReportParts, RepairParts, ViewParts, ImportParts {
+export interface OperationParts extends ReportParts, RepairParts, ViewParts, ImportParts, CommandParts {
   readonly members: MemberParts
   nowMicros(): number
 }
@@ -36,10 +37,15 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   repairprogress: (parts, parameters) => Promise.resolve(repairProgress(parts, parameters)),
   cleanup: async (parts, parameters) => {
     const tables = chosenTables(parts, parameters).filter(({ kind }) => kind === "table" || kind === "view")
-    for (const { id, keyspace } of tables) {
-      await untilCleanupIsSafe(parts.members)
-      await parts.storage.cleanUp(id, () => rangesToKeep(parts.members, keyspace))
-    }
+    await tableCommand(parts, "cleanup", tables.length, async (begin, run) => {
+      for (const { id, keyspace } of tables) {
+        run.waitsFor = "the range movement"
+        await untilCleanupIsSafe(parts.members)
+        run.waitsFor = null
+        begin(id)
+        await parts.storage.cleanUp(id, () => rangesToKeep(parts.members, keyspace))
+      }
+    })
     return { tables: tables.map(nameOf) }
   },
   flush: async (parts, parameters) => {
@@ -49,7 +55,8 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   },
   compact: async (parts, parameters) => {
     const tables = chosenTables(parts, parameters)
-    await parts.storage.compact(idsWithIndexes(tables))
+    const ids = idsWithIndexes(tables)
+    await tableCommand(parts, "compact", ids.length, (begin) => parts.storage.compact(ids, begin))
     return { tables: tables.map(nameOf) }
   },
   compactionstats: (parts) => {
@@ -59,9 +66,10 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     })
     return Promise.resolve({ compactions: running })
   },
-  verify: async (parts, parameters) => ({
-    files: await parts.storage.verify(idsWithIndexes(chosenTables(parts, parameters))),
-  }),
+  verify: async (parts, parameters) => {
+    const ids = idsWithIndexes(chosenTables(parts, parameters))
+    return { files: await tableCommand(parts, "verify", ids.length, (begin) => parts.storage.verify(ids, begin)) }
+  },
   snapshot: async (parts, parameters) => {
     const name = parameters.get("tag") ?? String(Math.floor(parts.nowMicros() / 1000))
     const tables = chosenTables(parts, parameters)
@@ -98,15 +106,11 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     if (name === null) throw new OperationError("import needs the name of a snapshot")
     checkSnapshotName(name)
     const table = onlyTable(parts, parameters)
-    return {
-      table: nameOf(table),
-      ...(await importSnapshot(
-        parts,
-        sourceTable(parts, name, table, parameters.get("from")),
-        table,
-        parameters.has("accept-loss"),
-      )),
-    }
+    const source = sourceTable(parts, name, table, parameters.get("from"))
+    const imported = await parts.commands.during("import", table, (run) =>
+      importSnapshot(parts, source, table, parameters.has("accept-loss"), run),
+    )
+    return { table: nameOf(table), ...imported }
   },
   listloads: (parts, parameters) => ({
     loads: chosenTables(parts, parameters).flatMap((table) =>

@@ -14,6 +14,11 @@ import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 import type { ImportSources } from "./import-sources.ts"
 import type { SnapshotPart } from "../../storage/snapshot-rows.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
+import type { Run } from "../../coordinator/cluster/runs.ts"
+import { checkNotCancelled } from "./table-commands.ts"
+import { fractionWalked } from "../../data/token.ts"
+import { WHOLE_RING } from "../../data/range-set.ts"
+import { mutationTokenHigh } from "../../data/mutation.ts"
 
 /** The import waits for its writes whenever they reach this number, or `importBatchBytes`. */
 const MAX_WRITES = 256
@@ -37,6 +42,7 @@ export async function importSnapshot(
   snapshot: SnapshotInfo,
   table: TableSchema,
   acceptsLoss: boolean,
+  run: Run,
 ): Promise<{ rows: number; awaitedNodes: string[]; warnings?: string[] }> {
   const { loads, importSources } = parts
   if (table.descriptor.isTransactionState) throw new OperationError("Cannot import the state of transactions")
@@ -44,10 +50,11 @@ export async function importSnapshot(
   const isMarked = loads.isSupported && table.kind === "table" && !isBuiltInKeyspace(table.keyspace)
   if (isMarked) checkColumns(snapshot.table, table.descriptor)
   const { part, warnings } = await importSources.select(snapshot, acceptsLoss)
+  checkNotCancelled(run)
   for (const [from, to] of renamedKeys(snapshot.table, table.descriptor))
     warnings.push(`The snapshot is of another table, whose key column ${from} is imported as ${to}`)
   const warned = warnings.length > 0 && { warnings }
-  if (!isMarked) return { rows: await writeRows(parts, part, table, () => true), awaitedNodes: [], ...warned }
+  if (!isMarked) return { rows: await writeRows(parts, part, table, () => true, run), awaitedNodes: [], ...warned }
   let id = await importSources.loadId(snapshot, table)
   // Once the load has begun, its own rows take up the space.
   if (!loads.tablesOf(id).some((each) => each.id === table.id))
@@ -62,7 +69,7 @@ export async function importSnapshot(
   await loads.setImported(id, table, false)
   // Only a transactional table cannot take rows without its mark.
   const takesRows = (): boolean => !isTransactional(table) || loads.tablesOf(id).some((each) => each.id === table.id)
-  const rows = await writeRows(parts, part, table, takesRows)
+  const rows = await writeRows(parts, part, table, takesRows, run)
   await loads.setImported(id, table, true)
   return {
     rows,
@@ -80,6 +87,7 @@ async function writeRows(
   part: Omit<SnapshotPart, "folder">,
   table: TableSchema,
   takesRows: () => boolean,
+  run: Run,
 ): Promise<number> {
   const name = `${table.keyspace}.${table.name}`
   const advice = adviceFor(table)
@@ -91,10 +99,13 @@ async function writeRows(
   let batch: Buffer[] = []
   let bytes = 0
   const flush = async (): Promise<void> => {
+    checkNotCancelled(run)
     if (!takesRows()) throw new OperationError(`The load of ${name} was ended while the snapshot was being imported`)
     // Wait for all writes before throwing, so that none is retried after the command has failed.
     const outcomes = await Promise.allSettled(batch.map(deliver))
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason
+    const last = batch.at(-1)
+    if (last !== undefined) run.measure = () => fractionWalked(WHOLE_RING, 0, { high: mutationTokenHigh(last), low: 0 })
     batch = []
     bytes = 0
   }

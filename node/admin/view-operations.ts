@@ -67,7 +67,7 @@ function rateOf(parameters: URLSearchParams): number {
   return Number(text)
 }
 
-function rethrowForUser(error: unknown): never {
+export function rethrowForUser(error: unknown): never {
   if (error instanceof UnavailableError)
     throw new OperationError(`Every replica is needed, and only ${error.alive} of ${error.required} are up`)
   throw error instanceof RequestError || error instanceof MetadataUnavailableError

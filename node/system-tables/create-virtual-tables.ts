@@ -4,7 +4,6 @@ import { defaultSemantics } from "../../data/view-semantics.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
-import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
 import { copyReadCommand } from "../../data/read-command.ts"
 import type { KeyspaceSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { driversTable } from "../../data/logical-columns.ts"
@@ -113,13 +112,11 @@ const NODE_ROWS: Readonly<Record<string, NodeRows>> = {
   "system_views.sai_column_indexes": storageAttachedIndexesRows,
 }
 
-/**
- * The tables whose rows are gathered from all nodes of the cluster. They report on views and on view jobs, such as
- * verifications and refreshes.
- */
-const CLUSTER_ROWS: Readonly<Record<string, (jobs: ViewJobs) => Promise<SystemRow[]>>> = {
-  "system_views.view_status": (jobs) => jobs.viewStatuses(),
-  "system_views.view_jobs": async (jobs) => (await jobs.jobStatuses()).map((job) => ({ ...job })),
+/** The tables whose rows are gathered from all nodes of the cluster. */
+const CLUSTER_ROWS: Readonly<Record<string, (source: SystemSource) => Promise<SystemRow[] | undefined> | undefined>> = {
+  "system_views.view_status": ({ views }) => views?.().viewJobs.viewStatuses(),
+  "system_views.view_jobs": async ({ views }) => (await views?.().viewJobs.jobStatuses())?.map((job) => ({ ...job })),
+  "system_views.operations": ({ operations }) => operations?.(),
 }
 
 const ESTIMATE_TABLES: ReadonlySet<string> = new Set(["system.size_estimates", "system.table_estimates"])
@@ -196,7 +193,7 @@ function virtualTable(schema: TableSchema, source: SystemSource): VirtualTable {
   if (gather === undefined || views === undefined) return new VirtualRows(schema, rowsOf(name, source))
   const read: VirtualTable["read"] = async (given, sink) => {
     const command = copyReadCommand(given)
-    const rows = await gather(views().viewJobs)
+    const rows = (await gather(source)) ?? []
     new VirtualRows(schema, { rows: () => rows }).read(command, sink)
   }
   return { schema, read }

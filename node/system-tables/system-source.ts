@@ -20,6 +20,7 @@ import type { WsNetwork } from "../../runtime/real/ws-network.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
 import type { Transactions } from "../../coordinator/transactions/transactions.ts"
 import type { NodeTotals } from "../../coordinator/views/totals/node-totals.ts"
+import type { SystemRow } from "./virtual-rows.ts"
 
 export const NATIVE_PROTOCOL_VERSION = "5"
 export const PARTITIONER = "org.apache.cassandra.dht.Murmur3Partitioner"
@@ -78,6 +79,8 @@ export interface SystemSource {
   compactions(): readonly RunningCompaction[]
   /** Returns the view jobs and view back-pressure. If absent, the tables that show them are empty. */
   views?(): { readonly viewJobs: ViewJobs; readonly viewPressure: ViewPressure }
+  /** Gathers the long operations of the whole cluster. */
+  operations?(): Promise<SystemRow[]>
   /** Null in simulations, where nodes have no sockets or threads. The tables that depend on it are then empty. */
   readonly activity: NodeActivity | null
 }

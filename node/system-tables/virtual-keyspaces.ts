@@ -7,6 +7,7 @@ import { type SystemTableDefinition, systemTable } from "./system-table.ts"
 import { BIGINT, BLOB, BOOLEAN, DOUBLE, INET, INT, TEXT, TIMEUUID, frozenMap } from "./system-types.ts"
 import { UNUSED_TABLES } from "./unused-tables.ts"
 import { VIEW_TABLES } from "./view-tables.ts"
+import { OPERATIONS_TABLE } from "./operations-table.ts"
 
 const VIRTUAL_SCHEMA: readonly SystemTableDefinition[] = [
   {
@@ -150,5 +151,6 @@ export const VIEWS_TABLES: readonly TableDescriptor[] = [
   ...VIEWS,
   ...ACTIVITY_TABLES,
   ...VIEW_TABLES,
+  OPERATIONS_TABLE,
   ...UNUSED_TABLES,
 ].map((definition) => systemTable("system_views", definition))

@@ -45,12 +45,15 @@ import { wireDamage } from "./wire-damage.ts"
 import { type RequestParts, wireRequests } from "./wire-requests.ts"
 import { type StorageParts, wireStorage } from "./wire-storage.ts"
 import { LoadPeers } from "./load-peers.ts"
+import { wireOperations } from "./wire-operations.ts"
+import type { OperationList } from "../operations/operation-list.ts"
 
 /** The interval of periodic housekeeping, such as updating the moving averages of metrics. */
 const TICK_MS = 5000
 
 export interface NodeParts extends Base, ClusterParts, StorageParts, RequestParts {
   readonly ticker: Ticker
+  readonly operationList: OperationList
   readonly loadPeers: LoadPeers
   readonly snapshotHolders: SnapshotHolders
   /** Null if the store has no files. */
@@ -135,7 +138,7 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
   )
   const storage = await wireStorage(base, cluster, failures, rateLimiter)
   reserve.memtableBytes = () => storage.store.operations?.memtableBytes ?? 0
-  const requests = wireRequests(base, cluster, storage)
+  const requests = wireRequests(base, cluster, storage, () => wired().operationList)
   const { executor } = requests
   const ticker = new Ticker(ports.clock, TICK_MS, (seconds) => {
     const { schema, nodes } = cluster.metadata.current()
@@ -154,15 +157,15 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
     storage.local.tick(seconds, isKnown)
   })
   const calls = { ...ports, router: cluster.router, reportBug: base.bugs.report }
+  const layers = { ...base, ...cluster, ...storage, ...requests }
+  const damage = wireDamage(base, cluster, storage, requests)
   parts = {
-    ...base,
-    ...cluster,
-    ...storage,
-    ...requests,
+    ...layers,
     ticker,
     snapshotHolders: new SnapshotHolders(calls, () => storage.store.operations?.listSnapshots() ?? []),
     loadPeers: new LoadPeers(calls, wired),
-    damage: wireDamage(base, cluster, storage, requests),
+    damage,
+    operationList: wireOperations(layers, damage, () => wired().drain instanceof Promise),
     isReady: false,
     isBinaryOpen: false,
     isStopped: false,

@@ -32,6 +32,8 @@ import type { ConversionParts } from "../../coordinator/conversions/conversion.t
 import { Fences } from "../../coordinator/conversions/fences.ts"
 import { StepCalls } from "../../coordinator/conversions/step-calls.ts"
 import { CopyRecords } from "../../coordinator/moves/copy-records.ts"
+import { Runs } from "../../coordinator/cluster/runs.ts"
+import type { OperationList } from "../operations/operation-list.ts"
 
 export interface RequestParts extends RepairingParts, ViewWorkParts {
   readonly coordinator: NodeCoordinator
@@ -53,7 +55,12 @@ export interface RequestParts extends RepairingParts, ViewWorkParts {
 
 export type Timeouts = { -readonly [K in keyof CoordinatorTimeouts]: CoordinatorTimeouts[K] }
 
-export function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts): RequestParts {
+export function wireRequests(
+  base: Base,
+  cluster: ClusterParts,
+  storage: StorageParts,
+  list: () => OperationList,
+): RequestParts {
   const { store } = storage
   const { self, metadata, heartbeats } = cluster
   const { ports, config, bugs } = base
@@ -81,6 +88,7 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
     compactions: () => store.compactions?.() ?? [],
     activity,
     views: () => viewParts,
+    operations: async () => (await list().all()).map(({ row }) => row),
     transactions: () => transactions,
   }
   const timeouts = { ...(config.timeouts ?? DEFAULT_TIMEOUTS) }
@@ -105,21 +113,9 @@ export function wireRequests(base: Base, cluster: ClusterParts, storage: Storage
   const parts = { coordinator, transactions, conversions, repairs, storage, viewParts, functions, logins }
   const executor = wireExecutor(base, cluster, parts)
   const { handler, protocol } = wireProtocol(base, cluster, { executor, coordinator, store, functions, logins })
-  return {
-    coordinator,
-    transactions,
-    conversions,
-    mover: wireMover(base, cluster, storage, coordinator, protocol),
-    ...viewParts,
-    ...repairing,
-    executor,
-    handler,
-    protocol,
-    logins,
-    system,
-    functions,
-    timeouts,
-  }
+  const mover = wireMover(base, cluster, storage, coordinator, protocol)
+  const serving = { executor, handler, protocol, logins, system, functions, timeouts }
+  return { coordinator, transactions, conversions, mover, ...viewParts, ...repairing, ...serving }
 }
 
 function wireConversions(
@@ -142,7 +138,14 @@ function wireConversions(
     sizes,
     random: random.child("conversions"),
   }
-  return { deps, calls: new StepCalls(deps), fences: new Fences(deps), runs: new Map(), isServing }
+  return {
+    deps,
+    calls: new StepCalls(deps),
+    fences: new Fences(deps),
+    runs: new Map(),
+    listed: new Runs(clock),
+    isServing,
+  }
 }
 
 function repairingParts(

@@ -175,6 +175,7 @@ function wireViewManager(
     maxSegments: Math.ceil(config.storage.maxViewBacklogBytes / config.storage.commitlogSegmentSizeBytes),
     dirtyFile: stateFile(disk, config.dataDirectory, "dirty"),
     buildFile: stateFile(disk, config.dataDirectory, "view-builds"),
+    indexFile: stateFile(disk, config.dataDirectory, "index-builds"),
     rateLimiter,
     totals,
     self,

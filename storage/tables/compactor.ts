@@ -122,11 +122,19 @@ export class Compactor {
    * Cleanups and the compactions of `removeRows` are not stopped.
    */
   interrupt(id: string | null): number {
-    const chosen = [...this.#running].filter(
-      (task) => (id ?? task.id) === task.id && (task.choice.owned ?? task.choice.forgotten) === undefined,
-    )
+    const chosen = this.#interruptible(id)
     for (const { control } of chosen) control.stop()
     return chosen.length
+  }
+
+  canInterrupt(id: string): boolean {
+    return this.#interruptible(id).length > 0
+  }
+
+  #interruptible(id: string | null): CompactionTask[] {
+    return [...this.#running].filter(
+      (task) => (id ?? task.id) === task.id && (task.choice.owned ?? task.choice.forgotten) === undefined,
+    )
   }
 
   /** Starts any compactions that the table needs, and updates its backlog. Call when the table has changed. */

@@ -134,7 +134,7 @@ export class TableFiles {
     await this.#ingests.ingest(table, rows, isRefill)
     this.#compactor.check(table)
   }
-  get compactor(): Pick<Compactor, "limitBytes" | "throughputBytes" | "interrupt"> {
+  get compactor(): Pick<Compactor, "limitBytes" | "throughputBytes" | "interrupt" | "canInterrupt"> {
     return this.#compactor
   }
   runningCompactions(): RunningCompaction[] {

@@ -19,6 +19,7 @@ export const EXEMPT_VERBS: Record<string, string> = {
     "The operator workload draws them, with its model of lost majorities and movements.",
   "abortbootstrap abortdecommission abortmove abortremovenode abortreplication abortrebuild":
     "They are forms of abortmovement, or only stop a stream.",
+  "operations canceloperation": "They need running work, which operations/operation-list.slow.test.ts provides.",
   join: "It needs a node that was started outside the ring.",
   "setactivitylog enableauditlog disableauditlog getlogginglevels setlogginglevel":
     "They concern only the logs of a real process.",

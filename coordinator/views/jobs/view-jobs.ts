@@ -18,7 +18,7 @@ import { ownersOf } from "../../cluster/range-ownership.ts"
 import { type JobControl, type JobOrder, MAX_RUNNING_JOBS, jobId } from "../../cluster/view-jobs.ts"
 import { Checkpoints } from "../state/checkpoints.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
-import { allDefinedViews, allViews, storedChain, withIndexViews } from "../state/view-state.ts"
+import { allDefinedViews, withIndexViews } from "../state/view-state.ts"
 import { JobTask, type TaskCheckpoint } from "./job-task.ts"
 import { type JobStatus, isOpen, jobStatuses } from "./job-status.ts"
 import { RefreshMarks } from "./refresh-marks.ts"
@@ -26,7 +26,6 @@ import { RefreshSchedule } from "./refresh-schedule.ts"
 import { ViewRebuilds } from "./view-rebuilds.ts"
 import { aggregationStatus, viewStatus } from "./view-status.ts"
 import { deferredError, waitTimeoutError } from "../waits/wait-errors.ts"
-import { featureWithParts, hasParts } from "../../../data/view-parts.ts"
 import { isAtomicView } from "../../../data/atomic-views.ts"
 import { ViewSwitches } from "./view-switches.ts"
 import { ViewVersions, successorIn, successorTables } from "./view-versions.ts"
@@ -35,6 +34,7 @@ import { type Responses, Broadcast } from "../state/broadcast.ts"
 import { type NodeReport, type ReportDeps, ownReport } from "./node-reports.ts"
 import { type BacklogReport, backlogReport } from "../waits/backlog-step.ts"
 import { ViewWaits } from "../waits/view-waits.ts"
+import { whyNotCancellable } from "./cancel-refusals.ts"
 
 const MAX_FINDINGS_PER_RESPONSE = 500
 const MAX_FINDINGS_BYTES_PER_RESPONSE = 1 << 20
@@ -185,31 +185,10 @@ export class ViewJobs {
    */
   async cancel(id: string): Promise<string[]> {
     const job = await this.#fetchJobStatus(id)
-    if (!isOpen(job)) throw new InvalidRequestError(`Job ${id} is ${job.state}`)
-    if (job.kind === "scrub")
-      throw new InvalidRequestError("The background scrub cannot be cancelled: pause it instead")
-    if (this.#deps.metadata.current().viewJobs.jobs.some((each) => each.id === id && each.isCatchUp === true)) {
-      throw new InvalidRequestError(`The view lacks rows until job ${id} has finished: pause it instead`)
-    }
-    const view = this.#deps.metadata.current().schema.table(job.keyspace_name, job.view_name)?.view
-    if (job.kind === "build" && view?.copy !== undefined) return this.#versions.cancel(builtBy(id))
-    const built = this.#deps.metadata.current().schema.tableById(builtBy(id))?.descriptor
-    if (built?.isFilling === true)
-      throw new InvalidRequestError("The view has no earlier version to return to: replace or drop it")
-    if (built?.unstored !== undefined)
-      throw new InvalidRequestError("A view with totals cannot be deferred: pause its build, or drop the view")
-    const owner = this.#deps.metadata.current().schema.tableById(view?.partOf ?? 0)?.view ?? view ?? null
-    if (job.kind === "build" && owner !== null && hasParts(owner)) {
-      throw new InvalidRequestError(
-        `A view with ${featureWithParts(owner)} cannot be deferred: pause its build, or drop the view`,
-      )
-    }
-    if (job.kind === "build" && isInChain(this.#deps.metadata.current(), id))
-      throw new InvalidRequestError(
-        "A view that reads or feeds a stage cannot be deferred: pause its build, or drop the view",
-      )
-    if (job.kind === "build" && (owner?.indexes ?? owner?.innerOf) !== undefined)
-      throw new InvalidRequestError("A view with an index cannot be deferred: pause its build, or drop the index")
+    const snapshot = this.#deps.metadata.current()
+    const refusal = whyNotCancellable(snapshot, job)
+    if (refusal !== null) throw new InvalidRequestError(refusal)
+    if (snapshot.schema.tableById(builtBy(id))?.view?.copy !== undefined) return this.#versions.cancel(builtBy(id))
     await this.#deps.metadata.propose({ kind: "viewJob", step: "cancel", id, atMs: this.#nowMs() })
     return []
   }
@@ -361,11 +340,6 @@ export class ViewJobs {
 /** Returns the id of the view that the job builds, or 0 for another kind of job. */
 function builtBy(job: string): TableId {
   return job.startsWith("build-") ? Number(job.slice("build-".length)) : 0
-}
-
-function isInChain(snapshot: Snapshot, build: string): boolean {
-  const staged = allViews(snapshot).filter(({ view }) => view?.isStaged === true)
-  return staged.flatMap((view) => storedChain(snapshot, view)).some(({ id }) => jobId("build", id) === build)
 }
 
 function findJob(jobs: readonly JobStatus[], id: string): JobStatus {

@@ -111,12 +111,10 @@ export class ViewVersions {
   async cancel(id: TableId): Promise<string[]> {
     let undone: string[] = []
     await this.#propose((snapshot) => {
-      const { schema, schemaDescriptor } = snapshot
-      const [root] = successorTables(snapshot, id)
-      if (root === undefined) throw new InvalidRequestError(`Job build-${id} has ended`)
-      const isNeeded = schema.tableById(root.view?.innerOf ?? 0)?.view?.needsRebuild === true
-      if (root.view?.rebuild === undefined || (isNeeded && root.view.rebuild.kind === "refresh"))
-        throw new InvalidRequestError("The rebuild of a view cannot be cancelled: pause it instead")
+      const { schemaDescriptor } = snapshot
+      const refusal = whySuccessorStays(snapshot, id)
+      if (refusal !== null) throw new InvalidRequestError(refusal)
+      const root = successorTables(snapshot, id)[0] as TableDescriptor
       const keyspace = findKeyspace(schemaDescriptor, root.keyspace) as KeyspaceDescriptor
       const cancelled = afterCancellation(keyspace, root)
       undone = cancelled.undone
@@ -166,4 +164,14 @@ export function successorTables({ schema, schemaDescriptor }: Snapshot, id: Tabl
   const table = schema.tableById(id)
   if (table?.view?.copy !== "successor") return []
   return copiesWith(findKeyspace(schemaDescriptor, table.keyspace) as KeyspaceDescriptor, table.descriptor)
+}
+
+/** Returns null if the group of successors that has the view `id` can be cancelled. */
+export function whySuccessorStays(snapshot: Snapshot, id: TableId): string | null {
+  const [root] = successorTables(snapshot, id)
+  if (root === undefined) return `Job build-${id} has ended`
+  const isNeeded = snapshot.schema.tableById(root.view?.innerOf ?? 0)?.view?.needsRebuild === true
+  if (root.view?.rebuild === undefined || (isNeeded && root.view.rebuild.kind === "refresh"))
+    return "The rebuild of a view cannot be cancelled: pause it instead"
+  return null
 }
