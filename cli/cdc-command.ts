@@ -7,8 +7,8 @@ import { type ReadOptions, readChanges } from "../node/cdc/change-reader.ts"
 /** Runs the command. Sets the exit code to 1 for a usage error, and to 2 if the changes cannot be read or printed. */
 export async function runCdcCommand(args: readonly string[]): Promise<void> {
   await new Command("cdc")
-    .description("print one node's writes to tables WITH cdc = true, as JSON lines")
-    .argument("[directory]", "the node's data directory", directoryPath, ".belvedere/node1")
+    .description("print a node's or a machine's writes to tables WITH cdc = true, as JSON lines")
+    .argument("[directory]", "its data directory", directoryPath, ".belvedere/node1")
     .option("--after <position>", "resume after the change at this position")
     .option("-f, --follow", "keep running and print new changes")
     .option("--consume", "delete segments once they are printed, to free space for new ones")

@@ -50,7 +50,7 @@ export async function main(argv: readonly string[]): Promise<void> {
       await (await import("./view-command.ts")).runViewCommand(args)
     },
   )
-  addPassThroughCommand(program, "nodetool", "operate one node: nodetool --help", async (args: string[]) => {
+  addPassThroughCommand(program, "nodetool", "operate a node or a machine: nodetool --help", async (args: string[]) => {
     await (await import("./nodetool/nodetool.ts")).runNodetool(args)
   })
   addDataCommands(program)
@@ -122,8 +122,8 @@ function addTestingCommands(program: Command): void {
   )
   program
     .command("watch")
-    .description("show a live view of a local cluster that is running in another terminal")
-    .option("--data <directory>", "the cluster's data directory", directoryPath, ".belvedere")
+    .description("show a live view of a running local cluster, or of the nodes of node --nodes")
+    .option("--data <directory>", "their data directory", directoryPath, ".belvedere")
     .option("--once", "print once and exit", false)
     .action(async (options: { data: string; once: boolean }) => {
       await (await import("./local/watch-command.ts")).runWatch(options.data, options.once)

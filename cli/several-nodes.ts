@@ -10,11 +10,12 @@ import { LocalNode, type NodeIpcMessage } from "../node/local/local-node.ts"
 import { createLog } from "../node/support/log.ts"
 import { NODE_COUNT_VARIABLE } from "../node/settings/memory.ts"
 import { onStopSignal } from "../node/process/stop-signals.ts"
-import { formatEndpoint, parseEndpoint } from "../runtime/endpoint.ts"
+import { formatEndpoint, isWildcard, parseEndpoint } from "../runtime/endpoint.ts"
 import { checkStateFile, makeDurableDirectory, readStateFile, writeStateFile } from "../node/support/state-file.ts"
 import { RealDisk } from "../runtime/real/real-disk.ts"
 import { formatSlot } from "./options/node-count.ts"
 import { isMemberDirectory } from "../node/support/member-directory.ts"
+import { publishMachineEndpoint } from "../node/local/machine-endpoint.ts"
 
 export interface MachineOptions {
   readonly nodes: number
@@ -74,6 +75,7 @@ export async function runSeveralNodes(
           ),
         onReady: () => {
           if (nodes.some(({ state }) => state !== "running")) return
+          publishEndpoint(config)
           log.info("Startup complete")
           process.send?.({ ready: true } satisfies NodeIpcMessage)
         },
@@ -88,6 +90,13 @@ export async function runSeveralNodes(
   onStopSignal(() => void stop(0))
   // Do not wait, because bootstrapping can take hours. Failures are reported through `onEnd`.
   for (const node of nodes) node.start().catch(() => undefined)
+}
+
+function publishEndpoint({ dataDirectory, adminAddress, adminPort }: NodeConfig): void {
+  publishMachineEndpoint(dataDirectory, {
+    host: isWildcard(adminAddress) ? "127.0.0.1" : adminAddress,
+    port: String(adminPort),
+  })
 }
 
 function seedsOf(config: NodeConfig, options: MachineOptions, placements: readonly NodePlacement[]): string[] {

@@ -30,6 +30,8 @@ export interface NodeDescriptor {
   readonly rack: string
   /** The id of the machine, if the node runs under `--nodes`. See coordinator/cluster/machines.ts. */
   readonly machine?: string
+  /** Recorded with `machine` since 0.6.0. It is only shown to operators: nothing connects to it. */
+  readonly adminPort?: number
   /** The address and port for internode connections. */
   readonly listenAddress: string
   readonly listenPort: number

@@ -1,8 +1,7 @@
 // The image's health check. It exits with code 0 once every node in the container serves clients. The optional argument
 // is the first admin port.
-const ports = Array.from(
-  { length: Number(process.env.BELVEDERE_NODES) || 1 },
-  (_, index) => Number(process.argv[2] ?? 7199) + index,
-)
-const responses = await Promise.all(ports.map((port) => fetch(`http://127.0.0.1:${port}/ready`).catch(() => null)))
+const ask = (index) => fetch(`http://127.0.0.1:${Number(process.argv[2] ?? 7199) + index}/ready`).catch(() => null)
+const first = await ask(0)
+const length = Number(first?.headers.get("belvedere-nodes") ?? 1)
+const responses = await Promise.all(Array.from({ length }, (_, index) => (index === 0 ? first : ask(index))))
 process.exit(responses.every((response) => response?.ok === true) ? 0 : 1)

@@ -2,11 +2,11 @@
 // partial backup, or a restore that finds damage, exits with one of the codes in PARTIAL_EXIT_CODE.
 import { Command } from "commander"
 import { DEFAULTS } from "../../node/settings/config.ts"
-import { type Target, UnreachableError, adminToken, run } from "../../node/admin/admin-client.ts"
+import { type Target, UnreachableError, run } from "../../node/admin/admin-client.ts"
 import { sizeText } from "../nodetool/text.ts"
 import { directoryPath } from "../options/path-option.ts"
 import { gapsWarning } from "../../node/admin/backup-gaps.ts"
-import { checkGuessable, parseHosts, statusOf } from "../client/reachable-nodes.ts"
+import { guessMachines, parseHosts } from "../client/reachable-nodes.ts"
 import { restoreBackup, verifyViews } from "./restore-backup.ts"
 import { backUpToS3 } from "./s3/backup.ts"
 import { type S3Location, type S3Options, addS3Options, locationOf } from "./s3/location.ts"
@@ -40,7 +40,7 @@ export async function runBackupCommand(args: readonly string[]): Promise<void> {
   await commandOf("backup", "write a point-in-time backup of the whole cluster to a new directory or to S3")
     .option(
       "--hosts <list>",
-      "admin address:port of every node, comma separated (default: each node's address, with --port; required with an admin token and several nodes)",
+      "admin address:port of every machine, comma separated (default: each address, with --port; required with an admin token and several machines)",
     )
     .addHelpText("after", EXIT_CODES_HELP)
     .action((location: string, options: Options, command: Command) =>
@@ -75,7 +75,7 @@ export async function runRestoreCommand(args: readonly string[]): Promise<void> 
     .option("--replication-factor <count>", "for every keyspace, in each data centre (default: as in the backup)")
     .option(
       "--hosts <list>",
-      "admin address:port of the nodes to send rows to, comma separated (default: each node that responds on --port; with an admin token, only --host)",
+      "admin address:port of the machines to send rows to, comma separated (default: each that responds on --port; with an admin token, only --host)",
     )
     .option("--backup <id>", "the backup in S3 to restore (default: the newest complete one)")
     .action((location: string, options: Options, command: Command) =>
@@ -120,19 +120,7 @@ function s3Of(location: string, options: Options, command: Command): S3Location 
 /** Returns the admin endpoints to contact: those in `--hosts`, or else each member's address with `--port`. */
 async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Promise<Target[]> {
   if (hosts !== undefined) return parseHosts(hosts, port)
-  const { members, self } = await statusOf({ host, port }).catch((error: unknown) => {
+  return guessMachines({ host, port }, "--hosts").catch((error: unknown) => {
     throw error instanceof UnreachableError ? new Error(`${error.message}. Name a node that is up with -h`) : error
   })
-  // Compare distinct addresses with distinct endpoints, not with the member count: a dead node and its replacement may
-  // have the same address and port.
-  const addresses = new Set(members.map(({ address }) => address))
-  if (addresses.size < new Set(members.map((member) => `${member.address} ${member.port}`)).size) {
-    throw new Error("Nodes share an address: name their admin ports with --hosts")
-  }
-  const contactedAddress = members.find(({ hostId }) => hostId === self)?.address
-  const targets = [...addresses].map((address) => ({ host: address === contactedAddress ? host : address, port }))
-  const isAlone = members.every(({ hostId, isUp }) => hostId === self || !isUp)
-  if (isAlone && adminToken() !== undefined) return [{ host, port }]
-  checkGuessable(targets, "--hosts")
-  return targets
 }

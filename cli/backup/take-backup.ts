@@ -41,7 +41,7 @@ export async function takeBackup(
   if (earlier !== null) {
     if (earlier.hostName !== hostName)
       throw new Error(
-        `Another backup may be writing to ${directory}, from host ${earlier.hostName}. If it has ended, empty the directory, and run nodetool clearsnapshot -t ${earlier.tag} on each node`,
+        `Another backup may be writing to ${directory}, from host ${earlier.hostName}. If it has ended, empty the directory, and run nodetool clearsnapshot -t ${earlier.tag} --machine on each machine`,
       )
     if (ports.isRunning?.(earlier.pid) === true)
       throw new Error(`Another backup is being written to ${directory}, by process ${earlier.pid}`)

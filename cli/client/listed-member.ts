@@ -5,6 +5,7 @@ export interface ListedMember {
   readonly hostId: string
   readonly address: string
   readonly port: number
+  readonly adminPort?: number
   readonly dataCenter: string
   readonly rack: string
   readonly tokens: number

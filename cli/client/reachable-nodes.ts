@@ -2,6 +2,7 @@
 import { type Target, UnreachableError, adminToken, askNode } from "../../node/admin/admin-client.ts"
 import type { ListedMember } from "./listed-member.ts"
 import { formatEndpoint, parseEndpoint } from "../../runtime/endpoint.ts"
+import { findSiblings, machineReportOf } from "./machine-nodes.ts"
 
 /** Without a timeout, a request to a powered-off host or a frozen process would hang instead of failing. */
 const STATUS_TIMEOUT_MS = 10_000
@@ -32,9 +33,9 @@ export async function statusOf(target: Target): Promise<NodeStatus> {
 }
 
 /**
- * Returns the targets that respond. A member may be left out only if it is down. A live member that was left out would
- * keep serving clients while the others pause, and more likely points to a wrong port than to a failure. Throws an
- * Error whose message is meant for the user.
+ * Returns the nodes that respond on the machines of `targets`. A member may be left out only if it is down. A live
+ * member that was left out would keep serving clients while the others pause, and more likely points to a wrong port
+ * than to a failure. Throws an Error whose message is meant for the user.
  */
 export async function reachableNodes(targets: readonly Target[]): Promise<ReachableNodes> {
   const failures: string[] = []
@@ -47,21 +48,26 @@ export async function reachableNodes(targets: readonly Target[]): Promise<Reacha
       }),
     ),
   )
-  const reached = targets.filter((_, index) => answers[index] !== null)
-  if (reached.length === 0) throw new Error(failures.join("; "))
-  // Fetch the statuses again after a failure: while we waited for the unreachable node, the others have had time to
-  // mark it as down.
-  const statuses = failures.length > 0 ? await Promise.all(reached.map(statusOf)) : (answers as NodeStatus[])
-  const absent = statuses
-    .flatMap(({ members }) => members)
-    .filter(({ hostId }) => !statuses.some(({ self }) => self === hostId))
+  const named = targets.filter((_, index) => answers[index] !== null)
+  if (named.length === 0) throw new Error(failures.join("; "))
+  const first = answers.filter((answer) => answer !== null)
+  const sought = absentFrom(first).map(({ hostId }) => hostId)
+  const reached = [...named, ...(await findSiblings(named, sought)).values()]
+  // Fetch the statuses again: while we waited for an unreachable node, the others have had time to mark it as down.
+  const statuses = sought.length > 0 ? await Promise.all(reached.map(statusOf)) : first
+  const absent = absentFrom(statuses)
   const up = absent.find(({ isUp }) => isUp)
   if (up !== undefined) {
-    const advice = `--hosts must name each of the ${statuses[0]?.members.length} nodes of one cluster once`
+    const advice = `--hosts must name each of the ${statuses[0]?.members.length} nodes of one cluster once, or from 0.6.0 on one node of each machine`
     const fault = `${formatEndpoint(up.address, up.port)} is up, but its admin port was not reached`
     throw new Error([fault, advice, ...failures].join("; "))
   }
   return { targets: reached, hostIds: statuses.map(({ self }) => self), isPartial: absent.length > 0 }
+}
+
+function absentFrom(statuses: readonly NodeStatus[]): ListedMember[] {
+  const present = new Set(statuses.map(({ self }) => self))
+  return statuses.flatMap(({ members }) => members).filter(({ hostId }) => !present.has(hostId))
 }
 
 export function parseHosts(hosts: string, defaultPort: string, flag = "--hosts"): Target[] {
@@ -72,11 +78,21 @@ export function parseHosts(hosts: string, defaultPort: string, flag = "--hosts")
   })
 }
 
-/** Throws if there is an admin token, which whatever listens at a guessed endpoint would receive in clear text. */
-export function checkGuessable(targets: readonly Target[], option: string): void {
-  if (adminToken() === undefined) return
-  const guessed = targets.map(({ host, port }) => formatEndpoint(host, port)).join(",")
+/**
+ * Returns `first`, and the address of every other machine with the same port. With an admin token, which whatever
+ * listens at a guessed endpoint would receive in clear text, it throws instead if another machine is up.
+ */
+export async function guessMachines(first: Target, option: string): Promise<Target[]> {
+  const { members, self } = await statusOf(first)
+  const local = (await machineReportOf(first))?.members ?? []
+  const own = members.find(({ hostId }) => hostId === self)?.address
+  const isLocal = ({ address, port }: ListedMember): boolean =>
+    address === own || local.includes(formatEndpoint(address, port))
+  const hosts = new Set(members.map((member) => (isLocal(member) ? first.host : member.address)))
+  if (adminToken() === undefined) return [...hosts].map((host) => ({ host, port: first.port }))
+  if (members.every((member) => isLocal(member) || !member.isUp)) return [first]
+  const guessed = [...hosts].map((host) => formatEndpoint(host, first.port)).join(",")
   throw new Error(
-    `The admin token is sent only to endpoints that you name. If these are the nodes' admin ports, pass ${option} ${guessed}`,
+    `The admin token is sent only to endpoints that you name. If these are the machines' admin ports, pass ${option} ${guessed}`,
   )
 }

@@ -1,8 +1,9 @@
 // Takes the snapshot that keeps the rows which a correction overwrites or deletes.
 import { type Target, askNode, tableParameters } from "../../node/admin/admin-client.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
-import { checkGuessable, parseHosts, statusOf } from "../client/reachable-nodes.ts"
+import { guessMachines, parseHosts, statusOf } from "../client/reachable-nodes.ts"
 import type { Table } from "./read-schema.ts"
+import { findSiblings } from "../client/machine-nodes.ts"
 
 export interface TargetNodes {
   /** The host of --to. */
@@ -20,9 +21,15 @@ export async function snapshotTarget(nodes: TargetNodes, tables: readonly Table[
     const targets = await adminPorts(nodes)
     // The admin ports could belong to another cluster on the same machines.
     const reached = (await Promise.all(targets.map(statusOf))).map(({ self }) => self)
-    const missing = nodes.hostIds.find((hostId) => !reached.includes(hostId))
-    if (missing !== undefined) throw new Error(`none of the admin ports belongs to node ${missing}`)
-    const own = nodes.hostIds.map((hostId) => targets[reached.indexOf(hostId)] as Target)
+    const siblings = await findSiblings(
+      targets,
+      nodes.hostIds.filter((hostId) => !reached.includes(hostId)),
+    )
+    const own = nodes.hostIds.map((hostId) => {
+      const target = targets[reached.indexOf(hostId)] ?? siblings.get(hostId)
+      if (target === undefined) throw new Error(`none of the admin ports belongs to node ${hostId}`)
+      return target
+    })
     for (const { keyspace, name } of tables) {
       const parameters = [["tag", tag] as const, ...tableParameters(keyspace, [name])]
       await Promise.all(own.map((target) => askNode(target, "snapshot", parameters)))
@@ -39,8 +46,5 @@ export async function snapshotTarget(nodes: TargetNodes, tables: readonly Table[
 async function adminPorts({ host, hosts }: TargetNodes): Promise<Target[]> {
   const port = String(DEFAULTS.adminPort)
   if (hosts !== undefined) return parseHosts(hosts, port, "--snapshot-hosts")
-  const { self, members } = await statusOf({ host, port })
-  const targets = members.map(({ hostId, address }) => ({ host: hostId === self ? host : address, port }))
-  if (targets.length > 1) checkGuessable(targets, "--snapshot-hosts")
-  return targets
+  return guessMachines({ host, port }, "--snapshot-hosts")
 }

@@ -9,6 +9,7 @@ import { type Target, adminToken } from "../../node/admin/admin-client.ts"
 import type { BackupRing } from "../../node/admin/backup-ring.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import { statusOf } from "../client/reachable-nodes.ts"
+import { findSiblings } from "../client/machine-nodes.ts"
 
 export type Route = (mutation: Buffer) => Target
 
@@ -16,6 +17,7 @@ export type Route = (mutation: Buffer) => Target
  * Finds the admin endpoints of the cluster of `first`, by host id. Each of `hosts` must respond and be a member. If
  * `hosts` is null, every member's address is tried with the port of `first`, and those that fail are left out.
  * With an admin token, no address is tried, because whatever listens there would receive the token in clear text.
+ * Each endpoint also leads to the other nodes of its machine.
  */
 export async function adminEndpoints(first: Target, hosts: readonly Target[] | null): Promise<Map<string, Target>> {
   const { members, self } = await statusOf(first)
@@ -30,7 +32,9 @@ export async function adminEndpoints(first: Target, hosts: readonly Target[] | n
   if (hosts !== null) await Promise.all(hosts.map(add))
   else if (adminToken() === undefined)
     await Promise.allSettled([...others].map((host) => add({ host, port: first.port })))
-  return endpoints.set(self, first)
+  endpoints.set(self, first)
+  const sought = members.filter(({ hostId, isUp }) => isUp && !endpoints.has(hostId)).map(({ hostId }) => hostId)
+  return new Map([...endpoints, ...(await findSiblings([...endpoints.values()], sought))])
 }
 
 /**

@@ -1,11 +1,13 @@
 // The `belvedere watch` command: a terminal view of a local cluster, redrawn every second. For each node it shows the
 // consistency levels that it can serve, its request rate, its pending hints and view updates, and the peers that it can
 // reach. The active faults and the latest events follow.
+import { existsSync } from "node:fs"
 import { stripVTControlCharacters, styleText } from "node:util"
 import { maxOf, pushAll } from "../../data/arrays.ts"
 import { sendControlRequest, runAction } from "./cluster-command.ts"
-import { type ClusterWatch, WATCHED_LEVELS, type WatchedNode } from "./cluster-watch.ts"
+import { WATCHED_LEVELS } from "./cluster-watch.ts"
 import type { JournalLine } from "./journal.ts"
+import { type ShownNode, type ShownWatch, watchMachine } from "./machine-watch.ts"
 
 const PERIOD_MS = 1000
 const MAX_EVENTS = 12
@@ -14,14 +16,17 @@ const MAX_EVENTS = 12
 export async function runWatch(data: string, isOnce: boolean): Promise<void> {
   await runAction(async () => {
     const events: JournalLine[] = []
-    let before: ClusterWatch | null = null
+    let before: ShownWatch | null = null
     const isScreen = process.stdout.isTTY && !isOnce
     for (;;) {
-      const watch = (await sendControlRequest(
-        data,
-        "GET",
-        `/watch?after=${events.at(-1)?.number ?? 0}`,
-      )) as unknown as ClusterWatch
+      const watch =
+        existsSync(`${data}/machine`) && !existsSync(`${data}/cluster.json`)
+          ? await watchMachine(data)
+          : ((await sendControlRequest(
+              data,
+              "GET",
+              `/watch?after=${events.at(-1)?.number ?? 0}`,
+            )) as unknown as ShownWatch)
       pushAll(events, watch.events)
       events.splice(0, events.length - MAX_EVENTS)
       const text = watchText(watch, before, events)
@@ -37,7 +42,7 @@ export async function runWatch(data: string, isOnce: boolean): Promise<void> {
 /**
  * Renders one screen. `before` is the previous sample, from which request rates are computed, or null if there is none.
  */
-export function watchText(watch: ClusterWatch, before: ClusterWatch | null, events: readonly JournalLine[]): string {
+export function watchText(watch: ShownWatch, before: ShownWatch | null, events: readonly JournalLine[]): string {
   const header = ["", "", "serves", "requests/s", "hints", "view updates", "reaches"]
   const rows = watch.nodes.map((node) => rowOf(node, watch, before))
   const widths = header.map((title, column) =>
@@ -69,11 +74,7 @@ export function watchText(watch: ClusterWatch, before: ClusterWatch | null, even
   ].join("\n")
 }
 
-function rowOf(
-  { name, state, figures: stats }: WatchedNode,
-  watch: ClusterWatch,
-  before: ClusterWatch | null,
-): string[] {
+function rowOf({ name, state, figures: stats }: ShownNode, watch: ShownWatch, before: ShownWatch | null): string[] {
   if (stats === null)
     return [
       styleText("bold", name),
@@ -110,7 +111,7 @@ function rowOf(
   ]
 }
 
-function peerText(from: string, to: string, up: readonly string[], { links }: ClusterWatch): string {
+function peerText(from: string, to: string, up: readonly string[], { links }: ShownWatch): string {
   const link = links.find((each) => each.from === from && each.to === to)
   if (link?.isCut === true) return styleText("red", `✕${to}`)
   const faults = [

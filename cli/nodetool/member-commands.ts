@@ -8,7 +8,7 @@ import { type PrintingRequester, type Parameters, UsageError, run } from "../../
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 import { memberName } from "./member-name.ts"
-import { namesEndpoint } from "../../runtime/endpoint.ts"
+import { formatEndpoint, namesEndpoint } from "../../runtime/endpoint.ts"
 
 /**
  * The response to the `moveprogress` operation, which reports on any range movement, not only `nodetool move`. Property
@@ -46,18 +46,7 @@ const POLL_MS = 500
 export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
   const membersOf = async (parameters: Parameters): Promise<readonly ListedMember[]> =>
     ((await ask("status", parameters)) as unknown as { members: readonly ListedMember[] }).members
-  addReport<Status>(
-    tool,
-    ask,
-    {
-      name: "status [keyspace]",
-      description: "list the cluster's nodes with their status and state",
-      options: [["-r, --resolve-ip", "accepted for compatibility; addresses are always printed"]],
-      parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
-    },
-    ({ members, heldTombstones, warnings = [], incomplete = [] }) =>
-      statusText(members, heldTombstones, [...incomplete.map(({ message }) => message), ...warnings]),
-  )
+  addStatusCommand(tool, ask)
   tool
     .command("decommission")
     .description("stream this node's data to the other nodes, and leave the cluster")
@@ -110,6 +99,31 @@ export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
       }),
     )
   addAbortCommands(tool, ask)
+}
+
+function addStatusCommand(tool: Command, ask: PrintingRequester): void {
+  addReport<Status, { readonly machine?: boolean }>(
+    tool,
+    ask,
+    {
+      name: "status [keyspace]",
+      description: "list the cluster's nodes with their status and state",
+      options: [
+        ["-r, --resolve-ip", "accepted for compatibility; addresses are always printed"],
+        ["--machine", "also print each node's internode and admin ports"],
+      ],
+      parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
+    },
+    ({ members, heldTombstones, warnings = [], incomplete = [] }, { machine = false }) => {
+      if (!machine && members.some((member) => member.adminPort !== undefined && sharesAddress(member, members)))
+        process.stderr.write("note: nodes share an address; status --machine prints their ports\n")
+      return statusText(members, heldTombstones, [...incomplete.map(({ message }) => message), ...warnings], machine)
+    },
+  )
+}
+
+function sharesAddress({ address, port }: ListedMember, members: readonly ListedMember[]): boolean {
+  return members.some((other) => other.address === address && other.port !== port)
 }
 
 async function decommission(
@@ -200,6 +214,7 @@ export function statusText(
   members: readonly ListedMember[],
   held: readonly HeldBytes[] = [],
   warnings: readonly string[] = [],
+  hasPorts = false,
 ): string {
   const centers = [...new Set(members.map(({ dataCenter }) => dataCenter))].sort()
   return (
@@ -210,14 +225,24 @@ export function statusText(
           .filter(({ dataCenter }) => dataCenter === center)
           .map((member) => [
             `${member.isUp ? "U" : "D"}${member.state.slice(0, 1).toUpperCase()}`,
-            member.address,
+            hasPorts ? formatEndpoint(member.address, member.port) : member.address,
             loadText(member),
             String(member.tokens),
             ownsText(member, 1),
             member.hostId,
             member.rack,
+            ...(hasPorts ? [String(member.adminPort ?? "?")] : []),
           ])
-        const header = ["--", "Address", "Load", "Tokens", "Owns (effective)", "Host ID", "Rack"]
+        const header = [
+          "--",
+          "Address",
+          "Load",
+          "Tokens",
+          "Owns (effective)",
+          "Host ID",
+          "Rack",
+          ...(hasPorts ? ["Admin port"] : []),
+        ]
         return `${title}\n${"=".repeat(title.length)}\nStatus=Up/Down\n|/ State=Normal/Leaving/Joining/Moving\n${columns([header, ...rows], "  ")}\n`
       })
       .join("\n") +

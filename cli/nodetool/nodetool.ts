@@ -3,7 +3,7 @@
 import { Command, Option } from "commander"
 import { ownValue } from "../../data/own-value.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
-import { type PrintingRequester, type Target, askNode, usageText } from "../../node/admin/admin-client.ts"
+import { type PrintingRequester, type Target, askNode, run, usageText } from "../../node/admin/admin-client.ts"
 import { addClusterCommands } from "./cluster-commands.ts"
 import { addControlCommands } from "./control-commands.ts"
 import { addMemberCommands } from "./member-commands.ts"
@@ -13,11 +13,13 @@ import { addOwnershipCommands } from "./ownership-commands.ts"
 import { addRecoveryCommand } from "./recovery-command.ts"
 import { addRefillCommand } from "./refill-command.ts"
 import { addRepairCommand } from "./repair-command.ts"
-import { type Format, formatted } from "./report.ts"
+import { type Format, type Session, type SessionRequester, printResult } from "./report.ts"
 import { addSnapshotCommands } from "./snapshot-commands.ts"
 import { addStatisticsCommands } from "./statistics-commands.ts"
 import { addTableCommands } from "./table-commands.ts"
 import { withMemberNames } from "./member-name.ts"
+import { scopeOf } from "./command-scopes.ts"
+import { noteOmittedNodes, runOnMachine } from "./whole-machine.ts"
 
 /** Maps nodetool's multi-letter short options, which commander does not support, to long options. */
 const LONG_NAMES: Readonly<Record<string, string>> = {
@@ -39,10 +41,32 @@ const LONG_NAMES: Readonly<Record<string, string>> = {
 
 /** Runs nodetool with the arguments that follow `nodetool` on the command line, and sets the exit code. */
 export async function runNodetool(args: readonly string[]): Promise<void> {
-  await nodetoolCommand().parseAsync(
-    args.map((arg) => ownValue(LONG_NAMES, arg) ?? arg),
-    { from: "user" },
-  )
+  const words = args.map((arg) => ownValue(LONG_NAMES, arg) ?? arg)
+  // --machine may come before or after the command's name.
+  const end = words.includes("--") ? words.indexOf("--") : words.length
+  const rest = words.filter((word, index) => word !== "--machine" || index > end)
+  const isMachine = rest.length < words.length
+  const parse = (tool: Command): Promise<Command> => tool.parseAsync(rest, { from: "user" })
+  const tool = nodetoolCommand()
+  for (const command of tool.commands) {
+    const name = command.name()
+    const scope = scopeOf(name)
+    if (scope === "cluster") continue
+    if (scope === "own") command.setOptionValue("machine", isMachine)
+    else if (scope !== "each" && scope !== "together") {
+      if (isMachine) command.action(() => command.error(`${name} applies to single nodes, and does not take --machine`))
+    } else if (isMachine) {
+      const each = {
+        name,
+        isTogether: scope === "together",
+        run: (session: Session) => parse(nodetoolCommand(session)),
+      }
+      command.action(() =>
+        run(() => runOnMachine(tool.opts<Target>(), { ...each, format: command.opts<{ format?: Format }>().format })),
+      )
+    } else command.hook("preAction", () => noteOmittedNodes(tool.opts<Target>(), name))
+  }
+  await parse(tool)
 }
 
 /**
@@ -53,11 +77,12 @@ function ignored(flags: string): Option {
   return new Option(flags, "accepted for compatibility and ignored").hideHelp()
 }
 
-function nodetoolCommand(): Command {
+export function nodetoolCommand(session?: Session): Command {
   const tool = new Command("nodetool")
-    .description("operate one node")
+    .description("operate a node or a machine")
     .option("-h, --host <host>", "admin address of the node", "127.0.0.1")
     .option("-p, --port <port>", "admin port of the node", String(DEFAULTS.adminPort))
+    .option("--machine", "cover every node of that node's machine, and fail if one is missed")
     .addOption(ignored("-u, --username <name>"))
     .addOption(ignored("--password <password>"))
     .addOption(ignored("--password-file <path>"))
@@ -70,11 +95,12 @@ function nodetoolCommand(): Command {
     .enablePositionalOptions()
   let format: Format | undefined
   let last: Record<string, unknown> | null = null
-  const ask: PrintingRequester = async (verb, parameters) => {
+  const ask: PrintingRequester & SessionRequester = async (verb, parameters) => {
     const resolved = await withMemberNames(ask, verb, parameters)
     last = null
-    return (last = await askNode(tool.opts<Target>(), verb, resolved))
+    return (last = await (session?.ask(verb, resolved) ?? askNode(tool.opts<Target>(), verb, resolved)))
   }
+  ask.session = session
   ask.print = (text) => void (format === undefined && process.stdout.write(text))
   addTableCommands(tool, ask)
   addSnapshotCommands(tool, ask)
@@ -96,7 +122,7 @@ function nodetoolCommand(): Command {
       .hook("preAction", () => void (format = command.opts<{ format?: Format }>().format))
       .hook(
         "postAction",
-        async () => void (format !== undefined && last !== null && process.stdout.write(await formatted(last, format))),
+        async () => void (format !== undefined && last !== null && (await printResult(ask, last, format))),
       )
   }
   return tool

@@ -35,7 +35,7 @@ function reportText({ isDryRun, epoch, lost, survivors, down, keyspaces }: Recov
     ...keyspaces.flatMap(lossLines),
     isDryRun
       ? "This was a dry run. Nothing has changed."
-      : "The lost nodes are fenced. Replace each of them, or run nodetool removenode for it; then run nodetool repair --full.",
+      : "The lost nodes are fenced. Replace each of them, or run nodetool removenode for it; then run nodetool repair --full --machine.",
   ]
   return `${lines.join("\n")}\n`
 }

@@ -23,10 +23,23 @@ export interface ReportCommand<Options, Result = never> {
 
 export type Format = "json" | "yaml"
 
+/** One node's part in a command with --machine. */
+export interface Session {
+  readonly ask: Requester
+  /** Reaches each node of the machine that responds. */
+  readonly all: readonly Requester[]
+  /** The same for all nodes. */
+  readonly startedAtMs: number
+  /** Takes what --format would print. */
+  readonly collect: (result: unknown) => void
+}
+
+export type SessionRequester = Requester & { session?: Session | undefined }
+
 /** Registers `command` with `tool`. `text` formats the response when --format is not given. */
 export function addReport<Result, Options = unknown>(
   tool: Command,
-  ask: Requester,
+  ask: SessionRequester,
   command: ReportCommand<Options, Result>,
   text: (answer: Result, options: Options, args: readonly string[]) => string,
 ): void {
@@ -44,13 +57,15 @@ export function addReport<Result, Options = unknown>(
       if (format !== undefined && format !== "json" && format !== "yaml")
         throw new UsageError("arguments for -F are json,yaml only.")
       const answer = await ask(command.verb ?? added.name(), command.parameters?.(args, options) ?? [])
-      process.stdout.write(
-        format === undefined
-          ? text(answer as Result, options, args)
-          : await formatted(command.form === undefined ? answer : command.form(answer as Result), format),
-      )
+      if (format === undefined) process.stdout.write(text(answer as Result, options, args))
+      else await printResult(ask, command.form === undefined ? answer : command.form(answer as Result), format)
     }),
   )
+}
+
+export async function printResult({ session }: SessionRequester, result: unknown, format: Format): Promise<void> {
+  if (session === undefined) process.stdout.write(await formatted(result, format))
+  else session.collect(result)
 }
 
 export async function formatted(answer: unknown, format: Format): Promise<string> {

@@ -1,7 +1,13 @@
 // The nodetool commands for snapshots: snapshot, listsnapshots, clearsnapshot and import.
 import type { Command } from "commander"
-import { type PrintingRequester, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
-import { addReport } from "./report.ts"
+import {
+  type Parameters,
+  type PrintingRequester,
+  type Requester,
+  UsageError,
+  run,
+} from "../../node/admin/admin-client.ts"
+import { type SessionRequester, addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
 /** One entry of the `listsnapshots` response. Property names are part of the JSON format. */
@@ -12,6 +18,8 @@ interface ListedSnapshot {
   readonly trueSize: number
   readonly sizeOnDisk: number
   readonly createdAt: string
+  /** Only on request. */
+  readonly source?: string
 }
 
 function snapshotTable({ snapshots }: { snapshots: readonly ListedSnapshot[] }): string {
@@ -83,7 +91,10 @@ function addImportCommands(tool: Command, ask: PrintingRequester): void {
           } = await ask("import", [
             ["keyspace", keyspace],
             ["table", table],
-            ["snapshot", snapshot],
+            [
+              "snapshot",
+              await ownName(ask, snapshot, from?.includes(".") === true ? from : `${keyspace}.${from ?? table}`),
+            ],
             ...(from === undefined ? [] : [["from", from] as const]),
             ...(acceptLoss === undefined ? [] : [["accept-loss", ""] as const]),
           ])
@@ -122,12 +133,25 @@ function addImportCommands(tool: Command, ask: PrintingRequester): void {
     )
 }
 
+/** Each node names an automatic snapshot by its own clock. With --machine, the name on any of them stands for all. */
+async function ownName({ session }: SessionRequester, name: string, table: string): Promise<string> {
+  if (session === undefined || !/^(truncated|dropped)-\d+-/.test(name)) return name
+  const list = async (ask: Requester): Promise<ListedSnapshot[]> =>
+    ((await ask("listsnapshots", [["sources", ""]]))["snapshots"] as ListedSnapshot[]).filter(
+      (each) => `${each.keyspace}.${each.table}` === table,
+    )
+  const own = await list(session.ask)
+  if (own.some((each) => each.name === name)) return name
+  const source = (await Promise.all(session.all.map(list))).flat().find((each) => each.name === name)?.source
+  return own.findLast((each) => source !== undefined && each.source === source)?.name ?? name
+}
+
 async function takeSnapshots(
-  ask: PrintingRequester,
+  ask: PrintingRequester & SessionRequester,
   keyspaces: readonly string[],
   options: { tag?: string; ktList?: string; skipFlush: boolean },
 ): Promise<void> {
-  const tag = options.tag ?? String(Date.now())
+  const tag = options.tag ?? String(ask.session?.startedAtMs ?? Date.now())
   const common: Parameters = [["tag", tag], ...(options.skipFlush ? [["skip-flush", ""] as const] : [])]
   const chosen = options.ktList === undefined ? [...keyspaces] : options.ktList.split(",")
   ask.print(

@@ -30,7 +30,7 @@ function addOptions(command: Command): void {
     .option("--snapshot <name>", "with --sstables, the snapshot or Medusa backup to load")
     .option("--schema <file>", "with --sstables, a CQL script to use instead of the schema in the files")
     .option("--admin-port <port>", "with --sstables, the target's admin port", integer(1, 65535), DEFAULTS.adminPort)
-    .option("--hosts <list>", "with --sstables, admin address:port of the nodes to send rows to, as for restore")
+    .option("--hosts <list>", "with --sstables, admin address:port of the machines to send rows to, as for restore")
   addS3Options(command).hook("preAction", checkOptions)
 }
 

@@ -1,9 +1,11 @@
 // A local cluster of two nodes, with the ways in which the crossed test reaches it.
+import { spawn } from "node:child_process"
+import { once } from "node:events"
 import { join } from "node:path"
 import { Client, types } from "cassandra-driver"
 import { expect } from "vitest"
 import { FIRST_ADDRESS, LONG_TIMEOUTS } from "../processes/cluster.ts"
-import { type Launched, belvedere, launch, temporaryDirectory } from "../processes/launcher.ts"
+import { LAUNCHER, type Launched, belvedere, launch, temporaryDirectory } from "../processes/launcher.ts"
 import { KEYSPACE, type Kind, ofEach } from "./kinds.ts"
 
 export const START_OPTIONS = ["--nodes", "2", "--view-semantics", "sql"]
@@ -13,7 +15,7 @@ export class CrossedCluster implements AsyncDisposable {
   readonly address: string
   readonly client: Client
   readonly #directory = temporaryDirectory()
-  #launched: Launched | undefined
+  #launched: Pick<Launched, "process" | "exit"> | undefined
 
   private constructor(address: string) {
     this.address = address
@@ -26,6 +28,18 @@ export class CrossedCluster implements AsyncDisposable {
     const cluster = new CrossedCluster(role === "source" ? FIRST_ADDRESS : `${FIRST_ADDRESS}1`)
     const options = ["--empty", ...START_OPTIONS]
     cluster.#launched = await launch("belvedere start", cluster.path("data"), cluster.address, options, NODE_OPTIONS)
+    return cluster
+  }
+
+  /** Starts an empty target whose two nodes share an address, as in a deployment. */
+  static async startMachine(): Promise<CrossedCluster> {
+    const cluster = new CrossedCluster(`${FIRST_ADDRESS}1`)
+    const place = ["--data", cluster.path("data"), "--address", cluster.address, "--admin-address", cluster.address]
+    const args = [LAUNCHER, "node", ...place, ...START_OPTIONS, ...NODE_OPTIONS]
+    const child = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "inherit", "ipc"] })
+    const exit = new Promise<number | null>((resolve) => child.once("exit", resolve))
+    cluster.#launched = { process: child, exit }
+    expect(await Promise.race([once(child, "message"), exit])).toContainEqual({ ready: true })
     return cluster
   }
 

@@ -8,6 +8,7 @@ import { CREATE, FILL, KEYSPACE } from "./kinds.ts"
 import { OPERATOR_TOOLS } from "./operator-tools.ts"
 import { TESTING_TOOLS } from "./testing-tools.ts"
 import { cross } from "./tool.ts"
+import { MACHINE_TOOLS } from "./machine-tools.ts"
 
 let cluster: CrossedCluster
 
@@ -18,7 +19,7 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.[Symbol.asyncDispose]())
 
-cross([...CLIENT_TOOLS, ...CONSOLE_TOOLS, ...OPERATOR_TOOLS, ...TESTING_TOOLS], () => cluster)
+cross([...CLIENT_TOOLS, ...CONSOLE_TOOLS, ...OPERATOR_TOOLS, ...MACHINE_TOOLS, ...TESTING_TOOLS], () => cluster)
 
 test.for([
   ["SELECT shop, count(*) FROM sales GROUP BY shop, paid PRIMARY KEY (shop)", "GROUP BY (shop, paid)"],

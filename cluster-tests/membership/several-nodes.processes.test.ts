@@ -1,9 +1,10 @@
-import { existsSync } from "node:fs"
+import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs"
 import { Client } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { type Foreground, inForeground } from "../processes/foreground.ts"
 import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
+import { readChanges } from "../../node/cdc/change-reader.ts"
 
 test("--nodes starts a cluster on one address, and advertises the mapped ports to clients", async () => {
   const { path, remove } = temporaryDirectory()
@@ -29,6 +30,60 @@ test("--nodes starts a cluster on one address, and advertises the mapped ports t
     code: 1,
     error: expect.stringContaining("has the data of more nodes") as string,
   })
+})
+
+test("one address or directory stands for a machine", async () => {
+  const { path, remove } = temporaryDirectory()
+  onTestFinished(remove)
+  const args = [
+    LAUNCHER,
+    "node",
+    "--data",
+    path,
+    "--address",
+    FIRST_ADDRESS,
+    "--admin-address",
+    FIRST_ADDRESS,
+    "--nodes",
+    "2",
+  ]
+  const machine = await inForeground(process.execPath, args, /Startup complete/)
+  const nodetool = async (...words: string[]) => (await belvedere("nodetool", "-h", FIRST_ADDRESS, ...words)).out
+  const inserts = Array.from({ length: 40 }, (_, id) => `INSERT INTO k.t (id) VALUES (${id});`).join("")
+  const schema = `CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};
+    CREATE TABLE k.t (id int PRIMARY KEY) WITH cdc = true;`
+  await belvedere("shell", FIRST_ADDRESS, "-e", schema + inserts)
+
+  const changes = await Array.fromAsync(readChanges(path))
+  expect(changes).toHaveLength(40)
+  for (const [index, { position }] of changes.entries())
+    expect(await Array.fromAsync(readChanges(path, { after: position }))).toEqual(changes.slice(index + 1))
+
+  const metrics = await (await fetch(`http://${FIRST_ADDRESS}:7200/machine/metrics`)).text()
+  expect(metrics).toMatch(/^# TYPE belvedere_metadata_epoch .*\n(belvedere_metadata_epoch\{.*\n){2}#/m)
+  const series = metrics.split("\n").map((line) => line.replace(/\} \S+$/, ""))
+  expect(new Set(series).size).toBe(series.length)
+  expect((await belvedere("watch", "--once", "--data", path)).out).toMatch(/node1 +running.*\nnode2 +running/)
+  const snapshots = JSON.parse(await nodetool("snapshot", "--machine", "-F", "json", "k"))
+  expect(snapshots).toEqual({ 7199: snapshots[7200], 7200: { snapshot: expect.any(String), tables: ["k.t"] } })
+
+  // The nodes' automatic snapshots have different names.
+  await belvedere("shell", FIRST_ADDRESS, "-e", "TRUNCATE k.t; TRUNCATE k.t")
+  const [truncated] = (await nodetool("listsnapshots")).match(/truncated-\S+/g)!.sort()
+  await nodetool("--machine", "import", "k", "t", truncated)
+  expect((await belvedere("shell", FIRST_ADDRESS, "-e", "SELECT * FROM k.t")).out).toContain("(40 rows)")
+  await nodetool("--machine", "flush", "k")
+
+  // The advice names the damaged node, by the admin port that it has now.
+  await machine.stop()
+  expect((await belvedere("watch", "--once", "--data", path)).error).toContain("are stopped")
+  for (const file of globSync(`${path}/node2/data/tables/*/*.sst`))
+    writeFileSync(file, readFileSync(file).fill(1, 40, 44))
+  await inForeground(process.execPath, [...args, "--admin-port", "7209"], /Startup complete/)
+  await nodetool("-p", "7209", "--machine", "verify", "k")
+  await expect
+    .poll(() => nodetool("-p", "7209", "--machine", "status"), { timeout: 60_000 })
+    .toMatch(/^UN +\S+:7001 .* 7210$[^]*incomplete on \S+:7001, .* Run nodetool -p 7210 refill/m)
 })
 
 test("a machine is added, replaced, decommissioned and removed with one command each", async () => {

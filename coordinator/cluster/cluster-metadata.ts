@@ -27,7 +27,12 @@ export type Change =
    * Updates a member's addresses and ports. The other fields of the descriptor are ignored. `machine` sets or, if it is
    * null, removes the member's machine id, and requires FEATURE_LEVEL.largeClusters.
    */
-  | { readonly kind: "addresses"; readonly node: NodeDescriptor; readonly machine?: string | null }
+  | {
+      readonly kind: "addresses"
+      readonly node: NodeDescriptor
+      readonly machine?: string | null
+      readonly adminPort?: number
+    }
   /** Applies all of the changes at one epoch, or none of them. Requires FEATURE_LEVEL.largeClusters. */
   | { readonly kind: "batch"; readonly changes: readonly Change[] }
   | { readonly kind: "remove"; readonly node: number }

@@ -5,6 +5,7 @@ import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "./cluster-metadata.ts"
 import { blockFor, isDataCenterLocal, quorum } from "./consistency.ts"
 import type { Replication } from "./replication.ts"
+import { nodeName } from "./node-names.ts"
 
 export class ClusterView {
   readonly self: NodeId
@@ -32,6 +33,10 @@ export class ClusterView {
   }
   dataCenterOf(node: NodeId): string {
     return this.snapshot().nodes.get(node)?.dataCenter ?? ""
+  }
+  /** Names the node in a message. */
+  nameOf(node: NodeId): string {
+    return nodeName(this.snapshot().nodes, node)
   }
   /** The node's listen address, for error responses and traces. Empty if the node is unknown. */
   addressOf(node: NodeId): string {

@@ -64,6 +64,8 @@ export const FEATURE_LEVEL = {
   tableConversions: 10,
   /** Replicas describe their copy of a table on request (data/source-choice.ts). */
   copyRecords: 10,
+  /** The change "addresses" can set `NodeDescriptor.adminPort`. */
+  adminPorts: 10,
   /** The requests of node/wiring/load-peers.ts, and loads that name their snapshot. */
   loadPeers: 10,
   /** Nodes list and cancel their long operations on request (node/operations). */

@@ -355,6 +355,7 @@ function applyAddresses(state: MetadataState, change: Change & { kind: "addresse
       nativePort,
       epoch,
       ...(machine === null ? {} : { machine }),
+      ...(change.adminPort !== undefined && { adminPort: change.adminPort }),
     }
   }
   return { ...state, epoch, nodes: state.nodes.map((node) => (node.hostId === hostId ? moved(node) : node)) }

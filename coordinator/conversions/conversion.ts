@@ -15,6 +15,7 @@ import { type Fences, MAX_PAUSE_MS } from "./fences.ts"
 import type { Step } from "./node-step.ts"
 import { ABANDONED_MS, type StepCalls, type StepRequest } from "./step-calls.ts"
 import type { Run, Runs } from "../cluster/runs.ts"
+import { nodetoolFor } from "../cluster/node-names.ts"
 
 const POLL_MS = 20
 /** Each preparation handles the writes that arrived during the one before. A short one predicts a short pause. */
@@ -161,7 +162,7 @@ export class Conversion {
 
   async #onNode(node: NodeId, request: StepRequest): Promise<void> {
     const { metadata, clock, coordinator } = this.#parts.deps
-    const address = coordinator.clusterView.addressOf(node)
+    const address = coordinator.clusterView.nameOf(node)
     for (let heardMs = clock.monotonicMs(); ; await clock.sleep(POLL_MS)) {
       this.#checked(request.table, metadata.current())
       const answer = await this.#parts.calls.ask(node, request)
@@ -219,11 +220,12 @@ function obstacleTo(table: TableSchema, snapshot: Snapshot, { coordinator }: Con
     return `its gc_grace_seconds is below ${MIN_GRACE_SECONDS}: raise that in an earlier statement`
   if (load !== undefined) return `it is being loaded from ${load.id}`
   const down = membersOf(snapshot).find((node) => !cluster.isAlive(node))
-  if (down !== undefined) return `${cluster.addressOf(down)} is down: start or remove that node`
+  if (down !== undefined) return `${cluster.nameOf(down)} is down: start or remove that node`
   if (snapshot.move !== null || snapshot.formerReplications.has(keyspace))
     return "token ranges are moving: try again afterwards"
   const [damaged] = snapshot.damage.of(table)
-  if (damaged !== undefined) return `it is incomplete on ${cluster.addressOf(damaged.node)}: run nodetool refill there`
+  if (damaged !== undefined)
+    return `it is incomplete on ${cluster.nameOf(damaged.node)}: run ${nodetoolFor(snapshot.nodes, damaged.node)} refill there`
   return coordinator.quorumUnavailable(keyspace) && "the cluster has too few nodes for a quorum of its replicas"
 }
 

@@ -130,7 +130,8 @@ export class NodeStep {
     for (let minBytes = Infinity, sinceMs = 0; hints.pendingPeers.includes(peer); await this.#pause()) {
       const [bytes, nowMs] = [hints.pendingBytes(peer), clock.monotonicMs()]
       if (bytes < minBytes) [minBytes, sinceMs] = [bytes, nowMs]
-      if (hints.isPaused) throw new ConversionError("the delivery of hints is paused: run nodetool resumehandoff")
+      if (hints.isPaused)
+        throw new ConversionError("the delivery of hints is paused: run nodetool resumehandoff --machine")
       if (nowMs - sinceMs > STALLED_HINTS_MS)
         throw new ConversionError("hints are not being delivered: see system_views.pending_hints")
     }

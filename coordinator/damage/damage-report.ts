@@ -5,6 +5,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import type { IncompleteRanges } from "../cluster/cluster-damage.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { nodeName, nodetoolFor } from "../cluster/node-names.ts"
 
 /** Serialized as JSON; property names are part of the format. */
 export interface IncompleteReplica {
@@ -37,15 +38,15 @@ export function describeDamage(
   const { keyspace, name } = table
   const fraction = ringFraction(ranges)
   const percent = fraction < 0.001 ? "less than 0.1" : (100 * fraction).toFixed(1)
-  const message = `${keyspace}.${name} is incomplete on ${address}, in ${percent}% of the ring: ${CAUSES[cause]}. ${cureOf(table, cause)}`
+  const message = `${keyspace}.${name} is incomplete on ${nodeName(nodes, node)}, in ${percent}% of the ring: ${CAUSES[cause]}. ${cureOf(table, cause, nodetoolFor(nodes, node))}`
   return { hostId, address, keyspace, table: name, cause, ranges: storedRanges(ranges), fraction, message }
 }
 
-function cureOf(table: TableSchema, cause: DamageCause): string {
+function cureOf(table: TableSchema, cause: DamageCause, nodetool: string): string {
   if (table.kind === "index") return "The node rebuilds the index once its table is complete"
   if (cause === "restored") return "The node heals this by itself"
-  if (cause === "gained") return "The node refills it by itself; if that does not end, run nodetool refill on it"
-  if (cause === "doubt") return "If this stays, see that node's log, and run nodetool refill --accept-loss on it"
-  if (table.kind !== "view") return "Run nodetool refill on that node"
-  return `${isImmediate(table) ? "The view scrub" : "The next refresh"} heals it, or nodetool refill on that node`
+  if (cause === "gained") return `The node refills it by itself; if that does not end, run ${nodetool} refill on it`
+  if (cause === "doubt") return `If this stays, see that node's log, and run ${nodetool} refill --accept-loss on it`
+  if (table.kind !== "view") return `Run ${nodetool} refill on that node`
+  return `${isImmediate(table) ? "The view scrub" : "The next refresh"} heals it, or ${nodetool} refill on that node`
 }

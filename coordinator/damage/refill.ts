@@ -23,6 +23,7 @@ import { StreamSpaceError } from "../moves/stream-space.ts"
 import { isDiskFull } from "../../runtime/disk.ts"
 import { md5 } from "../../runtime/pure.ts"
 import type { Run } from "../cluster/runs.ts"
+import { nodeName } from "../cluster/node-names.ts"
 
 /** A refill was refused or interrupted. */
 export class RefillError extends Error {
@@ -95,12 +96,12 @@ export class Refill {
       throw new RefillError(
         `${outdatedMessage(outdated, "A refill")}. Until the refill, this node counts as down for its incomplete ranges, ` +
           "so QUORUM fails there while another replica restarts. Finish the upgrade when clients can bear that, and then " +
-          "run nodetool refill. Or first replace this node, with an empty data directory and --replace",
+          "run this command again. Or first replace this node, with an empty data directory and --replace",
       )
     const [down] = pieces.flatMap(({ sources }) => sources.awaited)
     if (down !== undefined)
       throw new RefillError(
-        `Nothing was changed: the refill needs ${this.#snapshot.nodes.get(down)?.listenAddress}, which is down. Start it, or remove it`,
+        `Nothing was changed: the refill needs ${nodeName(this.#snapshot.nodes, down)}, which is down. Start it, or remove it`,
       )
     const lossy = pieces.filter(({ isLossy, isAutomatic }) => isLossy && !isAutomatic)
     const unproven = new Set(lossy.map(nameOf))

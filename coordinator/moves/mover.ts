@@ -37,7 +37,7 @@ const PAUSE_MS = 50
 const LINKS_TIMEOUT_MS = 2000
 /** How long cleanup waits for live nodes that have not applied the clean step. */
 const SENDERS_TIMEOUT_MS = 10_000
-const INCOMPLETE = "The node is incomplete in a range that it is to keep: run nodetool refill on it"
+const INCOMPLETE = "The node is incomplete in a range that it is to keep: run nodetool refill --machine there"
 
 export interface MoverOptions
   extends CopierDeps, MoveLeaderOptions, CleanupOptions, RebuildOptions, StepReportsOptions, DepartureOptions {

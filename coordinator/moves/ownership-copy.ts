@@ -22,6 +22,7 @@ import { chooseSources } from "../../data/source-choice.ts"
 import { overlaps } from "../../data/range-set.ts"
 import { isLost } from "../cluster/moves.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
+import { nodeName } from "../cluster/node-names.ts"
 
 const WAIT_MS = 200
 /** A wait for a source is logged only after this long, since all nodes look down just after this one has started. */
@@ -146,7 +147,7 @@ export class OwnershipCopy {
         if (kindOfError(error) !== "expected") throw error
         retries.failed(
           error,
-          queriedNodes.map((node) => nodes.get(node)?.listenAddress ?? ""),
+          queriedNodes.map((node) => nodeName(nodes, node)),
         )
       }
     }
@@ -168,9 +169,9 @@ export class OwnershipCopy {
       if (awaited.length === 0) return nodes
       // Fail instead of waiting: that tells the operator, and the next attempt cuts the range at the new marks.
       if (awaited.every((node) => liveness.isAlive(node))) {
-        const addresses = awaited.map((node) => snapshot.nodes.get(node)?.listenAddress).join(", ")
+        const addresses = awaited.map((node) => nodeName(snapshot.nodes, node)).join(", ")
         throw new StreamStalledError(
-          `${table.keyspace}.${table.name} is incomplete on ${addresses}: run nodetool refill there`,
+          `${table.keyspace}.${table.name} is incomplete on ${addresses}: run nodetool refill${awaited.some((node) => snapshot.nodes.get(node)?.machine) ? " --machine" : ""} there`,
         )
       }
       for (const node of awaited.filter(
@@ -178,7 +179,7 @@ export class OwnershipCopy {
       )) {
         this.awaited.add(node)
         this.#deps.log(
-          `${title}: waiting for ${snapshot.nodes.get(node)?.listenAddress}. If it is permanently down, remove or replace it`,
+          `${title}: waiting for ${nodeName(snapshot.nodes, node)}. If it is permanently down, remove or replace it`,
         )
       }
       await this.#deps.clock.sleep(WAIT_MS)

@@ -8,6 +8,7 @@ import { type Sources, sourcesOfRebuild } from "./copy-sources.ts"
 import { ownedRanges } from "./move-ranges.ts"
 import type { OwnershipCopyDeps, OwnershipCopyPlan } from "./ownership-copy.ts"
 import { type Run, Runs } from "../cluster/runs.ts"
+import { nodeName } from "../cluster/node-names.ts"
 
 /**
  * How long a required source may be down before the rebuild fails. Unlike a move (a range movement), a rebuild has a
@@ -108,7 +109,7 @@ export class Rebuild {
       const sinceMs = this.#downSinceMs.get(node) ?? nowMs
       this.#downSinceMs.set(node, sinceMs)
       if (nowMs - sinceMs < SOURCE_TIMEOUT_MS) continue
-      const address = snapshot.nodes.get(node)?.listenAddress
+      const address = nodeName(snapshot.nodes, node)
       throw new InsufficientSourcesError(
         `Unable to find sufficient sources for streaming keyspace ${keyspace}: ${address} is down`,
       )

@@ -7,6 +7,7 @@ import type { CopierDeps, CopyPlan } from "./copy-plan.ts"
 import type { Records } from "./copy-records.ts"
 import { StreamStalledError } from "./page-retries.ts"
 import { TableCopy } from "./table-copy.ts"
+import { nodeName } from "../cluster/node-names.ts"
 
 export interface ChosenSources {
   readonly choices: readonly SourceChoice<NodeId>[]
@@ -35,7 +36,7 @@ export async function copySuspects(
       if (!records.has(node)) return
       const now = await deps.records.of(table, [node])
       if (lossesOf(now.get(node)) === lossesOf(records.get(node))) return
-      const address = deps.metadata.current().nodes.get(node)?.listenAddress
+      const address = nodeName(deps.metadata.current().nodes, node)
       throw new StreamStalledError(
         `The marks of ${table.keyspace}.${table.name} on ${address} have changed during the copy`,
       )

@@ -30,6 +30,7 @@ import { CopiedPage, mutationsIn } from "./copied-page.ts"
 import type { CopiedRange, CopierDeps, CopyPlan, CopyStats, RowFiles } from "./copy-plan.ts"
 import { PageRetries, StreamStalledError } from "./page-retries.ts"
 import { PageSize } from "./page-size.ts"
+import { nodeName } from "../cluster/node-names.ts"
 
 export const RANGES_AT_ONCE = 8
 const RETRY_MS = 1000
@@ -258,7 +259,7 @@ export class TableCopy {
   }
 
   #addressOf(node: NodeId): string {
-    return this.#deps.metadata.current().nodes.get(node)?.listenAddress ?? `node ${node}`
+    return nodeName(this.#deps.metadata.current().nodes, node)
   }
 }
 

@@ -95,8 +95,12 @@ export class HeldTombstones {
   }
 
   #describe({ node, reason }: Hold): Omit<HeldBytes, "bytes"> {
-    const member = this.#options.metadata.current().nodes.get(node)
+    const { nodes } = this.#options.metadata.current()
+    const member = nodes.get(node)
     const endpoint = member === undefined ? `node ${node}` : formatEndpoint(member.listenAddress, member.listenPort)
-    return { endpoint, reason, explanation: `${endpoint} ${EXPLANATIONS[reason]}` }
+    // A repair must run on the node that holds the tombstones, and a machine's nodes share their clock.
+    const flag =
+      member?.machine !== undefined && ["failing", "unscheduled", "clock"].includes(reason) ? " --machine" : ""
+    return { endpoint, reason, explanation: `${endpoint} ${EXPLANATIONS[reason]}${flag}` }
   }
 }

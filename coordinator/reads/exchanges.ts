@@ -248,7 +248,7 @@ export class Exchanges {
   }
 
   #recordFailure(exchange: ReadExchange, node: NodeId, code: number): void {
-    if (exchange.isDone || !exchange.fail(node, this.#view.addressOf(node), code)) return
+    if (exchange.isDone || !exchange.fail(node, this.#view, code)) return
     if (isIncomplete(code)) exchange.trace?.event(`/${this.#view.addressOf(node)} is incomplete`)
     if (code === FAILURE.lastResort && exchange.command.isBulk !== true) this.incompleteReads.hasMetLastResort = true
     this.#trySpareOrFail(exchange)

@@ -11,6 +11,7 @@ import type { InFlight } from "../requests/request-table.ts"
 import type { Trace } from "../requests/trace.ts"
 import { AnswerTooLargeError, READ_SIZE } from "./response-size.ts"
 import type { ReadAdmission } from "./read-admission.ts"
+import type { ClusterView } from "../cluster/cluster-view.ts"
 
 export interface ExchangeListener {
   /** Called once, when the exchange ends. If `error` is set, the exchange's responses must not be used. */
@@ -119,10 +120,10 @@ export class ReadExchange implements InFlight {
     return true
   }
 
-  fail(node: NodeId, address: string, code: number): boolean {
+  fail(node: NodeId, cluster: ClusterView, code: number): boolean {
     if (!this.#stopWaiting(node)) return false
-    this.failures.push({ address, code: clientFailureCode(code) })
-    if (isIncomplete(code)) this.incomplete = [...this.incomplete, address]
+    this.failures.push({ address: cluster.addressOf(node), code: clientFailureCode(code) })
+    if (isIncomplete(code)) this.incomplete = [...this.incomplete, cluster.nameOf(node)]
     if (code === FAILURE.lastResort && this.command.acceptsIncomplete === true)
       this.#lastResorts = [...this.#lastResorts, node]
     return true

@@ -35,6 +35,7 @@ import { type PageRead, ReadBatches } from "./read-batches.ts"
 import type { RowExchange } from "./row-exchange.ts"
 import { type PartitionRows, repairRows } from "./row-repair.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
+import { nodeName, nodetoolFor } from "../cluster/node-names.ts"
 
 const ATTEMPTS = 5
 const RETRY_MS = 1000
@@ -187,9 +188,9 @@ class RangeRepair {
     const { read } = snapshot.placement(table.keyspace, range.end.high, range.end.low)
     const incomplete = incompleteIn(snapshot.damage.of(table), range).find((node) => replicas.includes(node))
     if (incomplete !== undefined) {
-      const address = snapshot.nodes.get(incomplete)?.listenAddress
+      const address = nodeName(snapshot.nodes, incomplete)
       throw new RepairError(
-        `${table.keyspace}.${table.name} is incomplete on ${address}: run nodetool refill on that node`,
+        `${table.keyspace}.${table.name} is incomplete on ${address}: run ${nodetoolFor(snapshot.nodes, incomplete)} refill on that node`,
         incomplete,
       )
     }

@@ -10,6 +10,7 @@ import { incompleteIn } from "../cluster/cluster-damage.ts"
 import type { Quorums } from "./quorums.ts"
 import { decodeIntent, type Intent, MODE } from "./intents.ts"
 import { scanState } from "./state-rows.ts"
+import { nodeName, nodetoolFor } from "../cluster/node-names.ts"
 
 /** Returns the write intents whose lanes lie in the ranges. It needs a quorum of every range of the keyspace. */
 export async function intentsInDoubt(quorums: Quorums, lost: readonly TokenRange[]): Promise<Intent[]> {
@@ -40,9 +41,9 @@ export function doubtersOf(quorums: Quorums, id: Pick<Intent, "lane">): NodeId[]
 export function checkNotInDoubt(quorums: Quorums, intent: Intent): void {
   const [node] = doubtersOf(quorums, intent)
   if (node === undefined) return
-  const address = quorums.deps.coordinator.clusterView.addressOf(node)
+  const { nodes } = quorums.deps.coordinator.clusterView.snapshot()
   throw new InvalidRequestError(
     `A partition is locked by a transaction that is in doubt: its commit record is lost, and it may be partly applied. ` +
-      `The log of ${address} names the locked partitions, and nodetool refill --accept-loss on that node unlocks them`,
+      `The log of ${nodeName(nodes, node)} names the locked partitions, and ${nodetoolFor(nodes, node)} refill --accept-loss on that node unlocks them`,
   )
 }

@@ -83,6 +83,7 @@ export class SingleReplicaWrites {
     const failed = new WriteFailureError(consistency, 0, 1, [failure], writeType)
     const code = incompleteCodeOf(error)
     if (code === null) completion.done(requestErrorOf(error) ?? failed)
-    else completion.done(code === FAILURE.lastResort ? null : withIncomplete(failed, [failure.address]))
+    else
+      completion.done(code === FAILURE.lastResort ? null : withIncomplete(failed, [this.#view.nameOf(this.#view.self)]))
   }
 }

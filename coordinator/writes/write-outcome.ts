@@ -52,7 +52,7 @@ export function failure(view: ClusterView, record: WriteRecord): RequestError {
   const ErrorOfKind = record.failures.some(({ code }) => code === FAILURE.corrupt)
     ? UndeliverableError
     : WriteFailureError
-  const incomplete = record.failures.filter(({ code }) => isIncomplete(code)).map(({ node }) => view.addressOf(node))
+  const incomplete = record.failures.filter(({ code }) => isIncomplete(code)).map(({ node }) => view.nameOf(node))
   return withIncomplete(
     new ErrorOfKind(record.consistency, record.received, record.required, failures, record.writeType),
     incomplete,

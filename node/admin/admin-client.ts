@@ -7,6 +7,8 @@ import { canonicalAddress, formatEndpoint } from "../../runtime/endpoint.ts"
 export interface Target {
   readonly host: string
   readonly port: string
+  /** If set, that port relays requests to the node of its machine with this number (machine-http.ts). */
+  readonly sibling?: number
   /** Replaces HTTP, in a simulation. */
   readonly send?: (verb: string, query: URLSearchParams, body?: Buffer) => Promise<Record<string, unknown>>
 }
@@ -38,27 +40,40 @@ export class UsageError extends Error {}
 export class SettingError extends Error {}
 /** The node could not be reached, or did not respond in time. */
 export class UnreachableError extends Error {}
+/** The node lacks the route or operation, usually because it runs an older release. */
+export class UnknownRouteError extends Error {}
 
 /**
  * Sends an operation to a node's admin port and resolves with the JSON response. If the node rejects it, throws an
  * error with the node's message. This uses node:http because loading `fetch` takes as long as the rest of the command.
  */
 export async function askNode(
-  { host, port, send }: Target,
+  target: Target,
   verb: string,
   parameters: Parameters,
   body?: Buffer,
   signal?: AbortSignal,
 ): Promise<Record<string, unknown>> {
   const query = new URLSearchParams(parameters.map(([name, value]): [string, string] => [name, value]))
-  if (send !== undefined) return send(verb, query, body)
-  const path = `/operations/${verb}?${query.toString()}`
+  return target.send?.(verb, query, body) ?? askRoute(target, `/operations/${verb}?${query.toString()}`, body, signal)
+}
+
+/** Like askNode, for any route that responds with JSON. */
+export async function askRoute(
+  { host, port, sibling }: Target,
+  route: string,
+  body?: Buffer,
+  signal?: AbortSignal,
+): Promise<Record<string, unknown>> {
+  const path = sibling === undefined ? route : `/nodes/${sibling}${route}`
   const first = await post({ host: canonicalAddress(host), port, path }, body, signal)
   // A node does not know all of its names, such as that of a compose service, but it always accepts its IP address.
   const isNameRejected = first.status === 403 && first.text.includes(FOREIGN_HOST)
   const { status, text } = isNameRejected ? await post({ host: first.address, port, path }, body, signal) : first
   const answer = JSON.parse(text) as Record<string, unknown>
   if (status === 200) return answer
+  if (status === 404) throw new UnknownRouteError(String(answer["error"]))
+  if (status === 502) throw new UnreachableError(String(answer["error"]))
   throw answer["isUsage"] === true ? new UsageError(String(answer["error"])) : new Error(String(answer["error"]))
 }
 

@@ -25,6 +25,10 @@ async function serve(access: Pick<AdminState, "token" | "isOpen" | "hostNames">,
       health: () => ({}),
       testing: null,
       metrics: () => [],
+      machine: {
+        address: "127.0.0.1",
+        report: () => ({ hostId: "", endpoint: "", adminPorts: [port], index: 0, members: [] }),
+      },
       control: async () => ({}),
       operations: {} as OperationParts,
     },
@@ -32,10 +36,10 @@ async function serve(access: Pick<AdminState, "token" | "isOpen" | "hostNames">,
   )
   server.on("connection", (socket) => Object.defineProperty(socket, "remoteAddress", { value: caller }))
   stops.push(() => server.close())
-  const { port } = server.address() as AddressInfo
+  const port: number = (server.address() as AddressInfo).port
   return (path, headers = {}) =>
     new Promise((resolve, reject) => {
-      const method = path.startsWith("/operations/") ? "POST" : "GET"
+      const method = path.includes("/operations/") ? "POST" : "GET"
       request({ host: "127.0.0.1", port, path, method, headers, agent: false }, (response) => {
         resolve(response.resume().statusCode)
       })
@@ -87,4 +91,14 @@ test("with a token, every route but /ready requires it", async () => {
     expect(await ask("/health", { authorization }), authorization).toBe(403)
   expect(await ask("/operations/any")).toBe(403)
   expect(await ask("/ready")).toBe(200)
+})
+
+test("the machine's routes need the token, and relay only to its own nodes", async () => {
+  const ask = await serve({ token: "secret", isOpen: false })
+  const remote = await serve({ token: null, isOpen: false }, "10.0.0.9")
+  const headers = { authorization: "Bearer secret" }
+  for (const path of ["/machine", "/machine/metrics", "/nodes/1/machine", "/nodes/1/operations/any"])
+    expect([await ask(path), await remote(path), await ask(path, headers)], path).toEqual([403, 403, 200])
+  for (const path of ["/nodes/0/machine", "/nodes/2/machine", "/nodes/1/nodes/1/machine", "/nodes/1/faults"])
+    expect(await ask(path, headers), path).toBe(404)
 })

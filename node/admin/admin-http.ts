@@ -5,6 +5,7 @@
 //   GET  /metrics           metrics for Prometheus
 //   GET  /activity          the most recent statements
 //   POST /operations/VERB   nodetool's operations (operations.ts, controls.ts)
+//   /machine, /nodes/N/…    the other nodes of the machine (machine-http.ts)
 //
 // Nodes started with --testing also serve:
 //
@@ -31,12 +32,15 @@ import { SnapshotError } from "../../storage/directory/snapshots.ts"
 import { OperationError, UsageError } from "./member-operations.ts"
 import { type OperationResponse, OPERATIONS, type OperationParts } from "./operations.ts"
 import { FOREIGN_HOST } from "./admin-client.ts"
+import { type MachineState, relay, scrapeMachine } from "./machine-http.ts"
 
 /** The limit on a request body. It has room for a mutation of the maximum size, or for a schema. */
 const MAX_BODY_BYTES = 64 * 1024 * 1024
 /** Operations that are not logged, because clients call them many times a second. */
 const UNLOGGED = new Set(["operations", "repairprogress", "viewprogress", "backupread", "restorerows"])
-const KNOWN_PATHS = "/ready, /health, /metrics, /activity, /operations/VERB, /faults, /fault"
+const KNOWN_PATHS =
+  "/ready, /health, /metrics, /machine, /machine/metrics, /activity, /operations/VERB, /faults, /fault"
+const METRICS_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 const NOT_TESTING = "this node was not started for testing (--testing): fault injection is disabled"
 
 /** The parts of a node that the routes for --testing use. */
@@ -68,6 +72,7 @@ export interface AdminState {
   /** Runs one of the operations in controls.ts. Resolves with null if the verb is unknown. */
   control(verb: string, parameters: URLSearchParams, body: Buffer): Promise<OperationResponse | null>
   metrics(): Iterable<string>
+  readonly machine: MachineState
 }
 
 /** Starts the admin HTTP server, and resolves with it once it is listening. */
@@ -97,11 +102,19 @@ function handleRequest(request: IncomingMessage, response: ServerResponse, state
   if (refusal !== null) return send(response, 403, { error: refusal })
   switch (url.pathname) {
     case "/ready":
+      // The image's health check has no token, and cannot know what `--nodes auto` chose.
+      response.setHeader("belvedere-nodes", state.machine.report().adminPorts.length)
       return send(response, state.ready() ? 200 : 503, { ready: state.ready() })
     case "/health":
       return send(response, 200, state.health())
     case "/metrics":
-      return sendPieces(response, "text/plain; version=0.0.4; charset=utf-8", state.metrics(), log)
+      return sendPieces(response, METRICS_TYPE, state.metrics(), log)
+    case "/machine":
+      return send(response, 200, state.machine.report(url.searchParams.has("watch")))
+    case "/machine/metrics":
+      return void scrapeMachine(state.machine, request).then((pieces) =>
+        sendPieces(response, METRICS_TYPE, pieces, log),
+      )
     case "/activity": {
       const after = Number(url.searchParams.get("after") ?? 0)
       if (Number.isNaN(after)) throw new Error("after: expected the sequence number of an entry")
@@ -114,6 +127,7 @@ function handleRequest(request: IncomingMessage, response: ServerResponse, state
     case "/fault":
       return handleFaultQuery(url, request, response, state, log)
     default:
+      if (url.pathname.startsWith("/nodes/")) return handleRelay(url, request, response, state)
       if (state.testing !== null && url.pathname === "/view-plan") return handleViewPlan(url, response, state)
       if (state.testing !== null && handleTestingRoute(url, request, response, state.testing)) return
       if (url.pathname.startsWith("/operations/")) return handleOperation(url, request, response, state, log)
@@ -156,6 +170,16 @@ function isOwnName(host: string, hostNames: readonly string[]): boolean {
     .replace(/^\[(.*)\]$/, "$1")
     .toLowerCase()
   return isIP(name) !== 0 || name === "localhost" || name === hostname().toLowerCase() || hostNames.includes(name)
+}
+
+function handleRelay(url: URL, request: IncomingMessage, response: ServerResponse, { machine }: AdminState): void {
+  const relayed = relay(machine, url, request, response)
+  if (relayed === null)
+    return send(response, 404, { error: "this machine has no such node, or the path is not relayed" })
+  relayed.catch((error: Error) => {
+    if (!response.headersSent)
+      send(response, 502, { error: `Failed to reach a node of the machine - ${error.message}` })
+  })
 }
 
 function handleOperation(
@@ -259,7 +283,7 @@ function send(response: ServerResponse, status: number, body: object): void {
  * Streams a response without blocking the event loop. Each piece is generated in its own event loop iteration, once the
  * client has consumed the previous ones.
  */
-function sendPieces(response: ServerResponse, type: string, pieces: Iterable<string>, log: Log): void {
+function sendPieces(response: ServerResponse, type: string, pieces: Iterable<Buffer | string>, log: Log): void {
   response.writeHead(200, { "content-type": type })
   pipeline(async function* () {
     for (const piece of pieces) yield await setImmediate(piece)

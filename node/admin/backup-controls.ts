@@ -29,7 +29,7 @@ import { withEditedTables } from "../../data/schema-changes.ts"
  * Most drivers have a longer request timeout.
  */
 const MAX_HOLD_MS = 8000
-const INCOMPLETE = "the replica is incomplete, and needs nodetool refill"
+const INCOMPLETE = "the replica is incomplete, and needs nodetool refill --machine"
 const DIGEST_STEP_BYTES = 1024 * 1024
 
 /** The backup for which each node is currently holding (pausing) its clients, with the timer that ends the hold. */

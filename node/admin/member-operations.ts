@@ -29,6 +29,7 @@ import { OperationError, UsageError } from "./operation-error.ts"
 import { type MoveRequest, beginOnce } from "./pending-moves.ts"
 import { stateOf } from "../members/member-state.ts"
 import { formatEndpoint, namesEndpoint } from "../../runtime/endpoint.ts"
+import { nodeName, nodetoolFor } from "../../coordinator/cluster/node-names.ts"
 
 export { OperationError, UsageError }
 
@@ -64,6 +65,8 @@ export interface MemberStatus {
   readonly address: string
   /** The internode port. */
   readonly port: number
+  /** Only for a node that `--nodes` runs. */
+  readonly adminPort?: number
   readonly dataCenter: string
   readonly rack: string
   readonly tokens: number
@@ -110,6 +113,7 @@ export function membersOf(parts: MemberParts, keyspace: string | null): readonly
     hostId: node.hostId,
     address: node.listenAddress,
     port: node.listenPort,
+    ...(node.machine !== undefined && node.adminPort !== undefined && { adminPort: node.adminPort }),
     dataCenter: node.dataCenter,
     rack: node.rack,
     tokens: node.tokens.length,
@@ -124,7 +128,7 @@ export function membersOf(parts: MemberParts, keyspace: string | null): readonly
 
 /** Returns the addresses of the down nodes that a range movement is waiting for. */
 export function blockersOf({ metadata, mover }: MemberParts): string[] {
-  return mover.blockers.map((node) => metadata.current().nodes.get(node)?.listenAddress ?? "")
+  return mover.blockers.map((node) => nodeName(metadata.current().nodes, node))
 }
 
 /** Returns each Raft voter as address:port, or null for a voter that is no longer a member. */
@@ -325,7 +329,10 @@ export async function rebuild(parts: MemberParts, dataCenter: string | null, key
     if (error instanceof OperationError || kindOfError(error) !== "expected") throw error
     throw new OperationError(`Error while rebuilding node: ${(error as Error).message}`)
   })
-  if (outcome === "busy") throw new OperationError("Node is still rebuilding. Check nodetool netstats.")
+  if (outcome === "busy")
+    throw new OperationError(
+      `Node is still rebuilding. Check ${nodetoolFor(parts.metadata.current().nodes, parts.self)} netstats.`,
+    )
   if (outcome !== "done") throw new OperationError("The rebuild was aborted")
 }
 
@@ -435,7 +442,9 @@ async function waitAndBegin(
     if (own === undefined) throw new OperationError("This node has left the cluster.")
     const lost = [...snapshot.nodes.values()].find((node) => node.lost === "replace")
     if (lost !== undefined) {
-      throw new OperationError(`Ownership cannot change now: ${lost.listenAddress} must first be removed or replaced`)
+      throw new OperationError(
+        `Ownership cannot change now: ${nodeName(parts.metadata.current().nodes, lost.node)} must first be removed or replaced`,
+      )
     }
     try {
       const descriptor = prepare(snapshot, own)

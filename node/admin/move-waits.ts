@@ -7,6 +7,7 @@ import type { Mover } from "../../coordinator/moves/mover.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { OperationError } from "./operation-error.ts"
 import { MOVE_NAMES } from "../operations/movements.ts"
+import { nodeName } from "../../coordinator/cluster/node-names.ts"
 
 /** How long a movement may be stuck before the wait fails. This is longer than a typical node restart. */
 const STUCK_TIMEOUT_MS = 30_000
@@ -51,14 +52,13 @@ export function failuresOf({ metadata, mover }: Pick<WaitParts, "metadata" | "mo
   const snapshot = metadata.current()
   return [...mover.failures]
     .filter(([node]) => !isLost(snapshot, node))
-    .map(([node, reason]) => `${snapshot.nodes.get(node)?.listenAddress}: ${reason}`)
+    .map(([node, reason]) => `${nodeName(snapshot.nodes, node)}: ${reason}`)
 }
 
 export function moveName({ nodes }: Snapshot, { kind, node, companions }: Move): string {
   const name = MOVE_NAMES[kind]
-  const address = nodes.get(node)?.listenAddress
   const more = companions === undefined ? "" : ` and ${companions.length} more`
-  return address === undefined ? name : `${name} of ${address}${more}`
+  return nodes.has(node) ? `${name} of ${nodeName(nodes, node)}${more}` : name
 }
 
 /**
@@ -75,5 +75,5 @@ function downNodes({ metadata, isAlive }: WaitParts): string[] {
     .filter(
       ({ node, tokens }) => (tokens.length > 0 || subjectsOf(move).includes(node)) && isAwaited(node) && !isAlive(node),
     )
-    .map(({ listenAddress }) => listenAddress)
+    .map(({ node }) => nodeName(snapshot.nodes, node))
 }

@@ -15,8 +15,8 @@ import { type ImportParts, importSnapshot } from "./snapshot-import.ts"
 import { TABLE_REPORTS } from "./table-reports.ts"
 import { VIEW_OPERATIONS, type ViewParts } from "./view-operations.ts"
 import { snapshotTable } from "../wiring/auto-snapshot.ts"
-import { originOf } from "../members/snapshot-identity.ts"
 import { type CommandParts, tableCommand } from "./table-commands.ts"
+import { originOf, sourceOf } from "../members/snapshot-identity.ts"
 
 export interface OperationParts extends ReportParts, RepairParts, ViewParts, ImportParts, CommandParts {
   readonly members: MemberParts
@@ -84,8 +84,14 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     )
     return { snapshot: name, tables: tables.map(nameOf) }
   },
-  listsnapshots: (parts) =>
-    Promise.resolve({ snapshots: parts.storage.listSnapshots().map((info) => describe(parts, info)) }),
+  listsnapshots: (parts, parameters) =>
+    Promise.resolve({
+      snapshots: parts.storage.listSnapshots().map((info) => ({
+        ...describe(parts, info),
+        // Equal for the parts of an automatic snapshot, whose names differ among the nodes.
+        ...(parameters.has("sources") && { source: `${info.table.id} ${sourceOf(info)}` }),
+      })),
+    }),
   clearsnapshot: async (parts, parameters) => {
     const tag = parameters.get("tag")
     if ((tag === null) !== parameters.has("all"))

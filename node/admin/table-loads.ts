@@ -16,6 +16,7 @@ import { retriedWrite } from "./retried-write.ts"
 import { proposeDerived } from "../../coordinator/cluster/propose-derived.ts"
 import { isSynchronous } from "../../data/view-maintenance.ts"
 import { dropsIn, dropText } from "../../cql/lifecycle/planned-schema.ts"
+import { nodeName } from "../../coordinator/cluster/node-names.ts"
 
 const APPLY_TIMEOUT_MS = 30_000
 const ADVICE = "Run the command again when all nodes are up"
@@ -63,7 +64,7 @@ export class TableLoads {
       for (const node of this.#upgradedOwners(table))
         if ((await this.#node.loadPeers.ask(node, "resetIndexes", table.id)) === null)
           throw new OperationError(
-            `${this.#node.metadata.current().nodes.get(node)?.listenAddress} is down, or its log says why it cannot rebuild an index. Cannot achieve consistency level ALL. ${advice}`,
+            `${nodeName(this.#node.metadata.current().nodes, node)} is down, or its log says why it cannot rebuild an index. Cannot achieve consistency level ALL. ${advice}`,
           )
   }
 
@@ -117,7 +118,7 @@ export class TableLoads {
     if (load?.id !== id) return []
     const awaited = holders.filter((node) => load.imports?.nodes.includes(node) !== true)
     if (awaited.length === 0) await this.end([table])
-    return awaited.map((node) => nodes.get(node)?.listenAddress ?? "")
+    return awaited.map((node) => nodeName(nodes, node))
   }
 
   /** Removes the marks. `complete` makes further changes in the same step. */

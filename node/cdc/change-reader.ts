@@ -1,5 +1,5 @@
-// The public CDC reader: `import { readChanges } from "belvedere/cdc"`. It reads the changes that one node has captured
-// directly from the node's files, whether or not the node is running.
+// The public CDC reader: `import { readChanges } from "belvedere/cdc"`. It reads the changes that a node or a machine
+// has captured directly from the files, whether or not the nodes are running.
 import { setTimeout } from "node:timers/promises"
 import { decodeMutations } from "../../data/decode-mutation.ts"
 import type { TableDescriptor, TableId } from "../../data/schema.ts"
@@ -18,8 +18,14 @@ import {
 } from "./change-segment.ts"
 
 const POLL_MS = 100
+const START = "0:0:0"
+/** Keeps a busy node from starving the others of its machine. */
+const CHANGES_PER_TURN = 1000
 
-/** A captured change. `position` has the form "segment:offset:index"; pass it as `after` to resume reading. */
+/**
+ * A captured change. `position` has the form "segment:offset:index", for a machine once for each node with commas in
+ * between. Pass it as `after` to resume reading.
+ */
 export type Change = { readonly position: string } & TableChange
 
 export interface ReadOptions {
@@ -44,13 +50,59 @@ export class ChangeLogError extends Error {
 }
 
 /**
- * Yields a node's captured changes in the order in which the node received them. Throws ChangeLogError or DiskError.
+ * Yields the captured changes of a node, or of all nodes in the directory of `belvedere node --nodes`. Those of one node
+ * are in the order in which it received them. Throws ChangeLogError or DiskError.
  */
 export async function* readChanges(dataDirectory: string, options: ReadOptions = {}): AsyncGenerator<Change> {
-  const { disk = new RealDisk(), after = "0:0:0", signal } = options
-  if (!/^\d+:\d+:\d+$/.test(after)) throw new ChangeLogError(`"${after}" is not a valid position`)
-  if (!disk.exists(`${dataDirectory}/metadata`))
-    throw new ChangeLogError(`${dataDirectory} is not the data directory of a node`)
+  const { disk = new RealDisk(), after = START, signal } = options
+  const positions = after.split(",")
+  if (!positions.every((position) => /^\d+:\d+:\d+$/.test(position)))
+    throw new ChangeLogError(`"${after}" is not a valid position`)
+  const logs: Generator<Change | undefined, undefined>[] = []
+  while (signal?.aborted !== true) {
+    // A machine may restart with more nodes.
+    for (const directory of nodeDirectories(disk, dataDirectory).slice(logs.length)) {
+      const index = logs.length
+      const fullPosition = (own: string): string => positions.with(index, own).join()
+      logs.push(readNode(directory, { ...options, disk, after: (positions[index] ??= START) }, fullPosition))
+    }
+    if (positions.length > logs.length)
+      throw new ChangeLogError(`"${after}" is a position of more nodes than ${dataDirectory} has`)
+    let idleLogs = 0
+    for (const [index, log] of logs.entries()) {
+      for (let count = 0; count < CHANGES_PER_TURN; count++) {
+        const change = log.next().value
+        if (change === undefined) {
+          idleLogs++
+          break
+        }
+        positions[index] = change.position
+        yield { ...change, position: positions.join() }
+      }
+    }
+    if (idleLogs < logs.length) continue
+    if (options.follow !== true) return
+    await setTimeout(POLL_MS)
+  }
+}
+
+function nodeDirectories(disk: Disk, directory: string): string[] {
+  if (disk.exists(`${directory}/metadata`)) return [directory]
+  if (!disk.exists(`${directory}/machine`))
+    throw new ChangeLogError(`${directory} is not the data directory of a node or a machine`)
+  const length = disk
+    .list(directory)
+    .reduce((max, name) => Math.max(max, Number(/^node(\d{1,3})$/.exec(name)?.[1] ?? 0)), 1)
+  return Array.from({ length }, (_, index) => `${directory}/node${index + 1}`)
+}
+
+/** Reads one node's log. With `follow`, it yields undefined whenever it is at the end. */
+function* readNode(
+  dataDirectory: string,
+  options: ReadOptions & { readonly disk: Disk; readonly after: string },
+  fullPosition: (own: string) => string,
+): Generator<Change | undefined, undefined> {
+  const { disk, after, signal } = options
   const folder = `${dataDirectory}/${CHANGES_FOLDER}`
   const start = after.split(":").map(Number) as [number, number, number]
   let reader: SegmentReader | null = null
@@ -64,8 +116,8 @@ export async function* readChanges(dataDirectory: string, options: ReadOptions =
       yield* reader.read(current === start[0] ? [start[1], start[2]] : [-1, 0])
     if (next !== undefined) {
       if (reader !== null && options.consume === true) disk.remove(reader.path)
-      reader = new SegmentReader(disk, folder, next)
-    } else if (options.follow === true) await setTimeout(POLL_MS)
+      reader = new SegmentReader(disk, folder, next, fullPosition)
+    } else if (options.follow === true) yield undefined
     else return
   }
 }
@@ -75,9 +127,11 @@ class SegmentReader {
   readonly path: string
   readonly #disk: Disk
   readonly #tables = new Map<TableId, TableDescriptor>()
+  readonly #fullPosition: (own: string) => string
   #offset = 0
 
-  constructor(disk: Disk, folder: string, segment: number) {
+  constructor(disk: Disk, folder: string, segment: number, fullPosition: (own: string) => string) {
+    this.#fullPosition = fullPosition
     this.#disk = disk
     this.segment = segment
     this.path = segmentPath(folder, segment)
@@ -120,7 +174,7 @@ class SegmentReader {
 
   #damage(offset: number, what: string): ChangeLogError {
     return new ChangeLogError(
-      `${this.path} ${what} at offset ${offset}; to skip it, read after ${this.segment}:${offset + 1}:0`,
+      `${this.path} ${what} at offset ${offset}; to skip it, read after ${this.#fullPosition(`${this.segment}:${offset + 1}:0`)}`,
     )
   }
 

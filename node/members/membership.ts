@@ -101,7 +101,7 @@ export function describeSelf(config: NodeConfig, hostId: string): NodeDescriptor
     state: "normal",
     dataCenter: config.dataCenter,
     rack: config.rack,
-    ...(config.machine === undefined ? {} : { machine: config.machine.id }),
+    ...(config.machine === undefined ? {} : { machine: config.machine.id, adminPort: config.adminPort }),
     listenAddress: config.broadcastAddress,
     listenPort: config.listenPort,
     nativeAddress: config.broadcastNativeAddress ?? advertisedNativeAddress(config),

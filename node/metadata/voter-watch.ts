@@ -6,6 +6,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import { chooseVoters } from "../raft/choose-voters.ts"
 import type { LogReplica } from "../raft/log-replica.ts"
 import type { Proposal } from "./metadata-entry.ts"
+import { nodeName } from "../../coordinator/cluster/node-names.ts"
 
 /** How long a schema change or TRUNCATE waits for pending changes of the voters. */
 const VOTERS_MS = 1000
@@ -76,7 +77,7 @@ export class VoterWatch {
     }
     const silent = voters.filter((node) => this.#silenceMs(node) > ms)
     return {
-      silent: silent.map((node) => metadata.current().nodes.get(node)?.listenAddress ?? `node ${node}`),
+      silent: silent.map((node) => nodeName(metadata.current().nodes, node)),
       all: voters.length,
     }
   }

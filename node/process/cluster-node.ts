@@ -28,6 +28,7 @@ import { operationParts } from "../admin/operation-parts.ts"
 import { OPEN, type SecuritySettings } from "../settings/security-settings.ts"
 import { NODE_EVENTS, isLoopback, startNode, stopNode } from "../wiring/start-node.ts"
 import { type NodeParts, wireNode } from "../wiring/wire-node.ts"
+import { machineReport } from "../admin/machine-report.ts"
 
 const MAX_PEER_QUEUE_BYTES = 64 * 1024 * 1024
 
@@ -227,6 +228,7 @@ function startAdmin(
                 (await import("../admin/console-http.ts")).serveConsoleRead(parts, request, response),
               dataDirectory: config.dataDirectory,
             },
+      machine: { address: config.adminAddress, report: (isWatched) => machineReport(parts, isWatched) },
       operations: operationParts(parts),
       control: async (...request) => (await import("../admin/controls.ts")).runControl(parts, ...request),
       metrics: () =>

@@ -20,7 +20,7 @@ export const REPLACE_NODE =
   "keep this directory, which may have the only copy of some rows. If every keyspace has other replicas, start the " +
   "node on an empty directory with --replace and its address. If not, restore the whole directory or a backup"
 const DELETE = "delete the file and any spare copy"
-const KEEP_DISK = `${DELETE}, start the node with --on-stale-data keep, and run nodetool repair --full`
+const KEEP_DISK = `${DELETE}, start the node with --on-stale-data keep, and run nodetool repair --full --machine`
 const TRUST_PEERS = `make sure that no other node has stale data, which this one will not notice, and ${DELETE}`
 
 export const STATE_FILES = {
@@ -33,7 +33,10 @@ export const STATE_FILES = {
   "view-jobs": { answer: "repeat", effect: "Unfinished view jobs start from the beginning" },
   "view-checkpoint": { answer: "repeat", effect: "Stages and aggregates are scanned again" },
 
-  clock: { answer: "assume", effect: "Nothing is purged until you check the clock and run nodetool confirmclock" },
+  clock: {
+    answer: "assume",
+    effect: "Nothing is purged until you check the clock and run nodetool confirmclock --machine",
+  },
   dirty: { answer: "assume", effect: "All rows of all views are sent again and scrubbed" },
   "omitted-buckets": { answer: "assume", effect: "The rows that views omit are counted again" },
   "omitted-rows": { answer: "assume", effect: "The counts of omitted rows are exchanged with all nodes again" },

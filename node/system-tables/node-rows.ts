@@ -45,14 +45,23 @@ export function localRows(source: SystemSource): SystemRow[] {
 }
 
 /**
- * Rows of system.peers. The table has no port columns, so if nodes share an address, drivers would mistake them for one
- * node. In that case it is empty.
+ * Rows of system.peers. The table has no port columns, and drivers that read it use one port for all hosts. It therefore
+ * lists only the node with the lowest client port of each other address, whether that node is up or not.
+ *
+ * A row has only that node's tokens. With those of its whole machine, token-aware drivers would avoid the machine of
+ * their control connection, because system.local must describe a single node.
  */
 export function peersRows(source: SystemSource): SystemRow[] {
-  const snapshot = source.snapshot()
-  const addresses = [...snapshot.nodes.values()].map((node) => node.nativeAddress)
-  if (new Set(addresses).size < addresses.length) return []
-  return peers(source).map((node) => ({
+  const self = source.snapshot().nodes.get(source.self)
+  const [listen, native] = [new Set([self?.listenAddress]), new Set([self?.nativeAddress])]
+  const listed: NodeDescriptor[] = []
+  for (const node of peers(source).sort((a, b) => a.nativePort - b.nativePort)) {
+    if (listen.has(node.listenAddress) || native.has(node.nativeAddress)) continue
+    listen.add(node.listenAddress)
+    native.add(node.nativeAddress)
+    listed.push(node)
+  }
+  return listed.map((node) => ({
     peer: node.listenAddress,
     rpc_address: node.nativeAddress,
     ...peerColumns(node, source),

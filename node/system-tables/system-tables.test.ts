@@ -185,6 +185,20 @@ test("nodes that share an address are in peers_v2 only", () => {
   expect(rowsOf(table("system.peers_v2", of)).map((row) => row["native_port"])).toEqual([9043, 9044])
 })
 
+test.for([1, 2])("peers of node %i has the first node of each other machine", (self) => {
+  const nodes = [1, 2, 3, 4, 5, 6].map((number) => {
+    const [address, index] = [`10.0.0.${Math.ceil(number / 2)}`, number % 2]
+    return node(number, {
+      listenAddress: address,
+      nativeAddress: address,
+      listenPort: 7000 + index,
+      nativePort: 9042 + index,
+    })
+  })
+  const rows = rowsOf(table("system.peers", source(nodes, { self })))
+  expect(rows.map((row) => row["host_id"]).sort()).toEqual([node(4).hostId, node(6).hostId])
+})
+
 test("system_schema describes the system tables' own columns", () => {
   const of = source([node(1)])
   const columns = rowsOf(table("system_schema.columns", of))

@@ -115,7 +115,7 @@ export async function scanCommitLog(
       tear.offset,
       "expected a commit log chunk that was synced to the disk" +
         (ignore === null
-          ? ". Restore the file, or start once with --commit-failure-policy ignore and run nodetool refill"
+          ? ". Restore the file, or start once with --commit-failure-policy ignore and run nodetool refill --machine"
           : ""),
     )
     if (ignore === null && ids.includes(tear.segment)) throw error

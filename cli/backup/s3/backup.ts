@@ -96,7 +96,7 @@ async function resumeEarlier(run: Run): Promise<void> {
     }
   }
   for (const tag of [...tags].filter((each) => /^backup-\d{8}-[\da-f]{12}$/.test(each))) {
-    const advice = `unless another backup is using it, run 'nodetool clearsnapshot -t ${tag}' on each node`
+    const advice = `unless another backup is using it, run 'nodetool clearsnapshot -t ${tag} --machine' on each machine`
     process.stderr.write(`warning: the nodes have a snapshot that is unknown to ${store.url}; ${advice}\n`)
   }
 }

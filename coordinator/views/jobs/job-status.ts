@@ -16,6 +16,7 @@ import { successorTables } from "./view-versions.ts"
 import { isUnstored } from "../../../data/view-totals.ts"
 import type { Responses } from "../state/broadcast.ts"
 import type { NodeReport } from "./node-reports.ts"
+import { nodeName } from "../../cluster/node-names.ts"
 
 /**
  * A row of system_views.view_jobs. Times are milliseconds since the Unix epoch. Serialized as JSON; property names are
@@ -52,9 +53,8 @@ export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>, 
    * `shares` is the serialized name for tasks.
    */
   const tasksOf = (id: string, inferTask: (node: number) => TaskReport | null): TaskReport[] =>
-    [...snapshot.nodes.values()].map(({ node, listenAddress }) => {
-      const unreported =
-        reports.get(node) === null ? { ...NOT_BEGUN, waitsFor: `${listenAddress} does not respond` } : NOT_BEGUN
+    [...snapshot.nodes.keys()].map((node) => {
+      const unreported = reports.get(node) === null ? silentTask(snapshot, node) : NOT_BEGUN
       return inferTask(node) ?? reports.get(node)?.shares[id] ?? unreported
     })
 
@@ -141,4 +141,8 @@ function statusOf(snapshot: Snapshot, view: TableSchema, job: Named, tasks: read
     rows_per_second: rowsPerSecond === 0 ? null : rowsPerSecond,
     waits_for: state === "running" ? waitsFor : null,
   }
+}
+
+function silentTask({ nodes }: Snapshot, node: number): TaskReport {
+  return { ...NOT_BEGUN, waitsFor: `${nodeName(nodes, node)} does not respond` }
 }

@@ -46,6 +46,7 @@ import { RangeJob, type RangePosition, primaryRanges, replicatedRanges } from ".
 import { baseTableOf, isUnchanged, storedChain, storedViews, withIndexViews } from "../state/view-state.ts"
 import type { AggregateCache } from "../aggregates/aggregate-cache.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
+import { nodeName } from "../../cluster/node-names.ts"
 
 const POLL_MS = 250
 const UNSETTLED_PAUSE_MS = 1000
@@ -185,8 +186,7 @@ export class JobTask {
     const owners = ownersOf(snapshot, view.keyspace)
     const isDown = (node: number): boolean => node !== self && !liveness.isAlive(node)
     const down = owners.find(isDown)
-    this.#waitsFor =
-      down === undefined ? scrubObstacle(snapshot, views) : `${snapshot.nodes.get(down)?.listenAddress} is down`
+    this.#waitsFor = down === undefined ? scrubObstacle(snapshot, views) : `${nodeName(snapshot.nodes, down)} is down`
     if (this.#waitsFor !== null) return null
     const within = refresh?.ringEpoch === snapshot.ringEpoch ? BigInt(refresh.dirty) : ALL_BUCKETS
     const steps = views.flatMap((each) => stepsOf(this.#job, self, snapshot, each, within))

@@ -11,6 +11,7 @@ import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { isStuck } from "../stages/stage-failures.ts"
 import { Broadcast } from "../state/broadcast.ts"
 import type { ReportDeps } from "./node-reports.ts"
+import { nodeName } from "../../cluster/node-names.ts"
 
 const CHECK_MS = 5000
 /** A node's report outlasts two lost messages, but not the node. */
@@ -59,7 +60,7 @@ export class ViewStalls {
     const { schema, nodes } = this.#deps.metadata.current()
     for (const { id } of chainOf(schema, view))
       for (const { node, causes } of this.#reports.values())
-        if (id in causes && nodes.has(node)) return `${nodes.get(node)?.listenAddress} ${causes[id]}`
+        if (id in causes && nodes.has(node)) return `${nodeName(nodes, node)} ${causes[id]}`
     return null
   }
 
@@ -116,9 +117,7 @@ export class ViewStalls {
     if ((views.dirty.of(view.id).dirty | views.gaps.of(view)) !== 0n)
       return "has known gaps, whose repair needs all replicas"
     const lacking = views.nodesLacking(view, this.#version).find((node) => node === self || liveness.isAlive(node))
-    return lacking === undefined
-      ? null
-      : `has overdue updates for ${metadata.current().nodes.get(lacking)?.listenAddress}`
+    return lacking === undefined ? null : `has overdue updates for ${nodeName(metadata.current().nodes, lacking)}`
   }
 
   #keep(report: StallReport): null {

@@ -26,6 +26,7 @@ import { successorIn } from "./view-versions.ts"
 import type { TotalsReport } from "../totals/node-totals.ts"
 import type { Responses } from "../state/broadcast.ts"
 import type { NodeReport } from "./node-reports.ts"
+import { nodeName } from "../../cluster/node-names.ts"
 
 /**
  * Returns a row of system_views.view_status (docs/views/monitoring.md). Times are milliseconds since the Unix
@@ -151,6 +152,6 @@ function stageError({ nodes }: Snapshot, chain: readonly TableSchema[], answers:
   const [oldest] = failures.sort((a, b) => b.ageMs - a.ageMs)
   if (oldest === undefined) return null
   const { node, result, ageMs, text } = oldest
-  const stage = `${shownName(result)} on ${nodes.get(node)?.listenAddress}`
+  const stage = `${shownName(result)} on ${nodeName(nodes, node)}`
   return `The stage of ${stage} has been failing for ${Math.round(ageMs / 1000)} s: ${text}`
 }

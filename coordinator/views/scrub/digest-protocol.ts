@@ -23,6 +23,7 @@ import type { OmissionMarks } from "../entries/omission-marks.ts"
 import type { Throttle } from "../state/range-job.ts"
 import { NotAgreedError } from "./agreed-row.ts"
 import type { EntryScrub } from "./entry-scrub.ts"
+import { nodeName } from "../../cluster/node-names.ts"
 
 export const ACTIVITY = "a digest comparison of a view"
 /** Work for another node ends when that node has not asked for it for this long. */
@@ -100,7 +101,7 @@ export async function request(
     const answer = await messages.ask(node, kind, payload, REQUEST_TIMEOUT_MS)
     if (answer !== null) return answer.payload
   }
-  throw new NotAgreedError(`${metadata.current().nodes.get(node)?.listenAddress} does not respond`)
+  throw new NotAgreedError(`${nodeName(metadata.current().nodes, node)} does not respond`)
 }
 
 /** Repeats `attempt` until it has a result. Rejects with NotAgreedError once `shouldContinue` is false. */

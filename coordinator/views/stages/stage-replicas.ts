@@ -6,6 +6,7 @@ import type { TableId } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { SCRUB_REQUEST } from "../../requests/scrub-messages.ts"
 import { type StageDeps, isLive } from "./stage-deps.ts"
+import { nodeName } from "../../cluster/node-names.ts"
 
 const TIMEOUT_MS = 2000
 
@@ -76,7 +77,7 @@ export class StageReplicas {
         0,
         1,
         false,
-        `${metadata.current().nodes.get(node)?.listenAddress} does not respond`,
+        `${nodeName(metadata.current().nodes, node)} does not respond`,
       )
     const state = JSON.parse(response.payload.toString()) as ReplicaState
     this.backlog = Math.max(this.backlog, state.backlog)

@@ -63,11 +63,11 @@ export class StepRun {
   }
 
   get causes(): string {
-    const addressOf = (node: number): string => this.#options.cluster.addressOf(node)
+    const nameOf = (node: number): string => this.#options.cluster.nameOf(node)
     const causes = this.#options.members.flatMap((node) => {
-      const lacking = this.#lacking.get(node)?.map(addressOf)
-      if (lacking === undefined) return `${addressOf(node)} ${this.#obstacles.get(node) ?? NO_RESPONSE.obstacle}`
-      return lacking.length === 0 ? [] : `${addressOf(node)} has pending updates for ${lacking.join(" and ")}`
+      const lacking = this.#lacking.get(node)?.map(nameOf)
+      if (lacking === undefined) return `${nameOf(node)} ${this.#obstacles.get(node) ?? NO_RESPONSE.obstacle}`
+      return lacking.length === 0 ? [] : `${nameOf(node)} has pending updates for ${lacking.join(" and ")}`
     })
     return causes.join(", ")
   }

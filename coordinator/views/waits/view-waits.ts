@@ -105,7 +105,7 @@ export class ViewWaits {
     const cluster = this.#cluster
     const down = ownersOf(cluster.snapshot(), view.keyspace).filter((node) => !cluster.isAlive(node))
     return down
-      .map((node) => `${cluster.addressOf(node)} is down`)
+      .map((node) => `${cluster.nameOf(node)} is down`)
       .sort()
       .join(", ")
   }

@@ -1,0 +1,39 @@
+// What a node reports about its machine, at /machine.
+import { nodesOnMachine } from "../../coordinator/cluster/machines.ts"
+import { formatEndpoint } from "../../runtime/endpoint.ts"
+import type { NodeParts } from "../wiring/wire-node.ts"
+import { type NodeWatch, watchNode } from "./node-watch.ts"
+
+/** Serialized as JSON; property names are part of the format. */
+export interface MachineReport {
+  readonly hostId: string
+  /** The node's internode address and port. */
+  readonly endpoint: string
+  /** The admin ports of the nodes that were started together, whether or not they are members. */
+  readonly adminPorts: readonly number[]
+  /** This node's index in `adminPorts`. */
+  readonly index: number
+  /** The endpoints of the members that the cluster has on this machine, whether or not they are running. */
+  readonly members: readonly string[]
+  readonly watch?: NodeWatch
+}
+
+export function machineReport(parts: NodeParts, isWatched = false): MachineReport {
+  const {
+    machine: { index, nodes: length } = { index: 0, nodes: 1 },
+    adminPort,
+    broadcastAddress,
+    listenPort,
+  } = parts.config
+  const { nodes } = parts.metadata.current()
+  const self = nodes.get(parts.self)
+  const members = self === undefined ? [] : nodesOnMachine(nodes.values(), self)
+  return {
+    hostId: parts.identity.hostId,
+    endpoint: formatEndpoint(self?.listenAddress ?? broadcastAddress, self?.listenPort ?? listenPort),
+    adminPorts: Array.from({ length }, (_, each) => adminPort - index + each),
+    index,
+    members: [...new Set(members.map((member) => formatEndpoint(member.listenAddress, member.listenPort)))],
+    ...(isWatched && { watch: watchNode(parts) }),
+  }
+}
