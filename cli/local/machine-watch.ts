@@ -25,7 +25,7 @@ export async function watchMachine(directory: string): Promise<ShownWatch> {
     const [name, watch] = [`node${index + 1}`, report?.watch]
     if (watch?.stoppedBy !== null) return { name, state: watch === undefined ? "running" : "failed", figures: null }
     const up = watch.up.map((endpoint) => names.get(endpoint) ?? endpoint)
-    return { name, state: "running", figures: { ...watch, up, levels: servedLevels(watch) } }
+    return { name, state: "running", figures: { ...watch, up, levels: watch.isServing ? servedLevels(watch) : [] } }
   })
   const problems = reports
     .flatMap((report) => report?.watch ?? [])

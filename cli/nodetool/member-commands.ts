@@ -115,14 +115,19 @@ function addStatusCommand(tool: Command, ask: PrintingRequester): void {
       parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
     },
     ({ members, heldTombstones, warnings = [], incomplete = [] }, { machine = false }) => {
-      if (!machine && members.some((member) => member.adminPort !== undefined && sharesAddress(member, members)))
+      if (!machine && members.some((member) => member.adminPort !== undefined && hasNeighbor(member, members)))
         process.stderr.write("note: nodes share an address; status --machine prints their ports\n")
-      return statusText(members, heldTombstones, [...incomplete.map(({ message }) => message), ...warnings], machine)
+      const listed = machine ? members.toSorted(byEndpoint) : members
+      return statusText(listed, heldTombstones, [...incomplete.map(({ message }) => message), ...warnings], machine)
     },
   )
 }
 
-function sharesAddress({ address, port }: ListedMember, members: readonly ListedMember[]): boolean {
+function byEndpoint(a: ListedMember, b: ListedMember): number {
+  return a.address.localeCompare(b.address, "en", { numeric: true }) || a.port - b.port
+}
+
+function hasNeighbor({ address, port }: ListedMember, members: readonly ListedMember[]): boolean {
   return members.some((other) => other.address === address && other.port !== port)
 }
 

@@ -66,10 +66,13 @@ export async function askRoute(
   signal?: AbortSignal,
 ): Promise<Record<string, unknown>> {
   const path = sibling === undefined ? route : `/nodes/${sibling}${route}`
-  const first = await post({ host: canonicalAddress(host), port, path }, body, signal)
+  const relayed = sibling !== undefined && { sibling }
+  const first = await post({ host: canonicalAddress(host), port, path, ...relayed }, body, signal)
   // A node does not know all of its names, such as that of a compose service, but it always accepts its IP address.
   const isNameRejected = first.status === 403 && first.text.includes(FOREIGN_HOST)
-  const { status, text } = isNameRejected ? await post({ host: first.address, port, path }, body, signal) : first
+  const { status, text } = isNameRejected
+    ? await post({ host: first.address, port, path, ...relayed }, body, signal)
+    : first
   const answer = JSON.parse(text) as Record<string, unknown>
   if (status === 200) return answer
   if (status === 404) throw new UnknownRouteError(String(answer["error"]))
@@ -83,7 +86,7 @@ export function adminToken(): string | undefined {
 }
 
 function post(
-  { host, port, path }: Target & { readonly path: string },
+  { host, port, path, sibling }: Target & { readonly path: string },
   body?: Buffer,
   signal?: AbortSignal,
 ): Promise<{ readonly status: number; readonly text: string; readonly address: string }> {
@@ -93,7 +96,8 @@ function post(
       const { code, syscall } = error as NodeJS.ErrnoException
       const cause = syscall === "getaddrinfo" ? `the host name does not resolve (${code})` : error.message
       const reason = signal?.aborted === true ? "timed out" : cause
-      reject(new UnreachableError(`Failed to connect to '${formatEndpoint(host, port)}' - ${reason}`))
+      const node = sibling === undefined ? "" : `node${sibling} through `
+      reject(new UnreachableError(`Failed to connect to ${node}'${formatEndpoint(host, port)}' - ${reason}`))
     }
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
     request({ host, port, path, method: "POST", headers, signal }, (response) => {

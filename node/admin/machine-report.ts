@@ -15,7 +15,7 @@ export interface MachineReport {
   readonly index: number
   /** The endpoints of the members that the cluster has on this machine, whether or not they are running. */
   readonly members: readonly string[]
-  readonly watch?: NodeWatch
+  readonly watch?: NodeWatch & { readonly isServing: boolean }
 }
 
 export function machineReport(parts: NodeParts, isWatched = false): MachineReport {
@@ -34,6 +34,6 @@ export function machineReport(parts: NodeParts, isWatched = false): MachineRepor
     adminPorts: Array.from({ length }, (_, each) => adminPort - index + each),
     index,
     members: [...new Set(members.map((member) => formatEndpoint(member.listenAddress, member.listenPort)))],
-    ...(isWatched && { watch: watchNode(parts) }),
+    ...(isWatched && { watch: { ...watchNode(parts), isServing: parts.isReady && parts.isBinaryOpen } }),
   }
 }

@@ -83,13 +83,13 @@ export class TableLoads {
       return Math.min(1, Number(local ?? replication["replication_factor"] ?? 0) / sharing.length)
     }
     const free = await Promise.all(nodes.map(({ node }) => loadPeers.ask(node, "freeBytes", null)))
-    for (const [at, { dataCenter, listenAddress }] of nodes.entries()) {
+    for (const [at, { dataCenter, node }] of nodes.entries()) {
       const needed = Math.ceil(
         sizes.reduce((sum, [keyspace, bytes]) => sum + bytes * fractionOf(keyspace, dataCenter), 0),
       )
       if (needed > (free[at] ?? Infinity))
         throw new OperationError(
-          `Not enough disk space on ${listenAddress}: the rows need about ${needed} bytes, and ${free[at]} are free`,
+          `Not enough disk space on ${nodeName(this.#node.metadata.current().nodes, node)}: the rows need about ${needed} bytes, and ${free[at]} are free`,
         )
     }
   }
