@@ -7,7 +7,7 @@ const AFTER_TABLE = { effect: "The command stops after its current table" }
 export const LOCAL_KINDS = {
   repair: { effect: "The ranges that are repaired stay so, and the command fails" },
   rebuild: { effect: "The streamed data is kept, and the same command continues from there" },
-  refill: { effect: "Unfinished tables stay incomplete, and nodetool refill continues from there" },
+  refill: { effect: "Unfinished tables stay incomplete, and nodetool --machine refill continues from there" },
   conversion: { effect: "The ALTER TABLE fails, and the table stays ordinary" },
   import: { effect: "The imported rows stay. Run the import again, or give it up with nodetool endload" },
   rebuild_index: { effect: "The index keeps its entries, and stays in use" },
@@ -24,8 +24,13 @@ export const LOCAL_KINDS = {
   scheduled_repair: { refusal: "It would start again in a minute: start the nodes with --no-auto-repair instead" },
   automatic_refill: { refusal: "The node cannot serve these ranges until they are refilled: let it finish" },
   index_healing: { refusal: "The index is incomplete until it is rebuilt: let it finish, or use DROP INDEX" },
-  hints: { refusal: "Hints hold writes: use nodetool pausehandoff, or discard them with nodetool truncatehints" },
-  backup: { refusal: "Stop the command belvedere backup. If it has died, use nodetool clearsnapshot on its snapshot" },
+  hints: {
+    refusal:
+      "Hints hold writes: use nodetool --machine pausehandoff, or discard them with nodetool --machine truncatehints",
+  },
+  backup: {
+    refusal: "Stop the command belvedere backup. If it has died, use nodetool --machine clearsnapshot on its snapshot",
+  },
   drain: { refusal: "It is too late, because the node has stopped serving: let it finish, and restart the node" },
 } as const satisfies Record<string, Cancellation>
 

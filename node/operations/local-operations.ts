@@ -135,7 +135,7 @@ export class LocalOperations {
         key: node,
         detail: `${hints.pendingBytes(node)} bytes for ${nodeName(metadata.current(), node)}`,
         state: hints.isPaused ? "paused" : null,
-        waitsFor: [hints.isPaused ? "nodetool resumehandoff" : null, this.#ifDown(node)],
+        waitsFor: [hints.isPaused ? "nodetool resumehandoff --machine" : null, this.#ifDown(node)],
       }))
   }
 
