@@ -297,6 +297,8 @@ export interface DirectResult extends DirectSink {
  */
 export interface Select extends RowSink {
   next(): ReadCommand | null
+  /** Predicts the commands that will follow the current one. Each reads one other partition, from its start. */
+  upcoming?(): readonly ReadCommand[]
   /**
    * Returns the page. The rows are [bytes] values, valid until the next `bind` of the same plan. `pagingState` is null
    * if there are no more pages.

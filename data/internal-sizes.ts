@@ -38,6 +38,9 @@ export const DEFAULT_SIZES = {
 
   /** Rows that a SELECT reads with one command. */
   selectCommandRows: 10_000,
+  /** The keys of an IN list that a SELECT reads ahead, and the bytes that each of those reads may examine. */
+  readAheadKeys: 32,
+  readAheadKeyBytes: 32 << 10,
   /** The rows that a SELECT on a view holds while it sorts. If a page needs more, the view is read again. */
   sortBufferBytes: 32 << 20,
   /** Rows of one side of a join, or rows and groups with distinct counts, that are read with one command. */

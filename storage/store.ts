@@ -43,14 +43,13 @@ import { DerivedWrites } from "./apply/derived-writes.ts"
 import { DirectReader } from "./read/direct-reader.ts"
 import { NearestReader } from "./read/nearest-reader.ts"
 import { ObservedEntries } from "./read/observed-entries.ts"
-import { loadMissingBlocks, loadMissingPartitionBlocks, warm } from "./sstable/missing-blocks.ts"
+import { loadMissingBlocks, warm } from "./sstable/missing-blocks.ts"
 import { StoreClosedError, TableTruncatedError, UnknownTableError, WriteRefusedError } from "./directory/errors.ts"
 import { isKnownEntry } from "./apply/known-entry.ts"
 import { readObligations } from "./log/log-obligations.ts"
 import type { MemorySpace } from "./memtable/memory-space.ts"
 import { ScrubbedRows } from "./apply/scrubbed-rows.ts"
 import { applyMutation, checkMutation } from "./apply/mutation-apply.ts"
-import { EVERY_ROW } from "./merge/partition-merge.ts"
 import { ReadCaches } from "./read/read-caches.ts"
 import { ReadRun } from "./read/read-run.ts"
 import { type Read, StoreCursor } from "./read/store-cursor.ts"
@@ -65,6 +64,7 @@ import { TableStore } from "./tables/table-store.ts"
 import { TurnBudget } from "../runtime/turn-budget.ts"
 import { ObservedRows } from "./read/observed-rows.ts"
 import { syncDirectory } from "../runtime/disk.ts"
+import { loadBlocksOf } from "./read/command-blocks.ts"
 
 interface WaitingMutation {
   readonly copy: Buffer
@@ -244,14 +244,7 @@ export class Store implements LocalStore {
     if (target.kind === "range") return this.#range(table, command, sink, null)
     if (table.sstables.length > 0 && this.#state.readPolicy.shouldReadAsync()) {
       const commandCopy = copyReadCommand(command)
-      const { high, low } = target.token
-      const key = asBuffer(commandCopy.target.kind === "partition" ? commandCopy.target.key : target.key)
-      const waiting = loadMissingPartitionBlocks(table, (sstable, into) => {
-        const find = (): void =>
-          sstable.missing(table.schema, high, low, key, commandCopy.slices ?? EVERY_ROW, commandCopy.reversed, into)
-        if (commandCopy.bypassesCache === true) this.#state.cache.bypassing(find)
-        else find()
-      })
+      const waiting = loadBlocksOf(commandCopy, table, this.#state.cache)
       if (waiting !== null) return this.#loaded(waiting).then(() => this.#run(commandCopy, sink, null))
     }
     return this.#run(command, sink, null)

@@ -32,6 +32,10 @@ export class TombstoneGuard implements Select, AggregatesSink {
     return this.#select.next()
   }
 
+  upcoming(): readonly ReadCommand[] {
+    return this.#select.upcoming?.() ?? []
+  }
+
   result(): ReturnType<Select["result"]> {
     const result = this.#select.result()
     const { warn, query } = this.#limits

@@ -20,6 +20,8 @@ import type { NodeCoordinator } from "../node-coordinator.ts"
 import { OPERATION, type RequestLatencies } from "../requests/request-latencies.ts"
 import type { TraceSession } from "./tracing.ts"
 import { INDEX_TURN_MS, isTurnOver } from "../../runtime/turn-budget.ts"
+import type { RowSink } from "../../data/local-store.ts"
+import { KeyReadAhead } from "./key-read-ahead.ts"
 
 const MAX_POOLED = 4096
 /** The commands of a SELECT on one partition yield only after this long, since a write could come between them. */
@@ -106,6 +108,9 @@ export class ReadRun implements Completion {
    * (reads/read-admission.ts) serves such reads first.
    */
   holdsPart = false
+  /** Until a command has had to wait, nothing is gained by reading ahead. */
+  #hasWaited = false
+  #ahead: KeyReadAhead | null = null
   #serialKey: Buffer | null = null
   readonly #pool: ReadRun[]
   readonly #coordinator: NodeCoordinator
@@ -158,7 +163,9 @@ export class ReadRun implements Completion {
       this.#checkSerial(command)
       this.#isStarting = true
       this.#isDone = false
-      this.#read(this.clauses === null ? command : withReadClauses(command, this.clauses), select)
+      if (this.#hasWaited && this.reader === null && !isSerial(this.consistency))
+        this.#readAhead(select).read(command, this)
+      else this.#read(command, select, this)
       this.#isStarting = false
       // If the read is still pending, `done` resumes the loop. If it failed, this object has already been released.
       if (!this.#isDone || this.select === null) return
@@ -189,17 +196,22 @@ export class ReadRun implements Completion {
     void this.#coordinator.clock.nextSlice().then(() => this.run(copy))
   }
 
-  #read(given: ReadCommand, select: Select): void {
+  #readAhead(select: Select): KeyReadAhead {
+    return (this.#ahead ??= new KeyReadAhead(select, this.#read.bind(this), this.run.bind(this)))
+  }
+
+  #read(plain: ReadCommand, sink: RowSink, completion: Completion): void {
+    const given = this.clauses === null ? plain : withReadClauses(plain, this.clauses)
     const coordinator = this.#coordinator
     const acceptsIncomplete = coordinator.knowsOfDamage && !isSerial(this.consistency) && this.reader === null
     const command = acceptsIncomplete ? { ...given, acceptsIncomplete } : given
     const reader = this.reader ?? coordinator
     if (this.session === null) {
-      reader.read(command, this.consistency, select, this)
+      reader.read(command, this.consistency, sink, completion)
       return
     }
     // Restore the trace context, since later commands start from the callback of a replica's response.
-    coordinator.tracing.run(this.session, () => reader.read(command, this.consistency, select, this))
+    coordinator.tracing.run(this.session, () => reader.read(command, this.consistency, sink, completion))
   }
 
   /** Rejects a serial read whose commands span more than one partition. */
@@ -218,6 +230,7 @@ export class ReadRun implements Completion {
       return
     }
     this.holdsPart = true
+    this.#hasWaited ||= !this.#isStarting
     if (this.#isStarting) this.#isDone = true
     else this.run()
   }
@@ -261,6 +274,8 @@ export class ReadRun implements Completion {
     this.#isScan = false
     this.holdsPart = false
     this.#turnBegunMs = null
+    this.#hasWaited = false
+    this.#ahead = null
     this.#serialKey = null
     this.reader?.close?.()
     this.reader = null

@@ -19,6 +19,7 @@ import type { StoreState } from "../tables/store-state.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import { TermCache } from "../tables/term-cache.ts"
 import { type Filling, TermFilters } from "../tables/term-filters.ts"
+import { loadBlocksOf } from "./command-blocks.ts"
 
 /** The memory for the filters of all indexes. */
 const MAX_BYTES = 32 << 20
@@ -53,24 +54,30 @@ export class TermReader {
     const shards = terms
       .shardsOf(start, shardOf(range.start), shardOf(range.end))
       .filter((shard) => rangeContains(range, shardToken(shard).high, shardToken(shard).low))
+      .filter((shard) => command.after === null || compareTokens(shardToken(shard), command.after.token) >= 0)
       .reverse()
     const out = new ShardsSink(sink)
     const budget = new TurnBudget(this.#state.clock, this.#state.options.rowsPerChunk, INDEX_TURN_MS)
     const filling = this.#isFilling ? null : terms.beginStep()
-    if (filling === null) return this.#readShards(command, shards, out, budget)
+    const isSlow = shards.length > 1 && table.sstables.length > 0 && this.#state.readPolicy.shouldReadAsync()
+    if (filling === null && !isSlow) return this.#readShards(command, shards, out, budget)
     const copy = copyReadCommand(command)
-    return this.#fill(copy, terms, filling).then(() => this.#readShards(copy, shards, out, budget))
+    // A failed load is repeated, and then reported, by the read of its shard.
+    const loads = (isSlow ? shards.slice(-command.limit) : []).flatMap(
+      (shard) => loadBlocksOf({ ...copy, target: shardTarget(shard) }, table, this.#state.cache) ?? [],
+    )
+    return Promise.all([filling && this.#fill(copy, terms, filling), Promise.allSettled(loads)]).then(() =>
+      this.#readShards(copy, shards, out, budget),
+    )
   }
 
   /** Reads the shards, which are in descending order, from the end of the list. */
   #readShards(command: ReadCommand, shards: number[], out: ShardsSink, budget: TurnBudget): MaybePromise<void> {
     while (shards.length > 0 && !out.isStopped && out.live < command.limit) {
-      const shard = shards.pop() as number
-      const target = { kind: "partition", token: shardToken(shard), key: shardKey(shard) } as const
-      const order = command.after === null ? 1 : compareTokens(target.token, command.after.token)
-      if (order < 0) continue
+      const target = shardTarget(shards.pop() as number)
       const { rows, bytes } = out
-      const after = order === 0 ? command.after : null
+      const after =
+        command.after !== null && compareTokens(target.token, command.after.token) === 0 ? command.after : null
       const waiting =
         this.#read({ ...command, target, after, limit: command.limit - out.live }, out) ??
         budget.spend(out.rows - rows, out.bytes - bytes)
@@ -101,6 +108,10 @@ export class TermReader {
       this.#isFilling = false
     }
   }
+}
+
+function shardTarget(shard: number): ReadCommand["target"] & { kind: "partition" } {
+  return { kind: "partition", token: shardToken(shard), key: shardKey(shard) }
 }
 
 /** Collects the hashes of the terms that one step of filling scans. */

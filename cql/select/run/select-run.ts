@@ -52,6 +52,7 @@ import { SortedPage } from "./sorted-page.ts"
 import type { SourceCommand, SourceReader, SourceSink, Supplied, WholeGroup } from "./row-source.ts"
 import { storedPartitionKey } from "../../../data/partition-key.ts"
 import { withWrapWarning, wrappedSums } from "../../functions/wrapped-sums.ts"
+import { KeyForecast } from "./key-forecast.ts"
 
 /** A paging state with this limit means that everything has been read. */
 const NOTHING_LEFT = 0
@@ -99,6 +100,7 @@ export class SelectRun implements SourceReader, SourceSink {
   /** The number of live rows received for the current command, counted as a replica counts them towards the limit. */
   #counted = 0
   #largestRowBytes = 0
+  readonly #forecast = new KeyForecast()
   #resuming: PagingState | null = null
   #sorter: SortedPage | null = null
 
@@ -157,6 +159,7 @@ export class SelectRun implements SourceReader, SourceSink {
     this.#isPaused = false
     this.#hasPosition = false
     this.#skipped = 0
+    this.#forecast.reset()
     this.#batchSize?.start()
     const { pagingState } = options
     const { table, sort } = definition
@@ -317,6 +320,12 @@ export class SelectRun implements SourceReader, SourceSink {
     return this.#command
   }
 
+  upcoming(): readonly ReadCommand[] {
+    if (this.#command === null || this.#batchSize !== null) return []
+    const groups = this.#page.wantedGroups ?? NO_LIMIT
+    return this.#forecast.after(this.#command, this.#targets, this.#target + 1, groups, this.#definition.sizes)
+  }
+
   #rowsPerPartition(): number {
     if (this.#condition !== null) return NO_LIMIT
     return this.#definition.distinct ? 1 : this.#page.takesEveryRow ? this.#perPartitionLimit : NO_LIMIT
@@ -330,6 +339,7 @@ export class SelectRun implements SourceReader, SourceSink {
     if (this.#stopped) return
     const partitionFinished = command.target.kind === "partition" && this.#clusteringSize < 0
     if ((wasPaused || hasMore) && this.#hasPosition && !partitionFinished) return
+    this.#forecast.endKey()
     this.#target++
     this.#hasPosition = false
   }
@@ -352,6 +362,7 @@ export class SelectRun implements SourceReader, SourceSink {
   row(source: Uint8Array, from: number, to: number, live: boolean, supplied?: Supplied): boolean {
     if (this.#stopped) return false
     this.#batchSize?.beginRow()
+    this.#forecast.addRow(to - from)
     if (to - from > this.#largestRowBytes) this.#largestRowBytes = to - from
     const bytes = Buffer.isBuffer(source) ? source : Buffer.from(source.buffer, source.byteOffset, source.byteLength)
     if ((itemFlags(bytes, from) & FLAG.static) !== 0) {
