@@ -94,6 +94,8 @@ export class NodeCoordinator implements Coordinator {
   readonly readingWriters = new PendingWork()
   readonly #groupReads: GroupReadParts
   readonly clock: Clock
+  /** The keys that statements have read ahead and not used yet (statements/key-read-ahead.ts). */
+  earlyReads = 0
   readonly #reportBug: ReportBug
   readonly #metadata: ClusterMetadata
   readonly #truncationBarrier: TruncationBarrier

@@ -6,6 +6,7 @@ import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { SLOW_DISK } from "../../simulation/cluster/environment.ts"
 import { SSTable } from "../../storage/sstable/sstable.ts"
 import { ViewSession } from "../simulated/view-session.ts"
+import { overloadedByReads } from "../../coordinator/reads/read-admission.ts"
 
 const KEYS = Array.from({ length: 20 }, (_, p) => p)
 const flush = ({ cluster }: ViewSession) => cluster.wait(Promise.all(cluster.running.map(({ store }) => store.flush())))
@@ -65,6 +66,22 @@ test.each([1, 3])("at factor %d, pages of an IN list equal the reads of its sing
       expect(rows).toEqual(expected)
     }
   }
+  await session.cluster.sleep(100)
+  expect(session.cluster.node(1).parts.coordinator.earlyReads).toBe(0)
+})
+
+test("keys whose early reads are refused are read one by one", async () => {
+  const session = await ViewSession.start(20)
+  const { coordinator } = session.cluster.node(1).parts
+  const read = coordinator.read.bind(coordinator)
+  let refused = 0
+  coordinator.read = (command, level, sink, completion) => {
+    if (command.pageBytes === undefined) return read(command, level, sink, completion)
+    refused++
+    completion.done(overloadedByReads())
+  }
+  expect(await session.rows(`SELECT b FROM k.t WHERE p IN (${KEYS})`)).toEqual(KEYS.map((b) => ({ b })))
+  expect([refused, coordinator.earlyReads]).toEqual([18, 0])
 })
 
 test("a key that is unavailable fails only a page that needs it", async () => {

@@ -197,7 +197,11 @@ export class ReadRun implements Completion {
   }
 
   #readAhead(select: Select): KeyReadAhead {
-    return (this.#ahead ??= new KeyReadAhead(select, this.#read.bind(this), this.run.bind(this)))
+    return (this.#ahead ??= new KeyReadAhead(select, {
+      node: this.#coordinator,
+      read: this.#read.bind(this),
+      retry: this.run.bind(this),
+    }))
   }
 
   #read(plain: ReadCommand, sink: RowSink, completion: Completion): void {
@@ -275,6 +279,7 @@ export class ReadRun implements Completion {
     this.holdsPart = false
     this.#turnBegunMs = null
     this.#hasWaited = false
+    this.#ahead?.close()
     this.#ahead = null
     this.#serialKey = null
     this.reader?.close?.()

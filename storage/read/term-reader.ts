@@ -26,6 +26,8 @@ const MAX_BYTES = 32 << 20
 const CACHE_BYTES = 16 << 20
 /** One step of filling scans this fraction of a read's chunk. */
 const STEP_FRACTION = 1 / 10
+/** More searches than this keep the disk busy without loading their shards together. */
+const MAX_LOADING_SEARCHES = 8
 const OPEN = Buffer.alloc(0)
 
 /** Whether `TermReader` serves this read of a token range. */
@@ -40,6 +42,7 @@ export class TermReader {
   readonly #read: LocalStore["read"]
   readonly #cache = new TermCache(CACHE_BYTES)
   #isFilling = false
+  #loadingSearches = 0
 
   constructor(state: StoreState, read: LocalStore["read"]) {
     this.#state = state
@@ -59,16 +62,25 @@ export class TermReader {
     const out = new ShardsSink(sink)
     const budget = new TurnBudget(this.#state.clock, this.#state.options.rowsPerChunk, INDEX_TURN_MS)
     const filling = this.#isFilling ? null : terms.beginStep()
-    const isSlow = shards.length > 1 && table.sstables.length > 0 && this.#state.readPolicy.shouldReadAsync()
-    if (filling === null && !isSlow) return this.#readShards(command, shards, out, budget)
+    const mayLoad = shards.length > 1 && table.sstables.length > 0 && this.#loadingSearches < MAX_LOADING_SEARCHES
+    const loads = mayLoad && this.#state.readPolicy.shouldReadAsync()
+    if (filling === null && !loads) return this.#readShards(command, shards, out, budget)
     const copy = copyReadCommand(command)
-    // A failed load is repeated, and then reported, by the read of its shard.
-    const loads = (isSlow ? shards.slice(-command.limit) : []).flatMap(
-      (shard) => loadBlocksOf({ ...copy, target: shardTarget(shard) }, table, this.#state.cache) ?? [],
+    const waits = [
+      filling && this.#fill(copy, terms, filling),
+      loads && this.#load(table, copy, shards.slice(-copy.limit)),
+    ]
+    return Promise.all(waits).then(() => this.#readShards(copy, shards, out, budget))
+  }
+
+  /** Loads the first blocks of these shards together. A failed load is repeated, and then reported, by the shard's read. */
+  async #load(table: TableStore, command: ReadCommand, shards: readonly number[]): Promise<void> {
+    const loads = shards.flatMap(
+      (shard) => loadBlocksOf({ ...command, target: shardTarget(shard) }, table, this.#state.cache) ?? [],
     )
-    return Promise.all([filling && this.#fill(copy, terms, filling), Promise.allSettled(loads)]).then(() =>
-      this.#readShards(copy, shards, out, budget),
-    )
+    this.#loadingSearches++
+    await Promise.allSettled(loads)
+    this.#loadingSearches--
   }
 
   /** Reads the shards, which are in descending order, from the end of the list. */

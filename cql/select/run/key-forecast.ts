@@ -2,7 +2,8 @@
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { ReadCommand } from "../../../data/read-command.ts"
 import { tokenOf } from "../../../data/token.ts"
-import type { Target } from "./select-run.ts"
+
+type Target = { readonly kind: "key"; readonly key: Uint8Array } | { readonly kind: "range" }
 
 export class KeyForecast {
   #keys = 0
