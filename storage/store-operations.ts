@@ -94,10 +94,7 @@ export class StoreOperations implements FileDigests {
   /** Flushes each table and runs a major compaction, which merges its SSTables as far as its strategy allows. */
   async compact(tables: readonly TableId[], begin?: (table: TableId) => void): Promise<void> {
     await this.flush(tables)
-    for (const id of tables) {
-      begin?.(id)
-      await this.#files.compact(this.#table(id))
-    }
+    for (const id of tables) await this.#files.compact(this.#table(id), () => begin?.(id))
   }
 
   /** Removes all of the table's data that lies outside the owned ranges, and then its index entries. */

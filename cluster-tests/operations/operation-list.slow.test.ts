@@ -256,3 +256,12 @@ test("work that holds data is refused with advice, and missing nodes are named",
   void begin("drain")
   expect(parts.operationList.local.report().rows).toContainEqual(expect.objectContaining({ kind: "drain" }))
 })
+
+test("a major compaction that is cancelled while it waits for another does not begin", async () => {
+  const { cluster, parts, begin, ask, cancels, delay } = await start()
+  await ask("flush")
+  delay(parts.store.operations.compactor, "exclusively")
+  const outcome = begin(`compact?${T}`)
+  await cancels("compact")
+  expect(await cluster.wait(outcome)).toContain("cancelled")
+})

@@ -16,7 +16,7 @@ import { paxosTable } from "../paxos/paxos-table.ts"
 import { intentsInDoubt, laneRange } from "../transactions/in-doubt.ts"
 import { Quorums } from "../transactions/quorums.ts"
 import { type DamageDeps, markedFor, markedTables, suspectDerived } from "./damage-deps.ts"
-import { NoRoomError, Refill, type RefilledTable } from "./refill.ts"
+import { NoRoomError, Refill, type RefilledTable, checkNotCancelled } from "./refill.ts"
 import type { Records } from "../moves/copy-records.ts"
 import { type Run, Runs } from "../cluster/runs.ts"
 
@@ -62,7 +62,8 @@ export class Healer {
       run.waitsFor = "earlier healing on this node"
       return this.#inTurn(async () => {
         run.waitsFor = "the verification of its files"
-        await this.#deps.verify(chosen().map(({ id }) => id))
+        for (const { id } of chosen()) if (!run.isCancelled) await this.#deps.verify([id])
+        checkNotCancelled(run)
         run.waitsFor = null
         await this.#healLocally()
         const refilled = await (await this.#plan(chosen())).all(acceptsLoss, run)

@@ -251,7 +251,7 @@ export class Refill {
   }
 }
 
-function checkNotCancelled({ isCancelled }: Run): void {
+export function checkNotCancelled({ isCancelled }: Run): void {
   if (isCancelled) throw new RefillError("The refill was cancelled: run it again to continue")
 }
 

@@ -30,6 +30,7 @@ import { type MoveRequest, beginOnce } from "./pending-moves.ts"
 import { stateOf } from "../members/member-state.ts"
 import { formatEndpoint, namesEndpoint } from "../../runtime/endpoint.ts"
 import { nodeName, nodetoolFor } from "../../coordinator/cluster/node-names.ts"
+import type { Run } from "../../coordinator/cluster/runs.ts"
 
 export { OperationError, UsageError }
 
@@ -372,8 +373,9 @@ export async function joinRing(parts: MemberParts): Promise<void> {
  * Waits until cleanup is safe for every keyspace, that is, until `rangesToKeep` no longer throws. Throws OperationError
  * if the movement is stuck or takes too long.
  */
-export function untilCleanupIsSafe(parts: MemberParts): Promise<void> {
+export function untilCleanupIsSafe(parts: MemberParts, run?: Run): Promise<void> {
   const isOver = (snapshot: Snapshot): boolean =>
+    run?.isCancelled === true ||
     [...snapshot.schema.keyspaces.keys()].every((name) => mayCleanUp(snapshot, name, parts.self))
   return waitForMove(parts, {
     errorPrefix: CLEANUP_UNSAFE,

@@ -40,7 +40,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     await tableCommand(parts, "cleanup", tables.length, async (begin, run) => {
       for (const { id, keyspace } of tables) {
         run.waitsFor = "the range movement"
-        await untilCleanupIsSafe(parts.members)
+        await untilCleanupIsSafe(parts.members, run)
         run.waitsFor = null
         begin(id)
         await parts.storage.cleanUp(id, () => rangesToKeep(parts.members, keyspace))

@@ -3,6 +3,7 @@ import type { Run, Runs } from "../../coordinator/cluster/runs.ts"
 import type { Schema, TableId } from "../../data/schema.ts"
 import type { LocalKind } from "../operations/local-kinds.ts"
 import { OperationError } from "./operation-error.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
 
 export interface CommandParts {
   readonly commands: Runs<LocalKind>
@@ -22,7 +23,11 @@ export function tableCommand<T>(
       checkNotCancelled(run)
       run.step(done++, steps, schema().tableById(table))
     }
-    return work(begin, run)
+    return work(begin, run).catch((error: unknown) => {
+      // An interrupted compaction rejects with an error of its own.
+      if (kindOfError(error) !== "sharedState") checkNotCancelled(run)
+      throw error
+    })
   })
 }
 

@@ -200,9 +200,13 @@ export class Compactor {
     }
   }
 
-  /** Runs a major compaction, which merges all SSTables of the table as far as its strategy allows. */
-  async major(table: TableStore): Promise<void> {
+  /**
+   * Runs a major compaction, which merges all SSTables of the table as far as its strategy allows. `begin` is called once
+   * the running compactions have ended, and may throw to prevent it.
+   */
+  async major(table: TableStore, begin?: () => void): Promise<void> {
     await this.exclusively(table, async () => {
+      begin?.()
       const { clock, events } = this.#state
       const { retractionsBefore } = purgeTimes(table, Math.floor(clock.nowMicros() / 1e6), events)
       const choices = this.#background.isClosed

@@ -83,8 +83,8 @@ export class TableFiles {
   }
 
   /** Runs a major compaction, which merges all SSTables of the table as far as its strategy allows. */
-  async compact(table: TableStore): Promise<void> {
-    await this.#compactor.major(table)
+  async compact(table: TableStore, begin?: () => void): Promise<void> {
+    await this.#compactor.major(table, begin)
   }
   /** Removes wrong rows from a view's SSTables for the view scrub, which repairs views. See Compactor.removeRows. */
   removeRows(table: TableStore, begin: Parameters<Compactor["removeRows"]>[1]): Promise<void> {

@@ -190,6 +190,8 @@ export class ViewJobs {
     if (refusal !== null) throw new InvalidRequestError(refusal)
     if (snapshot.schema.tableById(builtBy(id))?.view?.copy !== undefined) return this.#versions.cancel(builtBy(id))
     await this.#deps.metadata.propose({ kind: "viewJob", step: "cancel", id, atMs: this.#nowMs() })
+    const after = await this.#fetchJobStatus(id).catch(() => null)
+    if (after?.state === "done") throw new InvalidRequestError(`Job ${id} is done`)
     return []
   }
 
