@@ -30,6 +30,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   scale: async (args) => (await import("./scale.ts")).benchScale(args),
   scrub: async (args) => (await import("./scrub.ts")).benchScrub(args),
   simulator: async () => (await import("./simulator.ts")).benchSimulator(),
+  "slow-disk": async (args) => (await import("./slow-disk.ts")).benchSlowDisk(args),
   soak: async (args) => (await import("./soak.ts")).benchSoak(args),
   start: async (args) => (await import("./start.ts")).benchStart(args),
   storage: async (args) => (await import("./storage.ts")).benchStorage(args),

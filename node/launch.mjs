@@ -10,6 +10,9 @@ if (Number.parseInt(process.versions.node) < 24)
 else await run()
 
 async function run() {
+  // This must precede the first use of libuv's pool. Each thread waits for one read of a slow disk. More threads
+  // complete more reads in each turn of the event loop, and so delay the requests that need several turns.
+  if (process.argv[2] === "node") process.env.UV_THREADPOOL_SIZE ??= "32"
   if (process.env.BELVEDERE_RELAUNCHED !== undefined) (await import("./launcher/relaunch.mjs")).endWithWrapper()
   if (process.argv[2] === "node") avoidFullCollections()
   // Cache the compiled form of every module on disk, which halves the load time of later starts.

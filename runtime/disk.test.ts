@@ -11,6 +11,7 @@ import { FaultyDisk } from "./real/faulty-disk.ts"
 import { RealDisk } from "./real/real-disk.ts"
 import { SimulatedClock } from "./simulated/simulated-clock.ts"
 import { SimulatedDisk } from "./simulated/simulated-disk.ts"
+import { bytesBeingFreed } from "./real/large-removals.ts"
 
 interface Subject {
   readonly disk: Disk
@@ -431,3 +432,31 @@ it("a real disk reports free space, unless an ENOSPC fault is set", () => {
   disk.set([{ kind: "write", code: "ENOSPC", delayMs: 0, path: "" }])
   expect(disk.freeBytes(at)).toBe(0)
 })
+
+it("leaves a thread of the pool to syncs, however many reads are waiting", async () => {
+  const name = `${temporaryDirectory()}/file`
+  fs.writeFileSync(name, "0123456789")
+  const file = new RealDisk().readFile(name)
+  const requests = () => process.getActiveResourcesInfo().filter((kind) => kind === "FSReqCallback").length
+  const before = requests()
+  const bytes = Buffer.alloc(10)
+  const reads = Array.from(bytes, (_, at) => new Promise((done) => file.read(bytes.subarray(at, at + 1), at, done)))
+  expect(requests() - before).toBeLessThan(Number(process.env["UV_THREADPOOL_SIZE"] ?? 4))
+  file.close()
+  await Promise.all(reads)
+  expect(bytes.toString()).toBe("0123456789")
+})
+
+it.skipIf(process.platform === "win32")(
+  "removes a large file's name at once, and frees its space in the background",
+  async () => {
+    const [disk, at] = [new RealDisk(), temporaryDirectory()]
+    fs.writeFileSync(`${at}/live`, Buffer.alloc(5 << 20))
+    disk.link(`${at}/live`, `${at}/snapshot`)
+    disk.remove(`${at}/live`)
+    expect(bytesBeingFreed(at)).toBe(0)
+    disk.remove(`${at}/snapshot`)
+    expect([disk.list(at), bytesBeingFreed(at)]).toEqual([[], 5 << 20])
+    await expect.poll(() => bytesBeingFreed(at), { timeout: 60_000 }).toBe(0)
+  },
+)

@@ -11,6 +11,8 @@ import { assert } from "../pure.ts"
 import { resizeFiller } from "./filler-file.ts"
 import { takeLockFile } from "./lock-file.ts"
 import { IS_WINDOWS, retryWhileBusy, windowsNameFault } from "./windows-files.ts"
+import { releaseReadThread, takeReadThread } from "./read-threads.ts"
+import { bytesBeingFreed, closeFile, removeFile } from "./large-removals.ts"
 
 export class RealDisk implements Disk {
   appendFile(path: string, options?: { truncateTo?: number }): AppendFile {
@@ -46,7 +48,7 @@ export class RealDisk implements Disk {
 
   freeBytes(directory: string): number {
     const { bavail, bsize } = attempt(directory, "statfs", () => fs.statfsSync(directory))
-    return bavail * bsize
+    return bavail * bsize + attempt(directory, "stat", () => bytesBeingFreed(directory))
   }
 
   resizeFiller(path: string, byBytes: number): number {
@@ -71,7 +73,7 @@ export class RealDisk implements Disk {
   }
 
   remove(path: string): void {
-    attempt(path, "remove", () => fs.unlinkSync(path))
+    attempt(path, "remove", () => removeFile(path))
   }
 
   removeTree(path: string): void {
@@ -141,12 +143,12 @@ class OpenFile {
   }
   end(): void {
     this.#inFlight--
-    if (this.#isClosed && this.#inFlight === 0) fs.closeSync(this.fd)
+    if (this.#isClosed && this.#inFlight === 0) closeFile(this.fd)
   }
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    if (this.#inFlight === 0) fs.closeSync(this.fd)
+    if (this.#inFlight === 0) closeFile(this.fd)
   }
 }
 
@@ -259,7 +261,7 @@ class RealReadFile implements ReadFile {
 
   read(into: Uint8Array, at: number, done: (error: DiskError | null, count: number) => void): void {
     this.#file.begin()
-    this.#readRemaining(into, at, 0, done)
+    takeReadThread(() => this.#readRemaining(into, at, 0, done))
   }
 
   #readRemaining(
@@ -272,6 +274,7 @@ class RealReadFile implements ReadFile {
     fs.read(file.fd, into, from, into.length - from, at + from, (error, count) => {
       const total = from + count
       if (error === null && count > 0 && total < into.length) return this.#readRemaining(into, at, total, done)
+      releaseReadThread()
       file.end()
       if (error === null) done(null, total)
       else done(toDiskError(error, file.path, "read"), from)

@@ -3,6 +3,7 @@ import { expect, test } from "vitest"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"
 import { SegmentFiles } from "./commit-log-segments.ts"
+import { ByteWriter } from "../../data/bytes.ts"
 
 function header(segment: number): { segment: number; generation: number; previous: number; previousBytes: number } {
   return { segment, generation: 1, previous: 0, previousBytes: 0 }
@@ -62,4 +63,24 @@ test("a segment grows by only the needed bytes if a full step does not fit on th
   files.reserve(segment, full)
   expect(segment.allocatedBytes).toBe(full)
   expect(() => files.reserve(segment, full + 1)).toThrow("ENOSPC")
+})
+
+test("the first write to a page of a reused file covers all of it", async () => {
+  const clock = new SimulatedClock()
+  const disk = new SimulatedDisk({ clock })
+  disk.makeDirectory("log")
+  const files = new SegmentFiles(disk, "log", 1 << 20)
+  const old = files.create(header(1), null)
+  old.file.write(Buffer.alloc(10_000, "o"), 0)
+  files.release(old, true)
+  await clock.run(1000)
+  const segment = files.create(header(2), null)
+  const out = new ByteWriter(16)
+  out.bytes(Buffer.alloc(3000, "n"))
+  const oldFrom = [0, 1, 2].map((written) => {
+    segment.write(out, segment.length + 3000 * written)
+    return disk.contents(segment.path).indexOf("o", segment.length)
+  })
+  expect(oldFrom).toEqual([4096, 8192, segment.length + 9000])
+  expect(disk.contents(segment.path).toString("latin1", segment.length)).toMatch(/^n{9000}o+$/)
 })

@@ -19,8 +19,10 @@ import {
   segmentName,
   spareName,
 } from "./commit-log-format.ts"
+import { ByteWriter } from "../../data/bytes.ts"
 
 const MIN_STEP_BYTES = 64 * 1024
+const PAGE_BYTES = 4096
 const ZEROS = Buffer.alloc(1 << 20)
 
 export class Segment {
@@ -42,6 +44,8 @@ export class Segment {
   readonly continues: Segment | null
   /** A sync has failed, so the page cache may differ from the disk (see commit-log-sync.ts). */
   isSuspect = false
+  /** Whether the file was a spare, whose pages may have left the page cache. */
+  isReused = false
 
   constructor(id: number, generation: number, path: string, file: WriteFile | null, continues: Segment | null) {
     this.id = id
@@ -50,6 +54,21 @@ export class Segment {
     this.file = file
     this.length = file === null ? 0 : SEGMENT_HEADER_BYTES
     this.continues = continues
+  }
+
+  /**
+   * Writes `out` at the offset `at`, after which the segment has nothing. A write that ends within a new page of a reused
+   * file is padded with zeros, or the kernel would block this thread to read the rest of that page. Throws DiskError.
+   */
+  write(out: ByteWriter, at: number): void {
+    const file = this.file as WriteFile
+    const { length } = out
+    const pageEnd = Math.ceil((at + length) / PAGE_BYTES) * PAGE_BYTES
+    if (!this.isReused || pageEnd - PAGE_BYTES < at || pageEnd > file.size) return file.write(out.view(), at)
+    out.copy(ZEROS, 0, pageEnd - at - length)
+    const padded = out.view()
+    out.length = length
+    file.write(padded, at)
   }
 
   get isUnsynced(): boolean {
@@ -94,8 +113,12 @@ export class SegmentFiles {
       if (spare !== undefined) this.#disk.rename(spare, path)
       this.#spares.pop()
       file = this.#disk.writeFile(path)
-      file.write(encodeSegmentHeader(header), 0)
-      return new Segment(header.segment, header.generation, path, file, continues)
+      const segment = new Segment(header.segment, header.generation, path, file, continues)
+      segment.isReused = spare !== undefined
+      const out = new ByteWriter(PAGE_BYTES)
+      out.bytes(encodeSegmentHeader(header))
+      segment.write(out, 0)
+      return segment
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       file?.close()

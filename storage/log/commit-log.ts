@@ -240,7 +240,7 @@ export class CommitLog {
   #writeChunk(segment: Segment): void {
     const out = this.#buffer
     sealChunk(out.buffer, out.length, segment.id, segment.generation, segment.length, this.#sync.durable)
-    ;(segment.file as WriteFile).write(out.view(), segment.length)
+    segment.write(out, segment.length)
     segment.length += out.length
   }
 
