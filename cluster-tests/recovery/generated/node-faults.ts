@@ -4,6 +4,7 @@ import { type Files, drawFile, filesIn, harmFile, replaceFile } from "./file-fau
 import { interrupted, start, stop } from "./processes.ts"
 import { TABLES, noteLoss } from "./rows.ts"
 import type { Site } from "./site.ts"
+import { Manifest } from "../../../storage/directory/manifest.ts"
 
 export class NodeFaults {
   readonly #site: Site
@@ -120,10 +121,9 @@ export class NodeFaults {
     const isTight = round === 0 && site.oneIn(4)
     site.note(`refill ${machine.name}${isTight ? " with little room" : ""}`)
     if (isTight) disk.capacityBytes = disk.usedBytes + site.random.below(128 << 10)
-    const before = this.#sstablesOf(machine)
     const refusal = await site.refusal(site.nodetool(machine, "refill"))
     disk.capacityBytes = null
-    if (refusal?.includes("disk space") === true && machine.store !== null && this.#sstablesOf(machine) > before)
+    if (refusal?.includes("disk space") === true && machine.store !== null && this.#hasStreamedFiles(machine))
       site.fail("a refill without room leaves its partial copy")
     const isInDoubt = site.fleet.snapshot.damage.all.some(({ cause }) => cause === "doubt")
     if (site.harmed.size < 2 || round < 3 || !(isInDoubt || refusal?.includes("--accept-loss") === true)) return
@@ -133,11 +133,10 @@ export class NodeFaults {
     await site.refusal(site.nodetool(machine, "refill", { "accept-loss": "" }))
   }
 
-  /** Counts the SSTables of the incomplete tables, and the memtables that may become one. */
-  #sstablesOf({ store }: Machine): number {
-    const tables = TABLES.map((name) => this.#site.fleet.snapshot.schema.table("ks", name)!.id)
-    const stats = tables.filter((id) => store?.damage?.tables.has(id)).map((id) => store!.stats(id))
-    return stats.reduce((sum, { sstables, memtableBytes }) => sum + sstables + Math.sign(memtableBytes), 0)
+  /** Clients write and flush meanwhile, so the number of files says nothing. */
+  #hasStreamedFiles(machine: Machine): boolean {
+    const { state } = Manifest.open(this.#site.fleet.diskOf(machine), `${machine.name}/data/manifest`)
+    return state.tables.some(({ damage }) => (damage?.refill?.files.length ?? 0) > 0)
   }
 
   #unhealed(): string | null {
