@@ -28,6 +28,7 @@ import { withLoad } from "../../data/table-loads.ts"
 import type { TableDescriptor, TableId } from "../../data/schema.ts"
 import { pendingDropsWarning } from "./pending-drops.ts"
 import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
+import { endLoad } from "../load/end-load.ts"
 
 const POLL_MS = 100
 
@@ -119,9 +120,14 @@ export async function restoreTables(
       { ...state, tables: [...(state.tables ?? []), ...unmarked], admin, endpoints, ports },
       renamed,
     )
-    const { added, omitted } = await askNode(admin, part === null ? "restorerest" : "restorepartviews", factor, body)
+    const {
+      response: { added, omitted },
+      isRepeated,
+    } = await endLoad(admin, endpoints, part === null ? "restorerest" : "restorepartviews", factor, body)
     ports.print(pendingDropsWarning(schema, part))
     if (part === null) return { rows, views: immediateViews(manifest) }
+    if (isRepeated)
+      ports.print("warning: a node failed at the end, so check the restored views with belvedere view verify\n")
     ports.print(omittedViewsWarning(manifest, part, omitted as TableId[]))
     const views = immediateViews(manifest).filter(({ id }) => (added as TableId[]).includes(id))
     return { rows, views: views.map((each) => ({ ...each, keyspace: part.toKeyspace })) }

@@ -13,6 +13,7 @@ import type { LoadState } from "../../node/admin/load-controls.ts"
 import { adminEndpoints, routesOf } from "./routes.ts"
 import { sendRows } from "./send-rows.ts"
 import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
+import { endLoad } from "./end-load.ts"
 
 export interface LoadSource {
   readonly keyspace: string
@@ -52,7 +53,7 @@ export async function loadTables(
   const names = jsonBody(sources.map(({ keyspace, table }) => [keyspace, table]))
   const state = (await askNode(admin, "loadbegin", parameters, names)) as LoadState
   const rows = await loadRows({ ...state, admin, endpoints }, sources)
-  await askNode(admin, "loadend", parameters)
+  await endLoad(admin, endpoints, "loadend", parameters)
   return rows
 }
 

@@ -11,6 +11,8 @@ import { connect, operate, run } from "../simulated/members.ts"
 import { readManifest } from "../../node/admin/backup-manifest.ts"
 import { withChecksum } from "../../data/checked-json.ts"
 import { askParts, commandPorts } from "../simulated/commands.ts"
+import { UnreachableError } from "../../node/admin/admin-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 const NODES = [1, 2, 3]
 
@@ -258,4 +260,27 @@ test("a range needs the flag if no part that can be read describes it", async ()
   for (const node of [1, 3])
     cluster.simulation.disk(node).remove(`node${node}/data/snapshots/s-1/${cluster.table("ks", "w").id}/snapshot.json`)
   await expect(tool("import", [1])).rejects.toThrow("--accept-loss")
+})
+
+test("a restore succeeds although the response to its last step is lost", async () => {
+  const { backUp, ports } = await start("CREATE MATERIALIZED VIEW ks.v AS SELECT k, v FROM ks.w PRIMARY KEY (v, k)")
+  await backUp()
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, configure: () => ({ hasViewExtensions: true }) })
+  const targets = NODES.map((node) => ({
+    host: String(node),
+    port: "7199",
+    send: async (...request: [string, URLSearchParams, Buffer?]) => {
+      const response = await askParts(cluster.node(node).parts, ...request)
+      if (node === 1 && ["restorerest", "restorepartviews"].includes(request[0])) throw new UnreachableError("lost")
+      return response
+    },
+  }))
+  const options = { ports: { ...ports, clock: cluster.simulation.clock } }
+  for (const part of [null, { keyspace: "ks", table: null, toKeyspace: "other", toTable: null, isMerge: false }])
+    expect(
+      (await cluster.wait(restoreBackup(targets[0]!, "b", null, targets, part, options))).rows,
+    ).toBeGreaterThanOrEqual(30)
+  await run(cluster, 2, "WAIT FOR VIEW ks.v, other.v", CONSISTENCY.all)
+  for (const view of ["ks.v", "other.v"])
+    expect(await run(cluster, 2, `SELECT k FROM ${view}`, CONSISTENCY.all)).toHaveLength(30)
 })

@@ -71,7 +71,8 @@ export const LOAD_CONTROLS: Controls = {
         )
     }
   },
-  loadend: (node, parameters) => {
+  loadend: async (node, parameters) => {
+    await node.metadata.catchUpToLatest()
     const loads = new TableLoads(node)
     return loads.end(loadedTables(loads, parameters.get("id") ?? ""))
   },

@@ -95,6 +95,7 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
   },
   restorerest: async (node, parameters, body) => {
     const { now, schema, roles, isBegun } = await planOf(node, parameters, body)
+    if (!isBegun && hasAllTables(now, schema)) return
     if (!isBegun) throw new OperationError("The schema was changed during the restore")
     // Restore the roles first: once the schema is complete, the restore can no longer be rerun.
     if (roles.roles.length > 0)
@@ -280,6 +281,14 @@ function withViewsBuiltAt(schema: SchemaDescriptor, sinceSeconds: number): Schem
     ...schema,
     keyspaces: schema.keyspaces.map((keyspace) => ({ ...keyspace, tables: keyspace.tables.map(dated) })),
   }
+}
+
+/** Whether the last step has taken effect: every table and view exists, with its own options and without a load. */
+function hasAllTables(now: Snapshot, { keyspaces }: SchemaDescriptor): boolean {
+  const textOf = (table?: TableDescriptor): string =>
+    canonicalJson([table?.name, table?.options, table?.load].map((part) => part ?? null))
+  const all = keyspaces.filter(isUserKeyspace).flatMap(({ tables }) => tables)
+  return all.length > 0 && all.every((table) => textOf(table) === textOf(now.schema.tableById(table.id)?.descriptor))
 }
 
 function withoutEpochs({ keyspaces, nextTableId }: SchemaDescriptor): string {
