@@ -75,7 +75,6 @@ export async function runSeveralNodes(
           ),
         onReady: () => {
           if (nodes.some(({ state }) => state !== "running")) return
-          publishEndpoint(config)
           log.info("Startup complete")
           process.send?.({ ready: true } satisfies NodeIpcMessage)
         },
@@ -87,15 +86,16 @@ export async function runSeveralNodes(
         },
       }),
   )
+  publishEndpoint(config, placements)
   onStopSignal(() => void stop(0))
   // Do not wait, because bootstrapping can take hours. Failures are reported through `onEnd`.
   for (const node of nodes) node.start().catch(() => undefined)
 }
 
-function publishEndpoint({ dataDirectory, adminAddress, adminPort }: NodeConfig): void {
+function publishEndpoint({ dataDirectory, adminAddress }: NodeConfig, placements: readonly NodePlacement[]): void {
   publishMachineEndpoint(dataDirectory, {
     host: isWildcard(adminAddress) ? "127.0.0.1" : adminAddress,
-    port: String(adminPort),
+    ports: placements.map(({ adminPort }) => adminPort),
   })
 }
 

@@ -48,9 +48,12 @@ export async function reachableNodes(targets: readonly Target[]): Promise<Reacha
       }),
     ),
   )
-  const named = targets.filter((_, index) => answers[index] !== null)
+  // With --addresses, all addresses of a machine may lead to the same admin port.
+  const hostIds = answers.map((answer) => answer?.self)
+  const isNew = (_: unknown, at: number): boolean => answers[at] !== null && hostIds.indexOf(hostIds[at]) === at
+  const named = targets.filter(isNew)
   if (named.length === 0) throw new Error(failures.join("; "))
-  const first = answers.filter((answer) => answer !== null)
+  const first = answers.filter(isNew) as NodeStatus[]
   const sought = absentFrom(first).map(({ hostId }) => hostId)
   const reached = [...named, ...(await findSiblings(named, sought)).values()]
   // Fetch the statuses again: while we waited for an unreachable node, the others have had time to mark it as down.

@@ -18,6 +18,8 @@ import { endLoad } from "./end-load.ts"
 export interface LoadSource {
   readonly keyspace: string
   readonly table: string
+  /** The size of one copy of the rows, if `loadTables` is to check for space. */
+  readonly bytes?: number
   /**
    * Yields the merged partitions from the token `from` on, in token order, with the id and the column ids of `table`. It may
    * yield null for a row that is entirely deleted.
@@ -50,7 +52,7 @@ export async function loadTables(
 ): Promise<number> {
   const endpoints = await adminEndpoints(admin, hosts)
   const parameters: Parameters = [["id", id], ...(isMerge ? [["merge", ""] as const] : [])]
-  const names = jsonBody(sources.map(({ keyspace, table }) => [keyspace, table]))
+  const names = jsonBody(sources.map(({ keyspace, table, bytes = 0 }) => [keyspace, table, bytes]))
   const state = (await askNode(admin, "loadbegin", parameters, names)) as LoadState
   const rows = await loadRows({ ...state, admin, endpoints }, sources)
   await endLoad(admin, endpoints, "loadend", parameters)

@@ -2,7 +2,7 @@
 import type { NodeWatch } from "../../node/admin/node-watch.ts"
 import { readMachineEndpoint } from "../../node/local/machine-endpoint.ts"
 import { splitEndpoint } from "../../runtime/endpoint.ts"
-import { machineNodes, machineReportOf, nullIfUnreachable } from "../client/machine-nodes.ts"
+import { machineReportOf, nullIfUnreachable } from "../client/machine-nodes.ts"
 import { type ClusterWatch, type WatchedNode, levelsOf } from "./cluster-watch.ts"
 
 const NODE_TIMEOUT_MS = 2000
@@ -12,12 +12,12 @@ export type ShownNode = Pick<WatchedNode, "name" | "state" | "figures">
 export type ShownWatch = Omit<ClusterWatch, "nodes" | "ring"> & { readonly nodes: readonly ShownNode[] }
 
 export async function watchMachine(directory: string): Promise<ShownWatch> {
-  const first = readMachineEndpoint(directory)
-  const machine = first && (await machineReportOf(first))
-  if (first === null || machine === null) throw new Error(`the nodes in ${directory} are stopped, or still starting`)
+  const machine = readMachineEndpoint(directory)
+  if (machine === null)
+    throw new Error(`the nodes in ${directory} are stopped, or run on another host or in a container`)
   const reports = await Promise.all(
-    machineNodes(first, machine).map(({ target }) =>
-      machineReportOf(target, "?watch", NODE_TIMEOUT_MS).catch(nullIfUnreachable),
+    machine.ports.map((port) =>
+      machineReportOf({ host: machine.host, port: String(port) }, "?watch", NODE_TIMEOUT_MS).catch(nullIfUnreachable),
     ),
   )
   const names = new Map(reports.map((report, index) => [report?.endpoint, `node${index + 1}`]))

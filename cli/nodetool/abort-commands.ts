@@ -1,8 +1,7 @@
 // The nodetool commands that abort range movements; node/admin/abort-operations.ts is the server side.
 // `removenode abort` is in member-commands.ts.
 import type { Command } from "commander"
-import type { Requester } from "../../node/admin/admin-client.ts"
-import { type ReportCommand, addReport } from "./report.ts"
+import { type ReportCommand, type SessionRequester, addReport } from "./report.ts"
 
 type Options = Readonly<Partial<Record<"node" | "ip", string>>>
 
@@ -21,11 +20,21 @@ const COMMANDS: readonly ReportCommand<Options, unknown>[] = [
   { name: "abortdecommission", description: "abort a decommission: the node keeps its ranges", ...NODE_OPTIONS },
   { name: "abortmove", description: "abort a move: the node keeps its token", ...NODE_OPTIONS },
   { name: "abortreplication", description: "abort an ALTER KEYSPACE and restore the previous replication" },
-  { name: "abortrebuild", description: "stop this node's rebuild" },
 ]
 
-export function addAbortCommands(tool: Command, ask: Requester): void {
+export function addAbortCommands(tool: Command, ask: SessionRequester): void {
   for (const verb of COMMANDS) addReport<Readonly<Record<string, unknown>>, Options>(tool, ask, verb, abortedText)
+  addReport<Readonly<Record<string, unknown>>>(
+    tool,
+    ask,
+    {
+      name: "abortrebuild",
+      description: "stop this node's rebuild",
+      // A machine rebuilds one node at a time, so the others are idle.
+      parameters: () => (ask.session === undefined ? [] : [["if-running", ""]]),
+    },
+    (response) => abortedText(response) || "No rebuild is in progress.\n",
+  )
 }
 
 /** Formats the response to an abort. Returns "" for older releases, which do not report what they aborted. */

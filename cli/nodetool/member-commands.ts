@@ -21,6 +21,8 @@ interface MoveProgress {
   readonly tokens: readonly string[]
   /** Addresses of the down nodes that the range movement is waiting for. */
   readonly blockers: readonly string[]
+  /** The same, with ports where nodes share an address. Sent from release 0.6.0 on. */
+  readonly blockerNames?: readonly string[]
   /** The reasons why nodes are failing to stream or clean up. Older releases send neither this field nor `removing`. */
   readonly failures?: readonly string[]
   /** Host ids of the nodes that are being removed or are queued for removal. */
@@ -178,7 +180,7 @@ async function follow(ask: PrintingRequester, isDone: (progress: MoveProgress) =
   for (let printed = ""; ; await new Promise((resolve) => setTimeout(resolve, POLL_MS))) {
     const progress = (await ask("moveprogress", [])) as unknown as MoveProgress
     if (isDone(progress)) return
-    const blockers = progress.blockers.join(", ")
+    const blockers = (progress.blockerNames ?? progress.blockers).join(", ")
     const text = [
       ...(blockers === "" ? [] : [`Waiting for nodes that are down: ${blockers}. Start, remove or replace them.\n`]),
       ...(progress.failures ?? []).map((line) => `${line}. It is retried; nodetool abortmovement aborts it.\n`),

@@ -49,13 +49,18 @@ interface ListedStreams {
    */
   readonly failures?: readonly string[]
   readonly blockers?: readonly string[]
+  /** The same, with ports where nodes share an address. Sent from release 0.6.0 on. */
+  readonly blockerNames?: readonly string[]
 }
 
 /**
  * Formats `netstats`, leaving out tables that have finished streaming. The total size is not known in advance, so
  * progress is measured in ranges.
  */
-function streamsText({ mode, copies, failures = [], blockers = [] }: ListedStreams, isHumanReadable: boolean): string {
+function streamsText(
+  { mode, copies, failures = [], blockers = [], blockerNames = blockers }: ListedStreams,
+  isHumanReadable: boolean,
+): string {
   const lines = copies
     .filter(({ ranges, rangesDone }) => rangesDone < ranges)
     .map(
@@ -66,6 +71,6 @@ function streamsText({ mode, copies, failures = [], blockers = [] }: ListedStrea
   const waits =
     blockers.length === 0
       ? []
-      : [`Waiting for nodes that are down: ${blockers.join(", ")}. Start, remove or replace them.`]
+      : [`Waiting for nodes that are down: ${blockerNames.join(", ")}. Start, remove or replace them.`]
   return `Mode: ${mode}\n${streams}${[...waits, ...failures].map((line) => `${line}\n`).join("")}`
 }

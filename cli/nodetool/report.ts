@@ -26,6 +26,7 @@ export type Format = "json" | "yaml"
 /** One node's part in a command with --machine. */
 export interface Session {
   readonly ask: Requester
+  readonly hostId: string
   /** Reaches each node of the machine that responds. */
   readonly all: readonly Requester[]
   /** The same for all nodes. */

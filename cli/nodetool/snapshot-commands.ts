@@ -20,6 +20,7 @@ interface ListedSnapshot {
   readonly createdAt: string
   /** Only on request. */
   readonly source?: string
+  readonly exemptHosts?: readonly string[]
 }
 
 function snapshotTable({ snapshots }: { snapshots: readonly ListedSnapshot[] }): string {
@@ -72,10 +73,11 @@ export function addSnapshotCommands(tool: Command, ask: PrintingRequester): void
         )
       }),
     )
-  addImportCommands(tool, ask)
+  addImportCommand(tool, ask)
+  addLoadCommands(tool, ask)
 }
 
-function addImportCommands(tool: Command, ask: PrintingRequester): void {
+function addImportCommand(tool: Command, ask: PrintingRequester): void {
   tool
     .command("import <keyspace> <table> <snapshot>")
     .description("merge the rows of a local snapshot into the table; truncate first to get only the snapshot's rows")
@@ -86,27 +88,30 @@ function addImportCommands(tool: Command, ask: PrintingRequester): void {
         run(async () => {
           const {
             rows,
+            isSkipped,
             awaitedNodes = [],
+            awaitedNodeNames = awaitedNodes,
             warnings = [],
           } = await ask("import", [
             ["keyspace", keyspace],
             ["table", table],
-            [
-              "snapshot",
-              await ownName(ask, snapshot, from?.includes(".") === true ? from : `${keyspace}.${from ?? table}`),
-            ],
+            ...(await ownPart(ask, snapshot, from?.includes(".") === true ? from : `${keyspace}.${from ?? table}`)),
             ...(from === undefined ? [] : [["from", from] as const]),
             ...(acceptLoss === undefined ? [] : [["accept-loss", ""] as const]),
           ])
+          if (isSkipped === true) return ask.print(`Skipped: this node has no part in snapshot ${snapshot}\n`)
           for (const warning of warnings as string[]) process.stderr.write(`warning: ${warning}\n`)
           ask.print(`Imported ${String(rows)} rows of snapshot ${snapshot} into ${keyspace}.${table}\n`)
-          const awaited = (awaitedNodes as string[]).join(", ")
+          const awaited = (awaitedNodeNames as string[]).join(", ")
           if (awaited !== "")
             process.stderr.write(
               `The load ends once ${awaited} have imported too, or with: nodetool endload ${keyspace} ${table}\n`,
             )
         }),
     )
+}
+
+function addLoadCommands(tool: Command, ask: PrintingRequester): void {
   tool
     .command("listloads")
     .description("list the tables whose restore or import has not ended")
@@ -133,17 +138,26 @@ function addImportCommands(tool: Command, ask: PrintingRequester): void {
     )
 }
 
-/** Each node names an automatic snapshot by its own clock. With --machine, the name on any of them stands for all. */
-async function ownName({ session }: SessionRequester, name: string, table: string): Promise<string> {
-  if (session === undefined || !/^(truncated|dropped)-\d+-/.test(name)) return name
+/**
+ * Names this node's part of a snapshot. Each node names an automatic snapshot by its own clock, so with --machine the name
+ * on any of them stands for all. A node may lack a part only if the machine's other parts all exempt it.
+ */
+async function ownPart({ session }: SessionRequester, name: string, table: string): Promise<Parameters> {
+  if (session === undefined) return [["snapshot", name]]
   const list = async (ask: Requester): Promise<ListedSnapshot[]> =>
     ((await ask("listsnapshots", [["sources", ""]]))["snapshots"] as ListedSnapshot[]).filter(
       (each) => `${each.keyspace}.${each.table}` === table,
     )
   const own = await list(session.ask)
-  if (own.some((each) => each.name === name)) return name
-  const source = (await Promise.all(session.all.map(list))).flat().find((each) => each.name === name)?.source
-  return own.findLast((each) => source !== undefined && each.source === source)?.name ?? name
+  if (own.some((each) => each.name === name)) return [["snapshot", name]]
+  const all = (await Promise.all(session.all.map(list))).flat()
+  const sources = all.flatMap((each) => (each.name === name ? (each.source ?? []) : []))
+  const isPart = ({ source = "" }: ListedSnapshot): boolean => sources.includes(source)
+  const isExempt = sources.length > 0 && all.filter(isPart).every((each) => each.exemptHosts?.includes(session.hostId))
+  return [
+    ["snapshot", own.findLast(isPart)?.name ?? name],
+    ...(isExempt ? [["optional-on", session.hostId] as const] : []),
+  ]
 }
 
 async function takeSnapshots(

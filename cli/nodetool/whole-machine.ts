@@ -1,8 +1,11 @@
 // `nodetool --machine`: runs a command on every node of a machine. A failure on one node does not stop the others, but
 // the command succeeds only if it has succeeded on all, and has reached every member that the cluster has there.
+// A cancellation on one node ends the command.
 import { type Requester, type Target, askNode, run } from "../../node/admin/admin-client.ts"
 import { type MachineNode, machineNodes, machineReportOf } from "../client/machine-nodes.ts"
 import { type Format, type Session, formatted } from "./report.ts"
+
+const BY_PORT = "name the admin port of each with -p"
 
 export interface MachineCommand {
   readonly name: string
@@ -28,11 +31,15 @@ export async function runOnMachine(first: Target, command: MachineCommand): Prom
   for (const [index, probe] of probes.entries()) {
     const node = nodes[index] as MachineNode
     if (command.format === undefined && nodes.length > 1) process.stdout.write(`== ${node.name}\n`)
+    const rest = nodes.slice(index + 1).map(({ name }) => name)
+    const mayStop = rest.length > 0 && live.includes(node) && !command.isTogether
+    const before = mayStop ? await cancellations(node, command.name) : null
     process.exitCode = 0
     await run(async () => {
       if (probe.status === "rejected") throw probe.reason
       await command.run({
         ask: requesterOf(node),
+        hostId: probe.value?.hostId ?? "",
         all: live.map(requesterOf),
         startedAtMs,
         collect: (result) => (results[node.adminPort] = result),
@@ -40,23 +47,39 @@ export async function runOnMachine(first: Target, command: MachineCommand): Prom
     })
     if (process.exitCode !== 0) failed.push(node.name)
     exitCode = Math.max(exitCode, process.exitCode)
+    // The outcome does not tell: a command that is cancelled during its last table succeeds.
+    if (before !== null && ((await cancellations(node, command.name)) ?? 0) > before) {
+      process.stderr.write(`error: ${command.name} was cancelled, and has not run on ${rest.join(", ")}\n`)
+      exitCode = 2
+      break
+    }
   }
   if (command.format !== undefined) process.stdout.write(await formatted(results, command.format))
   if (failed.length > 0) process.stderr.write(`error: ${command.name} failed on ${failed.join(", ")}\n`)
   process.exitCode = exitCode
   const reached = probes.map((probe) => probe.status === "fulfilled" && probe.value?.endpoint)
   const missed = report.members.filter((endpoint) => !reached.includes(endpoint))
-  if (missed.length > 0) throw new Error(`These members of the machine were not reached: ${missed.join(", ")}`)
+  if (missed.length === 0) return
+  const advice = live.length < nodes.length ? "" : `. They were not started with this node by --nodes: ${BY_PORT}`
+  throw new Error(`These members of the machine were not reached: ${missed.join(", ")}${advice}`)
+}
+
+/** Resolves with null if the node does not respond. */
+async function cancellations({ target }: MachineNode, kind: string): Promise<number | null> {
+  const report = await machineReportOf(target).catch(() => null)
+  return report && (report.cancelled?.[kind] ?? 0)
 }
 
 /** Names the nodes that a command without --machine leaves out. The command itself reports a failure to connect. */
 export async function noteOmittedNodes(target: Target, command: string): Promise<void> {
   const report = await machineReportOf(target).catch(() => null)
-  if (report === null || report.adminPorts.length === 1) return
+  if (report === null) return
+  const others = report.members.filter((endpoint) => endpoint !== report.endpoint)
   const omitted = machineNodes(target, report)
     .toSpliced(report.index, 1)
     .map(({ name }) => name)
-  process.stderr.write(`note: without --machine, ${command} omits ${omitted.join(", ")}\n`)
+  if (omitted.length > 0) process.stderr.write(`note: without --machine, ${command} omits ${omitted.join(", ")}\n`)
+  else if (others.length > 0) process.stderr.write(`note: ${command} omits ${others.join(", ")}: ${BY_PORT}\n`)
 }
 
 function requesters(nodes: readonly MachineNode[], isTogether: boolean): (node: MachineNode) => Requester {

@@ -16,12 +16,14 @@ import { mergeSSTables } from "./merge/merge-sstables.ts"
 import { partitionMutations } from "./merge/mutations.ts"
 import { type Plan, type PlanOptions, planImport } from "./plan.ts"
 import type { Definition } from "./schema/definitions.ts"
+import { copyBytes } from "./files/copy-size.ts"
 
 export interface SSTableOptions extends PlanOptions, S3Options {
   /** A directory or an s3:// location. */
   readonly sstables: string
   readonly replicationFactor?: number
   readonly merge?: boolean
+  readonly skipSpaceCheck?: boolean
   readonly schemaOnly?: boolean
 }
 
@@ -54,7 +56,7 @@ export async function importSSTables(destination: Destination, options: SSTableO
       destination,
       plan.elements.filter((element) => !isDerived(element)),
     )
-    if (options.schemaOnly !== true) await load(destination, plan, tree.root, options.merge === true)
+    if (options.schemaOnly !== true) await load(destination, plan, tree.root, options)
     const derived = await create(destination, plan.elements.filter(isDerived))
     for (const element of derived) {
       await waitForBuild(target, element, report)
@@ -99,11 +101,12 @@ async function load(
   { admin, hosts, report, isRerun }: Destination,
   { tables }: Plan,
   root: string,
-  isMerge: boolean,
+  { merge: isMerge = false, skipSpaceCheck = false }: SSTableOptions,
 ): Promise<void> {
   const sources = tables.map(({ keyspace, table, sstables, drops }): LoadSource => ({
     keyspace,
     table,
+    bytes: skipSpaceCheck ? 0 : copyBytes(sstables),
     mutations: (schema, from) => partitionMutations(mergeSSTables(sstables, schema, drops, from), schema.id),
   }))
   // Sizes are left out, so that a load continues after a truncated file is replaced.

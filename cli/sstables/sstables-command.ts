@@ -16,7 +16,7 @@ type Options = SSTableOptions & { readonly adminPort: number; readonly hosts?: s
     Record<string, unknown>
   >
 
-const OWN_FLAGS = /^--(sstables|snapshot|schema|admin-port|hosts|endpoint|region)$/
+const OWN_FLAGS = /^--(sstables|snapshot|schema|admin-port|hosts|skip-space-check|endpoint|region)$/
 const SHARED_FLAGS = /^--(to|to-.*|keyspace|merge|replication-factor|schema-only)$/
 
 export const SSTABLE_IMPORT: FileImport = { addOptions, run: (command) => run(command.opts<Options>()) }
@@ -31,6 +31,7 @@ function addOptions(command: Command): void {
     .option("--schema <file>", "with --sstables, a CQL script to use instead of the schema in the files")
     .option("--admin-port <port>", "with --sstables, the target's admin port", integer(1, 65535), DEFAULTS.adminPort)
     .option("--hosts <list>", "with --sstables, admin address:port of the machines to send rows to, as for restore")
+    .option("--skip-space-check", "with --sstables, load even if the files seem too large for the target")
   addS3Options(command).hook("preAction", checkOptions)
 }
 

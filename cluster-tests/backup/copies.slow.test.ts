@@ -13,6 +13,8 @@ import { withChecksum } from "../../data/checked-json.ts"
 import { askParts, commandPorts } from "../simulated/commands.ts"
 import { UnreachableError } from "../../node/admin/admin-client.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { copyBytes } from "../../cli/sstables/files/copy-size.ts"
+import { jsonBody } from "../../cli/load/load-tables.ts"
 
 const NODES = [1, 2, 3]
 
@@ -283,4 +285,18 @@ test("a restore succeeds although the response to its last step is lost", async 
   await run(cluster, 2, "WAIT FOR VIEW ks.v, other.v", CONSISTENCY.all)
   for (const view of ["ks.v", "other.v"])
     expect(await run(cluster, 2, `SELECT k FROM ${view}`, CONSISTENCY.all)).toHaveLength(30)
+})
+
+test("a load of SSTables needs space for one replica's files, unless it has begun", async () => {
+  const { cluster, targets } = await start()
+  const small = cluster.simulation.disk(2)
+  small.capacityBytes = small.usedBytes + 50e6
+  const begin = (...paths: string[]) => {
+    const files = paths.map((path) => ({ isCompressed: true, data: { path, bytes: 30e6, read: () => Buffer.of() } }))
+    const body = jsonBody([["ks", "w", copyBytes(files)]])
+    return cluster.wait(targets[0]!.send("loadbegin", new URLSearchParams("id=x&merge"), body))
+  }
+  await expect(begin("a/1", "a/2")).rejects.toThrow("Not enough disk space on 10.0.0.2")
+  await begin("a/1", "b/1", "c/1")
+  await begin("a/1", "a/2")
 })

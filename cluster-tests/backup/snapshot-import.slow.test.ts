@@ -42,7 +42,12 @@ test("a snapshot imported after a truncation restores all rows", async () => {
   const { cluster, parts } = await snapshotted()
   await cluster.wait(cluster.client(1).query("TRUNCATE ks.t"))
   expect(await keysIn(cluster)).toBe(0)
-  expect(await cluster.wait(startImport(parts))).toEqual({ table: "ks.t", rows: ROWS, awaitedNodes: [] })
+  expect(await cluster.wait(startImport(parts))).toEqual({
+    table: "ks.t",
+    rows: ROWS,
+    awaitedNodes: [],
+    awaitedNodeNames: [],
+  })
   expect(await keysIn(cluster)).toBe(ROWS)
 })
 

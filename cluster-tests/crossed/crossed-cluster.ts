@@ -91,11 +91,11 @@ export async function succeed(...args: readonly string[]): Promise<string> {
 }
 
 /** Reads every kind in the form of `Kind.csv`. */
-export function readAll(client: Client): Promise<Record<string, string[]>> {
+export function readAll(client: Client, kinds?: readonly Kind[]): Promise<Record<string, string[]>> {
   const text = (value: unknown): string => (Array.isArray(value) ? `{${value.join()}}` : String(value ?? ""))
   return ofEach(async ({ name }) => {
     const options = { consistency: types.consistencies.quorum }
     const { columns, rows } = await client.execute(`SELECT * FROM ${KEYSPACE}.${name}`, [], options)
     return [columns.map((column) => column.name).join(), ...rows.map((row) => row.values().map(text).join())]
-  })
+  }, kinds)
 }

@@ -5,6 +5,7 @@ import type { NodeConfig } from "../../node/settings/config.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { hold } from "../simulated/hold-moves.ts"
 import { firstRows, operate, rowsOf, run, startMembers, startOperation, untilMembers } from "../simulated/members.ts"
+import { machineReport } from "../../node/admin/machine-report.ts"
 
 const ROWS = 16
 
@@ -331,6 +332,7 @@ test("a rebuild needs a source in every quorum, and can be stopped while it wait
   await cluster.sleep(1000)
   expect(await operate(cluster, 2, "abortmovement")).toEqual({ aborted: "rebuild" })
   expect(await cluster.wait(rebuilding)).toBe("The rebuild was aborted")
+  expect(machineReport(cluster.node(2).parts).cancelled).toEqual({ rebuild: 1 })
   await expect(operate(cluster, 2, "rebuild", { keyspace: "ks" })).rejects.toThrow(
     "Unable to find sufficient sources for streaming keyspace ks: 10.0.0.3 is down",
   )

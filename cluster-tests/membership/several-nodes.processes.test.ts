@@ -5,6 +5,7 @@ import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { type Foreground, inForeground } from "../processes/foreground.ts"
 import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
 import { readChanges } from "../../node/cdc/change-reader.ts"
+import { watchMachine } from "../../cli/local/machine-watch.ts"
 
 test("--nodes starts a cluster on one address, and advertises the mapped ports to clients", async () => {
   const { path, remove } = temporaryDirectory()
@@ -84,6 +85,41 @@ test("one address or directory stands for a machine", async () => {
   await expect
     .poll(() => nodetool("-p", "7209", "--machine", "status"), { timeout: 60_000 })
     .toMatch(/^UN +\S+:7001 .* 7210$[^]*incomplete on \S+:7001, .* Run nodetool -p 7210 refill/m)
+})
+
+test("a machine that has grown imports an earlier snapshot, unless a node has lost its part", async () => {
+  const { path, remove } = temporaryDirectory()
+  onTestFinished(remove)
+  const args = [LAUNCHER, "node", "--data", path, "--address", FIRST_ADDRESS, "--admin-address", FIRST_ADDRESS]
+  const start = (nodes: string) => inForeground(process.execPath, [...args, "--nodes", nodes], /Startup complete/)
+  const nodetool = (words: string) => belvedere("nodetool", "-h", FIRST_ADDRESS, ...words.split(" "))
+  const machine = await start("2")
+  const schema = `CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};
+    CREATE TABLE k.t (id int PRIMARY KEY)`
+  await belvedere("shell", FIRST_ADDRESS, "-e", schema)
+  await nodetool("--machine snapshot -t s k")
+  await machine.stop()
+  await start("3")
+  const { code, out } = await nodetool("--machine import -F json k t s")
+  expect(code).toBe(0)
+  expect(JSON.parse(out)).toMatchObject({
+    7199: { awaitedNodes: [FIRST_ADDRESS], awaitedNodeNames: [`${FIRST_ADDRESS}:7001`] },
+    7201: { isSkipped: true },
+  })
+  await nodetool("-p 7200 clearsnapshot -t s")
+  expect((await nodetool("--machine import k t s")).error).toContain("failed on node2 (-p 7200)\n")
+  expect((await nodetool("--machine abortrebuild")).code).toBe(0)
+})
+
+test("watch shows a machine that has yet to join, but not one of another host", async () => {
+  const { path, remove } = temporaryDirectory()
+  onTestFinished(remove)
+  const args = [LAUNCHER, "node", "--data", path, "--address", FIRST_ADDRESS, "--admin-address", FIRST_ADDRESS]
+  await inForeground(process.execPath, [...args, "--nodes", "2", "--seeds", `${FIRST_ADDRESS}:7005`], /\[node1\]/)
+  expect((await watchMachine(path)).nodes).toHaveLength(2)
+  const file = JSON.parse(readFileSync(`${path}/admin.json`, "utf8"))
+  writeFileSync(`${path}/admin.json`, JSON.stringify({ ...file, identity: `other${file.identity}` }))
+  await expect(watchMachine(path)).rejects.toThrow("another host")
 })
 
 test("a machine is added, replaced, decommissioned and removed with one command each", async () => {

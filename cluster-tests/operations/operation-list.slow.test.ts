@@ -253,6 +253,7 @@ test("work that holds data is refused with advice, and missing nodes are named",
   await session.run("DELETE FROM k.t WHERE p = 1", ONE)
   await cancels("unknown", "10.0.0.3:7000 is down")
   expect(await find("hints")).toMatchObject({ waits_for: "10.0.0.3:7000, which is down", cancellable: false })
+  await cancels("hints", "nodetool truncatehints 10.0.0.3:7000")
   void begin("drain")
   expect(parts.operationList.local.report().rows).toContainEqual(expect.objectContaining({ kind: "drain" }))
 })

@@ -132,3 +132,15 @@ test("a write that cannot be captured is not stored; corruption is reported and 
   expect(message).toContain(`is damaged at offset ${offset}`)
   expect(await keys({ after: message.split(" ").at(-1)! })).toEqual([3, 5])
 })
+
+test("a machine's reader refuses a missing node, and a position that does not match its nodes", async () => {
+  const disk = (await start()).disk()
+  for (const path of ["machine", "node1/metadata", "node2/metadata"]) disk.makeDirectory(`m/${path}`)
+  const read = (after: string) => Array.fromAsync(readChanges("m", { disk, after }))
+  await expect(read("5:0:0")).rejects.toThrow("is a position of one node")
+  await expect(read("5:0:0,6:0:0,7:0:0")).rejects.toThrow(/read after 5:0:0,6:0:0$/)
+  disk.makeDirectory("m/node3")
+  await expect(read("0:0:0")).rejects.toThrow("m/node3 has no node's data")
+  disk.makeDirectory("m/node3/metadata")
+  expect(await read("5:0:0,6:0:0")).toEqual([])
+})

@@ -37,6 +37,7 @@ export async function runningClusterLines(): Promise<string[]> {
     ...(await routeLines("route", ADMIN, {}, [
       "GET /ready",
       "GET /health",
+      "GET /machine",
       "GET /activity",
       "GET /watch",
       "GET /replicas?table=ks.t&key=1",
@@ -108,7 +109,7 @@ async function metricLines(): Promise<string[]> {
   const scrape = async (): Promise<string> => (await fetch(`${ADMIN}/metrics`)).text()
   // This family is absent until the first measurement.
   await expect.poll(scrape, { timeout: 120_000, interval: 200 }).toContain("belvedere_endpoint_clock_skew_seconds")
-  const text = await scrape()
+  const text = (await scrape()) + (await (await fetch(`${ADMIN}/machine/metrics`)).text())
   const families = Array.from(text.matchAll(/^# TYPE (\S+) (\S+)$/gm), ([, name, type]) => `metric ${name} ${type}`)
   const labels = Array.from(text.matchAll(/^(\w+)\{(.*)\} /gm)).flatMap(([, name, pairs]) =>
     Array.from(pairs!.matchAll(/(\w+)="/g), ([, label]) => label!).map((label) =>
@@ -117,7 +118,7 @@ async function metricLines(): Promise<string[]> {
         : `metric ${name} label ${label}`,
     ),
   )
-  return [...families, ...labels]
+  return ["route GET /metrics", "route GET /machine/metrics", ...families, ...labels]
 }
 
 async function dumpLines(): Promise<string[]> {

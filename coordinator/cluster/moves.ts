@@ -30,6 +30,7 @@ import type { NodeDescriptor } from "../../data/topology.ts"
 import { type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
 import { assertTransition } from "./move-invariants.ts"
 import type { DroppedReplicas, Move, MoveChange, MoveStart, Ownership } from "./move.ts"
+import { nodeName } from "./node-names.ts"
 
 /**
  * Returns the fields of `state` that the change updates. Throws StaleSchemaError if the change does not fit the state.
@@ -186,7 +187,9 @@ function replaceInMove(
  */
 export function checkNoLostNodes({ nodes }: Ownership): void {
   const lost = nodes.find((node) => node.lost !== undefined)
-  if (lost !== undefined) throw new StaleSchemaError(`${lost.listenAddress} must first be removed or replaced`)
+  if (lost === undefined) return
+  const name = nodeName(new Map(nodes.map((each) => [each.node, each])), lost.node)
+  throw new StaleSchemaError(`${name} must first be removed or replaced`)
 }
 
 /**

@@ -19,6 +19,9 @@ export function nodeName(nodes: Nodes, node: number): string {
 /** The start of a command that reaches the node from its own machine. */
 export function nodetoolFor(nodes: Nodes, node: number): string {
   const member = nodes.get(node)
-  if (member?.machine === undefined || nodesOnMachine(nodes.values(), member).length === 1) return "nodetool"
+  if (member === undefined) return "nodetool"
+  if (member.machine === undefined)
+    return nodeName(nodes, node) === member.listenAddress ? "nodetool" : "nodetool -p ADMIN-PORT"
+  if (nodesOnMachine(nodes.values(), member).length === 1) return "nodetool"
   return `nodetool -p ${member.adminPort ?? "ADMIN-PORT"}`
 }

@@ -48,6 +48,8 @@ export class Run<Kind extends string = string> {
 
 export class Runs<Kind extends string> {
   readonly active = new Set<Run<Kind>>()
+  /** Counts the runs that have ended after a cancellation. */
+  readonly cancelled = new Map<Kind, number>()
   readonly #clock: Clock
 
   constructor(clock: Clock) {
@@ -61,6 +63,7 @@ export class Runs<Kind extends string> {
       return await work(run)
     } finally {
       this.active.delete(run)
+      if (run.isCancelled) this.cancelled.set(kind, (this.cancelled.get(kind) ?? 0) + 1)
     }
   }
 }

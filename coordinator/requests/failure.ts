@@ -91,7 +91,7 @@ export function incompleteCodeOf(error: unknown): number | null {
 /** Names the incomplete replicas in a client's error, and returns the error. */
 export function withIncomplete(error: RequestError, addresses: readonly string[]): RequestError {
   if (addresses.length > 0)
-    error.message += `: the data is incomplete on ${addresses.join(", ")}. See nodetool status and nodetool refill`
+    error.message += `: the data is incomplete on ${addresses.join(", ")}. See nodetool status and nodetool refill --machine`
   return error
 }
 

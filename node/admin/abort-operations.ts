@@ -13,6 +13,7 @@ import { moveName } from "./move-waits.ts"
 import { OperationError, UsageError } from "./operation-error.ts"
 import { stateOf } from "../members/member-state.ts"
 import { namesEndpoint } from "../../runtime/endpoint.ts"
+import { nodeName } from "../../coordinator/cluster/node-names.ts"
 
 /**
  * How long to wait for an abort to be applied locally. A node with a full disk can forward the abort to the leader but
@@ -38,17 +39,17 @@ export function abortMovementOf(parts: MemberParts, epoch: number, refusal: stri
 /** Aborts the bootstrap of the named node, which may be a new node, a replacement, or running `nodetool join`. */
 export async function abortBootstrap(parts: MemberParts, name: string | null): Promise<string> {
   if (name === null) throw new UsageError("Either --node or --ip needs to be set")
-  const { node, listenAddress } = await memberNamed(parts, name)
+  const { node } = await memberNamed(parts, name)
   const { move: current, nodes } = parts.metadata.current()
   if (current?.kind === "replication" && current.step === "copy" && nodes.get(node)?.state === "joining") {
-    return abortReplacementInMove(parts, node, listenAddress)
+    return abortReplacementInMove(parts, node, nodeName(nodes, node))
   }
   const isJoining = (move: Move): boolean => {
     const member = parts.metadata.current().nodes.get(node)
     if (member !== undefined && stateOf(member) === "joining") return true
     return subjectsOf(move).includes(node) && (move.kind === "join" || move.kind === "replace")
   }
-  return abort(parts, isJoining, `Can't abort bootstrap for ${listenAddress} since it is not bootstrapping`)
+  return abort(parts, isJoining, `Can't abort bootstrap for ${nodeName(nodes, node)} since it is not bootstrapping`)
 }
 
 /** Aborts the decommission of the named node, or of whichever node is leaving if `name` is null. */
@@ -70,7 +71,7 @@ export async function abortRemoval(parts: MemberParts, name: string | null): Pro
   const { move } = parts.metadata.current()
   if (member?.lost === "remove" && member.state === "leaving" && move?.kind === "replication") {
     throw new OperationError(
-      `The removal of ${member.listenAddress} is part of a replication change: abort that first, with abortreplication`,
+      `The removal of ${nodeName(parts.metadata.current().nodes, member.node)} is part of a replication change: abort that first, with abortreplication`,
     )
   }
   const isQueued = member?.lost === "remove" && member.state === "normal"
@@ -80,7 +81,7 @@ export async function abortRemoval(parts: MemberParts, name: string | null): Pro
   const hasBegun = parts.metadata.current().nodes.get(member.node)?.state !== "normal"
   return hasBegun
     ? abortOfNode(parts, "remove", name, "No removal is in progress")
-    : `removal of ${member.listenAddress}`
+    : `removal of ${nodeName(parts.metadata.current().nodes, member.node)}`
 }
 
 /** Aborts a replication change, which restores the keyspace's previous replication options. */
@@ -89,9 +90,10 @@ export async function abortReplication(parts: MemberParts): Promise<string> {
   return abort(parts, ({ kind }) => kind === "replication", "No replication change is in progress")
 }
 
-export function abortRebuild({ mover }: MemberParts): string {
-  if (!mover.abortRebuild()) throw new OperationError("No rebuild is in progress on this node")
-  return "rebuild"
+export function abortRebuild({ mover }: MemberParts, mayBeIdle: boolean): string | null {
+  if (mover.abortRebuild()) return "rebuild"
+  if (mayBeIdle) return null
+  throw new OperationError("No rebuild is in progress on this node")
 }
 
 /**
@@ -116,7 +118,11 @@ async function abortOfNode(
   const member = name === null ? null : await memberNamed(parts, name)
   const isTarget = (move: Move): boolean =>
     move.kind === kind && (member === null || subjectsOf(move).includes(member.node))
-  return abort(parts, isTarget, member === null ? refusal : `${refusal} for ${member.listenAddress}`)
+  return abort(
+    parts,
+    isTarget,
+    member === null ? refusal : `${refusal} for ${nodeName(parts.metadata.current().nodes, member.node)}`,
+  )
 }
 
 /**
@@ -132,7 +138,7 @@ async function abort(parts: MemberParts, isTarget: (move: Move) => boolean, refu
     const name = moveName(snapshot, move)
     if (move.isAborted === true || move.step === "revert") return name
     if (move.step !== "copy") {
-      const blockers = blockersOf(parts).join(", ")
+      const blockers = blockersOf(parts).blockerNames.join(", ")
       throw new OperationError(
         `The ${name} can no longer be aborted: streaming has ended. Let it finish, then reverse it if needed` +
           (blockers === "" ? "" : `. It waits for nodes that are down: ${blockers}. Start, remove or replace them`),

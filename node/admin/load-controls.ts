@@ -18,6 +18,7 @@ import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 export const LOADING_GRACE_SECONDS = 1_000_000_000
 /** Thousands of rows queue at once. With a client's timeout, a slow replica would also get their hints and retries. */
 const BATCH_TIMEOUT_MS = 30_000
+const SPACE_ADVICE = "If the rows are much smaller than their files, use belvedere import --skip-space-check"
 
 /** The response of an operation that begins a load. */
 export type LoadState = {
@@ -32,8 +33,13 @@ export const LOAD_CONTROLS: Controls = {
     const [loads, id] = [new TableLoads(node), parameters.get("id") ?? ""]
     loads.checkSupported("Loading tables")
     await node.metadata.catchUpToLatest()
-    const names = JSON.parse(body.toString()) as [keyspace: string, table: string][]
+    const names = JSON.parse(body.toString()) as [keyspace: string, table: string, bytes?: number][]
     const tables = names.map(([keyspace, name]) => loadableTable(node.metadata.current().schema, keyspace, name))
+    // Once the load has begun, its own rows take up the space.
+    if (loads.tablesOf(id).length === 0)
+      await loads.checkSpace(names.map(([keyspace, , bytes = 0]) => [keyspace, bytes])).catch((error: unknown) => {
+        throw error instanceof OperationError ? new OperationError(`${error.message}. ${SPACE_ADVICE}`) : error
+      })
     await loads.begin(id, tables, parameters.has("merge"))
     return loadState(node, id)
   },

@@ -15,6 +15,8 @@ export interface MachineReport {
   readonly index: number
   /** The endpoints of the members that the cluster has on this machine, whether or not they are running. */
   readonly members: readonly string[]
+  /** The number of this node's cancelled operations, by kind. The kind of a nodetool command is its name. */
+  readonly cancelled?: Readonly<Record<string, number>>
   readonly watch?: NodeWatch & { readonly isServing: boolean }
 }
 
@@ -34,6 +36,7 @@ export function machineReport(parts: NodeParts, isWatched = false): MachineRepor
     adminPorts: Array.from({ length }, (_, each) => adminPort - index + each),
     index,
     members: [...new Set(members.map((member) => formatEndpoint(member.listenAddress, member.listenPort)))],
+    cancelled: parts.operationList.local.cancelled,
     ...(isWatched && { watch: { ...watchNode(parts), isServing: parts.isReady && parts.isBinaryOpen } }),
   }
 }

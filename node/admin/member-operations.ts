@@ -127,9 +127,13 @@ export function membersOf(parts: MemberParts, keyspace: string | null): readonly
   }))
 }
 
-/** Returns the addresses of the down nodes that a range movement is waiting for. */
-export function blockersOf({ metadata, mover }: MemberParts): string[] {
-  return mover.blockers.map((node) => nodeName(metadata.current().nodes, node))
+/** Returns the addresses and the names of the down nodes that a range movement is waiting for. */
+export function blockersOf({ metadata, mover }: MemberParts): { blockers: string[]; blockerNames: string[] } {
+  const { nodes } = metadata.current()
+  return {
+    blockers: mover.blockers.map((node) => nodes.get(node)?.listenAddress ?? ""),
+    blockerNames: mover.blockers.map((node) => nodeName(nodes, node)),
+  }
 }
 
 /** Returns each Raft voter as address:port, or null for a voter that is no longer a member. */
@@ -290,7 +294,7 @@ function checkNotStranding(snapshot: Snapshot, dead: readonly NodeDescriptor[]):
       : null
   if (stranded === null) return
   throw new OperationError(
-    `Removing ${dead[0]?.listenAddress} would leave keyspace ${stranded} with no replica. ` +
+    `Removing ${dead.map(({ node }) => nodeName(snapshot.nodes, node)).join(", ")} would leave keyspace ${stranded} with no replica. ` +
       "Replace the node, or abort the replication change first, with abortreplication",
   )
 }

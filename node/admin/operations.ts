@@ -16,7 +16,7 @@ import { TABLE_REPORTS } from "./table-reports.ts"
 import { VIEW_OPERATIONS, type ViewParts } from "./view-operations.ts"
 import { snapshotTable } from "../wiring/auto-snapshot.ts"
 import { type CommandParts, tableCommand } from "./table-commands.ts"
-import { originOf, sourceOf } from "../members/snapshot-identity.ts"
+import { exemptHosts, originOf, sourceOf } from "../members/snapshot-identity.ts"
 
 export interface OperationParts extends ReportParts, RepairParts, ViewParts, ImportParts, CommandParts {
   readonly members: MemberParts
@@ -89,7 +89,10 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
       snapshots: parts.storage.listSnapshots().map((info) => ({
         ...describe(parts, info),
         // Equal for the parts of an automatic snapshot, whose names differ among the nodes.
-        ...(parameters.has("sources") && { source: `${info.table.id} ${sourceOf(info)}` }),
+        ...(parameters.has("sources") && {
+          source: `${info.table.id} ${sourceOf(info)}`,
+          exemptHosts: exemptHosts(info, parts.members.metadata.current()),
+        }),
       })),
     }),
   clearsnapshot: async (parts, parameters) => {
@@ -112,7 +115,8 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     if (name === null) throw new OperationError("import needs the name of a snapshot")
     checkSnapshotName(name)
     const table = onlyTable(parts, parameters)
-    const source = sourceTable(parts, name, table, parameters.get("from"))
+    const source = sourceTable(parts, name, table, parameters)
+    if (source === null) return { table: nameOf(table), rows: 0, isSkipped: true }
     const imported = await parts.commands.during("import", table, (run) =>
       importSnapshot(parts, source, table, parameters.has("accept-loss"), run),
     )
@@ -170,20 +174,22 @@ function onlyTable(parts: OperationParts, parameters: URLSearchParams): TableSch
 
 /**
  * Returns the table's id within the snapshot: its current id or, failing that, the id of a dropped table of the same
- * name.
+ * name. Returns null if there is none, and the parameter `optional-on` has this node's host id.
  */
 function sourceTable(
-  { storage, importSources }: OperationParts,
+  { storage, importSources, members }: OperationParts,
   name: string,
   table: TableSchema,
-  from: string | null,
-): SnapshotInfo {
+  parameters: URLSearchParams,
+): SnapshotInfo | null {
+  const from = parameters.get("from")
   const wanted = from?.includes(".") === true ? from : `${table.keyspace}.${from ?? table.name}`
   const candidates = storage.listSnapshots().filter((info) => info.name === name && nameOf(info.table) === wanted)
   const found =
     candidates.find((info) => info.table.id === table.id) ??
     candidates.at(-1) ??
     importSources.findUndescribed(name, wanted)
+  if (found === undefined && parameters.get("optional-on") === members.hostId) return null
   if (found === undefined) throw new OperationError(`Snapshot [${name}] of ${wanted} does not exist`)
   if (from !== null && found.table.view !== null) throw new OperationError(`${wanted} is a view: import its base table`)
   return found

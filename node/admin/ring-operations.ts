@@ -79,12 +79,12 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
   abortmove: async ({ members }, parameters) => ({ aborted: await abortMove(members, nodeNamed(parameters)) }),
   abortremovenode: async ({ members }, parameters) => ({ aborted: await abortRemoval(members, nodeNamed(parameters)) }),
   abortreplication: async ({ members }) => ({ aborted: await abortReplication(members) }),
-  abortrebuild: ({ members }) => ({ aborted: abortRebuild(members) }),
+  abortrebuild: ({ members }, parameters) => ({ aborted: abortRebuild(members, parameters.has("if-running")) }),
   moveprogress: ({ members }) => ({
     members: membersOf(members, null),
     self: members.hostId,
     tokens: members.metadata.current().nodes.get(members.self)?.tokens ?? [],
-    blockers: blockersOf(members),
+    ...blockersOf(members),
     failures: failuresOf(members),
     removing: [...members.metadata.current().nodes.values()]
       .filter(({ lost }) => lost === "remove")
@@ -96,7 +96,7 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
       mode: members.mode(),
       copies: members.mover.copies,
       failures: failuresOf(members),
-      blockers: blockersOf(members),
+      ...blockersOf(members),
     }),
 }
 

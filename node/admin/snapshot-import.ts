@@ -7,7 +7,7 @@ import type { StoreOperations } from "../../storage/store-operations.ts"
 import { OperationError } from "./operation-error.ts"
 import { retriedWrite } from "./retried-write.ts"
 import { isTransactional } from "../../data/transactional.ts"
-import type { TableLoads } from "./table-loads.ts"
+import { type AwaitedNodes, NONE_AWAITED, type TableLoads } from "./table-loads.ts"
 import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
 import { checkColumns, renamedKeys } from "../../storage/snapshot-columns.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
@@ -35,7 +35,7 @@ export interface ImportParts {
 
 /**
  * Each node has only its own files, so the load lasts until all that have some have imported. Resolves with the number of rows, and
- * the addresses of the nodes that are still awaited.
+ * the nodes that are still awaited.
  */
 export async function importSnapshot(
   parts: ImportParts,
@@ -43,7 +43,7 @@ export async function importSnapshot(
   table: TableSchema,
   acceptsLoss: boolean,
   run: Run,
-): Promise<{ rows: number; awaitedNodes: string[]; warnings?: string[] }> {
+): Promise<AwaitedNodes & { rows: number; warnings?: string[] }> {
   const { loads, importSources } = parts
   if (table.descriptor.isTransactionState) throw new OperationError("Cannot import the state of transactions")
   if (isTransactional(table)) loads.checkSupported("Importing into a transactional table")
@@ -54,7 +54,7 @@ export async function importSnapshot(
   for (const [from, to] of renamedKeys(snapshot.table, table.descriptor))
     warnings.push(`The snapshot is of another table, whose key column ${from} is imported as ${to}`)
   const warned = warnings.length > 0 && { warnings }
-  if (!isMarked) return { rows: await writeRows(parts, part, table, () => true, run), awaitedNodes: [], ...warned }
+  if (!isMarked) return { rows: await writeRows(parts, part, table, () => true, run), ...NONE_AWAITED, ...warned }
   let id = await importSources.loadId(snapshot, table)
   // Once the load has begun, its own rows take up the space.
   if (!loads.tablesOf(id).some((each) => each.id === table.id))
@@ -73,7 +73,7 @@ export async function importSnapshot(
   await loads.setImported(id, table, true)
   return {
     rows,
-    awaitedNodes: await loads.awaitedNodes(id, table, await importSources.holders(snapshot, id)),
+    ...(await loads.awaitedNodes(id, table, await importSources.holders(snapshot, id))),
     ...warned,
   }
 }

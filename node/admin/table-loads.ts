@@ -24,6 +24,16 @@ const ADVICE = "Run the command again when all nodes are up"
 /** The size of one copy of the rows that a keyspace receives. */
 export type KeyspaceBytes = readonly [keyspace: string, bytes: number]
 
+/** Serialized as JSON; property names are part of the format. */
+export interface AwaitedNodes {
+  /** Addresses. */
+  readonly awaitedNodes: readonly string[]
+  /** The same, with ports where nodes share an address. */
+  readonly awaitedNodeNames: readonly string[]
+}
+
+export const NONE_AWAITED: AwaitedNodes = { awaitedNodes: [], awaitedNodeNames: [] }
+
 /** Methods reject with OperationError. */
 export class TableLoads {
   readonly #node: NodeParts
@@ -110,15 +120,18 @@ export class TableLoads {
     })
   }
 
-  /** Resolves with the addresses of the nodes that have yet to import the snapshot. Ends the load if there are none. */
-  async awaitedNodes(id: string, table: TableSchema, holders: readonly number[]): Promise<string[]> {
+  /** Resolves with the nodes that have yet to import the snapshot. Ends the load if there are none. */
+  async awaitedNodes(id: string, table: TableSchema, holders: readonly number[]): Promise<AwaitedNodes> {
     const { metadata } = this.#node
     const { nodes } = metadata.current()
     const load = metadata.current().schema.tableById(table.id)?.descriptor.load
-    if (load?.id !== id) return []
+    if (load?.id !== id) return NONE_AWAITED
     const awaited = holders.filter((node) => load.imports?.nodes.includes(node) !== true)
     if (awaited.length === 0) await this.end([table])
-    return awaited.map((node) => nodeName(nodes, node))
+    return {
+      awaitedNodes: awaited.map((node) => nodes.get(node)?.listenAddress ?? ""),
+      awaitedNodeNames: awaited.map((node) => nodeName(nodes, node)),
+    }
   }
 
   /** Removes the marks. `complete` makes further changes in the same step. */

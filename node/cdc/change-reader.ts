@@ -58,6 +58,7 @@ export async function* readChanges(dataDirectory: string, options: ReadOptions =
   const positions = after.split(",")
   if (!positions.every((position) => /^\d+:\d+:\d+$/.test(position)))
     throw new ChangeLogError(`"${after}" is not a valid position`)
+  checkNodes(disk, dataDirectory, positions)
   const logs: Generator<Change | undefined, undefined>[] = []
   while (signal?.aborted !== true) {
     // A machine may restart with more nodes.
@@ -66,8 +67,6 @@ export async function* readChanges(dataDirectory: string, options: ReadOptions =
       const fullPosition = (own: string): string => positions.with(index, own).join()
       logs.push(readNode(directory, { ...options, disk, after: (positions[index] ??= START) }, fullPosition))
     }
-    if (positions.length > logs.length)
-      throw new ChangeLogError(`"${after}" is a position of more nodes than ${dataDirectory} has`)
     let idleLogs = 0
     for (const [index, log] of logs.entries()) {
       for (let count = 0; count < CHANGES_PER_TURN; count++) {
@@ -84,6 +83,26 @@ export async function* readChanges(dataDirectory: string, options: ReadOptions =
     if (options.follow !== true) return
     await setTimeout(POLL_MS)
   }
+}
+
+/** Throws unless every node's directory is there, and each part of the position can only mean one of them. */
+function checkNodes(disk: Disk, directory: string, positions: readonly string[]): void {
+  const [nodes, after] = [nodeDirectories(disk, directory), positions.join()]
+  const missing = nodes.find((node) => !disk.exists(`${node}/metadata`))
+  if (missing !== undefined)
+    throw new ChangeLogError(`${missing} has no node's data: mount it, or wait until that node has started`)
+  if (positions.length > nodes.length) {
+    const advice =
+      nodes[0] === directory
+        ? "Name the machine's directory, or pass only this node's part"
+        : `If the others were removed for good, read after ${positions.slice(0, nodes.length).join()}`
+    throw new ChangeLogError(`"${after}" is a position of more nodes than ${directory} has. ${advice}`)
+  }
+  if (positions.length === 1 && nodes.length > 1 && after !== START)
+    throw new ChangeLogError(
+      `"${after}" is a position of one node, but ${directory} has ${nodes.length}. Name that node's directory, or ` +
+        `join the positions of all nodes with commas, in order, with ${START} for a log that you have not read`,
+    )
 }
 
 function nodeDirectories(disk: Disk, directory: string): string[] {

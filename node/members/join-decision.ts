@@ -22,6 +22,7 @@ import { type JoinMatches, type Siblings, matchMembers } from "./join-matches.ts
 import { type Joiner, describeJoiner, joinedText, knowsJoinersUp, withRack } from "./joiners.ts"
 import type { MemberCheckParts } from "./member-request.ts"
 import { hasAddresses } from "./membership.ts"
+import { nodeName } from "../../coordinator/cluster/node-names.ts"
 
 const MOVING: ControlMessage = ["later", "a range movement is already in progress"]
 
@@ -223,7 +224,7 @@ function whyNotDuringCleanup({ metadata }: JoinResponder, dead: NodeDescriptor |
   // The next move's cleanup skips nodes without tokens, so the data streamed by an aborted join would never be deleted.
   const subject = nodes.get(move.node)
   if (subject?.tokens.length !== 0 || subject.lost !== undefined || move.done.includes(subject.node)) return null
-  return `${subject.listenAddress} has yet to clean up after its aborted join. If it is down, start it or remove it`
+  return `${nodeName(nodes, subject.node)} has yet to clean up after its aborted join. If it is down, start it or remove it`
 }
 
 function isAltering({ move }: MetadataState): boolean {
@@ -238,7 +239,7 @@ function whyNotInMove({ metadata, heartbeats }: JoinResponder, dead: NodeDescrip
     .state()
     .nodes.find(({ state, tokens }) => state === "joining" && tokens.some((token) => dead.tokens.includes(token)))
   return replacement !== undefined && heartbeats.isAlive(replacement.node)
-    ? `${replacement.listenAddress} is replacing that node`
+    ? `${nodeName(metadata.current().nodes, replacement.node)} is replacing that node`
     : null
 }
 

@@ -13,6 +13,8 @@ import type { SnapshotInfo, SnapshotOrigin } from "../../storage/directory/snaps
 export const ONE_MOMENT_MS = 3_600_000
 const UNTAGGED = /^\d{13}$/
 const AUTOMATIC = /^(truncated|dropped)-\d{13}-/
+/** A node takes this snapshot alone. */
+const OF_REFILL = /^refill-\d+(-unreadable)?$/
 
 export interface PartName extends Pick<SnapshotInfo, "name" | "createdAtMicros"> {
   readonly table: { readonly truncationEpoch: number }
@@ -54,5 +56,18 @@ export function originOf(snapshot: Snapshot, keyspace: string, self: NodeId): Sn
       int64Text(each.endHigh, each.endLow),
     ]),
   }))
-  return { hostId: hostOf(self), placements }
+  const owners = new Set(snapshot.ranges(keyspace).flatMap(({ placement }) => placement.read))
+  return { hostId: hostOf(self), owners: [...owners].map(hostOf), placements }
+}
+
+/**
+ * The host ids of the members that, as this part proves, need not have a part of its snapshot. The placements cannot prove
+ * that, because they name only the nodes that share a range with this one, which those of one machine rarely do.
+ */
+export function exemptHosts({ name, origin }: SnapshotInfo, { nodes }: Snapshot): string[] {
+  const members = [...nodes.values()].map(({ hostId }) => hostId)
+  if (origin === undefined) return OF_REFILL.test(name) ? members : []
+  const { owners = members } = origin
+  // If an owner has left, a new member may stand in its place.
+  return owners.every((owner) => members.includes(owner)) ? members.filter((each) => !owners.includes(each)) : []
 }

@@ -24,10 +24,7 @@ export const LOCAL_KINDS = {
   scheduled_repair: { refusal: "It would start again in a minute: start the nodes with --no-auto-repair instead" },
   automatic_refill: { refusal: "The node cannot serve these ranges until they are refilled: let it finish" },
   index_healing: { refusal: "The index is incomplete until it is rebuilt: let it finish, or use DROP INDEX" },
-  hints: {
-    refusal:
-      "Hints hold writes: use nodetool --machine pausehandoff, or discard them with nodetool --machine truncatehints",
-  },
+  hints: { refusal: "Hints hold writes" },
   backup: {
     refusal: "Stop the command belvedere backup. If it has died, use nodetool --machine clearsnapshot on its snapshot",
   },

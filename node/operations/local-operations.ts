@@ -10,6 +10,7 @@ import type { StoreOperations } from "../../storage/store-operations.ts"
 import { BackupReads } from "./backup-reads.ts"
 import { LOCAL_KINDS, type LocalKind } from "./local-kinds.ts"
 import { type Description, type OperationRow, nodeName, rowOf } from "./operation.ts"
+import { nodetoolFor } from "../../coordinator/cluster/node-names.ts"
 
 export interface LocalDeps {
   readonly self: number
@@ -34,6 +35,8 @@ export interface NodeOperations {
 
 interface Local extends Omit<Description, "cancellation"> {
   readonly kind: LocalKind
+  /** Replaces that of its kind. */
+  readonly cancellation?: Description["cancellation"]
   cancel?(): unknown
 }
 
@@ -70,10 +73,15 @@ export class LocalOperations {
     return found !== undefined
   }
 
+  /** How many operations of each kind have ended after a cancellation or an abort. */
+  get cancelled(): Record<string, number> {
+    return Object.fromEntries([this.commands, ...this.#deps.runs].flatMap((each) => [...(each?.cancelled ?? [])]))
+  }
+
   #rowOf(local: Local): OperationRow {
     const { self, incarnation, metadata } = this.#deps
     const key = `${self}.${incarnation}.${local.key}`
-    return rowOf({ ...local, key, node: nodeName(metadata.current(), self), cancellation: LOCAL_KINDS[local.kind] })
+    return rowOf({ cancellation: LOCAL_KINDS[local.kind], ...local, key, node: nodeName(metadata.current(), self) })
   }
 
   #all(): Local[] {
@@ -126,7 +134,8 @@ export class LocalOperations {
   }
 
   #hints(): Local[] {
-    const { hints, metadata } = this.#deps
+    const { hints, metadata, self } = this.#deps
+    const nodetool = nodetoolFor(metadata.current().nodes, self)
     return hints
       .pendingFiles()
       .filter(({ node }) => hints.pendingBytes(node) > 0)
@@ -135,7 +144,10 @@ export class LocalOperations {
         key: node,
         detail: `${hints.pendingBytes(node)} bytes for ${nodeName(metadata.current(), node)}`,
         state: hints.isPaused ? "paused" : null,
-        waitsFor: [hints.isPaused ? "nodetool resumehandoff --machine" : null, this.#ifDown(node)],
+        waitsFor: [hints.isPaused ? `${nodetool} resumehandoff` : null, this.#ifDown(node)],
+        cancellation: {
+          refusal: `${LOCAL_KINDS.hints.refusal}: on the machine of ${nodeName(metadata.current(), self)}, use ${nodetool} pausehandoff, or discard them with ${nodetool} truncatehints ${nodeName(metadata.current(), node)}`,
+        },
       }))
   }
 

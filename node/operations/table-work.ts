@@ -53,7 +53,7 @@ function loadOf(snapshot: Snapshot, table: TableSchema): OperationRow | null {
     waitsFor: [
       imported === undefined
         ? "the command that sends the rows"
-        : `nodetool import on the nodes with this snapshot${imported && `, except ${imported}`}`,
+        : `nodetool import --machine, for the nodes with this snapshot${imported && `, except ${imported}`}`,
     ],
     cancellation: {
       refusal: `The table would keep only some of its rows. To accept that, stop the restore or import, and run nodetool endload ${keyspace} ${name}`,

@@ -15,6 +15,7 @@
 // forwards locks. Where start times are unavailable, any live process with the holder's id counts as the holder.
 import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"
+import { hostname } from "node:os"
 import { DiskError } from "../disk.ts"
 import type { DiskLock } from "../disk.ts"
 import { isFileAt, openLocked } from "./system-lock.ts"
@@ -46,6 +47,13 @@ export function takeLockFile(path: string): DiskLock {
       fd = null
     },
   }
+}
+
+/** Tells a live process from others that have or had its id, here or on another host. Returns null if there is none. */
+export function processIdentity(pid: number): string | null {
+  if (!isAlive(pid)) return null
+  // The host name of a Mac changes with its network.
+  return `${process.platform === "darwin" ? "-" : hostname()} ${IS_WINDOWS ? pid : describe(pid).trim()}`
 }
 
 function lockOrThrow(path: string): number {

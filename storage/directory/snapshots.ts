@@ -49,6 +49,8 @@ export interface SnapshotInfo {
 
 export interface SnapshotOrigin {
   readonly hostId: string
+  /** The host ids of all nodes that served the keyspace. */
+  readonly owners?: readonly string[]
   /** The ranges that the node served, by their replicas. Those are grouped by data centre, if that has its own quorum. */
   readonly placements: readonly {
     readonly replicas: readonly (readonly string[])[]
