@@ -16,6 +16,7 @@ import {
   startWithPurgedRows,
 } from "./damaged-cluster.ts"
 import { replaceFile } from "./generated/file-faults.ts"
+import { WHOLE_RING, complementOf, parseRanges, unionOf } from "../../data/range-set.ts"
 
 /** Writes the row 7000 to nodes 2 and 3 alone. */
 async function writeWithoutNode1({ cluster, start }: OperatedCluster): Promise<void> {
@@ -61,6 +62,21 @@ test("a loss of newer data needs the flag, but brings no purged row back", async
   await refill(cluster, 2, "accept-loss")
   await refill(cluster, 3)
   expect(await run(cluster, 1, SCAN, CONSISTENCY.all)).toEqual(LIVE)
+})
+
+test.each(["a refill", "a cleanup"])("%s of other ranges leaves a replica's proof of its repairs", async (what) => {
+  const { cluster } = await startWithPurgedRows()
+  const { damage, operations } = cluster.node(1).parts.store
+  const { id } = cluster.table("ks", "t")
+  const repaired = () => unionOf(parseRanges(damage.recordOf(id).repaired.map(([start, end]) => [start, end])))
+  const gone = parseRanges([["0", String(2n ** 62n)]])
+  expect(repaired()).toEqual(WHOLE_RING)
+  if (what === "a cleanup") await cluster.wait(operations.cleanUp(id, () => complementOf(gone)))
+  else {
+    damage.mark(id, "file", gone)
+    await refill(cluster, 1)
+  }
+  expect(repaired()).toEqual(complementOf(gone))
 })
 
 test("a peer's file does not pass for the node's own", async () => {

@@ -13,6 +13,7 @@ import { md5 } from "../../runtime/pure.ts"
 
 import type { SSTableStatistics } from "../sstable/sstable-format.ts"
 import type { StoredBaseline } from "../../data/source-choice.ts"
+import { unionOf } from "../../data/range-set.ts"
 
 export const MAX_TIMESTAMP = 2n ** 63n - 1n
 /** A part with this timestamp vouches for no data, but still shows that the replica has all data of its repair. */
@@ -116,6 +117,12 @@ export class Baselines {
     for (const part of this.#parts) if (isAffected(part)) part.below = MIN_TIMESTAMP
   }
 
+  /** Accounts for the removal of data outside these ranges. */
+  keep(ranges: readonly TokenRange[]): void {
+    this.restore(within(this.stored(), ranges))
+    this.#open = []
+  }
+
   clear(): void {
     this.#parts = []
     this.#open = []
@@ -124,6 +131,20 @@ export class Baselines {
 
 function boundsOf({ start, end }: TokenRange): Pick<Part, "start" | "end"> {
   return { start: toBigInt(start.high, start.low), end: toBigInt(end.high, end.low) }
+}
+
+export function within(baselines: readonly StoredBaseline[], ranges: readonly TokenRange[]): StoredBaseline[] {
+  const kept = unionOf(ranges).map(boundsOf)
+  return baselines.flatMap(([from, to, ...rest]) => {
+    const [start, end] = [BigInt(from), BigInt(to)]
+    return kept
+      .filter((each) => each.start < end && start < each.end)
+      .map((each): StoredBaseline => [
+        String(each.start > start ? each.start : start),
+        String(lower(each.end, end)),
+        ...rest,
+      ])
+  })
 }
 
 export function loweredTo(baselines: readonly StoredBaseline[], timestamp: bigint): StoredBaseline[] {

@@ -239,7 +239,7 @@ export class CompactionRunner {
       ...(!changesRows() && SAME_ROWS),
       sstables: (old) => replace(old, ({ number }) => chosen.has(number), added),
       arrived: [],
-      removesData,
+      keptRanges: removesData ? (choice.owned ?? []) : undefined,
       purgedUpTo: purged === null ? null : toBigInt(purged.maxHigh, purged.maxLow),
     })
     if (!isLive) return false

@@ -230,6 +230,7 @@ export class Compactor {
   ): Promise<void> {
     await this.exclusively(table, async () => {
       const owned = ownedNow()
+      if (owned !== null && isChosen === undefined) table.damage.keepRepairs(owned)
       const scope = owned === null ? { owned: [FULL_RANGE], isRewrite: true } : { owned }
       const { generation } = table
       let failure: unknown = null

@@ -63,7 +63,7 @@ export async function salvage(
     isLive = await files.commit(table, generation, {
       sstables: (old) => old.flatMap((other) => (other.number === damaged.number ? copies.map(entryOf) : other)),
       arrived: [],
-      removesData: true,
+      keptRanges: [],
     })
   } finally {
     if (!isLive) {

@@ -17,14 +17,15 @@ import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 import { removeSummary } from "./summary-file.ts"
 import { fileRecordOf } from "../sstable/file-record.ts"
+import type { TokenRange } from "../../data/topology.ts"
 
 /** The change that a flush or a compaction makes to a table's manifest entry. */
 export interface TableChange {
   readonly sstables: (old: readonly ManifestSSTable[]) => readonly ManifestSSTable[]
   /** The new SSTables whose data was in no other SSTable of the table. Repair must compare them (baselines.ts). */
   readonly arrived: readonly SSTable[]
-  /** Whether the change removes data other than by purging. */
-  readonly removesData?: boolean
+  /** Set if the change removes data other than by purging. These ranges lose none. */
+  readonly keptRanges?: readonly TokenRange[] | undefined
   /** Returns the digest of the summary that describes the SSTables after the change. By default there is none. */
   readonly summary?: (old: string | undefined) => string | undefined
   readonly replayFrom?: LogPosition
@@ -147,12 +148,12 @@ export class SSTableFiles {
 /** If the change then fails, the baselines are only more cautious than they need to be. */
 function updateBaselines(
   { baselines, damage }: TableStore,
-  { arrived, removesData, purgedUpTo = null }: TableChange,
+  { arrived, keptRanges, purgedUpTo = null }: TableChange,
 ): void {
   for (const { statistics } of arrived) baselines.arrived(statistics)
   for (const sstable of arrived) damage.arrived(sstable)
   if (purgedUpTo !== null) baselines.purged(purgedUpTo)
-  if (removesData === true) baselines.clear()
+  if (keptRanges !== undefined) baselines.keep(keptRanges)
 }
 
 function changeTable(

@@ -4,12 +4,13 @@
 // After a mark, all SSTables are suspect until the memtable has been flushed and the list is sealed.
 //
 // The first mark takes the table's baselines over. From then on they describe the suspect data alone, so later writes
-// lower them only if those become suspect too.
+// lower them only if those become suspect too. After the last mark, the ranges that were not replaced get back the ids of
+// their repairs, but no timestamps.
 import type { DamageCause, Mark } from "../../data/damage.ts"
-import { differenceOf, intersectionOf, parseRanges, storedRanges, unionOf } from "../../data/range-set.ts"
+import { complementOf, differenceOf, intersectionOf, parseRanges, storedRanges, unionOf } from "../../data/range-set.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { ManifestDamage, ManifestSSTable } from "../directory/manifest.ts"
-import { type Baselines, MAX_TIMESTAMP, MIN_TIMESTAMP, lower, loweredTo } from "./baselines.ts"
+import { type Baselines, MAX_TIMESTAMP, MIN_TIMESTAMP, lower, loweredTo, within } from "./baselines.ts"
 import type { CopyRecord, StoredBaseline } from "../../data/source-choice.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 
@@ -102,14 +103,18 @@ export class TableDamage {
   remove(ranges: readonly TokenRange[], cause?: DamageCause): void {
     this.#endRefill()
     // The data in these ranges has been replaced or removed.
-    if (cause === undefined)
-      this.#repaired = this.#repaired.filter(
-        ([start, end]) => intersectionOf(ranges, parseRanges([[start, end]])).length === 0,
-      )
+    if (cause === undefined) this.keepRepairs(complementOf(ranges))
     const isChosen = (mark: Mark): boolean => (cause ?? mark.cause) === mark.cause
     this.#set(
       this.marks.map((mark) => (isChosen(mark) ? { ...mark, ranges: differenceOf(mark.ranges, ranges) } : mark)),
     )
+    if (this.isMarked) return
+    if (this.#baselines.stored().length === 0) this.#baselines.restore(loweredTo(this.#repaired, MIN_TIMESTAMP))
+    this.#repaired = []
+  }
+
+  keepRepairs(ranges: readonly TokenRange[]): void {
+    this.#repaired = within(this.#repaired, ranges)
   }
 
   /**
