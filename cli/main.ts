@@ -26,6 +26,8 @@ import { type StorageOptions, addStorageOptions, storageSettings } from "../node
 import { formatEndpoint } from "../runtime/endpoint.ts"
 import type { ViewSemantics } from "../data/view-descriptor.ts"
 import { isMemberDirectory } from "../node/support/member-directory.ts"
+import { type ConsoleOptions, consolePlace } from "./options/console-options.ts"
+import type { StartConsole } from "../node/admin/console-host.ts"
 
 /** Runs the command in `argv`, which has the form of process.argv, and sets the exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -268,7 +270,7 @@ function addNode(program: Command): void {
   addSecurityOptions(command)
 }
 
-interface NodeOptions extends ConfigFileOptions, StorageOptions, SecurityOptions {
+interface NodeOptions extends ConfigFileOptions, ConsoleOptions, StorageOptions, SecurityOptions {
   readonly data: string
   readonly address: string
   readonly broadcastAddress?: string
@@ -326,6 +328,7 @@ async function runNodes(given: NodeOptions, args: readonly string[]): Promise<vo
     throw new Error("--view-semantics sql cannot be combined with --no-materialized-view-extensions")
   const options = await (await import("./options/resolve-addresses.ts")).resolveAddresses(given)
   const config = nodeConfig(options)
+  const place = consolePlace(options, config)
   const { data, addresses } = options
   const resources = { cores: availableParallelism(), memoryBytes: availableMemory() }
   const nodes = options.nodes === "auto" ? automaticNodeCount(options, resources) : options.nodes
@@ -335,7 +338,9 @@ async function runNodes(given: NodeOptions, args: readonly string[]): Promise<vo
   if ((options.nodes !== 1 || isMemberDirectory(`${data}/node1`)) && !isSingleNodeDirectory)
     return (await import("./several-nodes.ts")).runSeveralNodes(config, { ...options, nodes }, args)
   if (addresses?.includes(config.address) === false) throw new Error("--addresses requires --nodes greater than 1")
-  await (await import("../node/process/node-process.ts")).runNodeProcess(config)
+  const startConsole: StartConsole | null =
+    place && (async (host) => (await import("./console/console-server.ts")).startConsole(host, place))
+  await (await import("../node/process/node-process.ts")).runNodeProcess(config, startConsole)
 }
 
 function nodeConfig(options: NodeOptions): NodeConfig {

@@ -9,7 +9,7 @@ import { mount as mountViews } from "./views/views-panel.ts"
 export const PANELS: readonly Panel[] = [
   { id: "cluster", title: "Cluster", mount: mountCluster },
   { id: "traffic", title: "Traffic", mount: mountTraffic, isEager: true },
-  { id: "query", title: "Query", mount: mountQuery },
+  { id: "query", title: "Query", mount: mountQuery, isWide: true },
   { id: "replicas", title: "Replicas", mount: mountReplicas },
-  { id: "views", title: "Views", mount: mountViews },
+  { id: "views", title: "Views", mount: mountViews, isWide: true },
 ]

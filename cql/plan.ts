@@ -370,6 +370,7 @@ export interface ExplainRow {
     | "rejected"
     | "suggestion"
     | "guarantee"
+    | "estimate"
     | "advice"
     | "plan"
     | "stored"

@@ -473,6 +473,8 @@ export interface CompactionRecord {
 export interface TableStats {
   readonly memtableRows: number
   readonly memtableBytes: number
+  /** The part of `memtableBytes` that rows occupy. */
+  readonly memtableUsedBytes?: number
   readonly memtablePartitions: number
   /** The number of memtables that are being flushed. */
   readonly flushing: number

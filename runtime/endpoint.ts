@@ -85,3 +85,8 @@ function canonicalIpv6(text: string): string | null {
   const groups = mapped.slice(1).map((group) => Number.parseInt(group, 16))
   return groups.flatMap((group) => [group >> 8, group & 0xff]).join(".")
 }
+
+/** False for every host name, even one that begins with "127.". */
+export function isLoopbackAddress(address: string): boolean {
+  return address === "::1" || /^(::ffff:)?127(\.\d+){3}$/.test(address)
+}

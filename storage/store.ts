@@ -429,6 +429,7 @@ export class Store implements LocalStore {
     return {
       memtableRows: memtables.reduce((sum, memtable) => sum + memtable.rowCount, 0),
       memtableBytes: memtables.reduce((sum, memtable) => sum + memtable.totalBytes, 0),
+      memtableUsedBytes: memtables.reduce((sum, { arena }) => sum + arena.usedBytes, 0),
       memtablePartitions: memtables.reduce((sum, memtable) => sum + memtable.partitionCount, 0),
       flushing: flushing.length,
       sstables: sstables.length,

@@ -2,6 +2,7 @@
 // in their serialized form. Converting them to JavaScript would lose some: empty values, timestamps outside the range
 // of Date, and map keys that are not strings.
 import { connect as connectTcp, isIP } from "node:net"
+import type { Duplex } from "node:stream"
 import type { ConnectionOptions as TlsOptions } from "node:tls"
 import { ERROR_CODE } from "../../cql/errors.ts"
 import {
@@ -25,6 +26,8 @@ export interface ConnectionOptions {
   readonly host: string
   readonly port: number
   readonly credentials?: { readonly username: string; readonly password: string } | undefined
+  /** Opens the transport, in place of a socket to `host` and `port`. */
+  readonly dial?: () => Duplex
   /** Enables TLS. */
   readonly tls?: TlsOptions | undefined
   /** Defaults to the newest version that the server supports. */
@@ -68,7 +71,7 @@ export class Connection {
   /** Connects and logs in. Rejects as a request does, or with LoginRequiredError. */
   static async open(options: ConnectionOptions): Promise<Connection> {
     for (let version = options.protocolVersion ?? NEWEST_VERSION; ; version--) {
-      const socket = await openSocket(options)
+      const socket = options.dial === undefined ? await openSocket(options) : new FrameSocket(options.dial())
       try {
         await handshake(socket, version, options)
         return new Connection(options, version, socket)

@@ -4,7 +4,7 @@
 // A server that cannot read a request's stream id sends its error on stream 0, as Cassandra 3 and ScyllaDB do when they
 // reject a protocol version. Only the first request, STARTUP, uses that stream, so such an error is either its response
 // or an error of the whole connection.
-import type { Socket } from "node:net"
+import type { Duplex } from "node:stream"
 import type { ResponseFrame } from "../../cql/protocol/client-side.ts"
 import { FRAME_HEADER_SIZE, RESPONSE_BIT } from "../../cql/protocol/frame.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
@@ -24,7 +24,7 @@ interface Request extends Pick<PromiseWithResolvers<ResponseFrame>, "resolve" | 
 }
 
 export class FrameSocket {
-  readonly #socket: Socket
+  readonly #socket: Duplex
   /** A request that timed out stays here, because its stream id is in use until the response arrives. */
   readonly #requests = new Map<number, Request>()
   readonly #frames = new MessageBuffer(responseSize, (frame) => this.#deliver(frame))
@@ -33,7 +33,7 @@ export class FrameSocket {
   #lastStream = -1
   #failure: ConnectionError | null = null
 
-  constructor(socket: Socket) {
+  constructor(socket: Duplex) {
     this.#socket = socket
     socket.on("data", (bytes: Buffer) => {
       try {

@@ -53,6 +53,9 @@ function addAddressOptions(command: Command): void {
     .option("--listen-port <port>", "internode port", integer(1, 65535), DEFAULTS.listenPort)
     .option("--admin-address <address>", "admin HTTP address", "127.0.0.1")
     .option("--admin-port <port>", "admin HTTP port", integer(1, 65535), DEFAULTS.adminPort)
+    .option("--console", "serve the web console: on the admin port, to this machine only", false)
+    .option("--console-address <address>", "serve it over HTTPS on this address instead; needs logins and client TLS")
+    .option("--console-port <port>", "HTTPS port of the console", integer(1, 65535), 7443)
 }
 
 function addMembershipOptions(command: Command): void {

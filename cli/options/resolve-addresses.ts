@@ -11,6 +11,7 @@ export interface AddressOptions {
   readonly nativeAddress?: string
   readonly broadcastNativeAddress?: string
   readonly adminAddress: string
+  readonly consoleAddress?: string
   readonly addresses?: readonly string[]
   /** The host names that were resolved, in lower case. */
   readonly hostNames?: readonly string[]
@@ -22,6 +23,7 @@ const LABELS = {
   nativeAddress: "--native-address (rpc_address)",
   broadcastNativeAddress: "--broadcast-native-address (broadcast_rpc_address)",
   adminAddress: "--admin-address",
+  consoleAddress: "--console-address",
 } as const
 
 /** Returns the options with their addresses resolved. Rejects with an Error that names the option at fault. */

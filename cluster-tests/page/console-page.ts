@@ -70,10 +70,9 @@ export function useConsole({
 
   beforeAll(async () => {
     directory = temporaryDirectory()
-    if (BROWSER === undefined) throw new Error("These tests need Chromium: run them with .ci/browser, or set CHROMIUM")
     const options = ["--empty", "--nodes", String(nodes)]
     launched = await launch("belvedere start", directory.path, FIRST_ADDRESS, options, nodeArguments)
-    browser = await chromium.launch({ executablePath: BROWSER, args: ["--no-sandbox", "--disable-lcd-text"] })
+    browser = await launchBrowser()
     await executeAll(statements)
   })
   beforeEach(async () => {
@@ -108,6 +107,11 @@ export function useConsole({
       writeFileSync(resolve(import.meta.dirname, `../../docs/images/${name}.png`), await paletteScreenshot(page))
     },
   }
+}
+
+export function launchBrowser(): Promise<Browser> {
+  if (BROWSER === undefined) throw new Error("These tests need Chromium: run them with .ci/browser, or set CHROMIUM")
+  return chromium.launch({ executablePath: BROWSER, args: ["--no-sandbox", "--disable-lcd-text"] })
 }
 
 /** Resolves with the rows of the last statement. */

@@ -30,9 +30,15 @@ describe("the Views panel", () => {
     // EXPLAIN lists the same operators for a new view with the same definition.
     const explained = (await ui.execute(`EXPLAIN CREATE MATERIALIZED VIEW shop.twin AS ${REVENUE}`))
       .flatMap((row) => row.values())
-      .flatMap((text) => /^\d+\. (.*?)( \(inputs .*\))?$/.exec(String(text))?.[1]?.replace("twin", "revenue") ?? [])
+      .flatMap(
+        (text) =>
+          /^\d+\. (.*?)( \(inputs .*\))?$/.exec(String(text))?.[1]?.replace(/twin\$(\d+)\$result/, "$1 of revenue") ??
+          [],
+      )
     expect((await steps()).slice(0, -1).map((text) => text.replace(/^(Table|Stage) /, "Scan "))).toEqual(explained)
-    expect(await steps()).toEqual(expect.arrayContaining(["Table orders", "Table products", "Stage revenue$1$result"]))
+    expect(await steps()).toEqual(expect.arrayContaining(["Table orders", "Table products", "Stage 1 of revenue"]))
+    expect((await steps()).join()).not.toMatch(/\$|part\d/)
+    expect(await ui.page.locator("aside").isVisible()).toBe(false)
     await ui.screenshot("console-views")
     await ui.page.setViewportSize({ width: 390, height: 844 })
     expect(await ui.page.evaluate("document.documentElement.scrollWidth")).toBe(390)

@@ -155,6 +155,19 @@ test("EXPLAIN, CREATE and view_status recommend totals only for large groups", a
   expect((await session.status())["advice"]).toMatch(advice)
 })
 
+test("EXPLAIN estimates what a view then stores", async () => {
+  const { session } = await Sales.start(3000, { nodes: 1 })
+  for (const query of [TOP, "SELECT id, amount FROM sales WHERE status IN (1, 2, 3)"]) {
+    const create = `CREATE MATERIALIZED VIEW k.v AS ${query} WITH semantics = 'sql'`
+    const [, estimate = ""] = /Rows: about ([\d,]+)/.exec(JSON.stringify(await session.rows(`EXPLAIN ${create}`))) ?? []
+    await session.run(create)
+    await session.run("WAIT FOR VIEW k.v")
+    const ratio = Number(estimate.replace(",", "")) / Number((await session.status())["stored_rows"])
+    expect(Math.abs(ratio - 1), query).toBeLessThan(0.2)
+    await session.run("DROP MATERIALIZED VIEW k.v")
+  }
+})
+
 test("a slowed build does not hold up a range movement", async () => {
   const sales = await Sales.start(600, { nodes: 4, sizes: { ...DEFAULT_SIZES, totalsStepRows: 1 } })
   await sales.create()

@@ -29,13 +29,17 @@ const POST_TIMEOUT_MS = 300_000
 
 export class Connection {
   /** The user's login. It is kept only in memory. */
-  credentials: Credentials | null = null
+  #credentials: Credentials | null = null
   /** The origin of each node's admin port, by the node's name. */
   #nodes: ReadonlyMap<string, string> = new Map()
   #preferred = location.origin
 
   setNodes(nodes: readonly { readonly name: string; readonly admin: string }[]): void {
     this.#nodes = new Map(nodes.map(({ name, admin }) => [name, admin]))
+  }
+
+  setLogin(login: { readonly credentials: Credentials } | null): void {
+    this.#credentials = login?.credentials ?? null
   }
 
   async request<Result>(
@@ -51,7 +55,7 @@ export class Connection {
     // A node cannot forward the response to a command that stops it.
     const target = this.#nodes.get(/\/nodes\/(\w+)\//.exec(path)?.[1] ?? "")
     const { origin } = new URL((await this.#get("/console/ping", PING_TIMEOUT_MS, target)).url)
-    const { credentials } = this
+    const credentials = this.#credentials
     const timeout = AbortSignal.timeout(POST_TIMEOUT_MS)
     const response = await fetch(`${origin}/cluster${path}`, {
       method: "POST",
@@ -80,7 +84,7 @@ export class Connection {
   }
 }
 
-async function resultOf<Result>(response: Response): Promise<Result> {
+export async function resultOf<Result>(response: Response): Promise<Result> {
   const body = (await response.json()) as Record<string, unknown>
   if (!response.ok) throw new ResponseError(response.status, body)
   return body as Result

@@ -2,6 +2,16 @@
 import type { Connection, Credentials } from "./connection.ts"
 import { make, makeForm, setAttributes, setText } from "./dom.ts"
 
+export interface AcceptedLogin {
+  readonly credentials: Credentials
+  /** Only a deployment has sessions. */
+  readonly session?: string
+}
+
+interface LoginTarget extends Pick<Connection, "request"> {
+  setLogin(login: AcceptedLogin | null): void
+}
+
 export class Login {
   readonly button = make(
     "button",
@@ -9,14 +19,15 @@ export class Login {
     "Log in",
   )
   readonly dialog = make("dialog", { "aria-label": "Log in" })
-  readonly #connection: Connection
+  readonly #connection: LoginTarget
   readonly #listeners: (() => void)[] = []
   readonly #username = make("input", { required: true, autocomplete: "username", autocapitalize: "none" })
   readonly #password = make("input", { required: true, autocomplete: "current-password", type: "password" })
   readonly #message = make("p", { "aria-live": "polite" })
   #isChecked = false
+  #isLoggedIn = false
 
-  constructor(connection: Connection) {
+  constructor(connection: LoginTarget) {
     this.#connection = connection
     const cancel = make("button", { type: "button", click: () => this.dialog.close() }, "Cancel")
     const form = makeForm(
@@ -30,6 +41,18 @@ export class Login {
     )
     this.dialog.append(form)
     this.dialog.addEventListener("close", () => this.dialog.open || form.reset())
+  }
+
+  /** Whether the cluster is known to require a login that the user has not given. */
+  get isMissing(): boolean {
+    return !this.button.hidden && !this.#isLoggedIn
+  }
+
+  /** Forgets a login that the cluster does not accept, and asks for another. */
+  expire(reason: string): void {
+    this.button.hidden = false
+    this.#setLogin(null)
+    this.open(reason)
   }
 
   listen(listener: () => void): void {
@@ -52,14 +75,15 @@ export class Login {
   }
 
   #toggle(): void {
-    if (this.#connection.credentials === null) this.open()
-    else this.#setCredentials(null)
+    if (this.#isLoggedIn) this.#setLogin(null)
+    else this.open()
   }
 
   async #submit(): Promise<void> {
     const credentials = { username: this.#username.value, password: this.#password.value }
+    let response: Pick<AcceptedLogin, "session">
     try {
-      await this.#connection.request("POST", "/console/login", { credentials })
+      response = await this.#connection.request("POST", "/console/login", { credentials })
     } catch (error) {
       Object.assign(this.#message, { className: "note error", textContent: (error as Error).message })
       return this.#password.select()
@@ -67,13 +91,14 @@ export class Login {
     // The user may have cancelled in the meantime.
     if (!this.dialog.open) return
     this.dialog.close()
-    this.#setCredentials(credentials)
+    this.#setLogin({ ...response, credentials })
   }
 
-  #setCredentials(credentials: Credentials | null): void {
-    this.#connection.credentials = credentials
-    setText(this.button, credentials === null ? "Log in" : `Log out ${credentials.username}`)
-    setAttributes(this.button, { class: credentials === null ? "small primary" : "small" })
+  #setLogin(login: AcceptedLogin | null): void {
+    this.#connection.setLogin(login)
+    this.#isLoggedIn = login !== null
+    setText(this.button, login === null ? "Log in" : `Log out ${login.credentials.username}`)
+    setAttributes(this.button, { class: login === null ? "small primary" : "small" })
     for (const listener of this.#listeners) listener()
   }
 }

@@ -1,15 +1,17 @@
 // The contract between the frame and its panels. A panel's styles go in a .css file beside it; the build collects them.
 import type { make } from "./dom.ts"
-import type { Watch } from "./watch.ts"
+import type { Watch, WatchedNode } from "./watch.ts"
 
-export interface Panel {
+export interface Panel<Context = PanelContext> {
   /** The panel's name in the URL's fragment. */
   readonly id: string
   readonly title: string
   /** Set if the panel is mounted when the page loads, because it collects data while it is hidden. */
   readonly isEager?: true
+  /** Set if the panel takes the full width of the window. */
+  readonly isWide?: true
   /** Fills `element`. The frame calls this once, when the panel is first shown. */
-  mount(element: HTMLElement, context: PanelContext): void
+  mount(element: HTMLElement, context: Context): void
 }
 
 /** A key that the ring shows, with lines to its replicas if it is selected. */
@@ -19,6 +21,14 @@ export interface KeyMark {
   readonly place: number
   readonly replicas: readonly string[]
   readonly isSelected: boolean
+}
+
+/** The nodes that can coordinate the user's statements. */
+export type Coordinators = readonly Pick<WatchedNode, "name" | "state" | "figures">[]
+
+/** What a panel may use if it is also on the page of a deployment, where one node serves all requests. */
+export interface CqlContext extends Pick<PanelContext, "request" | "onLogin" | "styleNonce"> {
+  onWatch(callback: (watch: { readonly nodes: Coordinators }) => void): void
 }
 
 export interface PanelContext {

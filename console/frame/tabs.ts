@@ -1,9 +1,14 @@
 // The tabs that select a panel. The URL's fragment names the selected one, so links and the Back button work.
 import { make, setAttributes } from "./dom.ts"
-import type { Panel, PanelContext } from "./panel.ts"
+import type { Panel } from "./panel.ts"
 
-export function mountTabs(list: HTMLElement, area: HTMLElement, panels: readonly Panel[], context: PanelContext): void {
-  const mounted = new Set<Panel>()
+export function mountTabs<Context>(
+  list: HTMLElement,
+  area: HTMLElement,
+  panels: readonly Panel<Context>[],
+  context: Context,
+): void {
+  const mounted = new Set<Panel<Context>>()
   const entries = panels.map((panel) => {
     const [tabId, paneId] = [`tab-${panel.id}`, `panel-${panel.id}`]
     const click = (): void => select(panel)
@@ -13,14 +18,15 @@ export function mountTabs(list: HTMLElement, area: HTMLElement, panels: readonly
     area.append(pane)
     return { panel, tab, pane }
   })
-  const selected = (): Panel | undefined => panels.find(({ id }) => `#${id}` === location.hash) ?? panels[0]
+  const selected = (): Panel<Context> | undefined => panels.find(({ id }) => `#${id}` === location.hash) ?? panels[0]
 
-  function select(panel: Panel): void {
+  function select(panel: Panel<Context>): void {
     location.hash = panel.id
     show()
   }
 
   function show(): void {
+    document.body.classList.toggle("wide", selected()?.isWide === true)
     for (const { panel, tab, pane } of entries) {
       const isSelected = panel === selected()
       setAttributes(tab, { "aria-selected": String(isSelected), tabindex: isSelected ? 0 : -1 })

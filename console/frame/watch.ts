@@ -60,7 +60,9 @@ const COLORS = ["#3d7eea", "#12a594", "#9a5cf0", "#7a9a1f", "#c2559b", "#3aa0c9"
 
 /** The colour depends only on the node's name, so it does not change when another node is removed. */
 export function colorOf(node: string): string {
-  return COLORS[(Number(/^node(\d+)$/.exec(node)?.[1]) - 1) % COLORS.length] ?? "gray"
+  // The nodes of a deployment are named by address and port.
+  const number = (node.match(/\d+/g) ?? []).reduce((sum, digits) => 3 * sum + Number(digits), 0)
+  return COLORS[(number - 1) % COLORS.length] ?? "gray"
 }
 
 export function rangesOf(ring: Watch["ring"]): Range[] {

@@ -1,7 +1,7 @@
 // Downloads a result as a file. An export that fails or is cancelled downloads nothing.
 import type { ExactRow, StatementResponse } from "../../cli/local/console/query-responses.ts"
 import { make, makeForm, openDialog } from "../frame/dom.ts"
-import type { PanelContext } from "../frame/panel.ts"
+import type { CqlContext } from "../frame/panel.ts"
 import { EXPORT_FORMATS, type ExportFormat } from "./export-formats.ts"
 import type { StatementRequest } from "./result-page.ts"
 
@@ -22,7 +22,7 @@ type Pages = AsyncIterable<readonly ExactRow[]> | Iterable<readonly ExactRow[]>
 
 const MAX_FILE_MB = 200
 
-export function openExportDialog(context: PanelContext, { columns, rows, request }: ExportSource): void {
+export function openExportDialog(context: CqlContext, { columns, rows, request }: ExportSource): void {
   const closed = new AbortController()
   const scopes: (Option & { pages(): Pages })[] = []
   if (request !== null) {
@@ -63,7 +63,7 @@ export function openExportDialog(context: PanelContext, { columns, rows, request
 }
 
 async function* readAll(
-  context: PanelContext,
+  context: CqlContext,
   request: StatementRequest,
   columns: ExportSource["columns"],
   signal: AbortSignal,

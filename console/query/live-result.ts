@@ -4,7 +4,7 @@ import type { StatementResponse } from "../../cli/local/console/query-responses.
 import { maxPageWaitMs, selectedPart } from "../../cql/language/subscription-text.ts"
 import { ResponseError } from "../frame/connection.ts"
 import { make, setText } from "../frame/dom.ts"
-import type { PanelContext } from "../frame/panel.ts"
+import type { CqlContext } from "../frame/panel.ts"
 import { makeGrid } from "./result-grid.ts"
 
 /** The parts of the result view that a live query takes over. */
@@ -26,7 +26,7 @@ const RESPONSE_TIMEOUT_MS = 10_000
 const TRANSIENT_STATUSES = new Set([409, 502, 503])
 
 export class LiveResult {
-  readonly #context: PanelContext
+  readonly #context: CqlContext
   readonly #elements: Elements
   readonly #state = make("b")
   readonly #count = make("span")
@@ -36,7 +36,7 @@ export class LiveResult {
   #copy: Values[] = []
   #isStopped = false
 
-  constructor(context: PanelContext, elements: Elements) {
+  constructor(context: CqlContext, elements: Elements) {
     this.#context = context
     this.#elements = elements
     elements.status.replaceChildren(this.#state, this.#count, this.#source)

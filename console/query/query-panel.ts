@@ -2,7 +2,7 @@
 import { StatementSplitter } from "../../cql/language/split-statements.ts"
 import { isSubscription } from "../../cql/language/subscription-text.ts"
 import { make } from "../frame/dom.ts"
-import type { PanelContext } from "../frame/panel.ts"
+import type { CqlContext } from "../frame/panel.ts"
 import type { Names } from "./completion.ts"
 import { Draft } from "./draft.ts"
 import { makeEditor } from "./editor.ts"
@@ -13,7 +13,7 @@ import { makeSchemaTree } from "./schema-tree.ts"
 import { makeToolbar } from "./toolbar.ts"
 import { NOT_ONE_QUERY, type Step, makeViewSteps } from "./view-steps.ts"
 
-export function mount(element: HTMLElement, context: PanelContext): void {
+export function mount(element: HTMLElement, context: CqlContext): void {
   const runButton = makeRunButton(element, () => void run())
   const toolbar = makeToolbar(context, runButton)
   const steps = makeViewSteps((step) => void run(step))
@@ -60,6 +60,7 @@ export function mount(element: HTMLElement, context: PanelContext): void {
     for (const [index, statement] of script.entries()) {
       const response = await result.run({ ...settings, statement }, index, script.length)
       if (response === null) break
+      if (only?.startsWith("EXPLAIN ")) result.showCost(response)
       hasChangedSchema ||= response.kind === "schema"
       if (response.keyspace === null) continue
       settings = { ...settings, keyspace: response.keyspace }
@@ -71,16 +72,20 @@ export function mount(element: HTMLElement, context: PanelContext): void {
   }
 
   context.onLogin(() => result.clear())
+  cancelOnEscape(element, result)
+  element.append(
+    make("section", { id: "statements" }, editor.element, toolbar.element, steps, draft.note),
+    result.element,
+    make("div", { id: "query-sidebar" }, saved.element, tree.element),
+  )
+}
+
+function cancelOnEscape(element: HTMLElement, result: ResultView): void {
   element.addEventListener(
     "keydown",
     // Escape first closes the list of completions.
     ({ key }) => key === "Escape" && element.querySelector(".cm-tooltip-autocomplete") === null && result.cancel(),
     { capture: true },
-  )
-  element.append(
-    make("section", { id: "statements" }, editor.element, toolbar.element, steps, draft.note),
-    result.element,
-    make("div", { id: "query-sidebar" }, saved.element, tree.element),
   )
 }
 

@@ -2,7 +2,7 @@
 // reads run again when the user asks for all rows.
 import type { StatementResponse } from "../../cli/local/console/query-responses.ts"
 import { make, setText } from "../frame/dom.ts"
-import type { PanelContext } from "../frame/panel.ts"
+import type { CqlContext } from "../frame/panel.ts"
 import { openExportDialog } from "./export-dialog.ts"
 import { type Sort, makeGrid } from "./result-grid.ts"
 import type { Page } from "./result-page.ts"
@@ -20,14 +20,14 @@ export class ResultRows {
   readonly note = make("p", { id: "sort-note" }, this.#noteText, this.#fetchAll)
   /** Says which rows are shown. */
   readonly range = make("span")
-  readonly #context: PanelContext
+  readonly #context: CqlContext
   readonly #body: HTMLElement
   readonly #load: (page: Page) => void
   #fetched: { readonly page: Page; readonly response: StatementResponse; readonly isWhole: boolean } | null = null
   #sort: Sort | null = null
   #offset = 0
 
-  constructor(context: PanelContext, body: HTMLElement, load: (page: Page) => void) {
+  constructor(context: CqlContext, body: HTMLElement, load: (page: Page) => void) {
     this.#context = context
     this.#body = body
     this.#load = load

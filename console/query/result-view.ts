@@ -2,11 +2,12 @@
 import type { StatementResponse, TraceResponse } from "../../cli/local/console/query-responses.ts"
 import { isSubscription } from "../../cql/language/subscription-text.ts"
 import { make } from "../frame/dom.ts"
-import type { PanelContext } from "../frame/panel.ts"
+import type { CqlContext } from "../frame/panel.ts"
 import { LiveResult } from "./live-result.ts"
 import type { Page, StatementRequest } from "./result-page.ts"
 import { ResultRows } from "./result-rows.ts"
 import { makeTimeline } from "./trace-timeline.ts"
+import { makeViewCost } from "./view-cost.ts"
 
 const CANCELLED =
   "The console stopped waiting, but the cluster may still finish the statement. A write or schema change may still apply."
@@ -19,7 +20,7 @@ const OUTCOMES = {
 
 export class ResultView {
   readonly element: HTMLElement
-  readonly #context: PanelContext
+  readonly #context: CqlContext
   readonly #status = make("span", { id: "result-status", role: "status" })
   readonly #messages = make("div", { id: "result-messages", role: "alert" })
   readonly #rows = make("div", { class: "result-body", tabindex: 0, role: "group", "aria-label": "Rows" })
@@ -36,7 +37,7 @@ export class ResultView {
   /** Increases with each request, so that a late response to an earlier one is ignored. */
   #requests = 0
 
-  constructor(context: PanelContext, settings: () => Omit<StatementRequest, "statement">) {
+  constructor(context: CqlContext, settings: () => Omit<StatementRequest, "statement">) {
     this.#settings = settings
     this.#context = context
     this.#table = new ResultRows(context, this.#rows, (page) => this.#turnTo(page))
@@ -81,6 +82,13 @@ export class ResultView {
     this.#table.clear()
     const prefix = count === 1 ? "" : `Statement ${index + 1} of ${count}: `
     return this.#load({ request, pagingState: null, rowsBefore: 0, previous: null }, prefix, index === count - 1)
+  }
+
+  /** Replaces the rows of EXPLAIN CREATE with their summary. */
+  showCost(response: StatementResponse): void {
+    this.#table.clear()
+    this.#status.replaceChildren(make("b", {}, "Estimated cost"))
+    this.#rows.replaceChildren(makeViewCost(response))
   }
 
   #turnTo(page: Page): void {

@@ -1,7 +1,7 @@
 // The controls that decide where and how statements run.
 import type { SchemaKeyspace } from "../../cli/local/console/query-responses.ts"
 import { make } from "../frame/dom.ts"
-import type { PanelContext } from "../frame/panel.ts"
+import type { CqlContext } from "../frame/panel.ts"
 import { makeChoice } from "./choice.ts"
 import type { StatementRequest } from "./result-page.ts"
 
@@ -14,7 +14,7 @@ export interface Toolbar {
 
 const LEVELS = "ONE QUORUM ALL ANY TWO THREE LOCAL_ONE LOCAL_QUORUM EACH_QUORUM SERIAL LOCAL_SERIAL".split(" ")
 
-export function makeToolbar({ onWatch }: PanelContext, runButton: HTMLElement): Toolbar {
+export function makeToolbar({ onWatch }: CqlContext, runButton: HTMLElement): Toolbar {
   const coordinator = makeChoice("Coordinator")
   const consistency = makeChoice("Consistency")
   const keyspace = makeChoice("Keyspace")

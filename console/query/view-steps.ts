@@ -39,7 +39,7 @@ export function makeViewSteps(run: (step: Step) => void): HTMLElement {
     name,
     button("Preview", "Runs the query once, and stores nothing", "PREVIEW "),
     arrow(),
-    button("Cost", "Shows what the view would store, and what writes and reads would cost", "EXPLAIN "),
+    button("Cost", "Estimates the view's rows, size and build time", "EXPLAIN "),
     arrow(),
     button("Create", "Creates the view", ""),
   )

@@ -1,5 +1,6 @@
 // Puts a view's status into words. A view is called up to date only if the cluster reports a staleness bound.
 import type { ViewStatus } from "../../cli/local/console/view-types.ts"
+import { bytesText, durationText } from "../../data/amount-text.ts"
 
 export interface Lag {
   readonly level: "good" | "warn" | "bad" | "idle"
@@ -22,6 +23,8 @@ export function lagOf(view: ViewStatus): Lag {
 
 export function factsOf(view: ViewStatus): (readonly [label: string, value: string])[] {
   return [
+    [view.totals_bytes === null ? "Size on all replicas" : "Memory on one node", sizeOf(view)],
+    ["Rows on all replicas", view.stored_rows?.toLocaleString("en") ?? "unknown"],
     ["Pending updates", view.backlog_rows.toLocaleString("en")],
     ["Staleness bound", view.staleness_bound_ms === null ? "unknown" : durationText(view.staleness_bound_ms)],
     ["Unreachable nodes", String(view.unreachable_nodes)],
@@ -29,8 +32,7 @@ export function factsOf(view: ViewStatus): (readonly [label: string, value: stri
   ]
 }
 
-function durationText(ms: number): string {
-  if (ms < 1000) return `${ms} ms`
-  if (ms < 120_000) return `${(ms / 1000).toFixed(ms < 10_000 ? 1 : 0)} s`
-  return ms < 7_200_000 ? `${Math.floor(ms / 60_000)} min` : `${Math.floor(ms / 3_600_000)} h`
+export function sizeOf({ totals_bytes: totalsBytes, stored_bytes: bytes }: ViewStatus): string {
+  if (totalsBytes !== null) return `${bytesText(totalsBytes)} of totals`
+  return bytes === null ? "size unknown" : bytesText(bytes)
 }

@@ -3,21 +3,21 @@
 import type { ViewStatus, ViewsResponse } from "../../cli/local/console/view-types.ts"
 import type { PlanStep } from "../../cql/explain/plan-step.ts"
 import { type Row, keyedList, make, setText } from "../frame/dom.ts"
-import type { PanelContext } from "../frame/panel.ts"
-import { bestConnected, isLoginError } from "../query/schema-source.ts"
+import type { CqlContext } from "../frame/panel.ts"
+import { FORBIDDEN_RETRY_MS, bestConnected, isForbidden, isLoginError } from "../query/schema-source.ts"
 import { makePlanPicture } from "./plan-picture.ts"
-import { factsOf, lagOf } from "./view-lag.ts"
+import { factsOf, lagOf, sizeOf } from "./view-lag.ts"
 
-const NO_VIEWS = "There are no materialized views. Create one in Query, or start the sample workload in Traffic."
+const NO_VIEWS = "There are no materialized views. Create one in Query."
 /** After this time without a status, the last one is no longer shown as current. */
 const OUTDATED_MS = 8000
 
-export function mount(element: HTMLElement, context: PanelContext): void {
+export function mount(element: HTMLElement, context: CqlContext): void {
   new ViewsPanel(element, context).draw()
 }
 
 class ViewsPanel {
-  readonly #context: PanelContext
+  readonly #context: CqlContext
   readonly #list = make("div")
   readonly #title = make("h2")
   readonly #message = make("p")
@@ -31,11 +31,12 @@ class ViewsPanel {
   #selected = ""
   #node: string | undefined
   #polling: Promise<unknown> | null = null
+  #dueMs = 0
   #expiry: number | undefined
   /** The plan that is shown or being fetched. */
   #plan: { readonly view: string; readonly schemaVersion: string | undefined } | null = null
 
-  constructor(element: HTMLElement, context: PanelContext) {
+  constructor(element: HTMLElement, context: CqlContext) {
     this.#context = context
     element.append(
       make("section", { id: "view-list", tabindex: -1 }, make("h2", {}, "Materialized views"), this.#list),
@@ -43,11 +44,14 @@ class ViewsPanel {
     )
     context.onLogin(() => {
       this.#latest = this.#error = this.#polling = null
+      this.#dueMs = 0
       this.draw()
     })
     context.onWatch(({ nodes }) => {
       this.#node = bestConnected(nodes)
-      if (!element.hidden && this.#polling === null && !isLoginError(this.#error)) void this.#poll()
+      if (element.hidden) this.#dueMs = 0
+      else if (performance.now() >= this.#dueMs && this.#polling === null && !isLoginError(this.#error))
+        void this.#poll()
     })
   }
 
@@ -82,7 +86,8 @@ class ViewsPanel {
     this.#polling = null
     this.#error = result instanceof Error ? result : null
     if (!(result instanceof Error)) this.#latest = result
-    else if (isLoginError(result)) this.#latest = null
+    else if (isLoginError(result) || isForbidden(result)) this.#latest = null
+    if (isForbidden(result)) this.#dueMs = performance.now() + FORBIDDEN_RETRY_MS
     this.draw()
     clearTimeout(this.#expiry)
     this.#expiry = setTimeout(() => {
@@ -119,10 +124,12 @@ class ViewsPanel {
   #rowOf(view: ViewStatus): Row<ViewStatus> {
     const name = nameOf(view)
     const badge = make("span", { class: "lag" })
+    const size = make("small", { class: "note" })
     const label = [make("span", { class: "note" }, `${view.keyspace_name}.`), make("wbr"), view.view_name]
-    const element = make("button", { click: () => this.#select(name) }, make("div", {}, ...label), badge)
+    const element = make("button", { click: () => this.#select(name) }, make("div", {}, ...label), badge, size)
     const update = (status: ViewStatus): void => {
       element.ariaCurrent = String(name === this.#selected)
+      setText(size, sizeOf(status))
       this.#showLag(badge, status)
     }
     return { element, update }

@@ -24,6 +24,7 @@ import type { TotalsCalls } from "../views/totals/totals-calls.ts"
 import type { Workspaces } from "../views/computed/workspaces.ts"
 import type { TotalsAdvice } from "../views/totals/totals-advice.ts"
 import type { ConversionParts } from "../conversions/conversion.ts"
+import type { LocalStore } from "../../data/local-store.ts"
 
 export interface ExecutorDeps {
   readonly self: NodeId
@@ -39,6 +40,8 @@ export interface ExecutorDeps {
   readonly viewStalls: ViewStalls
   readonly viewPressure: ViewPressure
   readonly totalsCalls: TotalsCalls
+  /** Only for estimates. Statements read through the coordinator. */
+  readonly store: LocalStore
   readonly totalsAdvice: TotalsAdvice
   readonly workspaces: Workspaces
   readonly repairs: Repairs

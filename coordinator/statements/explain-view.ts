@@ -16,6 +16,7 @@ import { type ViewGuarantee, guaranteeOf } from "../../data/view-guarantee.ts"
 import { successorOf, withSwitched } from "../../cql/views/stored/versions.ts"
 import { findTable } from "../../cql/catalog/edit.ts"
 import { rootsOf } from "../../data/stages.ts"
+import { viewEstimate } from "../explain/view-estimate.ts"
 
 const PROMISES: Readonly<Record<ViewGuarantee, string>> = {
   asynchronous: "a read may miss recent writes, unless it follows WAIT FOR VIEW",
@@ -59,8 +60,11 @@ export async function explainView(
     const guarantee = guaranteeOf(view, schema)
     out.add("guarantee", view, `${guarantee}: ${PROMISES[guarantee]}`)
     const advice = deps.totalsAdvice.of(view, schema, keyspaces[0] as KeyspaceDescriptor)
-    if (advice !== null && access?.seesRows(reply.client, rootsOf(view, schema)) !== false)
-      out.add("warning", null, advice)
+    if (access?.seesRows(reply.client, rootsOf(view, schema)) !== false) {
+      const nowSeconds = Math.floor(deps.clock.nowMicros() / 1e6)
+      out.addAll(viewEstimate({ ...deps, snapshot, nowSeconds }, view, created, schema))
+      if (advice !== null) out.add("warning", null, advice)
+    }
   }
   for (const warning of warnings) out.add("warning", null, warning)
   out.check(null, (checked) => guardrails?.statement(prepared, options, checked))

@@ -1,13 +1,13 @@
 // Describes an existing view as a tree that leads back to the tables and views that its definition names. Hidden views
 // and stages are expanded, each only once, so that the tree is no larger than the stored definitions.
-import { findUserTable, isHidden } from "../../data/logical-schema.ts"
+import { findUserTable, isHidden, shownName } from "../../data/logical-schema.ts"
 import type { Schema, TableDescriptor, TableId } from "../../data/schema.ts"
 import { lookupIn } from "../../data/stages.ts"
 import { decodeView } from "../views/plan/decode.ts"
 import type { Operator } from "../views/plan/operator.ts"
 import { Scan } from "../views/plan/scan.ts"
 import type { PlanStep } from "./plan-step.ts"
-import { printerFor } from "./view-plan.ts"
+import { PlanWords } from "./plan-words.ts"
 import { viewQueryText } from "../describe/create-text-views.ts"
 
 /** Throws an Error whose message is meant for the user. */
@@ -15,23 +15,26 @@ export function planTree(schema: Schema, keyspace: string, name: string): PlanSt
   const root = findUserTable(schema, keyspace, name)
   if (root === null || root.view === null) throw new Error(`there is no view ${keyspace}.${name}`)
   const byId = lookupIn(schema)
+  const query = viewQueryText(root, byId)
+  const planWords = new PlanWords(byId, query)
   const expanded = new Set<TableId>()
 
   function operatorsOf(view: TableDescriptor): PlanStep[] {
     if (expanded.has(view.id)) return []
     expanded.add(view.id)
     const plan = decodeView(view, byId)
-    const print = printerFor(plan)
     const stepOf = (operator: Operator): PlanStep => {
       if (operator instanceof Scan) return sourceOf(byId(operator.table.id))
-      const [kind = "", ...words] = operator.describe(print).split(" ")
+      const text = planWords.describe(operator)
+      if (text === null) return stepOf(operator.inputs[0] as Operator)
+      const [kind = "", ...words] = text.split(" ")
       return { kind, text: words.join(" "), inputs: operator.inputs.map(stepOf) }
     }
     return [stepOf(plan)]
   }
 
   function sourceOf(table: TableDescriptor): PlanStep {
-    const text = table.name
+    const text = isHidden(table) ? `${/\$(\d+)/.exec(table.name)?.[1] ?? "result"} of ${shownName(table)}` : table.name
     if (table.stage !== undefined) {
       const source = byId(table.stage.source)
       return { kind: "Stage", text, inputs: isHidden(source) ? operatorsOf(source) : [sourceOf(source)] }
@@ -40,5 +43,5 @@ export function planTree(schema: Schema, keyspace: string, name: string): PlanSt
     return { kind: table.view === null ? "Table" : "View", text, inputs: [] }
   }
 
-  return { kind: "View", text: name, query: viewQueryText(root, byId), inputs: operatorsOf(root.descriptor) }
+  return { kind: "View", text: name, query, inputs: operatorsOf(root.descriptor) }
 }

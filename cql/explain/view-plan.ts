@@ -8,28 +8,35 @@ import { conjunctsOf } from "../language/conditions.ts"
 import type { ExplainRow } from "../plan.ts"
 import { type SortedCall, isSortedCall } from "../expressions/sorted-calls.ts"
 import { collectsRows, summarizedSide } from "../select/run/view-aggregates.ts"
-import { columnNode, expressionCql, nodesIn, parseExpression, replaceColumns } from "../terms/expression-tree.ts"
+import { nodesIn, parseExpression } from "../terms/expression-tree.ts"
 import { isKeyedByConstant } from "../views/bind/join-keys.ts"
 import { Aggregate } from "../views/plan/aggregate.ts"
 import { antiJoinedSides } from "../views/plan/anti-joins.ts"
 import { decodeView } from "../views/plan/decode.ts"
 import { Filter } from "../views/plan/filter.ts"
 import { Join } from "../views/plan/join.ts"
-import { type Operator, type Print, operatorsIn } from "../views/plan/operator.ts"
+import { type Operator, operatorsIn } from "../views/plan/operator.ts"
 import { Scan } from "../views/plan/scan.ts"
 import { Union } from "../views/plan/union.ts"
 import { Unnest } from "../views/plan/unnest.ts"
 import { Window } from "../views/plan/window.ts"
 import { columnList, explainRow, qualifiedName } from "./explain-rows.ts"
 import { isUnstored } from "../../data/view-totals.ts"
+import { PlanWords } from "./plan-words.ts"
+import { isHidden } from "../../data/logical-schema.ts"
+import { viewQueryText } from "../describe/create-text-views.ts"
 
 /** `created` are the new tables and views of `schema`, each after those that it reads. */
 export function viewPlan(created: readonly TableSchema[], schema: Schema): ExplainRow[] {
   const byId = lookupIn(schema)
   const views = created.filter(({ view }) => view !== null && view.partOf === undefined)
+  const words = new PlanWords(
+    byId,
+    views.flatMap((view) => (isHidden(view) ? [] : viewQueryText(view, byId))).join(" "),
+  )
   return [
     ...views.flatMap((view) =>
-      planLines(decodeView(view.descriptor, byId)).map((line) => explainRow("plan", view, line)),
+      planLines(decodeView(view.descriptor, byId), words).map((line) => explainRow("plan", view, line)),
     ),
     ...created
       .filter((table) => !isUnstored(table))
@@ -44,21 +51,14 @@ export function operatorsOf(view: TableDescriptor, byId: TableLookup): Operator[
   )
 }
 
-/** Returns the function that prints the expressions of a plan's operators. */
-export function printerFor(plan: Operator): Print {
-  const fullNames = new Set(operatorsIn(plan).flatMap((each) => (each instanceof Join ? each.names : [])))
-  return (node) =>
-    expressionCql(replaceColumns(node, (name) => (fullNames.has(name) ? parseExpression(name) : columnNode(name))))
-}
-
 /** Lists the operators in the order in which rows pass them. Numbers stand for indentation, which shells misalign. */
-function planLines(plan: Operator): string[] {
-  const print = printerFor(plan)
+function planLines(plan: Operator, words: PlanWords): string[] {
   const lines: string[] = []
   const add = (operator: Operator): number => {
     const inputs = operator.inputs.map(add)
     const from = inputs.length > 1 ? ` (inputs ${inputs.join(", ")})` : ""
-    return lines.push(`${lines.length + 1}. ${operator.describe(print)}${from}`)
+    const text = words.describe(operator)
+    return text === null ? lines.length : lines.push(`${lines.length + 1}. ${text}${from}`)
   }
   add(plan)
   return lines

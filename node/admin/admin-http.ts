@@ -23,6 +23,7 @@ import { buffer, text } from "node:stream/consumers"
 import { pipeline } from "node:stream/promises"
 import { setImmediate } from "node:timers/promises"
 import type { IncomingMessage, Server, ServerResponse } from "node:http"
+import { isLoopbackAddress } from "../../runtime/endpoint.ts"
 import { createServer } from "../../runtime/real/http.ts"
 import type { Log } from "../support/log.ts"
 import type { KeyPlace, NodeWatch } from "./node-watch.ts"
@@ -65,6 +66,8 @@ export interface AdminState {
   readonly isOpen: boolean
   /** The host names in the node's address options, in lower case. */
   readonly hostNames?: readonly string[] | undefined
+  /** With --console, serves the paths of the console, which checks its callers itself. Returns false for other paths. */
+  readonly serveConsole?: ((request: IncomingMessage, response: ServerResponse) => boolean) | undefined
   health(): Record<string, unknown>
   /** Null unless the node was started with --testing. */
   readonly testing: TestingState | null
@@ -79,7 +82,7 @@ export interface AdminState {
 export function startAdminHttp(address: string, port: number, state: AdminState, log: Log): Promise<Server> {
   const server = createServer((request, response) => {
     try {
-      handleRequest(request, response, state, log)
+      if (state.serveConsole?.(request, response) !== true) handleRequest(request, response, state, log)
     } catch (error) {
       send(response, 400, { error: (error as Error).message })
     }
@@ -145,18 +148,13 @@ function rejectionOf(
   // node.
   if (headers.origin !== undefined && headers.origin !== `http://${headers.host}`)
     return "requests from other web origins are not allowed"
-  const needsNoToken = isOpen || path === "/health" || isLoopbackCaller(socket.remoteAddress ?? "")
+  const needsNoToken = isOpen || path === "/health" || isLoopbackAddress(socket.remoteAddress ?? "")
   if (token === null && !needsNoToken)
     return "remote operations require a token: start the node with --admin-token-file"
   if (token === null) return isOwnName(headers.host ?? "localhost", hostNames) ? null : FOREIGN_HOST
   const given = Buffer.from(headers.authorization ?? "")
   const wanted = Buffer.from(`Bearer ${token}`)
   return given.length === wanted.length && timingSafeEqual(given, wanted) ? null : "the token is missing or wrong"
-}
-
-/** A socket that listens on `::` reports IPv4 callers with the prefix `::ffff:`. */
-function isLoopbackCaller(address: string): boolean {
-  return address === "::1" || /^(::ffff:)?127\./.test(address)
 }
 
 /**

@@ -30,6 +30,7 @@ const FILES = new Map([
 const MAX_BODY_BYTES = 1024 * 1024
 const COMMON_HEADERS = { "cache-control": "no-store", "x-content-type-options": "nosniff" }
 
+type Mode = "local" | "deployment"
 type FilePath = Parameters<typeof FILES.get>[0]
 
 /** Serves one of the page's files or forwards one of its requests. Returns false if the request is for neither. */
@@ -39,40 +40,49 @@ export function servePage(
   path: string,
   dataDirectory: string,
 ): boolean {
-  const file = FILES.get(path as FilePath)
-  if (file !== undefined) {
-    loadPageBundle().then(
-      (bundle) => sendFile(request, response, file.type, bundle[file.part]),
-      (error: Error) => sendError(response, 500, `the console could not be built: ${error.message}`),
-    )
-    return true
-  }
+  if (servePageFile(request, response, path, "local")) return true
   if (!ALLOWED.some((pattern) => pattern.test(`${request.method} ${request.url}`))) return false
   forward(request, response, dataDirectory).catch((error: Error) => sendError(response, 502, error.message))
   return true
 }
 
-function sendFile(request: IncomingMessage, response: ServerResponse, type: string, content: string): void {
+/** Returns false if the path is not that of a file. The page of a deployment has no faults, and talks to one node. */
+export function servePageFile(request: IncomingMessage, response: ServerResponse, path: string, mode: Mode): boolean {
+  const file = FILES.get(path as FilePath)
+  if (file === undefined) return false
   const nonce = randomUUID()
-  response.writeHead(200, {
-    ...COMMON_HEADERS,
-    "content-type": `${type}; charset=utf-8`,
-    "content-security-policy": securityPolicy(request, nonce),
-    "cross-origin-resource-policy": "same-origin",
-    "x-frame-options": "DENY",
-  })
-  response.end(type === "text/html" ? content.replace("NONCE", nonce) : content)
+  loadPageBundle().then(
+    (bundle) => {
+      response.writeHead(200, {
+        ...COMMON_HEADERS,
+        "content-type": `${file.type}; charset=utf-8`,
+        "content-security-policy": securityPolicy(nonce, mode === "local" ? otherNodes(request) : ""),
+        "cross-origin-resource-policy": "same-origin",
+        "x-frame-options": "DENY",
+      })
+      response.end(file.part === "html" ? bundle.html.replace("NONCE", nonce).replace("MODE", mode) : bundle[file.part])
+    },
+    (error: Error) => sendError(response, 500, `the console could not be built: ${error.message}`),
+  )
+  return true
+}
+
+export function isPageFile(path: string): boolean {
+  return FILES.has(path as FilePath)
 }
 
 /** The other nodes, including those that are added later, differ from this one either in address or in port. */
-function securityPolicy({ socket }: IncomingMessage, nonce: string): string {
-  const sameAddress = socket.localFamily === "IPv4" ? ` http://${socket.localAddress}:*` : ""
+function otherNodes({ socket }: IncomingMessage): string {
+  return ` http://*:${socket.localPort}${socket.localFamily === "IPv4" ? ` http://${socket.localAddress}:*` : ""}`
+}
+
+function securityPolicy(nonce: string, otherOrigins: string): string {
   return [
     "default-src 'none'",
     "script-src 'self'",
     `style-src 'self' 'nonce-${nonce}'`,
     "img-src data:",
-    `connect-src 'self' http://*:${socket.localPort}${sameAddress}`,
+    `connect-src 'self'${otherOrigins}`,
     "base-uri 'none'",
     "form-action 'none'",
     "frame-ancestors 'none'",
@@ -122,6 +132,10 @@ async function readBody(request: IncomingMessage): Promise<string | null> {
 }
 
 function sendError(response: ServerResponse, status: number, error: string): void {
-  response.writeHead(status, { ...COMMON_HEADERS, "content-type": "application/json" })
-  response.end(JSON.stringify({ error }))
+  sendJson(response, status, { error })
+}
+
+export function sendJson(response: ServerResponse, status: number, body: object): void {
+  const text = JSON.stringify(body)
+  response.writeHead(status, { ...COMMON_HEADERS, "content-type": "application/json" }).end(text)
 }

@@ -29,6 +29,7 @@ import { OPEN, type SecuritySettings } from "../settings/security-settings.ts"
 import { NODE_EVENTS, isLoopback, startNode, stopNode } from "../wiring/start-node.ts"
 import { type NodeParts, wireNode } from "../wiring/wire-node.ts"
 import { machineReport } from "../admin/machine-report.ts"
+import type { RunningConsole, StartConsole } from "../admin/console-host.ts"
 
 const MAX_PEER_QUEUE_BYTES = 64 * 1024 * 1024
 
@@ -39,6 +40,7 @@ const MAX_PEER_QUEUE_BYTES = 64 * 1024 * 1024
 interface Running {
   readonly parts: NodeParts
   readonly admin: Server
+  readonly webConsole: RunningConsole | undefined
   readonly delay: EventLoopDelay
 }
 
@@ -46,10 +48,12 @@ export class ClusterNode {
   readonly #config: NodeConfig
   readonly #log: Log
   readonly #faults: FaultSwitch | null
+  readonly #startConsole: StartConsole | null
   #running: Running | null = null
   #stopping: Promise<void> | null = null
 
-  private constructor(config: NodeConfig, log: Log) {
+  private constructor(config: NodeConfig, log: Log, startConsole: StartConsole | null) {
+    this.#startConsole = startConsole
     this.#config = config
     this.#log = log
     this.#faults = config.testing ? new FaultSwitch() : null
@@ -60,8 +64,8 @@ export class ClusterNode {
    * Resolves once clients are served. Throws if the data directory or an address is unusable, or the cluster rejects
    * the node.
    */
-  static async start(config: NodeConfig, log: Log): Promise<ClusterNode> {
-    const node = new ClusterNode(config, log)
+  static async start(config: NodeConfig, log: Log, startConsole: StartConsole | null = null): Promise<ClusterNode> {
+    const node = new ClusterNode(config, log, startConsole)
     await node.#run()
     return node
   }
@@ -88,7 +92,8 @@ export class ClusterNode {
     }
     const parts = await wireNode(ports, this.#config, this.#log, NODE_EVENTS)
     const delay = new EventLoopDelay(ports.clock)
-    this.#running = { parts, admin: await startAdmin(parts, this.#faults, delay), delay }
+    const webConsole = await this.#startConsole?.((await import("../admin/console-host.ts")).consoleHost(parts))
+    this.#running = { parts, admin: await startAdmin(parts, this.#faults, delay, webConsole), delay, webConsole }
     try {
       await startNode(parts)
     } catch (error) {
@@ -111,6 +116,7 @@ export class ClusterNode {
     this.#running = null
     await stopNode(running.parts)
     running.delay.stop()
+    running.webConsole?.stop()
     running.admin.close()
   }
 }
@@ -204,6 +210,7 @@ function startAdmin(
   parts: NodeParts,
   faults: FaultSwitch | null,
   { histogram: eventLoopDelay }: EventLoopDelay,
+  webConsole: RunningConsole | undefined,
 ): Promise<Server> {
   const { config, log } = parts
   const { adminToken } = config.security ?? OPEN
@@ -215,6 +222,7 @@ function startAdmin(
       token: adminToken,
       isOpen: adminToken === null && (config.testing || isLoopback(config.adminAddress)),
       hostNames: config.hostNames,
+      serveConsole: webConsole?.serveOnAdminPort,
       health: () => health(parts),
       testing:
         faults === null

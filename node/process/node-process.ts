@@ -8,11 +8,12 @@ import type { NodeIpcMessage, StopRequest } from "../local/local-node.ts"
 import { createLog } from "../support/log.ts"
 import { onStopSignal } from "./stop-signals.ts"
 import { resolvePeers } from "./resolve-peers.ts"
+import type { StartConsole } from "../admin/console-host.ts"
 
 /**
  * Resolves once the node serves clients; the process then lives until a signal. Exits with code 1 when it cannot start.
  */
-export async function runNodeProcess(given: NodeConfig): Promise<void> {
+export async function runNodeProcess(given: NodeConfig, startConsole: StartConsole | null): Promise<void> {
   const log = createLog(given.logLevel, (line) => process.stdout.write(line))
   // An uncaught error may have corrupted shared state (runtime/bugs.ts), so exit. Acknowledged writes are in the commit
   // log.
@@ -32,7 +33,7 @@ export async function runNodeProcess(given: NodeConfig): Promise<void> {
   const endAtOnce = (): never => process.exit(143)
   if (process.pid === 1) process.on("SIGTERM", endAtOnce).on("SIGINT", endAtOnce)
   try {
-    const node = await ClusterNode.start(await resolvePeers(given, log), log)
+    const node = await ClusterNode.start(await resolvePeers(given, log), log, startConsole)
     stopOnSignals(node)
     serveDamageRequests((fault) => node.damageFile(fault))
     process.off("SIGTERM", endAtOnce).off("SIGINT", endAtOnce)

@@ -58,6 +58,7 @@ import { TableDefinitions } from "./table-definitions.ts"
 import { type SystemRow, VirtualRows, type VirtualRowsSource } from "./virtual-rows.ts"
 import { directoryRows, localMemberRows, peerMemberRows } from "./member-rows.ts"
 import { blockedTransactionsRows } from "./transaction-rows.ts"
+import { damageRows } from "./damage-table.ts"
 
 type NodeRows = (source: SystemSource) => SystemRow[]
 
@@ -73,6 +74,7 @@ const NODE_ROWS: Readonly<Record<string, NodeRows>> = {
   "system_views.clients": clientsRows,
   "system_views.disk_usage": (source) => diskUsageRows(source, allKeyspaces(source)),
   "system_views.gossip_info": gossipRows,
+  "system_views.incomplete_ranges": damageRows,
   "system_views.local": localMemberRows,
   "system_views.peers": peerMemberRows,
   "system_views.cluster_metadata_directory": directoryRows,

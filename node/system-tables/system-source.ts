@@ -21,6 +21,7 @@ import type { StoreOperations } from "../../storage/store-operations.ts"
 import type { Transactions } from "../../coordinator/transactions/transactions.ts"
 import type { NodeTotals } from "../../coordinator/views/totals/node-totals.ts"
 import type { SystemRow } from "./virtual-rows.ts"
+import type { IncompleteReplica } from "../../coordinator/damage/damage-report.ts"
 
 export const NATIVE_PROTOCOL_VERSION = "5"
 export const PARTITIONER = "org.apache.cassandra.dht.Murmur3Partitioner"
@@ -79,6 +80,8 @@ export interface SystemSource {
   compactions(): readonly RunningCompaction[]
   /** Returns the view jobs and view back-pressure. If absent, the tables that show them are empty. */
   views?(): { readonly viewJobs: ViewJobs; readonly viewPressure: ViewPressure }
+  /** Returns the incomplete replicas of the whole cluster. */
+  damage?(): readonly IncompleteReplica[]
   /** Gathers the long operations of the whole cluster. */
   operations?(): Promise<SystemRow[]>
   /** Null in simulations, where nodes have no sockets or threads. The tables that depend on it are then empty. */

@@ -38,6 +38,8 @@ export const VIEW_TABLES: readonly SystemTableDefinition[] = [
       replacement_job: TEXT,
       staleness_bound_ms: BIGINT,
       state: TEXT,
+      stored_bytes: BIGINT,
+      stored_rows: BIGINT,
       totals_bytes: BIGINT,
       unreachable_nodes: INT,
     },

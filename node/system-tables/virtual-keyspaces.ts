@@ -8,6 +8,7 @@ import { BIGINT, BLOB, BOOLEAN, DOUBLE, INET, INT, TEXT, TIMEUUID, frozenMap } f
 import { UNUSED_TABLES } from "./unused-tables.ts"
 import { VIEW_TABLES } from "./view-tables.ts"
 import { OPERATIONS_TABLE } from "./operations-table.ts"
+import { DAMAGE_TABLE } from "./damage-table.ts"
 
 const VIRTUAL_SCHEMA: readonly SystemTableDefinition[] = [
   {
@@ -152,5 +153,6 @@ export const VIEWS_TABLES: readonly TableDescriptor[] = [
   ...ACTIVITY_TABLES,
   ...VIEW_TABLES,
   OPERATIONS_TABLE,
+  DAMAGE_TABLE,
   ...UNUSED_TABLES,
 ].map((definition) => systemTable("system_views", definition))

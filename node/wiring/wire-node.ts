@@ -138,7 +138,7 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
   )
   const storage = await wireStorage(base, cluster, failures, rateLimiter)
   reserve.memtableBytes = () => storage.store.operations?.memtableBytes ?? 0
-  const requests = wireRequests(base, cluster, storage, () => wired().operationList)
+  const requests = wireRequests(base, cluster, storage, wired)
   const { executor } = requests
   const ticker = new Ticker(ports.clock, TICK_MS, (seconds) => {
     const { schema, nodes } = cluster.metadata.current()

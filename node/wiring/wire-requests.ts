@@ -34,6 +34,7 @@ import { StepCalls } from "../../coordinator/conversions/step-calls.ts"
 import { CopyRecords } from "../../coordinator/moves/copy-records.ts"
 import { Runs } from "../../coordinator/cluster/runs.ts"
 import type { OperationList } from "../operations/operation-list.ts"
+import type { NodeDamage } from "../../coordinator/damage/node-damage.ts"
 
 export interface RequestParts extends RepairingParts, ViewWorkParts {
   readonly coordinator: NodeCoordinator
@@ -59,7 +60,7 @@ export function wireRequests(
   base: Base,
   cluster: ClusterParts,
   storage: StorageParts,
-  list: () => OperationList,
+  later: () => { readonly operationList: OperationList; readonly damage: NodeDamage | null },
 ): RequestParts {
   const { store } = storage
   const { self, metadata, heartbeats } = cluster
@@ -88,7 +89,8 @@ export function wireRequests(
     compactions: () => store.compactions?.() ?? [],
     activity,
     views: () => viewParts,
-    operations: async () => (await list().all()).map(({ row }) => row),
+    damage: () => later().damage?.all() ?? [],
+    operations: async () => (await later().operationList.all()).map(({ row }) => row),
     transactions: () => transactions,
   }
   const timeouts = { ...(config.timeouts ?? DEFAULT_TIMEOUTS) }

@@ -94,6 +94,7 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
       reportBug: bugs.report,
     }),
     totalsAdvice: parts.storage.totals.advice,
+    store: parts.storage.store,
     workspaces: new Workspaces(clock),
     viewStalls: viewParts.viewStalls,
     viewPressure: viewParts.viewPressure,

@@ -2,7 +2,7 @@
 // response, because it has a coordinator, a duration and perhaps a trace.
 //
 // With `isBulk`, the response joins several pages. CQL cannot cancel a request, so when the browser cancels its own,
-// this only closes the connection and reads no further pages.
+// this only reads no further pages.
 import { CONSISTENCY, ERROR_CODE, consistencyName } from "../../../cql/errors.ts"
 import { isSubscription, maxPageWaitMs } from "../../../cql/language/subscription-text.ts"
 import { typeName } from "../../../data/types/type-name.ts"
@@ -15,6 +15,7 @@ import type { StatementResponse } from "./query-responses.ts"
 import { exactRowsOf, ranksOf, sizeOf } from "./result-values.ts"
 import { shownValue } from "./shown-value.ts"
 import { runningNode, withUserConnection } from "./user-connection.ts"
+import { bytesText } from "../../../data/amount-text.ts"
 
 type Outcome = Omit<StatementResponse, "coordinator" | "elapsedMs">
 
@@ -34,33 +35,54 @@ const ERROR_NAMES: Readonly<Record<string, string>> = {
 }
 
 export function runStatement(context: RouteContext): Promise<StatementResponse> {
-  const statement = textField(context.body, "statement")
-  const options = optionsOf(context.body)
-  const isBulk = fieldOf(context.body, "isBulk") === true && !isSubscription(statement)
-  const isExport = fieldOf(context.body, "isExport") === true
+  const run = statementRunner(context)
   const { name } = runningNode(context.cluster, optionalTextField(context.body, "node"))
-  return withUserConnection(context, name, async (connection) => {
-    context.signal.throwIfAborted()
+  return withUserConnection(context, name, (connection) => {
     context.signal.addEventListener("abort", () => connection.close())
-    const timeoutMs = connection.options.requestTimeoutMs + (isSubscription(statement) ? maxPageWaitMs(statement) : 0)
-    const startMs = performance.now()
-    const reading = isBulk
-      ? readPages(connection, statement, options)
-      : connection.query(statement, { ...options, timeoutMs })
-    const result = await reading.catch((error: Error) => error)
-    const elapsedMs = performance.now() - startMs
-    return {
-      coordinator: name,
-      elapsedMs,
-      ...(result instanceof Error ? failureOf(result) : resultOf(statement, result, isExport)),
-    }
+    return run(connection, name)
   })
 }
 
-async function readPages(connection: Connection, statement: string, options: RequestOptions): Promise<Result> {
+/** Checks the request, and returns the function that runs it. */
+export function statementRunner(
+  { body, signal }: Pick<RouteContext, "body" | "signal">,
+  maxBytes = Infinity,
+): (connection: Connection, coordinator: string) => Promise<StatementResponse> {
+  const statement = textField(body, "statement")
+  const options = optionsOf(body)
+  const isBulk = fieldOf(body, "isBulk") === true && !isSubscription(statement)
+  const isExport = fieldOf(body, "isExport") === true
+  return async (connection, coordinator) => {
+    signal.throwIfAborted()
+    const timeoutMs = connection.options.requestTimeoutMs + (isSubscription(statement) ? maxPageWaitMs(statement) : 0)
+    const startMs = performance.now()
+    const reading = isBulk
+      ? readPages(connection, statement, options, signal)
+      : connection.query(statement, { ...options, timeoutMs })
+    const result = await reading.catch((error: Error) => error)
+    const elapsedMs = performance.now() - startMs
+    if (!(result instanceof Error) && sizeOf(result) > maxBytes)
+      throw new ControlError(
+        413,
+        `the statement ran, but a page of its result exceeds ${bytesText(maxBytes)}: select less, or use the shell`,
+      )
+    return {
+      coordinator,
+      elapsedMs,
+      ...(result instanceof Error ? failureOf(result) : resultOf(statement, result, isExport)),
+    }
+  }
+}
+
+async function readPages(
+  connection: Connection,
+  statement: string,
+  options: RequestOptions,
+  signal: AbortSignal,
+): Promise<Result> {
   let all = await connection.query(statement, options)
   let bytes = sizeOf(all)
-  while (all.pagingState !== null && all.rows.length < MAX_BULK_ROWS && bytes < MAX_BULK_BYTES) {
+  while (all.pagingState !== null && all.rows.length < MAX_BULK_ROWS && bytes < MAX_BULK_BYTES && !signal.aborted) {
     // Pages grow with the rows read so far, so wide rows reach the limit in bytes with small pages.
     const pageSize = Math.min(Math.max(PAGE_SIZE, all.rows.length >> 1), MAX_BULK_ROWS - all.rows.length)
     const page = await connection.query(statement, { ...options, pageSize, pagingState: all.pagingState })

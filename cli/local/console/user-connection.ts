@@ -10,7 +10,7 @@ import { connectToNode } from "../node-connection.ts"
 
 type UserRequest = Pick<RouteContext, "cluster" | "body">
 
-const TIMEOUTS = { connectTimeoutMs: 10_000, requestTimeoutMs: 60_000 }
+export const TIMEOUTS = { connectTimeoutMs: 10_000, requestTimeoutMs: 60_000 }
 
 /**
  * Connects to the node with this name, or to the first one that runs, and logs in with the body's `credentials`. The
@@ -22,12 +22,16 @@ export async function openUserConnection({ cluster, body }: UserRequest, name?: 
   try {
     return await connectToNode(node, { host: node.address, port: node.nativePort, credentials, ...TIMEOUTS })
   } catch (error) {
-    if (error instanceof LoginRequiredError) throw new ControlError(401, "this cluster requires a login")
-    const code = error instanceof ServerError ? error.code : null
-    const { message } = error as Error
-    if (code === ERROR_CODE.badCredentials || code === ERROR_CODE.unauthorized) throw new ControlError(401, message)
-    throw new ControlError(409, `cannot connect to ${node.name}: ${message}`)
+    throw connectFailure(error, node.name)
   }
+}
+
+export function connectFailure(error: unknown, node: string): ControlError {
+  if (error instanceof LoginRequiredError) return new ControlError(401, "this cluster requires a login")
+  const code = error instanceof ServerError ? error.code : null
+  const { message } = error as Error
+  if (code === ERROR_CODE.badCredentials || code === ERROR_CODE.unauthorized) return new ControlError(401, message)
+  return new ControlError(409, `cannot connect to ${node}: ${message}`)
 }
 
 /** Calls `use` with a connection from `openUserConnection`, and closes it afterwards. */

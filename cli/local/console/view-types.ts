@@ -11,6 +11,9 @@ export interface ViewStatus {
   readonly oldest_obligation_age_ms: number
   readonly staleness_bound_ms: number | null
   readonly stage_error: string | null
+  readonly stored_bytes: number | null
+  readonly stored_rows: number | null
+  readonly totals_bytes: number | null
   readonly unreachable_nodes: number
 }
 

@@ -48,7 +48,7 @@ function noRoute(routes: readonly Route[], matching: readonly Route[], path: str
   return new ControlError(404, `known paths: ${known}`)
 }
 
-async function readJson(request: IncomingMessage): Promise<unknown> {
+export async function readJson(request: IncomingMessage): Promise<unknown> {
   const chunks: Buffer[] = []
   let sizeBytes = 0
   // Read an oversized body to its end without keeping it: a client that is still sending would miss the response.

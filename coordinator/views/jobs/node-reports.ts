@@ -9,6 +9,7 @@ import type { ViewManager } from "../view-manager.ts"
 import type { TaskDeps, TaskReport } from "./job-task.ts"
 import type { NodeTotals, TotalsReport } from "../totals/node-totals.ts"
 import type { BacklogReport } from "../waits/backlog-step.ts"
+import { type StoredSize, viewSizes } from "../state/view-sizes.ts"
 
 /** One node's report on one view. Serialized as JSON; property names are part of the format. */
 export interface ViewReport extends ViewBacklog {
@@ -34,6 +35,8 @@ export interface NodeReport extends BacklogReport {
   readonly stages?: Readonly<Record<TableId, StageReport>>
   /** Older releases omit it. */
   readonly totals?: Readonly<Record<TableId, TotalsReport>>
+  /** By the id of the user's view. Older releases omit it. */
+  readonly sizes?: Readonly<Record<TableId, StoredSize>>
   /** The progress of the node's task in each job, by job id. */
   readonly shares: Readonly<Record<string, TaskReport>>
 }
@@ -45,7 +48,7 @@ export interface ReportDeps extends TaskDeps {
 }
 
 export function ownReport(
-  { incarnation, metadata, views, scrubber, stages, totals, omittedRows }: ReportDeps,
+  { incarnation, metadata, views, scrubber, stages, totals, omittedRows, store }: ReportDeps,
   tasks: NodeReport["shares"],
   hasLostFiles: (view: TableId) => boolean = () => false,
 ): NodeReport {
@@ -62,6 +65,7 @@ export function ownReport(
     views: Object.fromEntries(reports),
     stages: stages.reports(),
     totals: totals.reports(),
+    sizes: viewSizes(metadata.current().schema, store),
     omissions: omittedRows.progress,
     shares: { ...stages.progress(), ...views.buildProgress(), ...scrubber.progress(), ...tasks },
   }

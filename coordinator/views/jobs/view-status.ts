@@ -27,6 +27,7 @@ import type { TotalsReport } from "../totals/node-totals.ts"
 import type { Responses } from "../state/broadcast.ts"
 import type { NodeReport } from "./node-reports.ts"
 import { nodeName } from "../../cluster/node-names.ts"
+import { totalSize } from "../state/view-sizes.ts"
 
 /**
  * Returns a row of system_views.view_status (docs/views/monitoring.md). Times are milliseconds since the Unix
@@ -122,9 +123,13 @@ export function aggregationStatus(
       .some(({ hasOverflowed }) => hasOverflowed)
   const successor = successorIn(snapshot, view)
   const bytes = reportsOf(view).map((reports) => reports.reduce((sum, report) => sum + report.bytes, 0))
+  const sizes = [...answers.values()].flatMap((answer) => answer?.sizes?.[view.id] ?? [])
+  const size = sizes.length === answers.size ? totalSize(sizes) : null
   const stuck = `The new version of ${shownFullName(view)} has too many groups for the memory of totals: cancel job build-${successor?.id}`
   return {
     aggregation: isUnstored(view) ? "totals" : "entries",
+    stored_rows: size?.rows ?? null,
+    stored_bytes: size?.bytes ?? null,
     totals_bytes: isUnstored(view) ? maxOf(bytes, 0) : null,
     advice: overflows(successor)
       ? stuck

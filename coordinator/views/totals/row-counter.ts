@@ -130,7 +130,7 @@ export class RowCounter {
 }
 
 /** Returns the primary key, followed by the other columns that the view reads. */
-function inputColumns(base: TableSchema, { selected, context, filters }: ViewDescriptor): ColumnSchema[] {
+export function inputColumns(base: TableSchema, { selected, context, filters }: ViewDescriptor): ColumnSchema[] {
   const ids = new Set([...[...selected, ...context].map((each) => each.base), ...filters.map(({ column }) => column)])
   return [...base.partitionKey, ...base.clustering, ...base.regulars.filter(({ id }) => ids.has(id))]
 }

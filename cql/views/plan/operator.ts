@@ -17,7 +17,11 @@ export interface Operator {
 }
 
 export type Replace = (expression: Selectable) => Selectable
-export type Print = (expression: Selectable) => string
+export interface Print {
+  (expression: Selectable): string
+  /** Whether an output is printed without this name. */
+  readonly hides?: (name: string) => boolean
+}
 
 export interface Term {
   readonly node: Selectable

@@ -37,6 +37,15 @@ export class Project implements Operator {
 }
 
 export function outputsText(outputs: readonly Output[], print: Print): string {
-  const texts = outputs.map(({ name, node }) => [print(node), quoteIdentifier(name)])
-  return texts.map(([text, name]) => (text === name ? name : `${text} AS ${name}`)).join(", ")
+  const all = outputs.map(({ name, node }) => ({
+    text: print(node),
+    name: quoteIdentifier(name),
+    isHidden: print.hides?.(name) === true,
+  }))
+  const named = new Set(all.flatMap(({ text, isHidden }) => (isHidden ? [] : text)))
+  const texts = all.flatMap(({ text, name, isHidden }) => {
+    if (isHidden) return named.has(text) ? [] : text
+    return text === name ? name : `${text} AS ${name}`
+  })
+  return [...new Set(texts)].join(", ")
 }
