@@ -21,6 +21,7 @@ const OPTIONS = {
 const ADDRESS = "127.64.3.1"
 const KEYS = 20
 const HOT_ROWS = 1000
+const SETTLE_MS = 20_000
 const ONE_CLIENT = { connections: 1, outstanding: 1 }
 const SCHEMA = [
   "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
@@ -55,7 +56,7 @@ async function fill(node: ServerProcess, rows: number): Promise<void> {
   await run(node, { query: "INSERT INTO bench.cold (pk, a, b, c) VALUES (?, ?, ?, ?)", values, count: rows })
   await run(node, { query: "INSERT INTO bench.hot (pk, a) VALUES (?, 1)", values: `s${HOT_ROWS}`, count: HOT_ROWS })
   await nodetool(ADDRESS, "flush")
-  await untilIdle(node.pid)
+  await untilIdle(node.pid, SETTLE_MS)
 }
 
 async function measure(node: ServerProcess, rows: number, seconds: number): Promise<Row[]> {
@@ -74,7 +75,7 @@ async function measure(node: ServerProcess, rows: number, seconds: number): Prom
   const hits = { query: "SELECT a FROM bench.cold WHERE b = ?", values: `i${Math.ceil(rows / KEYS)}` }
   const write = { query: "UPDATE bench.cold SET a = ? WHERE pk = ?", values: `i1000000,k${rows}` }
 
-  await untilIdle(node.pid)
+  await untilIdle(node.pid, SETTLE_MS)
   await record("Reads by key", read)
   await Promise.all([record("A conditional update in memory beside them", conditional), timed(read)])
   await record(`One query for ${KEYS} keys`, { ...keys, ...ONE_CLIENT })

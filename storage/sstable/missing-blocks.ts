@@ -42,7 +42,8 @@ async function loadInRounds(find: (into: MissingBlock[]) => void, first: Missing
   let missing = first
   for (let round = 1; missing.length > 0; round++) {
     await loadAll(missing)
-    if (round === MAX_ROUNDS) return
+    // Only filter and index blocks lead to further blocks.
+    if (round === MAX_ROUNDS || !missing.some(({ kind }) => kind === "filter" || kind === "index")) return
     missing = []
     find(missing)
   }

@@ -248,7 +248,7 @@ export class SSTable {
   load({ kind, index }: MissingBlock, done: (error: CorruptFileError | DiskError | null) => void): void {
     const locator = kind === "filter" ? this.filter.directory : kind === "index" ? this.index.summary : this.index
     const offset = locator.blockOffset(index)
-    const stored = Buffer.allocUnsafeSlow(locator.storedSize(index))
+    const stored = Buffer.allocUnsafe(locator.storedSize(index))
     this.#reading++
     this.#file.read(stored, offset, (error, count) => {
       this.#reading--
