@@ -127,7 +127,9 @@ export async function restoreTables(
     ports.print(pendingDropsWarning(schema, part))
     if (part === null) return { rows, views: immediateViews(manifest) }
     if (isRepeated)
-      ports.print("warning: a node failed at the end, so check the restored views with belvedere view verify\n")
+      ports.print(
+        "warning: a node failed at the end, so the views are not listed or verified. Those whose names were taken, or that read other tables, are not restored\n",
+      )
     ports.print(omittedViewsWarning(manifest, part, omitted as TableId[]))
     const views = immediateViews(manifest).filter(({ id }) => (added as TableId[]).includes(id))
     return { rows, views: views.map((each) => ({ ...each, keyspace: part.toKeyspace })) }

@@ -57,13 +57,13 @@ export const COMPACTION_CONTROLS: Controls = {
     return tableCommand(operationParts(node), "upgradesstables", ids.length, (begin) => rewrite(node, ids, begin))
   },
   scrub: (node, parameters) => {
-    const tables = tablesOf(node, parameters)
-    const ids = idsWithIndexes(tables)
+    const ids = idsWithIndexes(tablesOf(node, parameters))
     return tableCommand(operationParts(node), "scrub", 2 * ids.length, async (begin) => {
       const problems = (await storageOf(node).verify(ids, begin)).flatMap(({ problem }) => problem ?? [])
-      const remedy = tables.some(({ indexes }) => indexes.length > 0) ? "repair and rebuild the indexes" : "repair"
       if (problems.length > 0)
-        throw new OperationError(`Nothing was rewritten. Remove these files, then ${remedy}:\n${problems.join("\n")}`)
+        throw new OperationError(
+          `Nothing was rewritten. Keep these files, and run nodetool refill --machine:\n${problems.join("\n")}`,
+        )
       await rewrite(node, idsWithIndexes(tablesOf(node, parameters)), begin)
     })
   },

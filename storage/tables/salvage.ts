@@ -1,6 +1,6 @@
 // Copies the readable ranges of a damaged SSTable into a new one, so that reads, compactions and streams only ever meet
 // intact files. The original stays on disk for as long as a mark names it.
-import { differenceOf, WHOLE_RING } from "../../data/range-set.ts"
+import { WHOLE_RING, complementOf, differenceOf } from "../../data/range-set.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { CompactionControl } from "../compaction/compaction-rate-limiter.ts"
@@ -63,7 +63,7 @@ export async function salvage(
     isLive = await files.commit(table, generation, {
       sstables: (old) => old.flatMap((other) => (other.number === damaged.number ? copies.map(entryOf) : other)),
       arrived: [],
-      keptRanges: [],
+      keptRanges: complementOf(lost),
     })
   } finally {
     if (!isLive) {
