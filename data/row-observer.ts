@@ -39,7 +39,8 @@ export interface ObservableRows {
   prefetch(table: TableId, from: Token, rows: number): MaybePromise<void>
   /**
    * Examines up to `limit` rows in one turn of the event loop. Returns the position to continue after, or null at the end
-   * of the range, which must not wrap around. Throws CorruptFileError or DiskError.
+   * of the range, which must not wrap around. It also stops once it has visited `maxBytes`.
+   * Throws CorruptFileError or DiskError.
    */
   scan(
     table: TableId,
@@ -47,6 +48,7 @@ export interface ObservableRows {
     after: RowPosition | null,
     limit: number,
     visit: (row: StoredRow) => void,
+    maxBytes?: number,
   ): RowPosition | null
   /** A large deletion may be acknowledged before it is reported. If there are any, resolves once the present ones are. */
   unreported(table: TableId): Promise<void> | null

@@ -34,6 +34,9 @@ const HEALTH_COLUMNS: ReadonlyMap<string, string> = new Map<keyof HealthRows, st
 /** Pages are formatted on the node's main thread. */
 const MAX_PAGE_BYTES = 8 * 1024 * 1024
 const HEALTH_OPTIONS = { pageSize: 1000, timeoutMs: 15_000 }
+const MAX_WRONG_TOKENS = 3
+
+const wrongTokens = new WeakMap<Connection, number>()
 
 export const ROUTES: ReadonlyMap<string, (call: Call) => Promise<object>> = new Map(
   Object.entries({
@@ -91,9 +94,14 @@ async function cancelOperation({ connection, host, body, role, address }: Call):
   const token = host.config.security?.adminToken ?? null
   if (token === null)
     throw new ControlError(403, "this node has no admin token (--admin-token-file): use nodetool on its machine")
+  // Concurrent requests may have passed the query before the session ended.
+  const wrong = wrongTokens.get(connection) ?? 0
+  if (wrong >= MAX_WRONG_TOKENS) throw new ControlError(401, "too many wrong admin tokens: log in again")
   const caller = `from the console of ${JSON.stringify(role)} at ${address}`
   if (!timingSafeEqual(hash("sha256", given, "buffer"), hash("sha256", token, "buffer"))) {
     host.log.warn(`Rejected a wrong admin token ${caller}`)
+    wrongTokens.set(connection, wrong + 1)
+    if (wrong + 1 === MAX_WRONG_TOKENS) connection.close()
     throw new ControlError(403, "the admin token is wrong")
   }
   host.log.info(`Operation: canceloperation ${new URLSearchParams({ id })} ${caller}`)

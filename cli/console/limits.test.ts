@@ -4,6 +4,7 @@ import { OPEN, type SecuritySettings } from "../../node/settings/security-settin
 import { consolePlace } from "../options/console-options.ts"
 import { rejectionOf } from "./request-guard.ts"
 import { SESSION_LIMITS, type Session, Sessions } from "./sessions.ts"
+import { ROUTES } from "./console-routes.ts"
 
 function sessionOf(role: string): Session {
   const connection = { isClosed: false, close: (): void => void (connection.isClosed = true) }
@@ -57,4 +58,17 @@ test.each([
 ])("the admin port serves a caller at %s under the name '%s': %s", (remoteAddress, host, isServed) => {
   const request = { headers: { host }, socket: { localAddress: "127.0.0.1", remoteAddress } } as IncomingMessage
   expect(rejectionOf(request, true, []) === null).toBe(isServed)
+})
+
+test("three wrong admin tokens end a session, also for its requests in flight", async () => {
+  const connection = Object.assign(sessionOf("a").connection, { async query() {} })
+  const host = { config: { security: { adminToken: "right" } }, log: { warn() {}, info() {} }, cancelOperation() {} }
+  const statuses = ["a", "b", "right", "c", "right"].map((token) =>
+    ROUTES.get("cancel-operation")!({ connection, host, body: { id: "x", token } } as never).then(
+      () => 200,
+      (error: { status: number }) => error.status,
+    ),
+  )
+  expect(await Promise.all(statuses)).toEqual([403, 403, 200, 403, 401])
+  expect(connection.isClosed).toBe(true)
 })

@@ -155,6 +155,26 @@ test("EXPLAIN, CREATE and view_status recommend totals only for large groups", a
   expect((await session.status())["advice"]).toMatch(advice)
 })
 
+test("EXPLAIN samples few wide rows, and survives a DROP between them", async () => {
+  const sales = await Sales.start(0, { nodes: 1 })
+  const { session, cluster } = sales
+  await session.run("ALTER TABLE k.sales ADD note text")
+  for (let id = 0; id < 16; id++)
+    await session.run(`INSERT INTO k.sales (shop, id, note) VALUES (${id}, 0, '${"x".repeat(512 * 1024)}')`)
+  const explain = `EXPLAIN CREATE MATERIALIZED VIEW k.v AS ${BY_STATUS} WITH semantics = 'sql'`
+  const rows = cluster.running[0]!.store.rows!
+  const prefetch = vi.spyOn(rows, "prefetch")
+  expect(await sales.examined(() => session.rows(explain))).toEqual([8])
+  expect(prefetch).toHaveBeenCalledTimes(8)
+
+  const dropped = Promise.withResolvers<void>()
+  prefetch.mockReturnValueOnce(dropped.promise)
+  const explained = session.send(explain)
+  await cluster.sleep(50)
+  await session.run("DROP TABLE k.sales").finally(dropped.resolve)
+  expect(JSON.stringify(valuesOf(await cluster.wait(explained)))).toContain("Rows: under 1,000")
+})
+
 test("EXPLAIN estimates what a view then stores", async () => {
   const { session } = await Sales.start(3000, { nodes: 1 })
   for (const query of [TOP, "SELECT id, amount FROM sales WHERE status IN (1, 2, 3)"]) {

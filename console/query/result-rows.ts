@@ -52,7 +52,9 @@ export class ResultRows {
     const { length } = response.rows
     const rows = this.#sorted(response.rows).slice(this.#offset, this.#offset + SHOWN_ROWS)
     const onSort = (column: number): void => this.#sortBy(column)
-    this.#body.replaceChildren(makeGrid({ ...response, rows }, { sort: this.#sort, onSort }))
+    if (response.ranks === undefined) this.#sort = null
+    const sorting = response.ranks === undefined ? {} : { sort: this.#sort, onSort }
+    this.#body.replaceChildren(makeGrid({ ...response, rows }, sorting))
     this.#body.scrollTop = 0
     const isFirst = this.#offset === 0 && page.previous === null
     const isLast = this.#offset + rows.length === length && response.pagingState === null

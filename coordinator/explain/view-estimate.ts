@@ -12,12 +12,15 @@ import { viewParts } from "../../data/view-parts.ts"
 import { isUnstored } from "../../data/view-totals.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { unwrapPlaced } from "../views/state/range-job.ts"
-import { localSize, totalSize } from "../views/state/view-sizes.ts"
+import { type StoredSize, localSize, totalSize } from "../views/state/view-sizes.ts"
 import { type ViewSample, sampleView } from "./view-sample.ts"
 import { type ReportBug, reportIfBug } from "../../runtime/bugs.ts"
+import { TurnBudget } from "../../runtime/turn-budget.ts"
+import type { Clock } from "../../runtime/clock.ts"
 
 export interface EstimateSource {
   readonly self: number
+  readonly clock: Clock
   readonly store: LocalStore
   readonly snapshot: Snapshot
   readonly nowSeconds: number
@@ -43,21 +46,27 @@ const ROW_OVERHEAD_BYTES = 65
 /** docs/reference/performance.md has 6 to 10 µs for a row that is read and stored on one node. */
 const READ_MICROS = 3
 const STORE_MICROS = 7
+const ROWS_PER_TURN = 256
 
 /** `created` are the tables of `schema` that the view adds. */
-export function viewEstimate(
+export async function viewEstimate(
   source: EstimateSource,
   view: TableSchema,
   created: readonly TableSchema[],
   schema: Schema,
-): ExplainRow[] {
+): Promise<ExplainRow[]> {
   const ranges = source.snapshot.ranges(view.keyspace)
   const owned = ringFraction(
     ranges.filter(({ placement }) => placement.read.includes(source.self)).flatMap(unwrapPlaced),
   )
   if (owned === 0) return [explainRow("estimate", view, "Rows: unknown; this node stores none of the keyspace")]
   const copies = ranges[0]?.placement.read.length ?? 1
-  const estimateOf = estimator(source, schema, owned)
+  // Sizes are read first, because a table may be dropped while the samples are taken.
+  const sizes = new Map<TableId, StoredSize>()
+  for (const { id } of schema.keyspaces.get(view.keyspace)?.tables.values() ?? [])
+    if (id < source.snapshot.schemaDescriptor.nextTableId) sizes.set(id, localSize(source.store, id))
+  const sampled = created.filter((step) => step.view !== null && (sizes.get(step.view.baseTable)?.rows ?? 0) > 0)
+  const estimateOf = estimator(sizes, schema, owned, await sampleSteps(source, sampled, schema, owned))
   const stored = created.filter((table) => !isUnstored(table)).map(({ id }) => estimateOf(id))
   const { rows, bytes } = totalSize(
     stored.map((each) => ({ rows: each.rows, bytes: each.rows * each.rowBytes * copies })),
@@ -72,13 +81,33 @@ export function viewEstimate(
   ].map((detail) => explainRow("estimate", view, detail))
 }
 
-function estimator(
-  { store, snapshot, nowSeconds, reportBug }: EstimateSource,
+async function sampleSteps(
+  { store, clock, nowSeconds, reportBug }: EstimateSource,
+  steps: readonly TableSchema[],
   schema: Schema,
   owned: number,
+): Promise<Map<TableId, ViewSample | null>> {
+  const samples = new Map<TableId, ViewSample | null>()
+  if (store.rows === undefined) return samples
+  const turn = new TurnBudget(clock, ROWS_PER_TURN)
+  for (const step of steps) {
+    try {
+      samples.set(step.id, await sampleView(store.rows, step, schema, owned, nowSeconds, turn))
+    } catch (error) {
+      // A damaged file, or a table that is dropped meanwhile, costs only precision.
+      reportIfBug(error, reportBug, "sampling the rows of a view")
+    }
+  }
+  return samples
+}
+
+function estimator(
+  sizes: ReadonlyMap<TableId, StoredSize>,
+  schema: Schema,
+  owned: number,
+  samples: ReadonlyMap<TableId, ViewSample | null>,
 ): (id: TableId) => Estimate {
   const known = new Map<TableId, Estimate>()
-  const exists = (id: TableId): boolean => id < snapshot.schemaDescriptor.nextTableId
 
   function estimateOf(id: TableId): Estimate {
     const estimate = known.get(id) ?? compute(schema.tableById(id) as TableSchema)
@@ -87,14 +116,15 @@ function estimator(
   }
 
   function compute(table: TableSchema): Estimate {
-    if (exists(table.id)) {
-      const { rows, bytes } = localSize(store, table.id)
+    const size = sizes.get(table.id)
+    if (size !== undefined) {
+      const { rows, bytes } = size
       return { rows: rows / owned, groups: rows / owned, rowBytes: bytes / Math.max(rows, 1), scanned: 0 }
     }
     if (table.view === null) return resultOf(schema.tableById(table.descriptor.stage?.source as TableId) as TableSchema)
     const { baseTable } = table.view
     const base = estimateOf(baseTable)
-    const sample = exists(baseTable) && base.rows > 0 ? sampleOf(table) : null
+    const sample = samples.get(table.id) ?? null
     if (sample === null) return { ...base, scanned: base.rows }
     const rows = base.rows * sample.entriesPerRow
     return {
@@ -102,16 +132,6 @@ function estimator(
       rowBytes: ROW_OVERHEAD_BYTES + sample.valueBytes,
       groups: Math.min(rows, sample.groups),
       scanned: base.rows,
-    }
-  }
-
-  /** A damaged file costs only precision. */
-  function sampleOf(view: TableSchema): ViewSample | null {
-    try {
-      return store.rows === undefined ? null : sampleView(store.rows, view, schema, owned, nowSeconds)
-    } catch (error) {
-      reportIfBug(error, reportBug, "sampling the rows of a view")
-      return null
     }
   }
 

@@ -1,7 +1,7 @@
 // Derives a view's entries from a sample of this node's rows of its table. The view need not exist.
 import { RowReader } from "../../cql/select/run/select-row-reader.ts"
 import { WHOLE_RING, ringFraction } from "../../data/range-set.ts"
-import type { ObservableRows, RowPosition } from "../../data/row-observer.ts"
+import type { ObservableRows, RowPosition, StoredRow } from "../../data/row-observer.ts"
 import type { Schema, TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { groupDepth } from "../../data/view-groups.ts"
@@ -10,6 +10,8 @@ import type { GroupName } from "../views/totals/group-totals.ts"
 import { decoded, livePart } from "../views/totals/live-row.ts"
 import { inputColumns } from "../views/totals/row-counter.ts"
 import { RowStep } from "../views/totals/row-step.ts"
+import { itemSize } from "../../data/row-format.ts"
+import type { TurnBudget } from "../../runtime/turn-budget.ts"
 
 export interface ViewSample {
   readonly entriesPerRow: number
@@ -22,18 +24,21 @@ export interface ViewSample {
 /** Each sample begins with a new partition. */
 const SAMPLES = 64
 const SAMPLE_ROWS = 16
+const SAMPLE_BYTES = 64 * 1024
+/** Limits both the rows that are read and the entries that are derived. */
 const MAX_BYTES = 4 * 1024 * 1024
 const MAX_ENTRIES = 20_000
 const RING = WHOLE_RING[0] as TokenRange
 
 /** `owned` is this node's share of the ring. Returns null if no row could be evaluated. */
-export function sampleView(
+export async function sampleView(
   stored: ObservableRows,
   view: TableSchema,
   schema: Schema,
   owned: number,
   nowSeconds: number,
-): ViewSample | null {
+  turn: TurnBudget,
+): Promise<ViewSample | null> {
   const descriptor = view.view as ViewDescriptor
   const base = schema.tableById(descriptor.baseTable) as TableSchema
   const columns = inputColumns(base, descriptor)
@@ -49,22 +54,28 @@ export function sampleView(
   }
   const isGrouped = descriptor.groups !== undefined && descriptor.join === undefined
   const step = new RowStep(schema, base, view, count, view.partitionKey.length + (isGrouped ? groupDepth(view) : 0))
+  let readBytes = 0
+  const visit = (found: StoredRow): void => {
+    readBytes += itemSize(found.bytes, found.at)
+    const row = livePart(base, found, nowSeconds)
+    if (row === null) return void rows++
+    reader.partition(row.key)
+    reader.row(row.bytes, row.at, 0)
+    const primaryKey = [...base.partitionKey, ...base.clustering].map(({ id }) => cell(id) as Buffer)
+    try {
+      step.run({ primaryKey, cell, keyed: () => ({ token: row, key: row.key, row: decoded(row) }) })
+      rows++
+    } catch {
+      // The error of an expression is for the view's readers.
+    }
+  }
   let after: RowPosition | null = null
   do {
-    after = stored.scan(base.id, RING, after && { ...after, clustering: null }, SAMPLE_ROWS, (found) => {
-      const row = livePart(base, found, nowSeconds)
-      if (row === null) return void rows++
-      reader.partition(row.key)
-      reader.row(row.bytes, row.at, 0)
-      const primaryKey = [...base.partitionKey, ...base.clustering].map(({ id }) => cell(id) as Buffer)
-      try {
-        step.run({ primaryKey, cell, keyed: () => ({ token: row, key: row.key, row: decoded(row) }) })
-        rows++
-      } catch {
-        // The error of an expression is for the view's readers.
-      }
-    })
-  } while (after !== null && --left > 0 && bytes < MAX_BYTES && entries < MAX_ENTRIES)
+    await stored.prefetch(base.id, after ?? RING.start, SAMPLE_ROWS)
+    const bytesBefore = readBytes + bytes
+    after = stored.scan(base.id, RING, after && { ...after, clustering: null }, SAMPLE_ROWS, visit, SAMPLE_BYTES)
+    await turn.spend(SAMPLE_ROWS, readBytes + bytes - bytesBefore)
+  } while (after !== null && --left > 0 && Math.max(readBytes, bytes) < MAX_BYTES && entries < MAX_ENTRIES)
   if (rows === 0) return null
   const foundIn = (times: number): number => [...samplesOf.values()].filter(({ size }) => size === times).length
   const scaled = samplesOf.size / (owned * ringFraction([{ start: RING.start, end: after ?? RING.end }]))

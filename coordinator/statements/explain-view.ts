@@ -62,7 +62,7 @@ export async function explainView(
     const advice = deps.totalsAdvice.of(view, schema, keyspaces[0] as KeyspaceDescriptor)
     if (access?.seesRows(reply.client, rootsOf(view, schema)) !== false) {
       const nowSeconds = Math.floor(deps.clock.nowMicros() / 1e6)
-      out.addAll(viewEstimate({ ...deps, snapshot, nowSeconds }, view, created, schema))
+      out.addAll(await viewEstimate({ ...deps, snapshot, nowSeconds }, view, created, schema))
       if (advice !== null) out.add("warning", null, advice)
     }
   }

@@ -40,11 +40,11 @@ const SIZES: Readonly<Record<Exclude<IntegerName, "varint">, number>> = {
  * digits would block the event loop for seconds. Larger numbers can only be stored and returned.
  */
 const MAX_DIGITS = 100_000
-const MAX_BYTES = 64 * 1024
+export const MAX_NUMBER_BYTES = 64 * 1024
 
 /** Throws InvalidRequestError when a serialised number is too large to calculate with. */
 export function checkNumberSize(bytes: Uint8Array): void {
-  if (bytes.length > MAX_BYTES)
+  if (bytes.length > MAX_NUMBER_BYTES)
     throw new InvalidRequestError(
       `A number of ${bytes.length} bytes is too large to calculate with or to be written out`,
     )
@@ -81,7 +81,7 @@ export function encodeInteger(name: IntegerName, value: bigint): Buffer {
 
 export function decodeDecimal(bytes: Uint8Array): Decimal {
   const source = asBuffer(bytes)
-  if (source.length > MAX_BYTES) checkNumberSize(source.subarray(4))
+  if (source.length > MAX_NUMBER_BYTES) checkNumberSize(source.subarray(4))
   return { scale: source.readInt32BE(0), unscaled: decodeVarint(source, 4) }
 }
 /** Throws InvalidRequestError if the scale does not fit in 32 bits, which can happen after a multiplication. */

@@ -16,11 +16,14 @@ export interface PageBundle {
 
 const BUILD_TIMEOUT_MS = 120_000
 
+let loaded: PageBundle | null = null
 let pending: Promise<PageBundle> | null = null
 
-export function loadPageBundle(): Promise<PageBundle> {
+export async function loadPageBundle(): Promise<PageBundle> {
+  if (loaded !== null && isCurrent(loaded)) return loaded
   pending ??= load().finally(() => (pending = null))
-  return pending
+  loaded = await pending
+  return loaded
 }
 
 async function load(): Promise<PageBundle> {
@@ -28,7 +31,8 @@ async function load(): Promise<PageBundle> {
   if (existsSync(packaged)) return read(packaged)
   const cached = fromRoot("node_modules/.cache/belvedere-console.json")
   const bundle = existsSync(cached) ? read(cached) : null
-  if (bundle !== null && isCurrent(bundle)) return bundle
+  // A cache that was copied from another checkout describes that checkout's sources.
+  if (bundle?.stamps[fromRoot("console/main.ts")] !== undefined && isCurrent(bundle)) return bundle
   // The bundler runs in its own process, because it never releases its memory.
   const { execFile } = await import("node:child_process")
   const args = [fromRoot("cli/packaging/write-console.ts"), cached, "--stamps"]
@@ -37,8 +41,6 @@ async function load(): Promise<PageBundle> {
 }
 
 function isCurrent({ stamps }: PageBundle): boolean {
-  // A cache that was copied from another checkout describes that checkout's sources.
-  if (stamps[fromRoot("console/main.ts")] === undefined) return false
   return Object.entries(stamps).every(([path, atMs]) => statSync(path, { throwIfNoEntry: false })?.mtimeMs === atMs)
 }
 

@@ -1,6 +1,6 @@
 // The store's side of data/row-observer.ts.
 import { copyOf } from "../../data/bytes.ts"
-import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
+import { clusteringEnd, clusteringStart, itemSize } from "../../data/row-format.ts"
 import type { ObservableRows, RowObserver, RowPosition, StoredRow } from "../../data/row-observer.ts"
 import type { TableId } from "../../data/schema.ts"
 import { MIN_TOKEN, equalTokens, rangeContains } from "../../data/token.ts"
@@ -61,11 +61,14 @@ export class ObservedRows implements ObservableRows {
     after: RowPosition | null,
     limit: number,
     visit: (row: StoredRow) => void,
+    maxBytes = Infinity,
   ): RowPosition | null {
     const table = this.#table(id)
     const { schema } = table
     const merge = this.#merge
     const walk = new PartitionWalk(table.storedCursors())
+    let visitedBytes = 0
+    const isFull = (): boolean => merge.work >= limit || visitedBytes >= maxBytes
     try {
       if (after === null) walk.seek(range.start.high, range.start.low, null, !equalTokens(range.start, MIN_TOKEN))
       else walk.seek(after.high, after.low, after.key, after.clustering === null)
@@ -76,8 +79,11 @@ export class ObservedRows implements ObservableRows {
         walk.open(merge, schema)
         merge.begin(resumed === null ? EVERY_ROW : slicesAfter(EVERY_ROW, resumed, false, schema), false, table)
         for (let step = merge.step(); step !== STEP.end; step = merge.step()) {
-          if (step === STEP.row) visit({ high, low, key, bytes: merge.bytes, at: merge.at })
-          if (merge.work < limit || schema.clustering.length === 0) continue
+          if (step === STEP.row) {
+            visitedBytes += itemSize(merge.bytes, merge.at)
+            visit({ high, low, key, bytes: merge.bytes, at: merge.at })
+          }
+          if (!isFull() || schema.clustering.length === 0) continue
           const { placeBytes: bytes, placeAt: at } = merge
           return {
             high,
@@ -87,7 +93,7 @@ export class ObservedRows implements ObservableRows {
           }
         }
         if (merge.work === workBefore) merge.work++
-        if (merge.work >= limit) return { high, low, key: Buffer.from(key), clustering: null }
+        if (isFull()) return { high, low, key: Buffer.from(key), clustering: null }
       }
       return null
     } catch (error) {

@@ -8,12 +8,18 @@ import type { Result } from "../../client/response.ts"
 import { type DisplayOptions, EXPORT_DISPLAY } from "../../shell/display/display-options.ts"
 import { valueText } from "../../shell/display/value-text.ts"
 import type { ExactRow } from "./query-responses.ts"
+import { fieldsCost, totalCost } from "./text-cost.ts"
 
 const EXACT_DISPLAY: DisplayOptions = { ...EXPORT_DISPLAY, exactTypes: ["float", "double"] }
 const DAY_NANOS = 86_400n * 10n ** 9n
 
 export function sizeOf({ rows }: Result): number {
   return rows.flat().reduce((sum, bytes) => sum + 4 + (bytes?.length ?? 0), 0)
+}
+
+/** The work of formatting the rows with their columns' names, counted until it exceeds `limit`. */
+export function costOf({ columns, rows }: Result, limit: number): number {
+  return totalCost(rows, limit, (row, left) => fieldsCost(columns, row, left))
 }
 
 export function ranksOf({ columns, rows }: Result): (number | null)[][] {

@@ -12,10 +12,12 @@ import { type Result, ServerError } from "../../client/response.ts"
 import { ControlError, type RouteContext } from "../control/route.ts"
 import { fieldOf, optionalTextField, textField } from "./body-fields.ts"
 import type { StatementResponse } from "./query-responses.ts"
-import { exactRowsOf, ranksOf, sizeOf } from "./result-values.ts"
+import { costOf, exactRowsOf, ranksOf, sizeOf } from "./result-values.ts"
 import { shownValue } from "./shown-value.ts"
 import { runningNode, withUserConnection } from "./user-connection.ts"
 import { bytesText } from "../../../data/amount-text.ts"
+import { SPARE_COST, costAllowedFor } from "./text-cost.ts"
+import { DEFAULT_DISPLAY } from "../../shell/display/display-options.ts"
 
 type Outcome = Omit<StatementResponse, "coordinator" | "elapsedMs">
 
@@ -24,6 +26,10 @@ const MAX_BULK_ROWS = 10_000
 const MAX_BULK_BYTES = 4 * 1024 * 1024
 /** The page that passes MAX_BULK_BYTES is kept, so this is larger. */
 const MAX_EXACT_BYTES = 2 * MAX_BULK_BYTES
+/** Leaves room for the last page, which adds up to half as many rows. */
+const MAX_BULK_COST = 0.6 * SPARE_COST
+const TOO_COSTLY =
+  "the numbers or repeated names in this result are too long to sort or export: select less, or use the shell"
 /** The drivers' names for the errors, where they differ from those in ERROR_CODE. */
 const ERROR_NAMES: Readonly<Record<string, string>> = {
   syntax: "SyntaxException",
@@ -82,13 +88,21 @@ async function readPages(
 ): Promise<Result> {
   let all = await connection.query(statement, options)
   let bytes = sizeOf(all)
-  while (all.pagingState !== null && all.rows.length < MAX_BULK_ROWS && bytes < MAX_BULK_BYTES && !signal.aborted) {
+  let cost = costOf(all, MAX_BULK_COST)
+  while (
+    all.pagingState !== null &&
+    all.rows.length < MAX_BULK_ROWS &&
+    bytes < MAX_BULK_BYTES &&
+    cost < MAX_BULK_COST &&
+    !signal.aborted
+  ) {
     // Pages grow with the rows read so far, so wide rows reach the limit in bytes with small pages.
     const pageSize = Math.min(Math.max(PAGE_SIZE, all.rows.length >> 1), MAX_BULK_ROWS - all.rows.length)
     const page = await connection.query(statement, { ...options, pageSize, pagingState: all.pagingState })
     if (JSON.stringify(page.columns) !== JSON.stringify(all.columns))
       throw new ControlError(409, "the columns changed while the rows were being read")
     bytes += sizeOf(page)
+    cost += costOf(page, MAX_BULK_COST)
     all = { ...page, rows: all.rows.concat(page.rows), warnings: [...new Set([...all.warnings, ...page.warnings])] }
   }
   return all
@@ -109,16 +123,30 @@ function optionsOf(body: unknown): RequestOptions {
 }
 
 function resultOf(statement: string, result: Result, isExport: boolean): Outcome {
-  if (isSubscription(statement)) return outcomeOf(statement, result)
-  if (isExport) return { ...outcomeOf(statement, { ...result, rows: [] }), exactRows: exactRowsOf(result) }
+  const limit = SPARE_COST + costAllowedFor(sizeOf(result))
+  const isTooCostly = costOf(result, limit) > limit
+  if (isExport && !isSubscription(statement)) {
+    if (isTooCostly) throw new ControlError(413, TOO_COSTLY)
+    return { ...outcomeOf(statement, { ...result, rows: [] }, 0), exactRows: exactRowsOf(result) }
+  }
+  // With equal shares, costly values cannot displace others, such as the positions in a live query's changes.
+  const shown = outcomeOf(
+    statement,
+    result,
+    isTooCostly ? SPARE_COST / (result.rows.length * result.columns.length) : limit,
+  )
+  if (isSubscription(statement)) return shown
+  // Ranks are omitted too, because comparing decimals prints them.
+  if (isTooCostly) return { ...shown, warnings: [...shown.warnings, TOO_COSTLY] }
   // The exact values come with the rows, because a statement such as a conditional write must not run again for an export.
   const exact = sizeOf(result) > MAX_EXACT_BYTES ? {} : { exactRows: exactRowsOf(result) }
-  return { ...outcomeOf(statement, result), ranks: ranksOf(result), ...exact }
+  return { ...shown, ranks: ranksOf(result), ...exact }
 }
 
 function outcomeOf(
   statement: string,
   { kind, columns, rows, warnings, keyspace, pagingState, traceId }: Result,
+  spareCostPerValue: number,
 ): Outcome {
   const isDescribe = /^\s*desc(ribe)?\b/i.test(statement)
   return {
@@ -131,7 +159,9 @@ function outcomeOf(
       columns.map(({ name, type }, index) => {
         const bytes = row[index] ?? null
         if (bytes === null) return null
-        return isDescribe && name === "create_statement" ? bytes.toString() : shownValue(type, bytes)
+        return isDescribe && name === "create_statement"
+          ? bytes.toString()
+          : shownValue(type, bytes, DEFAULT_DISPLAY, spareCostPerValue)
       }),
     ),
     pagingState: pagingState?.toString("base64") ?? null,
