@@ -6,13 +6,14 @@ import { ReadReconciler } from "../../coordinator/reads/read-reconciler.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 
 const PAD = "x".repeat(1000)
 
 afterEach(() => void vi.restoreAllMocks())
 
-async function start(nodes: number, rows: number, keyOf: (row: number) => number) {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes, schema: testSchema(nodes) })
+async function start(nodes: number, rows: number, keyOf: (row: number) => number, sizes = DEFAULT_SIZES) {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes, schema: testSchema(nodes), sizes })
   const query = (text: string) => cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.all }))
   await query("CREATE TABLE ks.sliced (k int, c int, n int, pad text, PRIMARY KEY (k, c))")
   await query("CREATE INDEX ON ks.sliced (pad)")
@@ -82,8 +83,8 @@ test("a filtered index query pauses every 10 ms, although each of its commands i
 })
 
 test("waiting for another replica does not use up a SELECT's turn", async () => {
-  const read = await start(2, 200, (row) => row)
-  // The round trips take over 100 ms in all.
+  const read = await start(2, 200, (row) => row, { ...DEFAULT_SIZES, readAheadKeyBytes: PAD.length })
+  // The rows are too large to be read ahead, so each key waits. The round trips take over 100 ms in all.
   const keys = Array.from({ length: 200 }, (_, key) => key)
   expect(await read(`SELECT c FROM ks.sliced WHERE k IN (${keys.join()})`)).toEqual({ rows: 200, pauses: 0 })
 })
