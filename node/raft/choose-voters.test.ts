@@ -57,3 +57,14 @@ test("a joining node does not take the vote of a healthy voter", () => {
   }
   expect([choice("joining"), choice("normal")]).toEqual([null, [1, 2, 3, 4]])
 })
+
+test.each([1, 2])("leaving node %d gives its vote to a spare member, which is added first", (leaving) => {
+  const members = [1, 2, 3, 4].map(
+    (node) => ({ node, state: node === leaving ? "leaving" : "normal" }) as NodeDescriptor,
+  )
+  const next = (voters: number[], down = 0) =>
+    chooseVoters({ self: 1, voters, members, goneMs: (node) => Number(node === down), isCaughtUp: () => true })
+  expect(next([1, 2, 3])).toEqual([1, 2, 3, 4])
+  expect(next([1, 2, 3, 4])).toEqual([3 - leaving, 3, 4])
+  expect(next([1, 2, 3], 4)).toBeNull()
+})

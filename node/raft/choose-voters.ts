@@ -109,9 +109,11 @@ function bestVoters(electorate: Electorate): readonly NodeDescriptor[] {
   const size = oddAtMost(Math.min(MAX_VOTERS, eligible.length, Math.max(live, voters.length + 1)))
   const chosen: NodeDescriptor[] = []
   const cost = (member: NodeDescriptor): number[] => [
-    Number(member.node !== self),
     Number(isGone(member)),
-    Number(isJoining(member)),
+    Number(isJoining(member) && member.node !== self),
+    // A node that leaves with its vote lowers the number of tolerated failures until its successor has one.
+    Number(member.state === "leaving"),
+    Number(member.node !== self),
     ...crowding(member, chosen),
     Number(!current.includes(member)),
     Number(!isUp(member, electorate)),
