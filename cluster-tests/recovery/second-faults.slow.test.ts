@@ -138,6 +138,18 @@ test("a refill that does not fit removes its copy, and an interrupted one resume
   expect(await run(cluster, 3, "SELECT k FROM ks.t WHERE v = 1", CONSISTENCY.one)).toHaveLength(40)
 })
 
+test("a refill without room for the Paxos state removes the copy of an earlier attempt", async () => {
+  const operated = await startWithLostTable()
+  const { cluster, bytes } = operated
+  await run(cluster, 1, "UPDATE ks.t SET v = 1 WHERE k = 1 IF EXISTS")
+  await interruptRefill(operated)
+  cluster.node(3).parts.store.damage.mark(cluster.table("system", "paxos").id, "file", WHOLE_RING)
+  const disk = cluster.simulation.disk(3)
+  disk.capacityBytes = disk.usedBytes + 60_000
+  await expect(refill(cluster, 3)).rejects.toThrow("partial copies are removed")
+  expect(bytes()).toBeLessThan(10_000)
+})
+
 test("what an interrupted refill has streamed is kept once its sources have lost it", async () => {
   const operated = await startWithLostTable()
   const { cluster } = operated

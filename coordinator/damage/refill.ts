@@ -119,11 +119,11 @@ export class Refill {
     !this.#isStopped() && this.#deps.metadata.current().unfencedRingEpoch === this.#snapshot.unfencedRingEpoch
 
   async #run(pieces: readonly RefillPiece[], run: Run): Promise<RefilledTable[]> {
-    // The Paxos state of a range must be copied before its rows (moves/paxos-copy.ts).
-    for (const own of Map.groupBy(pieces.filter(isOfPaxos), ({ keyspace }) => keyspace).values())
-      await this.#stream(own, run)
-    const refilled: RefilledTable[] = []
     const { damage } = this.#deps
+    // What an earlier attempt has streamed may now be the last copy of some writes.
+    for (const { table, mayLoseWrites } of pieces) if (mayLoseWrites) damage.keepRefill(table.id)
+    await this.#streamPaxos(pieces, run)
+    const refilled: RefilledTable[] = []
     const failures: string[] = []
     for (const [table, own] of Map.groupBy(pieces, (piece) => piece.table)) {
       if (!this.#versions.has(table.id) || !damage.tables.has(table.id)) continue
@@ -135,6 +135,18 @@ export class Refill {
     return refilled
   }
 
+  /** The Paxos state of a range must be copied before its rows (moves/paxos-copy.ts). */
+  async #streamPaxos(pieces: readonly RefillPiece[], run: Run): Promise<void> {
+    try {
+      for (const own of Map.groupBy(pieces.filter(isOfPaxos), ({ keyspace }) => keyspace).values())
+        await this.#stream(own, run)
+    } catch (error) {
+      if (!lacksRoom(error)) throw error
+      for (const id of new Set(pieces.map(({ table }) => table.id))) await this.#deps.damage.abandonRefill(id)
+      throw new NoRoomError(`Nothing is refilled, and partial copies are removed: ${(error as Error).message}`)
+    }
+  }
+
   /** Resolves with a message if the table does not fit, and otherwise with null. */
   async #streamRows(
     { id, keyspace, name }: TableSchema,
@@ -142,8 +154,6 @@ export class Refill {
     run: Run,
   ): Promise<string | null> {
     const { damage } = this.#deps
-    // What an earlier attempt has streamed may now be the last copy of some writes.
-    if (pieces.some(({ mayLoseWrites }) => mayLoseWrites)) damage.keepRefill(id)
     try {
       if (this.#checkpointOf(id, pieces).isEmpty) {
         await damage.abandonRefill(id)
@@ -154,7 +164,7 @@ export class Refill {
       await this.#stream(pieces, run)
       return null
     } catch (error) {
-      if (!(error instanceof StreamSpaceError) && !isDiskFull(error)) throw error
+      if (!lacksRoom(error)) throw error
       await damage.abandonRefill(id)
       return `${keyspace}.${name} is not refilled, and its partial copy is removed: ${(error as Error).message}`
     }
@@ -259,6 +269,11 @@ export function checkNotCancelled({ isCancelled }: Run): void {
 function canRestoreViews(snapshot: Snapshot, keyspace: string): boolean {
   const { factor } = snapshot.replication(keyspace)
   return snapshot.move === null && snapshot.ranges(keyspace).every(({ placement }) => placement.read.length >= factor)
+}
+
+/** A step that was retried gives the reason as its cause. */
+function lacksRoom(error: unknown): boolean {
+  return [error, (error as Error).cause].some((each) => each instanceof StreamSpaceError || isDiskFull(each))
 }
 
 function rangesOf(pieces: readonly RefillPiece[]): TokenRange[] {
