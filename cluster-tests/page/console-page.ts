@@ -121,6 +121,7 @@ async function executeAll(statements: readonly string[]): Promise<types.Row[]> {
     localDataCenter: "datacenter1",
     credentials: superuserCredentials(),
     queryOptions: { consistency: types.consistencies.all },
+    socketOptions: { readTimeout: 90_000 },
   })
   try {
     let rows: types.Row[] = []
