@@ -1,4 +1,4 @@
-// The state of view jobs in the metadata log; see docs/decisions/0047-view-jobs.md. A view job is a cluster-wide
+// The state of view jobs in the metadata log (docs/internals/views.md, section 11). A view job is a cluster-wide
 // operation on a materialized view: verify, repair, prune or refresh. An immediate view is one that every write
 // updates. For other terms, see docs/reference/glossary.md. The functions are pure, so every node computes the same
 // state. The state and the steps are serialized as JSON; property names are part of the format.

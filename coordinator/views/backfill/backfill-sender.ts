@@ -6,7 +6,10 @@
 // unchanged, the caller hands the batch's obligations to the outbox (in-flight-updates.ts).
 //
 // The messages have the outbox's format (outbox/delivery.ts) and follow its rule: they are sent only after the base
-// data that they were built from is durable.
+// data that they were built from is durable. Bypassing the outbox is safe because entries may arrive in any order, and
+// the base table purges nothing during a backfill (rule F2 in docs/internals/views.md).
+//
+// Drawback: these batches do not appear in the reported view backlog.
 import { ByteWriter, copyOf } from "../../../data/bytes.ts"
 import { type LocalStore, allDurable } from "../../../data/local-store.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../../data/mutation.ts"
