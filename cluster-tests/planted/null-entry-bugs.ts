@@ -4,6 +4,7 @@ import type { PlantedBug } from "./planted-bug.ts"
 export const NULL_ENTRY_BUGS: readonly PlantedBug[] = [
   {
     name: "stale-null-unretracted",
+    description: "A replica that missed a row's key puts the row into the null group.",
     file: "coordinator/views/entries/derive.ts",
     right: "of staleNullKeys(base, view, incoming, merged)",
     wrong: "of []",
@@ -11,6 +12,7 @@ export const NULL_ENTRY_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "null-before-expiry",
+    description: "A row is in the null group before its key has expired.",
     file: "data/null-entry.ts",
     right: "if (fromSeconds === 0 && untilSeconds === Infinity) return",
     wrong: "if (untilSeconds === Infinity) return",
@@ -18,6 +20,7 @@ export const NULL_ENTRY_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "partial-null-entry",
+    description: "An addition to a large row removes the other cells from its null entry.",
     file: "storage/apply/row-contexts.ts",
     right: "view?.unnest !== undefined || hasNullEntries(view)",
     wrong: "view?.unnest !== undefined",

@@ -13,6 +13,7 @@ interface OperatorBug extends PlantedBug {
 export const OPERATOR_BUGS: readonly OperatorBug[] = [
   {
     name: "too-few-sources",
+    description: "Streaming counts its sources by the remaining replicas instead of the replication factor.",
     test: ["cluster-tests/membership/data-centres.slow.test.ts", "joins after a removal"],
     symptom: LOST,
     file: "coordinator/moves/copy-sources.ts",
@@ -21,6 +22,7 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
   },
   {
     name: "fresh-paxos-lifetime",
+    description: "A resent Paxos commit lives for another gc_grace_seconds.",
     test: ["cluster-tests/paxos/paxos-lifetimes.slow.test.ts", "original expiry"],
     symptom: null,
     file: "coordinator/paxos/paxos-table.ts",
@@ -41,6 +43,7 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
   },
   {
     name: "future-ballot-spreads",
+    description: "A future ballot spreads to other partitions.",
     test: ["cluster-tests/paxos/wrong-clocks.test.ts", "ballot"],
     symptom: /a deleted row is back.*ks\.locks/,
     file: "coordinator/paxos/ballots.ts",
@@ -49,6 +52,7 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
   },
   {
     name: "diverged-logs-admitted",
+    description: "Nodes do not compare their metadata histories.",
     test: ["cluster-tests/recovery/restored-clusters.slow.test.ts", "different times"],
     symptom: /different schemas|never written to it/,
     file: "node/metadata/history.ts",
@@ -57,6 +61,7 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
   },
   {
     name: "old-copy-checked-once",
+    description: "An old disk copy is detected only at startup.",
     test: ["cluster-tests/recovery/stale-nodes.slow.test.ts", "comes up late"],
     symptom: LOST,
     file: "node/members/peer-checks.ts",
@@ -73,6 +78,7 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
   },
   {
     name: "counter-led-by-former-owner",
+    description: "A counter's leader does not check that it still owns the partition.",
     test: ["cluster-tests/membership/late-ownership.slow.test.ts", "counter update"],
     symptom: /is lost.*ks\.counters/,
     file: "coordinator/counters/counter-leader.ts",
@@ -81,6 +87,7 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
   },
   {
     name: "no-replica-left",
+    description: "ALTER KEYSPACE may remove every replica.",
     test: ["cluster-tests/membership/data-centres.slow.test.ts", "without a replica"],
     symptom: LOST,
     file: "coordinator/cluster/stranded-data.ts",
@@ -89,6 +96,7 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
   },
   {
     name: "purge-without-proof",
+    description: "The grace period alone decides what is purged.",
     test: ["cluster-tests/repair/purge-proof.slow.test.ts", "CDC log is full"],
     symptom: /a tombstone was purged too early/,
     file: "coordinator/purging/purge-policy.ts",
@@ -97,6 +105,7 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
   },
   {
     name: "pending-replica-ignored",
+    description: "A repair counts as proof while a node is joining.",
     test: ["cluster-tests/repair/purge-proof.slow.test.ts", "paused join"],
     symptom: /a tombstone was purged too early/,
     file: "coordinator/cluster/replica-set.ts",
@@ -105,6 +114,7 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
   },
   {
     name: "marks-ignored",
+    description: "A replica serves reads of its incomplete ranges.",
     test: [DAMAGE_TEST, "purged"],
     symptom: /an incomplete replica counts|is lost|is back/,
     needsDamage: true,
@@ -114,6 +124,7 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
   },
   {
     name: "refill-without-discard",
+    description: "A refill keeps the data from before the damage.",
     test: [DAMAGE_TEST, "purged"],
     symptom: /a deleted row is back/,
     needsDamage: true,
@@ -123,6 +134,7 @@ export const OPERATOR_BUGS: readonly OperatorBug[] = [
   },
   {
     name: "assassinate-without-gaps",
+    description: "The successors of an assassinated node count as complete at once.",
     test: [DAMAGE_TEST, "assassinated"],
     symptom: LOST,
     needsDamage: true,

@@ -1,5 +1,6 @@
-// A planted bug is a deliberate defect that checks whether the tests catch it. Production code has no switch for it.
-// Instead, with PLANTED_BUG=name, plant.ts replaces a piece of source text as its file is loaded.
+// A planted bug is a deliberate defect that checks whether the tests catch it. Production code has no switch for it,
+// because that would add branches to hot paths and ship a way to lose data. Instead, with PLANTED_BUG=name, plant.ts
+// replaces a piece of source text as its file is loaded. If you change such a text, update the bug.
 
 export interface Edit {
   /** The path relative to the repository root. */
@@ -11,6 +12,8 @@ export interface Edit {
 
 export interface PlantedBug extends Edit {
   readonly name: string
+  /** What goes wrong once the bug is planted, as a sentence. */
+  readonly description: string
   /** The test that catches the bug in CI: a file, and a pattern for the names of its tests. */
   readonly test: readonly [file: string, pattern?: string]
   /** Further edits, for a bug that the code guards against in several places. */

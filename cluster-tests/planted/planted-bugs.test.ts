@@ -4,10 +4,8 @@ import { expect, test } from "vitest"
 import { BUGS } from "./bugs.ts"
 import { filesOf, planted } from "./planted-bug.ts"
 
-const MANUAL = readFileSync(new URL("../../docs/internals/testing.md", import.meta.url), "utf8")
-
-test.each(BUGS)("$name still matches its source and is listed in testing.md", (bug) => {
-  expect(MANUAL).toContain(`\`${bug.name}\``)
+test.each(BUGS)("$name still matches its source and has a description", (bug) => {
+  expect(bug.description).toMatch(/^[A-Z].* .*\.$/)
   for (const file of filesOf(bug)) {
     const source = readFileSync(new URL(`../../${file}`, import.meta.url), "utf8")
     expect(planted(bug, source, file) === source).toBe(false)

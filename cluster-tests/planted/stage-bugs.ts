@@ -4,6 +4,7 @@ import type { PlantedBug } from "./planted-bug.ts"
 export const STAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "later-expiry-wins",
+    description: "A group keeps its timer when it gets a row that expires sooner.",
     file: "coordinator/views/stages/expiry-timers.ts",
     right: "if (atMs >= (known ?? Infinity)) return",
     wrong: "if (known !== undefined || atMs === Infinity) return",
@@ -11,6 +12,7 @@ export const STAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "null-result-unwritten",
+    description: "A result that becomes null keeps its old value.",
     file: "coordinator/views/stages/row-differences.ts",
     right: "deletion: null, complexDeletions: [], cells }",
     wrong: "deletion: null, complexDeletions: [], cells: cells.filter(({ value }) => value !== null) }",
@@ -18,6 +20,7 @@ export const STAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "stale-result-unmarked",
+    description: "A delayed write to a result is not compared with the inputs.",
     file: "coordinator/views/stages/dirty-marks.ts",
     right: "this.watches.touch(id, timestamp)\n    this.#mark(",
     wrong: "return this.watches.touch(id, timestamp)\n    this.#mark(",
@@ -25,6 +28,7 @@ export const STAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "votes-not-compared",
+    description: "A replica writes its own result although the others have different inputs.",
     file: "coordinator/views/stages/agreed-update.ts",
     right: "votes.every((vote) => vote[index] === own)",
     wrong: "votes.every((vote) => vote[index] !== undefined)",

@@ -5,6 +5,7 @@ import type { PlantedBug } from "./planted-bug.ts"
 export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; readonly symptom: RegExp })[] = [
   {
     name: "skipped-fsync",
+    description: "The commit log is not synced.",
     test: ["storage/log/commit-log.test.ts"],
     scenario: "power-loss",
     symptom: /is lost|acknowledged|that was synced/,
@@ -14,6 +15,7 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
   },
   {
     name: "ack-before-quorum",
+    description: "A write is acknowledged one replica early.",
     test: ["cluster-tests/replication/replication.test.ts"],
     scenario: "quorum-overlap",
     symptom: /is lost/,
@@ -23,6 +25,7 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
   },
   {
     name: "lost-hint",
+    description: "One hint in seven is dropped.",
     test: ["coordinator/hints/hints.test.ts"],
     scenario: "hints",
     symptom: /but got nothing/,
@@ -32,6 +35,7 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
   },
   {
     name: "reused-ballot",
+    description: "A Paxos proposer reuses the ballot that beat it.",
     test: ["coordinator/paxos/ballots.test.ts"],
     scenario: "contended-conditions",
     symptom: /balances|applied|counts/,
@@ -41,6 +45,7 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
   },
   {
     name: "forgotten-obligation",
+    description: "Commit log replay skips pending view updates.",
     test: ["coordinator/views/view-manager.test.ts"],
     scenario: "owed-view-rows",
     symptom: /(missing|ghost) row/,
@@ -50,6 +55,7 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
   },
   {
     name: "early-purge",
+    description: "Tombstones are purged early, even while a replica is absent.",
     test: ["storage/compaction/purging.test.ts"],
     scenario: "tombstone-outlives-compaction",
     symptom: /but got 1/,

@@ -11,6 +11,7 @@ const FAULTS = "cluster-tests/transactions/on-commit-faults.slow.test.ts"
 export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: "no-view-intents",
+    description: "Writers do not lock view keys.",
     file: `${FOLDER}/attempt.ts`,
     right: "await locks.acquireEntries(this.writes.viewPartitions)",
     wrong: "",
@@ -18,6 +19,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "unconfirmed-read",
+    description: "A reader does not check that it has kept its locks.",
     file: `${FOLDER}/transaction-run.ts`,
     right: "await isLaneOpen(this.#quorums, lane.key)",
     wrong: "true",
@@ -25,6 +27,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "clear-without-decision",
+    description: "A timeout removes a lock without aborting its holder.",
     file: `${FOLDER}/recovery.ts`,
     right: "await abort(quorums, intent)",
     wrong: '"aborted"',
@@ -32,6 +35,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "read-beside-look",
+    description: "Rows are read before the locks are granted.",
     file: `${FOLDER}/attempt.ts`,
     right: "    await Promise.all([\n      ...body.writes",
     wrong: "    void Promise.allSettled([\n      ...body.writes",
@@ -40,6 +44,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "clear-during-apply",
+    description: "Locks are released before the writes are applied.",
     file: `${FOLDER}/transaction-run.ts`,
     right: "await apply(quorums, record,",
     wrong: "void clear(quorums, record.locks, owner); await apply(quorums, record,",
@@ -47,6 +52,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "unsynced-intents",
+    description: "A power loss removes locks.",
     file: `${FOLDER}/intents.ts`,
     right: "isSynced: true",
     wrong: "isSynced: false",
@@ -54,6 +60,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "timestamp-from-clock",
+    description: "A write's timestamp ignores those in its row.",
     file: `${FOLDER}/attempt.ts`,
     right: "if (micros < minMicros)",
     wrong: "if (false)",
@@ -61,6 +68,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "changed-cells-only",
+    description: "Replicas receive changes instead of whole rows.",
     file: `${FOLDER}/write-set.ts`,
     right: "for (const { after } of changes) writer.row(stored(after))",
     wrong:
@@ -69,6 +77,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "early-lane-reuse",
+    description: "A commit is overwritten before it is applied.",
     file: `${FOLDER}/transaction-run.ts`,
     right: "      if (isOpen) lanes.release(lane)\n",
     wrong: "",
@@ -83,6 +92,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "no-recovery",
+    description: "The locks of a dead coordinator stay.",
     file: `${FOLDER}/blockers.ts`,
     right: "waitedMs < timeoutMs()",
     wrong: "true",
@@ -90,6 +100,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "old-key-left-to-replicas",
+    description: "A commit does not wait until a row has left its old view key.",
     file: `${FOLDER}/write-set.ts`,
     right: "[before, after].flatMap",
     wrong: "[after].flatMap",
@@ -97,6 +108,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "view-from-one-source",
+    description: "A view is streamed from one replica.",
     file: "coordinator/moves/ownership-copy.ts",
     right: "this.#sources(table.keyspace, table, range),",
     wrong: "(await this.#sources(table.keyspace, table, range))?.slice(0, table.view === null ? 9 : 1) ?? null,",
@@ -104,6 +116,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "joined-running-wait",
+    description: "A read shares a wait that began before its write.",
     file: "coordinator/views/waits/shared-waits.ts",
     right: "const callers = queue.next\n",
     wrong: "const callers = known?.running ?? queue.next\n",
@@ -111,6 +124,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "no-table-lock",
+    description: "Writers ignore serial_scans.",
     file: `${FOLDER}/attempt.ts`,
     right: "if (!hasSerialScans(table.descriptor)) return granted",
     wrong: "return granted",
@@ -118,6 +132,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "no-second-wait",
+    description: "A reader does not wait for stages once it has locked their tables.",
     file: `${FOLDER}/attempt.ts`,
     right: "await this.#preparation.waitForStages()",
     wrong: "{}",
@@ -125,6 +140,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "undrained-writers",
+    description: "A reader overlooks the transactions that began before its lock existed.",
     file: `${FOLDER}/ready-locks.ts`,
     right: "await drainKeyspace(quorums)",
     wrong: "",
@@ -132,6 +148,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "unconfirmed-table-lock",
+    description: "A reader does not notice that writers have stopped taking its lock.",
     file: `${FOLDER}/attempt.ts`,
     right: "await locks.announceAgain(scanned[0], keys)",
     wrong: "{}",
