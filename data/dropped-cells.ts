@@ -13,6 +13,14 @@
 // INVARIANT: a cell that is gone is also hidden, under every later schema. Replicas may therefore purge at different
 // times. If a column was dropped several times, the latest drop applies, because some replicas may already have purged
 // what an earlier drop removed.
+//
+// Rewriting the data at the drop would not be enough, because hints and snapshots can bring old cells back. A new id
+// that also reads the old one would give one value two encodings, which breaks byte comparisons.
+//
+// If the table has views or an index on a key column, the column does get a new id, and no cell reappears. The views
+// and the index never received the hidden cells, and would be silently wrong until they were rebuilt.
+//
+// Drawback: rows with dropped cells are encoded again on every read until they are compacted.
 import { maxOf } from "./arrays.ts"
 import { ByteReader } from "./bytes.ts"
 import type { Row } from "./row.ts"

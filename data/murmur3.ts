@@ -1,5 +1,6 @@
 // Cassandra's Murmur3 partitioner: the first half of MurmurHash3 x64 128 with seed 0. It computes with 32-bit halves,
-// because BigInt costs ten times as much (docs/decisions/0002).
+// because BigInt costs ten times as much. WebAssembly would save only about 5% of a request's time and add a binary
+// to the source tree, and a native addon would need a build step.
 //
 // 1. Blocks of 16 bytes are mixed into h1 and h2. Most partition keys are shorter than a block.
 // 2. The last 0-15 bytes are XORed in as SIGNED bytes, so a byte above 0x7f also flips all higher bits. This deviates

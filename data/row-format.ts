@@ -47,6 +47,12 @@
 //
 // Drawbacks: a row with one cell has 20 bytes before its first value, the column ids are repeated in each row, and a
 // row that is not SIMPLE must be scanned to find one cell.
+//
+// Rejected alternatives: a timestamp beside each value, as in Cassandra, prevents the single copy. Variable-length
+// integers save about ten bytes per row, but add branches to the hottest loops. A header shared by a partition's rows
+// would make a row meaningless on its own. Byte-comparable keys compare faster only with several clustering columns,
+// and need a conversion on every read and write; a wrong encoding would also stay on disk, whereas a wrong comparator
+// can be fixed.
 import { Buffer, assert } from "../runtime/pure.ts"
 import { type ByteReader, ByteWriter, readInt32, readUint16, readUint32 } from "./bytes.ts"
 import { itemClusteringSize, readClusteringSize, writeClusteringSize } from "./clustering-size.ts"

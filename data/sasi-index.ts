@@ -9,6 +9,9 @@
 // search checks the entries of that class. An empty value gets no entry, so a SASI index cannot find it.
 //
 // Drawback: in CONTAINS mode, a text of 100 characters produces 100 entries, each of which repeats the row's key.
+//
+// A truncated suffix is nearly as selective as a whole one, and keeps the size linear. Whole suffixes, as in Cassandra,
+// would take 125 KB for a text of 500 characters. A column of long texts is effectively searched by a full scan.
 import { Buffer } from "../runtime/pure.ts"
 import type { CqlType } from "./cql-type.ts"
 import { type SasiAnalyzer, type SasiOptions, isTrue, sasiAnalyzer } from "./sasi-analyzers.ts"

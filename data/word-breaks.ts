@@ -5,6 +5,8 @@
 //
 // SASI indexes store these words, so the character classes below are part of the index format. They use only character
 // properties that newer Unicode versions extend but do not change.
+//
+// Intl.Segmenter is unsuitable, because it splits words differently in different ICU releases.
 
 /** The word-break class of a character. */
 const KIND = {

@@ -1,4 +1,10 @@
-# One cluster node. Build with docker/build.sh, which stages the compiled program and its dependencies (docs/decisions/0007-image.md).
+# One cluster node. Build with docker/build.sh, which stages the compiled program and its dependencies.
+#
+# The image should replace Cassandra's in a Compose file, so it has the same environment variables, data directory and
+# user id. This file runs no commands and takes its base as an argument, so that tests can use a locally assembled base
+# where no registry is reachable. The dependencies are installed for Linux, because the checkout's node_modules has test
+# packages and the build machine's binaries. An image with only a single executable would need another build step for
+# each platform, and would have no shell for debugging.
 ARG BASE=node:24-slim
 FROM ${BASE}
 COPY LICENSE package.json /opt/belvedere/

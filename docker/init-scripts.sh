@@ -1,6 +1,8 @@
 #!/bin/sh
 # init-scripts.sh DIRECTORY OPTIONS...: runs *.cql, *.cql.gz and *.sh of the directory against a node with these options that other clients
 # cannot reach. Exits with an error at the first script that fails.
+# Neither clients nor the health check therefore see an incomplete schema. Running the scripts on the real node with its
+# port closed would need a second way to connect.
 set -eu
 scripts=$1
 shift

@@ -45,7 +45,7 @@ function avoidFullCollections() {
 }
 
 /**
- * Commands whose startup time matters run from a bundle of the modules (docs/decisions/0060-bundle.md). Returns the
+ * Commands whose startup time matters run from a bundle of the modules (cli/packaging/write-bundle.ts). Returns the
  * bundle's directory, or null to load the modules individually.
  */
 async function findBundle() {

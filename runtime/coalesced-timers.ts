@@ -5,6 +5,9 @@
 // because waking up is most of the cost of an idle node.
 //
 // The wall clock is read only once, so setting it does not move any tick. Missed ticks are skipped.
+//
+// Aligned nodes would start Raft elections simultaneously, so a node that hears no leader uses a separate timer with a
+// random offset.
 import { type Clock, IDLE_TICK_MS, type Timer } from "./clock.ts"
 
 interface PeriodicTimer extends Timer {

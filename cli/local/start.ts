@@ -6,6 +6,10 @@
 //
 // Ctrl-C, SIGTERM and SIGHUP drain and stop the cluster. With --exit-on-node-failure, so does a node that exits without
 // having been stopped or killed by a command. With --shell, so does leaving the shell.
+//
+// The nodes are children of this process, so it sees their output and exit status, and they end when it does. Detached
+// nodes with pid files are easily forgotten, and the nodes' admin ports could not start a node that is down. Restarting
+// a crashed node would hide the cause.
 import { mkdirSync } from "node:fs"
 import { devNull } from "node:os"
 import { resolve } from "node:path"

@@ -1,5 +1,9 @@
-// Bundles the modules of a program into a few scripts, which runtime/real/run-script.ts loads
-// (docs/decisions/0060-bundle.md).
+// Bundles the modules of a program into a few scripts, which runtime/real/run-script.ts loads.
+//
+// Loading hundreds of modules dominates a node's startup, even with Node.js's compile cache, and a bundle loads in
+// about a third of the CPU time. A V8 startup snapshot would be tied to one build of Node.js, and would freeze whatever
+// modules read while loading. Drawbacks: an update of a bundled dependency takes effect only with a new bundle, and
+// stack traces show positions in the bundle. BELVEDERE_BUNDLE=off runs the sources instead.
 //
 //   node write-bundle.ts ENTRY DIRECTORY [MODULE] [--embedded FILE] [--stamps]
 //

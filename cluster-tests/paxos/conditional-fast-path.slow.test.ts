@@ -1,6 +1,6 @@
 // Tests the Paxos fast path, which decides a conditional update in one round trip, and the single-replica case, which
-// decides it in one event loop iteration. There is a test for each rule of docs/decisions/0068-paxos-fast-path.md that
-// needs a cluster.
+// decides it in one event loop iteration. There is a test for each rule of the fast path in docs/internals/paxos.md
+// that needs a cluster.
 import { afterEach, expect, test, vi } from "vitest"
 import { readHead } from "../../coordinator/paxos/paxos-codec.ts"
 import { loadState, paxosTable } from "../../coordinator/paxos/paxos-table.ts"

@@ -1,5 +1,8 @@
 // Enforces tombstone_warn_threshold and tombstone_failure_threshold. It wraps a SELECT on the coordinator and counts
 // the tombstones among the merged rows of one page.
+//
+// Both thresholds are off by default. Cassandra needs them to protect its heap, whereas Belvedere processes a long read
+// in bounded chunks. Counting tombstones also disables the fastest read path.
 import type { Select } from "../../cql/plan.ts"
 import type { AggregatesSink, Group, GroupAggregates } from "../../cql/select/run/view-aggregates.ts"
 import { ByteReader } from "../../data/bytes.ts"

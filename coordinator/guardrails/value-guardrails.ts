@@ -1,5 +1,8 @@
 // Guardrails on written values and timestamps. They examine the encoded mutations, so literals, bound values, JSON and
 // function results are all covered. For a collection, only the elements that one statement writes are counted.
+//
+// Guarded writes are therefore decoded a second time. Checks in each kind of CQL operation would slow all writes
+// instead, and a new operation could omit them.
 import { type PartitionUpdate, decodeMutations } from "../../data/decode-mutation.ts"
 import { visitTerms } from "../../data/index-terms.ts"
 import type { Cell, Row } from "../../data/row.ts"

@@ -14,7 +14,7 @@
 //    before then, because a later round could finish an update that was computed from stale rows.
 // 2. The ballot is used for nothing else. If the request is declined, a full round follows with a later ballot.
 //
-// docs/decisions/0068-paxos-fast-path.md has the safety argument.
+// docs/internals/paxos.md has the safety argument.
 import { assert } from "../../runtime/pure.ts"
 import type { Proposal, ProposeResponse } from "./acceptor.ts"
 import { type Ballot, laterBallot } from "./ballot.ts"

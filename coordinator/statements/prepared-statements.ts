@@ -17,6 +17,11 @@
 // | unknown   | never prepared, evicted or invalidated   | UNPREPARED                                             |
 // | plain     | prepared, always with the same columns   | runs                                                   |
 // | redefined | prepared with different columns earlier  | runs for up-to-date connections, UNPREPARED for others |
+//
+// The wait in rule 3 keeps a client that prepares on another connection from looping forever. A new id after every
+// change would make the Java and Python drivers give up the statement. Sending metadata with every result would not
+// help gocql, which ignores metadata that it did not request. Drawback: a restarted node does not know which columns
+// its clients saw earlier.
 import { RequestError, UnpreparedError } from "../../cql/errors.ts"
 import type { Prepared } from "../../cql/plan.ts"
 import type { ClientState } from "../../cql/request.ts"

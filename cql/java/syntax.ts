@@ -1,4 +1,6 @@
 // Parses a Java UDF body into a tree of plain nodes, without comments. Parse errors are thrown as JavaError.
+//
+// It uses @lezer/java, because the package java-parser is about ten times as large and as slow to load.
 import { assert } from "../../runtime/pure.ts"
 
 export interface JavaNode {

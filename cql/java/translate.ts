@@ -10,6 +10,10 @@
 // An unsupported construct is rejected at translation time with an error that names it, just like invalid Java.
 // INVARIANT: constants and labels are the only text of the body that reaches the generated code, and both are escaped,
 // so a body cannot inject JavaScript.
+//
+// The machine's JVM would run outside the sandbox and could differ between nodes. Java compiled to WebAssembly takes
+// tens of megabytes, and needs a compiler at run time. Types cannot be inferred from values at run time, because
+// JavaScript does not distinguish 1.0 from 1.
 import type { CqlType } from "../../data/cql-type.ts"
 import { type ClassType, classType } from "./java-type.ts"
 import { Scope } from "./scope.ts"

@@ -11,6 +11,11 @@
 //    that already holds its locks may use a reserve beyond cdc_total_space.
 //
 // Limitation: a record stays in the log even if the store then rejects the write.
+//
+// Cassandra gives commit log segments to consumers, but ours are recycled and identify tables only by number. This log
+// holds the table definitions, so a consumer needs no connection and can decode a dropped table. A CQL table of
+// changes, as in ScyllaDB, would be replicated and free of duplicates, but would double the memtable and compaction
+// work.
 import type { ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { ChangeSink } from "../../coordinator/requests/coordinator-deps.ts"
 import { keepUpdates, tablesOf } from "../../data/mutation-updates.ts"

@@ -3,6 +3,14 @@
 // This list is the source of truth. After each change, every node is sent its complete set of faults (node-faults.ts).
 // A starting node gets them on its command line, and a paused node gets them when it resumes. A network partition
 // therefore survives restarts of the nodes on both sides.
+//
+// Unlike individual commands, complete sets need no ordering, replay or undo. Each node applies the faults to its own
+// links, clock, disk and requests, because packet filters and proxies need privileges or extra ports. A link fault
+// applies at only one end, or delays would count twice. One-time faults are granted here, so that a driver that retries
+// on another node does not meet them twice.
+//
+// Drawbacks: nodes learn of a fault a few milliseconds apart, and disk faults do not reach the worker threads that
+// flush and compact.
 import { type LinkFault, NO_LINK_FAULT } from "../../runtime/real/link-faults.ts"
 import { type Fault, FaultWordsError, type FileFault, parseFault } from "./fault-parser.ts"
 import { NO_FAULTS, type NodeFaults } from "./node-faults.ts"

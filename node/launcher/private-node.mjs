@@ -4,6 +4,9 @@
 // It cannot be a dependency: npm would link its `node` command into the user's node_modules/.bin, and all their scripts
 // would run with it. So npm installs it into a separate directory, at install time (postinstall.mjs) or at first use.
 // Like the other files of this folder, this one is plain JavaScript that Node.js 20 can run.
+//
+// toolchain/package.json pins the version, and a checkout's scripts and tests use the same one, so the tests cover the
+// oldest major version that runs the database. Requiring Node.js 26 would exclude more users, and is no faster.
 import { spawnSync } from "node:child_process"
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs"
 import { homedir } from "node:os"

@@ -1,5 +1,5 @@
-// Quiescence: an idle cluster sends heartbeats once a second instead of every 200 ms, to save CPU
-// (docs/decisions/0073-quiescence.md).
+// Quiescence: an idle cluster sends heartbeats once a second instead of every 200 ms, which roughly halves its CPU
+// use (docs/internals/large-clusters.md).
 //
 //   state      condition                                                     heartbeats
 //   active     the node had activity within the last IDLE_TICKS              sent at every tick

@@ -8,6 +8,8 @@
 //
 // Older releases neither draw nor record timelines, and the list is bounded, so it can have gaps. A comparison that
 // falls into a gap reports no divergence.
+//
+// A hash chain over the log would not work, because nodes keep only recent entries.
 import type { Epoch } from "../../data/schema.ts"
 import type { LogEntry } from "../raft/raft-log.ts"
 

@@ -1,5 +1,7 @@
 // The worker job that hashes a password. bcrypt is slow by design, so it runs on its own worker thread
 // (cluster-node.ts), where it delays neither requests nor flushes.
+//
+// The native @node-rs/bcrypt is twice as fast, but shares its threads with disk reads, which many logins would stall.
 import { hashSync } from "bcryptjs"
 
 export interface PasswordSpec {

@@ -1,4 +1,4 @@
-// Rows of the system_auth tables. Roles are stored in the cluster metadata (docs/decisions/0037-roles.md), and these
+// Rows of the system_auth tables. Roles are stored in the cluster metadata (docs/internals/metadata.md), and these
 // virtual tables present them in Cassandra's layout.
 import type { RolesDescriptor } from "../../data/roles.ts"
 import { roleResource } from "../../cql/permissions/resources.ts"

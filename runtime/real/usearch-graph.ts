@@ -1,5 +1,8 @@
 // Implements VectorGraph, an approximate nearest neighbour index, with the HNSW library USearch. Each graph runs in its
 // own worker thread (usearch-worker.ts). The package is optional; see docs/reference/vectors.md.
+//
+// It is optional because it takes 22 MB. The graph is rebuilt after every restart. One that was stored with each
+// SSTable would survive restarts, but every compaction would rebuild it.
 import { createRequire } from "node:module"
 import { Worker } from "node:worker_threads"
 import type { Neighbour, VectorGraph, VectorMetric } from "../vector-graph.ts"

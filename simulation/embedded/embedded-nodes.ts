@@ -1,5 +1,9 @@
 // The implementation of `startCluster`: a simulated cluster that follows the real clock and serves clients over real
 // sockets.
+//
+// Killing a node inside a process requires timers, links and a disk that die with it, which only the simulator
+// provides. A process per node would add startup time, and a real sync for every schema change. Drawback: a reset
+// cannot turn time back, because a node's timestamps and ballots only grow.
 import { randomInt } from "node:crypto"
 import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"

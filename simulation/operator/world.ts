@@ -119,7 +119,7 @@ export class World {
     const gaveUp = Promise.withResolvers<StatementResult>()
     const timer = clock.after(RESPONSE_TIMEOUT_MS, () => {
       // A timeout is a failure, except for a schema change while the Raft voters lack a majority: once the change is in
-      // the leader's log, it gets no response until a majority can decide it (docs/decisions/0029-metadata-by-raft.md).
+      // the leader's log, it gets no response until a majority can decide it (docs/internals/metadata.md).
       if (!/^(CREATE|ALTER|DROP) /.test(text) || this.#canCommit(machine))
         this.fail(`${machine.name} did not respond to ${text}`)
       gaveUp.resolve({ outcome: "unknown", rows: [], error: "the client gave up" })

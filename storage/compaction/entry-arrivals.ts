@@ -10,6 +10,8 @@
 //
 // Retractions are grouped apart from other entries with tombstones or TTLs, which are often sent again with an old
 // stamp. Entries that have nothing to purge are in no group, and count as arriving with the SSTable's last write.
+//
+// An arrival time for each cell, instead of a few for each SSTable, would cost eight bytes a cell.
 import { hasDead, visitTimes } from "../../data/row-times.ts"
 import { readUint16, readUint32 } from "../../data/bytes.ts"
 import { CELL_KIND } from "../../data/row.ts"

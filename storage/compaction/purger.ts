@@ -13,6 +13,9 @@
 //
 // The purger records the token and the highest purged timestamp of each partition, so that these conditions can be
 // checked again when the compaction ends.
+//
+// Drawbacks: one very old write in a memtable prevents purging from every partition in that memtable until the flush.
+// One compaction purges from at most four million partitions, because it must remember their tokens.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { type PurgeRules, purgeEntry, purgeRow } from "../../data/purge-row.ts"

@@ -7,6 +7,9 @@
 //
 // INVARIANT: a file is overwritten only after its rename to a spare is durable. Otherwise a power loss could restore
 // the old name with the new contents.
+//
+// Recycling makes a sync about a third cheaper, but a new file is written twice, first with zeros. Recycling without
+// the rename would be unsafe, because a torn header would leave new chunks in an old segment.
 import { Buffer } from "../../runtime/pure.ts"
 import { type Disk, DiskError, type WriteFile } from "../../runtime/disk.ts"
 import { pushAll } from "../../data/arrays.ts"

@@ -8,6 +8,10 @@
 //
 // INVARIANT: the address in an occupied slot is not 0. Partitions with the same token share one slot (memtable.ts links
 // them).
+//
+// Only scans and flushes need the partitions in order. A B+tree would make inserts a third slower, and a skip list four
+// times as slow, because every step misses the CPU cache. A JavaScript Map is half as fast, and gives the garbage
+// collector an object per partition.
 import { assert } from "../../runtime/pure.ts"
 import type { MemorySpace } from "./memory-space.ts"
 

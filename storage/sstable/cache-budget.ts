@@ -1,9 +1,15 @@
-// Divides one memory budget adaptively among the data, index and filter block caches
-// (docs/decisions/0074-cache-budget.md).
+// Divides one memory budget adaptively among the data, index and filter block caches.
+//
+// Random reads of a large table overflow the index and filter caches, while the larger data cache rarely hits. Larger
+// fixed caches would cost memory on every node, and a single cache would let one scan evict the index. The data cache
+// therefore gives up as much as seven eighths of its initial size, and the other two never shrink below theirs.
 //
 // The value of one more slab to a cache is estimated from the slab that it evicted last: the number of its blocks that
 // were reused, per byte and unit of time. A full cache takes capacity from the cache that values it least. Time is
 // logical, and is measured in bytes loaded by all caches together.
+//
+// Drawbacks: data that just fits can lose memory to an index that does not. A repeated scan that no longer fits shows
+// no reuse, so it regains memory slowly or not at all.
 
 /** Capacity moves only to a cache that values it this many times more. This hysteresis prevents oscillation. */
 const MARGIN = 2

@@ -2,6 +2,9 @@
 // through a cache, so a node's filters take bounded memory however many partitions it has. Only two parts stay in
 // memory: the directory of the blocks, and the filter for the partitions after the last block, which is the only filter
 // of a small file.
+//
+// A filter per index block would be only a few bytes long with wide partitions, yet cost a read of its own. Drawbacks:
+// a check may read the disk, and a corrupt filter block is found on first use instead of at startup.
 import type { Buffer } from "../../runtime/pure.ts"
 import { CorruptionError, readInt32, readUint32 } from "../../data/bytes.ts"
 import { highOfBigInt } from "../../data/timestamp.ts"

@@ -186,8 +186,8 @@ export class CompactionRunner {
    * still pending after five seconds. On false, the caller discards the output and the table is compacted without
    * purging for a minute.
    *
-   * A write may still arrive between this check and the manifest change. docs/decisions/0008 explains why that is
-   * harmless.
+   * A write may still arrive between this check and the manifest change. That is harmless, because the views have
+   * already received everything that is being purged, and the new write's view update is built from the current row.
    */
   async #revalidatePurge(
     table: TableStore,

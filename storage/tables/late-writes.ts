@@ -1,7 +1,7 @@
 // Tracks late writes: writes whose timestamp is at or below the highest one that compaction has purged. A purged
 // tombstone can no longer shadow such a write, so it is visible in the base table, while a view that still has the
 // tombstone hides it. Late writes are accepted, and their tokens are remembered until the view scrub (the background
-// repair of views) has compared base table and views there (docs/decisions/0008).
+// repair of views) has compared base table and views there (docs/internals/purging.md).
 //
 // Only tables with views are tracked. In other tables, a late write is an ordinary write.
 import { type Buffer, assert } from "../../runtime/pure.ts"

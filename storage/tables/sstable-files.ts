@@ -1,10 +1,14 @@
-// Allocates SSTable numbers and commits changes to the set of live SSTables. Flushes, compactions, truncations and
-// drops all follow the same order:
+// Allocates SSTable numbers and commits changes to the set of live SSTables. Flushes and compactions follow
+// this order:
 //
 // 1. Do everything that can fail: write, sync and open the new files. A failure here changes nothing.
 // 2. Change the manifest (`commit`). This is the point of no return.
 // 3. Replace the old files with the new ones in memory. This must not fail.
 // 4. Remove obsolete files and commit log segments. Failures are reported and retried (removals.ts, Flushes.recycle).
+//
+// A file is removed only when no restart could need it. A failed manifest change may have reached the disk, so the
+// files of both versions stay until a later change succeeds. docs/internals/storage.md explains why truncations and
+// drops empty the table in memory first.
 import { type LogPosition, isBefore } from "../../data/local-store.ts"
 import { syncDirectory } from "../../runtime/disk.ts"
 import { assert } from "../../runtime/pure.ts"

@@ -8,6 +8,10 @@
 // and has changed nothing.
 //
 // Writes are never stopped altogether, because a compaction may run for hours, or fail permanently on a corrupt file.
+//
+// The throughput follows the backlog because size-tiered compaction reads each write about four times, so a fixed 64
+// MiB/s would throttle writes while CPU is still available. A higher fixed limit would take disk bandwidth from reads
+// even when compaction keeps up. Drawback: one table that stays behind raises the limit for all.
 import { maxOf } from "../../data/arrays.ts"
 import { tablesOf } from "../../data/mutation-updates.ts"
 import type { TableId } from "../../data/schema.ts"

@@ -9,6 +9,8 @@
 //
 // Drawbacks: the first search after a start reads the whole table, and a table whose vectors do not fit has no cache at
 // all.
+//
+// A cache per SSTable and memtable would have to be repacked at every flush.
 import { PackedVectors } from "../../runtime/packed-vectors.ts"
 import type { CreateVectorGraph, VectorGraph } from "../../runtime/vector-graph.ts"
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
