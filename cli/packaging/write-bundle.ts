@@ -5,6 +5,9 @@
 // modules read while loading. Drawbacks: an update of a bundled dependency takes effect only with a new bundle, and
 // stack traces show positions in the bundle. BELVEDERE_BUNDLE=off runs the sources instead.
 //
+// The scripts are CommonJS and load built-in modules with `require`, because an `import` evaluates every export, and so
+// loads code that a node never uses.
+//
 //   node write-bundle.ts ENTRY DIRECTORY [MODULE] [--embedded FILE] [--stamps]
 //
 // This writes DIRECTORY/main.cjs, which has the exports of ENTRY, and the chunks that it loads lazily.

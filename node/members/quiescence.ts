@@ -9,6 +9,11 @@
 // While a node is quiesced, Raft's ticks and all other periodic timers slow down too. On local activity, or a heartbeat
 // from a peer that is not idle, the node leaves quiescence and sends a heartbeat immediately. Safety does not depend on
 // this: leases are measured by the clock, and Raft is safe at any tick rate.
+//
+// An active cluster keeps the full rate, because fewer heartbeats would slow elections and failure detection. Letting
+// an idle node's metadata lease expire would save less than a tenth of its CPU time in a small cluster, and make the
+// next request wait for the leader. Drawback: in a quiesced cluster, a slightly shorter pause gets a node marked as
+// down.
 import type { Clock } from "../../runtime/clock.ts"
 
 const IDLE_TICKS = 10

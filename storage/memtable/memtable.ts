@@ -10,6 +10,8 @@
 // memory and, through better locality, a third less time than allocating for each overwrite. All other obsolete bytes
 // stay in the slabs until the flush, and count towards the memtable's size.
 //
+// Drawback: every read of a partition must process its range tombstones.
+//
 // INVARIANT: rows in the slabs are in the canonical encoding (data/row-format.ts), and none is empty or holds data that
 // its own deletions shadow.
 // INVARIANT: nothing in the slabs changes after `freeze`. Before that, rows may be overwritten in place, so readers

@@ -10,6 +10,8 @@
 // An evicted slab is reused only in a later turn of the event loop. A block's bytes are therefore valid until the end
 // of the current turn, no matter what else is read, but no longer. A cache without a clock never reuses slabs and
 // leaves them to the garbage collector. Worker jobs that hold blocks across turns use such a cache.
+//
+// Drawback: the blocks of a deleted file take up space until their slab is evicted.
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { pushAll } from "../../data/arrays.ts"

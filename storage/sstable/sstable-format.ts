@@ -59,6 +59,9 @@
 // Version 2 can still be read; it has no filter blocks, so its whole filter stays in memory. Version 1, with a single
 // in-memory index, is rejected, as is any version above 3. testdata/sstable.hex is an annotated example.
 //
+// Tokens and row offsets are computed instead of stored, which saves a tenth of the file. A third index level would
+// save only about 100 MB of memory for 500 GB of data, and add a search to every read.
+//
 // Drawbacks:
 // - The summary and the filter directory stay in memory while the file is open (0.025% of a file of small rows).
 // - An index entry repeats the whole key.
