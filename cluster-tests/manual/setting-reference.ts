@@ -38,13 +38,13 @@ export async function settingReference(): Promise<string[]> {
     if (DEPENDS_ON_MEMORY.includes(option.long!))
       option.defaultValueDescription = "[by the machine's memory](../operations/capacity.md#memory)"
     const names = settings.filter(({ flags }) => flags.includes(option.long)).map(({ name }) => name)
-    return [`\`${option.flags}\``, names.join(", "), optionText(option)]
+    return [[`\`${option.flags}\``, ...names].join(", "), optionText(option)]
   })
   return [
-    ...table(["Option", "In cassandra.yaml", "Meaning"], rows),
+    ...table(["Option and settings", "Meaning"], rows),
     "## Settings without an option",
     "These modify another setting, or are read only so that the node can report a value that it does not follow:",
-    settings.flatMap(({ name, flags }) => (flags.length === 0 ? [`- ${name}`] : [])).join("\n"),
+    settings.flatMap(({ name, flags }) => (flags.length === 0 ? [name] : [])).join(",\n"),
   ]
 }
 
