@@ -73,6 +73,19 @@ test("credentials come from a web identity token or a container's role, over a p
   expect(await errorOf({ ...trusted, ...container })).toContain("from-container us-east-1 /data")
 })
 
+test("a role's expired token is replaced, and an expired token that cannot be replaced is reported", async () => {
+  let issued = 0
+  const url = await serve("http", (request, body, response) => {
+    if (request.url === "/role") return response.end(JSON.stringify({ AccessKeyId: `key${++issued}`, ...TEMPORARY }))
+    return request.headers.authorization?.includes("key2/")
+      ? echo(request, body, response)
+      : refuse(response, 400, "ExpiredToken")
+  })
+  const server = { AWS_ENDPOINT_URL: url }
+  expect(await errorOf({ ...server, AWS_CONTAINER_CREDENTIALS_FULL_URI: `${url}/role` })).toContain("key2 us-east-1")
+  expect(await errorOf({ ...server, ...KEYS })).toMatch(/^[^\n]*ExpiredToken[^\n]*\n$/)
+})
+
 test("a profile gives the settings that no variable does", async () => {
   const url = await serve("https", echo)
   mkdirSync(files.path(".aws"))

@@ -53,7 +53,7 @@ export async function clientSettings(location: S3Location): Promise<ClientSettin
     // With these two given, the SDK queries an instance metadata service only as the last source of credentials.
     region,
     defaultsMode: "standard",
-    // retries.ts repeats requests. The SDK's retries share a quota, and do not cover the body of a download.
+    // retries.ts repeats requests.
     maxAttempts: 1,
     requestHandler: {
       connectionTimeout: 10_000,

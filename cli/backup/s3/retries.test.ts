@@ -13,6 +13,10 @@ test.each([
   [BUSY, 130, Infinity, "failed", 1],
   [BUSY, 1, 2, "failed", 0],
   [{ $metadata: { httpStatusCode: 403 } }, 1, Infinity, "failed", 0],
+  [{ name: "RequestLimitExceeded" }, 1, Infinity, "done", 0],
+  [{ name: "Error", cause: { code: "ECONNRESET" } }, 1, Infinity, "done", 0],
+  [{ $metadata: { credentialsInvalidated: true } }, 0.2, Infinity, "done", 0],
+  [{ $metadata: { credentialsInvalidated: true } }, 1, Infinity, "failed", 0],
   [{ name: "CredentialsProviderError" }, 1, Infinity, "failed", 0],
 ])("%j for %d s, with %d attempts: %s", async (fields, seconds, maxAttempts, outcome, warnings) => {
   const warn = vi.fn<() => void>()

@@ -1,18 +1,21 @@
-// Repeats the requests to one S3 server during an outage.
+// Repeats the requests to one S3 server during an outage. The SDK's rules decide which errors are transient. Its own loop
+// is not used, because all requests share a quota of retries there, and it does not cover the body of a download.
+import {
+  DEFAULT_MAX_ATTEMPTS,
+  isCredentialsInvalidatedError,
+  isThrottlingError,
+  isTransientError,
+} from "@smithy/core/retry"
 
 /** Counted from a request's first failure, so that an attempt which times out does not use it up. */
 const RETRY_FOR_MS = 120_000
 const WARN_AFTER_ATTEMPTS = 7
 const FIRST_PAUSE_MS = 100
 const MAX_PAUSE_MS = 5000
-const NETWORK_CODE =
-  /^(E(CONN(REFUSED|RESET|ABORTED)|PIPE|TIMEDOUT|(HOST|NET)(UNREACH|DOWN)|AI_AGAIN|NOTFOUND)|ERR_STREAM_PREMATURE_CLOSE|ERR_PROXY_TUNNEL)$/
-const TRANSIENT_NAME =
-  /^(TimeoutError|RequestTimeout|OperationAborted|SlowDown|InternalError|Throttling|IDPCommunicationError)/
+/** Network failures that the SDK's rules lack, such as a download that ends early or a proxy that cannot connect. */
+const OTHER_NETWORK_CODES = ["ERR_STREAM_PREMATURE_CLOSE", "ERR_PROXY_TUNNEL", "ECONNABORTED", "ENETDOWN", "EHOSTDOWN"]
 
-interface SdkError extends NodeJS.ErrnoException {
-  readonly $metadata?: { readonly httpStatusCode?: number; readonly clockSkewCorrected?: boolean }
-}
+type SdkError = Parameters<typeof isTransientError>[0] & NodeJS.ErrnoException
 
 export class Retries {
   readonly #maxAttempts: number
@@ -37,7 +40,11 @@ export class Retries {
         return result
       } catch (error) {
         deadlineMs = Math.min(deadlineMs, performance.now() + RETRY_FOR_MS)
-        if (!this.#isTransient(error as SdkError) || count >= this.#maxAttempts || performance.now() >= deadlineMs)
+        if (
+          !this.#isTransient(error as SdkError, count) ||
+          count >= this.#maxAttempts ||
+          performance.now() >= deadlineMs
+        )
           throw error
         if (count === WARN_AFTER_ATTEMPTS && !this.#hasWarned) {
           this.#hasWarned = true
@@ -49,11 +56,10 @@ export class Retries {
     }
   }
 
-  #isTransient({ name, code = "", $metadata = {} }: SdkError): boolean {
-    // Credentials that have worked before are being renewed.
-    if (name === "CredentialsProviderError") return this.#hasSucceeded
-    const { httpStatusCode: status = 0, clockSkewCorrected = false } = $metadata
-    const isBusy = [408, 429, 500, 502, 503, 504].includes(status)
-    return isBusy || clockSkewCorrected || NETWORK_CODE.test(code) || TRANSIENT_NAME.test(name)
+  #isTransient(error: SdkError, attempts: number): boolean {
+    // Credentials that have worked before are being renewed. Others are probably wrong, which is no outage.
+    if (error.name === "CredentialsProviderError") return this.#hasSucceeded
+    if (isCredentialsInvalidatedError(error) === true) return this.#hasSucceeded || attempts < DEFAULT_MAX_ATTEMPTS
+    return isTransientError(error) || isThrottlingError(error) || OTHER_NETWORK_CODES.includes(error.code ?? "")
   }
 }

@@ -4,17 +4,17 @@ import { hash } from "node:crypto"
 import type { IncomingMessage } from "node:http"
 import type { CompletedPart, ListMultipartUploadsOutput, ListObjectsV2Output, S3 } from "@aws-sdk/client-s3"
 import { forEachLimited } from "../../client/concurrency.ts"
-import { type ClientSettings, SOCKET_TIMEOUT_MS, clientSettings } from "./client-settings.ts"
+import { SOCKET_TIMEOUT_MS, clientSettings } from "./client-settings.ts"
 import type { S3Location } from "./location.ts"
 import type { ByteRange, ObjectStore } from "./object-store.ts"
-import { Retries } from "./retries.ts"
+import type { Retries } from "./retries.ts"
 
 const PART_BYTES = 8 << 20
 const CONCURRENT_DELETES = 16
 
 export async function openStore(location: S3Location): Promise<ObjectStore> {
-  const settings = await clientSettings(location)
-  const client = new (await import("@aws-sdk/client-s3")).S3(settings.config)
+  const { config, server, maxAttempts } = await clientSettings(location)
+  const client = new (await import("@aws-sdk/client-s3")).S3(config)
   // The SDK's timeouts end when the headers arrive, so a body that stalls would be awaited forever.
   client.middlewareStack.add(
     (next) => async (args) => {
@@ -27,7 +27,10 @@ export async function openStore(location: S3Location): Promise<ObjectStore> {
     },
     { step: "deserialize", priority: "low" },
   )
-  return new S3Store(client, location, settings)
+  const retries = new (await import("./retries.ts")).Retries(maxAttempts, (error) =>
+    process.stderr.write(`warning: ${server} is failing - ${errorText(error)}; retrying for up to two minutes\n`),
+  )
+  return new S3Store(client, location, server, retries)
 }
 
 class S3Store implements ObjectStore {
@@ -37,14 +40,12 @@ class S3Store implements ObjectStore {
   readonly #server: string
   readonly #retries: Retries
 
-  constructor(client: S3, location: S3Location, { server, maxAttempts }: ClientSettings) {
+  constructor(client: S3, location: S3Location, server: string, retries: Retries) {
     this.url = `s3://${location.bucket}/${location.prefix}`
     this.#client = client
     this.#location = location
     this.#server = server
-    this.#retries = new Retries(maxAttempts, (error) =>
-      process.stderr.write(`warning: ${server} is failing - ${errorText(error)}; retrying for up to two minutes\n`),
-    )
+    this.#retries = retries
   }
 
   get(key: string, range?: ByteRange): Promise<Buffer | null> {
