@@ -223,6 +223,7 @@ function addStart(program: Command): void {
     .option("--sstables <path>", "load Cassandra's files into a new cluster, as `import` does; implies --empty")
     .option("--snapshot <name>", "with --sstables, the snapshot or Medusa backup to load")
     .option("--schema <file>", "with --sstables, a CQL script to use instead of the schema in the files")
+    .option("--require-complete", "with --sstables, fail unless the files are proved to include every replica")
     .addOption(new Option("--shell", "open the CQL shell, and stop the cluster when it exits").conflicts("json"))
     .addOption(
       new Option("--temporary", "use free ports; stop and delete the data when standard input closes").conflicts([

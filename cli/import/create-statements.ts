@@ -1,7 +1,7 @@
 // Builds the statements that recreate a keyspace on the target. All have IF NOT EXISTS, so they can be repeated.
 import { DEFAULT_DIALECT, type Dialect } from "../../data/dialect.ts"
 import { tokenize } from "../../cql/language/lexer.ts"
-import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { EMPTY_CLASS, quoteIdentifier } from "../../data/types/type-name.ts"
 import { displayName, mapLiteral, qualified, quoted, stringLiteral } from "./cql-text.ts"
 import { indexDefinition } from "./index-definition.ts"
 import type { AggregateRow, ColumnRow, FunctionRow, IndexRow, Keyspace, Table, TypeRow } from "./read-schema.ts"
@@ -83,7 +83,7 @@ function typedNames(names: readonly string[] | null, types: readonly string[] | 
   return `(${(names ?? []).map((name, at) => `${quoted(name)} ${types?.[at]}`).join(", ")})`
 }
 
-function createType(keyspace: string, row: TypeRow): Creation {
+export function createType(keyspace: string, row: TypeRow): Creation {
   return creation("type", keyspace, row.type_name, typedNames(row.field_names, row.field_types))
 }
 
@@ -105,11 +105,18 @@ function createAggregate(keyspace: string, row: AggregateRow): Creation {
 
 function createTable(table: Table): Creation {
   const definitions = table.columns.map(({ column_name: name, type, kind }) =>
-    [quoted(name), type, kind === "static" ? "STATIC" : "", table.masks.get(name) ?? ""].filter(Boolean).join(" "),
+    [quoted(name), columnType(name, type), kind === "static" ? "STATIC" : "", table.masks.get(name) ?? ""]
+      .filter(Boolean)
+      .join(" "),
   )
   const { text, notes } = withClause(table)
   const rest = `(${definitions.join(", ")}, ${primaryKey(table)})${text}`
   return { ...creation("table", table.keyspace, table.name, rest), notes }
+}
+
+/** DROP COMPACT STORAGE reveals a column `value` of the type `empty`, which CQL can name only by its class. */
+function columnType(name: string, type: string): string {
+  return type === "empty" && /^value\d*$/.test(name) ? stringLiteral(EMPTY_CLASS) : type
 }
 
 function createView(view: Table, options: readonly string[]): Creation {

@@ -11,9 +11,11 @@ import type { StartOptions } from "./start-options.ts"
 type Printer = (line: string) => void
 
 /** Call this before the nodes of the cluster in `directory` start. Throws if the options are wrong. */
-export function prepareSSTables(directory: string, { sstables, snapshot, schema }: StartOptions): void {
+export function prepareSSTables(directory: string, options: StartOptions): void {
+  const { sstables, snapshot, schema, requireComplete } = options
   if (sstables === undefined) {
     if ((snapshot ?? schema) !== undefined) throw new Error("--snapshot and --schema require --sstables")
+    if (requireComplete === true) throw new Error("--require-complete requires --sstables")
   } else if (membersIn(directory).length === 0) {
     if (!/^s3:/i.test(sstables) && !existsSync(sstables)) throw new Error(`--sstables ${sstables}: no such directory`)
     writeFileSync(pendingPath(directory), "", { flush: true })

@@ -31,10 +31,11 @@ export interface StartOptions extends Partial<Layout> {
   readonly exitOnNodeFailure?: boolean
   /** A script, or a directory of scripts, to run on a new cluster. */
   readonly init?: string
-  /** Cassandra's files to load into a new cluster. This and the next two are as in `belvedere import`. */
+  /** Cassandra's files to load into a new cluster. This and the next three are as in `belvedere import`. */
   readonly sstables?: string
   readonly snapshot?: string
   readonly schema?: string
+  readonly requireComplete?: boolean
   /** Loads `sstables`, and resolves with whether it succeeded. The caller supplies it, to keep it out of the bundle. */
   readonly importFiles?: (cluster: LocalImport) => Promise<boolean>
   /** Whether to open the CQL shell once the cluster is ready. */

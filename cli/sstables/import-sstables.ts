@@ -24,6 +24,7 @@ export interface SSTableOptions extends PlanOptions, S3Options {
   readonly replicationFactor?: number
   readonly merge?: boolean
   readonly skipSpaceCheck?: boolean
+  readonly requireComplete?: boolean
   readonly schemaOnly?: boolean
 }
 
@@ -50,6 +51,11 @@ export async function importSSTables(destination: Destination, options: SSTableO
   return withFileTree(options.sstables, options, async (tree) => {
     const plan = planImport(tree, options, cluster)
     for (const note of plan.notes) report.note(note)
+    const { nodes, gaps } = plan.coverage
+    if (options.requireComplete === true && gaps.length > 0)
+      throw new Error(["The files are not proved complete, so nothing was imported:", ...gaps].join("\n  "))
+    // A load can take hours, so the gaps are named before it too.
+    for (const gap of gaps) report.note(gap)
     await checkTablesAreKnown(target, plan)
     const isDerived = ({ kind }: Definition): boolean => kind === "index" || kind === "view"
     const base = await create(
@@ -62,6 +68,11 @@ export async function importSSTables(destination: Destination, options: SSTableO
       await waitForBuild(target, element, report)
       report.result(`${element.name}: built the ${element.kind}`)
     }
+    report.result(
+      gaps.length === 0
+        ? `The files are complete: they include every node that has replicas (nodes: ${nodes})`
+        : ["The files are not proved complete:", ...gaps].join("\n  "),
+    )
     return base.length + derived.length === plan.elements.length
   })
 }

@@ -1,18 +1,22 @@
 // Decides what to create and which SSTables to load into each table. It changes nothing, and finds missing and unknown
 // files before the import begins.
-import { readFileSync } from "node:fs"
-import { basename, dirname } from "node:path"
 import { displayName } from "../import/cql-text.ts"
 import { isUserKeyspace } from "../import/read-schema.ts"
-import { type Folder, hasSSTables, sstablesOf } from "./files/components.ts"
-import { FileError, type FileTree, type SourceFile, contentOf, naming } from "./files/file-tree.ts"
+import { hasSSTables, sstablesOf } from "./files/components.ts"
+import type { FileTree, SourceFile } from "./files/file-tree.ts"
+import type { Folder } from "./files/manifests.ts"
 import { selectMedusaBackup } from "./files/medusa.ts"
-import { isIndexOrHidden, placeOf, selectSnapshot } from "./files/snapshots.ts"
+import { Skipped } from "./files/skipped.ts"
+import { selectSnapshot } from "./files/snapshots.ts"
+import { type TableFolder, currentFolders, foldersOf, hasOnlyScript } from "./files/table-folders.ts"
 import type { Drops } from "./format/columns.ts"
 import { type SSTable, openSSTable } from "./format/header.ts"
-import { type Definition, type Definitions, type SchemaTarget, keyspaceDefinition } from "./schema/definitions.ts"
-import { readScript } from "./schema/script.ts"
-import { readSystemSchema } from "./schema/system-schema.ts"
+import type { Coverage } from "./ring/coverage.ts"
+import { coverageOf } from "./ring/evidence.ts"
+import type { Definition, SchemaTarget } from "./schema/definitions.ts"
+import { withHeaderTypes } from "./schema/header-types.ts"
+import { dropsOf, elementsOf } from "./schema/merge-definitions.ts"
+import { SchemaSources } from "./schema/sources.ts"
 
 export interface PlanOptions {
   readonly keyspace?: readonly string[]
@@ -34,141 +38,85 @@ export interface Plan {
   /** Each follows those that it depends on. */
   readonly elements: readonly Definition[]
   readonly tables: readonly TableFiles[]
+  readonly coverage: Coverage
+  /** Names everything that is skipped. */
   readonly notes: readonly string[]
 }
-
-type TableFolder = Folder & Definitions["tables"][number] & { readonly script: Definitions | null }
-type Note = (line: string) => void
-
-const KIND_ORDER: readonly Definition["kind"][] = [
-  "keyspace",
-  "type",
-  "function",
-  "aggregate",
-  "table",
-  "index",
-  "view",
-]
-const DEFAULT_REPLICATION = { class: "NetworkTopologyStrategy" }
 
 export function planImport(tree: FileTree, options: PlanOptions, cluster: Omit<SchemaTarget, "wants">): Plan {
   const wants = (name: string): boolean =>
     isUserKeyspace(name) && (options.keyspace?.some((given) => isNamed(name, given)) ?? true)
   const target = { ...cluster, wants }
-  const selection = selectMedusaBackup(tree, options.snapshot) ?? selectSnapshot(tree, options.snapshot)
-  const notes = new Set(selection.notes)
-  const note: Note = (line) => void notes.add(line)
-  const { schema } = options
-  const given =
-    schema === undefined ? null : naming({ path: schema }, () => readScript(readFileSync(schema, "utf8"), target))
-  // --schema must also help if the schema in the files is unreadable.
-  const optional = (read: () => Definitions): Definitions | null => {
-    try {
-      return read()
-    } catch (error) {
-      if (given === null || !(error instanceof FileError)) throw error
-      note(`skipped ${error.message}`)
-      return null
-    }
-  }
-  const script = (file: SourceFile): Definitions | null =>
-    optional(() => naming(file, () => readScript(contentOf(file).toString(), target)))
-  const folders = foldersOf(selection.files, script)
-  if (!folders.some(hasSSTables)) throw new Error(`${tree.root} has no SSTables of Cassandra`)
-  const byTable = Map.groupBy(folders, ({ keyspace, table }) => displayName(keyspace, table))
-  const open = (chosen: readonly Folder[] = []): SSTable[] => sstablesOf(chosen, note).map(openSSTable)
-  const system = optional(() =>
-    readSystemSchema((table) => open(byTable.get(displayName("system_schema", table))), target),
+  const skipped = new Skipped(tree)
+  const selection =
+    selectMedusaBackup(tree, options.snapshot, skipped) ?? selectSnapshot(tree, options.snapshot, skipped)
+  const sources = new SchemaSources(options.schema, target, skipped)
+  const { given } = sources
+  const folders = foldersOf(selection.files, (file) => sources.script(file), skipped)
+  if (!folders.some(hasSSTables))
+    throw new Error([`${tree.root} has no SSTables of Cassandra`, ...skipped.notes()].join("; "))
+  const byTable = Map.groupBy(
+    folders.filter((folder) => !hasOnlyScript(folder)),
+    ({ keyspace, table }) => displayName(keyspace, table),
   )
-  const groups = [...byTable.values()].map((group) =>
-    wants(group[0]?.keyspace ?? "") ? currentFolders(group, given, system, note) : group,
-  )
-  const found = [system, ...selection.scripts.map(script), ...groups.flat().map((folder) => folder.script)]
-  const sources = [...found, given].filter((source) => source !== null)
-  const views = new Set(
-    sources.flatMap(({ elements }) => elements.filter(({ kind }) => kind === "view").map(({ name }) => name)),
-  )
+  const open = (chosen: readonly Folder[] = []): SSTable[] => sstablesOf(chosen, skipped).map(openSSTable)
+  const system = sources.system((table) => open(byTable.get(displayName("system_schema", table))))
+  const groups = [...byTable.values()]
+    .filter((group) => isWanted(group, target, skipped))
+    .map((group) => currentFolders(group, given, system, skipped))
+    .filter((group) => group.length > 0)
+  // Scripts lack what their writers do not know, such as masks, so Cassandra's own tables come first.
+  const scripts = [
+    ...[...groups.flat(), ...folders.filter(hasOnlyScript)].map((folder) => folder.script),
+    ...selection.scripts.map((file) => sources.script(file)),
+  ]
+  const recorded = [system, ...scripts].filter((source) => source !== null)
+  const found = elementsOf(recorded, target)
+  const defined = given === null ? found : elementsOf([given], target)
+  const views = new Set([...found, ...defined].filter(({ kind }) => kind === "view").map(({ name }) => name))
   const tables = groups.flatMap((group): TableFiles[] => {
-    const { keyspace = "", table = "" } = group[0] ?? {}
-    const name = displayName(keyspace, table)
-    const sstables = wants(keyspace) && !views.has(name) ? open(group) : []
-    return sstables.length === 0 ? [] : [{ keyspace, table, sstables, drops: dropsOf(group, sources, given) }]
+    const first = group[0] as TableFolder
+    const { keyspace, table } = first
+    if (views.has(displayName(keyspace, table))) {
+      skipped.add("the files of views, which are built again", displayName(keyspace, table), filesIn(group))
+      return []
+    }
+    const sstables = open(group)
+    return sstables.length === 0 ? [] : [{ keyspace, table, sstables, drops: dropsOf(first, recorded, given) }]
   })
-  const elements = elementsOf(given === null ? sources : [given], target)
+  const elements = given === null ? withHeaderTypes(defined, tables, skipped) : defined
   for (const name of options.keyspace ?? [])
     if (![...elements, ...tables].some(({ keyspace }) => isNamed(keyspace, name)))
       throw new Error(`${tree.root} has no user keyspace ${name}`)
   if (elements.length + tables.length === 0) throw new Error(`${tree.root} has only Cassandra's own keyspaces`)
-  return { elements, tables, notes: [...new Set([...notes, ...sources.flatMap((source) => source.notes)])] }
+  const names = new Set(defined.map(({ name }) => name))
+  for (const { kind, name } of found)
+    if (kind !== "keyspace" && !names.has(name)) skipped.add("the definitions that --schema lacks", `${kind} ${name}`)
+  const coverage = coverageOf({
+    selection,
+    folders,
+    recorded,
+    tables: [...groups.flat(), ...recorded.flatMap((source) => source.tables)].filter(
+      ({ keyspace, table }) => wants(keyspace) && !views.has(displayName(keyspace, table)),
+    ),
+    nodeTable: (table) => open(byTable.get(displayName("system", table))),
+  })
+  const notes = new Set([...skipped.notes(), ...[...recorded, given].flatMap((source) => source?.notes ?? [])])
+  return { elements, tables, coverage, notes: [...notes] }
 }
 
-/** Leaves out what the files say about another table of the same name. */
-function dropsOf(folders: readonly TableFolder[], sources: readonly Definitions[], given: Definitions | null): Drops {
-  const { keyspace, table, id } = folders[0] as TableFolder
-  const isOther = (each: Definitions["tables"][number]): boolean =>
-    each.keyspace === keyspace && each.table === table && id !== null && (each.id ?? id) !== id
-  const drops = sources
-    .flatMap((source) => (source !== given && source.tables.some(isOther) ? [] : source.drops))
-    .filter((drop) => drop.table === displayName(keyspace, table))
-  return new Map(drops.sort((a, b) => a.micros - b.micros).map(({ column, micros }) => [column, micros]))
+function isWanted(folders: readonly TableFolder[], { wants }: SchemaTarget, skipped: Skipped): boolean {
+  const { keyspace } = folders[0] as TableFolder
+  if (wants(keyspace)) return true
+  const what = isUserKeyspace(keyspace) ? "the keyspaces that --keyspace does not name" : "Cassandra's own keyspaces"
+  skipped.add(what, keyspace, filesIn(folders))
+  return false
+}
+
+function filesIn(folders: readonly Folder[]): SourceFile[] {
+  return folders.flatMap(({ files }) => [...files.values()])
 }
 
 function isNamed(keyspace: string, given: string): boolean {
   return [given.replace(/^"(.*)"$/, "$1"), given.toLowerCase()].includes(keyspace)
-}
-
-/** A snapshot's script names its table, wherever the folder was copied to. Otherwise the path does. */
-function foldersOf(all: readonly SourceFile[], read: (script: SourceFile) => Definitions | null): TableFolder[] {
-  const byFolder = Map.groupBy(
-    all.filter((file) => !isIndexOrHidden(file)),
-    ({ path }) => dirname(path),
-  )
-  return [...byFolder].flatMap(([path, inside]) => {
-    const files = new Map(inside.map((file) => [basename(file.path), file]))
-    const [file, place] = [files.get("schema.cql"), placeOf(path)]
-    if (file === undefined && place.snapshot === null && !hasSSTables({ path, files })) return []
-    const script = file === undefined ? null : read(file)
-    return [{ path, files, script, ...place, ...(script?.tables.length === 1 ? script.tables[0] : {}) }]
-  })
-}
-
-/** Leaves out the folders of earlier tables that had the same name. */
-function currentFolders(
-  folders: readonly TableFolder[],
-  given: Definitions | null,
-  system: Definitions | null,
-  note: Note,
-): TableFolder[] {
-  const { keyspace, table } = folders[0] as TableFolder
-  const idIn = (source: Definitions | null): string | null =>
-    source?.tables.find((each) => each.keyspace === keyspace && each.table === table)?.id ?? null
-  const ids = new Set(folders.flatMap(({ id }) => id ?? []))
-  const current = ids.has(idIn(given) ?? "") ? idIn(given) : idIn(system)
-  if (current === null && ids.size > 1) {
-    const paths = folders.map(({ path }) => path).join(", ")
-    throw new Error(
-      `Several tables were named ${displayName(keyspace, table)}: ${paths}. Choose one with its WITH ID in --schema`,
-    )
-  }
-  return folders.filter(({ id, path }) => {
-    const isCurrent = id === null || current === null || id === current
-    if (!isCurrent) note(`skipped ${path}, which belongs to another table of that name`)
-    return isCurrent
-  })
-}
-
-/** A later source replaces the definitions of an earlier one. */
-function elementsOf(sources: readonly Definitions[], target: SchemaTarget): Definition[] {
-  const defined = sources.flatMap(({ elements }) => elements).filter(({ keyspace }) => target.wants(keyspace))
-  const defaults = [...new Set(defined.map(({ keyspace }) => keyspace))].map((name): Definition => {
-    const definition = keyspaceDefinition(name, DEFAULT_REPLICATION, true, target)
-    return { ...definition, notes: [`the schema lacks its replication, so it was created as ${definition.text}`] }
-  })
-  // Functions and aggregates can be overloaded.
-  const identity = ({ kind, name, text }: Definition): string =>
-    kind === "function" || kind === "aggregate" ? text : `${kind} ${name}`
-  const unique = new Map([...defaults, ...defined].map((element) => [identity(element), element]))
-  // The snapshots of older 3.11 releases describe a view as a table.
-  for (const { kind, name } of defined) if (kind === "view") unique.delete(`table ${name}`)
-  return [...unique.values()].sort((a, b) => KIND_ORDER.indexOf(a.kind) - KIND_ORDER.indexOf(b.kind))
 }

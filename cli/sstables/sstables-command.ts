@@ -16,7 +16,7 @@ type Options = SSTableOptions & { readonly adminPort: number; readonly hosts?: s
     Record<string, unknown>
   >
 
-const OWN_FLAGS = /^--(sstables|snapshot|schema|admin-port|hosts|skip-space-check|endpoint|region)$/
+const OWN_FLAGS = /^--(sstables|snapshot|schema|admin-port|hosts|skip-space-check|require-complete|endpoint|region)$/
 const SHARED_FLAGS = /^--(to|to-.*|keyspace|merge|replication-factor|schema-only)$/
 
 export const SSTABLE_IMPORT: FileImport = { addOptions, run: (command) => run(command.opts<Options>()) }
@@ -29,6 +29,7 @@ function addOptions(command: Command): void {
     )
     .option("--snapshot <name>", "with --sstables, the snapshot or Medusa backup to load")
     .option("--schema <file>", "with --sstables, a CQL script to use instead of the schema in the files")
+    .option("--require-complete", "with --sstables, fail unless the files are proved to include every replica")
     .option("--admin-port <port>", "with --sstables, the target's admin port", integer(1, 65535), DEFAULTS.adminPort)
     .option("--hosts <list>", "with --sstables, admin address:port of the machines to send rows to, as for restore")
     .option("--skip-space-check", "with --sstables, load even if the files seem too large for the target")

@@ -190,6 +190,8 @@ export class Cassandra {
   /** Runs Cassandra's nodetool and returns its output. REQUIRES: the node was started with this local JMX port. */
   async nodetool(jmxPort: number, args: readonly string[]): Promise<string> {
     const java = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", `-Duser.home=${this.#directory}`]
+    // Older releases of 3.11 put an IPv4 address in brackets, which Java rejects by default.
+    if (CASSANDRA_MAJOR < 4) java.push("-Dcom.sun.jndi.rmiURLParsing=legacy")
     const tool = ["org.apache.cassandra.tools.NodeTool", "--port", String(jmxPort), ...args]
     return (await promisify(execFile)(JAVA, [...java, ...javaArguments(this.#directory, findJars()), ...tool])).stdout
   }
@@ -280,7 +282,8 @@ const SETTINGS_BEFORE_5 = [
   "commitlog_sync_period_in_ms: 10000",
   "enable_materialized_views: true",
   "enable_user_defined_functions: true",
-  "enable_sasi_indexes: true",
+  // Before 3.11.5, SASI has no setting, and an unknown one stops the node.
+  ...(/^3\.11\.[0-4]$/.test(CASSANDRA_VERSION) ? [] : ["enable_sasi_indexes: true"]),
 ]
 const SETTINGS_SINCE_5 = [
   "allocate_tokens_for_local_replication_factor: 3",

@@ -30,6 +30,13 @@ test("an import stops at a damaged file, continues once it is replaced, and repe
   const cluster = await startCluster({ nodes: 1 })
   onTestFinished(() => cluster.stop())
   await fails("has no schema", ...IMPORT, directoryOf(without(asDataDirectory(files), /system_schema/)))
+  const { files: clusters } = recording("clusters")
+  const part = directoryOf(without(clusters, /^(?!nodes\/node[12])/))
+  await fails("50 % of the ring has no proved replica of shop.t", ...IMPORT, part, "--require-complete")
+  expect(await belvedere(...IMPORT, part)).toMatchObject({ code: 0, out: expect.stringMatching(/not proved complete/) })
+  expect(
+    await belvedere(...IMPORT, directoryOf(without(clusters, /^medusa/)), "--require-complete", "--merge"),
+  ).toMatchObject({ code: 0, out: expect.stringMatching(/Loaded 100 rows.*\nThe files are complete/) })
   const directory = directoryOf(DAMAGED)
   // The rows are not read, so their damage goes unnoticed.
   expect(await belvedere(...IMPORT, directory, "--schema-only")).toMatchObject({ code: 0 })

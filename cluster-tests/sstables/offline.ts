@@ -22,9 +22,10 @@ export function planOf(tree: FileTree, options: PlanOptions = {}): Plan {
 }
 
 /** Runs every statement twice, as a resumed import does. */
-export function schemaOf({ elements }: Plan): Schema {
+export function schemaOf({ elements }: Plan, keyspace = KEYSPACE): Schema {
   const sandbox = new SchemaSandbox()
-  sandbox.keyspace = KEYSPACE
+  sandbox.keyspace = keyspace
+  sandbox.functions = { ...sandbox.functions, hasColumnMasks: true }
   for (const { text } of [...elements, ...elements]) sandbox.run(text)
   return sandbox.schema
 }
@@ -34,12 +35,17 @@ export function tableAnswers(answers: Answers): Answers {
   return Object.fromEntries(Object.entries(answers).filter(([query]) => !/ WHERE |by_city/.test(query)))
 }
 
-export function offlineAnswers(plan: Plan, queries: readonly string[], nowSeconds: number): Answers {
-  const schema = schemaOf(plan)
+export function offlineAnswers(
+  plan: Plan,
+  queries: readonly string[],
+  nowSeconds: number,
+  keyspace = KEYSPACE,
+): Answers {
+  const schema = schemaOf(plan, keyspace)
   const answers: Answers = {}
   for (const query of queries) {
     const [, selection = "", , name = ""] = query.split(" ")
-    const table = schema.table(KEYSPACE, name) as TableSchema
+    const table = schema.table(keyspace, name) as TableSchema
     const selectors = selection === "*" ? table.columns.map((column) => column.name) : selection.split(",")
     const { sstables = [], drops = new Map() } = plan.tables.find((each) => each.table === name) ?? {}
     const partitions = mergeSSTables(sstables, table, drops, null)

@@ -49,6 +49,7 @@ try {
       directory,
       "--snapshot",
       SNAPSHOT,
+      "--require-complete",
       "--to",
       FIRST_ADDRESS,
     )

@@ -58,7 +58,7 @@ async function play({ rounds, queries }: History, nodes: readonly Cassandra[], d
     // The shortest TTLs run out.
     await sleep(2000)
     for (const [at, { dataDirectory }] of nodes.entries())
-      for (const keyspace of [KEYSPACE, "system_schema"])
+      for (const keyspace of [KEYSPACE, "system", "system_schema"])
         cpSync(join(dataDirectory, keyspace), join(directory, `node${at + 1}`, keyspace), { recursive: true })
     writeFileSync(join(directory, "answers.json"), JSON.stringify(await readAnswers(connection, queries)))
   } finally {

@@ -17,6 +17,7 @@ import {
   type Recording,
   asDataDirectory,
   asMedusaBackup,
+  plus,
   recording,
   renamed,
   scriptOf,
@@ -33,7 +34,7 @@ function expectAnswers({ answers, nowSeconds }: Recording, files: Files, options
   return plan
 }
 
-function scriptFile(text: string): string {
+function scriptFile(text: string | Buffer): string {
   const directory = temporaryDirectory()
   onTestFinished(() => directory.remove())
   writeFileSync(join(directory.path, "schema.cql"), text)
@@ -95,8 +96,6 @@ describe("finding files", () => {
     .split("/", 3)
     .join("/")
   const medusa = asMedusaBackup(snapshot, "monday")
-  const plus = (files: Files, more: Record<string, string>): Files =>
-    new Map([...files, ...Object.entries(more).map(([path, text]) => [path, Buffer.from(text)] as const)])
   const earlier = { [`node1/history/people-${"0".repeat(32)}/me-1-big-Data.db`]: "old" }
 
   test("a data directory's leftovers, snapshots, backups and earlier tables are skipped with notes", () => {
@@ -112,7 +111,7 @@ describe("finding files", () => {
       "node1/system/local/zz-1-big-Data.db": "unused",
     })
     expect(expectAnswers(recorded, files).notes.join()).toMatch(
-      /incremental.*live files.*another table.*me-8-big.*me-9-big/,
+      /incremental.*does not name: old.*another table.*me-8-big.*me-9-big/,
     )
     expectAnswers(recorded, new Map([...files, ...snapshot]), { snapshot: "moved" })
   })
@@ -120,6 +119,25 @@ describe("finding files", () => {
   test("--schema replaces a missing or unreadable schema, and chooses among tables of one name", () => {
     const schema = scriptFile(`USE history;\n${scriptOf(snapshot).replaceAll("history.", "")}`)
     expectAnswers(recorded, plus(bare, { ...earlier, [`${people}/schema.cql`]: "CREATE" }), { schema })
+  })
+
+  test("a script beside the folders defines their tables", () => {
+    expectAnswers(recorded, plus(bare, { "schema.cql": scriptOf(snapshot) }), { keyspace: [KEYSPACE] })
+  })
+
+  test("--schema is read as the shell reads a script, and what it lacks is named", () => {
+    const text = "-- A table\nCREATE TABLE history.towns (id int PRIMARY KEY) WITH comment = 'Málaga';\n"
+    const planWith = (content: Buffer): Plan => planOf(treeOf(snapshot), { schema: scriptFile(content) })
+    for (const content of [
+      Buffer.from(`\ufeff${text}`),
+      Buffer.from(`\ufeff${text}`, "utf16le"),
+      Buffer.from(text.replaceAll("\n", "\r")),
+    ]) {
+      const { elements, notes } = planWith(content)
+      expect(elements.at(-1)?.text).toContain("'Málaga'")
+      expect(notes.join("\n")).toMatch(/^skipped the definitions that --schema lacks: .*view history.by_city/m)
+    }
+    expect(() => planWith(Buffer.from(text, "latin1"))).toThrow(/schema.cql:2: the text is not valid UTF-8.*UTF-8$/)
   })
 
   test("a snapshot may be spread over data directories, or copied to folders of any name", () => {

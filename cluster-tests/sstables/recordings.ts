@@ -38,6 +38,7 @@ export function recording(format: string): Recording {
 export function treeOf(files: Files): FileTree {
   return {
     root: "/in",
+    folders: [],
     files: [...files].map(([path, content]) => ({
       path: `/in/${path}`,
       bytes: content.length,
@@ -55,6 +56,10 @@ export function writeFiles(directory: string, files: Files): void {
 
 export function without(files: Files, pattern: RegExp): Files {
   return new Map([...files].filter(([path]) => !pattern.test(path)))
+}
+
+export function plus(files: Files, more: Readonly<Record<string, string>>): Files {
+  return new Map([...files, ...Object.entries(more).map(([path, text]) => [path, Buffer.from(text)] as const)])
 }
 
 export function renamed(files: Files, pattern: string | RegExp, replacement: string): Files {

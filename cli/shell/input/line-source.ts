@@ -22,19 +22,20 @@ export interface LineSource {
 export class TextLines implements LineSource {
   readonly name: string
   lineNumber = 0
-  readonly #text: string
+  /** The whole text, in which a line feed ends each line. */
+  readonly text: string
   #at = 0
 
   constructor(name: string, text: string) {
     this.name = name
-    if (!text.includes("\n")) this.#text = text.replaceAll("\r", "\n")
-    else this.#text = text[text.indexOf("\n") - 1] === "\r" ? text.replaceAll("\r\n", "\n") : text
+    if (!text.includes("\n")) this.text = text.replaceAll("\r", "\n")
+    else this.text = text[text.indexOf("\n") - 1] === "\r" ? text.replaceAll("\r\n", "\n") : text
   }
 
   async read(): Promise<string | null> {
-    if (this.#at >= this.#text.length) return null
-    const end = this.#text.indexOf("\n", this.#at)
-    const line = this.#text.slice(this.#at, end === -1 ? undefined : end)
+    if (this.#at >= this.text.length) return null
+    const end = this.text.indexOf("\n", this.#at)
+    const line = this.text.slice(this.#at, end === -1 ? undefined : end)
     this.#at += line.length + 1
     this.lineNumber++
     return line
@@ -42,7 +43,7 @@ export class TextLines implements LineSource {
 }
 
 /** Reads a plain or gzipped script. It is decoded as a whole, so no statement of an invalid file runs. */
-export function fileLines(path: string, encoding: string, failure = "Can't open"): TextLines {
+export function fileLines(path: string, encoding: string, failure = "Can't open", advice = ENCODING_ADVICE): TextLines {
   let bytes: Buffer
   try {
     bytes = readFileSync(path)
@@ -52,10 +53,10 @@ export function fileLines(path: string, encoding: string, failure = "Can't open"
   }
   try {
     // To cqlsh, --encoding describes the terminal, and scripts are UTF-8 whatever it says. So UTF-8 is tried first.
-    return new TextLines(path, decodeText(bytes, path, "utf-8", ENCODING_ADVICE))
+    return new TextLines(path, decodeText(bytes, path, "utf-8", advice))
   } catch (error) {
     if (!(error instanceof EncodingError) || encoding === "utf-8") throw error
-    return new TextLines(path, decodeText(bytes, path, encoding, ENCODING_ADVICE))
+    return new TextLines(path, decodeText(bytes, path, encoding, advice))
   }
 }
 

@@ -1,6 +1,8 @@
 // Groups the files of a table's folders into SSTables, and checks that none is missing.
 import { basename } from "node:path"
-import { FileError, type SourceFile, contentOf, naming } from "./file-tree.ts"
+import { FileError, type SourceFile, contentOf } from "./file-tree.ts"
+import { type Folder, checkManifest } from "./manifests.ts"
+import type { Skipped } from "./skipped.ts"
 
 /** The components that a sequential read uses. */
 export interface SSTableFiles {
@@ -14,30 +16,37 @@ export interface SSTableFiles {
   readonly digest: SourceFile | null
 }
 
-export interface Folder {
-  readonly path: string
-  /** By name. */
-  readonly files: ReadonlyMap<string, SourceFile>
-}
-
 const COMPONENT = /^(.+)-(?:(?:Data|Statistics|CompressionInfo|CRC|Index|Partitions)\.db|TOC\.txt)/
+/** The SSTable that any component belongs to, including those of SAI and SASI indexes. */
+const OWNER = /^\w+-\w+-(?:big|bti)(?=-)/
 const KNOWN_NAME = /^(?:(?:m[a-e]|n[ab]|oa)-\w+-big|da-\w+-bti)$/
 const TRANSACTION_LOG = /_txn_.*\.log$/
 const LOG_RECORD = /^(add|remove|commit|abort):\[(.*?)-?,\d+,\d+\]\[\d+\]$/i
 
-export function hasSSTables({ files }: Folder): boolean {
+export function hasSSTables({ files }: Pick<Folder, "files">): boolean {
   return [...files.keys()].some((name) => COMPONENT.test(name))
 }
 
+/** Whether Cassandra keeps a file of this name in the folder of a live table. */
+export function isLiveFile(name: string): boolean {
+  return OWNER.test(name) || TRANSACTION_LOG.test(name)
+}
+
 /** `folders` are those of one table, on any number of nodes. */
-export function sstablesOf(folders: readonly Folder[], note: (line: string) => void): SSTableFiles[] {
+export function sstablesOf(folders: readonly Folder[], skipped: Skipped): SSTableFiles[] {
   return folders.flatMap((folder) => {
     checkManifest(folder, folders)
     const names = new Set([...folder.files.keys()].flatMap((name) => COMPONENT.exec(name)?.slice(1) ?? []))
-    for (const log of [...folder.files.values()].filter(({ path }) => TRANSACTION_LOG.test(basename(path))))
-      for (const name of leftovers(log))
-        if (names.delete(name))
-          note(`skipped ${folder.path}/${name}, which is a leftover according to ${basename(log.path)}`)
+    const byOwner = Map.groupBy(folder.files.values(), ({ path }) => OWNER.exec(basename(path))?.[0] ?? "")
+    const logs = [...folder.files.values()].filter(({ path }) => TRANSACTION_LOG.test(basename(path)))
+    for (const name of logs.flatMap(leftovers))
+      if (names.delete(name))
+        skipped.add(
+          "what a transaction log marks as unfinished or replaced",
+          `${folder.path}/${name}`,
+          byOwner.get(name),
+        )
+    skipped.markUsed([...logs, ...[...names].flatMap((name) => byOwner.get(name) ?? [])])
     return [...names].map((name) => componentsOf(folder, name))
   })
 }
@@ -77,19 +86,4 @@ function leftovers(log: SourceFile): string[] {
   })
   const unwanted = records.at(-1)?.kind === "commit" ? "remove" : "add"
   return records.filter(({ kind }) => kind === unwanted).map(({ name }) => name)
-}
-
-/** A node with several data directories writes a snapshot's manifest to only one of them. */
-function checkManifest(folder: Folder, all: readonly Folder[]): void {
-  const manifest = folder.files.get("manifest.json")
-  if (manifest === undefined) return
-  // Folders of one node have no SSTable in common.
-  const isOfOtherNode = ({ files }: Folder): boolean =>
-    files.has("manifest.json") || [...files.keys()].some((name) => COMPONENT.test(name) && folder.files.has(name))
-  const candidates = [folder, ...all.filter((each) => !isOfOtherNode(each))]
-  naming(manifest, () => {
-    for (const name of (JSON.parse(contentOf(manifest).toString()) as { files: string[] }).files)
-      if (!name.startsWith(".") && !candidates.some(({ files }) => files.has(name)))
-        throw new FileError(`${folder.path}/${name}`, "the file is missing, although manifest.json lists it")
-  })
 }

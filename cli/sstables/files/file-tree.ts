@@ -20,6 +20,8 @@ export interface FileTree {
   /** Has no final slash. */
   readonly root: string
   readonly files: readonly SourceFile[]
+  /** The paths of all directories, including empty ones. S3 has none. */
+  readonly folders: readonly string[]
 }
 
 /** A file is damaged, incomplete or unknown. */
@@ -36,6 +38,14 @@ export function naming<T>({ path }: Pick<SourceFile, "path">, read: () => T): T 
   } catch (error) {
     throw error instanceof FileError ? error : new FileError(path, (error as Error).message)
   }
+}
+
+/** The number of leading folders that two paths have in common. */
+export function commonDepth(a: string, b: string): number {
+  const [first, second] = [a.split("/"), b.split("/")]
+  let depth = 0
+  while (depth < first.length && first[depth] === second[depth]) depth++
+  return depth
 }
 
 export function* blocksOf(file: SourceFile, blockBytes: number): Generator<Buffer> {
@@ -61,7 +71,7 @@ export async function withFileTree<T>(place: string, s3: S3Options, use: (tree: 
       bytes,
       read: (at, count) => Buffer.from(read(key, { at, bytes: count })),
     }))
-    return use({ root: store.url.slice(0, -1), files })
+    return use({ root: store.url.slice(0, -1), files, folders: [] })
   })
 }
 
@@ -70,16 +80,16 @@ export function directoryTree(directory: string): FileTree {
   if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() !== true)
     throw new Error(`'${directory}' is not a directory`)
   const files: SourceFile[] = []
-  const visited = new Set<string>()
+  const visited = new Map<string, string>()
   const visit = (path: string): void => {
     const stats = statSync(path)
     if (stats.isFile()) files.push({ path, bytes: stats.size, read: (at, bytes) => readRange(path, at, bytes) })
     if (!stats.isDirectory() || visited.has(realpathSync(path))) return
-    visited.add(realpathSync(path))
+    visited.set(realpathSync(path), path)
     for (const name of readdirSync(path).sort()) if (name !== "lost+found") visit(join(path, name))
   }
   visit(resolve(directory))
-  return { root: resolve(directory), files }
+  return { root: resolve(directory), files, folders: [...visited.values()] }
 }
 
 function readRange(path: string, at: number, bytes: number): Buffer {

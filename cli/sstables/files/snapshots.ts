@@ -6,13 +6,20 @@
 //   KEYSPACE/TABLE-ID/backups/           incremental backups
 //   …/.INDEX/                            the files of an index, in any of these
 import { basename, dirname } from "node:path"
+import { displayName } from "../../import/cql-text.ts"
+import type { NodeRecord } from "../ring/node-record.ts"
+import { isLiveFile } from "./components.ts"
 import type { FileTree, SourceFile } from "./file-tree.ts"
+import type { Skipped } from "./skipped.ts"
 
 export interface Selection {
   readonly files: readonly SourceFile[]
   /** Files of CQL that describe the whole schema. */
   readonly scripts: readonly SourceFile[]
-  readonly notes: readonly string[]
+  /** The folders that show that a node's copy of a table is here, even if the node had no SSTables of it. */
+  readonly tableFolders: readonly string[]
+  /** The nodes of Medusa's token maps, and those of them whose manifests vouch for all their tables. */
+  readonly medusa?: { readonly listed: readonly NodeRecord[]; readonly finished: readonly NodeRecord[] }
 }
 
 /** What a folder's path says about its files. */
@@ -26,6 +33,7 @@ export interface Place {
 }
 
 const TABLE_FOLDER = /^(\w+)-([\da-f]{32})$/
+const INDEX_FILE = /^(.*)(?:\/|(?<=-[\da-f]{32}))\.(\w+)\/\w+-\w+-(?:big|bti)-[^/]+$/
 
 export function placeOf(folder: string): Place {
   const [name, parent] = [basename(folder), basename(dirname(folder))]
@@ -35,24 +43,31 @@ export function placeOf(folder: string): Place {
   return { keyspace: parent, table, id, snapshot: null, isIncremental: false }
 }
 
-/** Medusa appends an index's name to the table's folder. Other hidden files, such as those of macOS, are no data either. */
+/** For a file of an index, returns the index's name and the folder of its table. Medusa joins the two in one name. */
+export function indexOf({ path }: SourceFile): { readonly name: string; readonly tableFolder: string } | null {
+  const [, tableFolder, name = ""] = INDEX_FILE.exec(path) ?? []
+  return tableFolder === undefined ? null : { name, tableFolder }
+}
+
+/** Hidden files, such as those of macOS, are no data. */
 export function isIndexOrHidden({ path }: SourceFile): boolean {
   return /(\/|-[\da-f]{32})\.[^/]+\/[^/]+$|\/\.[^/]+$/.test(path)
 }
 
-export function selectSnapshot({ root, files }: FileTree, wanted: string | undefined): Selection {
-  const placed = files
-    .filter((file) => !isIndexOrHidden(file))
-    .map((file) => ({ file, ...placeOf(dirname(file.path)) }))
-  const usable = placed.filter(({ isIncremental }) => isIncremental === placeOf(root).isIncremental)
-  const notes = usable.length < placed.length ? ["skipped the incremental backups in the folders named backups"] : []
+export function selectSnapshot(tree: FileTree, wanted: string | undefined, skipped: Skipped): Selection {
+  const { root, files } = tree
+  const placed = files.map((file) => {
+    const folder = indexOf(file)?.tableFolder ?? dirname(file.path)
+    return { file, folder, ...placeOf(folder) }
+  })
+  const isUsable = ({ isIncremental }: Place): boolean => isIncremental === placeOf(root).isIncremental
+  const usable = placed.filter((each) => isUsable(each) && !isIndexOrHidden(each.file))
   const names = [...new Set(usable.flatMap(({ snapshot }) => snapshot ?? []))]
   const hasLiveFiles = usable.some(({ file, snapshot }) => snapshot === null && file.path.endsWith(".db"))
   const isLive = wanted === undefined && (hasLiveFiles || names.length === 0)
-  if (isLive && names.length > 0)
-    notes.push(`reading the live files; --snapshot reads one of ${names.join(", ")} instead`)
   const chosen = isLive ? null : chooseName(root, "snapshot", names, wanted)
-  const selected = usable.filter(({ snapshot }) => snapshot === chosen).map(({ file }) => file)
+  const isChosen = (place: Place): boolean => isUsable(place) && place.snapshot === chosen
+  const selected = usable.filter(isChosen).map(({ file }) => file)
   const unused = [...dataDirectories(usable.map(({ file }) => file))].filter(
     (path) => !selected.some((file) => file.path.startsWith(`${path}/`)),
   )
@@ -61,7 +76,22 @@ export function selectSnapshot({ root, files }: FileTree, wanted: string | undef
       `Nothing would be read from ${unused.join(", ")}, for lack of ${chosen === null ? "live files" : `the snapshot ${chosen}`}. ` +
         "Give all nodes' snapshots one name (nodetool snapshot -t), or leave those folders out",
     )
-  return { files: selected, scripts: [], notes }
+  for (const { file, folder, ...place } of placed.filter((each) => !isChosen(each))) {
+    if (place.isIncremental) skipped.add("the incremental backups of", displayName(place.keyspace, place.table), [file])
+    else if (place.snapshot !== null) skipped.add("the snapshots that --snapshot does not name", place.snapshot, [file])
+    else if (place.id !== null) skipped.add("the live files in", dirname(dirname(folder)), [file])
+  }
+  const tableFolders = isLive
+    ? liveFolders(tree, selected).filter((path) => isChosen(placeOf(path)))
+    : selected.filter(({ path }) => basename(path) === "manifest.json").map(({ path }) => dirname(path))
+  return { files: placed.filter(isChosen).map(({ file }) => file), scripts: [], tableFolders }
+}
+
+/** Leaves out the folders with a foreign file, which may be an archive of their SSTables. */
+function liveFolders({ folders }: FileTree, files: readonly SourceFile[]): string[] {
+  const live = new Set([...folders, ...files.map(({ path }) => dirname(path))])
+  for (const { path } of files) if (!isLiveFile(basename(path))) live.delete(dirname(path))
+  return [...live]
 }
 
 function dataDirectories(files: readonly SourceFile[]): Set<string> {

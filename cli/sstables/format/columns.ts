@@ -51,9 +51,7 @@ export function planColumns(sstable: SSTable, table: TableSchema, drops: Drops):
   const plan = (stored: StoredColumn, kind: "static" | "regular"): ColumnPlan => {
     const { name, fixedBytes } = stored
     const column = table.descriptor.columns.find((each) => each.name === name)
-    // Cassandra 3.0 had only frozen user types, and did not mark them as frozen.
-    const isUnmarked = sstable.version.startsWith("m") && (column === undefined || !isMultiCell(column.type))
-    const isComplex = isMultiCell(stored.type) && !(stored.type.kind === "udt" && isUnmarked)
+    const isComplex = isMultiCell(stored.type)
     const micros = drops.get(name)
     const plain = { id: column?.id ?? MARKER_COLUMN, isComplex, fixedBytes, drop: null, mismatch: null }
     if (micros === Infinity) return { ...plain, drop: FOREVER }
@@ -104,7 +102,7 @@ function isReadableAs(stored: CqlType, wanted: CqlType): boolean {
   )
 }
 
-function partsOf(type: CqlType): readonly CqlType[] {
+export function partsOf(type: CqlType): readonly CqlType[] {
   if (type.kind === "udt") return type.fields.map((field) => field.type)
   if (type.kind === "tuple") return type.elements
   if (type.kind === "map") return [type.key, type.value]

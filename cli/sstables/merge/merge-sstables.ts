@@ -17,6 +17,7 @@ import { FileError, MAX_READ_BYTES, naming } from "../files/file-tree.ts"
 import type { Drops } from "../format/columns.ts"
 import { Cursor, type Item, type PartitionKey, comparePartitions } from "../format/cursor.ts"
 import type { SSTable } from "../format/header.ts"
+import { withFrozenMarks } from "../format/unmarked-types.ts"
 import { mergeCounterRows } from "./counters.ts"
 
 export interface Partition extends PartitionKey {
@@ -41,7 +42,7 @@ export function* mergeSSTables(
 ): Generator<Partition> {
   const blockBytes = Math.min(MAX_READ_BYTES, Math.max(MIN_BLOCK_BYTES, Math.floor(READ_AHEAD_BYTES / sstables.length)))
   const queue = new CursorQueue(comparePartitions)
-  let current = sstables.map((sstable) => new Cursor(sstable, table, drops, blockBytes))
+  let current = sstables.map((sstable) => new Cursor(withFrozenMarks(sstable, table, drops), table, drops, blockBytes))
   for (;;) {
     for (const cursor of current) if (naming(cursor.sstable.data, () => cursor.nextPartition())) queue.add(cursor)
     current = queue.takeFirst()

@@ -13,6 +13,8 @@ export interface Definitions {
   readonly elements: Definition[]
   readonly tables: { readonly keyspace: string; readonly table: string; readonly id: string | null }[]
   readonly drops: { readonly table: string; readonly column: string; readonly micros: number }[]
+  /** By keyspace, as the source had it. */
+  readonly replication: Map<string, TextMap>
   readonly notes: string[]
 }
 
@@ -26,7 +28,7 @@ export interface SchemaTarget {
 }
 
 export function noDefinitions(): Definitions {
-  return { elements: [], tables: [], drops: [], notes: [] }
+  return { elements: [], tables: [], drops: [], replication: new Map(), notes: [] }
 }
 
 export function keyspaceDefinition(

@@ -13,12 +13,9 @@ import {
   keyspaceDefinition,
   noDefinitions,
 } from "./definitions.ts"
+import { repairScript } from "./repair-script.ts"
 import { columnTexts, optionsOf, tableText, viewText } from "./table-text.ts"
 
-/** Since 4.0, Cassandra puts the statement of a compact table into a comment. */
-const COMMENTED_TABLE = /^\/\*\s+Warning: Table \S+ omitted[^]*?^(CREATE TABLE[^]*?)^\*\//gm
-/** One column to a line. Early builds of Cassandra 4.0 omit the comma before the first dropped column. */
-const GENERATED_COLUMNS = /(?<=^CREATE TABLE .*\(\n)(?: {4}\S.*\n)+(?=\) WITH ID = )/gm
 const QUALIFIER = /^(?:CREATE|ALTER)\s[\w\s"]*?(?:"(\w+)"|(\w+))\./i
 const CREATE = /^CREATE\s+(?:OR\s+REPLACE\s+)?((?:CUSTOM\s+)?\w+)(?:\s+IF\s+NOT\s+EXISTS)?/i
 
@@ -29,8 +26,7 @@ interface TableDraft {
 }
 
 export function readScript(script: string, target: SchemaTarget): Definitions {
-  const repaired = script.replace(GENERATED_COLUMNS, (lines) => lines.replace(/,?\n(?= )/g, ",\n"))
-  const { statements, rest } = splitStatements(`${repaired.trim().replace(COMMENTED_TABLE, "$1")}\n;`)
+  const { statements, rest } = splitStatements(`${repairScript(script)}\n;`)
   if (rest.trim() !== "") throw new Error("the last statement is incomplete")
   const reader = new ScriptReader(target)
   for (const text of statements) if (text.trim() !== "") reader.add(text.trim())
@@ -78,6 +74,7 @@ class ScriptReader {
     else if (statement.kind === "createKeyspace") {
       const { replication = {}, durable_writes: durable } = optionsOf(statement.properties)
       const isDurable = String(durable).toLowerCase() !== "false"
+      this.#result.replication.set(statement.keyspace, replication as TextMap)
       elements.push(keyspaceDefinition(statement.keyspace, replication as TextMap, isDurable, this.#target))
     } else if (statement.kind === "createTable") {
       const { keyspace, name } = this.#declare(statement.table, statement.properties)

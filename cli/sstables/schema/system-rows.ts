@@ -1,4 +1,4 @@
-// Reads the SSTables of a table of system_schema. Its columns differ between releases, so they come from the files.
+// Reads the SSTables of one of Cassandra's own tables. Its columns differ between releases, so they come from the files.
 import { assembleCollection } from "../../../cql/expressions/select-collections.ts"
 import { newOptions } from "../../../cql/schema/options.ts"
 import { jsonText } from "../../../cql/values/value-text.ts"
@@ -13,26 +13,26 @@ import { mergeSSTables } from "../merge/merge-sstables.ts"
 
 export type SystemRow = Readonly<Record<string, unknown>>
 
-/** Returns rows with values as SELECT JSON has them. `clustering` names the columns, which SSTables do not. */
-export function systemRows(name: string, clustering: readonly string[], sstables: readonly SSTable[]): SystemRow[] {
+/** Returns rows with values as SELECT JSON has them. `key` names the key columns, which SSTables do not. */
+export function systemRows(name: string, key: readonly string[], sstables: readonly SSTable[]): SystemRow[] {
   if (sstables.length === 0) return []
-  const table = describedTable(name, clustering, sstables)
+  const table = describedTable(name, key, sstables)
   const rows: SystemRow[] = []
-  for (const { key, items } of mergeSSTables(sstables, table, new Map(), null))
-    for (const item of items)
-      if (item !== null && "cells" in item && isLive(item, 0)) rows.push(objectOf(table, key, item))
+  for (const partition of mergeSSTables(sstables, table, new Map(), null))
+    for (const item of partition.items)
+      if (item !== null && "cells" in item && isLive(item, 0)) rows.push(objectOf(table, partition.key, item))
   return rows
 }
 
-function describedTable(name: string, clustering: readonly string[], sstables: readonly SSTable[]): TableSchema {
+function describedTable(name: string, key: readonly string[], sstables: readonly SSTable[]): TableSchema {
   const first = sstables[0] as SSTable
   const columns: ColumnDescriptor[] = []
   const add = (column: string, type: CqlType, kind: ColumnDescriptor["kind"], position: number): void => {
     if (!columns.some((each) => each.name === column))
       columns.push({ id: columns.length, name: column, type, kind, position, reversed: false, hidden: null })
   }
-  add("keyspace_name", first.key, "partition_key", 0)
-  for (const [at, { type }] of first.clustering.entries()) add(clustering[at] ?? "", type, "clustering", at)
+  add(key[0] ?? "", first.key, "partition_key", 0)
+  for (const [at, { type }] of first.clustering.entries()) add(key[at + 1] ?? "", type, "clustering", at)
   for (const column of sstables.flatMap(({ regulars }) => regulars)) add(column.name, column.type, "regular", -1)
   const unused = {
     id: 0,
@@ -43,7 +43,7 @@ function describedTable(name: string, clustering: readonly string[], sstables: r
     epoch: 0,
     truncationEpoch: 0,
   }
-  return resolveTable({ ...unused, keyspace: "system_schema", name, columns, nextColumnId: columns.length })
+  return resolveTable({ ...unused, keyspace: "system", name, columns, nextColumnId: columns.length })
 }
 
 function objectOf(table: TableSchema, key: Buffer, row: Row): SystemRow {

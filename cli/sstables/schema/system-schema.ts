@@ -33,7 +33,10 @@ interface MaskRow extends Pick<ColumnRow, "table_name" | "column_name"> {
 
 export function readSystemSchema(sstablesOf: (table: string) => readonly SSTable[], target: SchemaTarget): Definitions {
   const all = new Map(
-    Object.entries(CLUSTERING).map(([table, key]) => [table, systemRows(table, key, sstablesOf(table))]),
+    Object.entries(CLUSTERING).map(([table, key]) => [
+      table,
+      systemRows(table, ["keyspace_name", ...key], sstablesOf(table)),
+    ]),
   )
   const result = noDefinitions()
   for (const row of all.get("keyspaces") ?? []) {
@@ -41,6 +44,7 @@ export function readSystemSchema(sstablesOf: (table: string) => readonly SSTable
     if (!target.wants(name)) continue
     const rowsOf: RowsOf = <T>(table: string) => all.get(table)?.filter((each) => each["keyspace_name"] === name) as T[]
     const keyspace = keyspaceOf(name, row, rowsOf)
+    result.replication.set(name, keyspace.replication)
     const base = baseCreations(keyspace, target.dataCenters, target.factor)
     for (const creation of [...base, ...derivedCreations(keyspace, target.dialect, target.mayDefaultToSql)])
       result.elements.push({ ...creation, keyspace: name })
