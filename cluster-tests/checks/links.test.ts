@@ -20,11 +20,11 @@ test("every link of a page leads to a file or a heading", () => {
   expect(broken).toEqual([])
 })
 
-test("the manual's index lists every page, and the folder of decisions", () => {
+test("the manual's index lists every page", () => {
   const index = "docs/README.md"
   const listed = [...proseOf(index).matchAll(/\]\(([^\s()#]+)\)/g)].map(([, path = ""]) => join("docs", path))
-  const pages = FILES.filter((file) => /^docs\/(?!decisions\/).*\.md$/.test(file) && file !== index)
-  expect([...pages, "docs/decisions"].filter((page) => !listed.includes(page))).toEqual([])
+  const pages = FILES.filter((file) => /^docs\/.*\.md$/.test(file) && file !== index)
+  expect(pages.filter((page) => !listed.includes(page))).toEqual([])
 })
 
 test("every page that the code names exists", () => {
