@@ -1,0 +1,36 @@
+# Runs .ci/run, which needs root on Debian to install its servers, a browser and a container engine.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  run:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      image: node:24-bookworm
+      # Podman runs inside this container, and cannot keep its images on the container's own file system.
+      options: --privileged --init --volume /var/lib/containers
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The tests of upgrades check out earlier releases.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends python3-venv iproute2
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run
