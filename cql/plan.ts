@@ -258,10 +258,10 @@ export interface ViewRewrite {
    */
   readonly covers: (values: BoundValues) => boolean
   /**
-   * True if new queries use the base table's plan instead. This rewrite then only serves later pages of a query that an
-   * older release started on the view.
+   * Why new queries use the base table's plan instead, or null if they do not. With a reason, this rewrite only serves
+   * later pages of a query that an older release started on the view.
    */
-  readonly onlyResumes: boolean
+  readonly onlyResumes: string | null
   /** Set if the query names a view, and the plan reads one of its indexes. */
   readonly index?: ViewIndex & { readonly view: TableSchema }
 }
@@ -386,6 +386,8 @@ export interface ExplainPlan {
   readonly explained: ReadPlan | WritePlan | BatchPlan | CasPlan | SchemaPlan
   /** Set for a SELECT that needs ALLOW FILTERING, whether or not it has the clause. */
   readonly filtering: Filtering | null
+  /** For a SELECT, why each view with query_rewrite that does not fit it is not used. */
+  readonly misfits: readonly ExplainRow[]
 }
 
 export interface Filtering {

@@ -108,6 +108,7 @@ function explainRead(request: Request, explained: ReadPlan): void {
     const consistency = transactionLevel(options.consistency, "read", table.keyspace, deps)
     return explainAccess({ ...request, options: { ...options, consistency } }, explained)
   }
+  out.addAll(request.plan.misfits)
   if (rejection === null && rewriting !== undefined) {
     const trace = { onlyExplains: true, event: (text: string): void => out.add("view", table, text) }
     const onView = chooseRewrite(rewriting, options, deps, trace)

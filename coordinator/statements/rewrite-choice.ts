@@ -76,7 +76,7 @@ function rewriteObstacle(
   deps: ChoiceDeps,
   isRefused: boolean,
 ): string | null {
-  if (onlyResumes && pagingState === null) return "it may return a different result from the table, or read more"
+  if (onlyResumes !== null && pagingState === null) return onlyResumes
   if (isSerial(consistency)) return "serial reads go to the table"
   if (!covers(values)) return "it may not have exactly the requested rows"
   if (pagingState !== null) return tableOfPagingState(pagingState) === view.id ? null : OTHER_SOURCE

@@ -6,12 +6,13 @@ import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { ExplainStatement } from "../language/ast.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
-import type { ExplainPlan, Filtering, Plan } from "../plan.ts"
-import { scratchContext, tryCompile } from "../rewrite/query-rewrite.ts"
+import type { ExplainPlan, ExplainRow, Filtering, Plan } from "../plan.ts"
+import { compileWithRewrites, scratchContext, tryCompile } from "../rewrite/query-rewrite.ts"
 import { SelectPlan } from "../select/run/select-plan.ts"
 import { hasSqlOrder } from "../select/sql-reads.ts"
 import { findTable } from "../terms/find-table.ts"
 import type { CompileContext } from "../terms/term.ts"
+import { explainRow } from "./explain-rows.ts"
 import { filteringRemedies } from "./filtering-remedies.ts"
 
 type Compile = (statement: ExplainStatement["explained"]) => Plan
@@ -28,7 +29,22 @@ export function compileExplain(
     kind === "read" || kind === "write" || kind === "batch" || kind === "cas" || kind === "schema",
     "only data statements and views are explained",
   )
-  return { kind: "explain", statement, explained, filtering }
+  const misfits = statement.kind === "select" && statement.isChecked !== true ? misfitsOf(statement, context) : []
+  return { kind: "explain", statement, explained, filtering, misfits }
+}
+
+function misfitsOf(query: SelectStatement, context: CompileContext): ExplainRow[] {
+  const table = findTable(query.table, context)
+  const rows: ExplainRow[] = []
+  try {
+    compileWithRewrites(query, scratchContext(context), ({ keyspace, name }, reason) => {
+      rows.push(explainRow("view", table, `Materialized view ${keyspace}.${name} is not used: ${reason}`))
+    })
+  } catch (error) {
+    // The plan reports the query's rejection.
+    if (!(error instanceof InvalidRequestError)) throw error
+  }
+  return rows
 }
 
 /** Returns null if the query does not need filtering, or is invalid for another reason. */

@@ -149,7 +149,7 @@ function explained(read: Prepared, plan: SelectPlan, statement: SelectStatement)
     ...read,
     rewritten,
     clauses: undefined,
-    plan: { kind: "explain", statement, explained: plan, filtering: null },
+    plan: { kind: "explain", statement, explained: plan, filtering: null, misfits: [] },
     resultMetadata: EXPLAIN_METADATA,
     auditSubject: { ...auditSubjectOf(rewritten, null), targets: read.auditSubject.targets },
   }

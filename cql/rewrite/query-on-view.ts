@@ -42,22 +42,19 @@ export interface QueryOnView {
   readonly hidesFailures: boolean
 }
 
-/**
- * Translates the query, or returns null if the view lacks required rows or columns, or the query does not restrict the
- * view's whole partition key by = or IN (unless that key is a constant). The translated statement may still fail to
- * compile.
- */
-export function queryOnView(query: Query, base: TableSchema, view: TableSchema): QueryOnView | null {
+/** Translates the query, or returns why the view cannot serve it. The translated statement may still fail to compile. */
+export function queryOnView(query: Query, base: TableSchema, view: TableSchema): QueryOnView | string {
   const { groups, filters } = view.view as ViewDescriptor
-  if (!hasAllRows(query, base, view)) return null
+  const incomplete = whyRowsMayBeMissing(query, base, view)
+  if (incomplete !== null) return incomplete
   const exposedColumns = viewColumnsByExpression(base, view)
-  let isComplete = true
+  const missing = new Set<string>()
   let hidesFailures = false
   const inView = (expression: Selectable): Selectable =>
     replaceNodes(expression, (node) => {
       // On the table, a name such as `length` means a user-defined function, and in the view a native one.
       const column = nodesIn(node).some(isViewFunctionCall) ? undefined : exposedColumns.get(expressionCql(node))
-      if (column === undefined && node.kind === "column") isComplete = false
+      if (column === undefined && node.kind === "column") missing.add(quoteIdentifier(node.name))
       if (column?.hidesFailures === true) hidesFailures = true
       return column?.node ?? null
     })
@@ -84,10 +81,12 @@ export function queryOnView(query: Query, base: TableSchema, view: TableSchema):
   }
   const isNamed = ({ name }: ColumnSchema): boolean =>
     renamed.where.some((each) => each.column === valueName(view, name) && (each.kind === "in" || isEquality(each)))
-  if (!isComplete || (groups?.isWhole !== true && !view.partitionKey.every(isNamed))) return null
-  const statement =
-    groups === undefined ? forRowView(renamed) : isAggregating(query) ? forGroupedView(renamed, view) : null
-  return statement === null ? null : { statement, unseen: new Set(dropped.map(({ column }) => column)), hidesFailures }
+  if (missing.size > 0) return `it lacks a column or an aggregate for ${[...missing].join(", ")}`
+  if (groups?.isWhole !== true && !view.partitionKey.every(isNamed))
+    return "the query does not restrict its whole partition key by = or IN"
+  const statement = groups === undefined ? forRowView(renamed) : forGroupedView(renamed, view)
+  if (statement === null) return "it does not have the query's groups"
+  return { statement, unseen: new Set(dropped.map(({ column }) => column)), hidesFailures }
 }
 
 export function isAggregating({ selectors, groupBy }: Query): boolean {
@@ -95,23 +94,30 @@ export function isAggregating({ selectors, groupBy }: Query): boolean {
 }
 
 /**
- * Returns true if the view cannot be missing a matching row: the query's conditions guarantee a value for every column
+ * Returns null if the view cannot be missing a matching row: the query's conditions guarantee a value for every column
  * that the view requires to be non-null, and key lookups in the view match the same values as the query does.
  */
-function hasAllRows({ where }: Query, base: TableSchema, view: TableSchema): boolean {
+function whyRowsMayBeMissing({ where }: Query, base: TableSchema, view: TableSchema): string | null {
   // The view omits rows in which a non-frozen collection or UDT is null, and no comparison rules those out.
-  if (viewShape(view).nonEmpty.length > 0) return false
+  if (viewShape(view).nonEmpty.length > 0) return "it omits the rows in which a collection or user type is null"
   // `context` lists the base columns that the view adds to its key or filters on. It omits rows where one is null.
   const { context } = view.view as ViewDescriptor
   const keyColumns = unwrappedKeyColumns(view.view as ViewDescriptor)
   const compared = where.filter(isComparison).map(({ column }) => base.columnByName.get(column) as ColumnSchema)
   const isCompared = (id: ColumnId): boolean => compared.some((column) => column.id === id)
   // A partition with only static cells yields a result row on the base table, but has no row in the view.
-  if (base.statics.length > 0 && compared.every(({ kind }) => kind === "partition_key")) return false
+  if (base.statics.length > 0 && compared.every(({ kind }) => kind === "partition_key"))
+    return "it omits the partitions that have only static cells"
   // A filter for 1.5 matches 1.50, but partition keys, in the view or in the table, are compared by bytes.
   const isComparedByBytes = ({ id, kind, type }: ColumnSchema): boolean =>
     hasEqualForms(type) && (kind === "partition_key" || keyColumns.slice(0, view.partitionKey.length).includes(id))
-  return context.every((pair) => isCompared(pair.base)) && !compared.some(isComparedByBytes)
+  const open = context.find((pair) => !isCompared(pair.base))
+  if (open !== undefined)
+    return `the query does not restrict ${quoteIdentifier(base.columnById[open.base]?.name ?? "")}, on which the view filters`
+  const inexact = compared.find(isComparedByBytes)
+  return inexact === undefined
+    ? null
+    : `a partition key compares the bytes of ${quoteIdentifier(inexact.name)}, not its value`
 }
 
 /** Whether equal values of the type may have different bytes, as 1.5 and 1.50 do. */

@@ -26,7 +26,7 @@ import type { CompileContext } from "../terms/term.ts"
 import { columnNode, selectorOf, usesSql } from "../terms/expression-tree.ts"
 import { type Comparison, compileComparisons, filterComparisons, impliesAll } from "./implication.ts"
 import { type Query, isAggregating, queryOnView } from "./query-on-view.ts"
-import { callsLength, differsOnViews, isSafeRewrite } from "./rewrite-safety.ts"
+import { callsLength, differsOnViews, whyUnsafe } from "./rewrite-safety.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import { WRAPPER_BYTES } from "../../data/wrapped-values.ts"
 import { isHidden } from "../../data/logical-schema.ts"
@@ -50,17 +50,28 @@ interface Original {
   readonly isAccepted: boolean
 }
 
+/** Receives each view with query_rewrite that cannot serve a query, with the reason. */
+export type OnMisfit = (view: TableSchema, reason: string) => void
+
 /** Like `compileSelect`, but adds plans for the views that can serve the query instead of the base table. */
-export function compileWithRewrites(statement: SelectStatement, context: CompileContext): SelectPlan {
+export function compileWithRewrites(
+  statement: SelectStatement,
+  context: CompileContext,
+  onMisfit?: OnMisfit,
+): SelectPlan {
   const table = findTable(statement.table, context)
   if (table.view?.indexes !== undefined) return compileWithIndexes(statement, table, context)
-  const views = table.definedViews.filter(
-    (view) => maintenanceOf(view).rewritesQueries === true && !isHidden(view) && isSimpleView(view.descriptor),
-  )
-  if (views.length === 0 || hasSqlOrder(statement) || !isRewritable(statement, table))
+  const enabled = table.definedViews.filter((view) => maintenanceOf(view).rewritesQueries === true && !isHidden(view))
+  const views = enabled.filter((view) => isSimpleView(view.descriptor))
+  for (const view of enabled)
+    if (!views.includes(view)) onMisfit?.(view, "it answers only queries that the table refuses and that match its own")
+  const withoutViews = (reason: string): SelectPlan => {
+    for (const view of views) onMisfit?.(view, reason)
     return compileSelect(statement, context)
-  if (dialectOf(context.functions).hasLengthAndFormatFunctions && callsLength(statement))
-    return compileSelect(statement, context)
+  }
+  if (views.length === 0) return compileSelect(statement, context)
+  const obstacle = queryObstacle(statement, table, context)
+  if (obstacle !== null) return withoutViews(obstacle)
   const basePlanOrError = tryCompile(statement, context)
   // If the base table rejects the query, compile a relaxed form of it to determine the bind variables and result
   // columns.
@@ -69,46 +80,54 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
       ? basePlanOrError
       : tryCompile({ ...statement, allowFiltering: true, groupBy: [], orderBy: [] }, context)
   if (!(described instanceof SelectPlan) || described.definition.where.predicate !== null)
-    return compileSelect(statement, context)
+    return withoutViews("the query's conditions are not plain comparisons of columns")
   const query = normalizeQuery(statement, table, context)
   // A view without aggregates is worth using only if the base table cannot serve the query without ALLOW FILTERING.
   const failsWithoutFiltering = !(
     tryCompile({ ...statement, allowFiltering: false }, scratchContext(context)) instanceof SelectPlan
   )
-  const hasGroups = ({ view }: TableSchema): boolean => view?.groups !== undefined
   // A user-defined aggregate may depend on the order of rows, which differs in a view.
   const dependsOnOrder =
     described.definition.selection.aggregates.length > 0 && context.variables.userFunctions.length > 0
-  const useful = [
-    ...views.filter((view) => hasGroups(view) && isAggregating(query)),
-    ...views.filter((view) => !hasGroups(view) && failsWithoutFiltering),
-  ]
   const original: Original = { query, described, isAccepted: basePlanOrError instanceof SelectPlan }
-  const rewrites = dependsOnOrder ? [] : useful.flatMap((view) => rewriteTo(view, original, context) ?? [])
+  const attempt = (view: TableSchema): ViewRewrite | string => {
+    if (hasGroups(view) && !isAggregating(query)) return "it has groups, and the query does not aggregate"
+    if (!hasGroups(view) && !failsWithoutFiltering) return "the table answers the query without filtering"
+    return dependsOnOrder
+      ? "a user-defined function may depend on the order of rows"
+      : rewriteTo(view, original, context)
+  }
+  const rewrites = [...views.filter(hasGroups), ...views.filter((view) => !hasGroups(view))].flatMap((view) => {
+    const result = attempt(view)
+    if (typeof result === "string") onMisfit?.(view, result)
+    return typeof result === "string" ? [] : result
+  })
   const rejection = basePlanOrError instanceof SelectPlan ? null : basePlanOrError.message
   if (rewrites.length > 0) return new SelectPlan(described.definition, context.variables, { rewrites, rejection })
   return rejection === null && table.view === null ? described : compileSelect(statement, context)
 }
 
-/**
- * Returns false for queries that depend on the base table's partitions or row order, and for queries that restrict an
- * indexed column, because an index may compare values differently. Queries with SQL expressions are not rewritten.
- */
-function isRewritable(
-  { distinct, perPartitionLimit, limit, orderBy, having, where, selectors, groupBy, indexHints }: SelectStatement,
-  table: TableSchema,
-): boolean {
-  if (indexHints !== undefined || where.some(differsOnViews)) return false
-  if (distinct || perPartitionLimit !== null || having !== undefined || table.descriptor.compact === true) return false
+function hasGroups({ view }: TableSchema): boolean {
+  return view?.groups !== undefined
+}
+
+/** Returns why no simple view can serve the query, or null if one might. */
+function queryObstacle(statement: SelectStatement, table: TableSchema, context: CompileContext): string | null {
+  const { distinct, perPartitionLimit, limit, orderBy, having, where, selectors, groupBy, indexHints } = statement
   const expressions = [...(selectors ?? []).map(({ selectable }) => selectable), ...groupBy]
-  if (table.view !== null && expressions.some(usesSql)) return false
-  if ((limit !== null && orderBy.length === 0) || orderBy.some(({ ann }) => ann !== null)) return false
-  return where.every(
-    (relation) =>
-      "column" in relation &&
-      relation.kind !== "isNotNull" &&
-      !table.indexes.some(({ column }) => column.name === relation.column),
-  )
+  if (table.descriptor.compact === true) return "the table has COMPACT STORAGE"
+  if (hasSqlOrder(statement) || having !== undefined || (table.view !== null && expressions.some(usesSql)))
+    return "the query has HAVING, or an expression or order that only views allow"
+  if (distinct || perPartitionLimit !== null) return "DISTINCT and PER PARTITION LIMIT refer to the table's partitions"
+  if (limit !== null && orderBy.length === 0) return "LIMIT without ORDER BY depends on the table's order of rows"
+  if (where.some(differsOnViews)) return "LIKE and negations match other rows on a view"
+  const columns = where.flatMap((each) => ("column" in each && each.kind !== "isNotNull" ? each.column : []))
+  if (columns.length < where.length) return "the query's conditions are not plain comparisons of columns"
+  const usesIndex =
+    orderBy.some(({ ann }) => ann !== null) || table.indexes.some(({ column }) => columns.includes(column.name))
+  if (indexHints !== undefined || usesIndex) return "the query uses an index, which may compare values differently"
+  const countsUnits = dialectOf(context.functions).hasLengthAndFormatFunctions && callsLength(statement)
+  return countsUnits ? "length() counts characters differently on a view" : null
 }
 
 /**
@@ -123,12 +142,13 @@ function normalizeQuery(statement: SelectStatement, table: TableSchema, context:
   return { ...statement, selectors, where: statement.where as Query["where"] }
 }
 
-function rewriteTo(view: TableSchema, original: Original, context: CompileContext): ViewRewrite | null {
+/** Returns the rewrite, or why the view cannot serve the query. */
+function rewriteTo(view: TableSchema, original: Original, context: CompileContext): ViewRewrite | string {
   const { query, described, isAccepted } = original
   const base = described.table
   const descriptor = view.view as ViewDescriptor
   const found = queryOnView(query, base, view)
-  if (found === null) return null
+  if (typeof found === "string") return found
   const { statement, unseen, hidesFailures } = found
   const ofView = filterComparisons(base, descriptor.filters)
   // Conditions on columns that the view itself filters on do not need ALLOW FILTERING, because the query has to repeat
@@ -140,12 +160,14 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
   const onView = (select: SelectStatement): SelectPlan | InvalidRequestError =>
     tryCompile(select, { ...scratchContext(context), tokenTable: base })
   const plan = onView({ ...statement, allowFiltering: true })
-  if (!(plan instanceof SelectPlan) || !(onView({ ...statement, where: others }) instanceof SelectPlan)) return null
+  const unfiltered = plan instanceof SelectPlan ? onView({ ...statement, where: others }) : plan
+  if (!(plan instanceof SelectPlan) || !(unfiltered instanceof SelectPlan))
+    return `it would refuse the query: ${(unfiltered as InvalidRequestError).message}`
   // The query is about base rows, so a remaining aggregate must not be applied across the view's groups.
-  if (plan.definition.across !== null) return null
+  if (plan.definition.across !== null) return "it lacks an aggregate of the query"
   // A condition that did not reach the wrapper of its column would test a total only after it has been computed.
   if (plan.definition.where.keys === null || (statement.isTotal === true && plan.definition.groupFilter !== null))
-    return null
+    return "its key does not serve the query's conditions"
   const pair = { query, onTable: described.definition, onView: plan.definition }
   const comparisonsOf = compileComparisons(base, query.where, scratchContext(context))
   const covers = (values: BoundValues): boolean => {
@@ -162,7 +184,7 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
   return {
     plan: new SelectPlan({ ...plan.definition, metadata: described.resultMetadata }, context.variables),
     covers: isAccepted ? unlessInvalid(covers) : covers,
-    onlyResumes: isAccepted && (hidesFailures || !isSafeRewrite(pair)),
+    onlyResumes: isAccepted ? whyUnsafe(pair, hidesFailures) : null,
   }
 }
 

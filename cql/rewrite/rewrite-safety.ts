@@ -46,11 +46,18 @@ interface KeyPart {
   readonly inTable: ColumnSchema
 }
 
-/** Returns true if the view's plan returns the same result as the base table's, at no higher cost. */
-export function isSafeRewrite(pair: PlanPair): boolean {
+/**
+ * Returns null if the view's plan has the same result as the base table's at no higher cost, and otherwise why it may
+ * not. `hidesFailures` is as in query-on-view.ts.
+ */
+export function whyUnsafe(pair: PlanPair, hidesFailures: boolean): string | null {
+  if (hidesFailures) return "it has null where an expression of the query would fail"
   // A client that reads tokens may resume from the last one, which requires the base table's token order.
-  if (callsToken(pair.query)) return false
-  return keepsOrder(pair) && keepsKeyBytes(pair) && holdsLongValues(pair) && readsNoMore(pair)
+  if (callsToken(pair.query)) return "token() depends on the table's order of partitions"
+  if (!keepsOrder(pair)) return "it would return the rows in another order than the table"
+  if (!keepsKeyBytes(pair)) return "a column of its key has equal values with different encodings, such as 1.5 and 1.50"
+  if (!holdsLongValues(pair)) return "it omits values that are too long for a key, which only = and IN rule out"
+  return readsNoMore(pair) ? null : "the table's key serves the query at least as well"
 }
 
 function callsToken({ selectors, where, limit }: Query): boolean {
