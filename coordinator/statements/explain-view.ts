@@ -4,6 +4,7 @@ import { EXPLAIN_METADATA } from "../../cql/explain/explain-rows.ts"
 import { viewPlan } from "../../cql/explain/view-plan.ts"
 import type { Prepared, SchemaPlan } from "../../cql/plan.ts"
 import type { QueryOptions, Reply } from "../../cql/request.ts"
+import type { ViewOutcome } from "../../cql/schema/view.ts"
 import { evaluatorOf } from "../../cql/expressions/computation.ts"
 import { encodedRows } from "../../cql/terms/result-metadata.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
@@ -37,7 +38,7 @@ export async function explainView(
     isNewest,
   })
   const out = new Explanation(reply.client)
-  const { next, event, warnings } = outcome
+  const { next, event, warnings, advice: planAdvice = [] }: ViewOutcome = outcome
   if (event === null) out.add("stored", null, "Nothing: the view already exists")
   else {
     const keyspaces = next.keyspaces
@@ -57,6 +58,7 @@ export async function explainView(
     )
     const view = tables.get(event.name as string) as TableSchema
     out.addAll(viewCosts(view, schema))
+    for (const detail of planAdvice) out.add("advice", view, detail)
     const guarantee = guaranteeOf(view, schema)
     out.add("guarantee", view, `${guarantee}: ${PROMISES[guarantee]}`)
     const advice = deps.totalsAdvice.of(view, schema, keyspaces[0] as KeyspaceDescriptor)

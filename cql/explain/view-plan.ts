@@ -126,10 +126,8 @@ function discardedRows(table: TableDescriptor, operators: readonly Operator[]): 
         ]
       : []
   }
-  if (isStaged === true)
-    return [
-      "the joined rows are not stored, because that could make a write reread unchanged rows, or change the view's columns or errors",
-    ]
+  // The compiler gives its reason in a row of its own (views/place/last-join.ts).
+  if (isStaged === true) return ["the joined rows are not stored"]
   const advice =
     antiJoinedSides(operators[0] as Operator).length > 0 ? "a read looks for one match of every row, and " : ""
   return [

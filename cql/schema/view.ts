@@ -18,7 +18,7 @@ import { AlreadyExistsError, InvalidRequestError, RequestError, SyntaxError } fr
 import type { FunctionContext } from "../functions/context.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { tablesIn } from "../language/query-tree.ts"
-import type { SchemaPlan } from "../plan.ts"
+import type { SchemaOutcome, SchemaPlan } from "../plan.ts"
 import { choosePlan } from "../views/choose-plan.ts"
 import type { Target } from "../views/emit/rows.ts"
 import { asksForRefreshes, asksForSynchrony, withoutMaintenance } from "../views/stored/maintenance.ts"
@@ -27,6 +27,11 @@ import { type GivenOptions, newOptions, refuseCdcOfView } from "./options.ts"
 import { withStamps } from "../views/stored/stamps.ts"
 import { withGivenAggregation } from "./view-aggregation.ts"
 import { refreshedSourceWarnings } from "./refreshed-sources.ts"
+
+export interface ViewOutcome extends SchemaOutcome {
+  /** `ViewDraft.advice`, if a view was compiled. */
+  readonly advice?: readonly string[]
+}
 
 /**
  * Names the views that need version 2 of the view rules (views/stored/rules.ts), for the error that a cluster returns until all
@@ -101,7 +106,7 @@ export function createView(
       ...formed.warnings,
       ...(isPreview ? [] : refreshedSourceWarnings(stored, statement)),
     ]
-    const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, warnings)
+    const outcome = { ...changed(next, "CREATED", "TABLE", keyspaceName, name, warnings), advice: draft.advice }
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)
     return hasNewRules ? { ...outcome, needs: { feature: "viewRules", what: NEW_RULES } } : outcome
   }

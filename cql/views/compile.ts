@@ -27,7 +27,7 @@ import { Expansions } from "./limits.ts"
 import { Lowering } from "./lower/lower.ts"
 import { constantKeyWarning, hasConstantKey } from "./place/constant-key.ts"
 import { inPlannedOrder } from "./place/join-order.ts"
-import { isWorthStoring } from "./place/last-join.ts"
+import { filteringJoin } from "./place/last-join.ts"
 import type { Layout } from "./place/layout.ts"
 import { type Placed, type Stages, needsStage, place } from "./place/place.ts"
 import type { Store } from "./place/split.ts"
@@ -62,6 +62,8 @@ type Strategy = "fewest" | "written" | "planned"
 /** Each stage adds a table, several writes for each change, and a delay. */
 const MAX_HIDDEN_VIEWS = 80
 
+const OTHER_COLUMNS = "a stage would change the view's columns or key: leave out any non-frozen collections"
+
 /** Returns a draft with the view, and any hidden views that it needs. Throws RequestError. */
 export function compileView(input: DraftInput, written: Request): ViewDraft {
   if (written.semantics === "sql") checkNamedZones(written.statement)
@@ -74,7 +76,14 @@ export function compileView(input: DraftInput, written: Request): ViewDraft {
   const reference =
     new Compilation(input, request, "written").attempt() ?? new Compilation(input, request, "fewest").run()
   const { name } = request.statement.view
-  return draft !== null && interfaceOf(draft.stored, name) === interfaceOf(reference.stored, name) ? draft : reference
+  if (draft !== null && interfaceOf(draft.stored, name) === interfaceOf(reference.stored, name)) return draft
+  const obstacle = planned.refusal === null ? OTHER_COLUMNS : `a stage for it is refused. ${planned.refusal}`
+  if (planned.hasLastStage) reference.advice.push(unstoredJoinAdvice(obstacle))
+  return reference
+}
+
+function unstoredJoinAdvice(obstacle: string): string {
+  return `Each read computes the last join, because ${obstacle}`
 }
 
 function selectAll(scan: Scan, isStar: boolean): Project {
@@ -101,6 +110,10 @@ class Compilation implements Sources, Stages {
   readonly storeOptional: Store | null
   /** Whether the plan may differ from that of the strategy "written". */
   isReplanned = false
+  /** Whether the plan stores its last join, or failed to. */
+  hasLastStage = false
+  /** The error for which `attempt` returned null. */
+  refusal: string | null = null
   #hasOptionalStages = false
   #hasProvenKey = false
   readonly #strategy: Strategy
@@ -136,8 +149,9 @@ class Compilation implements Sources, Stages {
     try {
       return this.run()
     } catch (error) {
-      if (error instanceof RequestError && (this.isReplanned || this.#hasOptionalStages)) return null
-      throw error
+      if (!(error instanceof RequestError) || !(this.isReplanned || this.#hasOptionalStages)) throw error
+      this.refusal = error.message
+      return null
     }
   }
 
@@ -295,6 +309,10 @@ class Compilation implements Sources, Stages {
     return withoutClock(select, (plan, clock) => new Scan(clock.withPlainKey(this.store(plan, clock).table)))
   }
 
+  advise(advice: readonly string[]): void {
+    pushAll(this.#draft.advice, advice)
+  }
+
   warning<T>(warnings: readonly string[], work: () => T): T {
     if (this.semantics === "cql") pushAll(this.#draft.warnings, warnings)
     const count = this.#draft.warnings.length
@@ -317,15 +335,18 @@ class Compilation implements Sources, Stages {
     const keyed = plan instanceof Project && this.semantics === "sql" ? withNullRows(plan, key, this) : { plan, key }
     const placed = place(keyed.plan, keyed.key, this, isStage)
     if (isStage || !this.#storesLast(placed.layout)) return this.#emitPlaced(placed, target(), clock)
-    this.isReplanned = true
+    this.isReplanned = this.hasLastStage = true
     const result = this.#addStage(plan, this.#withKeyForms(this.#emitPlaced(placed, this.#innerTarget()), "stored"))
     return this.#emit(selectAll(result, false), NO_KEY, false)
   }
 
   /** A first stage would cost the view its write times and make readers wait, so only a view with stages gets another. */
   #storesLast(layout: Layout): boolean {
-    const isTotal = (scan: Scan): boolean => this.viewOf(scan)?.groups?.isWhole === true
-    return this.#strategy === "planned" && this.#stored.length > 0 && isWorthStoring(layout, isTotal)
+    if (this.#stored.length === 0) return false
+    const join = filteringJoin(layout, (scan) => this.viewOf(scan)?.groups?.isWhole === true)
+    if (join === null) return false
+    if (join.obstacle !== null) this.advise([unstoredJoinAdvice(join.obstacle)])
+    return join.obstacle === null && this.#strategy === "planned"
   }
 
   #emitPlaced({ layout, hasOwnWarnings }: Placed, target: Target, clock?: ClockStage): CompiledView {

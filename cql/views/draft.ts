@@ -42,6 +42,8 @@ export class ViewDraft {
   stored: KeyspaceDescriptor
   nextId: TableId
   warnings: string[] = []
+  /** Why the plan is not a cheaper one, and what to change. Only EXPLAIN shows this. */
+  readonly advice: string[] = []
   readonly #input: DraftInput
   readonly #inner: TableId[] = []
 

@@ -2,37 +2,65 @@
 import { typeName } from "../../../data/types/type-name.ts"
 import { canFail } from "../../expressions/fallible-expressions.ts"
 import { conditionOf } from "../../language/conditions.ts"
-import { columnsIn } from "../../terms/expression-tree.ts"
+import { columnsIn, selectorName } from "../../terms/expression-tree.ts"
 import { coversKey, joinKeys } from "../bind/join-keys.ts"
 import { Join } from "../plan/join.ts"
+import { wrappedIn } from "../plan/nullable-keys.ts"
 import type { Scan } from "../plan/scan.ts"
 import { hasConstantKey } from "./constant-key.ts"
 import type { Layout } from "./layout.ts"
 
+export interface FilteringJoin {
+  /** Why a stage should not store the rows that pass, with advice, or null if it should. */
+  readonly obstacle: string | null
+}
+
 /**
- * True if the later tables select among the rows of the first, as after NOT EXISTS, and if a stage can follow that
- * without rereading rows that stay as they are. `isTotal` recognizes the result of an aggregate without GROUP BY.
+ * Returns null unless the later tables select among the rows of the first, as after NOT EXISTS. A stage is worth its cost
+ * if it can follow that without rereading rows that stay as they are. `isTotal` recognizes the result of an aggregate
+ * without GROUP BY.
  */
-export function isWorthStoring(layout: Layout, isTotal: (scan: Scan) => boolean): boolean {
+export function filteringJoin(layout: Layout, isTotal: (scan: Scan) => boolean): FilteringJoin | null {
   const { source: join, groups, rank, selectors } = layout
-  if (!(join instanceof Join) || (groups ?? rank) !== undefined || hasConstantKey(layout)) return false
-  // A stored failure would also fail the reads of the row's other columns.
-  if (selectors?.some(({ selectable }) => canFail(selectable, join.table)) === true) return false
+  if (!(join instanceof Join) || (groups ?? rank) !== undefined) return null
   const { keys, on, where } = joinKeys(layout.where.map(conditionOf), join)
-  const joined = keys.flatMap(({ expressions }) => expressions)
-  const hasOneRow = join.inputs.map((scan, side) => isTotal(scan) || coversKey(joined, side, join))
-  // A change of a later table makes the stage reread the partition.
-  if (hasOneRow.includes(false, 1)) return false
   const ofKeys = keys.flatMap(({ equalities }) => equalities.map(({ conjunct }) => conjunct))
   const tested = [...on.filter((_, side) => !join.isOuter(side)).flat(), ...where]
     .flatMap((node) => (ofKeys.includes(node) ? [] : columnsIn(node)))
     .map((name) => join.named(name))
     .filter(({ side }) => side > 0)
+  const needsTotal = join.inputs.some((scan, side) => side > 0 && !join.isOuter(side) && isTotal(scan))
+  if (tested.length === 0 && !needsTotal) return null
+  if (hasConstantKey(layout))
+    return { obstacle: "it has no equality, so a stage would reread all its rows: add an equality" }
+  // A stored failure would also fail the reads of the row's other columns.
+  const fallible = selectors?.find(({ selectable }) => canFail(selectable, join.table))
+  if (fallible !== undefined)
+    return {
+      obstacle: `the column ${selectorName(fallible)} can fail: select its operands, and compute it when reading`,
+    }
+  const joined = keys.flatMap(({ expressions }) => expressions)
+  const hasOneRow = join.inputs.map((scan, side) => isTotal(scan) || coversKey(joined, side, join))
+  // A change of a later table makes the stage reread the partition.
+  const repeated = hasOneRow.indexOf(false, 1)
+  if (repeated !== -1) {
+    const values = joined.map((node) => wrappedIn(node) ?? node)
+    return {
+      obstacle: coversKey(values, repeated, join)
+        ? "its key can be null: exclude the nulls in WHERE"
+        : "a later table can have several rows for one join key: join it by its whole primary key",
+    }
+  }
   // A stored count or average changes with every write, and seldom changes which rows pass.
   const changesOften = tested.some(
     ({ side, column: { kind, type } }) =>
       join.tables[side]?.descriptor.stage !== undefined && kind === "regular" && typeName(type) !== "boolean",
   )
-  if (changesOften && hasOneRow[0] === false) return false
-  return tested.length > 0 || join.inputs.some((scan, side) => side > 0 && !join.isOuter(side) && isTotal(scan))
+  if (changesOften && hasOneRow[0] === false)
+    return {
+      obstacle:
+        "it tests a subquery's value that many rows share, and a stage would reread them whenever it changes: " +
+        "if possible, test the value inside the subquery",
+    }
+  return { obstacle: null }
 }

@@ -36,6 +36,7 @@ import { rankingLayout } from "./ranking.ts"
 import { rowsLayout } from "./rows.ts"
 import { argumentsToStore, withGuardedArguments } from "./sorted-arguments.ts"
 import { MAX_JOIN_SIDES, type Store, overStoredPrefix, overStoredRows } from "./split.ts"
+import { stageAdvice } from "./stage-advice.ts"
 import { rankedGroupWarnings, splitJoinWarnings } from "./stage-warnings.ts"
 import { type KeyScope, hasComputableKey, keyTermsOf, overStoredJoinKeys, replacesNulls } from "./stored-keys.ts"
 import { withKeyTerms } from "./window-input.ts"
@@ -50,6 +51,8 @@ export interface Stages extends Definition, KeyScope, GroupRules {
   readonly storeOptional: Store | null
   /** Like `store`, for a consumer that depends on neither the key nor the order of the rows. */
   readonly storeUnordered: Store
+  /** Tells EXPLAIN why the plan is not a cheaper one. */
+  advise(advice: readonly string[]): void
   /** Reports `warnings` instead of those of the stages that `work` stores, which would name generated columns. */
   warning<T>(warnings: readonly string[], work: () => T): T
 }
@@ -103,11 +106,15 @@ export function place(plan: Block, key: Key, stages: Stages, isStage: boolean): 
   if (joined !== null) return place(joined, key, stages, isStage)
   // A ranking derives its key, which a stage may still change. A written key is compared only with the final one.
   const layout = layoutOf(withBoundedList(block, stages.schema), block instanceof Window ? NO_KEY : key, stages.view)
-  if (typeof layout === "string") return inStages(plan, key, stages, layout)
+  if (typeof layout === "string") {
+    stages.advise(stageAdvice(block, layout))
+    return inStages(plan, key, stages, layout)
+  }
   if (!hasComputableKey(layout, whereOf(block), scope)) {
     // Only a top-N view that needs no stage for its key leaves out rows with a null there.
     if (block instanceof Window && block.ranking.nulls === undefined)
       return place(block.withRanking({ ...block.ranking, nulls: "kept" }), key, stages, isStage)
+    stages.advise(stageAdvice(block, COMPUTED_KEY))
     return inStages(block, key, stages, COMPUTED_KEY)
   }
   if (block instanceof Project && isGiven(key)) {
