@@ -7,7 +7,7 @@ import { storesFailingRows } from "./failing-rows.ts"
 import { conjunctsOf } from "../language/conditions.ts"
 import type { ExplainRow } from "../plan.ts"
 import { type SortedCall, isSortedCall } from "../expressions/sorted-calls.ts"
-import { collectsRows, summarizedSide } from "../select/run/view-aggregates.ts"
+import { collectsRows, summarizedSideOrObstacle } from "../select/run/view-aggregates.ts"
 import { nodesIn, parseExpression } from "../terms/expression-tree.ts"
 import { isKeyedByConstant } from "../views/bind/join-keys.ts"
 import { Aggregate } from "../views/plan/aggregate.ts"
@@ -106,8 +106,7 @@ function contentOf(stored: TableSchema, schema: Schema): string {
   if (groups?.isSorted === true) parts.push(`sorted for ${sortedFor(groups.selectors)}`)
   else if (operators[0] instanceof Aggregate) parts.push("aggregated when reading")
   else if (operators[0] instanceof Window) parts.push("ranked when reading")
-  const costs = summarizedSide(stored, schema) === null ? readCosts(descriptor, operators) : []
-  return [...parts, ...costs, ...discardedRows(descriptor, operators)].join("; ")
+  return [...parts, ...readCosts(stored, operators, schema), ...discardedRows(descriptor, operators)].join("; ")
 }
 
 /** Says why readers of the visible view go through rows or groups that it does not return. */
@@ -136,7 +135,8 @@ function discardedRows(table: TableDescriptor, operators: readonly Operator[]): 
 }
 
 /** Describes the work of a read that grows with the group or partition, however few rows it returns. */
-function readCosts({ view }: TableDescriptor, operators: readonly Operator[]): string[] {
+function readCosts(stored: TableSchema, operators: readonly Operator[], schema: Schema): string[] {
+  const { view } = stored
   const [top] = operators
   if (top instanceof Window) {
     if (view?.ranking?.calls?.some(({ frame }) => frame?.end === null) === true)
@@ -144,9 +144,12 @@ function readCosts({ view }: TableDescriptor, operators: readonly Operator[]): s
     return top.ranking.limit === undefined ? ["a read of later rows also reads the earlier rows of the partition"] : []
   }
   if (!(top instanceof Aggregate)) return []
-  if (operators.some((each) => each instanceof Join))
-    return ["a read scans all rows of the group, because the cached aggregates of no single side give its result"]
-  if (operators.some((each) => each instanceof Union)) return ["a read scans all rows of the group"]
+  if (view?.groups !== undefined && view.join !== undefined) {
+    const found = summarizedSideOrObstacle(stored, schema)
+    return typeof found === "string" ? [`a read scans all rows of the group, because ${found}`] : []
+  }
+  if (operators.some((each) => each instanceof Join || each instanceof Union))
+    return ["a read scans all rows of the group"]
   const hasLists = top.expressions.flatMap(nodesIn).some(collectsRows)
   return hasLists ? ["a read of array_agg or string_agg collects all rows of the group"] : []
 }

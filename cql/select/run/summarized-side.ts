@@ -9,13 +9,16 @@
 import { joinSides, sideIndex } from "../../../data/join-sides.ts"
 import type { ColumnSchema, Schema, TableSchema } from "../../../data/schema.ts"
 import { rowsTable } from "../../../data/shown-table.ts"
+import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { groupDepth, showsWrittenKey } from "../../../data/view-groups.ts"
 import { conditionColumn } from "../../../data/view-shape.ts"
 import { assert } from "../../../runtime/pure.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { isListCall } from "../../language/parse-aggregate-calls.ts"
-import { columnsIn, nodesIn } from "../../terms/expression-tree.ts"
+import { columnsIn, expressionCql, nodesIn } from "../../terms/expression-tree.ts"
 import { bareColumns, isNativeAggregate } from "./select-having.ts"
+
+export const ONE_ROW = "each group has only one row, which is as fast to read"
 
 export interface SummarizedSide {
   readonly side: number
@@ -24,20 +27,36 @@ export interface SummarizedSide {
   readonly calls: readonly Selectable[]
 }
 
-/** `expressions` are the view's columns and the operands of its HAVING. REQUIRES: it has groups and a join. */
+/**
+ * Returns the side, or why there is none, with advice. `expressions` are the view's columns and the operands of its
+ * HAVING. REQUIRES: it has groups and a join.
+ */
 export function findSummarizedSide(
   view: TableSchema,
   expressions: readonly Selectable[],
   schema: Schema,
-): SummarizedSide | null {
+): SummarizedSide | string {
   const rows = rowsTable(view)
-  const tables = joinSides(view).map(({ table }) => schema.tableById(table) as TableSchema)
+  const sides = joinSides(view)
+  const tables = sides.map(({ table }) => schema.tableById(table) as TableSchema)
+  const aliasOf = (each: TableSchema): string => quoteIdentifier(sides[tables.indexOf(each)]?.alias as string)
   const [table, other] = tables.filter(({ clustering }) => clustering.length > 0)
+  if (table === undefined) return ONE_ROW
+  const alias = aliasOf(table)
+  const inSubquery = `aggregate ${alias} in a subquery`
+  if (other !== undefined)
+    return `both ${alias} and ${aliasOf(other)} can have several rows for one join key: aggregate one of them in a subquery`
   // Replicas cache the aggregates of views only, and a hidden side has its partitions as groups.
-  if (table === undefined || other !== undefined || table.view === null || groupDepth(table) !== groupDepth(view))
-    return null
-  if (conditionColumn(view.descriptor) !== null || view.view?.join?.matches !== undefined) return null
-  if (rows.keyForms.partition !== null || showsWrittenKey(rows)) return null
+  if (table.view === null)
+    return `${alias} is read directly, and only views cache aggregates: name it first in FROM, or ${inSubquery}`
+  if (groupDepth(table) !== groupDepth(view))
+    return `${alias} is grouped by more than the join key: name it first in FROM, or ${inSubquery}`
+  if (conditionColumn(view.descriptor) !== null)
+    return `a read condition is tested on each joined row: remove it, or ${inSubquery}`
+  if (view.view?.join?.matches !== undefined)
+    return `the ON of a LEFT JOIN is tested on each pair of rows: keep only the join key in it, or ${inSubquery}`
+  if (rows.keyForms.partition !== null || showsWrittenKey(rows))
+    return "equal keys can have several encodings, as 1.5 and 1.50 do: join and group by values of another type"
   const side = tables.indexOf(table)
   const key = [...rows.partitionKey, ...rows.clustering.slice(0, groupDepth(view))].map(({ name }) => name)
   const isFixed = (name: string): boolean => key.includes(name) || sideOf(name, rows) !== side
@@ -47,8 +66,15 @@ export function findSummarizedSide(
     call.kind === "function" && ["min", "max"].includes(call.name.name) && columnsIn(call).every(isFixed)
   const nodes = expressions.flatMap(nodesIn)
   const calls = nodes.filter((node) => isNativeAggregate(node) && !isOfAnyRow(node))
-  if (nodes.some(needsJoinedRows) || !expressions.flatMap(bareColumns).every(isFixed)) return null
-  return calls.flatMap(columnsIn).every(isOwn) ? { side, table, calls } : null
+  const uncached = nodes.find(needsJoinedRows)
+  if (uncached !== undefined) return `${expressionCql(uncached)} needs each row: move it to another view`
+  const bare = expressions.flatMap(bareColumns).find((name) => !isFixed(name))
+  if (bare !== undefined) return `${bare} is selected outside an aggregate: aggregate it, or leave it out`
+  const foreign = calls.flatMap(columnsIn).find((name) => !isOwn(name))
+  if (foreign === undefined) return { side, table, calls }
+  return isFixed(foreign)
+    ? `an aggregate reads ${foreign}, which has one value in a group: use it only in min(), max() or outside the aggregates`
+    : "a column of the view has the name of an aggregated column: rename it"
 }
 
 /** REQUIRES: the joined rows' column is a column of one side, as all are that follow the key of the groups. */

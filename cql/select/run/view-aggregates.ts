@@ -27,7 +27,7 @@ import { BindVariables } from "../../terms/bind-variables.ts"
 import { columnsIn, expressionCql, nodesIn } from "../../terms/expression-tree.ts"
 import type { CompileContext } from "../../terms/term.ts"
 import { bareColumns, hasAggregate, havingOf, isViewFunctionCall } from "./select-having.ts"
-import { type SummarizedSide, findSummarizedSide } from "./summarized-side.ts"
+import { ONE_ROW, type SummarizedSide, findSummarizedSide } from "./summarized-side.ts"
 import { hasTotals } from "../../../data/view-totals.ts"
 import { isTolerant } from "../../../data/view-semantics.ts"
 
@@ -188,17 +188,20 @@ export function collectsRows(node: Selectable): boolean {
 
 /** Returns false if partial aggregates would be wrong, or no faster than reading rows. */
 export function hasPartialAggregates(view: TableSchema): boolean {
-  if (hasTotals(view)) return true
+  return partialAggregatesObstacle(view) === null
+}
+
+function partialAggregatesObstacle(view: TableSchema): string | null {
+  if (hasTotals(view)) return null
   // The replicas cache no placeholders.
-  if (isTolerant(view)) return false
-  // Each group has one row, so reading it is just as fast.
-  if (groupDepth(view) === view.clustering.length) return false
+  if (isTolerant(view)) return "failures are replaced with placeholders"
+  if (groupDepth(view) === view.clustering.length) return ONE_ROW
   // With conditions on two collections, two hidden versions of an entry can merge into a visible one, which
   // fingerprints would not reveal.
-  if (viewShape(view).nonEmpty.length > 1) return false
-  // ttl() changes every second, so it cannot be cached.
+  if (viewShape(view).nonEmpty.length > 1) return "IS NOT NULL tests two collections: test only one"
   const nodes = view.view?.groups === undefined ? [] : [...groupsDefinition(view).nodes]
-  return !nodes.some((node) => node.kind === "cellAttribute" && node.attribute === "ttl")
+  const readsTtl = nodes.some((node) => node.kind === "cellAttribute" && node.attribute === "ttl")
+  return readsTtl ? "ttl() changes every second: remove it" : null
 }
 
 /**
@@ -234,9 +237,15 @@ export function hasBareColumns(view: TableSchema): boolean {
 /** Returns null unless the view has groups of a join, which the cached aggregates of one side can supply. */
 export function summarizedSide(view: TableSchema, schema: Schema): SummarizedSide | null {
   if (view.view?.groups === undefined || view.view.join === undefined || isTolerant(view)) return null
+  const found = summarizedSideOrObstacle(view, schema)
+  return typeof found === "string" ? null : found
+}
+
+/** Returns the side, or the reason that EXPLAIN gives. REQUIRES: the view has groups and a join. */
+export function summarizedSideOrObstacle(view: TableSchema, schema: Schema): SummarizedSide | string {
   const { selectors, having } = groupsDefinition(view)
   const found = findSummarizedSide(view, [...selectors.values(), ...having.map(({ operand }) => operand)], schema)
-  return found !== null && hasPartialAggregates(found.table) ? found : null
+  return typeof found === "string" ? found : (partialAggregatesObstacle(found.table) ?? found)
 }
 
 /** Like `aggregateIndexes`, for the groups of a join. An aggregate with -1 is computed from one joined row. */
