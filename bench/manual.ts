@@ -1,5 +1,5 @@
 // Measures every figure of the manual, and writes them into its pages. Run it on an idle machine. It needs what `peers`
-// and `view-costs` need: Linux, Java 17, Maven, PostgreSQL and Turso.
+// and `view-costs` need: Linux, Java 17, Maven, PostgreSQL and Turso. `slow-disk` needs a C compiler.
 //
 //   npm run bench -- manual            runs the benchmarks of manual/runs.ts, and saves manual/results.json
 //   npm run bench -- manual --resume   keeps the finished benchmarks of an interrupted run at the same commit

@@ -3,6 +3,7 @@ import { maxOf, minOf } from "../../data/arrays.ts"
 import { type Row, median } from "../report.ts"
 import { labelled, rowWith, table, text } from "./markdown.ts"
 import type { Results } from "./runs.ts"
+import { VIEW_SECTIONS } from "./view-sections.ts"
 
 const REQUESTS: Readonly<Record<string, string>> = {
   write: "Write a row",
@@ -16,16 +17,6 @@ const REQUESTS: Readonly<Record<string, string>> = {
   conditional: "`UPDATE … IF EXISTS`",
   counter: "Increment a counter",
   "logged-batch": "Write five partitions in a logged batch",
-}
-const VIEWS = {
-  summary: "Totals by product",
-  status: "Counts by status",
-  category: "Totals by category, over a join",
-  product: "Totals by product, joined with its name",
-  top10: "The top 10 customers",
-  latest: "Each customer's latest sale",
-  anti: "Customers without sales",
-  shortages: "Items in short supply, over three tables",
 }
 const OPERATIONS = {
   "build: keyed": "Building a view with another key",
@@ -50,10 +41,6 @@ const request = ({ workload }: Row): string | undefined => REQUESTS[String(workl
 
 export const SECTIONS: Readonly<Record<string, (results: Results) => string>> = {
   environment: ({ environment }) => environment.map((line) => `- ${line}`).join("\n"),
-  commands: ({ commands }) =>
-    Object.values(commands)
-      .map((command) => `- \`${command}\``)
-      .join("\n"),
   peers: ({ rows }) =>
     table(rows.peers, {
       Request: request,
@@ -69,8 +56,14 @@ export const SECTIONS: Readonly<Record<string, (results: Results) => string>> = 
     table(rows.beside, { Measurement: "measurement", Belvedere: "Belvedere", Cassandra: "Cassandra" }),
   cluster: ({ rows }) =>
     table(rows.cluster, { Request: request, "Per second": "requests/s", "CPU µs": "settled us", "p99 ms": "p99 ms" }),
-  views,
-  engines,
+  slowDisk: ({ rows }) =>
+    table(rows.slowDisk, {
+      Workload: "workload",
+      "Per second": "requests/s",
+      "Median ms": "p50 ms",
+      "p99 ms": "p99 ms",
+    }),
+  ...VIEW_SECTIONS,
   subscriptions: ({ rows }) =>
     table(rows.subscriptions, {
       "Idle, % of a core": "idle % of a core",
@@ -122,44 +115,6 @@ export const SECTIONS: Readonly<Record<string, (results: Results) => string>> = 
   cores: ({ rows }) =>
     table(rows.cluster, { Request: request, "Cores for 100,000 a second": (row) => Number(row["settled us"]) / 10 }),
   durations,
-}
-
-function views({ rows }: Results): string {
-  const ours = rows.views.filter(({ engine, nodes }) => engine === "belvedere" && nodes === "1")
-  return table(labelled(ours, "view", { none: "No view", ...VIEWS }), {
-    View: "label",
-    Stages: "stages",
-    "Build s": "build s",
-    "Change µs": "change us",
-    "Change on three nodes µs": ({ view = null }) => rowWith(rows.views, { nodes: "3", view })["change us"],
-    "Delay ms": "delay ms",
-    "First read ms": "next read ms",
-    "Read ms": "read ms",
-    "Table ms": "table ms",
-  })
-}
-
-function engines({ rows }: Results): string {
-  const costs = { "Build s": "build s", "Change µs": "change us", "Read ms": "read ms" }
-  const all = Object.entries({ postgres: "PostgreSQL", turso: "Turso" }).flatMap(([engine, name]) =>
-    labelled(
-      rows.views.filter((row) => row["engine"] === engine),
-      "view",
-      VIEWS,
-    ).map((row): Row => ({ ...row, name })),
-  )
-  const marked =
-    (field: string) =>
-    (row: Row): string => {
-      const ours = rowWith(rows.views, { engine: "belvedere", nodes: "1", view: String(row["view"]) })
-      const cost = Number(row[field])
-      return cost < Number(ours[field]) ? `**${text(cost)}**` : text(cost)
-    }
-  const columns = Object.fromEntries(Object.entries(costs).map(([heading, field]) => [heading, marked(field)]))
-  return table(
-    all.filter(({ result }) => result === "right"),
-    { Engine: "name", View: "label", ...columns },
-  )
 }
 
 function start({ rows }: Results): string {
