@@ -63,7 +63,9 @@ test("a Medusa backup loads from S3", async () => {
 
 test("start continues a failed import, and does not repeat a finished one", async () => {
   const [directory, data] = [directoryOf(DAMAGED), join(directoryOf(new Map()), "data")]
-  const start = () => launch("belvedere start", data, FIRST_ADDRESS, ["--nodes", "1", "--sstables", directory])
+  const start = (...more: string[]) =>
+    launch("belvedere start", data, FIRST_ADDRESS, ["--nodes", "1", "--sstables", directory, ...more])
+  await expect(start("--require-complete")).rejects.toThrow("not proved complete")
   await expect(start()).rejects.toThrow(DAMAGED_PATH)
   for (const content of [files, DAMAGED]) {
     writeFiles(directory, content)

@@ -121,6 +121,11 @@ describe("finding files", () => {
     expectAnswers(recorded, plus(bare, { ...earlier, [`${people}/schema.cql`]: "CREATE" }), { schema })
   })
 
+  test("the last definition in a script counts", () => {
+    const schema = scriptFile("CREATE TYPE history.u (a int);\nCREATE TYPE history.u (a int, b int);")
+    expect(planOf(treeOf(snapshot), { schema }).elements.at(-1)?.text).toContain("(a int, b int)")
+  })
+
   test("a script beside the folders defines their tables", () => {
     expectAnswers(recorded, plus(bare, { "schema.cql": scriptOf(snapshot) }), { keyspace: [KEYSPACE] })
   })

@@ -16,20 +16,25 @@ const DEFAULT_REPLICATION = { class: "NetworkTopologyStrategy" }
 
 /** Returns one definition of each element, in the order of their kinds. */
 export function elementsOf(sources: readonly Definitions[], target: SchemaTarget): Definition[] {
-  const defined = sources.flatMap(({ elements }) => elements).filter(({ keyspace }) => target.wants(keyspace))
+  // Within one script, the last definition counts.
+  const defined = sources
+    .flatMap(({ elements }) => [...new Map(elements.map((each) => [identity(each), each])).values()])
+    .filter(({ keyspace }) => target.wants(keyspace))
   const defaults = [...new Set(defined.map(({ keyspace }) => keyspace))].map((name): Definition => {
     const definition = keyspaceDefinition(name, DEFAULT_REPLICATION, true, target)
     return { ...definition, notes: [`the schema lacks its replication, so it was created as ${definition.text}`] }
   })
-  // Functions and aggregates can be overloaded.
-  const identity = ({ kind, name, text }: Definition): string =>
-    kind === "function" || kind === "aggregate" ? text : `${kind} ${name}`
   const unique = new Map<string, Definition>()
   for (const element of [...defined, ...defaults])
     if (!unique.has(identity(element))) unique.set(identity(element), element)
   // The snapshots of older 3.11 releases describe a view as a table.
   for (const { kind, name } of defined) if (kind === "view") unique.delete(`table ${name}`)
   return [...unique.values()].sort((a, b) => KIND_ORDER.indexOf(a.kind) - KIND_ORDER.indexOf(b.kind))
+}
+
+/** Functions and aggregates can be overloaded. */
+function identity({ kind, name, text }: Definition): string {
+  return kind === "function" || kind === "aggregate" ? text : `${kind} ${name}`
 }
 
 /** Leaves out what the recorded sources say about another table of the same name. */
