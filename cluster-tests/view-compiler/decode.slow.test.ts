@@ -2,6 +2,7 @@
 // can be explained.
 import { expect, test } from "vitest"
 import { viewCosts } from "../../coordinator/explain/view-costs.ts"
+import { HIDDEN_NAME_PREFIX } from "../../cql/catalog/columns.ts"
 import { compileStatement } from "../../cql/compile.ts"
 import { createViewText } from "../../cql/describe/create-text-views.ts"
 import { RequestError } from "../../cql/errors.ts"
@@ -67,7 +68,7 @@ function expectExplained({ text, hasExtensions }: Definition, added: readonly Ta
   expect.soft(updated, text).toEqual(expect.arrayContaining(added.map(qualifiedName)))
   expect
     .soft(
-      rows.filter(({ detail }) => /undefined|Scan mv$/.test(detail)),
+      rows.filter(({ detail }) => /undefined|Scan mv$/.test(detail) || detail.includes(HIDDEN_NAME_PREFIX)),
       text,
     )
     .toEqual([])

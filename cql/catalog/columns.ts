@@ -46,3 +46,7 @@ export function checkClusteringOrder(order: readonly ClusteringOrder[], where: s
 export function hiddenName(role: HiddenRole, column: string): string {
   return `${HIDDEN_NAME_PREFIX}${role} ${column}`
 }
+
+export function isHiddenName(name: string): boolean {
+  return name.startsWith(HIDDEN_NAME_PREFIX)
+}

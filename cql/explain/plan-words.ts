@@ -15,6 +15,7 @@ import {
 } from "../terms/expression-tree.ts"
 import { decodeView } from "../views/plan/decode.ts"
 import { Filter } from "../views/plan/filter.ts"
+import { isHiddenName } from "../catalog/columns.ts"
 import { Join, fullNameOf } from "../views/plan/join.ts"
 import { isKeyName, isNullableKey } from "../views/plan/nullable-keys.ts"
 import type { Operator, Output } from "../views/plan/operator.ts"
@@ -51,7 +52,7 @@ export class PlanWords {
             operator.sides.map((side) => ({ ...side, alias: this.#plain(side.alias) })),
           )
         : operator
-    return shown.describe(Object.assign(print, { hides: (name: string) => this.#isMadeUp(name) }))
+    return shown.describe(Object.assign(print, { hides: (name: string) => this.#isMadeUp(name) || isHiddenName(name) }))
   }
 
   #translate(expression: Selectable, scope: Operator): Selectable {

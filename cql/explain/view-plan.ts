@@ -20,6 +20,7 @@ import { Scan } from "../views/plan/scan.ts"
 import { Union } from "../views/plan/union.ts"
 import { Unnest } from "../views/plan/unnest.ts"
 import { Window } from "../views/plan/window.ts"
+import { isHiddenName } from "../catalog/columns.ts"
 import { columnList, explainRow, qualifiedName } from "./explain-rows.ts"
 import { isUnstored } from "../../data/view-totals.ts"
 import { PlanWords } from "./plan-words.ts"
@@ -66,7 +67,7 @@ function planLines(plan: Operator, words: PlanWords): string[] {
 
 /** Hidden columns only tell apart rows that users see as equal. */
 function keyText({ partitionKey, clustering }: TableSchema): string {
-  const visible = clustering.filter(({ hidden }) => hidden === null)
+  const visible = clustering.filter(({ name, hidden }) => hidden === null && !isHiddenName(name))
   return `PRIMARY KEY ((${columnList(partitionKey)})${visible.length === 0 ? "" : `, ${columnList(visible)}`})`
 }
 
