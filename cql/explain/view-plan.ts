@@ -112,7 +112,7 @@ function contentOf(stored: TableSchema, schema: Schema): string {
 
 /** Says why readers of the visible view go through rows or groups that it does not return. */
 function discardedRows(table: TableDescriptor, operators: readonly Operator[]): string[] {
-  const { innerOf, partOf, isStaged, join, groups, absentColumns } = table.view as ViewDescriptor
+  const { innerOf, partOf, isStaged, join, groups, ranking, absentColumns } = table.view as ViewDescriptor
   if ((innerOf ?? partOf) !== undefined) return []
   if (groups?.having !== undefined)
     return ["a read also computes the groups that fail HAVING: a view on this one stores the others"]
@@ -126,6 +126,10 @@ function discardedRows(table: TableDescriptor, operators: readonly Operator[]): 
         ]
       : []
   }
+  if (isStaged === true && (groups ?? ranking) !== undefined)
+    return [
+      "the joined rows are not stored, because the view groups or ranks them: a view on this one stores its result",
+    ]
   // The compiler gives its reason in a row of its own (views/place/last-join.ts).
   if (isStaged === true) return ["the joined rows are not stored"]
   const advice =

@@ -42,6 +42,11 @@ export interface QueryOnView {
   readonly hidesFailures: boolean
 }
 
+const OTHER_GROUPS = "it does not have the query's groups"
+/** The rule of `asOnTable`. */
+const SQL_AGGREGATES =
+  "; under 'sql', only counts, exact sums, and the minima and maxima of exact numbers, texts and times equal the table's"
+
 /** Translates the query, or returns why the view cannot serve it. The translated statement may still fail to compile. */
 export function queryOnView(query: Query, base: TableSchema, view: TableSchema): QueryOnView | string {
   const { groups, filters } = view.view as ViewDescriptor
@@ -81,11 +86,12 @@ export function queryOnView(query: Query, base: TableSchema, view: TableSchema):
   }
   const isNamed = ({ name }: ColumnSchema): boolean =>
     renamed.where.some((each) => each.column === valueName(view, name) && (each.kind === "in" || isEquality(each)))
-  if (missing.size > 0) return `it lacks a column or an aggregate for ${[...missing].join(", ")}`
+  const caveat = groups !== undefined && view.semantics === "sql" ? SQL_AGGREGATES : ""
+  if (missing.size > 0) return `it lacks a column or an aggregate for ${[...missing].join(", ")}${caveat}`
   if (groups?.isWhole !== true && !view.partitionKey.every(isNamed))
     return "the query does not restrict its whole partition key by = or IN"
   const statement = groups === undefined ? forRowView(renamed) : forGroupedView(renamed, view)
-  if (statement === null) return "it does not have the query's groups"
+  if (typeof statement === "string") return statement
   return { statement, unseen: new Set(dropped.map(({ column }) => column)), hidesFailures }
 }
 
@@ -186,17 +192,18 @@ function valueName({ view }: TableSchema, name: string): string {
  * Finishes the translation for a view without GROUP BY. A plain column selected next to an aggregate shows the first
  * row's value, and the view has a different first row, so such a query is not rewritten.
  */
-function forRowView(query: Query): Query | null {
+function forRowView(query: Query): Query | string {
+  if (query.groupBy.length > 0) return OTHER_GROUPS
   const dependsOnOrder =
     isAggregating(query) && query.selectors.some(({ selectable }) => bareColumns(selectable).length > 0)
-  return query.groupBy.length > 0 || dependsOnOrder ? null : query
+  return dependsOnOrder ? "a column beside an aggregate shows the first row, and the view has another order" : query
 }
 
 /**
  * Finishes the translation for a view with GROUP BY. The query must have the same groups as the view: each of the
  * view's key columns is either grouped by or restricted to one value.
  */
-function forGroupedView(query: Query, view: TableSchema): Query | null {
+function forGroupedView(query: Query, view: TableSchema): Query | string {
   const { partitionKey, clustering } = shownTable(view)
   const key =
     view.view?.groups?.isWhole === true ? [] : [...partitionKey, ...clustering].map(({ name }) => valueName(view, name))
@@ -206,7 +213,7 @@ function forGroupedView(query: Query, view: TableSchema): Query | null {
     !grouped.every((name) => key.includes(name)) ||
     !key.every((name) => grouped.includes(name) || fixed.includes(name))
   )
-    return null
+    return OTHER_GROUPS
   return { ...query, groupBy: [], isRewritten: true, isTotal: grouped.length === 0 }
 }
 

@@ -39,25 +39,25 @@ export function findSummarizedSide(
   const rows = rowsTable(view)
   const sides = joinSides(view)
   const tables = sides.map(({ table }) => schema.tableById(table) as TableSchema)
-  const aliasOf = (each: TableSchema): string => quoteIdentifier(sides[tables.indexOf(each)]?.alias as string)
-  const [table, other] = tables.filter(({ clustering }) => clustering.length > 0)
-  if (table === undefined) return ONE_ROW
-  const alias = aliasOf(table)
+  // The compiler numbers the aliases that it takes from subqueries.
+  const aliases = sides.map((each) => quoteIdentifier(each.alias.replace(/\$\d+$/, "")))
+  const [side, other] = tables.flatMap(({ clustering }, index) => (clustering.length > 0 ? index : []))
+  if (side === undefined) return ONE_ROW
+  const [table, alias] = [tables[side] as TableSchema, aliases[side] as string]
   const inSubquery = `aggregate ${alias} in a subquery`
   if (other !== undefined)
-    return `both ${alias} and ${aliasOf(other)} can have several rows for one join key: aggregate one of them in a subquery`
+    return `both ${alias} and ${aliases[other]} are keyed by more than the join key: aggregate one of them in a subquery, or exclude a null join key in WHERE`
   // Replicas cache the aggregates of views only, and a hidden side has its partitions as groups.
   if (table.view === null)
-    return `${alias} is read directly, and only views cache aggregates: name it first in FROM, or ${inSubquery}`
+    return `${alias} is read directly, and only views cache aggregates: name it first in an inner join, or ${inSubquery}`
   if (groupDepth(table) !== groupDepth(view))
-    return `${alias} is grouped by more than the join key: name it first in FROM, or ${inSubquery}`
+    return `${alias} is grouped by more than the join key: name it first in an inner join, or ${inSubquery}`
   if (conditionColumn(view.descriptor) !== null)
     return `a read condition is tested on each joined row: remove it, or ${inSubquery}`
   if (view.view?.join?.matches !== undefined)
     return `the ON of a LEFT JOIN is tested on each pair of rows: keep only the join key in it, or ${inSubquery}`
   if (rows.keyForms.partition !== null || showsWrittenKey(rows))
     return "equal keys can have several encodings, as 1.5 and 1.50 do: join and group by values of another type"
-  const side = tables.indexOf(table)
   const key = [...rows.partitionKey, ...rows.clustering.slice(0, groupDepth(view))].map(({ name }) => name)
   const isFixed = (name: string): boolean => key.includes(name) || sideOf(name, rows) !== side
   // Replicas compile the calls against the side, whose columns have the same names unless an alias has taken them.
@@ -73,7 +73,7 @@ export function findSummarizedSide(
   const foreign = calls.flatMap(columnsIn).find((name) => !isOwn(name))
   if (foreign === undefined) return { side, table, calls }
   return isFixed(foreign)
-    ? `an aggregate reads ${foreign}, which has one value in a group: use it only in min(), max() or outside the aggregates`
+    ? `an aggregate reads ${foreign}, which has one value in a group: use it outside the aggregates, or in a min() or max() that reads nothing of ${alias}`
     : "a column of the view has the name of an aggregated column: rename it"
 }
 

@@ -32,7 +32,9 @@ export function filteringJoin(layout: Layout, isTotal: (scan: Scan) => boolean):
   const needsTotal = join.inputs.some((scan, side) => side > 0 && !join.isOuter(side) && isTotal(scan))
   if (tested.length === 0 && !needsTotal) return null
   if (hasConstantKey(layout))
-    return { obstacle: "it has no equality, so a stage would reread all its rows: add an equality" }
+    return {
+      obstacle: "it has no equality, so a stage would reread all its rows: add one, or replace NOT IN by NOT EXISTS",
+    }
   // A stored failure would also fail the reads of the row's other columns.
   const fallible = selectors?.find(({ selectable }) => canFail(selectable, join.table))
   if (fallible !== undefined)

@@ -14,6 +14,8 @@ export function stageAdvice(block: Block, misfit: Misfit): string[] {
   if (isKeyedByConstant(whereOf(block), source))
     return ["Without stages, a materialized view cannot group or rank a join that has no equality: add one"]
   const text = withoutWrappers(misfit)
+  // Users cannot name the columns of a stage or a subquery.
+  if (/"\w+\$\d+"\./.test(text)) return []
   // Most misfits are worded as refusals, which hold only for a view without stages.
   return [/ in (a stage|stages):/.test(text) ? text : `Without stages, ${text.charAt(0).toLowerCase()}${text.slice(1)}`]
 }
