@@ -6,7 +6,7 @@
 #   10.200.0.1N     machine N, in zone-N
 #   10.244.N.0/24   its pods
 #   10.96.0.0/16    services
-set -euo pipefail
+set -Eeuo pipefail
 [ $$ = 1 ] || { echo "Run this script through .ci/kubernetes" >&2; exit 1; }
 here=$(realpath "$(dirname "$0")")
 cd "$KUBERNETES_STATE"
