@@ -12,12 +12,13 @@ const release = useRelease("monitoring")
 
 test("the chart passes lint, the API server accepts its other variants, and wrong values are rejected", async () => {
   await run(["helm", "lint", "--strict", join(DOCKER_DIRECTORY, "chart")])
+  // These are new releases, because the storage class of an installed one cannot change.
   for (const values of [
     { spread: "required", storage: { className: "fast" }, priorityClassName: "high" },
     { replicas: 1, rackLabel: "", scaleGuard: false, auth: { enabled: false, existingSecret: "own" } },
     { backup: { location: "s3://a/b", existingSecret: "s3", keep: 0, restoreArgs: ["--replication-factor", 1] } },
   ])
-    await run("kubectl apply --dry-run=server -f -", await release.render(values))
+    await run("kubectl apply --dry-run=server -f -", await release.render(values, "variant"))
   await expect(release.render({ replica: 5 })).rejects.toThrow("'replica' not allowed")
   await expect(release.render({ replicas: 0 })).rejects.toThrow("minimum")
   await expect(release.render({ backup: { location: "s3://a/b" } })).rejects.toThrow("requires backup.existingSecret")

@@ -56,15 +56,15 @@ export class Release extends Namespace {
     return this.#helm("upgrade --install --reuse-values", values)
   }
 
-  render(values: object): Promise<string> {
-    return this.#helm("template", values)
+  render(values: object, name?: string): Promise<string> {
+    return this.#helm("template", values, name)
   }
 
   async secret(key: string): Promise<string> {
     return atob(await this.field("secret/belvedere", `.data.${key}`))
   }
 
-  #helm(verb: string, values: object): Promise<string> {
-    return run(`helm -n ${this.name} ${verb} belvedere ${this.#archive} --values -`, JSON.stringify(values))
+  #helm(verb: string, values: object, name = "belvedere"): Promise<string> {
+    return run(`helm -n ${this.name} ${verb} ${name} ${this.#archive} --values -`, JSON.stringify(values))
   }
 }
