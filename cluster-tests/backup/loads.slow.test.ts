@@ -37,7 +37,8 @@ test("a tombstone from one node's snapshot waits for the row in another's, acros
   await operate(cluster, 1, "import", W)
   cluster.kill(1)
   await cluster.restart(1)
-  await purge(cluster)
+  // Without the mark, one round would still leave the tombstone.
+  for (const _ of [1, 2]) await purge(cluster)
   expect(await operate(cluster, 2, "listloads")).toMatchObject({ loads: [{ table: "ks.w" }] })
   await operate(cluster, 2, "import", W)
   expect(await rowsOf(cluster, 1, "w", CONSISTENCY.all)).toEqual([])
