@@ -37,7 +37,7 @@ test("a tombstone from one node's snapshot waits for the row in another's, acros
   await operate(cluster, 1, "import", W)
   cluster.kill(1)
   await cluster.restart(1)
-  // Without the mark, one round would still leave the tombstone.
+  // A compaction checks the mark itself. The second round also tries to drop the whole expired file.
   for (const _ of [1, 2]) await purge(cluster)
   expect(await operate(cluster, 2, "listloads")).toMatchObject({ loads: [{ table: "ks.w" }] })
   await operate(cluster, 2, "import", W)
