@@ -10,7 +10,7 @@ import { type Request, type RewriteCheck, literally } from "./world.ts"
 /** Matches the part of a rejection that explains why each view was not used. */
 const VIEW_REASONS = /\. Materialized view \S+ is not used.*/s
 /** Matches rejections of queries that only a view can serve. The base table then has no result to compare with. */
-const ONLY_ON_VIEWS = /^(Group by|Order by|ORDER BY|Unsupported order by)/
+const ONLY_ON_VIEWS = /^(Group by|Order by|ORDER BY|Unsupported order by|Select on indexed columns and with IN)/
 /** Matches the rejection of a paged ORDER BY with an IN on the view's partition key. */
 const UNPAGED_ORDER = /^Cannot page queries with both ORDER BY/
 
