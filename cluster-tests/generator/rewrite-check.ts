@@ -10,12 +10,9 @@ import { type Request, type RewriteCheck, literally } from "./world.ts"
 /** Matches the part of a rejection that explains why each view was not used. */
 const VIEW_REASONS = /\. Materialized view \S+ is not used.*/s
 /** Matches rejections of queries that only a view can serve. The base table then has no result to compare with. */
-const ONLY_ON_VIEWS = /^(Group by|Order by|ORDER BY|Unsupported order by|Select on indexed columns and with IN)/
-/**
- * Matches the view's own rejections of a query that the table rejects too: a paged ORDER BY with an IN on the view's
- * partition key, and an empty value of that key.
- */
-const REJECTED_BY_VIEW = /^(Cannot page queries with both ORDER BY|Key may not be empty)/
+const ONLY_ON_VIEWS = /^(Group by|Order by|ORDER BY|Unsupported order by)/
+/** Matches the rejection of a paged ORDER BY with an IN on the view's partition key. */
+const UNPAGED_ORDER = /^Cannot page queries with both ORDER BY/
 
 /** How many SELECTs were compared, how many of them a view served, and how many of those returned rows. */
 export interface RewriteCounts {
@@ -57,7 +54,7 @@ export async function checkRewrite(
   if (reader.readsOf(check.views) > readsAfter) throw new Wrong("a view was read with rewrite off")
 
   if (differs && typeof expected === "string" && ONLY_ON_VIEWS.test(expected)) return off
-  if (differs && typeof on === "string" && REJECTED_BY_VIEW.test(on)) return off
+  if (differs && typeof on === "string" && UNPAGED_ORDER.test(on)) return off
   counts.compared++
   if (isRewritten) counts.rewritten++
   if (isRewritten && typeof on !== "string" && on.cells.length > 0) counts.withRows++

@@ -49,7 +49,7 @@ export function compileMatched(
     orRefusal(() => ({ ...each, prepared: compile(each.statement, tokenCount) })),
   )
   const compiled = attempts.flatMap((each) =>
-    each instanceof RequestError || !isUsable(each.prepared, markerCount, filtered) ? [] : each,
+    each instanceof RequestError || !isUsable(each.prepared, markerCount, refusal instanceof SyntaxError) ? [] : each,
   )
   // The first view decides the result's types, so it should be one that can serve most consistency levels.
   const [first] = compiled.sort((a, b) => rankOf(b.prepared) - rankOf(a.prepared))
@@ -118,7 +118,8 @@ function matchesOf(
   })
 }
 
-function isUsable({ plan, bindVariables }: Prepared, markerCount: number, filtered: SelectPlan | null): boolean {
+/** `isSql` is true if CQL cannot parse the query. */
+function isUsable({ plan, bindVariables }: Prepared, markerCount: number, isSql: boolean): boolean {
   // A marker in a column of a subquery gets no type if that column is unused.
   if (Object.keys(bindVariables).length < markerCount) return false
   const { table, where, filtersImplicitly } = (plan as SelectPlan).definition
@@ -127,7 +128,7 @@ function isUsable({ plan, bindVariables }: Prepared, markerCount: number, filter
     hasEqualForms(column) && table.view?.equalForms?.joined.includes(column.id) !== true
   if (where.keys !== null && table.semantics === "cql" && table.partitionKey.some(isByBytes)) return false
   // Clients omit ALLOW FILTERING to rule filtering out, and filtering a view costs as much as filtering its table.
-  return filtered === null || !filtersImplicitly
+  return isSql || !filtersImplicitly
 }
 
 function rankOf({ plan }: Prepared): number {
