@@ -238,7 +238,7 @@ export interface Subscription {
 
 export interface Matches {
   /** A plan for each view, best first. They have the same bind variables and result columns. */
-  readonly plans: readonly ReadPlan[]
+  readonly plans: readonly Pick<ViewRewrite, "plan" | "covers">[]
   /** The error message if a request can use none. */
   readonly rejection: string
 }

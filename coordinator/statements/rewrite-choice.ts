@@ -18,6 +18,7 @@ type Trace = (Pick<TraceSession, "event"> & { readonly onlyExplains?: boolean })
 
 /** A paged query must stay where it began, because tables and views order their rows differently. */
 const OTHER_SOURCE = "the first page was not read from it"
+const NOT_COVERED = "it may not have exactly the requested rows"
 
 /**
  * Returns the plan of the first usable view, or null to read the base table. Throws InvalidRequestError if the query
@@ -39,8 +40,7 @@ export function chooseMatch(
   deps: ChoiceDeps,
   trace: Trace,
 ): ReadPlan | null {
-  const candidates = plans.map((plan) => ({ plan }))
-  return firstUsable(candidates, ({ plan }) => matchObstacle(plan, options, deps), rejection, trace)
+  return firstUsable(plans, (each) => matchObstacle(each, options, deps), rejection, trace)
 }
 
 function firstUsable<Candidate extends Pick<ViewRewrite, "plan" | "index">>(
@@ -78,7 +78,7 @@ function rewriteObstacle(
 ): string | null {
   if (onlyResumes !== null && pagingState === null) return onlyResumes
   if (isSerial(consistency)) return "serial reads go to the table"
-  if (!covers(values)) return "it may not have exactly the requested rows"
+  if (!covers(values)) return NOT_COVERED
   if (pagingState !== null) return tableOfPagingState(pagingState) === view.id ? null : OTHER_SOURCE
   if (index === undefined) return viewObstacle(view, consistency, deps, isRefused)
   const unbuilt = buildObstacle(deps.metadata.current(), view)
@@ -88,11 +88,16 @@ function rewriteObstacle(
   return weakensGuarantee(view, index.view) ? "it may lack writes that the view must show" : null
 }
 
-function matchObstacle(plan: ReadPlan, { pagingState, consistency }: QueryOptions, deps: ChoiceDeps): string | null {
+function matchObstacle(
+  { plan, covers }: Matches["plans"][number],
+  { values, pagingState, consistency }: QueryOptions,
+  deps: ChoiceDeps,
+): string | null {
   const { schema } = deps.metadata.current()
   const serial = isSerial(consistency) ? schema.tableById(plan.table.id) : null
   const reason = serial && whyNotAtomic(serial.descriptor, lookupIn(schema))
   if (reason !== null) return `a serial read needs REFRESH ON COMMIT and transactional tables, and ${reason}`
+  if (!covers(values)) return NOT_COVERED
   if (pagingState === null) return viewObstacle(plan.table, consistency, deps, true)
   const sources = [plan, ...(plan.rewriting?.rewrites ?? []).map((each) => each.plan)]
   return sources.some(({ table }) => table.id === tableOfPagingState(pagingState)) ? null : OTHER_SOURCE

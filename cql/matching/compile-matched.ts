@@ -6,16 +6,19 @@
 import { dialectOf } from "../../data/dialect.ts"
 import type { ColumnSchema, TableSchema, ViewSemantics } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { RequestError, SyntaxError } from "../errors.ts"
+import { EmptyKeyError, RequestError, SyntaxError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import { type SqlSelect, parseSqlSelect } from "../language/parse-sql-select.ts"
 import { tablesIn } from "../language/query-tree.ts"
 import type { Prepared } from "../plan.ts"
+import type { BoundValues } from "../request.ts"
 import type { SelectPlan } from "../select/run/select-plan.ts"
+import { orderValues } from "../terms/bind-variables.ts"
 import { findTable } from "../terms/find-table.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { checkDefinitionSize } from "../views/limits.ts"
 import type { Select } from "../views/query/query.ts"
+import { boundKeys } from "../where/select-targets.ts"
 import { match } from "./match.ts"
 import { queryNeeds } from "./query-needs.ts"
 import { hasEqualForms, orRefusal, queryOfView, resolvedQuery, rewritingViews } from "./resolved-queries.ts"
@@ -61,7 +64,7 @@ export function compileMatched(
   const alike = compiled.map((each) => each.prepared).filter((each) => interfaceOf(each) === interfaceOf(prepared))
   const plan = prepared.plan as SelectPlan
   plan.matches = {
-    plans: alike.map((each) => each.plan as SelectPlan),
+    plans: alike.map((each) => ({ plan: each.plan as SelectPlan, covers: (values) => !readsEmptyKey(each, values) })),
     rejection: refusal instanceof SyntaxError ? "Only a materialized view can answer this query" : refusal.message,
   }
   const read: Prepared = {
@@ -129,6 +132,14 @@ function isUsable({ plan, bindVariables }: Prepared, markerCount: number, isSql:
   if (where.keys !== null && table.semantics === "cql" && table.partitionKey.some(isByBytes)) return false
   // Clients omit ALLOW FILTERING to rule filtering out, and filtering a view costs as much as filtering its table.
   return isSql || !filtersImplicitly
+}
+
+/** A view with the semantics 'cql' rejects an empty key, although the query may match rows that have that value. */
+function readsEmptyKey({ plan, bindVariables }: Prepared, values: BoundValues): boolean {
+  const { table, lookup } = (plan as SelectPlan).definition
+  const { keys } = lookup
+  if (keys === null || table.semantics !== "cql") return false
+  return orRefusal(() => boundKeys(keys, null, orderValues(values, bindVariables), table)) instanceof EmptyKeyError
 }
 
 function rankOf({ plan }: Prepared): number {
