@@ -7,12 +7,16 @@ import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { type Rows, Wrong, compare } from "./results.ts"
 import { type Request, type RewriteCheck, literally } from "./world.ts"
 
+const FILTERING = " ALLOW FILTERING"
 /** Matches the part of a rejection that explains why each view was not used. */
 const VIEW_REASONS = /\. Materialized view \S+ is not used.*/s
 /** Matches rejections of queries that only a view can serve. The base table then has no result to compare with. */
 const ONLY_ON_VIEWS = /^(Group by|Order by|ORDER BY|Unsupported order by)/
 /** Matches the rejection of a paged ORDER BY with an IN on the view's partition key. */
 const UNPAGED_ORDER = /^Cannot page queries with both ORDER BY/
+
+/** Matches the rejection of a query that the table could answer if it had no index. */
+const BESIDE_INDEX = /^Select on indexed columns and with IN clause/
 
 /** How many SELECTs were compared, how many of them a view served, and how many of those returned rows. */
 export interface RewriteCounts {
@@ -26,6 +30,8 @@ export interface RewriteReader {
   read(request: Request, consistency: Consistency): Promise<Rows | string>
   /** Returns how many reads these views have served. */
   readsOf(views: readonly string[]): number
+  /** Waits until views and indexes are built and up to date. */
+  converge(): Promise<void>
 }
 
 /**
@@ -47,9 +53,8 @@ export async function checkRewrite(
   // A view may serve a query that the base table rejects. The expected result is then the table's with ALLOW FILTERING.
   const isRewritten = readsAfter > readsBefore
   const differs = typeof off === "string" && (typeof on !== "string" || withoutReasons(on) !== withoutReasons(off))
-  const needsFiltering = differs && !request.text.endsWith(" ALLOW FILTERING")
-  const filtering = { ...request, text: `${request.text} ALLOW FILTERING` }
-  const expected = needsFiltering ? await reader.read(filtering, CONSISTENCY.quorum) : off
+  const needsFiltering = differs && (!request.text.endsWith(FILTERING) || BESIDE_INDEX.test(off))
+  const expected = needsFiltering ? await readFiltering(request, check, reader) : off
   if (check.altersViews) await setOption(check, true, reader)
   if (reader.readsOf(check.views) > readsAfter) throw new Wrong("a view was read with rewrite off")
 
@@ -65,12 +70,30 @@ export async function checkRewrite(
   return off
 }
 
+/** Reads the table with ALLOW FILTERING. If its indexes are in the way, they are dropped for the time of the read. */
+async function readFiltering(request: Request, { table }: RewriteCheck, reader: RewriteReader): Promise<Rows | string> {
+  const text = request.text.endsWith(FILTERING) ? request.text : request.text + FILTERING
+  const read = (): Promise<Rows | string> => reader.read({ ...request, text }, CONSISTENCY.quorum)
+  const answer = await read()
+  if (typeof answer !== "string" || !BESIDE_INDEX.test(answer)) return answer
+
+  const described = (await run(`DESCRIBE TABLE ${table}`, reader)).cells.map((row) => row.map(String))
+  const indexes = described.filter(([, type]) => type === "index")
+  for (const [, , name] of indexes) await run(`DROP INDEX ${name}`, reader)
+  const withoutIndexes = await read()
+  for (const [, , , statement = ""] of indexes) await run(statement, reader)
+  await reader.converge()
+  return withoutIndexes
+}
+
 async function setOption({ views }: RewriteCheck, isOn: boolean, reader: RewriteReader): Promise<void> {
-  for (const view of views) {
-    const alter = literally([`ALTER MATERIALIZED VIEW ${view} WITH query_rewrite = ${isOn}`])
-    const answer = await reader.read(alter, CONSISTENCY.quorum)
-    if (typeof answer === "string") throw new Wrong(`query_rewrite cannot be switched: ${answer}`)
-  }
+  for (const view of views) await run(`ALTER MATERIALIZED VIEW ${view} WITH query_rewrite = ${isOn}`, reader)
+}
+
+async function run(text: string, reader: RewriteReader): Promise<Rows> {
+  const answer = await reader.read(literally([text]), CONSISTENCY.quorum)
+  if (typeof answer === "string") throw new Wrong(`${text} is rejected: ${answer}`)
+  return answer
 }
 
 /** Normalises a result for comparison, by removing the differences that CQL leaves unspecified. */

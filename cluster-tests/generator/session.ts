@@ -183,6 +183,7 @@ export class Session {
     const reader: RewriteReader = {
       read: (each, consistency) => this.#pages(each, { nowSeconds: now, consistency }),
       readsOf: (views) => this.#server.readsOf(views),
+      converge: () => this.#server.converge(),
     }
     return checkRewrite(request, request.rewrite, reader, this.#rewrites)
   }

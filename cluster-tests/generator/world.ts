@@ -50,6 +50,7 @@ export interface Request {
 
 /** Describes how to compare the results with query rewrite on and off. */
 export interface RewriteCheck extends Pick<Select, "isOrdered" | "isRepeatable"> {
+  readonly table: string
   readonly views: readonly string[]
   /** The number of leading result columns that form the partition key, or 0 if the result does not start with it. */
   readonly partitionColumns: number
@@ -221,7 +222,8 @@ export class World {
     const views = this.#model.rewriteViewsOf(table).map(({ name }) => name)
     if (views.length === 0) return {}
     const partitionColumns = showsPartitionKey ? columnsOf(table, "partition_key").length : 0
-    return { rewrite: { views, isOrdered, isRepeatable, partitionColumns, altersViews: this.#choices.chance(5) } }
+    const altersViews = this.#choices.chance(5)
+    return { rewrite: { table: table.name, views, isOrdered, isRepeatable, partitionColumns, altersViews } }
   }
 
   /** Marks a SELECT of plain columns to be run with rewrite on and off. */
