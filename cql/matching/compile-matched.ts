@@ -28,7 +28,7 @@ import { isImmediate, isSynchronous } from "../../data/view-maintenance.ts"
 import { isUnstored } from "../../data/view-totals.ts"
 import { lookupIn, upstreamOf } from "../../data/stages.ts"
 import { parseStatement } from "../language/parse.ts"
-import { compileSelect } from "../select/select.ts"
+import { compileSelection } from "../expressions/selection.ts"
 import { scratchContext } from "../rewrite/query-rewrite.ts"
 
 interface Match {
@@ -47,8 +47,8 @@ export function compileMatched(
   const parsed = orRefusal(() => parse(text, context))
   if (parsed instanceof RequestError) return null
   const { sources, tokenCount, markerCount } = parsed
-  const filtered = refusal instanceof SyntaxError ? null : withFiltering(text, context)
-  const attempts = matchesOf(parsed, sources, filtered, context).map((each) =>
+  const names = refusal instanceof SyntaxError ? [] : namesInCql(text, context)
+  const attempts = matchesOf(parsed, sources, names, context).map((each) =>
     orRefusal(() => ({ ...each, prepared: compile(each.statement, tokenCount) })),
   )
   const compiled = attempts.flatMap((each) =>
@@ -86,22 +86,23 @@ function parse(text: string, context: CompileContext): SqlSelect & { readonly so
   return { ...parsed, sources: [...new Set(sources)] }
 }
 
-/** Returns the table's plan, if ALLOW FILTERING is all that the query lacks. The result keeps that plan's column names. */
-function withFiltering(text: string, context: CompileContext): SelectPlan | null {
-  const plan = orRefusal(() => {
+/** Returns the names that the table would give to the columns of a CQL query. Which view answers must not change them. */
+function namesInCql(text: string, context: CompileContext): readonly string[] {
+  const names = orRefusal(() => {
     const written = parseStatement(text, undefined, context.functions.dialect)
     const select = written.kind === "explain" ? written.explained : written
-    return select.kind === "select"
-      ? compileSelect({ ...select, json: false, allowFiltering: true }, scratchContext(context))
-      : null
+    if (select.kind !== "select") return []
+    const table = findTable(select.table, context)
+    const { columns } = compileSelection(table, { ...select, json: false }, { ...scratchContext(context), table })
+    return columns.map(({ name }) => name)
   })
-  return plan instanceof RequestError ? null : plan
+  return names instanceof RequestError ? [] : names
 }
 
 function matchesOf(
   { definition, clauses }: SqlSelect,
   sources: readonly TableSchema[],
-  filtered: SelectPlan | null,
+  names: readonly string[],
   { schema }: CompileContext,
 ): Match[] {
   const queries: Partial<Record<ViewSemantics, Select | RequestError>> = {}
@@ -114,8 +115,7 @@ function matchesOf(
     const query = (queries[semantics] ??= orRefusal(() => resolvedQuery(definition, view, schema)))
     const ofView = queryOfView(view, schema)
     if (query instanceof RequestError || ofView instanceof RequestError) return []
-    const names = filtered?.resultMetadata.columns
-    const columns = query.columns.map((each, at) => ({ ...each, name: names?.[at]?.name ?? each.name }))
+    const columns = query.columns.map((each, at) => ({ ...each, name: names[at] ?? each.name }))
     const remainder = match({ ...query, columns }, ofView)
     return remainder === null ? [] : { query, statement: { ...clauses, ...remainder, table: { keyspace, name } } }
   })
