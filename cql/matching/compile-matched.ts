@@ -19,6 +19,7 @@ import type { CompileContext } from "../terms/term.ts"
 import { checkDefinitionSize } from "../views/limits.ts"
 import type { Select } from "../views/query/query.ts"
 import { boundKeys } from "../where/select-targets.ts"
+import { parseCqlQuery, selectorNames, usesAnalyzer } from "./cql-query.ts"
 import { match } from "./match.ts"
 import { queryNeeds } from "./query-needs.ts"
 import { hasEqualForms, orRefusal, queryOfView, resolvedQuery, rewritingViews } from "./resolved-queries.ts"
@@ -27,9 +28,6 @@ import { auditSubjectOf } from "../audit-subject.ts"
 import { isImmediate, isSynchronous } from "../../data/view-maintenance.ts"
 import { isUnstored } from "../../data/view-totals.ts"
 import { lookupIn, upstreamOf } from "../../data/stages.ts"
-import { parseStatement } from "../language/parse.ts"
-import { compileSelection } from "../expressions/selection.ts"
-import { scratchContext } from "../rewrite/query-rewrite.ts"
 
 interface Match {
   readonly query: Select
@@ -47,12 +45,17 @@ export function compileMatched(
   const parsed = orRefusal(() => parse(text, context))
   if (parsed instanceof RequestError) return null
   const { sources, tokenCount, markerCount } = parsed
-  const names = refusal instanceof SyntaxError ? [] : namesInCql(text, context)
+  const inCql = parseCqlQuery(text, context)
+  if (inCql !== null && usesAnalyzer(inCql, context)) return null
+  const names = inCql === null ? [] : selectorNames(inCql, context)
   const attempts = matchesOf(parsed, sources, names, context).map((each) =>
     orRefusal(() => ({ ...each, prepared: compile(each.statement, tokenCount) })),
   )
   const compiled = attempts.flatMap((each) =>
-    each instanceof RequestError || !isUsable(each.prepared, markerCount, refusal instanceof SyntaxError) ? [] : each,
+    each instanceof RequestError ||
+    !isUsable(each.prepared, each.statement, markerCount, refusal instanceof SyntaxError)
+      ? []
+      : each,
   )
   // The first view decides the result's types, so it should be one that can serve most consistency levels.
   const [first] = compiled.sort((a, b) => rankOf(b.prepared) - rankOf(a.prepared))
@@ -86,19 +89,6 @@ function parse(text: string, context: CompileContext): SqlSelect & { readonly so
   return { ...parsed, sources: [...new Set(sources)] }
 }
 
-/** Returns the names that the table would give to the columns of a CQL query. Which view answers must not change them. */
-function namesInCql(text: string, context: CompileContext): readonly string[] {
-  const names = orRefusal(() => {
-    const written = parseStatement(text, undefined, context.functions.dialect)
-    const select = written.kind === "explain" ? written.explained : written
-    if (select.kind !== "select") return []
-    const table = findTable(select.table, context)
-    const { columns } = compileSelection(table, { ...select, json: false }, { ...scratchContext(context), table })
-    return columns.map(({ name }) => name)
-  })
-  return names instanceof RequestError ? [] : names
-}
-
 function matchesOf(
   { definition, clauses }: SqlSelect,
   sources: readonly TableSchema[],
@@ -122,16 +112,23 @@ function matchesOf(
 }
 
 /** `isSql` is true if CQL cannot parse the query. */
-function isUsable({ plan, bindVariables }: Prepared, markerCount: number, isSql: boolean): boolean {
+function isUsable(
+  { plan, bindVariables }: Prepared,
+  statement: SelectStatement,
+  markerCount: number,
+  isSql: boolean,
+): boolean {
   // A marker in a column of a subquery gets no type if that column is unused.
   if (Object.keys(bindVariables).length < markerCount) return false
-  const { table, where, filtersImplicitly } = (plan as SelectPlan).definition
+  const { table, where, filtersImplicitly, groupFilter } = (plan as SelectPlan).definition
   // A lookup by bytes would miss the rows that have 1.50 for 1.5.
   const isByBytes = (column: ColumnSchema): boolean =>
     hasEqualForms(column) && table.view?.equalForms?.joined.includes(column.id) !== true
   if (where.keys !== null && table.semantics === "cql" && table.partitionKey.some(isByBytes)) return false
   // Clients omit ALLOW FILTERING to rule filtering out, and filtering a view costs as much as filtering its table.
-  return isSql || !filtersImplicitly
+  const scansGroups =
+    groupFilter !== null && where.keys === null && statement.where.length > 0 && !statement.allowFiltering
+  return isSql || !(filtersImplicitly || scansGroups)
 }
 
 /** A view with the semantics 'cql' rejects an empty key, although the query may match rows that have that value. */

@@ -1,0 +1,35 @@
+// What a query that CQL can parse keeps of its meaning on its table, whichever view answers it.
+import { shownTable } from "../../data/shown-table.ts"
+import { RequestError } from "../errors.ts"
+import { compileSelection } from "../expressions/selection.ts"
+import type { SelectStatement } from "../language/ast-dml.ts"
+import { parseStatement } from "../language/parse.ts"
+import { scratchContext } from "../rewrite/query-rewrite.ts"
+import { acceptsSql, findTable } from "../terms/find-table.ts"
+import type { CompileContext } from "../terms/term.ts"
+import { orRefusal } from "./resolved-queries.ts"
+
+/** Returns the SELECT, also of an EXPLAIN, or null if CQL cannot parse it. */
+export function parseCqlQuery(text: string, { functions }: CompileContext): SelectStatement | null {
+  const written = orRefusal(() => parseStatement(text, undefined, functions.dialect))
+  if (written instanceof RequestError) return null
+  const select = written.kind === "explain" ? written.explained : written
+  return select.kind === "select" ? select : null
+}
+
+/** Returns the names that the table gives to the selectors. There are none for `*`, or if it rejects a selector. */
+export function selectorNames(select: SelectStatement, context: CompileContext): readonly string[] {
+  if (select.selectors === null) return []
+  const table = shownTable(findTable(select.table, context))
+  const onTable = { ...scratchContext(context), table, allowsSql: acceptsSql(select.table, context) }
+  const selection = orRefusal(() => compileSelection(table, { ...select, json: false }, onTable))
+  return selection instanceof RequestError ? [] : selection.columns.map(({ name }) => name)
+}
+
+/** Whether an index decides what a condition matches, as one does that ignores case. A view would find other rows. */
+export function usesAnalyzer({ table, where }: SelectStatement, context: CompileContext): boolean {
+  return findTable(table, context).indexes.some(
+    ({ column, analyzer, sasi }) =>
+      (analyzer ?? sasi) !== null && where.some((each) => "column" in each && each.column === column.name),
+  )
+}
