@@ -7,7 +7,6 @@ import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { type Rows, Wrong, compare } from "./results.ts"
 import { type Request, type RewriteCheck, literally } from "./world.ts"
 
-const FILTERING = " ALLOW FILTERING"
 /** Matches the part of a rejection that explains why each view was not used. */
 const VIEW_REASONS = /\. Materialized view \S+ is not used.*/s
 /** Matches rejections of queries that only a view can serve. The base table then has no result to compare with. */
@@ -53,10 +52,14 @@ export async function checkRewrite(
   // A view may serve a query that the base table rejects. The expected result is then the table's with ALLOW FILTERING.
   const isRewritten = readsAfter > readsBefore
   const differs = typeof off === "string" && (typeof on !== "string" || withoutReasons(on) !== withoutReasons(off))
-  const needsFiltering = differs && (!request.text.endsWith(FILTERING) || BESIDE_INDEX.test(off))
-  const expected = needsFiltering ? await readFiltering(request, check, reader) : off
+  const needsFiltering = differs && !request.text.endsWith(" ALLOW FILTERING")
+  const filtering = needsFiltering ? { ...request, text: `${request.text} ALLOW FILTERING` } : request
+  const filtered = needsFiltering ? await reader.read(filtering, CONSISTENCY.quorum) : off
+  const isBesideIndex = differs && typeof filtered === "string" && BESIDE_INDEX.test(filtered)
+  const expected = isBesideIndex ? await readWithoutIndexes(filtering, check, reader) : filtered
   if (check.altersViews) await setOption(check, true, reader)
   if (reader.readsOf(check.views) > readsAfter) throw new Wrong("a view was read with rewrite off")
+  if (isBesideIndex && needsFiltering && isRewritten) await checkNoFilter(request, reader)
 
   if (differs && typeof expected === "string" && ONLY_ON_VIEWS.test(expected)) return off
   if (differs && typeof on === "string" && UNPAGED_ORDER.test(on)) return off
@@ -65,25 +68,32 @@ export async function checkRewrite(
   if (isRewritten && typeof on !== "string" && on.cells.length > 0) counts.withRows++
   // A query that only a view can serve returns rows in the view's order, which also decides which rows a LIMIT keeps.
   const isRepeatable = check.isRepeatable && !request.text.includes(" LIMIT ")
-  const rules = needsFiltering ? { ...check, partitionColumns: 0, isOrdered: false, isRepeatable } : check
+  const rules =
+    needsFiltering || isBesideIndex ? { ...check, partitionColumns: 0, isOrdered: false, isRepeatable } : check
   compare("the answers differ with query rewrite off and on", comparable(expected, rules), comparable(on, rules))
   return off
 }
 
-/** Reads the table with ALLOW FILTERING. If its indexes are in the way, they are dropped for the time of the read. */
-async function readFiltering(request: Request, { table }: RewriteCheck, reader: RewriteReader): Promise<Rows | string> {
-  const text = request.text.endsWith(FILTERING) ? request.text : request.text + FILTERING
-  const read = (): Promise<Rows | string> => reader.read({ ...request, text }, CONSISTENCY.quorum)
-  const answer = await read()
-  if (typeof answer !== "string" || !BESIDE_INDEX.test(answer)) return answer
-
+/** Drops the table's indexes for the time of one read. */
+async function readWithoutIndexes(
+  request: Request,
+  { table }: RewriteCheck,
+  reader: RewriteReader,
+): Promise<Rows | string> {
   const described = (await run(`DESCRIBE TABLE ${table}`, reader)).cells.map((row) => row.map(String))
   const indexes = described.filter(([, type]) => type === "index")
   for (const [, , name] of indexes) await run(`DROP INDEX ${name}`, reader)
-  const withoutIndexes = await read()
+  const answer = await reader.read(request, CONSISTENCY.quorum)
   for (const [, , , statement = ""] of indexes) await run(statement, reader)
   await reader.converge()
-  return withoutIndexes
+  return answer
+}
+
+async function checkNoFilter(request: Request, reader: RewriteReader): Promise<void> {
+  const plan = await reader.read({ ...request, text: `EXPLAIN ${request.text}` }, CONSISTENCY.one)
+  if (typeof plan === "string") throw new Wrong(`EXPLAIN is rejected: ${plan}`)
+  if (plan.cells.some(([item]) => String(item) === "filter"))
+    throw new Wrong("a view is filtered without ALLOW FILTERING")
 }
 
 async function setOption({ views }: RewriteCheck, isOn: boolean, reader: RewriteReader): Promise<void> {
