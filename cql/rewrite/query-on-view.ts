@@ -45,7 +45,7 @@ export interface QueryOnView {
 const OTHER_GROUPS = "it does not have the query's groups"
 /** The rule of `asOnTable`. */
 const SQL_AGGREGATES =
-  "; under 'sql', only counts, exact sums, and the minima and maxima of exact numbers, texts and times equal the table's"
+  "; under 'sql', a lookup uses only counts, exact sums of columns, and minima and maxima of exact numbers, texts and times"
 
 /** Translates the query, or returns why the view cannot serve it. The translated statement may still fail to compile. */
 export function queryOnView(query: Query, base: TableSchema, view: TableSchema): QueryOnView | string {
@@ -119,7 +119,7 @@ function whyRowsMayBeMissing({ where }: Query, base: TableSchema, view: TableSch
     hasEqualForms(type) && (kind === "partition_key" || keyColumns.slice(0, view.partitionKey.length).includes(id))
   const open = context.find((pair) => !isCompared(pair.base))
   if (open !== undefined)
-    return `the query does not restrict ${quoteIdentifier(base.columnById[open.base]?.name ?? "")}, on which the view filters`
+    return `the query does not restrict ${quoteIdentifier(base.columnById[open.base]?.name ?? "")}, which is in the view's key or conditions`
   const inexact = compared.find(isComparedByBytes)
   return inexact === undefined
     ? null

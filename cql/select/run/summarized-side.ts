@@ -49,9 +49,9 @@ export function findSummarizedSide(
     return `both ${alias} and ${aliases[other]} are keyed by more than the join key: aggregate one of them in a subquery, or exclude a null join key in WHERE`
   // Replicas cache the aggregates of views only, and a hidden side has its partitions as groups.
   if (table.view === null)
-    return `${alias} is read directly, and only views cache aggregates: name it first in an inner join, or ${inSubquery}`
+    return `${alias} is read directly, and only views cache aggregates: name it first if the join is an inner join, or ${inSubquery}`
   if (groupDepth(table) !== groupDepth(view))
-    return `${alias} is grouped by more than the join key: name it first in an inner join, or ${inSubquery}`
+    return `${alias} is grouped by more than the join key: name it first if the join is an inner join, or ${inSubquery}`
   if (conditionColumn(view.descriptor) !== null)
     return `a read condition is tested on each joined row: remove it, or ${inSubquery}`
   if (view.view?.join?.matches !== undefined)

@@ -33,7 +33,8 @@ export function filteringJoin(layout: Layout, isTotal: (scan: Scan) => boolean):
   if (tested.length === 0 && !needsTotal) return null
   if (hasConstantKey(layout))
     return {
-      obstacle: "it has no equality, so a stage would reread all its rows: add one, or replace NOT IN by NOT EXISTS",
+      obstacle:
+        "it has no equality, so a stage would reread all its rows: add one; NOT EXISTS has one where NOT IN does not",
     }
   // A stored failure would also fail the reads of the row's other columns.
   const fallible = selectors?.find(({ selectable }) => canFail(selectable, join.table))
