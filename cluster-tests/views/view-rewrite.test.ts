@@ -30,7 +30,9 @@ async function start(seed: number, nodes: number): Promise<SimulatedCluster> {
   return cluster
 }
 
-function groupsOf(rows: readonly ModelRow[], groupBy: readonly string[]): ModelRow[] {
+/** Under 'cql', null forms no group. Only a query that matches a view can group by a column that may be null. */
+function groupsOf(all: readonly ModelRow[], groupBy: readonly string[]): ModelRow[] {
+  const rows = all.filter((row) => groupBy.every((name) => row[name] !== null))
   const groups =
     groupBy.length === 0 ? [rows] : [...Map.groupBy(rows, (row) => String(groupBy.map((name) => row[name]))).values()]
   return groups.map((group) => ({ n: group.length, s: group.reduce((sum, row) => sum + (row["c"] ?? 0), 0) }))
