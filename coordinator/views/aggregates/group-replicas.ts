@@ -66,8 +66,9 @@ export class GroupReplicas {
   }
 
   /**
-   * Resolves with responses that meet the consistency level. If a replica has newer metadata, resolves with null once this
-   * node has caught up, and the caller must retry. REQUIRES: the target has one set of live replicas.
+   * Resolves with responses that meet the consistency level, or with only one if they are identical. If a replica has newer
+   * metadata, resolves with null once this node has caught up, and the caller must retry. REQUIRES: the target has one set
+   * of live replicas.
    */
   async ask<T>(command: ReadCommand, format: ResponseFormat<T>): Promise<T[] | null> {
     const { deps, view, nodes } = this.parts
@@ -81,9 +82,12 @@ export class GroupReplicas {
       await caughtUpOr(deps, staleEpoch, error)
       return null
     }
+    const { bytes } = answers[0] as ReplicaResponse
+    const common = answers.every((each) => each.bytes.equals(bytes)) ? format.decode(bytes) : null
+    if (common !== null && !format.isCold(common)) return [common]
     // After a change of owners, a former one could respond from a range that it no longer keeps up to date.
     if (nodes !== undefined || view.snapshot().ownersEpoch(keyspace) !== snapshot.ownersEpoch(keyspace))
-      return answers.map(({ bytes }) => format.decode(bytes))
+      return answers.map((each) => format.decode(each.bytes))
     return (await this.#improve(command, format, answers, owners)).map(({ content }) => content)
   }
 
