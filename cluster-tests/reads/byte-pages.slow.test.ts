@@ -151,7 +151,8 @@ async function expectEverything({ cluster, oracle }: Clusters, node: number): Pr
 
 forSeeds(
   "reads in small pages match a single node that has all writes",
-  { all: SEEDS, sample: [1, 5] },
+  // At seed 29366, a response reaches PER PARTITION LIMIT and its byte limit in the same partition.
+  { all: SEEDS, sample: [1, 5, 29366] },
   async (seed) => {
     await compareQueries(await startDiverged(seed), false)
   },

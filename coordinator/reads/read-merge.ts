@@ -96,8 +96,10 @@ class Merger {
       let live = 0
       for (const partition of partitions) live += partition.live
       const last = partitions.at(-1)
-      if (last === undefined || (last.cut === undefined && live < this.#command.limit)) continue
-      const end: ReadPosition = { token: last.token, key: last.key, bound: this.#endOf(last) }
+      const isAtLimit = live >= this.#command.limit
+      if (last === undefined || (last.cut === undefined && !isAtLimit)) continue
+      const bound = this.#lower(last.cut ?? null, isAtLimit ? this.#afterLastRow(last) : null)
+      const end: ReadPosition = { token: last.token, key: last.key, bound }
       if (lowest === null || this.#comparePositions(end, lowest) < 0) lowest = end
     }
     return lowest
@@ -109,14 +111,16 @@ class Merger {
     if (this.#command.perPartitionLimit === NO_LIMIT) return null
     for (const version of versions) {
       if (version === null || version.live < this.#command.perPartitionLimit) continue
-      lowest = this.#lower(lowest, this.#endOf(version))
+      lowest = this.#lower(lowest, this.#afterLastRow(version))
     }
     return lowest
   }
 
-  /** How far into the partition a response that reached a limit has read. Null means to its end. */
-  #endOf({ cut, rows }: ResponsePartition): Bound | null {
-    if (cut !== undefined) return cut
+  /**
+   * How far into the partition a response that reached a row limit has read. Null means to its end. Its `cut` may lie
+   * further on, because a replica skips the rest of a partition that has reached its own limit.
+   */
+  #afterLastRow({ rows }: ResponsePartition): Bound | null {
     const last = rows.at(-1)
     return last === undefined || last.isStatic ? null : boundAfterRow(rowClustering(last.bytes), this.#command.reversed)
   }
