@@ -52,10 +52,7 @@ export function compileMatched(
     orRefusal(() => ({ ...each, prepared: compile(each.statement, tokenCount) })),
   )
   const compiled = attempts.flatMap((each) =>
-    each instanceof RequestError ||
-    !isUsable(each.prepared, each.statement, markerCount, refusal instanceof SyntaxError)
-      ? []
-      : each,
+    each instanceof RequestError || !isUsable(each.prepared, each.statement, markerCount, inCql === null) ? [] : each,
   )
   // The first view decides the result's types, so it should be one that can serve most consistency levels.
   const [first] = compiled.sort((a, b) => rankOf(b.prepared) - rankOf(a.prepared))

@@ -1,4 +1,4 @@
-// What a query that CQL can parse keeps of its meaning on its table, whichever view answers it.
+// A matched query that is also valid CQL syntax keeps CQL's column names, and must respect its table's indexes.
 import { shownTable } from "../../data/shown-table.ts"
 import { RequestError } from "../errors.ts"
 import { compileSelection } from "../expressions/selection.ts"
@@ -7,6 +7,7 @@ import { parseStatement } from "../language/parse.ts"
 import { scratchContext } from "../rewrite/query-rewrite.ts"
 import { acceptsSql, findTable } from "../terms/find-table.ts"
 import type { CompileContext } from "../terms/term.ts"
+import { isAnalyzing } from "../where/select-index.ts"
 import { orRefusal } from "./resolved-queries.ts"
 
 /** Returns the SELECT, also of an EXPLAIN, or null if CQL cannot parse it. */
@@ -26,10 +27,9 @@ export function selectorNames(select: SelectStatement, context: CompileContext):
   return selection instanceof RequestError ? [] : selection.columns.map(({ name }) => name)
 }
 
-/** Whether an index decides what a condition matches, as one does that ignores case. A view would find other rows. */
+/** Whether a restricted column has an analyzing index. A view does not analyze, and so could match other rows. */
 export function usesAnalyzer({ table, where }: SelectStatement, context: CompileContext): boolean {
   return findTable(table, context).indexes.some(
-    ({ column, analyzer, sasi }) =>
-      (analyzer ?? sasi) !== null && where.some((each) => "column" in each && each.column === column.name),
+    (index) => isAnalyzing(index) && where.some((each) => "column" in each && each.column === index.column.name),
   )
 }

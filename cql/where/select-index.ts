@@ -135,13 +135,18 @@ export function chooseIndex(
   if (best === null) return null
   const restriction = best
   const indexes = indexesFor(table, restriction)
-  const index = (indexes.find(({ analyzer, sasi }) => analyzer === null && sasi === null) ?? indexes[0]) as IndexSchema
+  const index = (indexes.find((each) => !isAnalyzing(each)) ?? indexes[0]) as IndexSchema
   return { bind: (values) => search(analyzingIndex(table, restriction) ?? index, restriction, values) }
 }
 
 /** Returns the index whose analyzer defines equality for the restriction, or null if values are compared unchanged. */
 export function analyzingIndex(table: TableSchema, restriction: Searchable): IndexSchema | null {
-  return indexesFor(table, restriction).find(({ analyzer, sasi }) => analyzer !== null || sasi !== null) ?? null
+  return indexesFor(table, restriction).find(isAnalyzing) ?? null
+}
+
+/** Whether the index may compare values differently from a filter, for example by ignoring case. */
+export function isAnalyzing({ analyzer, sasi }: IndexSchema): boolean {
+  return analyzer !== null || sasi !== null
 }
 
 function search(index: IndexSchema, restriction: Searchable, values: BoundValues): IndexSearch | undefined {

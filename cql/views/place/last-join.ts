@@ -34,7 +34,7 @@ export function filteringJoin(layout: Layout, isTotal: (scan: Scan) => boolean):
   if (hasConstantKey(layout))
     return {
       obstacle:
-        "it has no equality, so a stage would reread all its rows: add one; NOT EXISTS has one where NOT IN does not",
+        "it has no equality, so a stage would reread all its rows: add one, or if the query has NOT IN, write NOT EXISTS instead",
     }
   // A stored failure would also fail the reads of the row's other columns.
   const fallible = selectors?.find(({ selectable }) => canFail(selectable, join.table))
