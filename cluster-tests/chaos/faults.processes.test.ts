@@ -17,6 +17,22 @@ let launched: Launched
 function client(node: number): Client {
   return clients[node - 1]!
 }
+/**
+ * Opens a new session on the node. Call it whenever the node has closed its connections: a driver that reconnects to its
+ * only host replaces its pool along the way, and can fail with NoHostAvailable even after a request has succeeded.
+ */
+async function connect(node: number): Promise<void> {
+  await clients[node - 1]?.shutdown()
+  const place = `${addressAfter(FIRST_ADDRESS, node - 1)}:9042`
+  const only = new policies.loadBalancing.AllowListPolicy(new policies.loadBalancing.RoundRobinPolicy(), [place])
+  clients[node - 1] = new Client({
+    contactPoints: [place],
+    localDataCenter: "datacenter1",
+    policies: { loadBalancing: only, retry: new policies.retry.FallthroughRetryPolicy() },
+    socketOptions: { readTimeout: 20_000 },
+  })
+  await client(node).connect()
+}
 function typed(args: string): ReturnType<typeof belvedere> {
   return belvedere("fault", ...args.split(" "), ...data)
 }
@@ -43,18 +59,7 @@ async function until<T>(ask: () => Promise<T>, check: (answer: T) => boolean): P
 
 beforeAll(async () => {
   launched = await launch("belvedere start", directory.path, FIRST_ADDRESS, ["--empty", "--nodes", "3"])
-  for (const index of [0, 1, 2]) {
-    const place = `${addressAfter(FIRST_ADDRESS, index)}:9042`
-    const only = new policies.loadBalancing.AllowListPolicy(new policies.loadBalancing.RoundRobinPolicy(), [place])
-    clients.push(
-      new Client({
-        contactPoints: [place],
-        localDataCenter: "datacenter1",
-        policies: { loadBalancing: only, retry: new policies.retry.FallthroughRetryPolicy() },
-        socketOptions: { readTimeout: 20_000 },
-      }),
-    )
-  }
+  for (const node of [1, 2, 3]) await connect(node)
   await client(1).execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await client(1).execute("CREATE TABLE ks.t (id int PRIMARY KEY, v text)")
 })
@@ -78,10 +83,8 @@ test("a partition is listed, survives a node restart, and is healed", async () =
   expect(await write(2, 2, quorum)).toBeNull()
   expect(await belvedere("cluster", "restart", "node1", ...data)).toMatchObject({ code: 0 })
   expect(await typed("list")).toMatchObject({ out: "1  partition node1 node2,node3\n" })
-  await until(
-    () => write(1, 3, one),
-    (error) => error === null,
-  )
+  await connect(1)
+  expect(await write(1, 3, one)).toBeNull()
   expect(await write(1, 3, quorum)).toBeInstanceOf(errors.ResponseError)
   expect(await typed("heal")).toMatchObject({ code: 0, out: "all faults are healed\n" })
   await until(
@@ -129,6 +132,7 @@ test("healing resumes a paused node", async () => {
   expect(await typed("resume node3")).toMatchObject({ code: 2, error: "error: node3 is not paused\n" })
   expect(await typed("kill node3")).toMatchObject({ code: 0, out: "node3 was killed\n" })
   expect(await belvedere("cluster", "start", "node3", ...data)).toMatchObject({ code: 0 })
+  await connect(3)
 })
 
 test("a skewed clock affects only its node, and advancing all clocks by an hour expires TTLs", async () => {
@@ -208,16 +212,13 @@ test("reply rules inject an exact error, once across all nodes, or a delay", asy
 test("a write that reached one replica before its connection closed stays there until a repair", async () => {
   const replicas = (): Promise<number[]> =>
     Promise.all(
-      clients.map((each) =>
-        each.execute("SELECT id FROM ks.t WHERE id = 40", [], { consistency: one }).then(
-          ({ rowLength }) => rowLength,
-          () => -1,
-        ),
+      clients.map(
+        async (each) => (await each.execute("SELECT id FROM ks.t WHERE id = 40", [], { consistency: one })).rowLength,
       ),
     )
   await fault("reply --table ks.t --applied-on 1 --disconnect after --once")
   expect(await write(2, 40, quorum)).toMatchObject({ isSocketError: true })
-  await until(replicas, (counts) => !counts.includes(-1))
+  await connect(2)
   expect(await replicas()).toEqual([0, 1, 0])
   expect(await belvedere("nodetool", "-h", FIRST_ADDRESS, "repair", "--full", "ks")).toMatchObject({ code: 0 })
   expect(await replicas()).toEqual([1, 1, 1])
