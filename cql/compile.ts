@@ -63,8 +63,8 @@ export function compileStatement(
   const refusal = written instanceof RequestError ? written : explainedRefusal(written.plan)
   const matched =
     refusal &&
-    compileMatched(text, refusal, context, (statement, tokenCount) =>
-      prepare(text, statement, tokenCount, { ...context, variables: new BindVariables() }),
+    compileMatched(text, refusal, context, (statement, tokenCount, readWarnings) =>
+      prepare(text, statement, tokenCount, { ...context, variables: new BindVariables(), readWarnings }),
     )
   const result = matched ?? written
   if (!(result instanceof RequestError)) return result

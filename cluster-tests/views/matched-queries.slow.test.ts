@@ -95,6 +95,50 @@ test.each(["sql", "cql"])("under '%s', a view answers exactly the queries whose 
   }
 })
 
+test("a reader is warned if the semantics 'cql' can leave out rows that its query asks for", async () => {
+  const session = await start()
+  await session.run("INSERT INTO g (id) VALUES (3)")
+  for (const row of ["21, 3, 1", "22, 4, null"]) await session.run(`INSERT INTO t (p, a, b) VALUES (${row})`)
+  const BY_A = "SELECT a, count(*) AS n FROM t GROUP BY a"
+  const TOP = "SELECT a, max(b) AS m FROM t WHERE a >= 0 GROUP BY a"
+  const itself = (query: string): [string, string] => [query, query]
+  for (const [definition, query] of [
+    itself(BY_A),
+    itself(`${BY_A} HAVING count(a) = 0`),
+    [BY_A, "SELECT a, count(*) AS n FROM t WHERE a > 0 GROUP BY a ALLOW FILTERING"],
+    itself("SELECT a, count(*) AS n FROM t WHERE a IS NOT NULL GROUP BY a"),
+    [BY_A, `${BY_A} HAVING a > 0 ALLOW FILTERING`],
+    ["SELECT a, count(*) AS n FROM t WHERE a IS NOT NULL GROUP BY a", BY_A],
+    itself("SELECT DISTINCT a FROM t"),
+    itself("SELECT p % 2 AS x, count(*) AS n FROM t GROUP BY p % 2"),
+    itself("SELECT a + 1 AS x, count(*) AS n FROM t GROUP BY a + 1"),
+    itself("SELECT coalesce(a, 0) AS x, count(*) AS n FROM t GROUP BY coalesce(a, 0)"),
+    itself("SELECT nullif(p, 1) AS x, count(*) AS n FROM t GROUP BY nullif(p, 1)"),
+    itself(`SELECT count(*) AS groups FROM (${BY_A}) q`),
+    itself(`SELECT a, count(*) AS n FROM (${UNION}) u GROUP BY a`),
+    itself(`SELECT p, count(*) AS n FROM (${UNION}) u GROUP BY p`),
+    itself(`${BY_A} UNION SELECT id, name FROM g`),
+    itself(GROUPS),
+    itself(`SELECT a, count(*) AS n ${JOIN} GROUP BY a`),
+    itself(LEFT),
+    itself(`${LEFT} WHERE a IS NOT NULL`),
+    itself("SELECT id, count(*) AS n FROM t LEFT JOIN g ON g.id = t.p GROUP BY id"),
+    itself(`${RANKED} QUALIFY r <= 2`),
+    itself(`${TOP} ORDER BY m DESC LIMIT 9`),
+    itself(`${TOP} HAVING max(b) IS NOT NULL ORDER BY m DESC LIMIT 9`),
+    itself(`${TOP} ORDER BY count(*) DESC LIMIT 9`),
+  ]) {
+    await create(session, `${definition} WITH semantics = 'cql'`)
+    const result = await session.run(query, ONE)
+    const expected = await session.rows(`PREVIEW ${query.replace(" ALLOW FILTERING", "")} WITH semantics = 'sql'`)
+    const lines = (rows: readonly object[]): string[] =>
+      rows.map((row) => JSON.stringify(row, Object.keys(expected[0]!))).sort()
+    const differs = lines(valuesOf(result)).join() !== lines(expected).join()
+    expect.soft(result.warnings, query).toEqual(differs ? [expect.stringContaining("k.v has the semantics 'cql'")] : [])
+    await session.run("DROP MATERIALIZED VIEW v")
+  }
+})
+
 test("a view is not used for rows that its key leaves out, nor to filter without ALLOW FILTERING", async () => {
   const session = await start()
   await create(session, "SELECT p, b, a + 1 AS c FROM t PRIMARY KEY (c, p)")

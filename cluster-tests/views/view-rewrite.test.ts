@@ -30,9 +30,7 @@ async function start(seed: number, nodes: number): Promise<SimulatedCluster> {
   return cluster
 }
 
-/** Under 'cql', null forms no group. Only a query that matches a view can group by a column that may be null. */
-function groupsOf(all: readonly ModelRow[], groupBy: readonly string[]): ModelRow[] {
-  const rows = all.filter((row) => groupBy.every((name) => row[name] !== null))
+function groupsOf(rows: readonly ModelRow[], groupBy: readonly string[]): ModelRow[] {
   const groups =
     groupBy.length === 0 ? [rows] : [...Map.groupBy(rows, (row) => String(groupBy.map((name) => row[name]))).values()]
   return groups.map((group) => ({ n: group.length, s: group.reduce((sum, row) => sum + (row["c"] ?? 0), 0) }))
@@ -88,7 +86,12 @@ forSeeds("rewritten queries return the same rows as the base table", 1, async (s
     })
     if (shown === null) continue
     answered++
-    const found = rows.filter((row) => where.every(({ holds }) => holds(row)))
+    // A result may lack the null group only if it says so.
+    const { warnings } = await cluster.wait(cluster.client(1).query(text, ONE))
+    const notNull = warnings.some((warning) => warning.includes("can lack rows with a null")) ? groupBy : []
+    const found = rows.filter(
+      (row) => where.every(({ holds }) => holds(row)) && notNull.every((name) => row[name] !== null),
+    )
     expect(sorted(shown), text).toEqual(
       sorted(hasGroups ? groupsOf(found, groupBy) : found.map(({ p, c }) => ({ p: p!, c: c ?? null }))),
     )

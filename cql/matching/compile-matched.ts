@@ -17,10 +17,12 @@ import { orderValues } from "../terms/bind-variables.ts"
 import { findTable } from "../terms/find-table.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { checkDefinitionSize } from "../views/limits.ts"
+import { KEEP_NULLS } from "../views/place/warning-texts.ts"
 import type { Select } from "../views/query/query.ts"
 import { boundKeys } from "../where/select-targets.ts"
 import { parseCqlQuery, selectorNames, usesAnalyzer } from "./cql-query.ts"
 import { match } from "./match.ts"
+import { mayLoseNullRows } from "./null-rows.ts"
 import { queryNeeds } from "./query-needs.ts"
 import { hasEqualForms, orRefusal, queryOfView, resolvedQuery, rewritingViews } from "./resolved-queries.ts"
 import { EXPLAIN_METADATA } from "../explain/explain-rows.ts"
@@ -32,6 +34,7 @@ import { lookupIn, upstreamOf } from "../../data/stages.ts"
 interface Match {
   readonly query: Select
   readonly statement: SelectStatement
+  readonly warnings: readonly string[]
 }
 
 /** Returns null if no view can answer the statement. `refusal` is its error without views. Throws RequestError. */
@@ -39,7 +42,7 @@ export function compileMatched(
   text: string,
   refusal: RequestError,
   context: CompileContext,
-  compile: (statement: SelectStatement, tokenCount: number) => Prepared,
+  compile: (statement: SelectStatement, tokenCount: number, warnings: readonly string[]) => Prepared,
 ): Prepared | null {
   if (context.functions.hasViewExtensions !== true || rewritingViews(context.schema).length === 0) return null
   const parsed = orRefusal(() => parse(text, context))
@@ -49,7 +52,7 @@ export function compileMatched(
   if (inCql !== null && usesAnalyzer(inCql, context)) return null
   const names = inCql === null ? [] : selectorNames(inCql, context)
   const attempts = matchesOf(parsed, sources, names, context).map((each) =>
-    orRefusal(() => ({ ...each, prepared: compile(each.statement, tokenCount) })),
+    orRefusal(() => ({ ...each, prepared: compile(each.statement, tokenCount, each.warnings) })),
   )
   const compiled = attempts.flatMap((each) =>
     each instanceof RequestError || !isUsable(each.prepared, each.statement, markerCount, inCql === null) ? [] : each,
@@ -104,8 +107,18 @@ function matchesOf(
     if (query instanceof RequestError || ofView instanceof RequestError) return []
     const columns = query.columns.map((each, at) => ({ ...each, name: names[at] ?? each.name }))
     const remainder = match({ ...query, columns }, ofView)
-    return remainder === null ? [] : { query, statement: { ...clauses, ...remainder, table: { keyspace, name } } }
+    if (remainder === null) return []
+    const warnings = ofView.dropsNullKeys && mayLoseNullRows(query) ? [nullRowsWarning(view)] : []
+    return { query, statement: { ...clauses, ...remainder, table: { keyspace, name } }, warnings }
   })
+}
+
+/** The reader did not name the view, and so has not seen the warnings of its CREATE. */
+function nullRowsWarning({ keyspace, name }: TableSchema): string {
+  return (
+    `Materialized view ${keyspace}.${name} has the semantics 'cql', so the result can lack rows with a null in a term ` +
+    `that the query groups, ranks or joins by. ${KEEP_NULLS}, or write IS NOT NULL in the view and the query to confirm`
+  )
 }
 
 /** `isSql` is true if CQL cannot parse the query. */

@@ -22,6 +22,7 @@ import {
   reference,
   referencesOf,
 } from "../views/query/query.ts"
+import { isDirect } from "../views/resolve/direct.ts"
 import { DefinitionResolver } from "../views/resolve/resolve.ts"
 import { columnListText } from "../views/stored/from-text.ts"
 import type { ViewQuery } from "./match.ts"
@@ -105,6 +106,7 @@ function resolvedView(view: TableSchema, schema: Schema): ViewQuery {
     withEqualForms: new Set(shownTable(view).columns.flatMap((each) => (hasEqualForms(each) ? each.name : []))),
     keyTerms:
       view.semantics === "sql" ? [] : [...writtenKeyTerms(statement, select, view, schema), ...rankedTermsOf(select)],
+    dropsNullKeys: view.semantics === "cql" && isDirect(statement.query, "cql"),
     isGenerated: view.semantics === "cql" && view.view?.queryText === undefined,
     isOrdered: view.view?.order !== undefined || view.view?.ranking?.isWhole === true,
   }

@@ -126,7 +126,10 @@ function planOf(select: SelectStatement, given: CompileContext): SelectPlan {
         !where.restrictsClustering &&
         !where.restrictsRegulars &&
         !where.filters.some((filter) => indexesFor(indexed, filter).some(({ sasi }) => sasi !== null)),
-      warnings: groups === null && (aggregates || grouping !== null) ? aggregationWarnings(where, context) : [],
+      warnings: [
+        ...(context.readWarnings ?? []),
+        ...(groups === null && (aggregates || grouping !== null) ? aggregationWarnings(where, context) : []),
+      ],
       indexed,
       slowRows: slowRows(table, where, context),
     },

@@ -47,6 +47,8 @@ export interface CompileContext {
   readonly semantics?: ViewSemantics | undefined
   /** The table that the query names, when a view is read in its place. token() takes that table's partition key. */
   readonly tokenTable?: TableSchema
+  /** The warnings that accompany every result of a SELECT, besides those that follow from its text. */
+  readonly readWarnings?: readonly string[]
   /** Set within a transaction. */
   readonly compileReference?: (reference: Reference, receiver: ColumnSpecification) => CompiledTerm
 }
