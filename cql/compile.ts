@@ -66,7 +66,8 @@ export function compileStatement(
     compileMatched(text, refusal, context, (statement, tokenCount, readWarnings) =>
       prepare(text, statement, tokenCount, { ...context, variables: new BindVariables(), readWarnings }),
     )
-  const result = matched ?? written
+  // EXPLAIN reports a refusal in its result.
+  const result = matched === null || (matched instanceof RequestError && refusal !== written) ? written : matched
   if (!(result instanceof RequestError)) return result
   throw functions.hasViewExtensions === true ? withCure(result, text, dialect) : result
 }

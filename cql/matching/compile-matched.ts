@@ -6,7 +6,7 @@
 import { dialectOf } from "../../data/dialect.ts"
 import type { ColumnSchema, TableSchema, ViewSemantics } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { EmptyKeyError, RequestError, SyntaxError } from "../errors.ts"
+import { EmptyKeyError, InvalidRequestError, RequestError, SyntaxError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import { type SqlSelect, parseSqlSelect } from "../language/parse-sql-select.ts"
 import { tablesIn } from "../language/query-tree.ts"
@@ -37,31 +37,36 @@ interface Match {
   readonly warnings: readonly string[]
 }
 
-/** Returns null if no view can answer the statement. `refusal` is its error without views. Throws RequestError. */
+/** `refusal` is the statement's error without views. Returns an error if no view can answer. Throws RequestError. */
 export function compileMatched(
   text: string,
   refusal: RequestError,
   context: CompileContext,
   compile: (statement: SelectStatement, tokenCount: number, warnings: readonly string[]) => Prepared,
-): Prepared | null {
-  if (context.functions.hasViewExtensions !== true || rewritingViews(context.schema).length === 0) return null
+): Prepared | RequestError {
+  if (context.functions.hasViewExtensions !== true || rewritingViews(context.schema).length === 0) return refusal
   const parsed = orRefusal(() => parse(text, context))
-  if (parsed instanceof RequestError) return null
+  if (parsed instanceof RequestError) return refusal
   const { sources, tokenCount, markerCount } = parsed
   const inCql = parseCqlQuery(text, context)
-  if (inCql !== null && usesAnalyzer(inCql, context)) return null
+  if (inCql !== null && usesAnalyzer(inCql, context)) return refusal
   const names = inCql === null ? [] : selectorNames(inCql, context)
   const attempts = matchesOf(parsed, sources, names, context).map((each) =>
     orRefusal(() => ({ ...each, prepared: compile(each.statement, tokenCount, each.warnings) })),
   )
-  const compiled = attempts.flatMap((each) =>
-    each instanceof RequestError || !isUsable(each.prepared, each.statement, markerCount, inCql === null) ? [] : each,
+  const usable = attempts.flatMap((each) =>
+    each instanceof RequestError || !isUsable(each.prepared, markerCount) ? [] : each,
   )
+  const compiled = usable.filter((each) => inCql === null || !needsFiltering(each.prepared, each.statement))
   // The first view decides the result's types, so it should be one that can serve most consistency levels.
   const [first] = compiled.sort((a, b) => rankOf(b.prepared) - rankOf(a.prepared))
   if (first === undefined) {
     if (refusal instanceof SyntaxError && attempts[0] instanceof RequestError) throw attempts[0]
-    return null
+    if (usable[0] === undefined || refusal.message.includes("ALLOW FILTERING")) return refusal
+    const { keyspace, name } = usable[0].statement.table
+    return new InvalidRequestError(
+      `${refusal.message}. Materialized view ${keyspace}.${name} is not used: it needs ALLOW FILTERING`,
+    )
   }
   const { query, statement, prepared } = first
   const alike = compiled.map((each) => each.prepared).filter((each) => interfaceOf(each) === interfaceOf(prepared))
@@ -121,24 +126,22 @@ function nullRowsWarning({ keyspace, name }: TableSchema): string {
   )
 }
 
-/** `isSql` is true if CQL cannot parse the query. */
-function isUsable(
-  { plan, bindVariables }: Prepared,
-  statement: SelectStatement,
-  markerCount: number,
-  isSql: boolean,
-): boolean {
+function isUsable({ plan, bindVariables }: Prepared, markerCount: number): boolean {
   // A marker in a column of a subquery gets no type if that column is unused.
   if (Object.keys(bindVariables).length < markerCount) return false
-  const { table, where, filtersImplicitly, groupFilter } = (plan as SelectPlan).definition
+  const { table, where } = (plan as SelectPlan).definition
   // A lookup by bytes would miss the rows that have 1.50 for 1.5.
   const isByBytes = (column: ColumnSchema): boolean =>
     hasEqualForms(column) && table.view?.equalForms?.joined.includes(column.id) !== true
-  if (where.keys !== null && table.semantics === "cql" && table.partitionKey.some(isByBytes)) return false
-  // Clients omit ALLOW FILTERING to rule filtering out, and filtering a view costs as much as filtering its table.
+  return !(where.keys !== null && table.semantics === "cql" && table.partitionKey.some(isByBytes))
+}
+
+/** CQL clients omit ALLOW FILTERING to rule filtering out, and filtering a view costs as much as filtering its table. */
+function needsFiltering({ plan }: Prepared, statement: SelectStatement): boolean {
+  const { where, filtersImplicitly, groupFilter } = (plan as SelectPlan).definition
   const scansGroups =
     groupFilter !== null && where.keys === null && statement.where.length > 0 && !statement.allowFiltering
-  return isSql || !(filtersImplicitly || scansGroups)
+  return filtersImplicitly || scansGroups
 }
 
 /** A view with the semantics 'cql' rejects an empty key, although the query may match rows that have that value. */
