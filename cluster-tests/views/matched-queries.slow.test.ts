@@ -98,7 +98,7 @@ test.each(["sql", "cql"])("under '%s', a view answers exactly the queries whose 
 test("a reader is warned if the semantics 'cql' can leave out rows that its query asks for", async () => {
   const session = await start()
   await session.run("INSERT INTO g (id) VALUES (3)")
-  for (const row of ["21, 3, 1", "22, 4, null"]) await session.run(`INSERT INTO t (p, a, b) VALUES (${row})`)
+  for (const row of ["21, 3, 1", "22, 7, null"]) await session.run(`INSERT INTO t (p, a, b) VALUES (${row})`)
   const BY_A = "SELECT a, count(*) AS n FROM t GROUP BY a"
   const TOP = "SELECT a, max(b) AS m FROM t WHERE a >= 0 GROUP BY a"
   const itself = (query: string): [string, string] => [query, query]
@@ -124,6 +124,16 @@ test("a reader is warned if the semantics 'cql' can leave out rows that its quer
     itself(`${LEFT} WHERE a IS NOT NULL`),
     itself("SELECT id, count(*) AS n FROM t LEFT JOIN g ON g.id = t.p GROUP BY id"),
     itself(`${RANKED} QUALIFY r <= 2`),
+    itself("SELECT p, a FROM t ORDER BY a DESC, p LIMIT 3"),
+    ["SELECT p, a FROM t ORDER BY a DESC, p LIMIT 3", "SELECT p, a FROM t ORDER BY a DESC, p LIMIT 2"],
+    itself("SELECT count(*) AS n FROM (SELECT a FROM t ORDER BY a DESC LIMIT 99) q"),
+    [`SELECT p, name ${JOIN}`, `SELECT p, name ${JOIN} ORDER BY name NULLS FIRST, p LIMIT 2`],
+    itself("SELECT p, count(*) OVER (PARTITION BY a) AS n FROM t"),
+    itself("SELECT mask_null(p) AS x, count(*) AS n FROM t GROUP BY mask_null(p)"),
+    itself("SELECT a > 1 AS x, count(*) AS n FROM t WHERE a IS NOT NULL GROUP BY a > 1"),
+    itself("SELECT a IS NULL AS x, count(*) AS n FROM t GROUP BY a IS NULL"),
+    itself("SELECT m, count(*) AS n FROM (SELECT max(p) AS m FROM t WHERE p > 99) q GROUP BY m"),
+    itself("SELECT p, name FROM t LEFT JOIN g ON t.p = g.id AND t.b = 1"),
     itself(`${TOP} ORDER BY m DESC LIMIT 9`),
     itself(`${TOP} HAVING max(b) IS NOT NULL ORDER BY m DESC LIMIT 9`),
     itself(`${TOP} ORDER BY count(*) DESC LIMIT 9`),

@@ -21,8 +21,8 @@ import { KEEP_NULLS } from "../views/place/warning-texts.ts"
 import type { Select } from "../views/query/query.ts"
 import { boundKeys } from "../where/select-targets.ts"
 import { parseCqlQuery, selectorNames, usesAnalyzer } from "./cql-query.ts"
+import { mayLoseNulls } from "./lost-nulls.ts"
 import { match } from "./match.ts"
-import { mayLoseNullRows } from "./null-rows.ts"
 import { queryNeeds } from "./query-needs.ts"
 import { hasEqualForms, orRefusal, queryOfView, resolvedQuery, rewritingViews } from "./resolved-queries.ts"
 import { EXPLAIN_METADATA } from "../explain/explain-rows.ts"
@@ -113,7 +113,8 @@ function matchesOf(
     const columns = query.columns.map((each, at) => ({ ...each, name: names[at] ?? each.name }))
     const remainder = match({ ...query, columns }, ofView)
     if (remainder === null) return []
-    const warnings = ofView.dropsNullKeys && mayLoseNullRows(query) ? [nullRowsWarning(view)] : []
+    const { nonNullTerms } = ofView
+    const warnings = nonNullTerms !== null && mayLoseNulls(query, nonNullTerms) ? [nullRowsWarning(view)] : []
     return { query, statement: { ...clauses, ...remainder, table: { keyspace, name } }, warnings }
   })
 }

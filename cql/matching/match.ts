@@ -23,8 +23,8 @@ export interface ViewQuery {
   readonly withEqualForms: ReadonlySet<string>
   /** The view lacks the rows in which one of these is null, although its query does not say so. */
   readonly keyTerms: readonly Selectable[]
-  /** Whether the view leaves out the rows with a null in a term by which it groups, ranks or joins. */
-  readonly dropsNullKeys: boolean
+  /** The terms whose nulls the view leaves out under 'cql'. Null if the view and its subqueries keep all nulls. */
+  readonly nonNullTerms: readonly Selectable[] | null
   /** Set if the text was generated from a stored view under 'cql'. It then has added key columns, and IS NOT NULL for them. */
   readonly isGenerated: boolean
   /** Whether a read without ORDER BY has the order of `select`. */

@@ -4,22 +4,10 @@ import { withoutParentheses } from "../language/conditions.ts"
 import { isWindowCall } from "../language/parse-windows.ts"
 import { columnNode } from "../terms/expression-tree.ts"
 import { propagatesNull, rejectsNull } from "../views/plan/null-inputs.ts"
-import {
-  type Select,
-  type Source,
-  hasOwn,
-  isAggregateCall,
-  isIn,
-  isReference,
-  referencesOf,
-  replaceOwn,
-  resultsOf,
-} from "../views/query/query.ts"
+import { type Select, type Source, isIn, isReference, replaceOwn, resultsOf } from "../views/query/query.ts"
 import { isAmong } from "./identity.ts"
 
 const TERM = "term$"
-/** Under 'cql', these aggregates are 0 if they have no values. */
-const NEVER_NULL: ReadonlySet<string> = new Set(["count", "sum", "avg"])
 
 /** Returns the windows of one SELECT, without those of its subqueries. */
 export function windowsOf(select: Select): Window[] {
@@ -76,48 +64,8 @@ export function isSafeKey(written: Selectable, query: Select): boolean {
   )
 }
 
-/**
- * Whether 'cql' can leave out rows that the query has in SQL: those with a null in a term by which it groups or ranks, or
- * in the left table's term of a LEFT JOIN. REQUIRES: the query is direct, since others keep those rows.
- */
-export function mayLoseNullRows(query: Select): boolean {
-  const inner = query.from.filter(({ isOuter }) => !isOuter)
-  const joined = query.from
-    .flatMap(({ on }) => on)
-    .flatMap((condition) => (condition.kind === "sql" && condition.operator === "=" ? condition.operands : []))
-    .filter((term) => referencesOf(term).every((column) => isIn(column, inner)))
-  return (
-    [...query.groupBy, ...rankedTermsOf(query), ...joined].some((term) => mayBeNull(term, query)) ||
-    query.from.flatMap(selectsOf).some(mayLoseNullRows)
-  )
-}
-
-/** An expression that fails is also null under 'cql'. That is not counted, because SQL has no result for it at all. */
-function mayBeNull(written: Selectable, query: Select): boolean {
-  const term = withoutParentheses(written)
-  const isNullable = (node: Selectable): boolean => mayBeNull(node, query)
-  // An aggregate of the term, such as count(), can have a value although the term is null.
-  const having = query.having.filter((condition) => !hasOwn(asColumn(term, condition), isAggregateCall))
-  if (isRejected(term, [...query.where, ...having])) return false
-  if (isReference(term)) {
-    const source = query.from.find((each) => isIn(term, [each]))
-    if (source === undefined || source.isOuter) return true
-    if (source.unnest?.names.includes(term.field) === true) return false
-    if ("table" in source.rows) return source.rows.key?.includes(term.field) !== true
-    return selectsOf(source).some((branch) => {
-      const column = branch.columns.find(({ name }) => name === term.field)
-      return column === undefined || mayBeNull(column.node, branch)
-    })
-  }
-  if (term.kind === "arithmetic") return isNullable(term.left) || isNullable(term.right)
-  if (term.kind === "cast" || term.kind === "typeHint" || term.kind === "negation") return isNullable(term.operand)
-  if (term.kind !== "function") return term.kind !== "constant" && term.kind !== "countRows"
-  const { name } = term.name
-  if (name === "coalesce") return term.arguments.every(isNullable)
-  return !NEVER_NULL.has(name) && (name === "nullif" || term.arguments.some(isNullable))
-}
-
-function selectsOf({ rows }: Source): readonly Select[] {
+/** Returns the SELECT or the branches of a subquery, and nothing for a table. */
+export function selectsOf({ rows }: Source): readonly Select[] {
   return "table" in rows ? [] : "branches" in rows ? rows.branches : [rows]
 }
 
@@ -130,10 +78,12 @@ function nullifiesKey(term: Selectable, query: Select): boolean {
   return [...query.groupBy, ...rankedTermsOf(query)].some((key) => propagatesNull(asColumn(term, key), TERM))
 }
 
-function isRejected(term: Selectable, conditions: readonly Selectable[]): boolean {
+/** Whether one of the conditions is never true while the term is null. */
+export function isRejected(term: Selectable, conditions: readonly Selectable[]): boolean {
   return conditions.some((condition) => rejectsNull(asColumn(term, condition), TERM))
 }
 
-function asColumn(term: Selectable, root: Selectable): Selectable {
+/** Returns `root` with a column in place of each occurrence of the term. */
+export function asColumn(term: Selectable, root: Selectable): Selectable {
   return replaceOwn(root, (node) => (isAmong(node, [term]) ? columnNode(TERM) : null))
 }

@@ -25,6 +25,7 @@ import {
 import { isDirect } from "../views/resolve/direct.ts"
 import { DefinitionResolver } from "../views/resolve/resolve.ts"
 import { columnListText } from "../views/stored/from-text.ts"
+import { nonNullTermsOf } from "./lost-nulls.ts"
 import type { ViewQuery } from "./match.ts"
 import { normalForm, withoutLimit } from "./normal-form.ts"
 import { rankedTermsOf } from "./null-rows.ts"
@@ -100,13 +101,14 @@ function resolvedView(view: TableSchema, schema: Schema): ViewQuery {
   const columns = select.columns.filter(
     ({ name }) => shownTable(view).columnByName.has(name) && byName.get(name)?.length === 1,
   )
+  const written = view.semantics === "sql" ? [] : writtenKeyTerms(statement, select, view, schema)
   return {
     select,
     columns: [...columns, ...joinedColumns(select, columns, view, schema)],
     withEqualForms: new Set(shownTable(view).columns.flatMap((each) => (hasEqualForms(each) ? each.name : []))),
-    keyTerms:
-      view.semantics === "sql" ? [] : [...writtenKeyTerms(statement, select, view, schema), ...rankedTermsOf(select)],
-    dropsNullKeys: view.semantics === "cql" && isDirect(statement.query, "cql"),
+    keyTerms: view.semantics === "sql" ? [] : [...written, ...rankedTermsOf(select)],
+    nonNullTerms:
+      view.semantics === "cql" && isDirect(statement.query, "cql") ? [...written, ...nonNullTermsOf(select)] : null,
     isGenerated: view.semantics === "cql" && view.view?.queryText === undefined,
     isOrdered: view.view?.order !== undefined || view.view?.ranking?.isWhole === true,
   }

@@ -67,9 +67,13 @@ export function isNullableElement({ id, computed }: ColumnDescriptor): boolean {
 /** Whether an expression over the rows of `input` can be null. It may wrongly answer true, which costs a stage. */
 export function canBeNull(written: Selectable, input: Operator): boolean {
   const node = withoutParentheses(written)
-  const isNullable = (each: Selectable): boolean => canBeNull(each, input)
   if (isExcludedIfNull(node, conditionsOn(input))) return false
   if (node.kind === "column") return columnCanBeNull(node.name, input)
+  return expressionCanBeNull(node, (each) => canBeNull(each, input))
+}
+
+/** Like `canBeNull`, given which of the node's operands can be null. */
+export function expressionCanBeNull(node: Selectable, isNullable: (operand: Selectable) => boolean): boolean {
   if (node.kind === "constant" || node.kind === "countRows") return false
   if (node.kind === "typeHint" || node.kind === "cast") return isNullable(node.operand)
   if (node.kind === "sql") return operatorCanBeNull(node, isNullable)
