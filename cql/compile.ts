@@ -66,10 +66,10 @@ export function compileStatement(
     compileMatched(text, refusal, context, (statement, tokenCount, readWarnings) =>
       prepare(text, statement, tokenCount, { ...context, variables: new BindVariables(), readWarnings }),
     )
-  // EXPLAIN reports a refusal in its result.
-  const result = matched === null || (matched instanceof RequestError && refusal !== written) ? written : matched
-  if (!(result instanceof RequestError)) return result
-  throw functions.hasViewExtensions === true ? withCure(result, text, dialect) : result
+  if (matched !== null && !(matched instanceof RequestError)) return matched
+  if (!(written instanceof RequestError)) return written
+  const error = matched ?? written
+  throw functions.hasViewExtensions === true ? withCure(error, text, dialect) : error
 }
 
 /** EXPLAIN accepts a query that is refused for its filtering. */

@@ -2,7 +2,7 @@
 //
 // A file costs its CPU time. One that waits, or whose nodes run in containers, still occupies a worker, so it costs at
 // least half of its elapsed time. The unit is the CPU time of a fixed workload in the same run, which makes the figures of
-// different machines comparable.
+// different machines roughly comparable.
 import type { Reporter, TestModule } from "vitest/node"
 import { BUDGETS, saveCosts } from "./costs.ts"
 import type { CpuReadings } from "./measure-cpu.ts"

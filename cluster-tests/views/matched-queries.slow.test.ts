@@ -149,6 +149,15 @@ test("a reader is warned if the semantics 'cql' can leave out rows that its quer
   }
 })
 
+test("the search for null keys does not follow each of the 8^12 paths through nested groups", async () => {
+  const session = await start()
+  const sum = Array(8).fill("x").join(" + ")
+  let query = "SELECT p AS x FROM t"
+  for (let level = 0; level < 12; level++) query = `SELECT ${sum} AS x FROM (${query}) q GROUP BY 1`
+  await create(session, `${query} WITH semantics = 'cql'`)
+  expect((await session.run(query, ONE)).warnings).toEqual([])
+})
+
 test("a view is not used for rows that its key leaves out, nor to filter without ALLOW FILTERING", async () => {
   const session = await start()
   await create(session, "SELECT p, b, a + 1 AS c FROM t PRIMARY KEY (c, p)")

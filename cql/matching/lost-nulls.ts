@@ -1,5 +1,6 @@
 // Finds out whether a view with the semantics 'cql' can lack rows that a query has in SQL (docs/views/limits.md#nulls). The
 // analysis may wrongly answer that it can, which costs a warning.
+import { memoized } from "../../data/schema-changes.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { withoutParentheses } from "../language/conditions.ts"
 import { isRankingCall } from "../language/parse-windows.ts"
@@ -17,9 +18,14 @@ import {
 import { withoutLimit } from "./normal-form.ts"
 import { asColumn, isRejected, rankedTermsOf, selectsOf } from "./null-rows.ts"
 
+/** The result is cached, because the number of references to a column can multiply with each level of subqueries. */
+const nonNullColumnsOf: (select: Select) => ReadonlySet<string> = memoized(
+  (select: Select) => new Set(select.columns.filter(({ node }) => !mayBeNull(node, select)).map(({ name }) => name)),
+)
+
 /**
- * Returns the terms whose nulls a direct SELECT leaves out: those by which it groups or ranks, and the left table's terms
- * of a LEFT JOIN. REQUIRES: it has no LIMIT.
+ * Returns the terms whose nulls the SELECT leaves out: those by which it groups or ranks, and the left table's terms of a
+ * LEFT JOIN. REQUIRES: it has no LIMIT, and its definition is direct (views/resolve/direct.ts).
  */
 export function nonNullTermsOf(select: Select): Selectable[] {
   const isTopN = resultsOf(select).some((node) => hasOwn(node, isRankingCall))
@@ -57,8 +63,5 @@ function mayBeNull(written: Selectable, query: Select): boolean {
   if (source === undefined || source.isOuter) return true
   if (source.unnest?.names.includes(term.field) === true) return false
   if ("table" in source.rows) return source.rows.key?.includes(term.field) !== true
-  return selectsOf(source).some((branch) => {
-    const column = branch.columns.find(({ name }) => name === term.field)
-    return column === undefined || mayBeNull(column.node, branch)
-  })
+  return selectsOf(source).some((branch) => !nonNullColumnsOf(branch).has(term.field))
 }

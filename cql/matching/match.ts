@@ -23,7 +23,10 @@ export interface ViewQuery {
   readonly withEqualForms: ReadonlySet<string>
   /** The view lacks the rows in which one of these is null, although its query does not say so. */
   readonly keyTerms: readonly Selectable[]
-  /** The terms whose nulls the view leaves out under 'cql'. Null if the view and its subqueries keep all nulls. */
+  /**
+   * The terms whose nulls the view leaves out under 'cql'. Unlike `keyTerms`, they decide only whether a match gets a
+   * warning. Null if the view and its subqueries keep all nulls.
+   */
   readonly nonNullTerms: readonly Selectable[] | null
   /** Set if the text was generated from a stored view under 'cql'. It then has added key columns, and IS NOT NULL for them. */
   readonly isGenerated: boolean
