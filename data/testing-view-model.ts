@@ -1,5 +1,5 @@
 // A reference model of view entries (stored view rows) as plain objects, written only from the specification
-// (docs/internals/views.md). view-entry.test.ts compares the projection and merge of real view entries with it.
+// (docs/internals/views.md). view-entry.slow.test.ts compares the projection and merge of real entries with it.
 //
 // The names follow the specification: D is the deletion timestamp, M the row marker, and c the cells. W is the witness,
 // a flag that the base row matched the view key. The context is the cells that determine the key and the filter.

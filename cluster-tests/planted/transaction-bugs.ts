@@ -2,7 +2,7 @@
 import type { PlantedBug } from "./planted-bug.ts"
 
 const FOLDER = "coordinator/transactions"
-const PROTOCOL = "cluster-tests/transactions/protocol.test.ts"
+const PROTOCOL = "cluster-tests/transactions/protocol.slow.test.ts"
 const VIEWS = "cluster-tests/transactions/views.slow.test.ts"
 const SCANS = "cluster-tests/transactions/serial-scans.slow.test.ts"
 const FAULTS = "cluster-tests/transactions/on-commit-faults.slow.test.ts"

@@ -13,7 +13,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
     file: "data/view-entry.ts",
     right: "cell.column !== shape.witness && isLiveCell(cell, nowSeconds))\n}",
     wrong: "shape.selectedColumns.has(cell.column) && isLiveCell(cell, nowSeconds))\n}",
-    test: ["data/view-entry.test.ts", "^(?!golden)"],
+    test: ["data/view-entry.slow.test.ts", "^(?!golden)"],
   },
   {
     name: "cells-survive-key-change",
@@ -21,7 +21,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
     file: "data/view-entry.ts",
     right: "if (!hasContext(row, shape, context)) continue",
     wrong: "",
-    test: ["data/view-entry.test.ts", "^(?!golden)"],
+    test: ["data/view-entry.slow.test.ts", "^(?!golden)"],
   },
   {
     name: "unassociative-merge",
@@ -29,7 +29,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
     file: "data/view-entry.ts",
     right: "deletion = strongerDeletion(deletion, row.deletion)",
     wrong: "deletion = row.deletion ?? deletion",
-    test: ["data/view-entry.test.ts", "^(?!golden)"],
+    test: ["data/view-entry.slow.test.ts", "^(?!golden)"],
   },
   {
     name: "ttl-update-ignored",
@@ -37,7 +37,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
     file: "data/view-entry.ts",
     right: "compareCells(cell, greatest) > 0",
     wrong: "compareCells(cell, greatest) > 0 && cell.ttlSeconds === 0",
-    test: ["data/view-entry.test.ts", "^(?!golden)"],
+    test: ["data/view-entry.slow.test.ts", "^(?!golden)"],
   },
   {
     name: "hidden-rows-counted",
@@ -53,7 +53,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
     file: "data/view-entry.ts",
     right: "[merged.row, incoming.row, existing?.row ?? null]",
     wrong: "[merged.row]",
-    test: ["data/view-entry.test.ts", "^(?!golden)"],
+    test: ["data/view-entry.slow.test.ts", "^(?!golden)"],
   },
   {
     name: "mixed-keys-unsent",
@@ -62,7 +62,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
     file: "data/view-entry.ts",
     right: "shape.newKeys.length > 1 && existing !== null",
     wrong: "false",
-    test: ["data/view-entry.test.ts", "^(?!golden)"],
+    test: ["data/view-entry.slow.test.ts", "^(?!golden)"],
   },
   {
     name: "base-without-view",
@@ -182,7 +182,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
     file: "data/view-entry.ts",
     right: "keyValue(incoming.row, null, column)",
     wrong: "keyValue(merged.row, null, column)",
-    test: ["data/view-entry.test.ts", "^(?!golden)"],
+    test: ["data/view-entry.slow.test.ts", "^(?!golden)"],
   },
   {
     name: "expired-key-shown",
@@ -190,6 +190,6 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
     file: "data/view-entry.ts",
     right: "liveValue(entry, contextColumn, nowSeconds)",
     wrong: "liveValue(entry, contextColumn, 0)",
-    test: ["data/view-entry.test.ts", "^(?!golden)"],
+    test: ["data/view-entry.slow.test.ts", "^(?!golden)"],
   },
 ]
