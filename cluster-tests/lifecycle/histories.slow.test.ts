@@ -18,7 +18,7 @@ const WAIT = "WAIT FOR ALL VIEWS USING TIMEOUT 2m"
 /** The Java driver's default, in simulated time. */
 const TIMEOUT_MS = 2000
 
-forSeeds("a history needs no waits", { all: 500, sample: [1] }, async (seed) => {
+forSeeds("a history needs no waits", 500, async (seed) => {
   const [waited, hurried] = [await start(seed, 1), await start(seed, 3)]
   const { cluster } = hurried
   const random = cluster.simulation.random.child("history")

@@ -15,7 +15,7 @@ const VERSIONS = 3
 
 forSeeds(
   "no read sees a missing or half-built version",
-  { all: 30, sample: [1] },
+  30,
   async (_, environment) => {
     const configure = () => ({ hasViewExtensions: true, tokensPerNode: 1 })
     const cluster = await environment.start({ warned: () => undefined, configure })

@@ -11,11 +11,12 @@ import { Session } from "../sql-views/harness/session.ts"
 import { readBase } from "../sql-views/harness/sqlite.ts"
 import { TABLES, createTable } from "../sql-views/harness/tables.ts"
 import { exampleWrites, randomWrite } from "../sql-views/harness/writes.ts"
-import { everyNth, sampled } from "../tiers/sample.ts"
+import { everyNth } from "../tiers/sample.ts"
 import { CREATE_KEYSPACE } from "../view-compiler/sample-schema.ts"
 import { type Expected, expectResult, expectedResults, inCqlOrder } from "./compare.ts"
 import { randomQuery } from "./random-query.ts"
 import { PostgresServer } from "./server.ts"
+import { querySeeds } from "./seeds.ts"
 import { findKeyspace, findTable } from "../../cql/catalog/edit.ts"
 import { compileStatement } from "../../cql/compile.ts"
 import { evaluatorOf } from "../../cql/expressions/computation.ts"
@@ -25,10 +26,8 @@ import { isProvablyUnique } from "../../cql/views/unique-keys.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 
-const QUERIES = Number(process.env["POSTGRESQL_PREVIEWS"] ?? sampled(10, 500))
-const FIRST_SEED = Number(process.env["POSTGRESQL_SEED"] ?? 0)
 const PER_SEED = 10
-const SEEDS = Array.from({ length: QUERIES / PER_SEED }, (_, at) => FIRST_SEED + at)
+const SEEDS = querySeeds("POSTGRESQL_PREVIEWS", PER_SEED, 50)
 
 let server: PostgresServer
 beforeAll(() => void (server = new PostgresServer()))
@@ -83,9 +82,7 @@ function falseKeys(schema: SchemaDescriptor, { query, rows }: Expected): string[
 test.for(SEEDS)("random previews equal PostgreSQL's results, seed %i", async (seed) => {
   const draw = (nowMs: number): string[] =>
     Array.from({ length: PER_SEED }, (_, at) => randomQuery(new SimulatedRandom(`preview ${seed} ${at}`), nowMs, true))
-  expect(
-    await previewAll(seed, (nowMs) => everyNth(draw(nowMs), "POSTGRESQL_PREVIEWS" in process.env ? 1 : 2, 1)),
-  ).toEqual([])
+  expect(await previewAll(seed, draw)).toEqual([])
 })
 
 test.for(["examples", "clauses"])("previews of %s.sql equal PostgreSQL's results", async (name) => {

@@ -5,15 +5,14 @@ import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { Session } from "../sql-views/harness/session.ts"
 import { TABLES, createTable } from "../sql-views/harness/tables.ts"
-import { sampled } from "../tiers/sample.ts"
 import { CREATE_KEYSPACE } from "../view-compiler/sample-schema.ts"
 import { randomQuery } from "./random-query.ts"
 import { runViews } from "./run-views.ts"
 import { PostgresServer } from "./server.ts"
+import { querySeeds } from "./seeds.ts"
 
 const VIEWS_PER_SEED = 5
-const SEEDS = Number(process.env["POSTGRESQL_VIEWS"] ?? sampled(5, 200)) / VIEWS_PER_SEED
-const FIRST_SEED = Number(process.env["POSTGRESQL_SEED"] ?? 0)
+const SEEDS = querySeeds("POSTGRESQL_VIEWS", VIEWS_PER_SEED, 40)
 /** These save compiling the queries that totals would mostly refuse. */
 const WANTED = /\b(count|sum|avg)\(.* GROUP BY |^SELECT (count|sum|avg)\(/
 const UNWANTED = /\b(min|max|mode|\w+_agg)\(|\(DISTINCT|WITHIN GROUP/
@@ -44,15 +43,12 @@ async function acceptedQueries(seed: number): Promise<string[]> {
   return queries
 }
 
-test.for(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
-  "random aggregate views equal PostgreSQL's results in both forms, seed %i",
-  async (seed) => {
-    const queries = await acceptedQueries(seed)
-    expect(queries).toHaveLength(VIEWS_PER_SEED)
-    for (const form of ["totals", "entries"] as const)
-      expect(
-        (await runViews(server, seed, () => queries, "written", form)).filter(({ problem }) => problem !== null),
-        form,
-      ).toEqual([])
-  },
-)
+test.for(SEEDS)("random aggregate views equal PostgreSQL's results in both forms, seed %i", async (seed) => {
+  const queries = await acceptedQueries(seed)
+  expect(queries).toHaveLength(VIEWS_PER_SEED)
+  for (const form of ["totals", "entries"] as const)
+    expect(
+      (await runViews(server, seed, () => queries, "written", form)).filter(({ problem }) => problem !== null),
+      form,
+    ).toEqual([])
+})

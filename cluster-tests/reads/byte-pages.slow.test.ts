@@ -152,7 +152,7 @@ async function expectEverything({ cluster, oracle }: Clusters, node: number): Pr
 forSeeds(
   "reads in small pages match a single node that has all writes",
   // At seed 29366, a response reaches PER PARTITION LIMIT and its byte limit in the same partition.
-  { all: SEEDS, sample: [1, 5, 29366] },
+  { all: SEEDS, sample: [1, 5], regressions: [29366] },
   async (seed) => {
     await compareQueries(await startDiverged(seed), false)
   },

@@ -1,7 +1,8 @@
 // Runs this checkout's `belvedere` command to completion.
 import { execFile } from "node:child_process"
 import { dirname } from "node:path"
-import { sampled } from "../tiers/sample.ts"
+import { expect, test } from "vitest"
+import { sampled, seedBlock } from "../tiers/sample.ts"
 
 export const ROOT = dirname(dirname(import.meta.dirname))
 
@@ -20,5 +21,16 @@ export function belvedere(args: string, bug?: string): Promise<{ readonly code: 
     execFile(process.execPath, [...planting, "node/launch.mjs", ...args.split(" ")], options, (error, stdout, stderr) =>
       resolve({ code: error === null ? 0 : error.code, output: stdout + stderr }),
     )
+  })
+}
+
+/** Registers a test in which `simulate` passes a sample of `count` of the first `all` seeds. */
+export function testSimulation(args: string, count: number, all: number): void {
+  const seeds = seedBlock(count, all)
+  const command = `simulate ${args} --seed ${seeds[0]} --seeds ${seeds.length}`
+  test(`${command} passes`, async () => {
+    const { code, output } = await belvedere(command)
+    expect(code, output.slice(-6000)).toBe(0)
+    expect(output.match(/: ok/g)).toHaveLength(seeds.length)
   })
 }

@@ -1,17 +1,10 @@
 // Checks that the operator workload passes, and that its failures can be replayed.
 import { expect, test } from "vitest"
-import { belvedere } from "./command.ts"
+import { belvedere, testSimulation } from "./command.ts"
 import { sampled } from "../tiers/sample.ts"
 
-const SEEDS = 30
-/** The sample of seeds.slow.test.ts runs the operator beside transactions. */
-const WORKLOADS = sampled([], ["operator", "operator --no-damage"])
-
-test.for(WORKLOADS)(`${SEEDS} seeds of the workload %s`, async (workload) => {
-  const { code, output } = await belvedere(`simulate --workload ${workload} --seeds ${SEEDS}`)
-  expect(code, output.slice(-6000)).toBe(0)
-  expect(output.match(/: ok/g)).toHaveLength(SEEDS)
-})
+testSimulation("--workload operator", 4, 30)
+testSimulation("--workload operator --no-damage", 4, 30)
 
 test.runIf(sampled(false, true))(
   "a failure lists the operations, and the command that is printed replays it event for event",

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest"
 import { parseScenario } from "../../simulation/scenario/parse-scenario.ts"
 import { STORE_BUGS } from "../planted/store-bugs.ts"
 import { ROOT, belvedere } from "./command.ts"
-import { everyNth } from "../tiers/sample.ts"
+import { sampled } from "../tiers/sample.ts"
 
 const read = (file: string): string => readFileSync(join(ROOT, file), "utf8")
 const FILES = readdirSync(join(ROOT, "scenarios")).map((name) => `scenarios/${name}`)
@@ -17,7 +17,10 @@ test("all scenarios pass on the simulator", async () => {
   expect(code, output).toBe(0)
 })
 
-test.each(everyNth(STORE_BUGS, 6, 4))("planted bug $name makes $scenario fail", async ({ name, scenario, symptom }) => {
+/** The same in every sample, because a search can take hundreds of seeds. */
+const BUGS = STORE_BUGS.filter((_, at) => sampled(at % 6 === 4, true))
+
+test.each(BUGS)("planted bug $name makes $scenario fail", async ({ name, scenario, symptom }) => {
   const { code, output } = await belvedere(`scenario scenarios/${scenario}.txt --seeds 500`, name)
   expect(code, output).toBe(1)
   expect(output.split("FAILED")[1], output).toMatch(symptom)

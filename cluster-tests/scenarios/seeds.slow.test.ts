@@ -1,23 +1,11 @@
 import { expect, test } from "vitest"
-import { belvedere } from "./command.ts"
+import { belvedere, testSimulation } from "./command.ts"
 import { sampled } from "../tiers/sample.ts"
 
-const SEEDS = sampled(4, 300)
-
-test(`${SEEDS} seeds over all workloads`, async () => {
-  const { code, output } = await belvedere(`simulate --seeds ${SEEDS} --nodes 3..5 --faults 2`)
-  expect(code, output.slice(-3000)).toBe(0)
-  expect(output.match(/: ok/g)).toHaveLength(SEEDS)
-})
-
-test.each([
-  ["transactions --nodes 3..5", sampled(1, 30)],
-  ["operator,transactions", sampled(1, 3)],
-])("the workload %s, with %i seeds", async (workload, seeds) => {
-  const { code, output } = await belvedere(`simulate --workload ${workload} --seeds ${seeds}`)
-  expect(code, output.slice(-3000)).toBe(0)
-  expect(output.match(/: ok/g)).toHaveLength(seeds)
-})
+// The seeds take the eight default workloads in turn.
+testSimulation("--nodes 3..5 --faults 2", 40, 300)
+testSimulation("--workload transactions --nodes 3..5", 5, 30)
+testSimulation("--workload operator,transactions", 1, 3)
 
 test.runIf(sampled(false, true))("the checker of transactions finds a planted bug", async () => {
   const { code, output } = await belvedere("simulate --workload transactions --nodes 3 --seeds 100", "no-view-intents")

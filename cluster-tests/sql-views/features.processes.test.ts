@@ -10,7 +10,7 @@ import { type Row, type Value, expectRows } from "./harness/rows.ts"
 import { Sqlite, readBase } from "./harness/sqlite.ts"
 import { createTable } from "./harness/tables.ts"
 import { exampleWrites } from "./harness/writes.ts"
-import { everyNth, sampled } from "../tiers/sample.ts"
+import { everyNth, rotated } from "../tiers/sample.ts"
 
 test("the examples work with a driver, verify, backup and restore", async () => {
   const features = await loadFeatures()
@@ -31,7 +31,7 @@ test("the examples work with a driver, verify, backup and restore", async () => 
     ])
       await client.execute(text)
     before.set(feature, await check(client, feature))
-    for (const { name } of sampled(feature.examples.slice(-1), feature.examples)) {
+    for (const { name } of rotated(feature.examples, feature.examples.slice(-1))) {
       const verified = await belvedere("view", "verify", `${keyspace}.${name}`, "--host", FIRST_ADDRESS)
       expect(verified, name).toMatchObject({ code: 0, out: "" })
     }

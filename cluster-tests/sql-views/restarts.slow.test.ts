@@ -25,7 +25,7 @@ const NODES = [1, 2, 3]
 
 forSeeds(
   "views through restarts, expiry and purges",
-  { all: 20, sample: [1] },
+  20,
   async (seed, environment) => {
     const configure = () => ({ hasViewExtensions: true, tokensPerNode: 1 })
     const cluster = await environment.start({ warned: () => undefined, configure })

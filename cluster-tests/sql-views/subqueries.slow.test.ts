@@ -9,7 +9,7 @@ import { Sqlite, readBase } from "./harness/sqlite.ts"
 import { CUSTOMERS, ORDERS, PRODUCTS, createTable } from "./harness/tables.ts"
 import { exampleWrites } from "./harness/writes.ts"
 import { drawQuery } from "./subquery-cases.ts"
-import { sampled } from "../tiers/sample.ts"
+import { seedBlock } from "../tiers/sample.ts"
 
 const TABLES = [ORDERS, CUSTOMERS, PRODUCTS]
 const NULLS = [
@@ -32,7 +32,7 @@ async function compare(session: Session, semantics: string): Promise<void> {
   }
 }
 
-test.for([...Array(sampled(6, 40)).keys()])("a view agrees with SQLite, seed %i", async (seed) => {
+test.for(seedBlock(6, 40, 0))("a view agrees with SQLite, seed %i", async (seed) => {
   const cluster = await SimulatedCluster.start({ seed, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
   await cluster.wait(compare(new Session(cluster), seed % 2 === 0 ? "sql" : "cql"))
 })

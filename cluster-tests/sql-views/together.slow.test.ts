@@ -1,5 +1,5 @@
-// Runs views of every feature, and subscribers, in one cluster under faults. One seed here is cheaper than one seed of
-// each feature, and also shows whether the features disturb each other.
+// Runs views of every feature, and subscribers, in one cluster under faults. This shows whether the features
+// disturb each other.
 import { readdirSync } from "node:fs"
 import { forSeeds } from "../simulated/seeds.ts"
 import { FEATURE as LIVE_QUERIES } from "./features/live-queries.ts"

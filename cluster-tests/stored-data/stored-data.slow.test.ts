@@ -26,7 +26,7 @@ import {
   shapesAddedBy,
   shapesOf,
 } from "./view-shapes.ts"
-import { sampled } from "../tiers/sample.ts"
+import { rotated } from "../tiers/sample.ts"
 
 const DAY_MS = 86_400_000
 /** The expected rows of ks.t, as "k c v". */
@@ -147,7 +147,7 @@ test.for(SHAPE_RELEASES)("views of every shape of %s return its rows, and follow
   }
   for (const statement of SHAPE_LATER_WRITES) await session.run(statement)
   // Each view must equal one that the current release builds from its description. The releases share most shapes.
-  for (const name of sampled(shapesAddedBy(release), names)) {
+  for (const name of rotated(names, shapesAddedBy(release))) {
     const described = String((await session.one(`DESCRIBE MATERIALIZED VIEW ks.${name}`))["create_statement"])
     await session.run(described.replace(`ks.${name} `, "ks.again "))
     for (const each of [name, "again"]) await session.run(`WAIT FOR VIEW ks.${each}`)

@@ -17,6 +17,9 @@ const MAIN_JOB = "cluster-tests/local-cluster/main-job.test.ts"
  */
 const SHARED_WORKERS: Options = { maxWorkers: 2, isolate: false }
 
+/** `npm test` runs the same cases at every commit. */
+const FIXED_SAMPLE: Options = { env: { SAMPLE: "0" } }
+
 /** These have a configuration of their own, so that they never run against a developer's current cluster. */
 export const KUBERNETES_TESTS = "cluster-tests/kubernetes/*.test.ts"
 
@@ -25,8 +28,9 @@ export const PROJECTS: Readonly<Record<string, Project>> = {
   quick: project("**/*.test.ts", {
     exclude: ["**/*.*.test.ts", "cluster-tests/{checks,page,containers}/**", KUBERNETES_TESTS, MAIN_JOB],
     ...SHARED_WORKERS,
+    ...FIXED_SAMPLE,
   }),
-  "main-job": project(MAIN_JOB),
+  "main-job": project(MAIN_JOB, FIXED_SAMPLE),
   slow: project("**/*.slow.test.ts", SHARED_WORKERS),
   // One more than two cores, because these tests often wait.
   processes: project("**/*.processes.test.ts", { maxWorkers: 3 }),

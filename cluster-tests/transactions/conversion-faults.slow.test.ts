@@ -24,7 +24,7 @@ const KNOBS = {
   repairEverySeconds: 0,
 }
 
-// The sample catches every bug of planted/conversion-bugs.ts.
+// Sample 0 catches every bug of planted/conversion-bugs.ts.
 forSeeds("a table becomes transactional under faults", { all: 40, sample: [1, 4, 6, 23] }, check, KNOBS)
 
 async function check(seed: number, environment: Environment): Promise<void> {

@@ -11,59 +11,46 @@ import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { operate } from "../simulated/members.ts"
 import { securedNode } from "../simulated/secured-node.ts"
 import { BALANCES, Bank, MODE, transaction, transfer } from "./bank.ts"
-import { sampled } from "../tiers/sample.ts"
+import { seedBlock } from "../tiers/sample.ts"
 
 const numbers = (count: number, from = 0): string => Array.from({ length: count }, (_, at) => from + at).join(", ")
 
-test.each(sampled([1], [1, 2, 3]))(
-  "random writes leave the same rows as in an ordinary table, seed %i",
-  async (seed) => {
-    const bank = await Bank.start([], { seed })
-    const random = new SimulatedRandom(seed)
-    const columns =
-      "(k int, c int, d int, s int STATIC, z set<int> STATIC, v int, l list<int>, m map<int, int>, PRIMARY KEY (k, c, d))"
-    const order = "CLUSTERING ORDER BY (c DESC, d ASC)"
-    await bank.prepare(
-      `CREATE TABLE ks.x ${columns} ${MODE} AND ${order}`,
-      `CREATE TABLE ks.y ${columns} WITH ${order}`,
+test.each(seedBlock(1, 3))("random writes leave the same rows as in an ordinary table, seed %i", async (seed) => {
+  const bank = await Bank.start([], { seed })
+  const random = new SimulatedRandom(seed)
+  const columns =
+    "(k int, c int, d int, s int STATIC, z set<int> STATIC, v int, l list<int>, m map<int, int>, PRIMARY KEY (k, c, d))"
+  const order = "CLUSTERING ORDER BY (c DESC, d ASC)"
+  await bank.prepare(`CREATE TABLE ks.x ${columns} ${MODE} AND ${order}`, `CREATE TABLE ks.y ${columns} WITH ${order}`)
+  for (const table of "xy") {
+    await bank.prepare(`CREATE INDEX ON ks.${table} (s)`)
+    await bank.createView(
+      `${table}v REFRESH ON COMMIT AS SELECT k, c, d, v, m FROM ks.${table} PRIMARY KEY (v, k, c, d)`,
     )
-    for (const table of "xy") {
-      await bank.prepare(`CREATE INDEX ON ks.${table} (s)`)
-      await bank.createView(
-        `${table}v REFRESH ON COMMIT AS SELECT k, c, d, v, m FROM ks.${table} PRIMARY KEY (v, k, c, d)`,
-      )
-    }
-    const row = "WHERE k = # AND c = # AND d IN (#, #)"
-    const templates = [
-      "INSERT INTO @ (k, c, d, v, l) VALUES (#, #, #, #, [#])",
-      "INSERT INTO @ (k, s, z) VALUES (#, #, {#})",
-      ...[
-        "v = #",
-        "v = null",
-        "l += [#]",
-        "l = [#] + l",
-        "l -= [#]",
-        "m[#] = #, z += {#}",
-        "m = {#: #}",
-        "m -= {#}",
-      ].map((each) => `UPDATE @ SET ${each} ${row}`),
-      `UPDATE @ USING TTL 100000 SET v = #, m[#] = # ${row}`,
-      `DELETE l, s FROM @ ${row}`,
-      ...[row, "WHERE k = # AND c = #", "WHERE k = # AND (c, d) > (#, #)", "WHERE k = #"].map(
-        (where) => `DELETE FROM @ ${where}`,
-      ),
-    ]
-    const draw = (): string => templates[random.below(templates.length)]!.replaceAll("#", () => String(random.below(2)))
-    for (let step = 1; step <= 120; step++) {
-      const write = random.below(3) === 0 ? `BEGIN BATCH ${draw()}; ${draw()}; ${draw()}; APPLY BATCH` : draw()
-      await bank.prepare(write.replaceAll("@", "ks.x"), write.replaceAll("@", "ks.y"))
-      if (step % 40 === 0) await bank.passDays(13)
-      if (step % 25 === 0) await bank.purge()
-      for (const read of ["SELECT * FROM @", "SELECT * FROM @v", "SELECT k, c, d FROM @ WHERE s = 1"])
-        expect(await bank.ask(1, read.replace("@", "ks.x")), write).toBe(await bank.ask(1, read.replace("@", "ks.y")))
-    }
-  },
-)
+  }
+  const row = "WHERE k = # AND c = # AND d IN (#, #)"
+  const templates = [
+    "INSERT INTO @ (k, c, d, v, l) VALUES (#, #, #, #, [#])",
+    "INSERT INTO @ (k, s, z) VALUES (#, #, {#})",
+    ...["v = #", "v = null", "l += [#]", "l = [#] + l", "l -= [#]", "m[#] = #, z += {#}", "m = {#: #}", "m -= {#}"].map(
+      (each) => `UPDATE @ SET ${each} ${row}`,
+    ),
+    `UPDATE @ USING TTL 100000 SET v = #, m[#] = # ${row}`,
+    `DELETE l, s FROM @ ${row}`,
+    ...[row, "WHERE k = # AND c = #", "WHERE k = # AND (c, d) > (#, #)", "WHERE k = #"].map(
+      (where) => `DELETE FROM @ ${where}`,
+    ),
+  ]
+  const draw = (): string => templates[random.below(templates.length)]!.replaceAll("#", () => String(random.below(2)))
+  for (let step = 1; step <= 120; step++) {
+    const write = random.below(3) === 0 ? `BEGIN BATCH ${draw()}; ${draw()}; ${draw()}; APPLY BATCH` : draw()
+    await bank.prepare(write.replaceAll("@", "ks.x"), write.replaceAll("@", "ks.y"))
+    if (step % 40 === 0) await bank.passDays(13)
+    if (step % 25 === 0) await bank.purge()
+    for (const read of ["SELECT * FROM @", "SELECT * FROM @v", "SELECT k, c, d FROM @ WHERE s = 1"])
+      expect(await bank.ask(1, read.replace("@", "ks.x")), write).toBe(await bank.ask(1, read.replace("@", "ks.y")))
+  }
+})
 
 test("a transaction beyond a limit changes nothing", async () => {
   const bank = await Bank.start()

@@ -19,9 +19,9 @@ import { shownTable } from "../../data/shown-table.ts"
 import { lookupIn } from "../../data/stages.ts"
 import { type Definition, generatedDefinitions } from "./definitions.ts"
 import { sandboxFor } from "./outcome.ts"
-import { sampled } from "../tiers/sample.ts"
+import { everyNth } from "../tiers/sample.ts"
 
-const DEFINITIONS = generatedDefinitions().slice(0, sampled(200, 2000))
+const DEFINITIONS = everyNth(generatedDefinitions().slice(0, 2000), 10)
 
 function created(query: string): SchemaSandbox {
   const text = `CREATE MATERIALIZED VIEW mv AS ${query}`

@@ -4,10 +4,9 @@ import { expect, test } from "vitest"
 import { generatedDefinitions } from "./definitions.ts"
 import { IS_UPDATING, readRecording, shortHash, writeRecording } from "./recording.ts"
 import { type Result, resultsOf } from "./results.ts"
-import { sampled } from "../tiers/sample.ts"
+import { everyNth } from "../tiers/sample.ts"
 
 const RECORDING = "results.txt"
-const SAMPLE_STEP = process.env["ALL_VIEWS"] === "1" ? 1 : sampled(90, 15)
 const VIEWS_PER_TEST = 120
 
 function lineOf({ index, text, error, failure, built, changed }: Result): string {
@@ -24,11 +23,13 @@ if (IS_UPDATING) {
   writeRecording(RECORDING, lines)
 }
 
-const SAMPLE = readRecording(RECORDING).filter((_, at) => at % SAMPLE_STEP === 0)
-const STARTS = [...SAMPLE.keys()].filter((at) => at % VIEWS_PER_TEST === 0)
+const RECORDED = readRecording(RECORDING)
+const FULL_RUN = RECORDED.filter((_, at) => at % 15 === 0)
+const CHOSEN = process.env["ALL_VIEWS"] === "1" ? RECORDED : everyNth(FULL_RUN, 6)
+const STARTS = [...CHOSEN.keys()].filter((at) => at % VIEWS_PER_TEST === 0)
 
 test.for(STARTS)("views return the recorded rows, from number %i of the sample", async (start) => {
-  const recorded = new Map(SAMPLE.slice(start, start + VIEWS_PER_TEST).map((line) => [parseInt(line), line]))
+  const recorded = new Map(CHOSEN.slice(start, start + VIEWS_PER_TEST).map((line) => [parseInt(line), line]))
   const differences: object[] = []
   for await (const result of resultsOf([...recorded.keys()])) {
     const found = lineOf(result)

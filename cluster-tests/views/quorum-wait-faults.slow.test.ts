@@ -213,8 +213,8 @@ class Run {
 for (const { nodes, repairs } of [false, true].flatMap((repairs) => [3, 5].map((nodes) => ({ nodes, repairs })))) {
   forSeeds(
     `a read at QUORUM after a wait${repairs ? " with repair" : ""} has every write, on ${nodes} nodes`,
-    // The plain wait meets both sizes of outbox.
-    { all: 2, sample: repairs && nodes === 5 ? [] : [repairs === (nodes === 3) ? 2 : 1] },
+    // Each kind of wait meets both sizes of outbox.
+    { all: 2, sample: [repairs === (nodes === 3) ? 2 : 1] },
     async (seed, environment) => {
       const isOutboxSmall = seed % 2 === 0
       // Updates for a live replica that accepts none stay in memory, and a full outbox sends nothing new.

@@ -95,7 +95,7 @@ function seededOptions(seed: number): Partial<ClusterOptions> {
 
 forSeeds(
   "reads that skip hidden entries",
-  { all: 6, sample: [1] },
+  6,
   async (seed, environment) => {
     const random = new SimulatedRandom(`hidden ${seed}`)
     const pick = (...choices: string[]): string => choices[random.below(choices.length)]!
@@ -159,7 +159,7 @@ const SCANNED_VIEWS = [
 
 forSeeds(
   "scans that skip hidden partitions",
-  { all: 10, sample: [1] },
+  10,
   async (seed, environment) => {
     const random = new SimulatedRandom(`partitions ${seed}`)
     const pick = (...choices: string[]): string => choices[random.below(choices.length)]!
@@ -236,7 +236,7 @@ test("a join repairs a row that each replica shows, but that their deletions rem
 
 forSeeds(
   "reads that omit collections",
-  { all: 4, sample: [1] },
+  4,
   async (seed, environment) => {
     const random = new SimulatedRandom(`collections ${seed}`)
     const pick = (...choices: string[]): string => choices[random.below(choices.length)]!

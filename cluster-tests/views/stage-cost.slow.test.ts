@@ -1,11 +1,11 @@
 // The work that a stage does for a change, counted in rows.
 import { expect, test } from "vitest"
 import { ViewSession } from "../simulated/view-session.ts"
-import { sampled } from "../tiers/sample.ts"
+import { seedBlock } from "../tiers/sample.ts"
 
 const ORDERS = 6000
 
-test.for(sampled([1], [1, 2]))(
+test.for(seedBlock(1, 2))(
   "a change that affects many rows writes each once, although it is awaited (seed %i)",
   async (seed) => {
     const session = await ViewSession.start(0, { seed })

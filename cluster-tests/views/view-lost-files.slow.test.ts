@@ -69,7 +69,7 @@ async function results(session: ViewSession, consistency: Consistency, node: num
 }
 
 /** In seed 28981, a power loss interrupts another node's scrub while that waits for a response. */
-const SEEDS = { all: 4, sample: [1, 28981] }
+const SEEDS = { all: 4, regressions: [28981] }
 
 forSeeds("reads avoid a replica that has lost a view's files until it is repaired", SEEDS, async (seed) => {
   const random = new SimulatedRandom(`lost files ${seed}`)

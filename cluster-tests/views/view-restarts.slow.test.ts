@@ -5,7 +5,7 @@ import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { stateFile } from "../../node/support/state-file.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { ViewSession } from "../simulated/view-session.ts"
-import { sampled } from "../tiers/sample.ts"
+import { seedBlock } from "../tiers/sample.ts"
 import { SETTLE_MS, type Work, countWork, expectTotals, startTotals, stopCleanly, writeRows } from "./counted-views.ts"
 
 const ROWS = 100
@@ -175,7 +175,7 @@ test("the file has its golden layout", async () => {
   await expect(text).toMatchFileSnapshot("testdata/view-checkpoint.txt")
 })
 
-const SEEDS = Array.from({ length: sampled(1, 60) }, (_, seed) => seed)
+const SEEDS = seedBlock(3, 60, 0)
 
 test.for(SEEDS)("restarts amid writes, expiry and flushes keep the views right (seed %i)", async (seed) => {
   const random = new SimulatedRandom(seed)

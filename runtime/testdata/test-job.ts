@@ -1,4 +1,4 @@
-// A worker job for jobs.test.ts. Worker threads load it by URL, and the simulator calls it inline.
+// A worker job for jobs.slow.test.ts. Worker threads load it by URL, and the simulator calls it inline.
 import { DiskError } from "../disk.ts"
 import type { Disk } from "../disk.ts"
 import { assert } from "../pure.ts"

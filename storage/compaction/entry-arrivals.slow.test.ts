@@ -11,12 +11,13 @@ import { tokenOf } from "../../data/token.ts"
 import { isWitnessed, projectEntry } from "../../data/view-entry.ts"
 import { StoreRig, strategyOf } from "../testing-store.ts"
 import { TextSink, commandOf } from "../testing.ts"
-import { sampled } from "../../cluster-tests/tiers/sample.ts"
+import { seedBlock, seedRange } from "../../cluster-tests/tiers/sample.ts"
 
 /** Short days keep the simulation cheap. */
 const DAY = 7200
 const STRATEGIES = ["SizeTiered", "Leveled", "TimeWindow", "Unified"]
-const SEEDS = Number(process.env["ARRIVAL_SEEDS"] ?? sampled(5, 15))
+const { ARRIVAL_SEEDS } = process.env
+const SEEDS = ARRIVAL_SEEDS === undefined ? seedBlock(5, 15) : seedRange(1, Number(ARRIVAL_SEEDS))
 
 /** A view with the key (game, score, player). Every entry repeats the old timestamp of its `game` cell. */
 class Board {
@@ -113,8 +114,8 @@ describe.each(STRATEGIES)("%s", (strategy) => {
 
   test("with delayed and repeated updates, no retraction goes early and no hidden entry returns", async () => {
     let purged = 0
-    for (let seed = 1; seed <= SEEDS; seed++) purged += await runHistory(strategy, seed)
-    expect(purged).toBeGreaterThan(10 * SEEDS)
+    for (const seed of SEEDS) purged += await runHistory(strategy, seed)
+    expect(purged).toBeGreaterThan(10 * SEEDS.length)
   })
 })
 

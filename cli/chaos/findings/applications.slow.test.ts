@@ -9,9 +9,9 @@ import {
   type Thread,
   type Value,
 } from "../testdata/model-cluster.ts"
-import { sampled } from "../../../cluster-tests/tiers/sample.ts"
+import { seedBlock } from "../../../cluster-tests/tiers/sample.ts"
 
-const SEEDS = sampled(1, 2)
+const SEEDS = seedBlock(1, 2, 0)
 
 function* retry(attempt: () => Thread<Result>, { pauseMicros = 500, attempts = 100, only = "" } = {}): Thread<Result> {
   for (let count = 1; ; count++) {
@@ -290,7 +290,7 @@ const CORRECT: [string, Operation][] = [
 
 async function expectKinds(operation: Operation, threadCounts: number[], kinds: FindingKind[]): Promise<void> {
   for (const threads of threadCounts) {
-    for (let seed = 0; seed < SEEDS; seed++) {
+    for (const seed of SEEDS) {
       const { findings } = await new ModelCluster(seed).run(operation, threads, 200)
       expect.soft([...new Set(findings.map(({ kind }) => kind))], `${threads} threads, seed ${seed}`).toEqual(kinds)
     }

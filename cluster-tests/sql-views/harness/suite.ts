@@ -21,7 +21,7 @@ const KNOBS: Partial<Knobs> = {
 
 export function testFeature(feature: Feature): void {
   const { name, examples } = feature
-  const withoutFaults = (nodes: number, seeds: Parameters<typeof forSeeds>[1]): void => {
+  const withoutFaults = (nodes: number, seeds: number): void => {
     const title = `without faults on ${nodes === 1 ? "one node" : `${nodes} nodes`}`
     forSeeds(`${name} ${title}`, seeds, (_, environment) => runHistory(feature, environment), {
       ...KNOBS,
@@ -29,9 +29,8 @@ export function testFeature(feature: Feature): void {
     })
   }
   withoutFaults(1, 3)
-  // In the sample, the lifecycle covers three nodes, and together.slow.test.ts covers faults.
-  withoutFaults(3, { all: 2, sample: examples.length > 0 ? [] : [1] })
-  forSeeds(`${name} under faults`, { all: 3, sample: [] }, (_, environment) => runWithFaults(feature, environment))
+  withoutFaults(3, 2)
+  forSeeds(`${name} under faults`, 3, (_, environment) => runWithFaults(feature, environment))
   if (examples.length > 0) test("lifecycle of the examples", () => runLifecycle(feature))
   if (examples.length > 0) test("the examples are refused without extensions", () => runWithoutExtensions(feature))
 }
