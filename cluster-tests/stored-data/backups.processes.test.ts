@@ -5,6 +5,7 @@ import { FIRST_ADDRESS, type TestCluster, startCluster } from "../processes/clus
 import { belvedere } from "../processes/launcher.ts"
 import { S3Server } from "../s3/server.ts"
 import { WAIT_FOR_ACCOUNT_VIEWS, accountResults, transfer } from "./accounts.ts"
+import { EXPIRING_ORDER, STRATEGIES, WAIT_FOR_SHOP_VIEWS, maintainedResults } from "./maintained-tables.ts"
 import { unpack } from "./open-archive.ts"
 import { OUTDATED_RESULTS } from "./outdated-views.ts"
 import { storedDataOf } from "./stored-data.ts"
@@ -56,6 +57,20 @@ test("null keys, a stage, an index and a pending replacement of e67343f4 are res
   for (const [query, { before }] of Object.entries(ORDER_RESULTS)) expect(await rowsOf(query), query).toEqual(before)
   for (const statement of [LAST_ORDER, ...WAIT_FOR_ORDER_VIEWS]) await client.execute(statement)
   for (const [query, { after }] of Object.entries(ORDER_RESULTS)) expect(await rowsOf(query), query).toEqual(after)
+})
+
+test.for([
+  ["backup", ["1", "2"]],
+  ["damaged-backup", ["1"]],
+] as const)("totals, expired rows and compaction strategies of d7e03db3 are restored from %s", async ([name, keys]) => {
+  const { code, error } = await belvedere(...RESTORE, `${unpack("d7e03db3-maintained")}/${name}`)
+  expect(code, error).toBe(0)
+  expect(await rowsOf("SELECT k FROM ks.damaged")).toEqual(keys)
+  for (const [table, strategy] of Object.entries(STRATEGIES))
+    expect(String(await rowsOf(`DESCRIBE TABLE ks.${table}`))).toContain(strategy)
+  for (const [query, rows] of maintainedResults(false)) expect(await rowsOf(query), query).toEqual(rows)
+  for (const statement of [EXPIRING_ORDER, ...WAIT_FOR_SHOP_VIEWS]) await client.execute(statement)
+  for (const [query, rows] of maintainedResults(true)) expect(await rowsOf(query), query).toEqual(rows)
 })
 
 test("the backup that 2a2e6b22 wrote to S3 is verified and restored", async () => {

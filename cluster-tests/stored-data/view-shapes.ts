@@ -135,6 +135,13 @@ const ADDED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     letters: `SELECT part, seq FROM ks.visits, UNNEST(string_to_array(guest, 'd')) AS part ${SQL}`,
     first_marks: `SELECT marks[(1)] AS first, count(*) AS n FROM ks.visits GROUP BY 1 ${SQL}`,
   },
+  d7e03db3: {
+    kept_totals: `SELECT shop, count(*) AS n, avg(quantity) AS mean FROM ks.orders GROUP BY shop
+      ${SQL} AND aggregation = 'totals'`,
+    joined_totals: `SELECT p.category, sum(o.quantity) AS total ${SOLD} GROUP BY p.category
+      ${SQL} AND aggregation = 'totals'`,
+    unspent: `SELECT shop, seq FROM ks.visits WHERE spent IS NULL ${SQL}`,
+  },
 }
 
 export const SHAPE_RELEASES = Object.keys(ADDED)

@@ -15,6 +15,7 @@
 //   --dialect  NAME instead writes that dialect's schema of dialect-schemas.ts
 //   --transactions  instead writes the tables of accounts.ts, two backups and two transactions in flight; needs MinIO
 //   --unfinished    instead writes what unfinished-work.ts describes
+//   --maintained    instead writes what maintained-tables.ts describes
 import assert from "node:assert"
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
@@ -26,6 +27,13 @@ import { Client, errors, types } from "cassandra-driver"
 import { S3Server } from "../s3/server.ts"
 import { ACCOUNTS, FINISHED, HALF_APPLIED, UNDECIDED, WAIT_FOR_ACCOUNT_VIEWS } from "./accounts.ts"
 import { DIALECT_SCHEMAS } from "./dialect-schemas.ts"
+import {
+  COMPACTED_WRITES,
+  EXPIRING_ORDER,
+  MAINTAINED_SCHEMA,
+  SHADOWING_WRITES,
+  WAIT_FOR_SHOP_VIEWS,
+} from "./maintained-tables.ts"
 import { OUTDATED_ROWS, OUTDATED_SCHEMA } from "./outdated-views.ts"
 import { SQL_FLUSHED_WRITES, SQL_LOGGED_WRITES, SQL_TABLES, SQL_VIEWS } from "./sql-views.ts"
 import { MANY_PARTITIONS, UNSORTED_VECTOR, packDirectory } from "./stored-data.ts"
@@ -42,7 +50,7 @@ const IN_FIRST_BLOCK = 20
 const [checkout = "", archive = "", flag, value] = process.argv.slice(2)
 if (checkout === "" || archive === "") {
   throw new Error(
-    "Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors | --sql | --shapes COMMIT | --dialect NAME | --transactions | --unfinished]",
+    "Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors | --sql | --shapes COMMIT | --dialect NAME | --transactions | --unfinished | --maintained]",
   )
 }
 const isBasic = flag === "--basic" || flag === "--vectors" || flag === "--shapes"
@@ -59,6 +67,7 @@ try {
   else if (flag === "--dialect") for (const each of DIALECT_SCHEMAS[value].statements) await run("all", each)
   else if (flag === "--transactions") await writeTransactions()
   else if (flag === "--unfinished") await writeUnfinishedWork()
+  else if (flag === "--maintained") await writeMaintainedTables()
   else await writeFormats()
   await setTimeout(SETTLE_MS)
   await Promise.all(nodes.map(kill))
@@ -96,6 +105,10 @@ function belvedere(...args: readonly string[]): void {
   execFileSync(process.execPath, [launcher, ...args], { cwd: directory })
 }
 
+function nodetoolOnBoth(...args: readonly string[]): void {
+  for (const host of ["127.0.0.1", "127.0.0.2"]) belvedere("nodetool", "-h", host, ...args)
+}
+
 async function run(level: "all" | "one", ...statements: readonly string[]): Promise<void> {
   for (const statement of statements) await client.execute(statement, [], { consistency: types.consistencies[level] })
 }
@@ -118,7 +131,7 @@ async function writeSqlViews(): Promise<void> {
   const creates = SQL_VIEWS.map(({ name, query }) => `CREATE MATERIALIZED VIEW ks.${name} AS ${query}`)
   const waits = SQL_VIEWS.map(({ name }) => `WAIT FOR VIEW ks.${name}`)
   for (const statement of [...SQL_TABLES, ...creates, ...SQL_FLUSHED_WRITES, ...waits]) await run("all", statement)
-  for (const host of ["127.0.0.1", "127.0.0.2"]) belvedere("nodetool", "-h", host, "flush", "ks")
+  nodetoolOnBoth("flush", "ks")
   await kill(nodes[1] as ChildProcess)
   await setTimeout(SETTLE_MS)
   for (const statement of SQL_LOGGED_WRITES) await run("one", statement)
@@ -163,12 +176,32 @@ async function writeUnfinishedWork(): Promise<void> {
   belvedere("view", "pause", "--host", "127.0.0.1", jobs.find((job) => job["view_name"] === "large$new")!["job_id"])
   await startNode(2)
   await setTimeout(SETTLE_MS)
-  for (const host of ["127.0.0.1", "127.0.0.2"]) belvedere("nodetool", "-h", host, "snapshot", "-t", "kept")
+  nodetoolOnBoth("snapshot", "-t", "kept")
   await run("all", "TRUNCATE thin.loaded")
   belvedere("nodetool", "import", "thin", "loaded", "kept")
   belvedere("backup", "backup")
   await damageDeletion()
   await run("all", LAST_ORDER, "WAIT FOR VIEW ks.best")
+  await setTimeout(SETTLE_MS)
+  nodes[0]!.kill("SIGTERM")
+  await once(nodes[0]!, "exit")
+}
+
+async function writeMaintainedTables(): Promise<void> {
+  await run("all", ...MAINTAINED_SCHEMA, ...COMPACTED_WRITES, ...WAIT_FOR_SHOP_VIEWS)
+  nodetoolOnBoth("flush", "ks")
+  nodetoolOnBoth("compact", "ks")
+  await run("all", ...SHADOWING_WRITES)
+  nodetoolOnBoth("flush", "ks")
+  await setTimeout(SETTLE_MS)
+  await run("all", ...WAIT_FOR_SHOP_VIEWS)
+  belvedere("nodetool", "repair", "ks")
+  nodetoolOnBoth("snapshot", "-t", "kept")
+  belvedere("backup", "backup")
+  await damageDeletion()
+  // A partial backup has an exit code of its own.
+  assert.throws(() => belvedere("backup", "damaged-backup"), /has no intact copy of ks.damaged/)
+  await run("all", EXPIRING_ORDER, ...WAIT_FOR_SHOP_VIEWS)
   await setTimeout(SETTLE_MS)
   nodes[0]!.kill("SIGTERM")
   await once(nodes[0]!, "exit")
@@ -229,9 +262,9 @@ async function writeOnBoth(): Promise<void> {
     "UPDATE ks.counts SET n = n + 5 WHERE k = 1",
     "INSERT INTO ks.locks (k, v) VALUES (1, 1) IF NOT EXISTS",
   )
-  for (const host of ["127.0.0.1", "127.0.0.2"]) belvedere("nodetool", "-h", host, "snapshot", "-t", "kept")
+  nodetoolOnBoth("snapshot", "-t", "kept")
   await run("all", "DELETE FROM ks.t WHERE k = 2", "DELETE FROM ks.t WHERE k = 3 AND c > 1")
-  for (const host of ["127.0.0.1", "127.0.0.2"]) belvedere("nodetool", "-h", host, "flush")
+  nodetoolOnBoth("flush")
 }
 
 async function writeLaterFormats(): Promise<void> {
