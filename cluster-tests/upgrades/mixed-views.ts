@@ -1,6 +1,7 @@
 // The views that rolling-upgrade.processes.test.ts creates on the earlier release, and then uses through both releases.
 import { type Client, types } from "cassandra-driver"
 import { expect } from "vitest"
+import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 
 /**
  * Creates views and an index whose reads use newer messages once all nodes are upgraded. Returns a function that checks
@@ -48,18 +49,22 @@ export async function createShortcutReads(client: Client): Promise<() => Promise
 }
 
 /**
- * Creates a view on a schedule and, if the release has `'sql'`, one with stages and null keys. Returns a function that
- * writes through each coordinator, and reads the result through all.
+ * Creates a view on a schedule and, if the feature level allows, one with stages and null keys, and one with totals.
+ * Returns a function that writes through each coordinator, and reads the result through all.
  */
-export async function createChangingViews(client: Client, hasSql: boolean): Promise<() => Promise<void>> {
+export async function createChangingViews(client: Client, level: number): Promise<() => Promise<void>> {
   const consistency = types.consistencies.all
   await client.execute("CREATE TABLE ks.sales (id int PRIMARY KEY, shop int, amount int)")
   await client.execute(
     "CREATE MATERIALIZED VIEW ks.tally AS SELECT count(*) FROM ks.sales WITH refresh = {'every': '5s'}",
   )
-  if (hasSql)
-    await client.execute(`CREATE MATERIALIZED VIEW ks.best AS SELECT shop, sum(amount)::int AS total FROM ks.sales
-      GROUP BY shop ORDER BY total DESC LIMIT 2 WITH semantics = 'sql'`)
+  const rankings = [
+    { name: "best", options: "", since: FEATURE_LEVEL.viewSemantics },
+    { name: "best_totals", options: "AND aggregation = 'totals'", since: FEATURE_LEVEL.viewStamps },
+  ].filter(({ since }) => since <= level)
+  for (const { name, options } of rankings)
+    await client.execute(`CREATE MATERIALIZED VIEW ks.${name} AS SELECT shop, sum(amount)::int AS total FROM ks.sales
+      GROUP BY shop ORDER BY total DESC LIMIT 2 WITH semantics = 'sql' ${options}`)
   const totals = new Map<number | null, number>()
   let count = 0
   return async () => {
@@ -72,11 +77,12 @@ export async function createChangingViews(client: Client, hasSql: boolean): Prom
         options,
       )
       totals.set(shop, (totals.get(shop) ?? 0) + amount)
-      if (!hasSql) continue
-      await client.execute("WAIT FOR VIEW ks.best USING TIMEOUT 80s", [], { ...options, readTimeout: 90_000 })
-      for (const host of client.hosts.values()) {
-        const { rows } = await client.execute("SELECT shop, total FROM ks.best", [], { host })
-        expect(rows.map((row) => row.values())).toEqual([...totals].sort((a, b) => b[1] - a[1]).slice(0, 2))
+      for (const { name } of rankings) {
+        await client.execute(`WAIT FOR VIEW ks.${name} USING TIMEOUT 80s`, [], { ...options, readTimeout: 90_000 })
+        for (const host of client.hosts.values()) {
+          const { rows } = await client.execute(`SELECT shop, total FROM ks.${name}`, [], { host })
+          expect(rows.map((row) => row.values())).toEqual([...totals].sort((a, b) => b[1] - a[1]).slice(0, 2))
+        }
       }
     }
     const tally = async (): Promise<number> =>

@@ -3,10 +3,11 @@
 //   UPGRADE_FROM=0.2.0 npx vitest run cluster-tests/upgrades/rolling-upgrade.processes.test.ts
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
-import { readFileSync, symlinkSync } from "node:fs"
+import { existsSync, readFileSync, symlinkSync } from "node:fs"
 import { join, resolve } from "node:path"
 import { Client, types } from "cassandra-driver"
 import { expect, onTestFailed, onTestFinished, test } from "vitest"
+import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS, LONG_TIMEOUTS } from "../processes/cluster.ts"
 import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
@@ -15,8 +16,7 @@ import { createChangingViews, createShortcutReads } from "./mixed-views.ts"
 import { throttle } from "../processes/throttle.ts"
 
 /** The version or commit to upgrade from. The default is the previous release. */
-const EARLIER = commitOf(process.env["UPGRADE_FROM"] ?? "0.5.0")
-const NEW_VIEW = "CREATE MATERIALIZED VIEW ks.later AS SELECT count(*) FROM ks.orders GROUP BY shop"
+const EARLIER = commitOf(process.env["UPGRADE_FROM"] ?? "0.6.0")
 const POLL_OPTIONS = { timeout: 120_000, interval: 200 }
 
 /** Looks a version up in the upgrade guide's table of releases. Any other name is returned unchanged. */
@@ -47,6 +47,12 @@ function installEarlier(directory: string): string {
     symlinkSync(resolve("node_modules"), join(directory, "node_modules"))
   else execFileSync("npm", ["ci", "--ignore-scripts", "--prefer-offline"], { cwd: earlier, stdio: "pipe" })
   return join(directory, "earlier/node/launch.mjs")
+}
+
+/** Releases before 0.3.0 have no feature levels. */
+async function featureLevelOf(launcher: string): Promise<number> {
+  const file = join(launcher, "../../coordinator/cluster/features.ts")
+  return existsSync(file) ? (await import(file)).OWN_FEATURE_LEVEL : 0
 }
 
 test("no request fails; DDL, conditional updates, repair and range movements work in a mixed-version cluster", async () => {
@@ -100,6 +106,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
   }
   step("installing the earlier release")
   const earlier = installEarlier(directory.path)
+  const earlierLevel = await featureLevelOf(earlier)
   await start(0, earlier, "--begin")
   for (const index of [1, 2]) await start(index, earlier)
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
@@ -119,7 +126,7 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
   const sentBefore = await sent()
   if (EARLIER === commitOf("0.2.0")) expect(sentBefore).toBe(2)
   const checkShortcutReads = await createShortcutReads(client)
-  const checkChangingViews = await createChangingViews(client, !["0.2.0", "0.3.0"].map(commitOf).includes(EARLIER))
+  const checkChangingViews = await createChangingViews(client, earlierLevel)
 
   const failures: string[] = []
   let count = 0
@@ -153,9 +160,18 @@ test("no request fails; DDL, conditional updates, repair and range movements wor
     await checkShortcutReads()
     await checkChangingViews()
     const host = client.hosts.get(`${addressAfter(FIRST_ADDRESS, index)}:9042`)
-    expect(await client.execute(NEW_VIEW, [], { host }).then(() => "created", String)).toContain(
-      index < 2 ? `requires every node to be upgraded: ${addressAfter(FIRST_ADDRESS, index + 1)}:7000` : "created",
+    const newView = `CREATE MATERIALIZED VIEW ks.later${index} AS SELECT count(*) FROM ks.orders GROUP BY shop`
+    const isRefused = index < 2 && earlierLevel < OWN_FEATURE_LEVEL
+    expect(await client.execute(newView, [], { host }).then(() => "created", String)).toContain(
+      isRefused ? `requires every node to be upgraded: ${addressAfter(FIRST_ADDRESS, index + 1)}:7000` : "created",
     )
+    if (!isRefused) {
+      await client.execute(`WAIT FOR VIEW ks.later${index} USING TIMEOUT 80s`, [], { readTimeout: 90_000 })
+      for (const reader of client.hosts.values()) {
+        const { rows } = await client.execute(`SELECT count FROM ks.later${index}`, [], { host: reader })
+        expect(rows.map((row) => Number(row.get(0)))).toEqual([2])
+      }
+    }
     await nodetool(1, "repair", "--full", "ks", "t")
     if (index > 0) continue
     await start(3, LAUNCHER)
