@@ -11,9 +11,12 @@ import { SnapshotError } from "./directory/snapshots.ts"
 import { type CqlType, isMultiCell } from "../data/cql-type.ts"
 import { canonicalJson } from "../data/canonical-json.ts"
 
-/** Throws SnapshotError unless the table has the snapshot's primary key, and has or has dropped each other column. */
-export function checkColumns(then: TableDescriptor, now: TableDescriptor): void {
-  const isSameTable = isSame(then, now)
+/**
+ * Throws SnapshotError unless the table has the snapshot's primary key, and has or has dropped each other column. In a
+ * snapshot of another cluster (`isForeign`), equal ids do not prove that a name has moved by ALTER.
+ */
+export function checkColumns(then: TableDescriptor, now: TableDescriptor, isForeign = false): void {
+  const isSameTable = !isForeign && isSame(then, now)
   const missing = then.columns.find((column) => {
     const isDropped = now.droppedColumns.some(({ id, name }) => (isSameTable ? id === column.id : name === column.name))
     if (isDropped && isSameTable) return false
@@ -31,8 +34,12 @@ export function checkColumns(then: TableDescriptor, now: TableDescriptor): void 
 }
 
 /** The key columns of another table that match only by position. They were renamed, or the tables are unrelated. */
-export function renamedKeys(then: TableDescriptor, now: TableDescriptor): (readonly [from: string, to: string])[] {
-  if (isSame(then, now)) return []
+export function renamedKeys(
+  then: TableDescriptor,
+  now: TableDescriptor,
+  isForeign: boolean,
+): (readonly [from: string, to: string])[] {
+  if (!isForeign && isSame(then, now)) return []
   return then.columns
     .map((column) => [column.name, successorOf(column, now, false)?.name ?? column.name] as const)
     .filter(([from, to]) => from !== to)
@@ -94,9 +101,22 @@ export function rowRewriter(then: TableDescriptor, now: TableDescriptor): RowRew
   }
 }
 
-/** In another cluster, another table can have the same id. */
+/**
+ * Whether ALTER TABLE leads from one to the other. Both ids of the table are not enough: another cluster counts from the
+ * same number, and WITH ID copies the uuid, but neither the ids of the columns nor their drops.
+ */
 function isSame(then: TableDescriptor, now: TableDescriptor): boolean {
-  return then.id === now.id && then.uuid === now.uuid
+  const names = new Map([...now.droppedColumns, ...now.columns].map(({ id, name }) => [id, name]))
+  return (
+    then.id === now.id &&
+    then.uuid === now.uuid &&
+    then.columns.every(({ id, name, position }) => position >= 0 || names.get(id) === name) &&
+    then.droppedColumns.every(({ id, name, droppedAtMicros }) =>
+      now.droppedColumns.some(
+        (each) => each.id === id && each.name === name && each.droppedAtMicros >= droppedAtMicros,
+      ),
+    )
+  )
 }
 
 function renumbered(row: Row, ids: ReadonlyMap<ColumnId, ColumnId | undefined>): Row {

@@ -8,7 +8,7 @@ import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
 import type { SnapshotPart } from "../../storage/snapshot-rows.ts"
 import { incompleteRangesOf, selectionOf, undescribed } from "../../storage/snapshot-sources.ts"
 import { type HeldPart, heldPart } from "../wiring/load-steps.ts"
-import { type PartName, isAlias, partOf, sourceOf } from "../members/snapshot-identity.ts"
+import { type PartName, isAlias, isOfOtherCluster, partOf, sourceOf } from "../members/snapshot-identity.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { lossAdvice } from "./backup-gaps.ts"
 import { OperationError } from "./operation-error.ts"
@@ -36,6 +36,10 @@ export class ImportSources {
     const table = this.#node.metadata.current().schema.keyspaces.get(keyspace)?.tables.get(tableName)
     const isFound = table !== undefined && this.#storage.unreadableSnapshots(table.id).includes(name)
     return isFound ? undescribed(name, table.descriptor) : undefined
+  }
+
+  isForeign({ origin }: SnapshotInfo): boolean {
+    return isOfOtherCluster(origin?.owners ?? [], this.#node.metadata.current())
   }
 
   /** Resolves with the id of the table's load if the snapshot belongs to it, and otherwise with the id of a new one. */

@@ -33,6 +33,7 @@ import { withLoad } from "../../data/table-loads.ts"
 import { withEditedTables } from "../../data/schema-changes.ts"
 import { isHidden } from "../../data/logical-schema.ts"
 import { checkColumns } from "../../storage/snapshot-columns.ts"
+import { isOfOtherCluster } from "../members/snapshot-identity.ts"
 
 /** While a table is being restored, its comment is this and the name of the backup. Only that backup may continue. */
 const LOADING_COMMENT = "Being restored from "
@@ -62,14 +63,15 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
     return loadState(node, id)
   },
   restorepart: async (node, parameters, body) => {
-    const { loads, part, id } = await partOf(node, body)
+    const { loads, part, id, isForeign } = await partOf(node, body)
     const replicated = (keyspace: KeyspaceDescriptor): KeyspaceDescriptor =>
       withReplicationFactor(keyspace, node.metadata.current(), factorOf(parameters))
     const markExisting = (): Promise<void> => {
       const { schema } = node.metadata.current()
       const existing = part.tables.filter(({ keyspace, name }) => schema.table(keyspace, name) !== null)
       const tables = existing.map(({ keyspace, name }) => loadableTable(schema, keyspace, name))
-      for (const [at, { descriptor }] of tables.entries()) checkColumns(existing[at] as TableDescriptor, descriptor)
+      for (const [at, { descriptor }] of tables.entries())
+        checkColumns(existing[at] as TableDescriptor, descriptor, isForeign)
       return loads.begin(id, tables, parameters.has("merge"))
     }
     // Every refusal comes before the first change.
@@ -139,7 +141,10 @@ async function planOf(
   }
 }
 
-async function partOf(node: NodeParts, body: Buffer): Promise<{ loads: TableLoads; part: RestoredPart; id: string }> {
+async function partOf(
+  node: NodeParts,
+  body: Buffer,
+): Promise<{ loads: TableLoads; part: RestoredPart; id: string; isForeign: boolean }> {
   const loads = new TableLoads(node)
   loads.checkSupported("Restoring one keyspace or table")
   await node.metadata.catchUpToLatest()
@@ -160,6 +165,7 @@ async function partOf(node: NodeParts, body: Buffer): Promise<{ loads: TableLoad
       loads,
       part: new RestoredPart(schema, names, () => random.uuid(), node.metadata.current().schemaDescriptor),
       id: `${nameOf(backup)} (${from} as ${to})`,
+      isForeign: isOfOtherCluster(backup.nodes?.map(({ hostId }) => hostId) ?? [], node.metadata.current()),
     }
   } catch (error) {
     throw error instanceof RequestError ? new OperationError(error.message) : error

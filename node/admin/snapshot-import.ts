@@ -48,10 +48,11 @@ export async function importSnapshot(
   if (table.descriptor.isTransactionState) throw new OperationError("Cannot import the state of transactions")
   if (isTransactional(table)) loads.checkSupported("Importing into a transactional table")
   const isMarked = loads.isSupported && table.kind === "table" && !isBuiltInKeyspace(table.keyspace)
-  if (isMarked) checkColumns(snapshot.table, table.descriptor)
+  const isForeign = importSources.isForeign(snapshot)
+  if (isMarked) checkColumns(snapshot.table, table.descriptor, isForeign)
   const { part, warnings } = await importSources.select(snapshot, acceptsLoss)
   checkNotCancelled(run)
-  for (const [from, to] of renamedKeys(snapshot.table, table.descriptor))
+  for (const [from, to] of renamedKeys(snapshot.table, table.descriptor, isForeign))
     warnings.push(`The snapshot is of another table, whose key column ${from} is imported as ${to}`)
   const warned = warnings.length > 0 && { warnings }
   if (!isMarked) return { rows: await writeRows(parts, part, table, () => true, run), ...NONE_AWAITED, ...warned }

@@ -71,3 +71,8 @@ export function exemptHosts({ name, origin }: SnapshotInfo, { nodes }: Snapshot)
   // If an owner has left, a new member may stand in its place.
   return owners.every((owner) => members.includes(owner)) ? members.filter((each) => !owners.includes(each)) : []
 }
+
+/** Whether the nodes that wrote a snapshot or a backup are known, and none of them is a member. */
+export function isOfOtherCluster(hostIds: readonly string[], { nodes }: Snapshot): boolean {
+  return hostIds.length > 0 && ![...nodes.values()].some(({ hostId }) => hostIds.includes(hostId))
+}

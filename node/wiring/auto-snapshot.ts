@@ -11,7 +11,7 @@ import { changedDescriptors } from "../../data/schema-changes.ts"
 import { isResourceExhausted } from "../../storage/directory/errors.ts"
 import type { SnapshotTable, StoreOperations } from "../../storage/store-operations.ts"
 import type { Log } from "../support/log.ts"
-import { tableElement } from "../../cql/describe/describe-elements.ts"
+import { snapshotScript } from "../../cql/describe/snapshot-script.ts"
 import { defaultSemantics } from "../../data/view-semantics.ts"
 import { originOf } from "../members/snapshot-identity.ts"
 
@@ -71,16 +71,14 @@ export async function preserveTable(
 }
 
 /**
- * Describes a table for a snapshot: its id and its CREATE statement. A hidden view (a join's right side or a rebuild's
- * copy) has no such statement.
+ * Describes a table for a snapshot: its id and its CREATE statements. A hidden view (a join's right side or a rebuild's
+ * copy) has none.
  */
 export function snapshotTable(schema: Schema, table: TableSchema): SnapshotTable {
   const keyspace = schema.keyspaces.get(table.keyspace)
   return {
     id: table.id,
     createStatement:
-      keyspace === undefined || isHidden(table)
-        ? null
-        : tableElement(keyspace, table).text(true, undefined, defaultSemantics(schema)),
+      keyspace === undefined || isHidden(table) ? null : snapshotScript(keyspace, table, defaultSemantics(schema)),
   }
 }

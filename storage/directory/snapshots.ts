@@ -2,7 +2,7 @@
 //
 //   snapshots/<name>/<table id>/<number>.sst
 //   snapshots/<name>/<table id>/snapshot.json      the SnapshotInfo and a checksum; written last, by an atomic rename
-//   snapshots/<name>/<table id>/schema.cql         the CREATE statement of the table, for operators
+//   snapshots/<name>/<table id>/schema.cql         the statements that create the table, its types and its indexes
 //
 // All links are created in one turn of the event loop, so they represent one point in time. While a folder is being
 // filled or emptied, it has snapshot.json.tmp instead of snapshot.json. If a crash leaves it in that state, it is not

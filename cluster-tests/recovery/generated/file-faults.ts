@@ -1,7 +1,7 @@
-// Crosses every file that is found on a disk with every way to harm it. No kind of file is named here, so a new kind is
+// Crosses every file and folder that is found on a disk with every way to harm it. No kind is named here, so a new one is
 // covered as soon as a node writes it.
 import type { SimulatedDisk } from "../../../runtime/simulated/simulated-disk.ts"
-import { copyDirectory } from "../../../simulation/operator/disk-copy.ts"
+import { copyDirectory, restoreDirectory } from "../../../simulation/operator/disk-copy.ts"
 import type { Site } from "./site.ts"
 
 /** Contents by path, relative to a root. */
@@ -61,6 +61,32 @@ export function harmFile(site: Site, victim: Victim): () => void {
     disk.contents(whole).fill(0, at, Math.min(before.length, at + site.pick([16, 4096, Infinity])))
   else replaceFile(disk, whole, harm === "remove" ? null : site.pick(donors(harm)))
   return () => replaceFile(disk, whole, before)
+}
+
+/** Draws one of the folders around the file, or returns null if it lies in the root. */
+export function drawFolder(site: Site, path: string): string | null {
+  const folders = [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index))
+  return folders.length === 0 ? null : site.pick(folders)
+}
+
+/** Empties or replaces the folder, as if it were a volume. Returns a function that puts it back. */
+export function harmFolder(site: Site, victim: Victim): () => void {
+  const { disk, root, path } = victim
+  const whole = `${root}/${path}`
+  const before = copyDirectory(disk, whole)
+  const donors = { empty: [new Map<string, Buffer>()], older: victim.older, peer: victim.peer }
+  const [harm, copies] = site.pick(Object.entries(donors).filter(([, each]) => each.length > 0))
+  site.note(`FAULT ${harm} folder ${whole}`)
+  restoreDirectory(disk, whole, [[whole, null]])
+  writeFiles(disk, root, new Map([...site.pick(copies)].filter(([name]) => name.startsWith(`${path}/`))))
+  return () => restoreDirectory(disk, whole, before)
+}
+
+export function writeFiles(disk: SimulatedDisk, root: string, files: Files): void {
+  for (const [path, bytes] of files) {
+    disk.makeDirectory(folderOf(`${root}/${path}`).slice(0, -1))
+    replaceFile(disk, `${root}/${path}`, bytes)
+  }
 }
 
 export function replaceFile(disk: SimulatedDisk, path: string, bytes: Buffer | null): void {
