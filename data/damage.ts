@@ -6,7 +6,7 @@
 import type { ReadCommand } from "./read-command.ts"
 import type { TableId, TableSchema } from "./schema.ts"
 import type { TokenRange } from "./topology.ts"
-import type { CopyRecord } from "./source-choice.ts"
+import type { CopyRecord, NewerData } from "./source-choice.ts"
 
 /**
  * Why a range is incomplete. The values are stored, and appear in reports.
@@ -73,10 +73,10 @@ export interface DamageStore {
   /** Makes the provisional files ordinary ones. */
   keepRefill(table: TableId): void
   /**
-   * Removes the data from before the marks, within the ranges. In `copied`, a part of them, the refill has kept what lies
-   * above the baseline. Does nothing if the version has changed.
+   * Removes the data from before the marks, within the ranges. In `copied`, a part of them, the refill has kept the
+   * newer data. Does nothing if the version has changed.
    */
-  discard(table: TableId, ranges: readonly TokenRange[], version: number, copied?: readonly TokenRange[]): Promise<void>
+  discard(table: TableId, ranges: readonly TokenRange[], version: number, copied?: readonly NewerData[]): Promise<void>
   /** Unmarks the ranges at once, for one cause or for all. A quarantined file is removed together with its last range. */
   clear(table: TableId, ranges: readonly TokenRange[], cause?: DamageCause): Promise<void>
 }

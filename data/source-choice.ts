@@ -1,17 +1,20 @@
 // Chooses the copies from which each range of a table is recovered (docs/internals/damage.md). A copy is one replica's
 // data: in its store, in a snapshot or in a backup.
 //
-// 1. If the complete copies are enough, the others are left out.
-// 2. Otherwise an incomplete copy is read too. If it shares its last repair with a complete copy, its data below that
-//    repair's baseline is left out: the complete copy has that data, or has deleted it.
-// 3. If everything that it has lost lies below that baseline too, it counts as if it were complete.
-// 4. If that is still not enough, the range is lossy, and needs the operator's consent.
+// 1. If an incomplete copy shares its last repair with a complete copy, its data below that repair's baseline is left
+//    out: the complete copy has that data, or has deleted it.
+// 2. If everything that it has lost lies below that baseline too, it counts as if it were complete.
+// 3. If the copies that count are enough, any other gives only the data that is newer than all it has lost. No lost
+//    tombstone covers that data, and a write below QUORUM may be nowhere else.
+// 4. Otherwise the range is lossy, and reading the rest needs the operator's consent.
 //
 // The records describe only what a copy has. They never allow anything to be purged.
 import { partitionPoint } from "./arrays.ts"
 import { type StoredRange, overlaps, parseRanges, splitBy } from "./range-set.ts"
 import { toBigInt } from "./timestamp.ts"
 import type { TokenRange } from "./topology.ts"
+
+const MAX_TIMESTAMP = 2n ** 63n - 1n
 
 /**
  * Tokens and the timestamp are in decimal. See Baseline in repair-baseline.ts. The replica also has the data of the
@@ -45,10 +48,18 @@ export interface SuspectSource<Id> {
   readonly from: bigint | null
 }
 
+/** The writes to a range from a timestamp on. */
+export interface NewerData {
+  readonly range: TokenRange
+  readonly from: bigint
+}
+
 export interface SourceChoice<Id> {
   readonly range: TokenRange
   readonly complete: readonly Id[]
   readonly suspects: readonly SuspectSource<Id>[]
+  /** False if the complete copies alone are enough. */
+  readonly needsSuspects: boolean
   /** Whether writes and deletions may be missing although a quorum has acknowledged them. */
   readonly isLossy: boolean
 }
@@ -74,7 +85,10 @@ export function chooseSources<Id>(
       ({ id }) => id,
     )
     const complete = [...copies.keys()].filter((id) => !lost.has(id))
-    if (areEnough(complete)) return [{ range: marked, complete, suspects: [], isLossy: false }]
+    const needsSuspects = !areEnough(complete)
+    const intactFrom = new Map([...lost].map(([id, own]) => [id, timestampAbove(own)]))
+    if (!needsSuspects && [...intactFrom.values()].every((from) => from === null))
+      return [{ range: marked, complete, suspects: [], needsSuspects, isLossy: false }]
     const bounds = [...copies.values()].flatMap((record) => baselinesIn(record, marked))
     return splitBy(marked, parseRanges(bounds.map(([start, end]) => [start, end]))).map((piece) => {
       const baselineOf = (id: Id): StoredBaseline | undefined => baselinesIn(copies.get(id) as CopyRecord, piece)[0]
@@ -83,13 +97,24 @@ export function chooseSources<Id>(
         const own = baselineOf(id)
         return { id, from: own !== undefined && shared.includes(own[2]) ? BigInt(own[3]) : null }
       })
-      const whole = suspects.filter(({ id, from }) =>
-        lost.get(id)?.every(({ upTo }) => from !== null && upTo !== undefined && BigInt(upTo) < from),
-      )
-      const isLossy = !areEnough([...complete, ...whole.map(({ id }) => id)])
-      return { range: piece, complete, suspects: isLossy ? suspects : whole, isLossy }
+      const whole: Id[] = []
+      const safe = suspects.flatMap(({ id, from }) => {
+        const intact = intactFrom.get(id) ?? null
+        if (intact === null) return []
+        if (from === null || from < intact) return { id, from: intact }
+        whole.push(id)
+        return { id, from }
+      })
+      const isLossy = needsSuspects && !areEnough([...complete, ...whole])
+      return { range: piece, complete, suspects: isLossy ? suspects : safe, needsSuspects, isLossy }
     })
   })
+}
+
+/** The lowest timestamp above all of these losses, or null if none is known to be. */
+function timestampAbove(losses: readonly Pick<LostRanges, "upTo">[]): bigint | null {
+  const highest = losses.map(({ upTo }) => BigInt(upTo ?? MAX_TIMESTAMP)).reduce((a, b) => (a > b ? a : b))
+  return highest === MAX_TIMESTAMP ? null : highest + 1n
 }
 
 /** REQUIRES: the range does not wrap around. */

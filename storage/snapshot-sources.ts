@@ -1,6 +1,6 @@
 // Applies data/source-choice.ts to snapshots, for an import, a backup and a restore.
 import { WHOLE_RING, differenceOf, intersectionOf, parseRanges, storedRanges, unionOf } from "../data/range-set.ts"
-import type { CopyRecord, SourceChoice } from "../data/source-choice.ts"
+import type { CopyRecord, NewerData, SourceChoice } from "../data/source-choice.ts"
 import type { TokenRange } from "../data/topology.ts"
 import { SNAPSHOT_FORMAT, type SnapshotInfo, type SnapshotSSTable } from "./directory/snapshots.ts"
 import type { TableDescriptor } from "../data/schema.ts"
@@ -10,7 +10,7 @@ export interface Selection {
   /** The ranges that are read entirely. The default is the whole ring. */
   readonly ranges?: readonly TokenRange[] | undefined
   /** Further ranges, of which only the writes from a timestamp on are read. */
-  readonly newer?: readonly { readonly range: TokenRange; readonly from: bigint }[]
+  readonly newer?: readonly NewerData[]
 }
 
 export function spanOf({ span }: SnapshotSSTable): readonly TokenRange[] {

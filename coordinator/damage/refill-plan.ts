@@ -93,18 +93,22 @@ function judge(
     (localFactor === 0 || countLocal(nodes) >= Math.min(countLocal(witnesses), outsideQuorum(localFactor) + 1))
   const known = records?.get(table.id) ?? new Map<NodeId, never>()
   const readable = isGain ? witnesses : [...survivors, ...(known.has(self) ? [self] : [])]
+  const hasOwnWrites = table.kind === "table" && table.keyspace === keyspace
   return chooseSources(range, copiesOf(readable, known, reported), areEnough).map((choice) => {
-    const { complete, isLossy } = choice
-    const suspects = choice.suspects.filter(({ id, from }) => id !== self || from !== null)
+    const { complete, needsSuspects, isLossy } = choice
+    // Another replica keeps its newer writes in its own refill. A view's entries can be derived again.
+    const suspects = choice.suspects.filter(({ id, from }) =>
+      needsSuspects ? id !== self || from !== null : id === self && hasOwnWrites,
+    )
     const nodes = [...complete, ...suspects.map(({ id }) => id)]
     return {
       ...choice,
       keyspace,
       table,
       suspects,
-      sources: areEnough(complete)
-        ? sourcesOfRebuild(snapshot, liveness, self, { ...placement, read: complete }, null, keyspace)
-        : { nodes, awaited: nodes.filter((node) => node !== self && !liveness.isAlive(node)) },
+      sources: needsSuspects
+        ? { nodes, awaited: nodes.filter((node) => node !== self && !liveness.isAlive(node)) }
+        : sourcesOfRebuild(snapshot, liveness, self, { ...placement, read: complete }, null, keyspace),
       keepsOwn: isLossy && !nodes.includes(self),
       isAutomatic: isGain && (!isLossy || witnesses.length === 0),
       mayLoseWrites: isLossy || (isGain && nodes.length < intersecting),

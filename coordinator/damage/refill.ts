@@ -45,6 +45,8 @@ export interface RefilledTable {
   readonly snapshot: string | null
 }
 
+const LESS_ROOM = "With --accept-loss it may need less room, but then leaves out this node's writes below QUORUM"
+
 /** One refill. It is void for a table whose marks grow meanwhile, and for all if the owners change. */
 export class Refill {
   readonly #deps: DamageDeps
@@ -112,22 +114,27 @@ export class Refill {
       )
     checkNotCancelled(run)
     await metadata.propose({ kind: "fence" })
-    return this.#run(pieces, run)
+    return this.#run(pieces, run, acceptsLoss)
   }
 
   readonly #shouldContinue = (): boolean =>
     !this.#isStopped() && this.#deps.metadata.current().unfencedRingEpoch === this.#snapshot.unfencedRingEpoch
 
-  async #run(pieces: readonly RefillPiece[], run: Run): Promise<RefilledTable[]> {
+  async #run(pieces: readonly RefillPiece[], run: Run, acceptsLoss = false): Promise<RefilledTable[]> {
     const { damage } = this.#deps
     // What an earlier attempt has streamed may now be the last copy of some writes.
     for (const { table, mayLoseWrites } of pieces) if (mayLoseWrites) damage.keepRefill(table.id)
     await this.#streamPaxos(pieces, run)
     const refilled: RefilledTable[] = []
     const failures: string[] = []
-    for (const [table, own] of Map.groupBy(pieces, (piece) => piece.table)) {
+    for (const [table, planned] of Map.groupBy(pieces, (piece) => piece.table)) {
       if (!this.#versions.has(table.id) || !damage.tables.has(table.id)) continue
-      const failure = own.some(isOfPaxos) ? null : await this.#streamRows(table, own, run)
+      let own = planned
+      let failure = own.some(isOfPaxos) ? null : await this.#streamRows(table, own, run)
+      if (failure !== null && own.some(({ needsSuspects, suspects }) => !needsSuspects && suspects.length > 0)) {
+        own = own.map((piece) => (piece.needsSuspects ? piece : { ...piece, suspects: [] }))
+        failure = acceptsLoss ? await this.#streamRows(table, own, run) : `${failure}. ${LESS_ROOM}`
+      }
       if (failure !== null) failures.push(failure)
       else if (damage.tables.has(table.id)) refilled.push(await this.#finish(table, own))
     }
@@ -228,7 +235,9 @@ export class Refill {
       kind === "table" && (pieces.some(({ isAutomatic }) => !isAutomatic) || damage.holds(id, replaced, true))
     const snapshot = isPreserved ? `refill-${metadata.current().ringEpoch}` : null
     if (snapshot !== null) await preserve(table, snapshot)
-    const copied = rangesWhere(({ suspects }) => suspects.some((each) => each.id === this.#deps.self))
+    const copied = pieces.flatMap(({ range, suspects }) =>
+      suspects.flatMap(({ id, from }) => (id === this.#deps.self && from !== null ? { range, from } : [])),
+    )
     // Old Paxos state is harmless, because later ballots supersede it.
     if (!pieces.some(isOfPaxos)) await damage.discard(id, replaced, version, copied)
     const current = metadata.current().schema.tableById(id) ?? table

@@ -209,7 +209,8 @@ export class OwnershipCopy {
       const isUniform = new Set(pieces.map(({ complete }) => complete.join())).size === 1
       return isUniform && !pieces.some(({ isLossy }) => isLossy) ? pieces : []
     })
-    return { choices, records }
+    // A damaged replica must not stall a movement that can do without it.
+    return { choices: choices.filter(({ needsSuspects }) => needsSuspects), records }
   }
 
   async #copyTable(table: TableSchema, wanted: readonly TokenRange[]): Promise<void> {
@@ -227,8 +228,8 @@ export class OwnershipCopy {
       ...plan,
       ranges,
       sources: async (range) =>
-        chosen.choices.find((each) => each.suspects.length > 0 && overlaps([each.range], range))?.complete ??
-        this.#sources(table.keyspace, table, range),
+        chosen.choices.find((each) => each.needsSuspects && each.suspects.length > 0 && overlaps([each.range], range))
+          ?.complete ?? this.#sources(table.keyspace, table, range),
       saveProgress: () => checkpoint.save(table.id, since, ranges),
     })
     this.stats.push(copy.stats)

@@ -20,7 +20,6 @@ export interface KnownParts {
 }
 
 export interface ImportChoice {
-  /** The lossy ranges, and those in which this node's part counts as complete. */
   readonly choices: readonly SourceChoice<string>[]
   /** The ranges that may lack a write at QUORUM or LOCAL_QUORUM. */
   readonly doubtful: readonly TokenRange[]
@@ -87,17 +86,17 @@ function choosePiece(
   const taken = all.filter((hostId) => held.has(hostId) || known.unreadable.includes(hostId))
   const isUndamaged = (witnesses: readonly string[]): boolean => taken.every((hostId) => witnesses.includes(hostId))
   const vouching = (witnesses: readonly string[]): string[] => witnesses.filter((hostId) => held.get(hostId)?.vouches)
-  const lacking = (areEnough: (witnesses: readonly string[]) => boolean): SourceChoice<string>[] =>
-    chooseSources(range, copies, areEnough).filter(({ isLossy }) => isLossy)
-  const lossy = lacking((some) => gapKindOf([all], isUndamaged(some) ? remaining : vouching(some)) === null)
-  const doubtful = lacking(
+  const choices = chooseSources(
+    range,
+    copies,
+    (some) => gapKindOf([all], isUndamaged(some) ? remaining : vouching(some)) === null,
+  )
+  const doubtful = chooseSources(
+    range,
+    copies,
     (some) => (isUndamaged(some) && departed.length === 0) || gapKindOf(replicas, vouching(some)) === null,
   )
-  // Even if the peers are enough now, a later import may count on this part.
-  const whole = chooseSources(range, copies, (some) => some.includes(known.own.hostId)).filter(
-    ({ isLossy }) => !isLossy,
-  )
-  return { choices: [...lossy, ...whole], doubtful: doubtful.map((each) => each.range), departed }
+  return { choices, doubtful: doubtful.flatMap((each) => (each.isLossy ? each.range : [])), departed }
 }
 
 function rangesOf(placements: NonNullable<HeldPart["placements"]>): TokenRange[] {

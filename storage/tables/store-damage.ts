@@ -19,7 +19,7 @@ import type { Flushes } from "./flushes.ts"
 import type { Ingests } from "./ingests.ts"
 import { copyRanges, salvage, type SalvageParts } from "./salvage.ts"
 import type { TableStore } from "./table-store.ts"
-import type { CopyRecord } from "../../data/source-choice.ts"
+import type { CopyRecord, NewerData } from "../../data/source-choice.ts"
 import { lowestUnflushed } from "./baseline-steps.ts"
 import { type Identities, identitiesOf } from "../sstable/file-record.ts"
 
@@ -296,7 +296,7 @@ export class StoreDamage implements DamageStore {
     id: TableId,
     ranges: readonly TokenRange[],
     version: number,
-    copied: readonly TokenRange[] = [],
+    copied: readonly NewerData[] = [],
   ): Promise<void> {
     const table = this.#table(id)
     if (table === undefined || table.damage.version !== version) return

@@ -11,7 +11,7 @@ import { complementOf, differenceOf, intersectionOf, parseRanges, storedRanges, 
 import type { TokenRange } from "../../data/topology.ts"
 import type { ManifestDamage, ManifestSSTable } from "../directory/manifest.ts"
 import { type Baselines, MAX_TIMESTAMP, MIN_TIMESTAMP, lower, loweredTo, within } from "./baselines.ts"
-import type { CopyRecord, StoredBaseline } from "../../data/source-choice.ts"
+import type { CopyRecord, NewerData, StoredBaseline } from "../../data/source-choice.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 
 export class TableDamage {
@@ -85,10 +85,7 @@ export class TableDamage {
   record(unflushed: bigint | null): CopyRecord {
     if (!this.isMarked)
       return { incomplete: [], repaired: loweredTo(this.#baselines.stored(), unflushed ?? MAX_TIMESTAMP) }
-    const incomplete = this.marks.map(({ cause, ranges, upTo }) => ({
-      ranges: storedRanges(ranges),
-      upTo: cause === "restored" ? String(MIN_TIMESTAMP) : upTo,
-    }))
+    const incomplete = this.marks.map((mark) => ({ ranges: storedRanges(mark.ranges), upTo: lostUpTo(mark) }))
     const newer = unflushed === null ? MAX_TIMESTAMP : lower(unflushed, this.#arrivedFrom)
     return { incomplete, repaired: loweredTo(this.#repaired, newer) }
   }
@@ -119,14 +116,23 @@ export class TableDamage {
 
   /**
    * Keeps the ranges marked, but lets no quarantined file bring them back. Their suspect files are about to be rewritten
-   * one by one, so any of their data may soon be lost, except where it was `copied`.
+   * one by one, so any of their data may soon be lost, except what was `copied`.
    */
-  detachFiles(ranges: readonly TokenRange[], copied: readonly TokenRange[] = []): void {
+  detachFiles(ranges: readonly TokenRange[], copied: readonly NewerData[] = []): void {
+    const uncopied = differenceOf(ranges, unionOf(copied.map(({ range }) => range)))
     this.#set(
       this.marks.flatMap((mark) => [
         { ...mark, ranges: differenceOf(mark.ranges, ranges) },
-        { cause: mark.cause, ranges: intersectionOf(mark.ranges, copied), upTo: mark.upTo },
-        { cause: mark.cause, ranges: intersectionOf(mark.ranges, differenceOf(ranges, copied)) },
+        ...copied.map(({ range, from }) => {
+          const upTo = lostUpTo(mark)
+          const ranges = intersectionOf(mark.ranges, [range])
+          return {
+            cause: mark.cause,
+            ranges,
+            upTo: upTo !== undefined && BigInt(upTo) < from ? String(from - 1n) : upTo,
+          }
+        }),
+        { cause: mark.cause, ranges: intersectionOf(mark.ranges, uncopied) },
       ]),
     )
   }
@@ -182,4 +188,8 @@ export class TableDamage {
       .filter(({ ranges }) => ranges.length > 0)
     this.ranges = unionOf(this.marks.flatMap(({ ranges }) => ranges))
   }
+}
+
+function lostUpTo({ cause, upTo }: Mark): string | undefined {
+  return upTo ?? (cause === "restored" ? String(MIN_TIMESTAMP) : undefined)
 }
