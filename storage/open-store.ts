@@ -1,5 +1,4 @@
 // Opens a node's storage: locks the data directory, opens the SSTables in the manifest, and replays the commit log.
-import { maxOf } from "../data/arrays.ts"
 import type { Clock } from "../runtime/clock.ts"
 import { type Disk, DiskError, syncDirectory } from "../runtime/disk.ts"
 import type { Jobs } from "../runtime/jobs.ts"
@@ -9,26 +8,27 @@ import type { SegmentHold, StoreEvents } from "../data/local-store.ts"
 import type { TableId } from "../data/schema.ts"
 import { RECORD_KIND, ownerTagOf } from "./log/commit-log-format.ts"
 import { replayCommitLog } from "./log/commit-log-replay.ts"
-import { type ScannedLog, scanCommitLog } from "./log/commit-log-scan.ts"
-import { CommitLog } from "./log/commit-log.ts"
-import { DataDirectory, sstableOfName, sstablePath } from "./directory/data-directory.ts"
+import { DataDirectory, holdsStore, sstableOfName, sstablePath } from "./directory/data-directory.ts"
 import { DataDirectoryError, UnknownTableError } from "./directory/errors.ts"
-import { ExpectedSegments } from "./log/expected-segments.ts"
 import { BlockCache } from "./sstable/block-cache.ts"
 import { MANIFEST_REMEDY, Manifest, filesOf } from "./directory/manifest.ts"
 import { MemorySpace } from "./memtable/memory-space.ts"
 import { TombstoneSpace } from "./merge/range-tombstone-cache.ts"
 import { applyMutation, checkTablesKnown } from "./apply/mutation-apply.ts"
 import { BlockingReadPolicy } from "./sstable/blocking-read-policy.ts"
-import { type Opening, markLostLog, markUnaccounted, openTables, saveMarks } from "./tables/open-tables.ts"
+import { type Opening, markUnaccounted, openTables } from "./tables/open-tables.ts"
 import { DEFAULT_STORE_OPTIONS, type StoreOptions } from "./tables/store-options.ts"
 import { Store } from "./store.ts"
 import { TableFiles, withoutTable } from "./tables/table-files.ts"
-import type { StoreState } from "./tables/store-state.ts"
 import { TableStore } from "./tables/table-store.ts"
 import { restoreObservers } from "./read/observed-rows.ts"
 import { SUMMARY_FILE } from "./tables/summary-file.ts"
 import { ManifestWitness } from "./directory/manifest-witness.ts"
+import { StoreWitness } from "./directory/store-witness.ts"
+import { type CheckedLog, checkCommitLog, openCommitLog } from "./open-log.ts"
+
+const MISSING_REMEDY =
+  "If that is a volume, mount it. If it is lost, empty the node's whole directory, and start it with --replace and its address"
 
 export interface StoreParts {
   readonly disk: Disk
@@ -38,6 +38,10 @@ export interface StoreParts {
   readonly createVectorGraph?: CreateVectorGraph
   /** The node's own data directory, which is created if it is missing. */
   readonly directory: string
+  /** Where to keep the store's witness (directory/store-witness.ts). The folder must exist. */
+  readonly witnessPath?: string
+  /** Set if the node has served, which also proves that it has had a store. */
+  readonly hasServed?: boolean
   readonly hostId: string
   readonly clusterName: string
   readonly options: Partial<StoreOptions> & Pick<StoreOptions, "tables">
@@ -52,9 +56,12 @@ export interface StoreParts {
 export async function openStore(parts: StoreParts): Promise<Store> {
   const { disk, clock, jobs, events, createVectorGraph = () => null } = parts
   const options: StoreOptions = { ...DEFAULT_STORE_OPTIONS, ...parts.options }
+  const witness = new StoreWitness(disk, clock, parts.witnessPath, ownerTagOf(parts.hostId))
+  if ((parts.hasServed === true || witness.manifest.sequence > 0) && !holdsStore(disk, parts.directory))
+    throw new DataDirectoryError("damaged", `The node's tables are missing from ${parts.directory}. ${MISSING_REMEDY}`)
   const directory = await DataDirectory.open(disk, parts.directory, parts.hostId, parts.clusterName)
   try {
-    const manifest = await openManifest(directory, parts.hostId, options.manifestListedTables)
+    const manifest = await openManifest(directory, witness, parts.hostId, options.manifestListedTables)
     const space = new MemorySpace(options.memtableSpaceBytes)
     const cache = new BlockCache(options.blockCacheBytes, clock)
     const readPolicy = new BlockingReadPolicy(clock, options.alwaysWaitForDisk)
@@ -62,10 +69,10 @@ export async function openStore(parts: StoreParts): Promise<Store> {
     const stored = options.tables.filter((table) => table.kind !== "virtual")
     const tables = new Map(stored.map((table) => [table.id, new TableStore(table, space, tombstoneSpace)]))
     const wasDropped = droppedTables(options, manifest)
-    const opening = { disk, clock, events, options, directory, manifest, tables, cache, readPolicy }
+    const opening = { disk, clock, events, options, directory, manifest, tables, cache, readPolicy, witness }
     const { scanned, expected } = await accountForFiles(opening, ownerTagOf(parts.hostId), wasDropped)
     const log = openCommitLog(opening, scanned, expected, () => files)
-    const state = { ...opening, jobs, createVectorGraph, log, space, tombstoneSpace }
+    const state = { ...opening, jobs, createVectorGraph, log, expected, space, tombstoneSpace }
     const files: TableFiles = new TableFiles(state)
     restoreObservers(state)
     const pendingHolds = new Map<number, SegmentHold>()
@@ -90,20 +97,25 @@ export async function openStore(parts: StoreParts): Promise<Store> {
 }
 
 /** The folder of expected segments is created after the manifest, and so proves that there must be one. */
-async function openManifest(directory: DataDirectory, hostId: string, maxListed: number): Promise<Manifest> {
+async function openManifest(
+  directory: DataDirectory,
+  outside: StoreWitness,
+  hostId: string,
+  maxListed: number,
+): Promise<Manifest> {
   const { disk, manifestPath, expectedSegmentsPath } = directory
   const isNew = !disk.exists(manifestPath)
   if (isNew && disk.exists(expectedSegmentsPath))
     throw new DataDirectoryError("damaged", `${manifestPath} is missing: ${MANIFEST_REMEDY}`)
-  const manifest = Manifest.open(disk, manifestPath, { hostId, witness: new ManifestWitness(directory) }, maxListed)
+  const manifest = Manifest.open(
+    disk,
+    manifestPath,
+    { hostId, witness: new ManifestWitness(directory, outside) },
+    maxListed,
+  )
   if (isNew) await manifest.commit((state) => state)
   disk.makeDirectory(expectedSegmentsPath)
   return manifest
-}
-
-interface CheckedLog {
-  readonly scanned: ScannedLog
-  readonly expected: ExpectedSegments
 }
 
 /** Compares the files with their records. The checks that refuse the start come before the first change. */
@@ -129,72 +141,6 @@ async function accountForFiles(
     (error) => events.failed?.(error),
   )
   return log
-}
-
-/** Scans the commit log, marks what it has lost, and saves all marks of this start. */
-async function checkCommitLog(opening: Opening, owner: number): Promise<CheckedLog> {
-  const { directory, manifest, options, events } = opening
-  const { disk, commitLogPath, expectedSegmentsPath } = directory
-  const ignore = options.commitFailurePolicy === "ignore" ? (error: Error): void => events.logFailed?.(error) : null
-  await syncDirectory(disk, expectedSegmentsPath)
-  const expected = new ExpectedSegments(disk, expectedSegmentsPath, owner)
-  const { segments, nextSegment } = await scanCommitLog(
-    disk,
-    commitLogPath,
-    manifest.state.durableSegment,
-    expected,
-    ignore,
-  )
-  const missing = expected.all.filter((segment) => !segments.some(({ id }) => id === segment))
-  const lost = [...missing, ...segments.filter(({ isDamaged }) => isDamaged).map(({ id }) => id)]
-  if (lost.length > 0) markLostLog(opening, maxOf(lost))
-  await saveMarks(opening)
-  for (const segment of missing) expected.withdraw(segment, () => undefined)
-  for (const { id, generation, end } of segments) expected.add(id, { generation: generation ?? 0, syncedBytes: end })
-  expected.save()
-  return { scanned: { segments, nextSegment: Math.max(nextSegment, maxOf(missing, 0) + 1) }, expected }
-}
-
-/** Opens the log for appending after the scanned segments. */
-function openCommitLog(
-  {
-    disk,
-    clock,
-    events,
-    options,
-    directory,
-    manifest,
-  }: Pick<StoreState, "disk" | "clock" | "events" | "options" | "directory" | "manifest">,
-  scanned: ScannedLog,
-  expected: ExpectedSegments,
-  files: () => TableFiles,
-): CommitLog {
-  // Never reuse the number of a segment that a power loss removed, because the manifest may still refer to it.
-  const nextSegment = manifest.state.tables.reduce(
-    (next, { replayFrom }) => Math.max(next, replayFrom.segment + 1),
-    Math.max(scanned.nextSegment, manifest.state.durableSegment + 1),
-  )
-  return new CommitLog(
-    disk,
-    clock,
-    directory.commitLogPath,
-    scanned.segments.map(({ id }) => id),
-    nextSegment,
-    {
-      segmentBytes: options.commitlogSegmentBytes,
-      totalBytes: options.commitlogTotalBytes,
-      sync: options.commitlogSync,
-      syncPeriodMs: options.commitlogSyncPeriodMs,
-      groupWindowMs: options.commitlogSyncGroupWindowMs,
-      ignoreFailures: options.commitFailurePolicy === "ignore",
-      onSegment: () => clock.atTurnEnd(() => files().shortenLog()),
-      owner: expected.owner,
-      onSynced: ({ id, generation, syncedBytes }) => expected.add(id, { generation, syncedBytes }),
-      onCheckpoint: () => expected.save(),
-      withdraw: (segment) => expected.withdraw(segment, () => files().recycle()),
-      onFailure: (error) => events.logFailed?.(error),
-    },
-  )
 }
 
 /**

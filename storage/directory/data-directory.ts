@@ -17,6 +17,15 @@ import { DataDirectoryError } from "./errors.ts"
 /** Incremented when an older release could misread the directory. */
 export const DIRECTORY_FORMAT = 1
 
+/** Either of these shows that a directory has a store. */
+export const STORE_MARKERS = ["manifest", "belvedere.json"] as const
+/** The other names that a store uses in its directory. */
+export const STORE_CONTENTS = ["lock", "manifest-base", "commitlog", "tables", "snapshots"] as const
+
+export function holdsStore(disk: Pick<Disk, "exists">, path: string): boolean {
+  return STORE_MARKERS.some((name) => disk.exists(`${path}/${name}`))
+}
+
 /** Returns the path of an SSTable within its table's directory. */
 export function sstablePath(directory: string, number: number): string {
   return `${directory}/${String(number).padStart(8, "0")}.sst`

@@ -4,28 +4,25 @@
 // INVARIANT: the witness describes a manifest that was durable. It needs no sync, because a crash can only leave it
 // behind. Release 0.5.0 keeps both it and the manifest's sequence number, and earlier ones remove its folder.
 //
-// Drawback: a manifest that is put back together with its witness looks current.
+// A manifest may be put back together with this witness, so the one outside the store (store-witness.ts) counts too.
 import { attemptOnDisk } from "../../runtime/disk.ts"
 import { readNumbers, writeNumbers } from "./number-record.ts"
 import { type DataDirectory, sstableOfName } from "./data-directory.ts"
-
-export interface ManifestProgress {
-  readonly sequence: number
-  readonly nextNumber: number
-  readonly durableSegment: number
-}
+import type { ManifestProgress, StoreWitness } from "./store-witness.ts"
 
 export class ManifestWitness {
   /** What the witness showed at startup. */
   readonly found: ManifestProgress
   readonly #directory: DataDirectory
   readonly #path: string
+  readonly #outside: StoreWitness
 
-  constructor(directory: DataDirectory) {
+  constructor(directory: DataDirectory, outside: StoreWitness) {
+    this.#outside = outside
     this.#directory = directory
     this.#path = `${directory.expectedSegmentsPath}/witness`
     const [sequence = 0, nextNumber = 0, durableSegment = 0] = readNumbers(directory.disk, this.#path, 3) ?? []
-    this.found = { sequence, nextNumber, durableSegment }
+    this.found = outside.manifest.sequence > sequence ? outside.manifest : { sequence, nextNumber, durableSegment }
   }
 
   /**
@@ -34,7 +31,7 @@ export class ManifestWitness {
    */
   isAheadOf(sequence: number, nextNumber: number): boolean {
     if (sequence >= this.found.sequence) return false
-    if (sequence > 0) return true
+    if (sequence > 0 || this.#outside.manifest.sequence > 0) return true
     const { disk, tablesPath } = this.#directory
     return disk
       .list(tablesPath)
@@ -46,5 +43,7 @@ export class ManifestWitness {
   /** After a disk error, the witness stays behind until the next change. */
   advance({ sequence, nextNumber, durableSegment }: ManifestProgress): void {
     attemptOnDisk(() => writeNumbers(this.#directory.disk, this.#path, [sequence, nextNumber, durableSegment]))
+    this.#outside.manifest = { sequence, nextNumber, durableSegment }
+    this.#outside.save()
   }
 }

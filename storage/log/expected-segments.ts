@@ -9,14 +9,20 @@
 //   4   u32  syncedBytes   the segment's chunks were durable up to here
 //   8   u32  crc           of the text "OWNER SEGMENT" and the preceding bytes
 //
+// A drain flushes all rows, but pending view updates still need their segments. It keeps those here too, as hard links
+// named NUMBER.kept, from which the next start puts them back if the log has been removed.
+//
 // INVARIANT: a segment is released only after the removal of its file is durable.
 //
 // Drawback: the files are not synced, and are written only at a segment's first sync, at flushes and at a clean stop.
 // After a crash, a loss of later records looks like a power failure.
-import { type Disk, attemptOnDisk, readWhole } from "../../runtime/disk.ts"
+import { type Disk, attemptOnDisk, readWhole, syncDirectory } from "../../runtime/disk.ts"
 import { Buffer, crc32 } from "../../runtime/pure.ts"
+import { removeQuietly, writeWhole } from "../directory/data-directory.ts"
+import { segmentName } from "./commit-log-format.ts"
 
 const RECORD_BYTES = 12
+const KEPT = ".kept"
 
 export interface SyncedPart {
   readonly generation: number
@@ -77,6 +83,34 @@ export class ExpectedSegments {
     }
   }
 
+  /** Resolves once no start needs the log's directory. REQUIRES: the log is synced, and takes no more records. */
+  async keepAll(logPath: string): Promise<void> {
+    for (const segment of this.#unsaved.keys()) {
+      this.#disk.appendFile(`${this.#path}/${segment}`).close()
+      this.#listed.add(segment)
+    }
+    for (const segment of this.#listed)
+      await this.#duplicate(`${logPath}/${segmentName(segment)}`, `${this.#path}/${segment}${KEPT}`)
+    await syncDirectory(this.#disk, this.#path)
+  }
+
+  /** Undoes `keepAll`. A segment that is not expected any more has been released since. */
+  async restoreKept(logPath: string): Promise<void> {
+    for (const name of this.#disk.list(this.#path).filter((each) => each.includes(KEPT))) {
+      const segment = Number.parseInt(name, 10)
+      if (this.#listed.has(segment) && name.endsWith(KEPT))
+        await this.#duplicate(`${this.#path}/${name}`, `${logPath}/${segmentName(segment)}`)
+      await syncDirectory(this.#disk, logPath)
+      this.#disk.remove(`${this.#path}/${name}`)
+    }
+  }
+
+  /** The log may be on a volume of its own, where a link fails. */
+  async #duplicate(from: string, to: string): Promise<void> {
+    const disk = this.#disk
+    if (!disk.exists(to) && !attemptOnDisk(() => disk.link(from, to))) await writeWhole(disk, to, readWhole(disk, from))
+  }
+
   #encode(segment: number, { generation, syncedBytes }: SyncedPart): Buffer {
     const bytes = Buffer.alloc(RECORD_BYTES)
     bytes.writeUInt32BE(generation, 0)
@@ -92,6 +126,7 @@ export class ExpectedSegments {
     if (this.#listed.has(segment)) {
       if (!attemptOnDisk(() => this.#disk.exists(path) && this.#disk.remove(path))) return false
       this.#listed.delete(segment)
+      removeQuietly(this.#disk, path + KEPT)
     } else if (this.#leaving.get(segment) !== null) return !this.#leaving.has(segment)
     const sync = {}
     this.#leaving.set(segment, sync)

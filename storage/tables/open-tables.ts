@@ -10,11 +10,12 @@ import { skipsUnreadableFiles, type StoreOptions } from "./store-options.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 import { maxOf } from "../../data/arrays.ts"
+import type { StoreWitness } from "../directory/store-witness.ts"
 
 export type Opening = Pick<
   StoreState,
   "directory" | "manifest" | "tables" | "cache" | "readPolicy" | "options" | "events"
->
+> & { readonly witness: StoreWitness }
 
 /** Opens the live SSTables. One that fails twice is quarantined, or fails the start, as the disk failure policy says. */
 export function openTables({ directory, manifest, tables, cache, readPolicy, options, events }: Opening): void {

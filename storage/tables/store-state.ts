@@ -14,6 +14,7 @@ import type { TombstoneSpace } from "../merge/range-tombstone-cache.ts"
 import type { BlockingReadPolicy } from "../sstable/blocking-read-policy.ts"
 import type { StoreOptions } from "./store-options.ts"
 import type { TableStore } from "./table-store.ts"
+import type { ExpectedSegments } from "../log/expected-segments.ts"
 
 export interface StoreState {
   readonly disk: Disk
@@ -25,6 +26,7 @@ export interface StoreState {
   readonly directory: DataDirectory
   readonly manifest: Manifest
   readonly log: CommitLog
+  readonly expected: ExpectedSegments
   readonly tables: Map<TableId, TableStore>
   readonly space: MemorySpace
   readonly tombstoneSpace: TombstoneSpace
