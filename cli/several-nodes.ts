@@ -4,6 +4,7 @@
 // All nodes get the same command line, followed by their own data directory and their own address or ports. They divide
 // the machine's memory and are in the same rack. They start and stop together, so that a supervisor of this process
 // supervises all of them. They also share a machine id, by which the cluster admits, replaces and removes them together.
+// Only a node that has left the cluster (node/members/left-nodes.ts) exits alone.
 import { randomUUID } from "node:crypto"
 import type { NodeConfig } from "../node/settings/config.ts"
 import { LocalNode, type NodeIpcMessage } from "../node/local/local-node.ts"
@@ -16,6 +17,7 @@ import { RealDisk } from "../runtime/real/real-disk.ts"
 import { formatSlot } from "./options/node-count.ts"
 import { isMemberDirectory } from "../node/support/member-directory.ts"
 import { publishMachineEndpoint } from "../node/local/machine-endpoint.ts"
+import { hasLeft } from "../node/members/left-nodes.ts"
 
 export interface MachineOptions {
   readonly nodes: number
@@ -52,6 +54,14 @@ export async function runSeveralNodes(
     await Promise.all(nodes.map((node) => node.stop()))
     process.exit(code)
   }
+  const departed = new Set<number>()
+  let isAnnounced = false
+  const announceIfReady = (): void => {
+    if (isAnnounced || nodes.some(({ state }, index) => state !== "running" && !departed.has(index))) return
+    isAnnounced = true
+    log.info("Startup complete")
+    process.send?.({ ready: true } satisfies NodeIpcMessage)
+  }
   const nodes: LocalNode[] = placements.map(
     (placement, index) =>
       new LocalNode({
@@ -73,12 +83,13 @@ export async function runSeveralNodes(
             line.endsWith("- Startup complete") ||
             process.stdout.write(`${line.replace("[main]", `[node${index + 1}]`)}\n`)
           ),
-        onReady: () => {
-          if (nodes.some(({ state }) => state !== "running")) return
-          log.info("Startup complete")
-          process.send?.({ ready: true } satisfies NodeIpcMessage)
-        },
+        onReady: announceIfReady,
         onEnd: ({ code, signal }) => {
+          if (hasLeft(new RealDisk(), placement.dataDirectory) && nodes.some(({ state }) => state !== "stopped")) {
+            log.warn(`node${index + 1} has left the cluster, and the other nodes continue without it`)
+            departed.add(index)
+            return announceIfReady()
+          }
           // Exit code 0 is not an error: Ctrl-C also reaches the nodes, possibly before it reaches this process.
           if (code !== 0)
             log.error(`node${index + 1} has exited (${signal ?? `code ${code}`}): stopping the other nodes`)

@@ -3,6 +3,7 @@ import { expect, test } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { Machines } from "../simulated/machines.ts"
 import { rowsOf, run } from "../simulated/members.ts"
+import { askParts } from "../simulated/commands.ts"
 
 const MACHINES = Number(process.env["MACHINES"] ?? 4)
 const NODES_PER_MACHINE = Number(process.env["NODES_PER_MACHINE"] ?? 3)
@@ -75,3 +76,15 @@ test(
     expect(cluster.running.filter(({ parts }) => parts.bugs.count > 0)).toHaveLength(0)
   },
 )
+
+test("forcerecovery takes the address of a machine", async () => {
+  const machines = new Machines({ seed: 1 })
+  const { cluster } = machines
+  const [first, second, survivor] = [machines.add(2), machines.add(2), machines.add(1)]
+  await machines.start(first, second, survivor)
+  await cluster.sleep(5000)
+  machines.kill([...first, ...second])
+  await cluster.sleep(10_000)
+  const lost = new URLSearchParams("lost=10.0.0.1&lost=10.0.0.2")
+  expect((await cluster.wait(askParts(cluster.node(5).parts, "forcerecovery", lost)))["lost"]).toHaveLength(4)
+})

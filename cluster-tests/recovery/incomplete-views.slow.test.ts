@@ -4,7 +4,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { operate, run } from "../simulated/members.ts"
 import { damageSeenBy, flip, newestFile, refill, startWithPurgedRows } from "./damaged-cluster.ts"
 import { startOperated } from "../simulated/disk-copies.ts"
-import { drainNode } from "../../node/wiring/start-node.ts"
+import { drainNode } from "../../node/wiring/stop-node.ts"
 
 const VIEWS = {
   grouped: "SELECT v, count(*) AS n FROM ks.t WHERE v IS NOT NULL GROUP BY v",

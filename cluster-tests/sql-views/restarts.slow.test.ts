@@ -2,7 +2,7 @@
 // purges. It lacks the operator of harness/fault-run.ts, so a seed is several times cheaper. After each round, every view
 // equals SQLite through every node.
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { stopNode } from "../../node/wiring/start-node.ts"
+import { stopNode } from "../../node/wiring/stop-node.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { oneIn, pick, shuffled } from "../../simulation/operator/draws.ts"

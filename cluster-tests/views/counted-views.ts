@@ -2,7 +2,7 @@
 import { expect, onTestFinished, vi } from "vitest"
 import { ScrubMessages, SCRUB_REQUEST } from "../../coordinator/requests/scrub-messages.ts"
 import { StageRows } from "../../coordinator/views/stages/stage-rows.ts"
-import { stopNode } from "../../node/wiring/start-node.ts"
+import { stopNode } from "../../node/wiring/stop-node.ts"
 import type { ClusterOptions } from "../../simulation/cluster/cluster.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 

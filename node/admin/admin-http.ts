@@ -107,6 +107,7 @@ function handleRequest(request: IncomingMessage, response: ServerResponse, state
     case "/ready":
       // The image's health check has no token, and cannot know what `--nodes auto` chose.
       response.setHeader("belvedere-nodes", state.machine.report().adminPorts.length)
+      response.setHeader("belvedere-left", state.machine.report().left?.join() ?? "")
       return send(response, state.ready() ? 200 : 503, { ready: state.ready() })
     case "/health":
       return send(response, 200, state.health())

@@ -22,7 +22,7 @@ const WAIT_MS = 10_000
 const POLL_MS = 50
 
 export interface RecoveryRequest {
-  /** The lost nodes, each given as an address, an address:port or a host id. */
+  /** The lost nodes, each given as an address:port or a host id. An address stands for all nodes that have it. */
   readonly lost: readonly string[]
   /** If true, only run the checks and produce the report. */
   readonly isDryRun: boolean
@@ -46,7 +46,7 @@ export interface RecoveryReport {
 /** Runs the forced recovery described at the top of this file. Throws UsageError or OperationError. */
 export async function forceRecovery(parts: NodeParts, request: RecoveryRequest): Promise<RecoveryReport> {
   const { metadata, heartbeats, log } = parts
-  const lost = [...new Set(request.lost.map((name) => memberNamed(parts, name)))]
+  const lost = [...new Set(request.lost.flatMap((name) => membersNamed(parts, name)))]
   if (lost.length === 0) throw new UsageError("Name the nodes that are permanently lost")
   await waitUntil(
     parts,
@@ -87,12 +87,11 @@ export async function forceRecovery(parts: NodeParts, request: RecoveryRequest):
   return report
 }
 
-function memberNamed({ metadata }: NodeParts, name: string): NodeDescriptor {
-  const [found, other] = metadata
+function membersNamed({ metadata }: NodeParts, name: string): NodeDescriptor[] {
+  const found = metadata
     .state()
     .nodes.filter((node) => [node.hostId, node.listenAddress, endpointOf(node)].includes(name))
-  if (found === undefined || other !== undefined)
-    throw new UsageError(`"${name}" is not the address or host id of one node`)
+  if (found.length === 0) throw new UsageError(`"${name}" is not the address or host id of one node`)
   return found
 }
 

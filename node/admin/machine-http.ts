@@ -29,8 +29,9 @@ export async function scrapeMachine(
   { address, report }: MachineState,
   request: IncomingMessage,
 ): Promise<Iterable<Buffer | string>> {
-  const { adminPorts } = report()
-  return machineMetrics(adminPorts, await Promise.all(adminPorts.map((port) => scrape(address, port, request))))
+  const { adminPorts, left = [] } = report()
+  const ports = adminPorts.filter((_, index) => !left.includes(index))
+  return machineMetrics(ports, await Promise.all(ports.map((port) => scrape(address, port, request))))
 }
 
 /** Returns null if the path is not relayed. Rejects if the other node cannot be reached, or either side disconnects. */

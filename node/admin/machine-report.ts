@@ -3,6 +3,7 @@ import { nodesOnMachine } from "../../coordinator/cluster/machines.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type NodeWatch, watchNode } from "./node-watch.ts"
+import { leftSiblings } from "../members/left-nodes.ts"
 
 /** Serialized as JSON; property names are part of the format. */
 export interface MachineReport {
@@ -13,6 +14,8 @@ export interface MachineReport {
   readonly adminPorts: readonly number[]
   /** This node's index in `adminPorts`. */
   readonly index: number
+  /** The indexes of the other nodes that have left the cluster, and so need not be running. */
+  readonly left?: readonly number[]
   /** The endpoints of the members that the cluster has on this machine, whether or not they are running. */
   readonly members: readonly string[]
   /** The number of this node's cancelled operations, by kind. The kind of a nodetool command is its name. */
@@ -35,6 +38,7 @@ export function machineReport(parts: NodeParts, isWatched = false): MachineRepor
     endpoint: formatEndpoint(self?.listenAddress ?? broadcastAddress, self?.listenPort ?? listenPort),
     adminPorts: Array.from({ length }, (_, each) => adminPort - index + each),
     index,
+    left: leftSiblings(parts.ports.disk, parts.config),
     members: [...new Set(members.map((member) => formatEndpoint(member.listenAddress, member.listenPort)))],
     cancelled: parts.operationList.local.cancelled,
     ...(isWatched && { watch: { ...watchNode(parts), isServing: parts.isReady && parts.isBinaryOpen } }),

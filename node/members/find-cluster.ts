@@ -2,6 +2,7 @@
 // one, and must avoid creating a second cluster beside an existing one of the same name.
 //
 //   situation                                      what the node does
+//   it replaces a member                           never creates a cluster, and keeps the first seed from doing so
 //   it was started with --begin                    creates a cluster immediately, without contacting other nodes
 //   a member responds                              joins, or fails with the reason for its rejection
 //   all are empty, and this is the first seed      creates a cluster after DISCOVERY_WAIT_MS
@@ -31,10 +32,12 @@ import {
   beginCluster,
   isFirstSeed,
   isOwnAddress,
+  isReplacement,
   writeMembership,
 } from "./membership.ts"
 import type { NodePorts } from "../ports.ts"
 import { formatEndpoint, parseEndpoint } from "../../runtime/endpoint.ts"
+import { withoutLeftSiblings } from "./left-nodes.ts"
 
 /**
  * How long to wait for members to dial this address. A member redials a missing peer at least every two seconds, and an
@@ -52,6 +55,7 @@ const FIRST_PROGRESS_LOG_MS = 2000
 const PROGRESS_LOG_INTERVAL_MS = 30_000
 /** Limits the addresses that are polled, because any unauthenticated connection can add one. */
 const MAX_POLLED_ADDRESSES = 100
+const REPLACING = "it replaces a member, and has not found its cluster"
 
 /** Creates or joins a cluster, and makes the membership durable. Throws JoinRefusedError. */
 export async function findMembership(
@@ -70,7 +74,7 @@ export async function findMembership(
     )
   }
   const membership =
-    config.begin === true
+    config.begin === true && !isReplacement(config)
       ? beginCluster(config, hostId, ports.random)
       : await search(config, (each) => new ClusterSearch(each, hostId, network, ports, log).run())
   await writeMembership(ports.disk, config.dataDirectory, membership)
@@ -178,7 +182,9 @@ class ClusterSearch {
     }
     // Register the requester before responding, so that this node cannot create a cluster without consulting it.
     if (question.isFirst) this.#pollUntrustedAddress(question.node.listenAddress, question.node.listenPort)
-    reply(encodeControl(this.#isDone ? ["later", "it is about to join"] : ["empty", this.#isFirst, this.#hostId]))
+    if (this.#isDone) reply(encodeControl(["later", "it is about to join"]))
+    else if (isReplacement(this.#config)) reply(encodeControl(["later", REPLACING]))
+    else reply(encodeControl(["empty", this.#isFirst, this.#hostId]))
   }
 
   /** Polls an address supplied by an unauthenticated connection, if the address is valid. */
@@ -208,14 +214,15 @@ class ClusterSearch {
     if (staggerMs > 0) await clock.sleep(this.#isFirst ? staggerMs : staggerMs * siblings)
     for (let attempt = 0; !this.#isDone; attempt++) {
       const askedMs = clock.monotonicMs()
-      const answer = await askToJoin({ config: this.#config, hostId: this.#hostId, network: this.#network }, target)
+      const config = withoutLeftSiblings(this.#ports.disk, this.#config)
+      const answer = await askToJoin({ config, hostId: this.#hostId, network: this.#network }, target)
       if (this.#isDone) return
       this.#latestResponses.set(target, { answer, askedMs })
       if (answer.kind === "empty" && answer.hostId === this.#hostId) this.#onReachedSelf(target)
       if (answer.kind === "welcome") this.#finish(answer.membership)
       else if (answer.kind === "refused") this.#refused(answer.reason)
       else this.#beginIfAlone()
-      if (answer.kind === "later" && !this.#hasFoundMember) this.#favourite = target
+      if (isFromMember(answer) && !this.#hasFoundMember) this.#favourite = target
       // The first seed needs a fresh response from every address before it can create the cluster.
       const isUrgent = target === this.#favourite || (this.#isFirst && !this.#hasFoundMember)
       const sharers = siblings * (isUrgent ? 1 : this.#latestResponses.size)
@@ -224,7 +231,7 @@ class ClusterSearch {
   }
 
   get #hasFoundMember(): boolean {
-    return this.#latestResponses.get(this.#favourite)?.answer.kind === "later"
+    return isFromMember(this.#latestResponses.get(this.#favourite)?.answer)
   }
 
   #beginIfAlone(): void {
@@ -260,6 +267,8 @@ class ClusterSearch {
         `JOINING: waiting for ${missing.join(", ")}${this.#isFirst ? ". This node starts a new cluster once all of them report that they are empty, or with --begin" : ""}`,
       )
     }
+    if (isReplacement(this.#config) && !this.#hasFoundMember)
+      this.#log.warn("JOINING: a node with --replace never starts a new cluster. Name a surviving member in --seeds")
     this.#ports.clock.after(PROGRESS_LOG_INTERVAL_MS, () => this.#logProgress())
   }
 }
@@ -268,6 +277,10 @@ class ClusterSearch {
 function pauseMs(attempt: number, sharers: number, tookMs: number): number {
   const usualMs = sharers * Math.min(MAX_RETRY_MS, MIN_RETRY_MS * 1.1 ** attempt)
   return Math.max(usualMs, Math.min(4 * tookMs, SLOW_INTERVAL_MS) - tookMs)
+}
+
+function isFromMember(answer: JoinResponse | undefined): boolean {
+  return answer?.kind === "later" && answer.reason !== REPLACING
 }
 
 function responseText(answer: JoinResponse): string {

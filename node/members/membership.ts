@@ -133,8 +133,12 @@ export function isOwnAddress(config: NodeConfig, text: string): boolean {
 
 export function isFirstSeed(config: NodeConfig): boolean {
   const [first] = config.seeds
-  // A node that does not join the ring never creates a cluster.
-  return config.joinRing !== false && (first === undefined || isOwnAddress(config, first))
+  // Neither a replacement nor a node that does not join the ring ever creates a cluster.
+  return config.joinRing !== false && !isReplacement(config) && (first === undefined || isOwnAddress(config, first))
+}
+
+export function isReplacement({ replace = "", isSuperseded }: NodeConfig): boolean {
+  return replace !== "" || isSuperseded === true
 }
 
 /** Creates a new cluster with this node as its only member and voter. */

@@ -15,6 +15,7 @@ import { endpointOf } from "../members/peer-judge.ts"
 import { supersede } from "../members/self-replacement.ts"
 import type { NodeParts } from "./wire-node.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
+import { recordLeft } from "../members/left-nodes.ts"
 
 const TICK_MS = 1000
 /**
@@ -110,6 +111,7 @@ export class StaleDataWatch {
     this.#checkOwnMetadata()
     const { rejection } = admission
     if (rejection === null) return
+    recordLeft(ports.disk, config, rejection.why === "left")
     if (admission.holder !== null) await this.#retireDuplicate(admission.holder)
     // An aborted bootstrap must not restart by itself, regardless of --on-stale-data.
     if (rejection.why === "left" && this.leftReason === BOOTSTRAP_ABORTED) throw new JoinRefusedError(this.leftReason)
@@ -136,7 +138,8 @@ export class StaleDataWatch {
   }
 
   #changed(): void {
-    const { admission, router, isStopped } = this.#parts
+    const { admission, router, isStopped, ports, config } = this.#parts
+    if (admission.rejection?.why === "left") recordLeft(ports.disk, config, true)
     if (isStopped || this.#isDecommissioned) return
     const { rejection } = admission
     router.isFenced = rejection !== null

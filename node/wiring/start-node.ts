@@ -1,8 +1,6 @@
-// Starts and stops a node that wire-node.ts has assembled.
+// Starts a node that wire-node.ts has assembled.
 //
 // Startup opens the links to the peers, starts heartbeats, announces changed addresses, and opens the client port last.
-// Shutdown finishes the clients' requests and disconnects them, closes the links, and syncs the commit log. A node that
-// is killed instead loses no acknowledged writes either.
 import { confirmDialect } from "./review-dialect.ts"
 import { MetadataUnavailableError, type Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { isLost } from "../../coordinator/cluster/moves.ts"
@@ -18,14 +16,13 @@ import { JoinRefusedError, describeSelf, hasAddresses } from "../members/members
 import { OPEN } from "../settings/security-settings.ts"
 import { StaleDataWatch, othersOf } from "./stale-data.ts"
 import type { NodeEvents, NodeParts } from "./wire-node.ts"
-import { stateOf } from "../members/member-state.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import { applyViewSemantics } from "./default-view-semantics.ts"
 import { resultWithin } from "../../runtime/clock.ts"
+import { recordLeft } from "../members/left-nodes.ts"
 
 const PEERS_WAIT_MS = 2000
 const LAST_RESPONSES_MS = 10_000
-const LIFT_FENCES_MS = 3000
 /**
  * How long startup waits for the default superuser, without which no client can log in. The wait is bounded because
  * creating the role needs a majority, whose other nodes may be started only after this one is ready.
@@ -201,7 +198,9 @@ async function untilOwner(parts: NodeParts, watch: StaleDataWatch): Promise<void
       )
     }
   }
-  if (!metadata.current().nodes.has(self)) throw new JoinRefusedError(watch.leftReason)
+  const isMember = metadata.current().nodes.has(self)
+  recordLeft(ports.disk, parts.config, !isMember)
+  if (!isMember) throw new JoinRefusedError(watch.leftReason)
 }
 
 function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot): void {
@@ -210,6 +209,7 @@ function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot)
     if (!wasJoining) parts.log.info("DECOMMISSIONED: this node no longer owns any data, and can be stopped")
     if (mayLeaveWithLastCopy(before, snapshot, parts.self))
       parts.log.warn("Keep this node's data directory: it may have the last copy of some rows")
+    recordLeft(parts.ports.disk, parts.config, true)
     stopTransports(parts)
   }
   if (snapshot.nodes !== before.nodes || snapshot.ringEpoch !== before.ringEpoch) setPeers(parts, snapshot)
@@ -341,93 +341,4 @@ function stopTransports(parts: NodeParts): void {
     })
     .catch((error: unknown) => log.error(`The client port stays open: ${String(error)}`))
   heartbeats.stop()
-}
-
-/**
- * Implements `nodetool drain`. It finishes the clients' requests and disconnects them, stops heartbeats so that peers
- * mark this node as down, and refuses writes, for which they store hints. It then flushes all memtables, so that the
- * next start has no commit log to replay. The node still follows the metadata, and sends its hints and view updates.
- * Resolves with false if another call drained the node. A drain that has failed can be repeated.
- */
-export async function drainNode(parts: NodeParts): Promise<boolean> {
-  if (parts.drain === "done") return false
-  if (parts.drain !== undefined) return parts.drain.then(() => false)
-  try {
-    await (parts.drain = runDrain(parts))
-  } finally {
-    parts.drain = undefined
-  }
-  parts.drain = "done"
-  return true
-}
-
-async function runDrain(parts: NodeParts): Promise<void> {
-  parts.isDrained = true
-  parts.log.info("DRAINING: starting drain process")
-  parts.isReady = false
-  parts.isBinaryOpen = false
-  await parts.protocol.drain()
-  await parts.ports.listener.stop()
-  // Until then, peers may choose this node for a batch log or as a counter leader, where a refusal fails the request.
-  await parts.heartbeats.withdraw()
-  await (parts.store.drain?.() ?? parts.store.flush())
-  parts.log.info("DRAINED")
-}
-
-/** Returns the node's operation mode as Cassandra names it, such as NORMAL or JOINING. */
-export function modeOf({ self, metadata, drain, isDrained, isReady }: NodeParts): string {
-  const node = metadata.current().nodes.get(self)
-  if (node === undefined) return "DECOMMISSIONED"
-  const state = stateOf(node)
-  if (isDrained) return drain === "done" ? "DRAINED" : "DRAINING"
-  return state === "normal" && !isReady ? "STARTING" : state.toUpperCase()
-}
-
-export async function stopNode(parts: NodeParts): Promise<void> {
-  const { ports, log } = parts
-  log.info("Stop listening for CQL clients")
-  parts.isReady = false
-  parts.isBinaryOpen = false
-  parts.isStopped = true
-  await parts.protocol.drain()
-  // A client that is slow to close must not delay the sync of the commit log.
-  const disconnected = ports.listener.stop()
-  // The drain does not wait for a conversion whose client has disconnected.
-  const { runs } = parts.conversions
-  if (runs.size > 0) await resultWithin(ports.clock, LIFT_FENCES_MS, Promise.all(runs.values()), null)
-  parts.executor.stop()
-  parts.transactions.stop()
-  parts.conversions.fences.stop()
-  parts.conversions.calls.stop()
-  parts.ticker.stop()
-  parts.staleDataWatch?.stop()
-  parts.mover.stop()
-  parts.damage?.stop()
-  parts.scrubber.stop()
-  parts.dirtyWork.stop()
-  parts.stages.stop()
-  parts.viewJobs.stop()
-  parts.viewPressure.stop()
-  parts.viewStalls.stop()
-  parts.cacheWarmer.stop()
-  parts.omittedRows.stop()
-  parts.repairSchedule?.stop()
-  parts.repairs.stop()
-  parts.repairRecords.stop()
-  parts.views.stop()
-  parts.totals.stop()
-  parts.hints.stop()
-  parts.diskAge.stop()
-  parts.heartbeats.stop()
-  parts.metadata.stop()
-  parts.coordinator.stop()
-  await parts.network.stop()
-  await parts.changes.close()
-  await parts.store.close()
-  await parts.viewCheckpoint.save()
-  await Promise.all([ports.jobs.stop(), ports.passwordJobs.stop()])
-  ports.audit?.close()
-  await disconnected
-  parts.lock.release()
-  log.info("DRAINED")
 }

@@ -1,5 +1,5 @@
 // Stops and starts the nodes of the generated recovery workload (run.ts).
-import { stopNode } from "../../../node/wiring/start-node.ts"
+import { stopNode } from "../../../node/wiring/stop-node.ts"
 import { resultWithin } from "../../../runtime/clock.ts"
 import type { Machine } from "../../../simulation/operator/fleet.ts"
 import { write } from "./clients.ts"
@@ -56,4 +56,13 @@ export async function interrupted<T>(site: Site, work: () => Promise<T>, candida
     .sleep(site.random.below(site.pick([10, 60, 300])))
     .then(() => restart(site, site.pick(candidates), site.pick(["kill", "stop"] as const)))
   return (await Promise.all([work(), interruption]))[0]
+}
+
+/** Gives up all machines, and forms an empty cluster of new ones. */
+export async function replaceCluster(site: Site, size = 3): Promise<void> {
+  const { fleet } = site
+  await site.clock.sleep(1)
+  for (const machine of fleet.machines.slice()) fleet.retire(machine)
+  for (let left = size; left > 0; left--) fleet.add("dc1")
+  await fleet.formCluster()
 }
