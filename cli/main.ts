@@ -17,7 +17,7 @@ import { addNodeOptions, viewSemanticsOption } from "./options/node-options.ts"
 import { directoryPath } from "./options/path-option.ts"
 import type { LocalImport } from "./local/start-options.ts"
 import { integer } from "./options/integer-option.ts"
-import { automaticNodeCount } from "./options/node-count.ts"
+import { automaticNodeCount, hasMemberAbove } from "./options/node-count.ts"
 import { availableMemory } from "../node/settings/memory.ts"
 import { DEFAULTS, type MachineSlot, type NodeConfig } from "../node/settings/config.ts"
 import { ownVersion } from "../node/support/own-version.ts"
@@ -28,6 +28,8 @@ import type { ViewSemantics } from "../data/view-descriptor.ts"
 import { isMemberDirectory } from "../node/support/member-directory.ts"
 import { type ConsoleOptions, consolePlace } from "./options/console-options.ts"
 import type { StartConsole } from "../node/admin/console-host.ts"
+import { type VolumeOptions, chooseDirectory, linkToVolume, volumeWarning } from "./options/data-volume.ts"
+import { createLog } from "../node/support/log.ts"
 
 /** Runs the command in `argv`, which has the form of process.argv, and sets the exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -271,7 +273,7 @@ function addNode(program: Command): void {
   addSecurityOptions(command)
 }
 
-interface NodeOptions extends ConfigFileOptions, ConsoleOptions, StorageOptions, SecurityOptions {
+interface NodeOptions extends VolumeOptions, ConfigFileOptions, ConsoleOptions, StorageOptions, SecurityOptions {
   readonly data: string
   readonly address: string
   readonly broadcastAddress?: string
@@ -327,17 +329,23 @@ async function runNodes(given: NodeOptions, args: readonly string[]): Promise<vo
   if (given.recordRequests && !given.testing) throw new Error("--record-requests requires --testing")
   if (given.viewSemantics === "sql" && !given.materializedViewExtensions)
     throw new Error("--view-semantics sql cannot be combined with --no-materialized-view-extensions")
-  const options = await (await import("./options/resolve-addresses.ts")).resolveAddresses(given)
-  const config = nodeConfig(options)
+  const options = await (
+    await import("./options/resolve-addresses.ts")
+  ).resolveAddresses({ ...given, data: chooseDirectory(given) })
+  const isOnVolume = options.data !== given.data
+  const config = { ...nodeConfig(options), hasFlatLayout: isOnVolume }
   const place = consolePlace(options, config)
   const { data, addresses } = options
   const resources = { cores: availableParallelism(), memoryBytes: availableMemory() }
   const nodes = options.nodes === "auto" ? automaticNodeCount(options, resources) : options.nodes
   const isSingleNodeDirectory = nodes === 1 && isMemberDirectory(data)
-  if (!isSingleNodeDirectory && isMemberDirectory(`${data}/node${nodes + 1}`))
+  if (!isSingleNodeDirectory && hasMemberAbove(data, nodes))
     throw new Error(`${data} has the data of more nodes than ${nodes}: set --nodes to their number`)
-  if ((options.nodes !== 1 || isMemberDirectory(`${data}/node1`)) && !isSingleNodeDirectory)
-    return (await import("./several-nodes.ts")).runSeveralNodes(config, { ...options, nodes }, args)
+  const isMachine = (options.nodes !== 1 || isMemberDirectory(`${data}/node1`)) && !isSingleNodeDirectory
+  if (isOnVolume) linkToVolume(given.data, isMachine ? nodes : null)
+  const warning = volumeWarning(data)
+  if (warning !== null) createLog(config.logLevel, (line) => process.stdout.write(line)).warn(warning)
+  if (isMachine) return (await import("./several-nodes.ts")).runSeveralNodes(config, { ...options, nodes }, args)
   if (addresses?.includes(config.address) === false) throw new Error("--addresses requires --nodes greater than 1")
   const startConsole: StartConsole | null =
     place && (async (host) => (await import("./console/console-server.ts")).startConsole(host, place))

@@ -35,6 +35,7 @@ import { readMembership } from "../node/members/membership.ts"
 import { type Proposal, applyCommitted, logStart } from "../node/metadata/metadata-entry.ts"
 import { readLog } from "../node/raft/log-file.ts"
 import { systemKeyspaces } from "../node/system-tables/system-keyspaces.ts"
+import { isClaimed } from "../node/support/layout.ts"
 
 const CACHE_BYTES = 1 << 20
 
@@ -102,7 +103,8 @@ function findTable(disk: RealDisk, path: string): TableDescriptor {
     .flatMap(({ tables }) => [...tables.values()])
     .find((table) => table.id === id)
   if (system !== undefined) return system.descriptor
-  const directory = resolve(folder, "../../..")
+  const store = resolve(folder, "../..")
+  const directory = isClaimed(disk, store) ? store : dirname(store)
   const state = readMembership(disk, directory)?.state
   const schema =
     state === undefined

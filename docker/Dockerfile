@@ -17,7 +17,7 @@ COPY docker/bin /usr/local/bin/
 COPY links /
 COPY --chown=999:999 etc /etc/
 COPY --chown=999:999 log /var/log/
-# A new volume inherits the owner of the directory that it is mounted on.
+# A new volume inherits the owner of the directory that it is mounted on: this one, or its folder `data`.
 COPY --chown=999:999 empty /var/lib/cassandra/
 USER 999:999
 ENV NODE_COMPILE_CACHE=/tmp/belvedere-compile-cache CASSANDRA_HOME=/opt/cassandra CASSANDRA_CONF=/etc/cassandra

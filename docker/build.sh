@@ -16,7 +16,7 @@ cli=${CONTAINER_CLI:-$(docker info > /dev/null 2>&1 && echo docker || echo podma
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 npm run --silent build >&2
-mkdir "$stage/empty"
+mkdir -p "$stage/empty/data"
 cp -R dist package.json package-lock.json LICENSE docker toolchain "$stage/"
 # Any user may edit the configuration and write the log, because the container may run under any user id.
 mkdir -p "$stage"/{etc,log/cassandra}

@@ -71,9 +71,17 @@ set -- --address "$address" --broadcast-address "$broadcast" --seeds "$seeds" "$
 
 scripts=/docker-entrypoint-initdb.d
 pending=$data/init-scripts.pending
+# The folder `data` may be the only volume that outlives the container.
+if [ ! -e "$pending" ] && [ -d "$data/data" ]; then pending=$data/data/init-scripts.pending; fi
+# A link to an emptied volume does not exist for this test.
+is_new() {
+  for path in "$data"/* "$data"/data/*; do
+    case $path in "$data/data" | */lost+found) ;; *) [ ! -e "$path" ] || return 1 ;; esac
+  done
+}
 if [ -d "$scripts" ] && [ -n "$(ls "$scripts")" ]; then
   # The first seed starts a new cluster. If an earlier run was interrupted, the scripts run again.
-  if [ -e "$pending" ] || { [ -z "$(ls "$data" | grep -vx lost+found)" ] && node "$here/is-first-seed.mjs" "$seeds" "$address" "$broadcast"; }; then
+  if [ -e "$pending" ] || { is_new && node "$here/is-first-seed.mjs" "$seeds" "$address" "$broadcast"; }; then
     : > "$pending"
     "$here/init-scripts.sh" "$scripts" "$@" &
     running=$!

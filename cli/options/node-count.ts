@@ -4,6 +4,7 @@ import { InvalidArgumentError } from "commander"
 import type { MachineSlot } from "../../node/settings/config.ts"
 import { integer } from "./integer-option.ts"
 import { isMemberDirectory } from "../../node/support/member-directory.ts"
+import { hasLeft } from "../../node/members/left-nodes.ts"
 
 const MAX_NODES = 100
 /** The least memory that `--nodes auto` leaves to each node. */
@@ -27,6 +28,13 @@ export function automaticNodeCount(
   if (addresses !== undefined) return addresses.length
   for (let count = MAX_NODES; count > 0; count--) if (existsSync(`${data}/node${count}`)) return count
   return Math.max(1, Math.min(MAX_NODES, cores, Math.floor(memoryBytes / NODE_MEMORY_BYTES)))
+}
+
+/** Whether starting only this many nodes would leave out a member. */
+export function hasMemberAbove(data: string, nodes: number): boolean {
+  for (let number = nodes + 1; isMemberDirectory(`${data}/node${number}`); number++)
+    if (!hasLeft({ exists: existsSync }, `${data}/node${number}`)) return true
+  return false
 }
 
 export function formatSlot({ id, index, nodes }: MachineSlot): string {

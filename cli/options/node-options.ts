@@ -13,6 +13,7 @@ import { integer } from "./integer-option.ts"
 import { nodeCount, parseSlot } from "./node-count.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
 import { VIEW_SEMANTICS } from "../../data/view-semantics.ts"
+import { addDataVolumeOption } from "./data-volume.ts"
 
 /** Adds the options in the order in which --help lists them. */
 export function addNodeOptions(command: Command): void {
@@ -26,6 +27,7 @@ export function addNodeOptions(command: Command): void {
 
 function addProcessOptions(command: Command): void {
   addConfigFileOptions(command)
+  addDataVolumeOption(command)
   command
     .option("--data <directory>", "data directory of the node", directoryPath, ".belvedere/node1")
     .option(

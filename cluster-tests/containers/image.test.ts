@@ -1,7 +1,8 @@
 // Tests of a single container: as a replacement for Cassandra's image in testcontainers, with init scripts that run
 // before clients are served, and within 256 MB of memory.
 import { execFile } from "node:child_process"
-import { readFileSync } from "node:fs"
+import { chmodSync, mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
 import { resolve } from "node:path"
 import { promisify } from "node:util"
 import { gzipSync } from "node:zlib"
@@ -194,4 +195,27 @@ test("one node runs in 256 MB", async () => {
     )
   }
   expect((await client.execute("SELECT v FROM ks.t WHERE k = 29999")).rows[0]?.["v"]).toBe(text)
+})
+
+test("a volume at /var/lib/cassandra/data has the whole node, and init scripts run only for a new one", async () => {
+  const source = mkdtempSync(`${tmpdir()}/belvedere-volume-`)
+  chmodSync(source, 0o777)
+  onTestFinished(() => rmSync(source, { recursive: true }))
+  const content = `CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};
+    CREATE TABLE ks.t (k uuid PRIMARY KEY);`
+  for (const rows of [1, 2]) {
+    const container = await new GenericContainer(IMAGE)
+      .withExposedPorts(9042, ...OTHER_PORTS)
+      .withUser(String(process.getuid!() || 999))
+      .withBindMounts([{ source, target: "/var/lib/cassandra/data" }])
+      .withCopyContentToContainer([{ target: `${SCRIPTS}/1.cql`, content }])
+      .withWaitStrategy(Wait.forLogMessage("Starting listening for CQL clients on /0.0.0.0:9042"))
+      .start()
+    started.push(container)
+    const { output } = await run(container, "cqlsh", "-e", "INSERT INTO ks.t (k) VALUES (uuid()); SELECT * FROM ks.t")
+    expect(output).toContain(`(${rows} rows)`)
+    await run(container, "nodetool", "snapshot", "ks")
+    expect(readdirSync(`${source}/snapshots`)).toHaveLength(rows)
+    await started.pop()!.stop()
+  }
 })

@@ -171,3 +171,40 @@ test("the only node of --nodes auto keeps its data when it restarts without the 
     expect([existsSync(`${path}/node1/metadata`), existsSync(`${path}/metadata`)]).toEqual([true, false])
   }
 })
+
+test("a machine runs, restarts and grows without a node whose join was aborted", async () => {
+  const { path, remove } = temporaryDirectory()
+  onTestFinished(remove)
+  const common = [
+    LAUNCHER,
+    "node",
+    "--address",
+    FIRST_ADDRESS,
+    "--admin-address",
+    FIRST_ADDRESS,
+    "--seeds",
+    `${FIRST_ADDRESS}:7000`,
+  ]
+  const start = (more: string, ready = /Startup complete/) =>
+    inForeground(process.execPath, [...common, ...more.split(" ")], ready)
+  const machine = `--data ${path}/a --begin --nodes`
+  const other = `--data ${path}/b --native-port 9052 --listen-port 7010 --admin-port 7209`
+  const nodetool = (words: string) => belvedere("nodetool", "-h", FIRST_ADDRESS, ...words.split(" "))
+  const members = await Promise.all([start(`${machine} 2`), start(other)])
+  const schema = `CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3};
+    CREATE TABLE k.t (id int PRIMARY KEY)`
+  await belvedere("shell", FIRST_ADDRESS, "-e", schema)
+  await Promise.all(members.map((each) => each.stop()))
+
+  // The join waits for the other machine.
+  const growing = start(`${machine} 3`, /node3 has left the cluster[^]*Startup complete/)
+  await expect.poll(async () => (await nodetool("status")).out, { timeout: 120_000, interval: 1000 }).toMatch(/^UJ/m)
+  await nodetool("abortmovement")
+  const survivors = await growing
+  expect(await nodetool("--machine flush")).toMatchObject({ code: 0 })
+  expect((await fetch(`http://${FIRST_ADDRESS}:7199/ready`)).headers.get("belvedere-left")).toBe("2")
+  expect(await survivors.stop()).toBe(0)
+  await (await start(`${machine} 2`)).stop()
+  await Promise.all([start(other), start(`${machine} 4`)])
+  expect((await nodetool("status")).out.match(/^UN/gm)).toHaveLength(4)
+})

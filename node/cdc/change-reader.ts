@@ -16,6 +16,7 @@ import {
   segmentPath,
   segmentsAmong,
 } from "./change-segment.ts"
+import { claimedDirectoryOf } from "../support/layout.ts"
 
 const POLL_MS = 100
 const START = "0:0:0"
@@ -53,8 +54,9 @@ export class ChangeLogError extends Error {
  * Yields the captured changes of a node, or of all nodes in the directory of `belvedere node --nodes`. Those of one node
  * are in the order in which it received them. Throws ChangeLogError or DiskError.
  */
-export async function* readChanges(dataDirectory: string, options: ReadOptions = {}): AsyncGenerator<Change> {
+export async function* readChanges(directory: string, options: ReadOptions = {}): AsyncGenerator<Change> {
   const { disk = new RealDisk(), after = START, signal } = options
+  const dataDirectory = claimedDirectoryOf(disk, directory)
   const positions = after.split(",")
   if (!positions.every((position) => /^\d+:\d+:\d+$/.test(position)))
     throw new ChangeLogError(`"${after}" is not a valid position`)
@@ -62,10 +64,10 @@ export async function* readChanges(dataDirectory: string, options: ReadOptions =
   const logs: Generator<Change | undefined, undefined>[] = []
   while (signal?.aborted !== true) {
     // A machine may restart with more nodes.
-    for (const directory of nodeDirectories(disk, dataDirectory).slice(logs.length)) {
+    for (const node of nodeDirectories(disk, dataDirectory).slice(logs.length)) {
       const index = logs.length
       const fullPosition = (own: string): string => positions.with(index, own).join()
-      logs.push(readNode(directory, { ...options, disk, after: (positions[index] ??= START) }, fullPosition))
+      logs.push(readNode(node, { ...options, disk, after: (positions[index] ??= START) }, fullPosition))
     }
     let idleLogs = 0
     for (const [index, log] of logs.entries()) {

@@ -17,6 +17,9 @@ import { JoinRefusedError, type Membership, readMembership } from "./membership.
 import { withRecordedPlacement } from "./recorded-placement.ts"
 import { LOG_COMPANION } from "../raft/log-file.ts"
 import { CHECKSUMS } from "../support/state-checksums.ts"
+import { STORE_CONTENTS, STORE_MARKERS } from "../../storage/directory/data-directory.ts"
+import { storeDirectoryOf } from "../support/layout.ts"
+import { LEFT_FILE } from "./left-nodes.ts"
 
 const NOTE = "superseded"
 /**
@@ -25,7 +28,13 @@ const NOTE = "superseded"
  */
 const OWN_FILES: readonly (readonly string[])[] = [
   [...STATE_FILE_NAMES.flatMap((name) => companionOf(name) ?? []), LOG_COMPANION, CHECKSUMS],
-  [...STATE_FILE_NAMES.filter((name) => name !== NOTE && name !== "identity"), "metadata.log", "data", "hints"],
+  [
+    ...STATE_FILE_NAMES.filter((name) => name !== NOTE && name !== "identity"),
+    "metadata.log",
+    "data",
+    "hints",
+    LEFT_FILE,
+  ],
   ["identity"],
 ]
 
@@ -62,7 +71,8 @@ export async function putSupersededAside(disk: Disk, config: NodeConfig, log: Lo
   if ((readStateFile(disk, `${directory}/identity`) as Identity | null)?.hostId === note.hostId) {
     const aside = asideOf(directory, note)
     await makeDurableDirectory(disk, aside)
-    for (const names of OWN_FILES) {
+    const flatStore = storeDirectoryOf(disk, directory) === directory ? [STORE_CONTENTS, STORE_MARKERS] : []
+    for (const names of [...flatStore, ...OWN_FILES]) {
       for (const name of names)
         if (disk.exists(`${directory}/${name}`)) disk.rename(`${directory}/${name}`, `${aside}/${name}`)
       await syncDirectory(disk, aside)

@@ -52,6 +52,8 @@ auto_snapshot: false
       "10.0.0.1:7000,10.0.0.2",
       "--data",
       "/var/lib/cassandra",
+      "--data-volume",
+      "named",
       "--commitlog-sync-period",
       "10000",
       "--commitlog-segment-size",
@@ -231,7 +233,11 @@ test.each([
 })
 
 test.each([
-  ["data_file_directories: [a/data, b/data]", "--data a", "only the first directory, and not b/data"],
+  [
+    "data_file_directories: [a/data, b/data]",
+    "--data a --data-volume named",
+    "only the first directory, and not b/data",
+  ],
   ["file_cache_size: 0MiB", "--file-cache-size 1", "using 1MiB, the minimum"],
   ["compaction_throughput: 10KiB/s", "--compaction-throughput 1", "using 1MiB/s, the minimum"],
   ["num_tokens: 1024", "--tokens 256", "using 256, the maximum"],

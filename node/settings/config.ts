@@ -17,6 +17,8 @@ export interface NodeConfig {
   readonly clusterName: string
   /** The directory that holds all of the node's files. */
   readonly dataDirectory: string
+  /** Whether a new store goes into that directory itself (../support/layout.ts). */
+  readonly hasFlatLayout?: boolean
   /** The address to listen on for clients and for other nodes. */
   readonly address: string
   /** The address advertised to others. It may differ from the bound address, for example in containers. */

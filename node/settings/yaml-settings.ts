@@ -64,8 +64,9 @@ const STORAGE: Readonly<Record<string, Convert>> = {
     const [first, ...others] = [value].flat().map((each) => textOf(each, `each of ${setting}`))
     if (first === undefined) return []
     if (others.length > 0) warn(`${setting}: using only the first directory, and not ${others.join(", ")}`)
-    // A node keeps all its files under one directory. In Cassandra's layout, that is the parent of `data`.
-    return ["--data", first.replace(/(?<=.)\/data\/?$/, "")]
+    // A node from before 0.7.0 lives in the parent of `data` (cli/options/data-volume.ts).
+    const parent = first.replace(/(?<=.)\/data\/?$/, "")
+    return parent === first ? ["--data", first] : ["--data", parent, "--data-volume", "named"]
   },
   commitlog_sync: choice("--commitlog-sync", ["periodic", "batch", "group"]),
   commitlog_sync_period: ifPositive(duration("--commitlog-sync-period", [1, HOUR_MS])),

@@ -3,10 +3,11 @@ import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import { dialectUses } from "../../data/dialect-usage.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
-import type { Disk } from "../../runtime/disk.ts"
+import { type Disk, syncDirectory } from "../../runtime/disk.ts"
 import type { Random } from "../../runtime/random.ts"
 import { readStateFile, writeStateFile } from "./state-file.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { CHECKSUMS, STORE_WITNESS } from "./state-checksums.ts"
 
 const FILE = "identity"
 /**
@@ -22,8 +23,11 @@ const FILE = "identity"
  *   transactional table.
  * - 7: the schema has had a view that needs FEATURE_LEVEL.viewVersions.
  * - 8: the schema has had a view that records FEATURE_LEVEL.viewStamps.
+ * - 9: the directory has the flat layout (layout.ts), in which an earlier release would start an empty store.
  */
-const FORMAT_VERSION = 8
+const FORMAT_VERSION = 9
+const FLAT_FORMAT_VERSION = 9
+const VIEW_STAMPS_FORMAT_VERSION = 8
 const VIEW_VERSIONS_FORMAT_VERSION = 7
 const SEMANTICS_FORMAT_VERSION = 6
 const DIALECT_FORMAT_VERSION = 5
@@ -45,6 +49,8 @@ export interface Identity {
   readonly isWithoutReplace?: boolean
   /** Whether the start before it is known to have lacked the option. Only then does the option apply. */
   readonly followsStartWithoutReplace?: boolean
+  /** Releases before 0.7.0 drop this property, and do not keep the store's witness up to date. */
+  readonly hasStoreWitness?: true
 }
 
 /** The directory holds data of another cluster or of a newer release. */
@@ -59,6 +65,7 @@ export async function openIdentity(
   clusterName: string,
   { random, clock }: { readonly random: Random; readonly clock: Clock },
   onStaleData?: "replace" | "keep",
+  isFlat = false,
 ): Promise<Identity> {
   const saved = readStateFile(disk, `${directory}/${FILE}`) as Identity | null
   if (saved !== null) {
@@ -73,13 +80,18 @@ export async function openIdentity(
       )
     }
   }
+  if ((saved?.hasStoreWitness !== true || onStaleData === "keep") && disk.exists(`${directory}/${STORE_WITNESS}`)) {
+    disk.remove(`${directory}/${STORE_WITNESS}`)
+    await syncDirectory(disk, `${directory}/${CHECKSUMS}`)
+  }
   const identity: Identity = {
-    formatVersion: Math.max(saved?.formatVersion ?? 0, FIRST_FORMAT_VERSION),
+    formatVersion: Math.max(saved?.formatVersion ?? 0, isFlat ? FLAT_FORMAT_VERSION : FIRST_FORMAT_VERSION),
     clusterName,
     hostId: saved?.hostId ?? random.uuid(),
     incarnation: Math.max((saved?.incarnation ?? 0) + 1, onStaleData === "keep" ? incarnationAt(clock) : 0),
     isWithoutReplace: onStaleData !== "replace",
     followsStartWithoutReplace: saved?.isWithoutReplace === true,
+    hasStoreWitness: true,
   }
   await writeStateFile(disk, directory, FILE, identity)
   return identity
@@ -108,7 +120,7 @@ export function clusterNameFor(disk: Disk, directory: string, configured: string
 /** Returns the lowest format version that is refused by every release that would misread the schema. */
 export function directoryFormatOf(schema: SchemaDescriptor): number {
   const { level } = requiredRelease(schema)
-  if (level >= FEATURE_LEVEL.viewStamps) return FORMAT_VERSION
+  if (level >= FEATURE_LEVEL.viewStamps) return VIEW_STAMPS_FORMAT_VERSION
   if (level >= FEATURE_LEVEL.viewVersions) return VIEW_VERSIONS_FORMAT_VERSION
   if (level >= FEATURE_LEVEL.purgeProof) return SEMANTICS_FORMAT_VERSION
   if (dialectUses(schema).length > 0) return DIALECT_FORMAT_VERSION

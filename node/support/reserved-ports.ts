@@ -9,7 +9,7 @@ import type {} from "../../storage/jobs/flush.ts"
 type CountedJobs = Jobs & Partial<Pick<RealJobs, "stats">>
 
 /** Matches the small files at the top of the node's and the store's directories, and those that describe other files. */
-const METADATA_PATH = /^\/((data\/)?[^/]+|(checksums|data\/snapshots|data\/tables\/segments)\/.*)$/
+const METADATA_PATH = /^\/((data\/)?[^/]+|(checksums|(data\/)?(snapshots|tables\/segments))\/.*)$/
 
 export function reservedJobs(jobs: CountedJobs, reserve: DiskReserve): CountedJobs {
   return {
@@ -29,6 +29,8 @@ export function reservedDisk(disk: Disk, reserve: DiskReserve, directory: string
       return reservedFile(file, path, reserve, writer)
     },
     writeFile(path) {
+      if (METADATA_PATH.test(path.slice(directory.length)))
+        return reserve.attempt("metadata", () => disk.writeFile(path))
       const file = reserve.attempt("data", () => disk.writeFile(path))
       return reservedSegment(file, path, reserve)
     },

@@ -11,6 +11,8 @@ import { type Buffer, crc32 } from "../../runtime/pure.ts"
 import { readNumbers, writeNumbers } from "../../storage/directory/number-record.ts"
 
 export const CHECKSUMS = "checksums"
+/** See storage/directory/store-witness.ts. */
+export const STORE_WITNESS = `${CHECKSUMS}/store`
 export const NOT_LAST_WRITTEN = "is not what this node wrote last"
 
 export class StateChecksum {

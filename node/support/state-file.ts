@@ -22,6 +22,7 @@ import { companionOf, hasCompanion, removeSpare, renewCompanion } from "./state-
 import { STATE_FILES, type StateFileName, hasAnswer } from "./state-files.ts"
 import { CHECKSUMS, NOT_LAST_WRITTEN, StateChecksum, waysToAccept } from "./state-checksums.ts"
 import { readIdentity } from "../../storage/directory/data-directory.ts"
+import { storeDirectoryOf } from "./layout.ts"
 
 const MAGIC = 0x42565354
 const VERSION = 1
@@ -103,7 +104,7 @@ interface Start {
 /** A node changes its host id only when it replaces itself, and then it leaves its store behind. */
 function isSuccessor(disk: Disk, directory: string, found: Start, last: Start, isKept: boolean): boolean {
   if (found.hostId === last.hostId) return isKept || found.incarnation > last.incarnation
-  const path = `${directory}/data/belvedere.json`
+  const path = `${storeDirectoryOf(disk, directory)}/belvedere.json`
   return !disk.exists(path) || readIdentity(disk, path).hostId === found.hostId
 }
 

@@ -15,6 +15,7 @@ import type { NodeActivity } from "../system-tables/system-source.ts"
 export interface Base {
   readonly ports: NodePorts
   readonly config: NodeConfig
+  readonly storeDirectory: string
   readonly log: Log
   /** The same log, for failures that are retried. It leaves out repeats. */
   readonly failureLog: Log

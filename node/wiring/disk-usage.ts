@@ -12,8 +12,8 @@ export function loadBytes(metadata: MetadataService, store: LocalStore): number 
 }
 
 /** Throws DiskError. */
-export function diskSpaceOf({ ports, config }: Base, metadata: MetadataService, store: LocalStore): DiskSpace {
-  return { ...tableBytes(metadata, store), freeBytes: ports.disk.freeBytes(`${config.dataDirectory}/data`) }
+export function diskSpaceOf({ ports, storeDirectory }: Base, metadata: MetadataService, store: LocalStore): DiskSpace {
+  return { ...tableBytes(metadata, store), freeBytes: ports.disk.freeBytes(storeDirectory) }
 }
 
 function tableBytes(metadata: MetadataService, store: LocalStore): Omit<DiskSpace, "freeBytes"> {

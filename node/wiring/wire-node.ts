@@ -47,6 +47,7 @@ import { type StorageParts, wireStorage } from "./wire-storage.ts"
 import { LoadPeers } from "./load-peers.ts"
 import { wireOperations } from "./wire-operations.ts"
 import type { OperationList } from "../operations/operation-list.ts"
+import { storeDirectoryOf } from "../support/layout.ts"
 
 /** The interval of periodic housekeeping, such as updating the moving averages of metrics. */
 const TICK_MS = 5000
@@ -95,9 +96,11 @@ export async function wireNode(
   const lock = disk.lock(`${initialConfig.dataDirectory}/node.lock`)
   const clusterName = clusterNameFor(disk, initialConfig.dataDirectory, initialConfig.clusterName)
   refuseKnownDuplicate(disk, initialConfig)
+  const storeDirectory = storeDirectoryOf(disk, initialConfig.dataDirectory, initialConfig.hasFlatLayout)
   const given = await putSupersededAside(disk, { ...initialConfig, clusterName }, log)
   await checkVitalFiles(disk, given.dataDirectory, given.onStaleData === "keep")
-  const identity = await openIdentity(disk, given.dataDirectory, given.clusterName, ports, given.onStaleData)
+  const isFlat = storeDirectory === given.dataDirectory
+  const identity = await openIdentity(disk, given.dataDirectory, given.clusterName, ports, given.onStaleData, isFlat)
   const saved = await openMembership(disk, given.dataDirectory)
   const config = withRecordedPlacement(given, saved, log)
   const dialect = dialectNamed(config.dialect)
@@ -111,7 +114,7 @@ export async function wireNode(
   await endReplacement(disk, config.dataDirectory)
   reserve.rebuild()
   const logs = { log, failureLog: withoutRepeats(log, clock), bugs: new BugLog(log, clock) }
-  const base = { ports, config, ...logs, reserve, lock, identity, network, startedMicros }
+  const base = { ports, config, storeDirectory, ...logs, reserve, lock, identity, network, startedMicros }
   return wireParts({ ...base, dialectAgreement, sizes: config.sizes ?? DEFAULT_SIZES }, membership, events)
 }
 

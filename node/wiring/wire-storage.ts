@@ -23,6 +23,7 @@ import type { ClusterParts } from "./wire-cluster.ts"
 import { type PurgingParts, wirePurging } from "./wire-purging.ts"
 import { MAX_TOTALS_BYTES, NodeTotals } from "../../coordinator/views/totals/node-totals.ts"
 import { ownVersion } from "../support/own-version.ts"
+import { STORE_WITNESS } from "../support/state-checksums.ts"
 
 export interface StorageParts {
   readonly failures: FailurePolicy
@@ -112,7 +113,9 @@ function openNodeStore(
     disk,
     clock,
     jobs,
-    directory: `${config.dataDirectory}/data`,
+    directory: base.storeDirectory,
+    witnessPath: `${config.dataDirectory}/${STORE_WITNESS}`,
+    hasServed: cluster.diskAge.own > 0,
     hostId: identity.hostId,
     clusterName: config.clusterName,
     options: {
