@@ -3,7 +3,7 @@ import { restoreBackup } from "../../../cli/backup/restore-backup.ts"
 import type { Part } from "../../../cli/backup/restore-part.ts"
 import { takeBackup } from "../../../cli/backup/take-backup.ts"
 import { drawFile, filesIn, harmFile } from "./file-faults.ts"
-import { interrupted } from "./processes.ts"
+import { interrupted, replaceCluster } from "./processes.ts"
 import { type Rows, TABLES, noteLoss, noteMerge } from "./rows.ts"
 import { BACKUP_DISK, type Site } from "./site.ts"
 
@@ -77,12 +77,8 @@ export async function restoreTable(site: Site, backup: Backup): Promise<void> {
 }
 
 export async function restoreIntoNewCluster(site: Site, backup: Backup): Promise<void> {
-  const { fleet } = site
   site.note(`restore ${backup.directory} into a new cluster`)
-  await site.clock.sleep(1)
-  for (const machine of fleet.machines.slice()) fleet.retire(machine)
-  for (let left = 3; left > 0; left--) fleet.add("dc1")
-  await fleet.formCluster()
+  await replaceCluster(site)
   site.rows = await restore(site, backup, null)
 }
 

@@ -41,12 +41,13 @@ function writeText(site: Site, table: Table, id: number, value: Value): string {
       : `UPDATE ks.${table} SET v = ${value}${more} WHERE ${where}`
   if (table === "wide")
     return change(`k = ${id % 5} AND id = ${id}`, `, g = ${Number(value) % 3}, home = {zip: ${value}}`)
-  if (table === "locks") return `${change(`id = ${id}`)} IF v != -1`
+  const names = site.fleet.snapshot.schema.table("ks", table)!.descriptor.columns.map(({ name }) => name)
+  const optional = ["extra", "w", "x"].map((name, at) => (names.includes(name) ? `, ${name} = ${at + 1}` : "")).join("")
+  if (table === "locks") return `${change(`id = ${id}`, optional)} IF v != -1`
   if (table === "accounts")
     return `BEGIN TRANSACTION ${change(`id = ${id}`)}; ${change(`id = ${id + PAIRS}`)}; COMMIT TRANSACTION`
-  const names = site.fleet.snapshot.schema.table("ks", table)!.descriptor.columns.map(({ name }) => name)
   const clustering = value === null ? "" : ` AND ${names.includes("c") ? "c" : "d"} = 0`
-  return change(`id = ${id}${clustering}`, `, home.zip = ${value}${names.includes("extra") ? ", extra = 1" : ""}`)
+  return change(`id = ${id}${clustering}`, `, home.zip = ${value}${optional}`)
 }
 
 /** Reads at ONE come first, because they repair nothing. A read may fail while there are faults, but never be wrong. */

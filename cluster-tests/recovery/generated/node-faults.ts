@@ -1,7 +1,7 @@
 // Gives up to two nodes of the generated recovery workload (run.ts) a fault, and heals them as the manual says.
 import type { Machine } from "../../../simulation/operator/fleet.ts"
-import { type Files, drawFile, filesIn, harmFile, replaceFile } from "./file-faults.ts"
-import { interrupted, start, stop } from "./processes.ts"
+import { type Files, drawFile, drawFolder, filesIn, harmFile, harmFolder, replaceFile } from "./file-faults.ts"
+import { type Ending, interrupted, start, stop } from "./processes.ts"
 import { TABLES, noteLoss } from "./rows.ts"
 import type { Site } from "./site.ts"
 import { Manifest } from "../../../storage/directory/manifest.ts"
@@ -38,16 +38,21 @@ export class NodeFaults {
     const paths = [...this.#filesOf(machine).keys()].filter(
       (path) => path.startsWith(folder) && !(how === "kill" && path.includes("commitlog")),
     )
-    const undo = paths.length === 0 ? null : this.#harm(machine, drawFile(site, paths))
+    const undo = paths.length === 0 ? null : this.#harm(machine, drawFile(site, paths), how)
     if (how !== null) await this.#startAgain(machine, undo)
     else if (site.oneIn(2)) await site.refusal(site.nodetool(machine, "verify"))
   }
 
-  #harm(machine: Machine, path: string): () => void {
-    const { fleet } = this.#site
+  #harm(machine: Machine, file: string, how: Ending | null): () => void {
+    const site = this.#site
+    const { fleet } = site
     const peer = fleet.machines.filter((other) => other !== machine).map((other) => this.#filesOf(other))
     const older = this.#earlier.get(machine) ?? []
-    return harmFile(this.#site, { disk: fleet.diskOf(machine), root: machine.name, path, older, peer })
+    const victim = { disk: fleet.diskOf(machine), root: machine.name, older, peer }
+    const folder = how !== null && site.oneIn(2) ? drawFolder(site, file) : null
+    // An older store also has an older commit log.
+    const isAllowed = folder !== null && !(how === "kill" && folder === "data")
+    return isAllowed ? harmFolder(site, { ...victim, path: folder }) : harmFile(site, { ...victim, path: file })
   }
 
   /** A node that refuses to start must have changed nothing, so that it starts once its file is back. */

@@ -1,5 +1,6 @@
 // The generated recovery workload (docs/internals/simulation.md). A seed has rounds of ordinary steps, one or two faults
-// with more steps between them, and the healing. It ends by loading a snapshot and a backup from random moments.
+// with more steps between them, and the healing. It ends by loading a snapshot and a backup from random moments,
+// and often by moving to a new cluster.
 import { type Backup, backUp, harmBackup, restoreIntoNewCluster, restoreTable } from "./backups.ts"
 import { checkDerived, checkTables, write } from "./clients.ts"
 import { NodeFaults } from "./node-faults.ts"
@@ -9,6 +10,7 @@ import { type Snapshot, importTable, takeSnapshot } from "./snapshots.ts"
 import { anyStatement, createSchema } from "./statements.ts"
 import { age, anyVerbs, onSomeNodes } from "./verbs.ts"
 import { TABLES } from "./rows.ts"
+import { importIntoNewCluster } from "./migration.ts"
 
 /** Runs the work in a new cluster. Throws the first failure, with the history. */
 export async function inSite(seed: number, work: (site: Site) => Promise<void>): Promise<void> {
@@ -70,6 +72,7 @@ export async function recover(site: Site): Promise<void> {
   harmBackup(site, backup, backups)
   await site.pick([restoreTable, restoreIntoNewCluster])(site, backup)
   await check()
+  if (site.oneIn(2)) await importIntoNewCluster(site).then(check)
 }
 
 /** Adds a fourth node, or decommissions it. */

@@ -52,7 +52,7 @@ export async function importTable(site: Site, table: Table, snapshot: Snapshot, 
 }
 
 /** Resolves with whether the operator has accepted a loss, which it does only after two faults, and when asked to. */
-async function importEverywhere(
+export async function importEverywhere(
   site: Site,
   { tag, files }: Snapshot,
   table: Table,
