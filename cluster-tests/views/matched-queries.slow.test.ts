@@ -158,6 +158,18 @@ test("the search for null keys does not follow each of the 8^12 paths through ne
   expect((await session.run(query, ONE)).warnings).toEqual([])
 })
 
+test.for([
+  "SELECT p, a FROM # ORDER BY a, p LIMIT 5 OFFSET 1",
+  "SELECT p, a FROM # ORDER BY a, p LIMIT 5",
+  "SELECT DISTINCT ON (a) p, a FROM # ORDER BY a, p LIMIT 5 OFFSET 1",
+])("the search for a view gives up before 15 levels of ranks multiply: %s", async (level) => {
+  const session = await start()
+  await create(session, "SELECT p, a FROM t ORDER BY a, p LIMIT 5")
+  let query = level.replace("#", "t")
+  for (let depth = 1; depth < 15; depth++) query = level.replace("#", `(${query}) q`)
+  await expect(session.run(query, ONE)).rejects.toThrow("PREVIEW SELECT")
+})
+
 test("a view is not used for rows that its key leaves out, nor to filter without ALLOW FILTERING", async () => {
   const session = await start()
   await create(session, "SELECT p, b, a + 1 AS c FROM t PRIMARY KEY (c, p)")
