@@ -14,6 +14,9 @@ const FIRST_PAUSE_MS = 100
 const MAX_PAUSE_MS = 5000
 /** Network failures that the SDK's rules lack, such as a download that ends early or a proxy that cannot connect. */
 const OTHER_NETWORK_CODES = ["ERR_STREAM_PREMATURE_CLOSE", "ERR_PROXY_TUNNEL", "ECONNABORTED", "ENETDOWN", "EHOSTDOWN"]
+/** The SDK's rules lack these too: a proxy's or a compatible server's timeout, and errors of S3 and STS that ask for a retry. */
+const REQUEST_TIMEOUT_STATUS = 408
+const OTHER_TRANSIENT_NAMES = /^(OperationAborted|InternalError|IDPCommunicationError)/
 
 type SdkError = Parameters<typeof isTransientError>[0] & NodeJS.ErrnoException
 
@@ -60,6 +63,12 @@ export class Retries {
     // Credentials that have worked before are being renewed. Others are probably wrong, which is no outage.
     if (error.name === "CredentialsProviderError") return this.#hasSucceeded
     if (isCredentialsInvalidatedError(error) === true) return this.#hasSucceeded || attempts < DEFAULT_MAX_ATTEMPTS
-    return isTransientError(error) || isThrottlingError(error) || OTHER_NETWORK_CODES.includes(error.code ?? "")
+    return (
+      isTransientError(error) ||
+      isThrottlingError(error) ||
+      OTHER_NETWORK_CODES.includes(error.code ?? "") ||
+      error.$metadata?.httpStatusCode === REQUEST_TIMEOUT_STATUS ||
+      OTHER_TRANSIENT_NAMES.test(error.name)
+    )
   }
 }
