@@ -111,6 +111,29 @@ test("a data centre without any Medusa backup is a gap, by the replication, the 
   )
 })
 
+/** A Medusa backup of these snapshots, whose token maps have neither `dc` nor `rack`. */
+function olderMedusa(snapshots: Files): Files {
+  const data = renamed(asDataDirectory(snapshots), /^node(\d)/, "127.0.0.$1/night/data")
+  const meta = [...Map.groupBy(data, ([path]) => path.split("/")[0])].flatMap(([node, own]) => {
+    const recorded = (name: string): string => String(medusa.get(`${node!.replace(".3", ".2")}/night/meta/${name}`))
+    const objects = own.map(([path, { length }]) => ({ path, size: length }))
+    return [
+      [`${node}/night/meta/tokenmap.json`, recorded("tokenmap.json").replaceAll(/,\s*"(dc|rack)":\s*"\w+"/g, "")],
+      [`${node}/night/meta/schema.cql`, recorded("schema.cql")],
+      [`${node}/night/meta/manifest.json`, JSON.stringify([{ objects }])],
+    ]
+  })
+  return plus(data, Object.fromEntries(meta))
+}
+
+test("token maps without data centres show a gap only if one is missing", () => {
+  const bare = without(nodes, /\/system\//)
+  for (const whole of [nodes, bare, without(nodes, /^node1/), without(bare, /^node1/)])
+    expect(gapsOf(olderMedusa(whole))).toEqual([])
+  expect(gapsOf(olderMedusa(without(nodes, /^node[23]/)))).toContain(NODE3_MISSING)
+  expect(gapsOf(olderMedusa(without(bare, /^node[23]/)))).toEqual([expect.stringContaining("in dc2, but files in 0")])
+})
+
 test("a Medusa backup keeps the masks that its script lacks", () => {
   const plan = planOf(treeOf(below("medusa-5.0")), { keyspace: ["masked"] })
   expect(plan.elements.find(({ name }) => name === "masked.t")?.text).toContain("MASKED WITH")

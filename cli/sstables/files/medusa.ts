@@ -6,11 +6,11 @@
 //   NODE/BACKUP/data/KEYSPACE/TABLE/   the files of a full backup
 //   NODE/data/KEYSPACE/TABLE/          the files of all differential backups
 //   index/backup_index/BACKUP/         copies of the above, such as tokenmap_NODE.json
-import { basename } from "node:path"
+import { basename, dirname } from "node:path"
 import { type NodeRecord, isSameNode } from "../ring/node-record.ts"
 import { FileError, type FileTree, type SourceFile, contentOf, naming } from "./file-tree.ts"
 import type { Skipped } from "./skipped.ts"
-import { type Selection, chooseName } from "./snapshots.ts"
+import { type Selection, chooseName, placeOf } from "./snapshots.ts"
 
 const META_FILE = /^(.*)\/([^/]+)\/([^/]+)\/meta\/(?:tokenmap\.json|manifest\.json|schema\.cql)$/
 
@@ -43,13 +43,19 @@ export function selectMedusaBackup(
   }
   const meta = (node: string, file: string): SourceFile => required(`${node}/${name}/meta/${file}`)
   const present = [...new Set(found.filter((each) => each.name === name).map(({ node }) => node))]
-  const mapped = present.flatMap((node) => readTokenMap(meta(node, "tokenmap.json")))
+  const tokenMaps = present.map((node) => readTokenMap(meta(node, "tokenmap.json")))
+  const mapped = tokenMaps.flat()
   const finished = present.flatMap((node) => mapped.find((each) => each.name === node) ?? [])
   const absent = mapped.filter((node) => !finished.some((each) => isSameNode(each, node))).map((node) => node.name)
-  const selected = [...present, ...absent].flatMap((node) => {
+  const filesByNode = [...present, ...absent].map((node) => {
     const manifest = meta(node, "manifest.json")
     return naming(manifest, () => filesOf(manifest, node, name, required))
   })
+  const parts = tokenMaps.map((tokenMap, at) => ({
+    tokenMap,
+    keyspaces: [...new Set(filesByNode[at]?.map(({ path }) => placeOf(dirname(path)).keyspace))],
+  }))
+  const selected = filesByNode.flat()
   const isSelected = new Set(selected)
   for (const file of files.filter((each) => each.path.startsWith(`${storage}/`) && !isSelected.has(each))) {
     const [first, second = "", third] = file.path.slice(storage.length + 1).split("/")
@@ -63,7 +69,7 @@ export function selectMedusaBackup(
   // The index also knows the data centres whose folders were left out.
   const indexed = files.filter(({ path }) => path.startsWith(`${storage}/index/backup_index/${name}/tokenmap_`))
   const listed = [...mapped, ...indexed.flatMap(readTokenMap)]
-  return { files: selected, scripts, tableFolders: [], medusa: { listed, finished } }
+  return { files: selected, scripts, tableFolders: [], medusa: { listed, finished, parts } }
 }
 
 function readTokenMap(file: SourceFile): NodeRecord[] {

@@ -8,6 +8,7 @@
 import { basename, dirname } from "node:path"
 import { displayName } from "../../import/cql-text.ts"
 import type { NodeRecord } from "../ring/node-record.ts"
+import type { MedusaPart } from "../ring/token-maps.ts"
 import { isLiveFile } from "./components.ts"
 import type { FileTree, SourceFile } from "./file-tree.ts"
 import type { Skipped } from "./skipped.ts"
@@ -19,7 +20,11 @@ export interface Selection {
   /** The folders that show that a node's copy of a table is here, even if the node had no SSTables of it. */
   readonly tableFolders: readonly string[]
   /** The nodes of Medusa's token maps, and those of them whose manifests vouch for all their tables. */
-  readonly medusa?: { readonly listed: readonly NodeRecord[]; readonly finished: readonly NodeRecord[] }
+  readonly medusa?: {
+    readonly listed: readonly NodeRecord[]
+    readonly finished: readonly NodeRecord[]
+    readonly parts: readonly MedusaPart[]
+  }
 }
 
 /** What a folder's path says about its files. */

@@ -12,6 +12,8 @@ export interface Evidence {
   readonly listed: readonly NodeRecord[]
   /** What the fullest list includes. Medusa's token maps list only the nodes of their own data centres. */
   readonly listScope: "cluster" | "data centre" | "none"
+  /** For each present data centre whose name is unknown, the keyspaces of which it has files. */
+  readonly unnamed: readonly (readonly string[])[]
   readonly present: readonly PresentNode[]
   /** The present nodes that the others do not list. Their rows may have been deleted since they left. */
   readonly outsiders: readonly NodeRecord[]
@@ -55,7 +57,8 @@ export function checkCoverage(evidence: Evidence, keyspaces: readonly SourceKeys
   const uncovered: { percent: number; table: string }[] = []
   for (const keyspace of keyspaces) {
     const replication = replicationOf(keyspace)
-    const ranges = replication === null ? null : rangesOf(nodes, replication)
+    const lacksSites = replication?.kind === "networkTopology" && nodes.some(({ dataCenter }) => dataCenter === "")
+    const ranges = replication === null || lacksSites ? null : rangesOf(nodes, replication)
     const holders = new Set(ranges?.flatMap((range) => range.replicas) ?? nodes.keys())
     for (const node of holders) replicas.add(node)
     for (const table of keyspace.tables) {
@@ -68,7 +71,7 @@ export function checkCoverage(evidence: Evidence, keyspaces: readonly SourceKeys
   }
   const namesOf = (entries: readonly { table: string }[]): string => entries.map(({ table }) => table).join(", ")
   const gaps = [
-    ...keyspaces.flatMap((keyspace) => gapsInRecords(keyspace, nodes, listScope)),
+    ...keyspaces.flatMap((keyspace) => gapsInRecords(keyspace, keyspaces, nodes, evidence)),
     ...outsiders.map((node) => `${nodeText(node)} has files here, but the other nodes do not list it as a member`),
     ...Array.from(
       Map.groupBy(lacking, ({ node }) => node),
@@ -86,20 +89,38 @@ export function checkCoverage(evidence: Evidence, keyspaces: readonly SourceKeys
 }
 
 /** Names what the records leave unknown about a keyspace. */
-function gapsInRecords(keyspace: SourceKeyspace, nodes: readonly NodeRecord[], scope: Evidence["listScope"]): string[] {
+function gapsInRecords(
+  keyspace: SourceKeyspace,
+  all: readonly SourceKeyspace[],
+  nodes: readonly NodeRecord[],
+  { listScope, unnamed }: Evidence,
+): string[] {
   const { name } = keyspace
   if (keyspace.replication === null) return [`the files do not list the tables of ${name}, for lack of system_schema`]
-  if (scope === "cluster") return []
+  if (listScope === "cluster") return []
   const replication = replicationOf(keyspace)
   if (replication?.kind !== "networkTopology")
     return [`the files do not list the data centres that have replicas of ${name}, for lack of system.peers`]
-  return [...replication.dataCenters.keys()]
-    .filter((dataCenter) => !nodes.some((node) => node.dataCenter === dataCenter))
-    .map((dataCenter) => `the data centre ${dataCenter} has replicas of ${name}, but no files here`)
+  const absent = [...replication.dataCenters.keys()].filter(
+    (dataCenter) => !nodes.some((node) => node.dataCenter === dataCenter),
+  )
+  if (unnamed.length === 0)
+    return absent.map((dataCenter) => `the data centre ${dataCenter} has replicas of ${name}, but no files here`)
+  // An unnamed data centre is one of this keyspace's if it has files of a keyspace that is stored only in those.
+  const within = all.filter((other) => isWithin(replicationOf(other), replication))
+  const found = unnamed.filter((held) => within.some((other) => held.includes(other.name))).length
+  if (found >= absent.length) return []
+  return [
+    `${name} has replicas in ${absent.join(", ")}, but files in ${found} of the data centres, which the token maps do not name`,
+  ]
+}
+
+function isWithin(inner: Replication | null, outer: Replication): boolean {
+  return inner?.kind === "networkTopology" && [...inner.dataCenters.keys()].every((name) => outer.dataCenters.has(name))
 }
 
 function nodeText({ name, dataCenter }: NodeRecord): string {
-  return `the node ${name} in ${dataCenter}`
+  return dataCenter === "" ? `the node ${name}` : `the node ${name} in ${dataCenter}`
 }
 
 /** Returns null if the placement is unknown, so that every node may have replicas. */

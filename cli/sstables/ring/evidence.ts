@@ -9,6 +9,7 @@ import type { Definitions } from "../schema/definitions.ts"
 import { type Coverage, type Evidence, type SourceKeyspace, checkCoverage } from "./coverage.ts"
 import { type NodeRecord, isSameNode } from "./node-record.ts"
 import { type NodeTable, readSourceNodes } from "./source-nodes.ts"
+import { unnamedDataCenters, withSite } from "./token-maps.ts"
 
 type Table = Definitions["tables"][number]
 
@@ -44,14 +45,17 @@ export function coverageOf(input: CoverageInput): Coverage {
 function evidenceOf({ selection, folders, tables, nodeTable }: CoverageInput): Evidence {
   const { identified, peers, ownerOf } = readSourceNodes(nodeTable)
   const { medusa, tableFolders } = selection
-  if (medusa !== undefined)
+  if (medusa !== undefined) {
+    const records = [...identified, ...peers, ...medusa.listed].filter(({ dataCenter }) => dataCenter !== "")
     return {
-      listed: [...medusa.listed, ...peers],
+      listed: [...peers, ...medusa.listed],
+      unnamed: unnamedDataCenters(medusa.parts, records),
       // A backup that has system.local has system.peers too, unless that is empty.
       listScope: identified.length > 0 ? "cluster" : "data centre",
-      present: medusa.finished.map((node) => ({ ...node, hasTable: () => true })),
+      present: medusa.finished.map((node) => ({ ...withSite(node, records), hasTable: () => true })),
       outsiders: outsidersAmong(identified, identified, peers),
     }
+  }
   const ids = new Map(tables.toReversed().flatMap((table) => (table.id === null ? [] : [[nameOf(table), table.id]])))
   const byPath = new Map(folders.map((folder) => [folder.path, folder]))
   const held = new Set(
@@ -70,7 +74,7 @@ function evidenceOf({ selection, folders, tables, nodeTable }: CoverageInput): E
   // A single node's list is an empty table, which only its folder shows.
   const withLists = present.filter(({ hasTable }) => PEER_TABLES.some(hasTable))
   const listScope = withLists.length > 0 || peers.length > 0 ? "cluster" : "none"
-  return { listed: peers, listScope, present, outsiders: outsidersAmong(identified, withLists, peers) }
+  return { listed: peers, unnamed: [], listScope, present, outsiders: outsidersAmong(identified, withLists, peers) }
 }
 
 function outsidersAmong(

@@ -5,6 +5,7 @@ export interface NodeRecord {
   readonly name: string
   /** Medusa does not record it. */
   readonly hostId: string | null
+  /** Empty if it is unknown. */
   readonly dataCenter: string
   readonly rack: string
   /** In decimal, and sorted as text. */
