@@ -23,6 +23,18 @@ export interface Damage {
   readonly file?: { readonly number: number; readonly lost: readonly TokenRange[] }
 }
 
+/**
+ * Like `withDamage`, for a backup that is being taken. While nodes are down, a damaged replica may have no source for a
+ * refill, so the backup saves what is left and leaves the consent to its restore.
+ */
+export function takenWithDamage(
+  manifest: BackupManifest,
+  damage: readonly Damage[],
+  acceptsLoss: boolean,
+): BackupManifest {
+  return withDamage(manifest, damage, acceptsLoss || (manifest.gaps?.missingNodes.length ?? 0) > 0)
+}
+
 /** Returns the manifest with this damage. Unless `acceptsLoss` is set, throws if any damage in it may lose a write. */
 export function withDamage(manifest: BackupManifest, damage: readonly Damage[], acceptsLoss: boolean): BackupManifest {
   const replicas = damage.map(({ replica }) => replica)

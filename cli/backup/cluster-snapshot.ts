@@ -16,7 +16,7 @@ import { type Parameters, type Target, askNode } from "../../node/admin/admin-cl
 import { gapsOf, mergeAdjacentRanges, withLoadingTables } from "../../node/admin/backup-gaps.ts"
 import { type BackupManifest, type NodeBackup, type NodeFiles, formatOf } from "../../node/admin/backup-manifest.ts"
 import type { BackupRing, RingMember } from "../../node/admin/backup-ring.ts"
-import { withDamage } from "./backup-sources.ts"
+import { takenWithDamage } from "./backup-sources.ts"
 import type { ReachableNodes } from "../client/reachable-nodes.ts"
 import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
 import { isOfTable } from "./damaged-replicas.ts"
@@ -69,7 +69,7 @@ export async function snapshotCluster(
   const clusterId = parts.every((part) => part.clusterId !== undefined) ? (parts[0].clusterId as string) : null
   const damaged = parts.flatMap((part) => part.damaged ?? []).map((replica) => ({ replica }))
   return {
-    manifest: withDamage(gaps === null ? manifest : { ...manifest, gaps }, damaged, acceptsLoss),
+    manifest: takenWithDamage(gaps === null ? manifest : { ...manifest, gaps }, damaged, acceptsLoss),
     heldMs,
     clusterId,
   }

@@ -7,7 +7,7 @@ import { type NodeFiles, manifestPath, partsOf } from "../../node/admin/backup-m
 import { type ClusterSnapshot, allAfterSettling, clearSnapshot, snapshotCluster } from "./cluster-snapshot.ts"
 import { type ReachableNodes, reachableNodes } from "../client/reachable-nodes.ts"
 import { findDamage } from "./backup-rows.ts"
-import { withDamage } from "./backup-sources.ts"
+import { takenWithDamage } from "./backup-sources.ts"
 import { sizeOf } from "./s3/format.ts"
 import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
 import { type AppendFile, type Disk, syncDirectory, syncFile } from "../../runtime/disk.ts"
@@ -59,7 +59,7 @@ export async function takeBackup(
     const { manifest: copied, heldMs } = await copySnapshot(ports, reached, copy.tag, directory, acceptsLoss).finally(
       () => clearSnapshot(reached.targets, copy.tag),
     )
-    const manifest = withDamage(copied, findDamage(disk, directory, copied), acceptsLoss)
+    const manifest = takenWithDamage(copied, findDamage(disk, directory, copied), acceptsLoss)
     for (const path of [`${manifestPath(directory)}.spare`, manifestPath(directory)]) {
       if (!isOwn()) throw new Error(`Another backup is being written to ${directory}`)
       ports.createPrivate("file", `${path}.tmp`)

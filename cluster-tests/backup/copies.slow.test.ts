@@ -137,6 +137,27 @@ for (const kind of ["snapshot", "backup"]) {
   })
 }
 
+test.for(["known", "unknown"])("%s damage beside a dead node gives a partial backup", async (damage) => {
+  const { cluster, ports, targets, cql, tool, flip, load, count } = await start(
+    "CREATE TABLE ks.intact (k int PRIMARY KEY, v int)",
+    "INSERT INTO ks.intact (k, v) VALUES (1, 1)",
+  )
+  cluster.kill(3)
+  await cluster.sleep(15_000)
+  flip(2, "live", 0.5)
+  if (damage === "known") await tool("verify", [2])
+  const { gaps } = await cluster.wait(takeBackup(targets.slice(0, 2), "b", ports))
+  expect(gaps).toMatchObject({ missingNodes: [{}], incompleteRanges: [{ kind: "damaged" }] })
+  await cluster.restart(3)
+  await cluster.sleep(3000)
+  await cql("DROP TABLE ks.w")
+  const part = { keyspace: "ks", table: "intact", toKeyspace: "ks", toTable: "copy", isMerge: false }
+  await cluster.wait(restoreBackup(targets[0]!, "b", null, targets, part, { ports }))
+  await expect(load("backup")).rejects.toThrow("--accept-loss")
+  await load("backup", true)
+  expect([await count(), await count("ks.copy")]).toEqual([30, 1])
+})
+
 test("indexes and views find the rows that return after their tombstones were purged", async () => {
   const { cql, take, load, count, purge } = await start(
     "CREATE INDEX ON ks.w (v)",

@@ -16,7 +16,7 @@ import type { ObjectStore } from "./object-store.ts"
 import { openStore } from "./s3-store.ts"
 import { DamagedFilesError, verifyFiles } from "./stored-files.ts"
 import { uploadBackup } from "./upload.ts"
-import { type Damage, withDamage } from "../backup-sources.ts"
+import { type Damage, takenWithDamage } from "../backup-sources.ts"
 import { THIS_MACHINE } from "../../client/command-ports.ts"
 
 interface Run {
@@ -54,7 +54,7 @@ async function backUpWithout(
   let isResumable = false
   try {
     const { manifest: whole, heldMs, clusterId } = await snapshotCluster(nodes, tagOf(id), THIS_MACHINE, acceptsLoss)
-    const manifest = withDamage(whole, damaged, acceptsLoss)
+    const manifest = takenWithDamage(whole, damaged, acceptsLoss)
     if (clusterId === null) throw new Error("A backup to S3 requires every node to be upgraded: use a directory")
     await writeRecord(store, recordKey(id, "snapshot"), { clusterId, manifest } satisfies SnapshotRecord)
     console.log(`Started backup ${id}`)
