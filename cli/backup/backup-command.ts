@@ -40,7 +40,7 @@ export async function runBackupCommand(args: readonly string[]): Promise<void> {
   await commandOf("backup", "write a point-in-time backup of the whole cluster to a new directory or to S3")
     .option(
       "--hosts <list>",
-      "admin address:port of every machine, comma separated (default: each address, with --port; required with an admin token and several machines)",
+      "admin address:port of every machine, comma separated (default: each address, with --port)",
     )
     .addHelpText("after", EXIT_CODES_HELP)
     .action((location: string, options: Options, command: Command) =>
@@ -120,7 +120,7 @@ function s3Of(location: string, options: Options, command: Command): S3Location 
 /** Returns the admin endpoints to contact: those in `--hosts`, or else each member's address with `--port`. */
 async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Promise<Target[]> {
   if (hosts !== undefined) return parseHosts(hosts, port)
-  return guessMachines({ host, port }, "--hosts").catch((error: unknown) => {
+  return guessMachines({ host, port }).catch((error: unknown) => {
     throw error instanceof UnreachableError ? new Error(`${error.message}. Name a node that is up with -h`) : error
   })
 }

@@ -32,11 +32,11 @@ export async function machineReportOf(
 }
 
 /** Lists the nodes that were started with the node at `target`, including that node. */
-export function machineNodes({ host, port }: Target, { adminPorts, index }: MachineReport): MachineNode[] {
+export function machineNodes({ host, port, guessedFor }: Target, { adminPorts, index }: MachineReport): MachineNode[] {
   return adminPorts.map((adminPort, at) => ({
     name: `node${at + 1} (-p ${adminPort})`,
     adminPort,
-    target: { host, port, ...(at !== index && { sibling: at + 1 }) },
+    target: { host, port, guessedFor, ...(at !== index && { sibling: at + 1 }) },
   }))
 }
 

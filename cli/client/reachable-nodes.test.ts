@@ -1,7 +1,7 @@
 import { once } from "node:events"
 import { createServer } from "node:http"
 import type { AddressInfo } from "node:net"
-import { expect, onTestFinished, test } from "vitest"
+import { expect, onTestFinished, test, vi } from "vitest"
 import { reachableNodes } from "./reachable-nodes.ts"
 
 test("a node that has just closed an idle connection is still reachable, and one that is named twice counts once", async () => {
@@ -13,4 +13,23 @@ test("a node that has just closed an idle connection is still reachable, and one
   server.closeAllConnections()
   expect(await reachableNodes(targets)).toEqual({ targets, hostIds: ["a"], isPartial: false })
   expect(await reachableNodes([...targets, ...targets])).toMatchObject({ targets, hostIds: ["a"] })
+})
+
+test.each([
+  ['{"error": "the token is missing or wrong"}', "runs a release before 0.7.0"],
+  ['{"challenge": "any"}', "is another node, or has another token"],
+  ["<html>", "not that of an admin port"],
+])("an endpoint that answers %s gets the token only if it is named", async (refusal, reason) => {
+  vi.stubEnv("BELVEDERE_ADMIN_TOKEN", "secret")
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const server = createServer(({ headers }, response) =>
+    headers.authorization === "Bearer secret"
+      ? response.end('{"self": "a", "members": []}')
+      : response.writeHead(403).end(refusal),
+  )
+  await once(server.listen(0, "127.0.0.1"), "listening")
+  onTestFinished(() => void server.close())
+  const target = { host: "127.0.0.1", port: String((server.address() as AddressInfo).port) }
+  await expect(reachableNodes([{ ...target, guessedFor: ["a"] }])).rejects.toThrow(reason)
+  expect(await reachableNodes([target])).toMatchObject({ hostIds: ["a"] })
 })

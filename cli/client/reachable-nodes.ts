@@ -1,5 +1,5 @@
 // Finds the admin ports that a backup, a restore or an import can reach.
-import { type Target, UnreachableError, adminToken, askNode } from "../../node/admin/admin-client.ts"
+import { type Target, UnreachableError, askNode } from "../../node/admin/admin-client.ts"
 import type { ListedMember } from "./listed-member.ts"
 import { formatEndpoint, parseEndpoint } from "../../runtime/endpoint.ts"
 import { findSiblings, machineReportOf } from "./machine-nodes.ts"
@@ -37,7 +37,7 @@ export async function statusOf(target: Target): Promise<NodeStatus> {
  * member that was left out would keep serving clients while the others pause, and more likely points to a wrong port
  * than to a failure. Throws an Error whose message is meant for the user.
  */
-export async function reachableNodes(targets: readonly Target[]): Promise<ReachableNodes> {
+export async function reachableNodes(targets: readonly Target[], flag = "--hosts"): Promise<ReachableNodes> {
   const failures: string[] = []
   const answers = await Promise.all(
     targets.map((target) =>
@@ -61,7 +61,7 @@ export async function reachableNodes(targets: readonly Target[]): Promise<Reacha
   const absent = absentFrom(statuses)
   const up = absent.find(({ isUp }) => isUp)
   if (up !== undefined) {
-    const advice = `--hosts must name each of the ${statuses[0]?.members.length} nodes of one cluster once, or from 0.6.0 on one node of each machine`
+    const advice = `${flag} must name each of the ${statuses[0]?.members.length} nodes of one cluster once, or from 0.6.0 on one node of each machine`
     const fault = `${formatEndpoint(up.address, up.port)} is up, but its admin port was not reached`
     throw new Error([fault, advice, ...failures].join("; "))
   }
@@ -81,21 +81,15 @@ export function parseHosts(hosts: string, defaultPort: string, flag = "--hosts")
   })
 }
 
-/**
- * Returns `first`, and the address of every other machine with the same port. With an admin token, which whatever
- * listens at a guessed endpoint would receive in clear text, it throws instead if another machine is up.
- */
-export async function guessMachines(first: Target, option: string): Promise<Target[]> {
+/** Returns `first`, and the address of every other machine with the same port. */
+export async function guessMachines(first: Target): Promise<Target[]> {
   const { members, self } = await statusOf(first)
   const local = (await machineReportOf(first))?.members ?? []
   const own = members.find(({ hostId }) => hostId === self)?.address
   const isLocal = ({ address, port }: ListedMember): boolean =>
     address === own || local.includes(formatEndpoint(address, port))
-  const hosts = new Set(members.map((member) => (isLocal(member) ? first.host : member.address)))
-  if (adminToken() === undefined) return [...hosts].map((host) => ({ host, port: first.port }))
-  if (members.every((member) => isLocal(member) || !member.isUp)) return [first]
-  const guessed = [...hosts].map((host) => formatEndpoint(host, first.port)).join(",")
-  throw new Error(
-    `The admin token is sent only to endpoints that you name. If these are the machines' admin ports, pass ${option} ${guessed}`,
+  const machines = Map.groupBy(members, (member) => (isLocal(member) ? first.host : member.address))
+  return Array.from(machines, ([host, nodes]) =>
+    host === first.host ? first : { host, port: first.port, guessedFor: nodes.map(({ hostId }) => hostId) },
   )
 }

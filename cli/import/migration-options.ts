@@ -29,7 +29,7 @@ export function addMigrationOptions(command: Command): void {
     .addOption(correct.argParser(notEmpty).conflicts([...creating, "diff", "fromConsistency"]))
     .option(
       "--snapshot-hosts <list>",
-      "with --correct, admin address:port of every machine of the target, comma separated (default: port 7199 of each; required with an admin token and several machines)",
+      "with --correct, admin address:port of every machine of the target, comma separated (default: port 7199 of each)",
       notEmpty,
     )
     .hook("preAction", () => {

@@ -1,9 +1,8 @@
 // Takes the snapshot that keeps the rows which a correction overwrites or deletes.
 import { type Target, askNode, tableParameters } from "../../node/admin/admin-client.ts"
 import { DEFAULTS } from "../../node/settings/config.ts"
-import { guessMachines, parseHosts, statusOf } from "../client/reachable-nodes.ts"
+import { guessMachines, parseHosts, reachableNodes } from "../client/reachable-nodes.ts"
 import type { Table } from "./read-schema.ts"
-import { findSiblings } from "../client/machine-nodes.ts"
 
 export interface TargetNodes {
   /** The host of --to. */
@@ -18,15 +17,10 @@ export interface TargetNodes {
 export async function snapshotTarget(nodes: TargetNodes, tables: readonly Table[]): Promise<string> {
   const tag = `before-correction-${Date.now()}`
   try {
-    const targets = await adminPorts(nodes)
+    const { targets, hostIds: reached } = await reachableNodes(await adminPorts(nodes), "--snapshot-hosts")
     // The admin ports could belong to another cluster on the same machines.
-    const reached = (await Promise.all(targets.map(statusOf))).map(({ self }) => self)
-    const siblings = await findSiblings(
-      targets,
-      nodes.hostIds.filter((hostId) => !reached.includes(hostId)),
-    )
     const own = nodes.hostIds.map((hostId) => {
-      const target = targets[reached.indexOf(hostId)] ?? siblings.get(hostId)
+      const target = targets[reached.indexOf(hostId)]
       if (target === undefined) throw new Error(`none of the admin ports belongs to node ${hostId}`)
       return target
     })
@@ -46,5 +40,5 @@ export async function snapshotTarget(nodes: TargetNodes, tables: readonly Table[
 async function adminPorts({ host, hosts }: TargetNodes): Promise<Target[]> {
   const port = String(DEFAULTS.adminPort)
   if (hosts !== undefined) return parseHosts(hosts, port, "--snapshot-hosts")
-  return guessMachines({ host, port }, "--snapshot-hosts")
+  return guessMachines({ host, port })
 }

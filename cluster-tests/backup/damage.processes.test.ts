@@ -1,8 +1,7 @@
 // Backups and restores with damaged files, in a directory and in S3, and what else can spoil a restore.
 import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { types } from "cassandra-driver"
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest"
-import { adminEndpoints } from "../../cli/load/routes.ts"
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest"
 import { listBackups } from "../../cli/backup/s3/catalog.ts"
 import { prune } from "../../cli/backup/s3/prune.ts"
 import { askNode } from "../../node/admin/admin-client.ts"
@@ -61,8 +60,8 @@ beforeAll(async () => {
 afterAll(() => server.stop().finally(remove))
 
 /** Starts an empty cluster, and returns a function that expects the restored table in it. */
-async function newCluster(nodes = 1): Promise<() => Promise<void>> {
-  const cluster = await startCluster({ nodes })
+async function newCluster(): Promise<() => Promise<void>> {
+  const cluster = await startCluster({ nodes: 1 })
   onTestFinished(() => {
     server.intercept = null
     return cluster.stop()
@@ -134,13 +133,4 @@ test("a prune keeps a backup until its restore has ended", async () => {
   await expectRestored()
   expect(during?.out).toMatch(/is held by a restore[^]*Kept 2 of 2/)
   expect((await prune(store, { keep: 1 })).deleted).toMatchObject([{ id }])
-})
-
-test("with an admin token, a backup and a restore contact only the endpoints that were named", async () => {
-  vi.stubEnv("BELVEDERE_ADMIN_TOKEN", "a-token-for-this-test-only")
-  onTestFinished(() => void vi.unstubAllEnvs())
-  await newCluster(2)
-  expect([...(await adminEndpoints(NODE, null)).values()]).toEqual([NODE])
-  const refused = await belvedere("backup", "-h", FIRST_ADDRESS, `${path}/token`)
-  expect(refused).toMatchObject({ code: 2, error: expect.stringContaining(`pass --hosts ${FIRST_ADDRESS}:7199,`) })
 })

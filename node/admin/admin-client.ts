@@ -9,6 +9,11 @@ export interface Target {
   readonly port: string
   /** If set, that port relays requests to the node of its machine with this number (machine-http.ts). */
   readonly sibling?: number
+  /**
+   * Set if the operator did not name this endpoint: the host ids of the members at its address. Requests then carry a
+   * signature for those nodes in place of the admin token, and can have no body (admin-credentials.ts).
+   */
+  readonly guessedFor?: readonly string[] | undefined
   /** Replaces HTTP, in a simulation. */
   readonly send?: (verb: string, query: URLSearchParams, body?: Buffer) => Promise<Record<string, unknown>>
 }
@@ -60,37 +65,72 @@ export async function askNode(
 
 /** Like askNode, for any route that responds with JSON. */
 export async function askRoute(
-  { host, port, sibling }: Target,
+  { host, port, sibling, guessedFor }: Target,
   route: string,
   body?: Buffer,
   signal?: AbortSignal,
 ): Promise<Record<string, unknown>> {
   const path = sibling === undefined ? route : `/nodes/${sibling}${route}`
   const relayed = sibling !== undefined && { sibling }
-  const first = await post({ host: canonicalAddress(host), port, path, ...relayed }, body, signal)
+  const ask = (address: string): Promise<AdminResponse> =>
+    postWithCredentials({ host: address, port, path, guessedFor, ...relayed }, body, signal)
+  const first = await ask(canonicalAddress(host))
   // A node does not know all of its names, such as that of a compose service, but it always accepts its IP address.
-  const isNameRejected = first.status === 403 && first.text.includes(FOREIGN_HOST)
-  const { status, text } = isNameRejected
-    ? await post({ host: first.address, port, path, ...relayed }, body, signal)
-    : first
-  const answer = JSON.parse(text) as Record<string, unknown>
+  const isNameRejected = first.status === 403 && String(first.answer["error"]).includes(FOREIGN_HOST)
+  const { status, answer } = isNameRejected ? await ask(first.address) : first
   if (status === 200) return answer
   if (status === 404) throw new UnknownRouteError(String(answer["error"]))
   if (status === 502) throw new UnreachableError(String(answer["error"]))
   throw answer["isUsage"] === true ? new UsageError(String(answer["error"])) : new Error(String(answer["error"]))
 }
 
-/** The token that every request carries, if any. */
+/** The token with which requests are authorized, if any. */
 export function adminToken(): string | undefined {
   return process.env["BELVEDERE_ADMIN_TOKEN"]
 }
 
+interface Destination extends Target {
+  readonly path: string
+}
+
+interface AdminResponse {
+  readonly status: number
+  readonly answer: Record<string, unknown>
+  /** The IP address that responded. */
+  readonly address: string
+}
+
+async function postWithCredentials(to: Destination, body?: Buffer, signal?: AbortSignal): Promise<AdminResponse> {
+  const token = adminToken()
+  if (token === undefined) return post(to, null, body, signal)
+  if (to.guessedFor === undefined) return post(to, `Bearer ${token}`, body, signal)
+  let response = await post(to, null, body, signal)
+  const { challenge } = response.answer
+  if (response.status === 403 && typeof challenge === "string") {
+    const { signRequest } = await import("./admin-credentials.ts")
+    response = await post(
+      to,
+      signRequest(token, { method: "POST", url: to.path }, challenge, to.guessedFor),
+      body,
+      signal,
+    )
+  }
+  if (response.status !== 403) return response
+  const reason =
+    challenge === undefined
+      ? "has no admin token, or runs a release before 0.7.0"
+      : "is another node, or has another token"
+  throw new UnreachableError(
+    `'${formatEndpoint(to.host, to.port)}' accepts no signed request: it ${reason}. The token itself is sent only to endpoints that you name`,
+  )
+}
+
 function post(
-  { host, port, path, sibling }: Target & { readonly path: string },
+  { host, port, path, sibling }: Destination,
+  authorization: string | null,
   body?: Buffer,
   signal?: AbortSignal,
-): Promise<{ readonly status: number; readonly text: string; readonly address: string }> {
-  const token = adminToken()
+): Promise<AdminResponse> {
   return new Promise((resolve, reject) => {
     const refused = (error: Error): void => {
       const { code, syscall } = error as NodeJS.ErrnoException
@@ -99,13 +139,20 @@ function post(
       const node = sibling === undefined ? "" : `node${sibling} through `
       reject(new UnreachableError(`Failed to connect to ${node}'${formatEndpoint(host, port)}' - ${reason}`))
     }
-    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
+    const headers = authorization === null ? {} : { authorization }
     request({ host, port, path, method: "POST", headers, signal }, (response) => {
       const parts: Buffer[] = []
       const address = response.socket.remoteAddress ?? host
       response
         .on("data", (part: Buffer) => parts.push(part))
-        .on("end", () => resolve({ status: response.statusCode ?? 0, text: Buffer.concat(parts).toString(), address }))
+        .on("end", () => {
+          try {
+            const answer = JSON.parse(Buffer.concat(parts).toString()) as Record<string, unknown>
+            resolve({ status: response.statusCode ?? 0, answer, address })
+          } catch {
+            refused(new Error("the response is not that of an admin port"))
+          }
+        })
         .on("error", refused)
     })
       .on("error", refused)

@@ -16,7 +16,6 @@
 //   POST /stored-rows       this replica's rows, for the process that runs a local cluster (console-http.ts)
 //   POST /schema-tree       the logical schema, for the same process
 //   GET  /                  the cluster page (page-http.ts)
-import { timingSafeEqual } from "node:crypto"
 import { isIP } from "node:net"
 import { hostname } from "node:os"
 import { buffer, text } from "node:stream/consumers"
@@ -33,6 +32,7 @@ import { SnapshotError } from "../../storage/directory/snapshots.ts"
 import { OperationError, UsageError } from "./member-operations.ts"
 import { type OperationResponse, OPERATIONS, type OperationParts } from "./operations.ts"
 import { FOREIGN_HOST } from "./admin-client.ts"
+import { AdminCredentials } from "./admin-credentials.ts"
 import { type MachineState, relay, scrapeMachine } from "./machine-http.ts"
 
 /** The limit on a request body. It has room for a mutation of the maximum size, or for a schema. */
@@ -60,7 +60,7 @@ export interface TestingState {
 /** The parts of a node that the admin server uses. */
 export interface AdminState {
   ready(): boolean
-  /** The token that every route except /ready requires, as `authorization: Bearer TOKEN`. Null if none is set. */
+  /** The token that every route except /ready requires (admin-credentials.ts). Null if none is set. */
   readonly token: string | null
   /** Whether remote callers may use routes other than /ready and /health when no token is set. */
   readonly isOpen: boolean
@@ -80,9 +80,11 @@ export interface AdminState {
 
 /** Starts the admin HTTP server, and resolves with it once it is listening. */
 export function startAdminHttp(address: string, port: number, state: AdminState, log: Log): Promise<Server> {
+  const hostId = (): string => state.machine.report().hostId
+  const credentials = state.token === null ? null : new AdminCredentials(state.token, hostId, () => performance.now())
   const server = createServer((request, response) => {
     try {
-      if (state.serveConsole?.(request, response) !== true) handleRequest(request, response, state, log)
+      if (state.serveConsole?.(request, response) !== true) handleRequest(request, response, state, credentials, log)
     } catch (error) {
       send(response, 400, { error: (error as Error).message })
     }
@@ -96,13 +98,20 @@ export function startAdminHttp(address: string, port: number, state: AdminState,
   })
 }
 
-function handleRequest(request: IncomingMessage, response: ServerResponse, state: AdminState, log: Log): void {
+function handleRequest(
+  request: IncomingMessage,
+  response: ServerResponse,
+  state: AdminState,
+  credentials: AdminCredentials | null,
+  log: Log,
+): void {
   const url = new URL(request.url ?? "/", "http://localhost")
   // Requests under /cluster/ are forwarded to the process that runs the local cluster, which checks their origin itself
   // (local-control.ts).
   const isJudgedElsewhere = state.testing !== null && state.token === null && url.pathname.startsWith("/cluster/")
-  const refusal = url.pathname === "/ready" || isJudgedElsewhere ? null : rejectionOf(request, url.pathname, state)
-  if (refusal !== null) return send(response, 403, { error: refusal })
+  const refusal =
+    url.pathname === "/ready" || isJudgedElsewhere ? null : rejectionOf(request, url.pathname, state, credentials)
+  if (refusal !== null) return send(response, 403, { error: refusal, challenge: credentials?.challenge() })
   switch (url.pathname) {
     case "/ready":
       // The image's health check has no token, and cannot know what `--nodes auto` chose.
@@ -116,9 +125,7 @@ function handleRequest(request: IncomingMessage, response: ServerResponse, state
     case "/machine":
       return send(response, 200, state.machine.report(url.searchParams.has("watch")))
     case "/machine/metrics":
-      return void scrapeMachine(state.machine, request).then((pieces) =>
-        sendPieces(response, METRICS_TYPE, pieces, log),
-      )
+      return void scrapeMachine(state, request).then((pieces) => sendPieces(response, METRICS_TYPE, pieces, log))
     case "/activity": {
       const after = Number(url.searchParams.get("after") ?? 0)
       if (Number.isNaN(after)) throw new Error("after: expected the sequence number of an entry")
@@ -141,21 +148,20 @@ function handleRequest(request: IncomingMessage, response: ServerResponse, state
 
 /** Checks a request's origin, address and token. Returns the reason for rejecting it, or null if it is allowed. */
 function rejectionOf(
-  { headers, socket }: IncomingMessage,
+  request: IncomingMessage,
   path: string,
-  { token, isOpen, hostNames = [] }: AdminState,
+  { isOpen, hostNames = [] }: AdminState,
+  credentials: AdminCredentials | null,
 ): string | null {
+  const { headers, socket } = request
   // Browsers send the origin of the calling page. Reject all but the node's own, or any web site could control the
   // node.
   if (headers.origin !== undefined && headers.origin !== `http://${headers.host}`)
     return "requests from other web origins are not allowed"
+  if (credentials !== null) return credentials.accepts(request) ? null : "the token is missing or wrong"
   const needsNoToken = isOpen || path === "/health" || isLoopbackAddress(socket.remoteAddress ?? "")
-  if (token === null && !needsNoToken)
-    return "remote operations require a token: start the node with --admin-token-file"
-  if (token === null) return isOwnName(headers.host ?? "localhost", hostNames) ? null : FOREIGN_HOST
-  const given = Buffer.from(headers.authorization ?? "")
-  const wanted = Buffer.from(`Bearer ${token}`)
-  return given.length === wanted.length && timingSafeEqual(given, wanted) ? null : "the token is missing or wrong"
+  if (!needsNoToken) return "remote operations require a token: start the node with --admin-token-file"
+  return isOwnName(headers.host ?? "localhost", hostNames) ? null : FOREIGN_HOST
 }
 
 /**
@@ -171,8 +177,8 @@ function isOwnName(host: string, hostNames: readonly string[]): boolean {
   return isIP(name) !== 0 || name === "localhost" || name === hostname().toLowerCase() || hostNames.includes(name)
 }
 
-function handleRelay(url: URL, request: IncomingMessage, response: ServerResponse, { machine }: AdminState): void {
-  const relayed = relay(machine, url, request, response)
+function handleRelay(url: URL, request: IncomingMessage, response: ServerResponse, state: AdminState): void {
+  const relayed = relay(state, url, request, response)
   if (relayed === null)
     return send(response, 404, { error: "this machine has no such node, or the path is not relayed" })
   relayed.catch((error: Error) => {

@@ -5,7 +5,7 @@
 //   /nodes/N/PATH       relays /machine or /operations/VERB to the machine's Nth node, counting from 1
 //
 // A client therefore needs one endpoint for a machine, even through a tunnel or a mapped port, and sends its token to
-// no other. The relay connects only to the ports that `--nodes` assigns, and passes on only the caller's own token.
+// no other. The relay connects only to the ports that `--nodes` assigns, with the token that the caller has proved to have.
 import type { IncomingMessage, ServerResponse } from "node:http"
 import { buffer } from "node:stream/consumers"
 import { pipeline } from "node:stream/promises"
@@ -24,19 +24,24 @@ export interface MachineState {
   report(isWatched?: boolean): MachineReport
 }
 
+interface RelayState {
+  readonly machine: MachineState
+  readonly token: string | null
+}
+
 /** Resolves with the pieces of /machine/metrics. */
 export async function scrapeMachine(
-  { address, report }: MachineState,
+  { machine: { address, report }, token }: RelayState,
   request: IncomingMessage,
 ): Promise<Iterable<Buffer | string>> {
   const { adminPorts, left = [] } = report()
   const ports = adminPorts.filter((_, index) => !left.includes(index))
-  return machineMetrics(ports, await Promise.all(ports.map((port) => scrape(address, port, request))))
+  return machineMetrics(ports, await Promise.all(ports.map((port) => scrape(address, port, token, request))))
 }
 
 /** Returns null if the path is not relayed. Rejects if the other node cannot be reached, or either side disconnects. */
 export function relay(
-  { address, report }: MachineState,
+  { machine: { address, report }, token }: RelayState,
   url: URL,
   request: IncomingMessage,
   response: ServerResponse,
@@ -47,15 +52,20 @@ export function relay(
   const closed = new AbortController()
   response.once("close", () => closed.abort())
   const options = { host: address, port, path: path + url.search, signal: closed.signal }
-  return forward(request, options, true).then((answer) =>
+  return forward(request, token, options, true).then((answer) =>
     pipeline(answer, response.writeHead(answer.statusCode ?? 502, { "content-type": "application/json" })),
   )
 }
 
 /** Resolves with null if the node does not respond in time. */
-async function scrape(host: string, port: number, request: IncomingMessage): Promise<Buffer | null> {
+async function scrape(
+  host: string,
+  port: number,
+  token: string | null,
+  request: IncomingMessage,
+): Promise<Buffer | null> {
   try {
-    const answer = await forward(request, {
+    const answer = await forward(request, token, {
       host,
       port,
       path: "/metrics",
@@ -70,11 +80,13 @@ async function scrape(host: string, port: number, request: IncomingMessage): Pro
 
 function forward(
   request: IncomingMessage,
+  token: string | null,
   options: { readonly host: string; readonly port: number; readonly path: string; readonly signal: AbortSignal },
   hasBody = false,
 ): Promise<IncomingMessage> {
-  const names = hasBody ? ["authorization", "content-length", "transfer-encoding"] : ["authorization"]
+  const names = hasBody ? ["content-length", "transfer-encoding"] : []
   const headers = Object.fromEntries(Object.entries(request.headers).filter(([name]) => names.includes(name)))
+  if (token !== null) headers["authorization"] = `Bearer ${token}`
   const host = isWildcard(options.host) ? "127.0.0.1" : options.host
   return new Promise((resolve, reject) => {
     // A pooled connection may be closed just as it is used, and an operation must not be sent twice.
