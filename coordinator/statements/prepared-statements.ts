@@ -11,6 +11,9 @@
 //    UNPREPARED for it at least UNPREPARED_WAIT_MS ago. Cassandra accepts it from all.
 // 4. Most drivers keep their first bind types even then. If the replacement of a view has changed those, the statement
 //    therefore gets another id. The Node.js driver is exempt: it takes the new types, but would retry its old id forever.
+// 5. A driver may decode the request that it resends by its old columns. Before protocol v5, the results of a redefined id
+//    therefore include their columns. The C++ driver is known to do that, and always gets them, because a node that has
+//    restarted, or never had the statement, does not know of the change.
 //
 // | id        | history                                  | EXECUTE                                                |
 // |-----------|------------------------------------------|--------------------------------------------------------|
@@ -175,6 +178,11 @@ export class PreparedStatements {
     client.definitions.set(id, { ...clientDefinition, change })
     return true
   }
+}
+
+/** Whether a result must include its columns although the client asked to skip them (rule 5). */
+export function mayHaveOldColumns({ definition }: CachedStatement, { driverName }: ClientState): boolean {
+  return (definition !== null && definition.columnsChange > 0) || driverName.includes("C++")
 }
 
 function typedId({ id, text, plan }: Prepared): Buffer {
