@@ -1,6 +1,7 @@
 // The interface between the native protocol server (`cql/protocol`) and statement execution
 // (`coordinator/statements/execute.ts`): the requests that go in and the responses that come back.
 import type { ByteWriter } from "../data/bytes.ts"
+import type { HostKey } from "../data/topology.ts"
 import type { AuditSubject } from "./audit-subject.ts"
 import type { Consistency, RequestError } from "./errors.ts"
 import type { KnownRole } from "./permissions/known-roles.ts"
@@ -85,6 +86,8 @@ export interface ClientState {
    */
   loginEpoch?: number | null
   readonly driverName: string
+  /** The default is "endpoint". */
+  readonly hostKey?: HostKey
   readonly driverVersion: string
   /** False if the connection has closed, or has so much unsent data that requests with large responses are rejected. */
   readonly acceptsResponses: boolean

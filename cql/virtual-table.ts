@@ -4,6 +4,12 @@ import type { MaybePromise } from "../runtime/pure.ts"
 import type { RowSink } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"
 import type { TableSchema } from "../data/schema.ts"
+import type { HostKey } from "../data/topology.ts"
+
+export interface VirtualRead extends ReadCommand {
+  /** That of the client's driver. */
+  readonly hostKey?: HostKey
+}
 
 export interface VirtualTable {
   readonly schema: TableSchema
@@ -11,5 +17,5 @@ export interface VirtualTable {
    * Behaves like LocalStore.read: returns partitions in token order and rows in clustering order, and applies limits
    * and slices.
    */
-  read(command: ReadCommand, sink: RowSink): MaybePromise<void>
+  read(command: VirtualRead, sink: RowSink): MaybePromise<void>
 }

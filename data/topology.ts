@@ -76,3 +76,6 @@ export interface Placement {
   /** Epoch of the last change of ownership of this range. */
   readonly since: Epoch
 }
+
+/** How a driver tells hosts apart: by address and port, or by address alone. The latter is shown one node per address. */
+export type HostKey = "endpoint" | "address"

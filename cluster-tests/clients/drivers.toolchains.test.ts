@@ -1,5 +1,5 @@
-// Runs the same scenario with each driver against three nodes, one of which is killed: `npm run test:clients`. The
-// client programs are in gocql/, java/ and rust/.
+// Runs the same scenario with each driver against five nodes on three addresses: `npm run test:clients`. Both nodes of one
+// address are killed in turn. The client programs are in gocql/, java/ and rust/.
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { type TestCluster, startCluster } from "../processes/cluster.ts"
 import { type Command, buildGo, buildJava, buildRust, missing } from "./program-builds.ts"
@@ -35,7 +35,6 @@ const SCHEMA = [
 
 /** The output expected from every driver's program. */
 const LINES = [
-  "nodes up: 3",
   "people: id, name, town",
   "people_by_town: a view of people",
   ...Object.entries(ROW_OF_VIEW).map(([name, row]) => `view ${name}: ${Object.keys(row).join(", ")}`),
@@ -63,16 +62,17 @@ const LINES = [
 
 let cluster: TestCluster
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 3, hasDefaultTimeouts: true })
+  cluster = await startCluster({ nodes: 5, addresses: 3, hasDefaultTimeouts: true })
 })
 afterAll(() => cluster?.stop())
 
 /**
- * Declares the test of one driver. `lacks` lists the prefixes of expected lines about features that the driver does not
- * have.
+ * Declares the test of one driver. `nodes` is the number of nodes that it sees. `lacks` lists the prefixes of expected
+ * lines about features that the driver does not have.
  */
 function driver(
   name: string,
+  nodes: number,
   tools: readonly string[],
   build: () => Promise<Command>,
   lacks: readonly string[] = [],
@@ -80,12 +80,10 @@ function driver(
   test(name, async (context) => {
     const reason = missing(...tools)
     if (reason !== null) context.skip(reason)
-    const client = await runProgram(
-      cluster,
-      SCHEMA,
-      await build(),
-      LINES.filter((line) => !lacks.some((what) => line.startsWith(what))),
-    )
+    const client = await runProgram(cluster, SCHEMA, await build(), [
+      `nodes up: ${nodes}`,
+      ...LINES.filter((line) => !lacks.some((what) => line.startsWith(what))),
+    ])
     // The server must see the same values in the row that the driver wrote as in the row written with literals.
     const [given, written] = await Promise.all(
       [1, 2].map(async (id) => (await client.execute(`SELECT JSON * FROM shop.kinds WHERE id = ${id}`)).first()),
@@ -94,15 +92,15 @@ function driver(
   })
 }
 
-driver("gocql 1", ["go"], () => buildGo("github.com/gocql/gocql@v1.7.0", "version1"), [
+driver("gocql 1", 3, ["go"], () => buildGo("github.com/gocql/gocql@v1.7.0", "version1"), [
   "people_by_name",
   "view ",
   "vector",
   "lz4",
 ])
-driver("gocql 2", ["go"], () => buildGo("github.com/apache/cassandra-gocql-driver/v2@v2.1.2", "version2"), [
+driver("gocql 2", 3, ["go"], () => buildGo("github.com/apache/cassandra-gocql-driver/v2@v2.1.2", "version2"), [
   "people_by_name",
   "view ",
 ])
-driver("Java driver", ["java", "mvn"], async () => [...(await buildJava()), "Driver"])
-driver("Rust driver", ["cargo"], buildRust, ["people_by_name", "view ", "subscribed"])
+driver("Java driver", 5, ["java", "mvn"], async () => [...(await buildJava()), "Driver"])
+driver("Rust driver", 3, ["cargo"], buildRust, ["people_by_name", "view ", "subscribed"])

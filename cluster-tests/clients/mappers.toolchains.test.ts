@@ -1,4 +1,4 @@
-// Runs object mappers against three nodes, one of which is killed: `npm run test:clients`. The programs are mapper.py,
+// Runs object mappers on shared addresses, and kills one node: `npm run test:clients`. The programs are mapper.py,
 // mapper.ts and java/src/Mapper.java.
 import { resolve } from "node:path"
 import { afterAll, beforeAll, test } from "vitest"
@@ -27,7 +27,7 @@ const LINES = [
 
 let cluster: TestCluster
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 3, hasDefaultTimeouts: true })
+  cluster = await startCluster({ nodes: 5, addresses: 3, hasDefaultTimeouts: true })
 })
 afterAll(() => cluster?.stop())
 

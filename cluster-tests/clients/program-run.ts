@@ -15,12 +15,14 @@ import type { Command } from "./program-builds.ts"
  * connection to another node to keep receiving events.
  */
 const CONTACT = 2
+/** The node that shares the contact point's address. The driver must keep using the contact point while this is down. */
+const SIBLING = 5
 /** Far above the half minute that a program needs on a busy machine. */
 const TIMEOUT_MS = 300_000
 
 /**
  * Runs the program with a node's address as its argument, and expects it to print `lines`. Resolves with a driver
- * session, for checking what the program wrote.
+ * session, for checking what the program wrote. REQUIRES: the cluster has five nodes on three addresses.
  */
 export async function runProgram(
   cluster: TestCluster,
@@ -59,9 +61,20 @@ async function serveProgram(
   client: Client,
 ): Promise<readonly string[]> {
   const printed: string[] = []
+  let isSiblingDown = false
   const actions: Readonly<Record<string, () => Promise<unknown>>> = {
-    "> make a table": () => client.execute("CREATE TABLE shop.announced (id int PRIMARY KEY)"),
-    "> kill the node": () => cluster.kill(CONTACT),
+    "> make a table": async () => {
+      // The program waits for the table's event, so it has then received any event about the sibling too.
+      await cluster.kill(SIBLING)
+      isSiblingDown = true
+      await untilSiblingSeen(cluster, false)
+      await client.execute("CREATE TABLE shop.announced (id int PRIMARY KEY)")
+    },
+    "> kill the node": async () => {
+      if (isSiblingDown) await cluster.restart(SIBLING)
+      await untilSiblingSeen(cluster, true)
+      await cluster.kill(CONTACT)
+    },
     "> start it again": () => cluster.restart(CONTACT),
   }
   // Ignore write errors: the program may exit while it is waiting for an action to finish.
@@ -76,4 +89,8 @@ async function serveProgram(
     child.stdin.write("done\n")
   }
   return printed
+}
+
+async function untilSiblingSeen(cluster: TestCluster, isUp: boolean): Promise<void> {
+  for (const { node } of cluster.local.nodes) if (node !== SIBLING) await cluster.seen(node, SIBLING, isUp)
 }

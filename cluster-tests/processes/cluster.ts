@@ -17,6 +17,8 @@ export const LONG_TIMEOUTS = ["--write-timeout", "30000", "--read-timeout", "300
 
 export interface TestClusterOptions {
   readonly nodes: number
+  /** With fewer addresses than nodes, the later nodes share them, on higher ports. */
+  readonly addresses?: number
   readonly nodeArguments?: readonly string[]
   /** Keeps the default request timeouts, for a test that waits for them to expire or prints them. */
   readonly hasDefaultTimeouts?: boolean
@@ -135,6 +137,7 @@ export async function startCluster(options: TestClusterOptions): Promise<TestClu
   const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
   const local = await LocalCluster.create({
     nodes: options.nodes,
+    addresses: options.addresses,
     directory,
     firstAddress: FIRST_ADDRESS,
     nodeArguments: [...(options.hasDefaultTimeouts === true ? [] : LONG_TIMEOUTS), ...(options.nodeArguments ?? [])],

@@ -26,6 +26,7 @@ import { readsInTransaction } from "./transaction-levels.ts"
 import { isUnstored } from "../../data/view-totals.ts"
 import { TotalsReader } from "./computed-reads.ts"
 import { untilCurrent } from "./current-reads.ts"
+import { virtualReader } from "./virtual-reader.ts"
 
 export class ReadExecution {
   readonly #deps: ExecutorDeps
@@ -149,7 +150,9 @@ export class ReadExecution {
     const select = plan.bind(options, nowSeconds)
     const reader = isUnstored(table)
       ? new TotalsReader(this.#deps, table, options, nowSeconds, { client: reply.client, trace: session })
-      : null
+      : table.kind === "virtual"
+        ? virtualReader(this.#deps.coordinator, reply.client)
+        : null
     const run = ReadRun.take(this.#readRuns, this.#deps.coordinator, this.#latencies)
     run.table = plan.table.id
     run.reply = reply

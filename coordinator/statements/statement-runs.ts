@@ -83,7 +83,7 @@ export interface ReadReply extends Pick<Reply, "warnings" | "statement" | "rows"
   readonly client: Pick<ClientState, "acceptsResponses">
 }
 
-/** Takes the commands of one page in place of the coordinator: for SELECT WITH CHECK, or for a view with totals. */
+/** Takes the commands of one page in place of the coordinator: for SELECT WITH CHECK, totals or a virtual table. */
 export interface ViewReader extends Pick<NodeCoordinator, "read"> {
   readonly warnings: readonly string[]
   close?(): void

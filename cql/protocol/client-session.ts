@@ -1,8 +1,15 @@
 // The state of one client connection: the ClientState that request handlers see, plus the other columns of its row in
 // system_views.clients.
 import type { Encryption } from "../../runtime/byte-listener.ts"
+import type { HostKey } from "../../data/topology.ts"
 import type { ClientState } from "../request.ts"
 import type { KnownRole } from "../permissions/known-roles.ts"
+
+/**
+ * These drivers take news of one node for news of every node at its address. gocql sends an empty name if its program
+ * has no build information.
+ */
+const KNOWS_HOSTS_BY_ADDRESS = /gocql|\brust\b|\bcpp\b|c\+\+|^$/i
 
 export class ClientSession implements ClientState {
   readonly remote: string
@@ -14,6 +21,7 @@ export class ClientSession implements ClientState {
   loginEpoch: number | null = null
   driverName = ""
   driverVersion = ""
+  hostKey: HostKey = "endpoint"
   acceptsResponses = true
   mayWait = true
   stopWaiting: (() => void) | null = null
@@ -51,6 +59,7 @@ export class ClientSession implements ClientState {
     this.options = options
     this.driverName = options.get("DRIVER_NAME") ?? ""
     this.driverVersion = options.get("DRIVER_VERSION") ?? ""
+    if (options.has("DRIVER_NAME") && KNOWS_HOSTS_BY_ADDRESS.test(this.driverName)) this.hostKey = "address"
     this.ready = ready
   }
 }

@@ -3,6 +3,7 @@ import { addressOf } from "../../data/cidr.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { ByteConnection, ByteHandlers } from "../../runtime/byte-listener.ts"
 import type { ErrorCode } from "../errors.ts"
+import type { HostKey } from "../../data/topology.ts"
 import type { RequestHandler } from "../request.ts"
 import type { Authenticator } from "./authenticator.ts"
 import { ClientSession } from "./client-session.ts"
@@ -84,8 +85,8 @@ export interface ProtocolServer {
    * as an oversized frame, are not counted.
    */
   readonly errors: ReadonlyMap<ErrorCode, number>
-  /** Sends an event to every client that registered for its type. */
-  broadcast(event: ServerEvent): void
+  /** Sends an event to every client that registered for its type, or only to those of them with this `hostKey`. */
+  broadcast(event: ServerEvent, hostKey?: HostKey): void
   /**
    * Must be called at a fixed interval, which is the unit of both timeouts. Closes connections that must log in but
    * have not done so within MAX_SILENT_CALLS calls, and others that have been idle for more than `idleCalls` calls.
@@ -227,8 +228,9 @@ class Server implements ProtocolServer {
   clients(): ClientSession[] {
     return [...this.#connections].map((connection) => connection.session).filter((session) => session.ready)
   }
-  broadcast(event: ServerEvent): void {
-    for (const connection of this.#connections) connection.send(event)
+  broadcast(event: ServerEvent, hostKey?: HostKey): void {
+    for (const connection of this.#connections)
+      if (hostKey === undefined || hostKey === connection.session.hostKey) connection.send(event)
   }
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld

@@ -27,6 +27,8 @@ export interface LocalClusterOptions {
   readonly adminPort?: number
   /** The IPv4 address of node1; the other nodes get the following addresses. Defaults to 127.0.0.1. */
   readonly firstAddress?: string
+  /** The number of addresses, which the nodes take in turn. Defaults to one for each node. */
+  readonly addresses?: number | undefined
   /** Default: one data centre with one rack. */
   readonly layout?: Layout
   readonly clusterName?: string
@@ -89,9 +91,12 @@ export class LocalCluster {
 
   #addAt(index: number): LocalNode {
     const options = this.#options
-    const portOffset = this.#hasOwnAddresses ? 0 : index
+    const addresses = this.#hasOwnAddresses ? (options.addresses ?? Infinity) : 1
+    const portOffset = Math.floor(index / addresses)
     const location = {
-      address: this.#hasOwnAddresses ? addressAfter(options.firstAddress ?? "127.0.0.1", index) : "127.0.0.1",
+      address: this.#hasOwnAddresses
+        ? addressAfter(options.firstAddress ?? "127.0.0.1", index % addresses)
+        : "127.0.0.1",
       nativePort: (options.nativePort ?? DEFAULTS.nativePort) + portOffset,
       listenPort: (options.listenPort ?? DEFAULTS.listenPort) + portOffset,
       adminPort: (options.adminPort ?? DEFAULTS.adminPort) + portOffset,

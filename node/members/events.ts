@@ -125,7 +125,7 @@ function definitions(tables: readonly TableSchema[]): Map<string, object> {
  * Drivers identify nodes by address and immediately look up a new node in system.peers. NEW_NODE is therefore sent only
  * once the node appears there.
  */
-export function topologyEvents(before: Snapshot, after: Snapshot): TopologyEvent[] {
+export function topologyEvents(before: Pick<Snapshot, "nodes">, after: Pick<Snapshot, "nodes">): TopologyEvent[] {
   if (before.nodes === after.nodes) return []
   const [old, now] = [ownersByAddress(before), ownersByAddress(after)]
   const events: TopologyEvent[] = []
@@ -144,7 +144,7 @@ export function topologyEvents(before: Snapshot, after: Snapshot): TopologyEvent
   return events
 }
 
-function ownersByAddress({ nodes }: Snapshot): Map<string, NodeDescriptor> {
+function ownersByAddress({ nodes }: Pick<Snapshot, "nodes">): Map<string, NodeDescriptor> {
   const owners = [...nodes.values()].filter(({ state, tokens }) => state !== "joining" && tokens.length > 0)
   return new Map(owners.map((node) => [`${node.nativeAddress} ${node.nativePort}`, node]))
 }

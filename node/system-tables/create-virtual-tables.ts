@@ -2,6 +2,7 @@
 // auth-rows.ts is empty, either because Belvedere has nothing equivalent to report or because no client needs it yet.
 import { defaultSemantics } from "../../data/view-semantics.ts"
 import { dialectOf } from "../../data/dialect.ts"
+import type { HostKey } from "../../data/topology.ts"
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
 import { copyReadCommand } from "../../data/read-command.ts"
@@ -60,7 +61,7 @@ import { directoryRows, localMemberRows, peerMemberRows } from "./member-rows.ts
 import { blockedTransactionsRows } from "./transaction-rows.ts"
 import { damageRows } from "./damage-table.ts"
 
-type NodeRows = (source: SystemSource) => SystemRow[]
+type NodeRows = (source: SystemSource, hostKey?: HostKey) => SystemRow[]
 
 const NODE_ROWS: Readonly<Record<string, NodeRows>> = {
   "system.local": localRows,
@@ -221,7 +222,7 @@ function rowsOf(name: string, source: SystemSource): VirtualRowsSource {
   const auth = AUTH_ROWS[name]
   if (auth !== undefined) return { rows: () => auth(source.snapshot().roles), version: () => source.snapshot().roles }
   const rows = NODE_ROWS[name]
-  return { rows: () => rows?.(source) ?? [] }
+  return { rows: (hostKey) => rows?.(source, hostKey) ?? [] }
 }
 
 function schemaRows(source: SystemSource, rows: SchemaRows): VirtualRowsSource {

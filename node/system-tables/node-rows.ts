@@ -3,12 +3,13 @@
 import { isHidden } from "../../data/logical-schema.ts"
 import { dialectOf } from "../../data/dialect.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import type { NodeDescriptor } from "../../data/topology.ts"
+import type { HostKey, NodeDescriptor } from "../../data/topology.ts"
 import { cqlVersionOf } from "../settings/reported-versions.ts"
 import { NATIVE_PROTOCOL_VERSION, PARTITIONER, type SystemSource } from "./system-source.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 import { buildStatus } from "../../coordinator/cluster/build-status.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
+import { allPeers, onePeerPerAddress } from "../../coordinator/cluster/driver-hosts.ts"
 
 const MINIMUM_TOKEN = "-9223372036854775808"
 
@@ -46,44 +47,28 @@ export function localRows(source: SystemSource): SystemRow[] {
 
 /**
  * Rows of system.peers. The table has no port columns, and drivers that read it use one port for all hosts. It therefore
- * lists only the node with the lowest client port of each other address, whether that node is up or not.
+ * lists one node for each other address.
  *
  * A row has only that node's tokens. With those of its whole machine, token-aware drivers would avoid the machine of
  * their control connection, because system.local must describe a single node.
  */
 export function peersRows(source: SystemSource): SystemRow[] {
-  const self = source.snapshot().nodes.get(source.self)
-  const [listen, native] = [new Set([self?.listenAddress]), new Set([self?.nativeAddress])]
-  const listed: NodeDescriptor[] = []
-  for (const node of peers(source).sort((a, b) => a.nativePort - b.nativePort)) {
-    if (listen.has(node.listenAddress) || native.has(node.nativeAddress)) continue
-    listen.add(node.listenAddress)
-    native.add(node.nativeAddress)
-    listed.push(node)
-  }
-  return listed.map((node) => ({
+  return onePeerPerAddress(source.snapshot(), source.self).map((node) => ({
     peer: node.listenAddress,
     rpc_address: node.nativeAddress,
     ...peerColumns(node, source),
   }))
 }
 
-export function peersV2Rows(source: SystemSource): SystemRow[] {
-  return peers(source).map((node) => ({
+export function peersV2Rows(source: SystemSource, hostKey?: HostKey): SystemRow[] {
+  const peers = hostKey === "address" ? onePeerPerAddress : allPeers
+  return peers(source.snapshot(), source.self).map((node) => ({
     peer: node.listenAddress,
     peer_port: node.listenPort,
     native_address: node.nativeAddress,
     native_port: node.nativePort,
     ...peerColumns(node, source),
   }))
-}
-
-/** Returns the other nodes that own tokens and have finished joining. Drivers reject a peer without tokens. */
-function peers(source: SystemSource): NodeDescriptor[] {
-  return [...source.snapshot().nodes.values()].filter(
-    (node) =>
-      node.node !== source.self && node.tokens.length > 0 && (node.state === "normal" || node.state === "leaving"),
-  )
 }
 
 function peerColumns(node: NodeDescriptor, source: SystemSource): SystemRow {

@@ -8,7 +8,7 @@
 // Encoding a large schema takes milliseconds and drivers read it on every connect, so the result is cached for as long
 // as `version` returns the same object. Every row has a row marker and timestamp 0. There are no tombstones or static
 // rows.
-import type { VirtualTable } from "../../cql/virtual-table.ts"
+import type { VirtualRead, VirtualTable } from "../../cql/virtual-table.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { serializePartitionKey } from "../../data/partition-key.ts"
@@ -17,7 +17,7 @@ import { clusteringEnd, clusteringStart, encodeClustering, rowBytes } from "../.
 import { CELL_KIND, type Cell } from "../../data/row.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { compareTokens, rangeContains, tokenOf } from "../../data/token.ts"
-import type { Token } from "../../data/topology.ts"
+import type { HostKey, Token } from "../../data/topology.ts"
 import { sortedElements } from "../../data/types/collections.ts"
 import type { CqlValue } from "../../data/types/operations.ts"
 import { compareValues, encodeValue } from "../../data/types/type-operations.ts"
@@ -26,7 +26,8 @@ import { Buffer, assert } from "../../runtime/pure.ts"
 export type SystemRow = Readonly<Record<string, CqlValue | null | undefined>>
 
 export interface VirtualRowsSource {
-  rows(): Iterable<SystemRow>
+  /** REQUIRES: a source whose rows depend on `hostKey` has no `version`. */
+  rows(hostKey?: HostKey): Iterable<SystemRow>
   /** Returns a value that changes whenever the rows change. If it is absent or returns undefined, nothing is cached. */
   version?(): unknown
 }
@@ -50,14 +51,14 @@ export class VirtualRows implements VirtualTable {
     this.#source = source
   }
 
-  read(command: ReadCommand, sink: RowSink): void {
-    readPartitions(command, sink, this.#current())
+  read(command: VirtualRead, sink: RowSink): void {
+    readPartitions(command, sink, this.#current(command))
   }
 
-  #current(): readonly Partition[] {
+  #current({ hostKey }: VirtualRead): readonly Partition[] {
     const version = this.#source.version?.()
     if (version === undefined || version !== this.#version) {
-      this.#partitions = encodePartitions(this.schema, this.#source.rows())
+      this.#partitions = encodePartitions(this.schema, this.#source.rows(hostKey))
       this.#version = version
     }
     return this.#partitions

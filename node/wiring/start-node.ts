@@ -9,7 +9,7 @@ import { createPagingKeyAfterUpgrade } from "../../coordinator/statements/paging
 import { ALL_BUCKETS } from "../../coordinator/cluster/ring-buckets.ts"
 import { allViews } from "../../coordinator/views/state/view-state.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
-import { schemaEvents, topologyEvents } from "../members/events.ts"
+import { announceChanges, announceStatus } from "./client-events.ts"
 import { askToJoin } from "../members/join.ts"
 import { serveJoinRequests } from "../members/join-server.ts"
 import { JoinRefusedError, describeSelf, hasAddresses } from "../members/membership.ts"
@@ -213,8 +213,7 @@ function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot)
     stopTransports(parts)
   }
   if (snapshot.nodes !== before.nodes || snapshot.ringEpoch !== before.ringEpoch) setPeers(parts, snapshot)
-  for (const event of schemaEvents(before, snapshot)) parts.protocol.broadcast(event)
-  for (const event of topologyEvents(before, snapshot)) parts.protocol.broadcast(event)
+  announceChanges(parts, before, snapshot)
   // Heartbeats carry the epoch, this node's position in the metadata log. Send one now, so that a node that is waiting
   // for all nodes to apply this change need not wait for the next periodic one.
   parts.heartbeats.sendHeartbeats()
@@ -308,16 +307,12 @@ async function acquireLease({ ports: { clock }, metadata, heartbeats, self }: No
     await metadata.catchUpToLatest()
 }
 
-function peerChanged(
-  { log, metadata, protocol, hints, views, scrubber }: NodeParts,
-  node: number,
-  change: "UP" | "DOWN",
-): void {
+function peerChanged(parts: NodeParts, node: number, change: "UP" | "DOWN"): void {
+  const { log, metadata, hints, views, scrubber } = parts
   const peer = metadata.current().nodes.get(node)
   if (peer === undefined) return
   log.info(`${formatEndpoint(peer.listenAddress, peer.listenPort)} is now ${change}`)
-  if (peer.tokens.length > 0)
-    protocol.broadcast({ kind: "status", change, address: peer.nativeAddress, port: peer.nativePort })
+  announceStatus(parts, peer, change)
   if (change === "UP") {
     hints.nodeUp(node)
     views.nodeUp(node)
