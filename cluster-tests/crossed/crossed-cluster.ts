@@ -4,12 +4,12 @@ import { once } from "node:events"
 import { join } from "node:path"
 import { Client, types } from "cassandra-driver"
 import { expect } from "vitest"
-import { FIRST_ADDRESS, LONG_TIMEOUTS } from "../processes/cluster.ts"
+import { FEW_TOKENS, FIRST_ADDRESS, LONG_TIMEOUTS } from "../processes/cluster.ts"
 import { LAUNCHER, type Launched, belvedere, launch, temporaryDirectory } from "../processes/launcher.ts"
 import { KEYSPACE, type Kind, ofEach } from "./kinds.ts"
 
 export const START_OPTIONS = ["--nodes", "2", "--view-semantics", "sql"]
-export const NODE_OPTIONS = ["--dynamic-data-masking", ...LONG_TIMEOUTS]
+export const NODE_OPTIONS = ["--dynamic-data-masking", ...LONG_TIMEOUTS, ...FEW_TOKENS]
 
 export class CrossedCluster implements AsyncDisposable {
   readonly address: string

@@ -4,7 +4,7 @@ import type { DatabaseSync } from "node:sqlite"
 import { type Client, types } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
 import { type Event, Random, events, insert, labels } from "../../examples/nexmark/events.mjs"
-import { startCluster } from "../processes/cluster.ts"
+import { FEW_TOKENS, startCluster } from "../processes/cluster.ts"
 import { type Row, expectRows } from "../sql-views/harness/rows.ts"
 import { SCHEMA, VIEWS } from "./scripts.ts"
 import { QUERIES, openSqlite } from "./sqlite-queries.ts"
@@ -15,8 +15,12 @@ const INTERVAL_MS = 100
 
 test("the Nexmark views equal SQLite's results after inserts, updates, deletions and a killed node", async () => {
   expect([...VIEWS.keys()]).toEqual(Object.keys(QUERIES))
-  const nodeArguments = ["write", "read", "range"].flatMap((kind) => [`--${kind}-timeout`, "20000"])
-  const cluster = await startCluster({ nodes: 3, hasDefaultTimeouts: true, nodeArguments })
+  const timeouts = ["write", "read", "range"].flatMap((kind) => [`--${kind}-timeout`, "20000"])
+  const cluster = await startCluster({
+    nodes: 3,
+    hasDefaultTimeouts: true,
+    nodeArguments: [...timeouts, ...FEW_TOKENS],
+  })
   onTestFinished(() => cluster.stop())
   using sqlite = openSqlite()
   const client = await cluster.client(1)

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { Client, policies, types } from "cassandra-driver"
 import { LocalCluster } from "../../node/local/local-cluster.ts"
+import { sampled } from "../tiers/sample.ts"
 
 /**
  * The first of a range of loopback addresses derived from the process id. Each test file runs in its own process, so
@@ -14,6 +15,9 @@ export const FIRST_ADDRESS = `127.${1 + ((process.pid >> 8) % 250)}.${process.pi
 
 /** On a busy machine, a replica may stall for longer than the default timeouts. */
 export const LONG_TIMEOUTS = ["--write-timeout", "30000", "--read-timeout", "30000", "--range-timeout", "30000"]
+
+/** For tests of many views, whose builds and scans cost CPU time for each token range, however few rows it has. */
+export const FEW_TOKENS = sampled(["--tokens", "2"], [])
 
 export interface TestClusterOptions {
   readonly nodes: number

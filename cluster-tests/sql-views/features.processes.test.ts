@@ -3,7 +3,7 @@
 import { readdirSync } from "node:fs"
 import { type Client, types } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
-import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
+import { FEW_TOKENS, FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
 import { belvedere, temporaryDirectory } from "../processes/launcher.ts"
 import { type Feature, baseTables, createStatement } from "./harness/feature.ts"
 import { type Row, type Value, expectRows } from "./harness/rows.ts"
@@ -15,7 +15,7 @@ import { everyNth, rotated } from "../tiers/sample.ts"
 test("the examples work with a driver, verify, backup and restore", async () => {
   const features = await loadFeatures()
   const { path, remove } = temporaryDirectory()
-  let cluster = await startCluster({ nodes: 2 })
+  let cluster = await startCluster({ nodes: 2, nodeArguments: FEW_TOKENS })
   onTestFinished(() => cluster.stop().finally(remove))
   let client = await cluster.client(1)
   const before = new Map<Feature, Row[][]>()
@@ -39,7 +39,7 @@ test("the examples work with a driver, verify, backup and restore", async () => 
   expect(await belvedere("backup", "-h", FIRST_ADDRESS, path)).toMatchObject({ code: 0, error: "" })
   await cluster.stop()
 
-  cluster = await startCluster({ nodes: 1 })
+  cluster = await startCluster({ nodes: 1, nodeArguments: FEW_TOKENS })
   const restored = await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", "1", path)
   expect(restored).toMatchObject({ code: 0, error: "" })
   client = await cluster.client(1)

@@ -2,7 +2,9 @@
 // the scripts of package.json choose among them. docs/internals/testing.md describes the tiers.
 //
 // Projects never overlap in time, so that simulations cannot starve real processes into timeouts.
+import { join } from "node:path"
 import type { TestProjectInlineConfiguration } from "vitest/config"
+import { sampled } from "./sample.ts"
 
 type Options = NonNullable<TestProjectInlineConfiguration["test"]>
 export type Project = Options & { readonly include: string[]; readonly exclude: string[] }
@@ -20,6 +22,14 @@ const SHARED_WORKERS: Options = { maxWorkers: 2, isolate: false }
 /** `npm test` runs the same cases at every commit. */
 const FIXED_SAMPLE: Options = { env: { SAMPLE: "0" } }
 
+/** Many short-lived processes share the cores, so V8's background threads mostly compete with each other. */
+const NODE_OPTIONS = [
+  "--v8-pool-size=1",
+  `--require ${JSON.stringify(join(import.meta.dirname, "brief-nodes.cjs"))}`,
+  process.env["NODE_OPTIONS"] ?? "",
+].join(" ")
+const BRIEF_NODES = sampled<Options>({ env: { NODE_OPTIONS } }, {})
+
 /** These have a configuration of their own, so that they never run against a developer's current cluster. */
 export const KUBERNETES_TESTS = "cluster-tests/kubernetes/*.test.ts"
 
@@ -33,10 +43,11 @@ export const PROJECTS: Readonly<Record<string, Project>> = {
   "main-job": project(MAIN_JOB, FIXED_SAMPLE),
   slow: project("**/*.slow.test.ts", SHARED_WORKERS),
   // One more than two cores, because these tests often wait.
-  processes: project("**/*.processes.test.ts", { maxWorkers: 3 }),
+  processes: project("**/*.processes.test.ts", { maxWorkers: 3, ...BRIEF_NODES }),
   page: project("cluster-tests/page/*.test.ts", {
     maxWorkers: 2,
     expect: { poll: { timeout: 30_000, interval: 100 } },
+    ...BRIEF_NODES,
   }),
   containers: project("cluster-tests/containers/*.test.ts", {
     maxWorkers: 2,
