@@ -9,7 +9,7 @@ import type { BlockStreams } from "../data/block-stream.ts"
 import type { RunningCompaction } from "../data/local-store.ts"
 import type { RangeDigestSpec, FileDigests } from "../data/range-digest.ts"
 import type { BaselineStore } from "../data/repair-baseline.ts"
-import type { TableId } from "../data/schema.ts"
+import type { TableId, TableSchema } from "../data/schema.ts"
 import type { Token, TokenRange } from "../data/topology.ts"
 import { sstablePath } from "./directory/data-directory.ts"
 import type { CacheStats } from "./sstable/block-cache.ts"
@@ -88,13 +88,13 @@ export class StoreOperations implements FileDigests {
   }
 
   async flush(tables: readonly TableId[]): Promise<void> {
-    await Promise.all(tables.map((id) => this.#files.flush(this.#table(id))))
+    await Promise.all(Array.from(this.#remaining(tables), (table) => this.#files.flush(table)))
   }
 
   /** Flushes each table and runs a major compaction, which merges its SSTables as far as its strategy allows. */
   async compact(tables: readonly TableId[], begin?: (table: TableId) => void): Promise<void> {
     await this.flush(tables)
-    for (const id of tables) await this.#files.compact(this.#table(id), () => begin?.(id))
+    for (const table of this.#remaining(tables)) await this.#files.compact(table, () => begin?.(table.id))
   }
 
   /** Removes all of the table's data that lies outside the owned ranges, and then its index entries. */
@@ -104,18 +104,19 @@ export class StoreOperations implements FileDigests {
     } catch (error) {
       if (kindOfError(error) !== "expected") throw error
       // On a full disk, cleaning the SSTables first may make room for the flush.
-      await this.#files.cleanUp(this.#table(table), owned)
+      for (const each of this.#remaining([table])) await this.#files.cleanUp(each, owned)
       await this.flush([table])
     }
-    const { indexes } = this.#table(table).schema
-    await this.#files.cleanUp(this.#table(table), owned)
-    for (const index of indexes) await this.cleanUp(index.table.id, owned)
+    for (const each of this.#remaining([table])) {
+      await this.#files.cleanUp(each, owned)
+      for (const index of each.schema.indexes) await this.cleanUp(index.table.id, owned)
+    }
   }
 
   /** Rewrites each SSTable in the current format, with the table's current compression settings. */
   async rewrite(table: TableId): Promise<void> {
     await this.flush([table])
-    await this.#files.cleanUp(this.#table(table), () => null)
+    for (const each of this.#remaining([table])) await this.#files.cleanUp(each, () => null)
   }
 
   /** Suspends purging before rows are streamed into the table. Call the returned function when streaming has ended. */
@@ -218,10 +219,9 @@ export class StoreOperations implements FileDigests {
   async verify(tables: readonly TableId[], begin?: (table: TableId) => void): Promise<readonly VerifiedFile[]> {
     const signal = new AbortController().signal
     const files: VerifiedFile[] = []
-    for (const id of tables) {
-      begin?.(id)
-      const table = this.#table(id)
-      if (table.damage.isMarked) await this.#files.damage.recheck(id)
+    for (const table of this.#remaining(tables)) {
+      begin?.(table.id)
+      if (table.damage.isMarked) await this.#files.damage.recheck(table.id)
       const quarantined = this.#quarantined(table).map(({ path }) => path)
       // Pin the files. A compaction could otherwise remove one, which would be reported as corruption.
       const verified = await this.#files.withFiles(table, (live) =>
@@ -276,6 +276,7 @@ export class StoreOperations implements FileDigests {
     tables: readonly SnapshotTable[],
     options: { readonly isFlushed: boolean },
   ): Promise<void> {
+    const schemas = tables.map(({ id }) => this.#table(id).schema)
     // An open file can be read after it was deleted, but not linked.
     for (const { path } of tables.flatMap(({ id }) => this.#table(id).sstables))
       if (!this.#state.disk.exists(path)) await this.#files.damage.examine(path)
@@ -294,8 +295,12 @@ export class StoreOperations implements FileDigests {
         await this.#awaitDeferredDeletions(deferring, untilMs)
       await this.flush(tables.map(({ id }) => id))
     }
-    const sources = tables.map(({ id, ...described }, at): SnapshotSource => {
-      const table = this.#table(id)
+    const sources = tables.flatMap(({ id, ...described }, at): SnapshotSource | [] => {
+      const [table, { keyspace, name, descriptor }] = [this.#state.tables.get(id), schemas[at] as TableSchema]
+      if (table === undefined) {
+        if (descriptor.view !== null || descriptor.stage !== undefined) return []
+        throw new SnapshotError(`${keyspace}.${name} was dropped during the snapshot`)
+      }
       const sstables = table.sstables.map((file) => ({ ...fileRecordOf(file), bytes: file.bytes, path: file.path }))
       const isUnflushed = !options.isFlushed && lowestUnflushed(table) !== MAX_TIMESTAMP
       const { incomplete, repaired } = this.#files.damage.recordOf(id)
@@ -309,7 +314,7 @@ export class StoreOperations implements FileDigests {
   }
 
   #findDeferringTable(tables: readonly SnapshotTable[]): TableStore | undefined {
-    return tables.map(({ id }) => this.#table(id)).find(({ deferred }) => deferred.all.length > 0)
+    return [...this.#remaining(tables.map(({ id }) => id))].find(({ deferred }) => deferred.all.length > 0)
   }
   /** Resolves when the table's current deferred deletions are complete. Throws SnapshotError at `untilMs`. */
   async #awaitDeferredDeletions({ schema, deferred }: TableStore, untilMs: number): Promise<void> {
@@ -406,6 +411,11 @@ export class StoreOperations implements FileDigests {
       await budget.spend(next?.items ?? 1, next?.mutation.length ?? 0)
     }
     return { rows }
+  }
+
+  /** Passes over a table that is dropped before its turn, as a view's old version is without any statement. */
+  *#remaining(ids: readonly TableId[]): Generator<TableStore> {
+    for (const id of ids) if (this.#state.tables.has(id)) yield this.#table(id)
   }
 
   #table(id: TableId): TableStore {
