@@ -14,7 +14,7 @@ export const SCHEMA = [
   "CREATE TYPE ks.address (zip int, street int)",
   `CREATE TABLE ks.wide (k int, id int, v int, g int, home frozen<address>, PRIMARY KEY (k, id)) WITH ${GRACE}`,
   `CREATE TABLE ks.plain (id int, c int, v int, home address, extra int, PRIMARY KEY (id, c)) WITH ${GRACE}`,
-  `CREATE TABLE ks.locks (id int PRIMARY KEY, v int, w int) WITH ${GRACE}`,
+  `CREATE TABLE ks.locks (id int PRIMARY KEY, v int, x int) WITH ${GRACE}`,
   `CREATE TABLE ks.accounts (id int PRIMARY KEY, v int) WITH ${GRACE} AND transactional_mode = 'full'`,
 ]
 
@@ -59,8 +59,9 @@ export const STATEMENTS: Record<string, readonly string[]> = {
   createTable: ["CREATE TABLE ks.scratch (id int PRIMARY KEY)"],
   alterTable: [
     "ALTER TABLE ks.wide ADD note text",
-    "ALTER TABLE ks.locks ADD x int",
-    "ALTER TABLE ks.locks DROP w",
+    // CREATE TABLE numbers columns by name, so a table from schema.cql has these two the other way round.
+    "ALTER TABLE ks.locks ADD w int",
+    "ALTER TABLE ks.locks DROP x",
     "ALTER TABLE ks.plain DROP extra",
     "ALTER TABLE ks.plain ADD extra int",
     "ALTER TABLE ks.plain RENAME c TO d",
