@@ -49,7 +49,9 @@ export async function findSiblings(
   const machines = await Promise.all(
     targets.map(async (target) => {
       const report = await machineReportOf(target).catch(nullIfUnreachable)
-      return report === null ? [] : machineNodes(target, report).toSpliced(report.index, 1)
+      if (report === null) return []
+      const { index, left = [] } = report
+      return machineNodes(target, report).filter((_, at) => at !== index && !left.includes(at))
     }),
   )
   const found = await Promise.all(

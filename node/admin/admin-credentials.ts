@@ -28,6 +28,10 @@ export function signRequest(
   return `${claim} ${createHmac("sha256", token).update(text).digest("hex")}`
 }
 
+export function isSigned({ headers }: Pick<IncomingMessage, "headers">): boolean {
+  return headers.authorization?.startsWith("Signed ") === true
+}
+
 /** Checks the credentials of the requests to one admin port. */
 export class AdminCredentials {
   readonly #token: string
@@ -49,8 +53,8 @@ export class AdminCredentials {
 
   accepts(request: RequestLine & Pick<IncomingMessage, "headers">): boolean {
     const { authorization = "", "content-length": length = "0", "transfer-encoding": encoding } = request.headers
-    const [scheme, challenge = "", recipients = ""] = authorization.split(" ")
-    if (scheme !== "Signed") return isSameSecret(authorization, `Bearer ${this.#token}`)
+    if (!isSigned(request)) return isSameSecret(authorization, `Bearer ${this.#token}`)
+    const [, challenge = "", recipients = ""] = authorization.split(" ")
     const hostIds = recipients.split(",")
     return (
       length === "0" &&

@@ -12,6 +12,7 @@ import { pipeline } from "node:stream/promises"
 import { isWildcard } from "../../runtime/endpoint.ts"
 import { request as httpRequest } from "../../runtime/real/http.ts"
 import { machineMetrics } from "../metrics/machine-metrics.ts"
+import { isSigned } from "./admin-credentials.ts"
 import type { MachineReport } from "./machine-report.ts"
 
 const RELAYED = /^\/nodes\/([1-9]\d*)(\/machine|\/operations\/\w+)$/
@@ -47,8 +48,12 @@ export function relay(
   response: ServerResponse,
 ): Promise<void> | null {
   const [, number, path] = RELAYED.exec(url.pathname) ?? []
-  const port = report().adminPorts[Number(number) - 1]
+  const { adminPorts, left = [] } = report()
+  const index = Number(number) - 1
+  const port = adminPorts[index]
   if (port === undefined) return null
+  // Any process may hold that port now, and a caller that signs has not agreed to send the token to this machine.
+  if (left.includes(index) && isSigned(request)) return Promise.reject(new Error(`node${number} has left the cluster`))
   const closed = new AbortController()
   response.once("close", () => closed.abort())
   const options = { host: address, port, path: path + url.search, signal: closed.signal }
