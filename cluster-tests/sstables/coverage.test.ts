@@ -112,14 +112,14 @@ test("a data centre without any Medusa backup is a gap, by the replication, the 
 })
 
 /** A Medusa backup of these snapshots, whose token maps have neither `dc` nor `rack`. */
-function olderMedusa(snapshots: Files): Files {
+function olderMedusa(snapshots: Files, moreSchema = ""): Files {
   const data = renamed(asDataDirectory(snapshots), /^node(\d)/, "127.0.0.$1/night/data")
   const meta = [...Map.groupBy(data, ([path]) => path.split("/")[0])].flatMap(([node, own]) => {
     const recorded = (name: string): string => String(medusa.get(`${node!.replace(".3", ".2")}/night/meta/${name}`))
     const objects = own.map(([path, { length }]) => ({ path, size: length }))
     return [
       [`${node}/night/meta/tokenmap.json`, recorded("tokenmap.json").replaceAll(/,\s*"(dc|rack)":\s*"\w+"/g, "")],
-      [`${node}/night/meta/schema.cql`, recorded("schema.cql")],
+      [`${node}/night/meta/schema.cql`, recorded("schema.cql") + moreSchema],
       [`${node}/night/meta/manifest.json`, JSON.stringify([{ objects }])],
     ]
   })
@@ -132,6 +132,31 @@ test("token maps without data centres show a gap only if one is missing", () => 
     expect(gapsOf(olderMedusa(whole))).toEqual([])
   expect(gapsOf(olderMedusa(without(nodes, /^node[23]/)))).toContain(NODE3_MISSING)
   expect(gapsOf(olderMedusa(without(bare, /^node[23]/)))).toEqual([expect.stringContaining("in dc2, but files in 0")])
+})
+
+function keyspaceIn(dataCenter: string): string {
+  return `CREATE KEYSPACE other WITH replication = {'class': 'NetworkTopologyStrategy', '${dataCenter}': '1'};
+    CREATE TABLE other.t (id int PRIMARY KEY);`
+}
+
+test("an unnamed data centre's stale files do not stand for the data centre to which their keyspace has moved", () => {
+  const bare = without(nodes, /\/system/)
+  const stale = renamed(without(bare, /^node[13]/), "node2", "node1")
+  const gapsOfShop = (content: Files): readonly string[] =>
+    planOf(treeOf(olderMedusa(content, keyspaceIn("dc1"))), { keyspace: ["shop"] }).coverage.gaps
+  expect(gapsOfShop(stale)).toEqual([expect.stringContaining("in dc1, dc2, but files in 1")])
+  expect(gapsOfShop(new Map([...bare, ...stale]))).toEqual([])
+  const index = {
+    "index/backup_index/night/tokenmap_127.0.0.2.json": String(
+      olderMedusa(bare).get("127.0.0.2/night/meta/tokenmap.json"),
+    ),
+  }
+  expect(gapsOf(plus(olderMedusa(stale), index))).toContain(NODE3_MISSING.replace(" in dc2", ""))
+})
+
+test("a keyspace without SSTables is no gap in unnamed data centres", () => {
+  const content = olderMedusa(without(nodes, /\/system/), keyspaceIn("dc2"))
+  expect(planOf(treeOf(content), { keyspace: ["other"] }).coverage.gaps).toEqual([])
 })
 
 test("a Medusa backup keeps the masks that its script lacks", () => {

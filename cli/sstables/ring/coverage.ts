@@ -44,7 +44,14 @@ interface Range {
   readonly replicas: readonly number[]
 }
 
-export function checkCoverage(evidence: Evidence, keyspaces: readonly SourceKeyspace[]): Coverage {
+type RecordedKeyspace = Pick<SourceKeyspace, "name" | "replication">
+
+/** `schema` has all of the source's keyspaces, including those that are not imported. */
+export function checkCoverage(
+  evidence: Evidence,
+  keyspaces: readonly SourceKeyspace[],
+  schema: readonly RecordedKeyspace[],
+): Coverage {
   const { listed, listScope, present, outsiders } = evidence
   const nodes: NodeRecord[] = []
   for (const record of [...present, ...listed])
@@ -71,7 +78,7 @@ export function checkCoverage(evidence: Evidence, keyspaces: readonly SourceKeys
   }
   const namesOf = (entries: readonly { table: string }[]): string => entries.map(({ table }) => table).join(", ")
   const gaps = [
-    ...keyspaces.flatMap((keyspace) => gapsInRecords(keyspace, keyspaces, nodes, evidence)),
+    ...keyspaces.flatMap((keyspace) => gapsInRecords(keyspace, schema, nodes, evidence)),
     ...outsiders.map((node) => `${nodeText(node)} has files here, but the other nodes do not list it as a member`),
     ...Array.from(
       Map.groupBy(lacking, ({ node }) => node),
@@ -91,7 +98,7 @@ export function checkCoverage(evidence: Evidence, keyspaces: readonly SourceKeys
 /** Names what the records leave unknown about a keyspace. */
 function gapsInRecords(
   keyspace: SourceKeyspace,
-  all: readonly SourceKeyspace[],
+  schema: readonly RecordedKeyspace[],
   nodes: readonly NodeRecord[],
   { listScope, unnamed }: Evidence,
 ): string[] {
@@ -101,22 +108,23 @@ function gapsInRecords(
   const replication = replicationOf(keyspace)
   if (replication?.kind !== "networkTopology")
     return [`the files do not list the data centres that have replicas of ${name}, for lack of system.peers`]
-  const absent = [...replication.dataCenters.keys()].filter(
-    (dataCenter) => !nodes.some((node) => node.dataCenter === dataCenter),
-  )
-  if (unnamed.length === 0)
+  const isAbsent = (dataCenter: string): boolean => !nodes.some((node) => node.dataCenter === dataCenter)
+  const absent = dataCentersOf(keyspace).filter(isAbsent)
+  if (unnamed.length === 0 || absent.length === 0)
     return absent.map((dataCenter) => `the data centre ${dataCenter} has replicas of ${name}, but no files here`)
-  // An unnamed data centre is one of this keyspace's if it has files of a keyspace that is stored only in those.
-  const within = all.filter((other) => isWithin(replicationOf(other), replication))
-  const found = unnamed.filter((held) => within.some((other) => held.includes(other.name))).length
-  if (found >= absent.length) return []
+  // Files do not identify a data centre, because they remain after their keyspace has moved. All data centres of the
+  // schema must therefore be here. One without files of any keyspace that names data centres may be none of them.
+  const needed = [...new Set(schema.flatMap(dataCentersOf))].filter(isAbsent).sort()
+  const placed = schema.filter((other) => dataCentersOf(other).some(isAbsent))
+  const found = unnamed.filter((held) => placed.some((other) => held.includes(other.name))).length
+  if (found >= needed.length) return []
   return [
-    `${name} has replicas in ${absent.join(", ")}, but files in ${found} of the data centres, which the token maps do not name`,
+    `${name} may lack a data centre: the source has replicas in ${needed.join(", ")}, but files in ${found} of the data centres, which the token maps do not name`,
   ]
 }
 
-function isWithin(inner: Replication | null, outer: Replication): boolean {
-  return inner?.kind === "networkTopology" && [...inner.dataCenters.keys()].every((name) => outer.dataCenters.has(name))
+function dataCentersOf(keyspace: RecordedKeyspace): string[] {
+  return [...(replicationOf(keyspace)?.dataCenters.keys() ?? [])]
 }
 
 function nodeText({ name, dataCenter }: NodeRecord): string {
@@ -124,7 +132,7 @@ function nodeText({ name, dataCenter }: NodeRecord): string {
 }
 
 /** Returns null if the placement is unknown, so that every node may have replicas. */
-function replicationOf({ replication }: SourceKeyspace): Replication | null {
+function replicationOf({ replication }: RecordedKeyspace): Replication | null {
   if (replication === null) return null
   // A transient factor, such as 3/1, counts as its total.
   const totals = Object.entries(replication).map(([name, value]) => [name, value.replace(/\/\d+$/, "")] as const)

@@ -33,8 +33,11 @@ export function coverageOf(input: CoverageInput): Coverage {
       tables: [...new Set(tables.map(nameOf))],
     }),
   )
+  const schema = input.recorded.flatMap((source) =>
+    Array.from(source.replication, ([name, replication]) => ({ name, replication })),
+  )
   try {
-    return checkCoverage(evidenceOf(input), keyspaces)
+    return checkCoverage(evidenceOf(input), keyspaces, schema)
   } catch (error) {
     // The rows can be loaded without these files.
     if (!(error instanceof FileError)) throw error

@@ -41,10 +41,10 @@ export function readSystemSchema(sstablesOf: (table: string) => readonly SSTable
   const result = noDefinitions()
   for (const row of all.get("keyspaces") ?? []) {
     const name = row["keyspace_name"] as string
+    result.replication.set(name, (row["replication"] ?? {}) as TextMap)
     if (!target.wants(name)) continue
     const rowsOf: RowsOf = <T>(table: string) => all.get(table)?.filter((each) => each["keyspace_name"] === name) as T[]
     const keyspace = keyspaceOf(name, row, rowsOf)
-    result.replication.set(name, keyspace.replication)
     const base = baseCreations(keyspace, target.dataCenters, target.factor)
     for (const creation of [...base, ...derivedCreations(keyspace, target.dialect, target.mayDefaultToSql)])
       result.elements.push({ ...creation, keyspace: name })
