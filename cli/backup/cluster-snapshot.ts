@@ -39,6 +39,9 @@ export async function snapshotCluster(
   { clock }: CommandPorts = THIS_MACHINE,
   acceptsLoss = false,
 ): Promise<ClusterSnapshot> {
+  // Nothing authenticates a guessed endpoint, so it must not supply the roles or the schema.
+  const named = targets.findIndex(({ guessedFor }) => guessedFor === undefined)
+  if (named < 0) throw new Error("The named node no longer responds. Name a node that is up with -h")
   const partial: Parameters = isPartial ? [["partial", ""]] : []
   const tag: Parameters = [["tag", name], ["bypass", ""], ["records", ""], ...partial]
   const everywhere = (verb: string) => allAfterSettling(targets.map((target) => askNode(target, verb, tag)))
@@ -53,7 +56,7 @@ export async function snapshotCluster(
   const heldMs = Math.floor(clock.nowMicros() / 1000) - heldAtMs
   checkOneCluster(parts, isPartial)
   const ring = isPartial ? agreedRing(parts) : null
-  const [{ schema, roles }] = parts
+  const { schema, roles } = parts[named] as NodeBackup
   const nodes = parts.map((part) => filesOf(part, ring))
   const reached = parts.map(({ hostId }) => hostId)
   const gaps = withLoadingTables(ring === null ? null : gapsOf(ring, reached, unfinished), schema)

@@ -33,3 +33,16 @@ test.each([
   await expect(reachableNodes([{ ...target, guessedFor: ["a"] }])).rejects.toThrow(reason)
   expect(await reachableNodes([target])).toMatchObject({ hostIds: ["a"] })
 })
+
+test("a guessed endpoint cannot stand for a member at another address", async () => {
+  const members = ["a", "b"].map((hostId) => ({ hostId, address: hostId, port: 7000, isUp: true }))
+  const endpoint = (self: string, guessedFor?: string[]) => ({
+    host: "127.0.0.1",
+    port: "7199",
+    guessedFor,
+    send: async () => ({ self, members }),
+  })
+  const [named, guessed] = [endpoint("a"), endpoint("b", ["b"])]
+  expect((await reachableNodes([endpoint("a", ["c"]), named, guessed])).targets).toEqual([named, guessed])
+  await expect(reachableNodes([named, endpoint("b", ["c"])])).rejects.toThrow("not a member at that address")
+})

@@ -41,7 +41,7 @@ export async function reachableNodes(targets: readonly Target[], flag = "--hosts
   const failures: string[] = []
   const answers = await Promise.all(
     targets.map((target) =>
-      statusOf(target).catch((error: unknown) => {
+      checkedStatusOf(target).catch((error: unknown) => {
         if (!(error instanceof UnreachableError)) throw error
         failures.push(error.message)
         return null
@@ -66,6 +66,16 @@ export async function reachableNodes(targets: readonly Target[], flag = "--hosts
     throw new Error([fault, advice, ...failures].join("; "))
   }
   return { targets: reached, hostIds: statuses.map(({ self }) => self), isPartial: absent.length > 0 }
+}
+
+/** A guessed endpoint that answers as another node counts as unreachable. With --addresses, a sibling may relay instead. */
+async function checkedStatusOf(target: Target): Promise<NodeStatus> {
+  const status = await statusOf(target)
+  if (target.guessedFor?.includes(status.self) === false)
+    throw new UnreachableError(
+      `'${formatEndpoint(target.host, target.port)}' answers as a node that is not a member at that address`,
+    )
+  return status
 }
 
 function absentFrom(statuses: readonly NodeStatus[]): ListedMember[] {
