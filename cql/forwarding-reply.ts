@@ -60,6 +60,9 @@ export class ForwardingReply implements Reply {
   reserve(bytes: number): void {
     this.#reply.reserve?.(bytes)
   }
+  includeMetadata(): void {
+    this.#reply.includeMetadata?.()
+  }
   markCommitted(): void {
     this.#reply.markCommitted?.()
   }

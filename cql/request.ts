@@ -88,6 +88,8 @@ export interface ClientState {
   readonly driverName: string
   /** The default is "endpoint". */
   readonly hostKey?: HostKey
+  /** True if the driver decodes a resent request by the columns that it had before it prepared the statement again. */
+  readonly keepsOldColumns?: boolean
   readonly driverVersion: string
   /** False if the connection has closed, or has so much unsent data that requests with large responses are rejected. */
   readonly acceptsResponses: boolean
@@ -127,6 +129,8 @@ export interface Reply {
   markReadOnly?(): void
   /** Says that the request may have changed data, so that its result must not be replaced with a refusal. */
   markCommitted?(): void
+  /** Makes the result include its columns, even if the client asked to skip them. */
+  includeMetadata?(): void
   /** Reserves room for a result before its commit. Throws OverloadedError if the client has too much to read. */
   reserve?(bytes: number): void
   void(): void

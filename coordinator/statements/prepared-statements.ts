@@ -181,8 +181,8 @@ export class PreparedStatements {
 }
 
 /** Whether a result must include its columns although the client asked to skip them (rule 5). */
-export function mayHaveOldColumns({ definition }: CachedStatement, { driverName }: ClientState): boolean {
-  return (definition !== null && definition.columnsChange > 0) || driverName.includes("C++")
+export function mayHaveOldColumns({ definition }: CachedStatement, { keepsOldColumns }: ClientState): boolean {
+  return (definition !== null && definition.columnsChange > 0) || keepsOldColumns === true
 }
 
 function typedId({ id, text, plan }: Prepared): Buffer {

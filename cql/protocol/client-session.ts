@@ -22,6 +22,7 @@ export class ClientSession implements ClientState {
   driverName = ""
   driverVersion = ""
   hostKey: HostKey = "endpoint"
+  keepsOldColumns = false
   acceptsResponses = true
   mayWait = true
   stopWaiting: (() => void) | null = null
@@ -60,6 +61,7 @@ export class ClientSession implements ClientState {
     this.driverName = options.get("DRIVER_NAME") ?? ""
     this.driverVersion = options.get("DRIVER_VERSION") ?? ""
     if (options.has("DRIVER_NAME") && KNOWS_HOSTS_BY_ADDRESS.test(this.driverName)) this.hostKey = "address"
+    this.keepsOldColumns = this.driverName.includes("C++")
     this.ready = ready
   }
 }

@@ -102,6 +102,9 @@ export class ServerReply implements Reply {
     this.isReadOnly = true
     this.#owner.readOnlyBegins()
   }
+  includeMetadata(): void {
+    this.skipMetadata = false
+  }
   markCommitted(): void {
     this.isCommitted = true
   }

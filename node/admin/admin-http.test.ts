@@ -21,6 +21,7 @@ async function serve(access: Pick<AdminState, "token" | "isOpen" | "hostNames">,
     0,
     {
       ...access,
+      hostId: () => "",
       ready: () => true,
       health: () => ({}),
       testing: null,

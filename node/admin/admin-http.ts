@@ -60,6 +60,7 @@ export interface TestingState {
 /** The parts of a node that the admin server uses. */
 export interface AdminState {
   ready(): boolean
+  readonly hostId: () => string
   /** The token that every route except /ready requires (admin-credentials.ts). Null if none is set. */
   readonly token: string | null
   /** Whether remote callers may use routes other than /ready and /health when no token is set. */
@@ -80,8 +81,8 @@ export interface AdminState {
 
 /** Starts the admin HTTP server, and resolves with it once it is listening. */
 export function startAdminHttp(address: string, port: number, state: AdminState, log: Log): Promise<Server> {
-  const hostId = (): string => state.machine.report().hostId
-  const credentials = state.token === null ? null : new AdminCredentials(state.token, hostId, () => performance.now())
+  const credentials =
+    state.token === null ? null : new AdminCredentials(state.token, state.hostId, () => performance.now())
   const server = createServer((request, response) => {
     try {
       if (state.serveConsole?.(request, response) !== true) handleRequest(request, response, state, credentials, log)

@@ -42,3 +42,9 @@ test("a signed request is not relayed to a node that has left", async () => {
   await askRoute({ ...guessed, guessedFor: undefined, sibling: 2 }, "/machine")
   expect(received).toEqual(["Bearer secret"])
 })
+
+test("a signature is checked without a machine report, which reads the disk", async () => {
+  const { guessed, report } = await startMachine()
+  await askRoute(guessed, "/health")
+  expect(report).not.toHaveBeenCalled()
+})

@@ -237,6 +237,7 @@ function startAdmin(
                 (await import("../admin/console-http.ts")).serveConsoleRead(parts, request, response),
               dataDirectory: config.dataDirectory,
             },
+      hostId: () => parts.identity.hostId,
       machine: { address: config.adminAddress, report: (isWatched) => machineReport(parts, isWatched) },
       operations: operationParts(parts),
       control: async (...request) => (await import("../admin/controls.ts")).runControl(parts, ...request),
