@@ -299,6 +299,7 @@ interface NodeOptions extends VolumeOptions, ConfigFileOptions, ConsoleOptions, 
   readonly rack?: string
   readonly tokens: number
   readonly joinRing: boolean
+  readonly gocqlByAddress?: boolean
   readonly memtableSpace: number
   readonly autoSnapshot: boolean
   readonly autoRepair: boolean
@@ -381,6 +382,7 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     machine: options.machineSlot,
     tokensPerNode: options.tokens,
     joinRing: options.joinRing,
+    gocqlByAddress: options.gocqlByAddress,
     settingWarnings: settingWarnings(options),
     settingErrors: settingErrors(options),
     ...(options.guardrail === undefined ? {} : { guardrails: options.guardrail }),

@@ -15,6 +15,7 @@ import { METADATA_FLAG } from "../../cql/protocol/result-rows.ts"
 import type { ByteReader } from "../../data/bytes.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { operate, run, startMembers, untilMembers } from "../simulated/members.ts"
+import { readMembership, writeMembership } from "../../node/members/membership.ts"
 
 const CPP = "DataStax C/C++ Driver for Apache Cassandra and DataStax Products"
 const JAVA = "Apache Cassandra Java Driver"
@@ -105,4 +106,25 @@ test("a result has its columns if they have changed, and always for the C++ driv
   cluster.kill(1)
   await cluster.restart(1)
   expect(await columnsFor(CPP)).toBe(4)
+})
+
+test.for([false, true])("an older cluster hides nodes from gocql only if asked to: %s", async (gocqlByAddress) => {
+  const configure = (node: number) => ({
+    broadcastNativeAddress: "10.1.0.1",
+    broadcastNativePort: 9040 + node,
+    gocqlByAddress,
+  })
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 2, configure })
+  expect(cluster.node(2).parts.metadata.state().gocqlByAddress).toBe(true)
+  const { disk } = cluster.node(1).parts.ports
+  const saved = readMembership(disk, "node1")!
+  await cluster.wait(writeMembership(disk, "node1", { ...saved, state: { ...saved.state, gocqlByAddress: undefined } }))
+  cluster.kill(1)
+  await cluster.wait(cluster.startNode(1))
+  const peers = []
+  for (const name of BY_ADDRESS)
+    peers.push(
+      readRowsResult(await connect(cluster, name).ask(queryFrame("SELECT peer FROM system.peers_v2"))).rows.length,
+    )
+  expect(peers).toEqual(gocqlByAddress ? [0, 0, 0, 0] : [1, 1, 0, 0])
 })

@@ -41,6 +41,11 @@ export interface MetadataState extends Ownership {
   readonly clusterName: string
   /** Distinguishes clusters that have the same name. */
   readonly clusterId: string
+  /**
+   * Set in clusters that were created by 0.7.0 or later. Others may have gocql sessions that know every node, and gocql
+   * drops a whole address when one of its nodes disappears from the peers.
+   */
+  readonly gocqlByAddress?: true
   readonly epoch: Epoch
   readonly schemaEpoch: Epoch
   /**

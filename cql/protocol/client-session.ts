@@ -9,7 +9,8 @@ import type { KnownRole } from "../permissions/known-roles.ts"
  * These drivers take news of one node for news of every node at its address. gocql sends an empty name if its program
  * has no build information.
  */
-const KNOWS_HOSTS_BY_ADDRESS = /gocql|\brust\b|\bcpp\b|c\+\+|^$/i
+const GOCQL = /gocql|^$/i
+const RUST_OR_CPP = /\brust\b|\bcpp\b|c\+\+/i
 
 export class ClientSession implements ClientState {
   readonly remote: string
@@ -38,8 +39,10 @@ export class ClientSession implements ClientState {
   readonly encryption: Encryption | null
   /** Null once the connection is draining. */
   #drainListeners: Set<() => void> | null = new Set()
+  readonly #gocqlHostKey: HostKey
 
-  constructor(remote: string, encryption: Encryption | null) {
+  constructor(remote: string, encryption: Encryption | null, gocqlHostKey: HostKey = "address") {
+    this.#gocqlHostKey = gocqlHostKey
     this.remote = remote
     this.encryption = encryption
   }
@@ -60,7 +63,8 @@ export class ClientSession implements ClientState {
     this.options = options
     this.driverName = options.get("DRIVER_NAME") ?? ""
     this.driverVersion = options.get("DRIVER_VERSION") ?? ""
-    if (options.has("DRIVER_NAME") && KNOWS_HOSTS_BY_ADDRESS.test(this.driverName)) this.hostKey = "address"
+    if (options.has("DRIVER_NAME") && GOCQL.test(this.driverName)) this.hostKey = this.#gocqlHostKey
+    else if (RUST_OR_CPP.test(this.driverName)) this.hostKey = "address"
     this.keepsOldColumns = this.driverName.includes("C++")
     this.ready = ready
   }

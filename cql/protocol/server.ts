@@ -16,6 +16,8 @@ import { Admission } from "./admission.ts"
 
 export interface ProtocolServerOptions {
   readonly handler: RequestHandler
+  /** The default is "address". */
+  readonly gocqlHostKey?: HostKey
   /** Calls `fn` once at the end of this event loop iteration (Clock.atTurnEnd). */
   readonly atTurnEnd: (fn: () => void) => void
   /**
@@ -133,6 +135,7 @@ class Server implements ProtocolServer {
   readonly #context: ConnectionContext
   readonly #atTurnEnd: (fn: () => void) => void
   readonly #limits: Pick<ProtocolServerOptions, "maxConnections" | "maxConnectionsPerAddress" | "overLimit">
+  readonly #gocqlHostKey: HostKey | undefined
   readonly #perAddress = new Map<string, number>()
   #isOverLimit = false
   #waiting: ServerConnection[] = []
@@ -146,6 +149,7 @@ class Server implements ProtocolServer {
     const maxFrameSize = options.maxFrameSize ?? DEFAULT_MAX_FRAME_SIZE
     this.#atTurnEnd = options.atTurnEnd
     this.#limits = options
+    this.#gocqlHostKey = options.gocqlHostKey
     this.#context = {
       handler: options.handler,
       admission: new Admission(options),
@@ -180,7 +184,7 @@ class Server implements ProtocolServer {
   readonly accept = (connection: ByteConnection): ByteHandlers => {
     const accepted = new ServerConnection(
       connection,
-      new ClientSession(connection.remote, connection.encryption ?? null),
+      new ClientSession(connection.remote, connection.encryption ?? null, this.#gocqlHostKey),
       this.#context,
     )
     this.#connections.add(accepted)

@@ -150,6 +150,10 @@ export function beginCluster(config: NodeConfig, hostId: string, random: Random)
   const node = { ...own, rack, node: self, tokens }
   return {
     self,
-    state: { ...applyChange(emptyState(config.clusterName, random.uuid()), { kind: "node", node }), voters: [self] },
+    state: {
+      ...applyChange(emptyState(config.clusterName, random.uuid()), { kind: "node", node }),
+      voters: [self],
+      gocqlByAddress: true,
+    },
   }
 }

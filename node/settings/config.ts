@@ -19,6 +19,8 @@ export interface NodeConfig {
   readonly dataDirectory: string
   /** Whether a new store goes into that directory itself (../support/layout.ts). */
   readonly hasFlatLayout?: boolean
+  /** Stands in for MetadataState.gocqlByAddress. */
+  readonly gocqlByAddress?: boolean | undefined
   /** The address to listen on for clients and for other nodes. */
   readonly address: string
   /** The address advertised to others. It may differ from the bound address, for example in containers. */
