@@ -11,6 +11,8 @@ function start(seed: number, factor: number): Promise<SimulatedCluster> {
   return startMembers({ seed, nodes: 3, factor, rows: ROWS })
 }
 
+const forBothKinds = (event: object) => ["endpoint", "address"].map((hostKey) => [event, hostKey])
+
 test("rebuild brings back what a node has lost, in the table and its view", async () => {
   const cluster = await start(1, 2)
   const tables = ["t", "by_v"].map((name) => cluster.table("ks", name))
@@ -71,7 +73,7 @@ test("a node with one token moves to another token without losing rows, and driv
   await untilMembers(cluster, 3)
   expect(await cluster.contents(2, cluster.table("ks", "t"))).toHaveLength(0)
   for (const table of ["t", "by_v"]) expect(await rowsOf(cluster, 2, table)).toEqual(firstRows(ROWS))
-  expect(events.mock.calls.flat()).toMatchObject([{ change: "MOVED_NODE", address: "10.0.0.2" }])
+  expect(events.mock.calls).toMatchObject(forBothKinds({ change: "MOVED_NODE", address: "10.0.0.2" }))
 })
 
 test("a node outside the ring coordinates requests but owns nothing until it joins, and its death blocks nothing", async () => {
@@ -106,9 +108,9 @@ test("a node outside the ring coordinates requests but owns nothing until it joi
   expect(await cluster.contents(3, cluster.table("ks", "t"))).not.toHaveLength(0)
   expect(await rowsOf(cluster, 3, "t", CONSISTENCY.one)).toEqual(firstRows(3))
   await operate(cluster, 1, "removenode", { host: "10.0.0.4" })
-  expect(events.mock.calls.flat().filter((event) => "address" in event)).toMatchObject([
-    { change: "NEW_NODE", address: "10.0.0.3" },
-  ])
+  expect(events.mock.calls.filter(([event]) => "address" in event)).toMatchObject(
+    forBothKinds({ change: "NEW_NODE", address: "10.0.0.3" }),
+  )
 })
 
 test("a drained node serves no clients and has empty memtables, and a second drain does nothing", async () => {
