@@ -70,6 +70,8 @@ export const FEATURE_LEVEL = {
   loadPeers: 10,
   /** Nodes list and cancel their long operations on request (node/operations). */
   operationList: 10,
+  /** The formats and messages for a terabyte on each node. */
+  largeNodes: 11,
 } as const
 
 export type Feature = keyof typeof FEATURE_LEVEL

@@ -11,7 +11,8 @@
 // would compute different rows. Format 4 does the same for a view with `needsSqlViews`, format 5 for a schema that
 // uses features of a dialect, format 6 for a schema that needs FEATURE_LEVEL.purgeProof or above, format 7 for one
 // that needs FEATURE_LEVEL.viewVersions, and format 8 for FEATURE_LEVEL.viewStamps. Format 9 is written only when the
-// backup has the files of an incomplete replica, which older releases would take for complete.
+// backup has the files of an incomplete replica, which older releases would take for complete. Format 10 is for a
+// schema that needs FEATURE_LEVEL.largeNodes.
 //
 // Drawbacks: a backup holds every replica's copy of the data, and two backups share no files.
 import { dialectUses } from "../../data/dialect-usage.ts"
@@ -36,7 +37,8 @@ const SEMANTICS_BACKUP_FORMAT = 6
 const VIEW_VERSIONS_BACKUP_FORMAT = 7
 const VIEW_STAMPS_BACKUP_FORMAT = 8
 export const INCOMPLETE_BACKUP_FORMAT = 9
-const LATEST_BACKUP_FORMAT = 9
+const LARGE_NODES_BACKUP_FORMAT = 10
+const LATEST_BACKUP_FORMAT = 10
 
 /** The contents of backup.json. Serialized as JSON; property names are part of the format. */
 export interface BackupManifest {
@@ -76,6 +78,7 @@ export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> &
 /** Returns the lowest format version that is rejected by every release that would misread the backup. */
 export function formatOf(schema: SchemaDescriptor, isPartial: boolean): number {
   const { level } = requiredRelease(schema)
+  if (level >= FEATURE_LEVEL.largeNodes) return LARGE_NODES_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.viewStamps) return VIEW_STAMPS_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.viewVersions) return VIEW_VERSIONS_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.purgeProof) return SEMANTICS_BACKUP_FORMAT
