@@ -1,5 +1,5 @@
 // Tests a manifest with many tables, which is stored as a base file plus the differences from it.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
 import { withoutTable } from "../tables/table-files.ts"
 import { Machine } from "../testing-machine.ts"
 import { EMPTY_MANIFEST, Manifest, type ManifestState, decode, encode, withTable } from "./manifest.ts"
@@ -96,4 +96,19 @@ test("an older base is refused", async () => {
 
 test("a zeroed length and CRC count as corruption", () => {
   expect(() => decode(encode(EMPTY_MANIFEST).fill(0, 8), PATH)).toThrow("matching CRC")
+})
+
+test.each([60, 6000])("a change beside %i SSTables and baselines encodes only what is new", (count) => {
+  const entry = (number: number) => ({ number, level: 0, arrivedBy: 1, createdAt: 1 })
+  const sstables = Array.from({ length: count }, (_, number) => entry(number))
+  const baselines = sstables.map(({ number }) => [String(number), String(number + 1), 1, "5"] as const)
+  const before = withTable(flushes(0, 3)(EMPTY_MANIFEST), 1, (table) => ({ ...table, sstables, baselines }))
+  encode(before)
+  const after = withTable(before, 1, (table) => ({ ...table, sstables: sstables.with(7, entry(count)) }))
+  const stringify = vi.spyOn(JSON, "stringify")
+  const bytes = encode(after)
+  const encoded = stringify.mock.results.map(({ value }) => value).join("")
+  stringify.mockRestore()
+  expect(encoded.length).toBeLessThan(500)
+  expect(bytes.subarray(16).toString()).toBe(JSON.stringify(after))
 })

@@ -23,15 +23,17 @@
 //
 // Drawback: a change costs two syncs and rewrites the entry of every SSTable of the listed tables, 210 bytes each, and
 // 90 more for each arrival group and 80 for each repair baseline.
+import { ByteWriter } from "../../data/bytes.ts"
 import type { Mark } from "../../data/damage.ts"
 import type { StoredRange } from "../../data/range-set.ts"
-import { Buffer, crc32 } from "../../runtime/pure.ts"
+import { type Buffer, crc32 } from "../../runtime/pure.ts"
 import { type Disk, readWhole } from "../../runtime/disk.ts"
 import type { LogPosition } from "../../data/local-store.ts"
 import type { TableId } from "../../data/schema.ts"
 import { writeWhole } from "./data-directory.ts"
 import { CorruptFileError, DataDirectoryError } from "./errors.ts"
 import type { StoredBaseline } from "../../data/source-choice.ts"
+import { writeManifestText } from "./manifest-text.ts"
 import type { ManifestWitness } from "./manifest-witness.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 
@@ -176,6 +178,9 @@ export class Manifest {
    * The SSTables of changes that failed during the rename. The file on disk may list them even if `#state` does not.
    */
   readonly #possiblyReferenced = new Set<string>()
+  readonly #files = new WeakMap<ManifestTable, ReadonlySet<number>>()
+  /** Reused, because allocating megabytes for each change costs more than filling them. */
+  readonly #out = new ByteWriter()
   #tail: Promise<void> = Promise.resolve()
 
   private constructor(disk: Disk, path: string, owner: Owner | undefined, maxListed: number) {
@@ -242,7 +247,7 @@ export class Manifest {
       const isMarked = state.tables.some(({ damage }) => damage !== undefined)
       let mayBeRenamed = false
       try {
-        await writeWhole(this.#disk, this.#path, encode(stored, isMarked), () => {
+        await writeWhole(this.#disk, this.#path, encode(stored, isMarked, this.#out), () => {
           mayBeRenamed = true
         })
       } catch (error) {
@@ -264,8 +269,14 @@ export class Manifest {
   mayReference(table: TableId, number: number): boolean {
     return (
       this.#possiblyReferenced.has(nameOf(table, number)) ||
-      this.#state.tables.some((entry) => entry.id === table && filesOf(entry).includes(number))
+      this.#state.tables.some((entry) => entry.id === table && this.#filesOf(entry).has(number))
     )
+  }
+
+  #filesOf(table: ManifestTable): ReadonlySet<number> {
+    let files = this.#files.get(table)
+    if (files === undefined) this.#files.set(table, (files = new Set(filesOf(table))))
+    return files
   }
 
   /** Resolves when every change requested so far has completed or failed. */
@@ -326,14 +337,16 @@ export function withTable(
   return { ...state, durableSegment, tables: state.tables.toSpliced(at, old === undefined ? 0 : 1, table) }
 }
 
-export function encode(state: StoredState, isMarked = false): Buffer {
-  const text = Buffer.from(JSON.stringify(state))
-  const bytes = Buffer.alloc(HEADER_BYTES + text.length)
+/** The result is valid until `out` is used again. */
+export function encode(state: StoredState, isMarked = false, out: ByteWriter = new ByteWriter()): Buffer {
+  out.reset()
+  out.grow(HEADER_BYTES)
+  writeManifestText(state, out)
+  const [bytes, text] = [out.view(), out.view(HEADER_BYTES)]
   bytes.writeUInt32BE(MAGIC, 0)
   bytes.writeUInt32BE(isMarked ? VERSION_WITH_MARKS : state.base === undefined ? VERSION : VERSION_WITH_BASE, 4)
   bytes.writeUInt32BE(text.length, 8)
   bytes.writeUInt32BE(crc32(text), 12)
-  text.copy(bytes, HEADER_BYTES)
   return bytes
 }
 

@@ -28,15 +28,17 @@ interface Part {
   readonly start: bigint
   readonly end: bigint
   readonly id: number
-  below: bigint
+  readonly below: bigint
   /** See StoredBaseline. For an open repair, the overlapping ones that have been confirmed meanwhile. */
   earlier: readonly number[]
 }
 
 export class Baselines {
   /** Disjoint, and in token order. */
-  #parts: Part[] = []
-  #open: Part[] = []
+  #parts: readonly Part[] = []
+  #open: readonly Part[] = []
+  /** Most changes of the manifest leave the parts as they are, and then need not serialize them again. */
+  #stored: { readonly of: readonly Part[]; readonly baselines: readonly StoredBaseline[] } | null = null
 
   restore(stored: readonly StoredBaseline[]): void {
     this.#parts = stored.map(([start, end, id, below, ...earlier]) => ({
@@ -48,14 +50,9 @@ export class Baselines {
     }))
   }
 
-  stored(): StoredBaseline[] {
-    return this.#parts.map(({ start, end, id, below, earlier }) => [
-      String(start),
-      String(end),
-      id,
-      String(below),
-      ...earlier,
-    ])
+  stored(): readonly StoredBaseline[] {
+    if (this.#stored?.of !== this.#parts) this.#stored = { of: this.#parts, baselines: this.#parts.map(storedPart) }
+    return this.#stored.baselines
   }
 
   /** The range's baseline, or null if part of it has none. `unflushed` is the lowest timestamp in the memtables. */
@@ -106,15 +103,16 @@ export class Baselines {
   /** Accounts for an SSTable that was flushed or streamed. */
   arrived({ firstToken, lastToken, minTimestamp }: SSTableStatistics): void {
     const [first, last, lowest] = [BigInt(firstToken), BigInt(lastToken), BigInt(minTimestamp)]
-    for (const part of [...this.#parts, ...this.#open])
-      if (part.start <= last && first <= part.end) part.below = lower(part.below, lowest)
+    const isAffected = ({ start, end, below }: Part): boolean => lowest < below && start <= last && first <= end
+    this.#parts = withBelow(this.#parts, isAffected, lowest)
+    this.#open = withBelow(this.#open, isAffected, lowest)
   }
 
-  /** A tombstone that is purged before it was compared leaves no trace of the older data that it removed. */
+  /** Accounts for a purge without a proof. Other replicas may still have the older data that its tombstones removed. */
   purged(highestTimestamp: bigint): void {
     const isAffected = ({ below }: Part): boolean => below !== MIN_TIMESTAMP && below <= highestTimestamp
     if (this.#parts.some(isAffected) || this.#open.some(isAffected)) this.#open = []
-    for (const part of this.#parts) if (isAffected(part)) part.below = MIN_TIMESTAMP
+    this.#parts = withBelow(this.#parts, isAffected, MIN_TIMESTAMP)
   }
 
   /** Accounts for the removal of data outside these ranges. */
@@ -127,6 +125,15 @@ export class Baselines {
     this.#parts = []
     this.#open = []
   }
+}
+
+/** Returns the same array if no part is affected. */
+function withBelow(parts: readonly Part[], isAffected: (part: Part) => boolean, below: bigint): readonly Part[] {
+  return parts.some(isAffected) ? parts.map((part) => (isAffected(part) ? { ...part, below } : part)) : parts
+}
+
+function storedPart({ start, end, id, below, earlier }: Part): StoredBaseline {
+  return [String(start), String(end), id, String(below), ...earlier]
 }
 
 function boundsOf({ start, end }: TokenRange): Pick<Part, "start" | "end"> {
