@@ -1,15 +1,12 @@
 // The worker job that writes rows that were streamed from other nodes to an SSTable. They arrive as mutations, in any
 // order and possibly duplicated, so the job merges them in a private memtable and flushes that.
-import { readUint32 } from "../../data/bytes.ts"
 import type { PartitionMeasures } from "../../data/local-store.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
 import type { Disk } from "../../runtime/disk.ts"
-import { Buffer } from "../../runtime/pure.ts"
 import { MemorySpace } from "../memtable/memory-space.ts"
 import { Memtable } from "../memtable/memtable.ts"
-import { PART, putUpdate } from "../memtable/put-update.ts"
-import { keyEnd } from "../merge/mutation-layout.ts"
+import { putMutations } from "../memtable/put-update.ts"
 import type { SSTableSummary } from "../sstable/sstable-writer.ts"
 import { run as flush } from "./flush.ts"
 
@@ -49,11 +46,7 @@ export async function run(
   const space = new MemorySpace(Infinity)
   for (const memory of spare) space.give(memory)
   const memtable = new Memtable(resolveTable(file.table), space)
-  for (const memory of mutations) {
-    const bytes = Buffer.from(memory.buffer, memory.byteOffset, memory.length)
-    for (let at = 0; at < bytes.length; at += readUint32(bytes, at))
-      putUpdate(memtable, bytes, at, keyEnd(bytes, at), PART.all)
-  }
+  for (const memory of mutations) putMutations(memtable, memory)
   memtable.freeze()
   const [slabs, shards] = [memtable.arena.slabs, memtable.index.shards()]
   const [written = null] = await flush({ ...file, paths: [path], windowSize: null, slabs, shards }, disk, signal)

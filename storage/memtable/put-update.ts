@@ -1,6 +1,6 @@
 // Applies one table's update from an encoded mutation to a memtable, without decoding it. This is the hot path of
 // writes.
-import type { Buffer } from "../../runtime/pure.ts"
+import { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { FLAG } from "../../data/row-format.ts"
 import {
@@ -40,6 +40,13 @@ export function putUpdate(memtable: Memtable, bytes: Buffer, mutation: number, u
     } else if ((part & PART.deletions) !== 0) memtable.putRangeTombstone(partition, bytes, item)
     item += readUint32(bytes, item)
   }
+}
+
+/** Applies concatenated mutations, each of which has one update, for the memtable's table. */
+export function putMutations(memtable: Memtable, mutations: Uint8Array): void {
+  const bytes = Buffer.from(mutations.buffer, mutations.byteOffset, mutations.length)
+  for (let at = 0; at < bytes.length; at += readUint32(bytes, at))
+    putUpdate(memtable, bytes, at, keyEnd(bytes, at), PART.all)
 }
 
 /** REQUIRES: the update has a partition deletion. */

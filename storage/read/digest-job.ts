@@ -6,6 +6,7 @@ import type { TableDescriptor } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { MemorySpace } from "../memtable/memory-space.ts"
+import { putMutations } from "../memtable/put-update.ts"
 import { TombstoneSpace } from "../merge/range-tombstone-cache.ts"
 import { ReadRun } from "./read-run.ts"
 import { StoreCursor } from "./store-cursor.ts"
@@ -22,6 +23,8 @@ export interface DigestSpec {
   readonly table: TableDescriptor
   /** The paths of the SSTables, newest first. */
   readonly paths: readonly string[]
+  /** The range's data in memtables (memtable/copy-range.ts). */
+  readonly unflushed: Uint8Array | null
   /** The token range to digest, and how it is divided into leaves. */
   readonly order: RangeDigestSpec
   readonly timeoutMs: number
@@ -38,12 +41,13 @@ declare module "../../runtime/jobs.ts" {
 
 /** Computes the digests. Returns null if that takes longer than `timeoutMs`. */
 export async function run(
-  { table, paths, order, timeoutMs }: DigestSpec,
+  { table, paths, unflushed, order, timeoutMs }: DigestSpec,
   disk: Disk,
   signal: AbortSignal,
   clock: Clock,
 ): Promise<LeafDigest[] | null> {
   const store = new TableStore(resolveTable(table), new MemorySpace(0), new TombstoneSpace(TOMBSTONE_BYTES))
+  if (unflushed !== null) putMutations(store.active, unflushed)
   // A cursor holds no block between its steps, so the cache may reuse its memory.
   const cache = new BlockCache(CACHE_BYTES, clock)
   const read = new ReadRun(Infinity)

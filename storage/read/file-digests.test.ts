@@ -4,7 +4,7 @@ import { digestRange } from "../../data/range-digest.ts"
 import { MAX_TOKEN, MIN_TOKEN } from "../../data/token.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import { StoreRig, itemMutation, strategyOf, tableWith } from "../testing-store.ts"
-import { COLUMN } from "../testing.ts"
+import { COLUMN, mutationOf } from "../testing.ts"
 
 const TABLE = tableWith({ compaction: strategyOf("SizeTiered", { enabled: "false" }) })
 const MIDDLE = { high: 0, low: 0 }
@@ -37,6 +37,26 @@ test("the job's digests cover SSTables and the memtable", async () => {
   expect(walked).toHaveLength(2)
   const made = await rig.settle(rig.store.operations.digestFiles(TABLE.id, ORDER, 1000))
   expect(structuredClone(made)).toEqual(structuredClone(walked))
+})
+
+test.each([
+  [10, 2],
+  [1000, 3],
+])("with unflushed deletions and overwrites of %i bytes, the job reads %i SSTables", async (bytes, sstables) => {
+  const rig = await filled()
+  const [second, value] = [rig.nowSeconds, "w".repeat(bytes)]
+  for (let row = 0; row < 500; row++)
+    rig.write(itemMutation(`k${row % 97}`, 4, { kind: "value", clustering: 3 * row, column: COLUMN.b, value }))
+  rig.write(itemMutation("k1", 2, { kind: "partition", second }))
+  rig.write(itemMutation("k2", 5, { kind: "range", from: 0, to: 300, second }))
+  rig.write(
+    mutationOf({ key: "k3", rows: [{ clustering: null, timestamp: 1, cells: [{ column: COLUMN.fixed, value }] }] }),
+  )
+  const cursor = rig.store.cursor(TABLE.id, ORDER.range, null)
+  const walked = await rig.settle(digestRange(cursor, TABLE, ORDER, async () => true))
+  const made = await rig.settle(rig.store.operations.digestFiles(TABLE.id, ORDER, 1000))
+  expect(structuredClone(made)).toEqual(structuredClone(walked))
+  expect(rig.store.stats(TABLE.id).sstables).toBe(sstables)
 })
 
 test("a small range is declined, and nothing is flushed for it", async () => {
