@@ -91,13 +91,17 @@ export class DigestTask {
     const { clock, sizes } = this.#deps
     const scope = this.#scope
     const throttle = this.#deps.throttleOf(this.#spec.purpose, scope.base)
+    const reached = (fraction: number): void => {
+      this.fraction = fraction
+      throttle.reached?.(fraction)
+    }
     const job = new RangeJob({
       clock,
       ranges: [
         ...this.#ranges.map((range) => ({ ...range, table: scope.view })),
         ...this.#ranges.flatMap((range) => scope.baseParts(range)).map((range) => ({ ...range, table: scope.base })),
       ],
-      throttle: { wait: throttle.wait.bind(throttle), reached: (fraction) => void (this.fraction = fraction) },
+      throttle: { wait: throttle.wait.bind(throttle), reached },
       shouldContinue,
     })
     const expected = new ExpectedEntrySink(scope, this.#sums, sizes.scrubDigestRows, this.#deps.omissions)
