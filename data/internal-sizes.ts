@@ -118,8 +118,10 @@ export const DEFAULT_SIZES = {
   repairConcurrentReads: 32,
   /** A repair of a table of at least this size skips the data below its baselines. */
   repairBaselineFromBytes: 4 << 20,
-  /** A repair splits a range into sessions with about this much data. */
-  repairSessionBytes: 64 << 20,
+  /** A repair splits a range into sessions with at most this much data. An interruption loses one session's work. */
+  repairSessionBytes: 16 * 2 ** 30,
+  /** A session compares its range in pieces for which a replica reads about this much. */
+  repairPieceBytes: 64 << 20,
   /** Hints in flight to one peer. */
   hintBatch: 64,
   hintFileBytes: 4 << 20,

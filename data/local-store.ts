@@ -233,6 +233,8 @@ export interface StoreEvents {
    * replica may have missed them. The default is Infinity.
    */
   purgeableBefore?(table: TableId): number
+  /** Whether `purgeableBefore` rests on a proof that the other replicas have received what is purged. */
+  purgesOnProof?(table: TableSchema): boolean
   /** Reports that data which died before `beforeSeconds` is about to be purged. Reads still see it during the call. */
   purging?(table: TableSchema, beforeSeconds: number): void
   /** Reports that the new SSTable at `path` has a partition that exceeds the store's `partitionLimits`. */

@@ -22,6 +22,8 @@ export interface BaselineStore {
   current(table: TableId, range: TokenRange): Promise<Baseline | null>
   /** Whether the range still has a baseline. Writes since `open` do not matter, because the next repair compares them. */
   holds(table: TableId, range: TokenRange): boolean
+  /** The size of the SSTables that a comparison from this timestamp skips. */
+  bytesBelow(table: TableId, timestamp: bigint): number
   /** Makes the repair its range's baseline, unless data was lost since `open`. REQUIRES: all replicas were repaired. */
   confirm(table: TableId, id: number): void
 }

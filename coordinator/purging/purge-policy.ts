@@ -103,6 +103,12 @@ export class PurgePolicy {
     return Math.max(0, Math.min(limit, trustedSeconds - delaySeconds, byMode))
   }
 
+  /** Implements `StoreEvents.purgesOnProof`. */
+  purgesOnProof(table: TableSchema): boolean {
+    const proven = needsProof(table) ? this.#provenBefore(table) : 0
+    return proven > 0 && proven < Infinity
+  }
+
   /** What keeps the table's data that has been dead for longer than the grace. Empty if nothing does. */
   holdsOf(table: TableSchema): Hold[] {
     const { self, clock, hasAutoRepair } = this.#options

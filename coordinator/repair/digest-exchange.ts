@@ -8,6 +8,7 @@
 //   step of the repair's proof (proof-steps.ts).
 //   Flag ROW_HASHES adds a u32 seed, and asks for digests of row hashes, which the replica keeps (row-exchange.ts). Flag
 //   INCREMENTAL then adds the i64 timestamp from which data is hashed. Both need FEATURE_LEVEL.largeClusters.
+//   Flag PROVEN says that every replica has a purge proof up to the cut. Releases before 0.7.0 ignore it.
 //
 // VERB.repairDigestAnswer, the response, with the same request id:
 //   u8 status (STATUS); the other fields follow only if it is `digests`
@@ -65,6 +66,7 @@ const STATUS = { digests: 0, failed: 1, late: 2, tooLarge: 3, unknownTable: 4, n
 const SLOW = 1
 const ROW_HASHES = 2
 const INCREMENTAL = 4
+const PROVEN = 8
 const REQUESTER_AHEAD = 1
 const HAS_PROOF = 2
 /** A throttled scan pauses this many times as long as it works. */
@@ -78,6 +80,8 @@ export interface DigestRequest {
   readonly isSlow: boolean
   /** The latest cut, for tombstones that are older than gc_grace_seconds but may not be on every replica. */
   readonly unprovenFrom?: number
+  /** Whether every replica has a proof up to `unprovenFrom`. */
+  readonly isProven?: boolean | undefined
   /** Shortens the time that a scan and its messages may take. */
   readonly timeoutMs?: number
   readonly proof?: ProofStep | undefined
@@ -165,13 +169,16 @@ export class DigestExchange {
 
   async #ask(node: NodeId, question: DigestRequest, { now, cut }: Times): Promise<DigestResponse> {
     const { router, metadata, liveness } = this.#options
-    const { table, range, leaves, isSlow, proof, hashing } = question
+    const { table, range, leaves, isSlow, isProven, proof, hashing } = question
     const timeoutMs = timeoutOf(question)
     const write = (requestId: number): void => {
       const snapshot = metadata.current()
       const from = hashing?.writtenFrom
       const flags =
-        (isSlow ? SLOW : 0) | (hashing === undefined ? 0 : ROW_HASHES) | (from === undefined ? 0 : INCREMENTAL)
+        (isSlow ? SLOW : 0) |
+        (isProven === true ? PROVEN : 0) |
+        (hashing === undefined ? 0 : ROW_HASHES) |
+        (from === undefined ? 0 : INCREMENTAL)
       const out = router.begin(VERB.repairDigest, flags, requestId, timeoutMs)
       out.uint32(
         Math.max(
@@ -208,7 +215,7 @@ export class DigestExchange {
     }
     void this.#digest(
       from,
-      { table, range, leaves, isSlow: (flags & SLOW) !== 0, proof, hashing },
+      { table, range, leaves, isSlow: (flags & SLOW) !== 0, isProven: (flags & PROVEN) !== 0, proof, hashing },
       times,
       timeoutMs,
     ).then((answer) => {
@@ -219,11 +226,11 @@ export class DigestExchange {
   /** Computes the response from this node's data. */
   async #digest(
     requester: NodeId,
-    { table, range, leaves, isSlow, proof, hashing }: DigestRequest,
+    { table, range, leaves, isSlow, isProven, proof, hashing }: DigestRequest,
     { now, cut }: Times,
     timeoutMs: number,
   ): Promise<DigestResponse> {
-    const { clock, reportBug, writesOf, sizes, kept, baselines } = this.#options
+    const { clock, reportBug, writesOf, sizes, kept, baselines, proofs } = this.#options
     if (overlaps(this.#options.store.damage?.rangesOf(table.id) ?? [], range)) return { kind: "failed" }
     const writes = `${this.#process}:${writesOf(table.id, range)}`
     const isRequesterAhead = now > clock.nowMicros() / 1e6 + CLOCK_ERROR_SECONDS
@@ -247,7 +254,10 @@ export class DigestExchange {
       // Use half of the timeout, so that a `tooLarge` response still reaches the requester in time.
       const digests = await this.#scan(table, spec, isSlow, timeoutMs / 2)
       if (digests === null) return { kind: "tooLarge" }
-      if (digests.some(({ hasUnhashedDeaths }) => hasUnhashedDeaths)) return { kind: "needsFull" }
+      // What died before the proofs has reached every replica, and so cannot hide a difference in older data.
+      const areDeathsDelivered = isProven === true && proofs.boundOf(table.id, range) >= cut
+      if (!areDeathsDelivered && digests.some(({ hasUnhashedDeaths }) => hasUnhashedDeaths))
+        return { kind: "needsFull" }
       // Older data may have been lost since the baseline was offered, even during this scan.
       if (hashing?.writtenFrom !== undefined && baselines?.holds(table.id, range) !== true) return { kind: "needsFull" }
       if (hashing !== undefined) kept.add(requester, hashing.seed, digests)

@@ -42,6 +42,11 @@ export class ProofRound {
     return minOf(this.#opened?.map(({ boundSeconds }) => boundSeconds || repairedAt) ?? [])
   }
 
+  /** Whether every replica had a proof for the range when this one opened. */
+  get hasEarlierProofs(): boolean {
+    return this.#opened?.every(({ boundSeconds }) => boundSeconds > 0) === true
+  }
+
   /**
    * Completes the proof after the comparison. Resolves with false if it is void, and rejects with RepairError if a
    * replica did not take part.

@@ -1,6 +1,7 @@
 // Anti-entropy repair of one token range of one table.
 //
-// 1. The coordinator requests the Merkle tree leaf digests of the range from every replica (digest-exchange.ts).
+// 1. The coordinator splits the range into pieces, and requests the Merkle tree leaf digests of one piece at a time from
+//    every replica (digest-exchange.ts).
 // 2. It finds the differing rows of the differing leaves from their hashes (row-repair.ts). If a replica has no hashes, or
 //    most rows differ, a leaf with many rows is split and compared again, and any other counts as differing in full.
 // 3. The differing rows or leaves are read from all replicas and merged, as in a read repair at ALL, and each replica
@@ -80,15 +81,19 @@ export interface RepairSession {
   readonly isWanted?: () => boolean
   /** A short timeout for digests, so that a lost message delays a client less. It doubles whenever a request fails. */
   readonly firstTimeoutMs?: number
+  /** The monotonic time from which a throttled session runs at full speed. */
+  readonly deadlineMs?: number
 }
 
-export interface RangeTask extends RepairSession {
+export interface RangeTask extends RepairSession, Pick<DigestRequest, "isProven"> {
   /** Whether replicas throttle their scans, to leave most of their time to client requests. */
   readonly isSlow: boolean
   /** Tombstones from this second on are compared and sent even if they are older than gc_grace_seconds. */
   readonly unprovenFrom: number
   /** If set, the replicas are known to agree on the data below this timestamp. */
   readonly writtenFrom: bigint | undefined
+  /** Estimates what a replica reads to compare a part of the range, in full or from `writtenFrom` on. */
+  bytesIn(range: TokenRange, isFull: boolean): number
   /** Returns false once the repair should stop. */
   shouldContinue(): boolean
 }
@@ -130,8 +135,19 @@ class RangeRepair {
    * Compares a range and repairs its differences, recursively. `rows` is its row count, or Infinity if that is unknown.
    */
   async compare(range: TokenRange, rows: number): Promise<void> {
+    const bytes = this.#task.bytesIn(range, this.#writtenFrom === undefined)
+    const pieces = splitRange(range, Math.max(1, Math.round(bytes / this.#options.sizes.repairPieceBytes)))
+    if (pieces.length === 1) return this.#comparePiece(range, rows)
+    for (const piece of pieces) await this.compare(piece, rows)
+  }
+
+  async #comparePiece(range: TokenRange, rows: number): Promise<void> {
     const trees = await this.#trees(range)
-    if (trees === null) return this.#compareInParts(range)
+    if (trees === "needsFull") {
+      this.#writtenFrom = undefined
+      return this.compare(range, rows)
+    }
+    if (trees === "tooLarge") return this.#compareInParts(range)
     const { leaves, digests } = trees
     const { repairPageRows: pageRows, repairHashRows } = this.#options.sizes
     // Use all hashes first, because further scans evict them.
@@ -153,27 +169,34 @@ class RangeRepair {
     for (const part of parts) await this.compare(part, Infinity)
   }
 
-  /** Resolves with null if the range is too large for one request. */
-  async #trees(range: TokenRange): Promise<Trees | null> {
-    const { metadata, random } = this.#options
-    const { table, replicas, isSlow, unprovenFrom } = this.#task
+  async #trees(range: TokenRange): Promise<Trees | "tooLarge" | "needsFull"> {
+    const { metadata, random, clock } = this.#options
+    const { table, replicas, unprovenFrom, isProven, deadlineMs = Infinity } = this.#task
+    const isSlow = this.#task.isSlow && clock.monotonicMs() < deadlineMs
     for (let attempt = 1; ; attempt++) {
       this.#check()
       const hasRowHashes = supports(metadata, "largeClusters")
       const hashing = hasRowHashes ? { seed: random.uint32(), writtenFrom: this.#writtenFrom } : undefined
-      const request = { table, range, leaves: FANOUT, isSlow, unprovenFrom, hashing, timeoutMs: this.#timeoutMs }
+      const request = {
+        table,
+        range,
+        leaves: FANOUT,
+        isSlow,
+        unprovenFrom,
+        isProven,
+        hashing,
+        timeoutMs: this.#timeoutMs,
+      }
       const answers = await this.#options.digests.requestDigests(replicas, request)
       const digests = answers.flatMap((answer) => (answer.kind === "digests" ? [answer.digests] : []))
       if (digests.length === answers.length) return { leaves: splitRange(range, FANOUT), digests, hashing }
       this.#timeoutMs *= 2
-      if (answers.some(({ kind }) => kind === "tooLarge")) return null
+      if (answers.some(({ kind }) => kind === "tooLarge")) return "tooLarge"
       // A failed scan may have quarantined an SSTable with older data.
-      if (this.#writtenFrom !== undefined && answers.some(({ kind }) => kind === "needsFull" || kind === "failed")) {
-        this.#writtenFrom = undefined
-        return this.#trees(range)
-      }
+      if (this.#writtenFrom !== undefined && answers.some(({ kind }) => kind === "needsFull" || kind === "failed"))
+        return "needsFull"
       if (attempt === ATTEMPTS) throw failureOf(this.#options.metadata.current(), replicas, answers)
-      await this.#options.clock.sleep(RETRY_MS)
+      await clock.sleep(RETRY_MS)
     }
   }
 

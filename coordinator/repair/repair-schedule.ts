@@ -14,6 +14,8 @@
 //    owners. Otherwise a node that is restarted often might never have proofs for all its ranges at once.
 // 5. Replicas that are down, or that make the repair fail, are left out, and the others are repaired among themselves
 //    once per interval. That is not recorded as a repair, so the range stays due.
+// 6. A round should end within half an interval. Each session gets its share of that time, and is not throttled beyond
+//    it. Between sessions, the tables with shorter intervals get rounds of their own.
 //
 // Views, tables with gc_grace_seconds = 0, and the built-in keyspaces are skipped. A table's `auto_repair` option can
 // exclude it too, or put it before other tables.
@@ -94,8 +96,8 @@ export class RepairSchedule {
     this.#task.stop()
   }
 
-  /** Repairs every range that is due. */
-  async #round(): Promise<void> {
+  /** Repairs every range that is due, or only those that cannot wait for the end of the table `during`. */
+  async #round(during?: TableSchema): Promise<void> {
     const { self, repairs, records, metadata } = this.#options
     const snapshot = metadata.current()
     this.#changes.update()
@@ -103,7 +105,7 @@ export class RepairSchedule {
       if (snapshot.schema.tableById(id) === null || snapshot.ringEpoch !== this.#ringEpoch) this.#unrecorded.delete(id)
     if (snapshot.ringEpoch !== this.#ringEpoch) this.#ringSinceMs = this.#options.clock.monotonicMs()
     this.#ringEpoch = snapshot.ringEpoch
-    const tables = scheduledTables(snapshot)
+    const tables = scheduledTables(snapshot).filter((table) => during === undefined || this.#interrupts(table, during))
     const isFirstLiveReplica = ({ replicas }: RepairSession): boolean =>
       replicas[0] !== self && replicas.find((node) => this.#changes.isUp(node)) === self
     for (const isPrimary of [true, false]) {
@@ -120,11 +122,32 @@ export class RepairSchedule {
   }
 
   async #repairAll(due: readonly Candidate[], run: Run): Promise<void> {
-    for (const [index, candidate] of due.entries()) {
-      run.step(index, due.length, candidate.session.table)
+    const { clock, repairs, metadata } = this.#options
+    const tables = new Set(due.map(({ session }) => session.table))
+    const estimators = new Map([...tables].map((table) => [table, repairs.estimatorFor(table)]))
+    const sizes = due.map(({ session: { table, range } }) => 1 + (estimators.get(table)?.(range) ?? 0))
+    const totalBytes = sizes.reduce((sum, bytes) => sum + bytes, 0)
+    const shortestMs = 1000 * minOf(scheduledTables(metadata.current()).map((table) => this.#intervalSeconds(table)))
+    const begunMs = clock.monotonicMs()
+    let [checkedMs, share] = [begunMs, 0]
+    for (const [index, { session, isFirst }] of due.entries()) {
+      if (this.#task.isStopped) return
+      run.step(index, due.length, session.table)
+      share += (sizes[index] as number) / totalBytes
+      const roundMs = (1000 * this.#intervalSeconds(session.table)) / 2
+      const deadlineMs = Math.min(begunMs + share * roundMs, clock.monotonicMs() + shortestMs / 4)
+      const candidate = { session: { ...session, deadlineMs }, isFirst }
       // Check again before each repair, because another replica may have repaired the range in the meantime.
-      if (!this.#task.isStopped && this.#isDue(candidate)) await this.#repair(candidate)
+      if (this.#isDue(candidate)) await this.#repair(candidate)
+      if (clock.monotonicMs() - checkedMs < this.#periodMs || this.#task.isStopped) continue
+      await this.#round(session.table)
+      checkedMs = clock.monotonicMs()
     }
+  }
+
+  #interrupts(table: TableSchema, other: TableSchema): boolean {
+    const isMoreFrequent = this.#intervalSeconds(table) < this.#intervalSeconds(other)
+    return isMoreFrequent && repairPriority(table.options) >= repairPriority(other.options)
   }
 
   /** Repairs the range among all replicas if possible, and otherwise among as many as possible. */
@@ -158,7 +181,7 @@ export class RepairSchedule {
     const isPartial = replicas.length < session.replicas.length
     const [begunMs, begunSeconds] = [clock.monotonicMs(), this.#nowSeconds()]
     const name = this.#attemptName(session, replicas)
-    const mutations = await repairs.repair({ table, range, replicas, isPartial }, { isFull: false, isSlow: true })
+    const mutations = await repairs.repair({ ...session, replicas, isPartial }, { isFull: false, isSlow: true })
     const what = `Scheduled repair of ${table.keyspace}.${table.name}`
     const among = isPartial ? ` among ${replicas.length} of ${session.replicas.length} replicas` : ""
     if (mutations > 0) log(`${what}${among}: ${mutations} mutations sent to replicas that lacked them`)

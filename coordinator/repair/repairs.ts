@@ -1,4 +1,5 @@
 // Splits a repair into sessions, over all of this node's ranges or only its primary ranges, and runs single sessions.
+// A session is a range of the ring, or a part of a very large one. It has one proof, one baseline and one record.
 //
 // Incremental repair differs from Cassandra's and marks no SSTables. It first asks each replica for its count of writes
 // to the range. If the counts are the same as before this node's last repair of the range, nothing is read. Otherwise
@@ -10,15 +11,17 @@
 // Views are not repaired directly. A replica that receives a repaired base row updates the views (coordinator/views/),
 // and two replicas of a view may legitimately differ in stored rows that are invisible to reads.
 import type { LocalStore } from "../../data/local-store.ts"
+import type { BaselineStore } from "../../data/repair-baseline.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { toBigInt } from "../../data/timestamp.ts"
+import { ringFraction } from "../../data/range-set.ts"
 import { FULL_RANGE } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { supports } from "../cluster/features.ts"
+import { ownReplicaSet } from "../cluster/replica-set.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
-import type { DigestResponse } from "./digest-exchange.ts"
+import type { DigestRequest, DigestResponse } from "./digest-exchange.ts"
 import { rangeText } from "./repair-history.ts"
 import type { RepairRecords } from "./repair-records.ts"
 import type { RepairProofs } from "./repair-proofs.ts"
@@ -35,6 +38,8 @@ const MAX_REMEMBERED = 100_000
 
 export interface RepairsOptions extends RangeRepairOptions {
   readonly store: LocalStore
+  /** Null if the store keeps none. */
+  readonly baselines: BaselineStore | null
   readonly records: RepairRecords
   readonly proofs: RepairProofs
 }
@@ -80,7 +85,7 @@ export class Repairs {
     for (const table of tables) {
       const pieces = piecesOf.get(table.keyspace) ?? ownPieces(snapshot, table.keyspace, self, isPrimary, range)
       piecesOf.set(table.keyspace, pieces)
-      const split = this.#splitter(table, pieces)
+      const split = this.splitterFor(table)
       for (const piece of pieces) {
         const replicas = piece.placement.read.filter((node) => among?.includes(node) !== false)
         if (replicas.length < 2) continue
@@ -93,18 +98,21 @@ export class Repairs {
 
   /** Returns a function that cuts any range of the table to the size of sessions, judging by this node's data. */
   splitterFor(table: TableSchema): Splitter {
-    const { self, metadata } = this.#options
-    return this.#splitter(table, ownPieces(metadata.current(), table.keyspace, self, false, null))
+    const bytesIn = this.estimatorFor(table)
+    return (range) => {
+      // With a power of two, the boundaries of earlier sessions stay boundaries as the table grows.
+      const parts = 2 ** Math.ceil(Math.log2(Math.max(1, bytesIn(range) / this.#options.sizes.repairSessionBytes)))
+      return splitRange(range, Math.min(MAX_SESSIONS, parts))
+    }
   }
 
-  #splitter({ id }: TableSchema, pieces: ReturnType<typeof ownPieces>): Splitter {
-    const width = pieces.reduce((sum, piece) => sum + widthOf(piece.range), 0)
-    const { memtableBytes, diskBytes } = this.#options.store.stats(id)
-    const { repairSessionBytes } = this.#options.sizes
-    return (range) => {
-      const bytes = width === 0 ? 0 : ((memtableBytes + diskBytes) * widthOf(range)) / width
-      return splitRange(range, Math.min(MAX_SESSIONS, Math.max(1, Math.ceil(bytes / repairSessionBytes))))
-    }
+  /** Returns a function that estimates what a replica reads for a range, if all ranges are as dense as this node's. */
+  estimatorFor(table: TableSchema, writtenFrom?: bigint): (range: TokenRange) => number {
+    const { self, metadata, baselines } = this.#options
+    const skipped = writtenFrom === undefined ? 0 : (baselines?.bytesBelow(table.id, writtenFrom) ?? 0)
+    const bytes = this.#bytesOf(table) - skipped
+    const owned = bytes <= 0 ? 0 : ringFraction(ownReplicaSet(metadata.current(), table.keyspace, self).shared)
+    return (range) => (owned === 0 ? 0 : (bytes * ringFraction([range])) / owned)
   }
 
   /** An error message that names a required replica that is down, or null if all are up. */
@@ -158,7 +166,9 @@ export class Repairs {
       isFull || isUnchanged || !isLarge
         ? undefined
         : (baseline?.agreedBelow ?? (await this.#partlyAgreedBelow(session)))
-    const mutations = isUnchanged ? 0 : await this.run(session, isSlow, unprovenFrom, writtenFrom)
+    const mutations = isUnchanged
+      ? 0
+      : await this.run({ ...session, isProven: proof?.hasEarlierProofs }, isSlow, unprovenFrom, writtenFrom)
     if (this.#writes.size >= MAX_REMEMBERED) this.#writes.clear()
     if (!counts.includes(null)) this.#writes.set(name, counts.join())
     if (!(proof === null ? isComplete : await proof.complete())) return mutations
@@ -191,12 +201,19 @@ export class Repairs {
   }
 
   /** Compares the session's data and repairs the differences. It neither skips unchanged ranges nor records anything. */
-  run(session: RepairSession, isSlow: boolean, unprovenFrom = Infinity, writtenFrom?: bigint): Promise<number> {
+  run(
+    session: RepairSession & Pick<DigestRequest, "isProven">,
+    isSlow: boolean,
+    unprovenFrom = Infinity,
+    writtenFrom?: bigint,
+  ): Promise<number> {
+    const [all, recent] = [this.estimatorFor(session.table), this.estimatorFor(session.table, writtenFrom)]
     return repairRange(this.#options, {
       ...session,
       isSlow,
       unprovenFrom,
       writtenFrom,
+      bytesIn: (range, isFull) => (isFull ? all : recent)(range),
       shouldContinue: () => !this.#isStopped && session.isWanted?.() !== false,
     })
   }
@@ -217,8 +234,4 @@ function ownPieces(
     .ranges(keyspace)
     .filter(({ placement: { read } }) => read.length > 1 && (isPrimary ? read[0] === self : read.includes(self)))
   return ringPieces({ target: { kind: "range", range: range ?? FULL_RANGE }, after: null }, ownedRanges, () => true)
-}
-
-function widthOf({ start, end }: TokenRange): number {
-  return Number(toBigInt(end.high, end.low) - toBigInt(start.high, start.low))
 }

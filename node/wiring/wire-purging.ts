@@ -20,7 +20,7 @@ export interface PurgingParts extends PurgeChecks {
   readonly delayedWrites: DelayedWrites
   readonly clockJumps: ClockJumps
   readonly held: HeldTombstones
-  readonly events: Required<Pick<StoreEvents, "purgeableBefore" | "purging">>
+  readonly events: Required<Pick<StoreEvents, "purgeableBefore" | "purgesOnProof" | "purging">>
   /** Must be called periodically. */
   tick(): void
 }
@@ -66,6 +66,7 @@ export function wirePurging(
     adviceFor: (table) => held.adviceFor(table),
     events: {
       purgeableBefore: (table) => policy.purgeableBefore(table),
+      purgesOnProof: (table) => policy.purgesOnProof(table),
       purging: ({ id }, beforeSeconds) => delayedWrites.purging(id, beforeSeconds, proofs.provenAtMs(id)),
     },
     tick: () => {

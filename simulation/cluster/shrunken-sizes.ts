@@ -17,6 +17,7 @@ type Choices = Partial<Record<keyof InternalSizes, readonly number[]>>
 /** Crossing one of these costs a sync or several round trips, so they shrink only where a workload gives its choices. */
 const COSTLY_SIZES: readonly (keyof InternalSizes)[] = [
   "repairSessionBytes",
+  "repairPieceBytes",
   "manifestListedTables",
   "backupPieceBytes",
   "loadProgressBytes",

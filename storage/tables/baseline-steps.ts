@@ -57,6 +57,12 @@ export class BaselineSteps implements BaselineStore {
     return table?.damage.isMarked === false && table.baselines.of(range) !== null
   }
 
+  bytesBelow(tableId: TableId, timestamp: bigint): number {
+    return (this.#state.tables.get(tableId)?.sstables ?? [])
+      .filter(({ statistics }) => BigInt(statistics.maxTimestamp) < timestamp)
+      .reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
   confirm(tableId: TableId, id: number): void {
     const table = this.#state.tables.get(tableId)
     // A quarantined file was not compared, and may return.

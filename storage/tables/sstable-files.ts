@@ -9,7 +9,7 @@
 // A file is removed only when no restart could need it. A failed manifest change may have reached the disk, so the
 // files of both versions stay until a later change succeeds. docs/internals/storage.md explains why truncations and
 // drops empty the table in memory first.
-import { type LogPosition, isBefore } from "../../data/local-store.ts"
+import { type LogPosition, type StoreEvents, isBefore } from "../../data/local-store.ts"
 import { syncDirectory } from "../../runtime/disk.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { TableId } from "../../data/schema.ts"
@@ -100,7 +100,7 @@ export class SSTableFiles {
       const change = changeNow()
       if (change === null) return null
       generation = table.generation
-      updateBaselines(table, change)
+      updateBaselines(table, change, this.#state.events)
       if (change.summary === undefined) table.unreportedChanges++
       const changed = withTable(state, table.id, (old) => {
         const summary = change.summary?.(old.summary)
@@ -151,12 +151,13 @@ export class SSTableFiles {
 
 /** If the change then fails, the baselines are only more cautious than they need to be. */
 function updateBaselines(
-  { baselines, damage }: TableStore,
+  { baselines, damage, schema }: TableStore,
   { arrived, keptRanges, purgedUpTo = null }: TableChange,
+  events: StoreEvents,
 ): void {
   for (const { statistics } of arrived) baselines.arrived(statistics)
   for (const sstable of arrived) damage.arrived(sstable)
-  if (purgedUpTo !== null) baselines.purged(purgedUpTo)
+  if (purgedUpTo !== null && events.purgesOnProof?.(schema) !== true) baselines.purged(purgedUpTo)
   if (keptRanges !== undefined) baselines.keep(keptRanges)
 }
 
