@@ -14,6 +14,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   large: async (args) => (await import("./large.ts")).benchLarge(args),
   machines: async (args) => (await import("./machines.ts")).benchMachines(args),
   manual: async (args) => (await import("./manual.ts")).benchManual(args),
+  "many-files": async (args) => (await import("./many-files.ts")).benchManyFiles(args),
   membership: async (args) => (await import("./membership.ts")).benchMembership(args),
   nexmark: async (args) => (await import("./nexmark.ts")).benchNexmark(args),
   node: async (args) => (await import("./node.ts")).benchNode(args),

@@ -144,9 +144,7 @@ export interface RowSink {
   readonly ignoresRangeTombstones?: boolean
   /** What the sink does not need from a coordinator's read. It may still receive it. */
   readonly omissions?: ReadOmissions | undefined
-  /**
-   * Reports, for metrics, how many SSTables may hold data for a single-partition read. It is called before the rows.
-   */
+  /** Reports, for metrics, how many SSTables a single-partition read has merged. It is called after the rows. */
   merged?(sstables: number): void
   /** Called after each chunk of a local read, with the rows that it added to `LocalStore.rowsMerged`. */
   examined?(rows: number): void

@@ -209,6 +209,17 @@ export function coveringDeletion(
   to: number,
   compare: CompareClustering,
 ): Deletion | null {
+  return coveringTombstone(tombstones, clustering, from, to, compare)?.deletion ?? null
+}
+
+/** Like `coveringDeletion`, but returns the tombstone. */
+export function coveringTombstone(
+  tombstones: readonly RangeTombstone[],
+  clustering: Uint8Array,
+  from: number,
+  to: number,
+  compare: CompareClustering,
+): RangeTombstone | null {
   let low = 0
   let high = tombstones.length
   // Find the first tombstone that ends after the clustering.
@@ -221,7 +232,7 @@ export function coveringDeletion(
   const candidate = tombstones[low]
   if (candidate === undefined) return null
   const { prefix, side } = startBound(candidate)
-  return compareToBound(clustering, from, to, prefix, side, compare) > 0 ? candidate.deletion : null
+  return compareToBound(clustering, from, to, prefix, side, compare) > 0 ? candidate : null
 }
 
 /** Returns true if the tombstone overlaps the slice. The slice's bounds work as in ClusteringSlice. */

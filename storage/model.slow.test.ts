@@ -16,9 +16,7 @@ import { EVERY_ROW } from "./merge/partition-merge.ts"
 import type { Store } from "./store.ts"
 import {
   COLUMN,
-  type CellSpec,
   type MutationSpec,
-  type RowSpec,
   TextSink,
   clusteringOf,
   commandOf,
@@ -41,137 +39,8 @@ import {
   isLive,
   rowLine,
 } from "./testing-model.ts"
-
-type Step =
-  | { readonly kind: "write"; readonly write: Write }
-  | { readonly kind: "read"; readonly read: Read }
-  | { readonly kind: "flush" | "restart" | "kill" | "truncate" | "cursor" }
-  /** These steps do not wait for the operation to finish, so that the following steps run concurrently with it. */
-  | { readonly kind: "begin flush" | "begin truncate" | "pass time" }
-
-// The fast-check generators
-
-const timestamp = fc.integer({ min: 1, max: 12 })
-const value = fc.constantFrom("", "x", "y", "zz", "a longer value than the others have")
-const cell: fc.Arbitrary<CellSpec> = fc.oneof(
-  fc.record({ column: fc.constantFrom(COLUMN.a, COLUMN.b), value }),
-  fc.record({ column: fc.constantFrom(COLUMN.a, COLUMN.b) }),
-  fc.record({
-    column: fc.constantFrom(COLUMN.a, COLUMN.b),
-    value,
-    ttl: fc.constant(5),
-    expiresAt: fc.integer({ min: 1, max: 20 }),
-  }),
-  fc.record({ column: fc.constant(COLUMN.c), path: fc.constantFrom("p", "q"), value: fc.constant("") }),
-  fc.record({ column: fc.constant(COLUMN.c), path: fc.constantFrom("p", "q") }),
-)
-const cells = fc.uniqueArray(cell, { maxLength: 3, selector: ({ column, path }) => `${column}${path ?? ""}` })
-const regularRow: fc.Arbitrary<RowSpec> = fc
-  .record({
-    clustering: fc.integer({ min: 0, max: CLUSTERINGS - 1 }),
-    timestamp,
-    marker: fc.boolean(),
-    cells,
-    deletion: fc.option(timestamp, { nil: undefined, freq: 6 }),
-    setDeletion: fc.option(timestamp, { nil: undefined, freq: 6 }),
-  })
-  .map((row) => ({ ...row }) as RowSpec)
-const staticRow: fc.Arbitrary<RowSpec> = fc.record({
-  clustering: fc.constant(null),
-  timestamp,
-  cells: fc.tuple(
-    fc.oneof(
-      value.map((text) => ({ column: COLUMN.fixed, value: text })),
-      fc.constant({ column: COLUMN.fixed }),
-    ),
-  ),
-})
-const rangeSpec: fc.Arbitrary<RangeSpec> = fc.record({
-  start: fc.option(fc.integer({ min: 0, max: CLUSTERINGS - 1 })),
-  startInclusive: fc.boolean(),
-  end: fc.option(fc.integer({ min: 0, max: CLUSTERINGS - 1 })),
-  endInclusive: fc.boolean(),
-  timestamp,
-})
-const write: fc.Arbitrary<Write> = fc
-  .record({
-    key: fc.constantFrom(...KEYS),
-    deletion: fc.option(timestamp, { nil: undefined, freq: 15 }),
-    ranges: fc.oneof(
-      { weight: 5, arbitrary: fc.constant([]) },
-      { weight: 1, arbitrary: fc.array(rangeSpec, { maxLength: 2 }) },
-    ),
-    rows: fc.uniqueArray(fc.oneof({ weight: 6, arbitrary: regularRow }, { weight: 1, arbitrary: staticRow }), {
-      maxLength: 3,
-      selector: ({ clustering }) => clustering,
-    }),
-  })
-  .map(({ rows, ranges, ...rest }) => ({ ...rest, rows: sorted(rows), ranges: ranges.slice(0, 1) }) as Write)
-const read: fc.Arbitrary<Read> = fc.record({
-  key: fc.option(fc.constantFrom(...KEYS)),
-  slices: fc.option(
-    fc.constantFrom<readonly (readonly [number, number])[]>(
-      [[2, 2]],
-      [[1, 4]],
-      [
-        [0, 1],
-        [3, 3],
-        [5, 7],
-      ],
-      [[0, 7]],
-    ),
-  ),
-  reversed: fc.boolean(),
-  limit: fc.oneof(fc.constant(1000), fc.integer({ min: 1, max: 6 })),
-  perPartitionLimit: fc.oneof(fc.constant(1000), fc.integer({ min: 1, max: 3 })),
-  nowSeconds: fc.integer({ min: 0, max: 20 }),
-  page: fc.constantFrom(0, 0, 1, 2, 3),
-})
-const step: fc.Arbitrary<Step> = fc.oneof(
-  { weight: 12, arbitrary: write.map((drawn): Step => ({ kind: "write", write: drawn })) },
-  { weight: 6, arbitrary: read.map((drawn): Step => ({ kind: "read", read: drawn })) },
-  { weight: 3, arbitrary: fc.constant<Step>({ kind: "flush" }) },
-  {
-    weight: 3,
-    arbitrary: fc.constantFrom<Step>({ kind: "begin flush" }, { kind: "begin flush" }, { kind: "pass time" }),
-  },
-  { weight: 1, arbitrary: fc.constantFrom<Step>({ kind: "restart" }, { kind: "kill" }, { kind: "cursor" }) },
-  { weight: 1, arbitrary: fc.constantFrom<Step>({ kind: "cursor" }, { kind: "truncate" }, { kind: "begin truncate" }) },
-)
-
-/** An insert of one whole row, without deletions. */
-const insert: fc.Arbitrary<Write> = fc.record({
-  key: fc.constantFrom(...KEYS),
-  ranges: fc.constant([]),
-  rows: fc.array(
-    fc.record({
-      clustering: fc.integer({ min: 0, max: 3 }),
-      timestamp: fc.integer({ min: 1, max: 40 }),
-      marker: fc.constant(true),
-      cells: fc.tuple(value, value).map(([a, b]) => [
-        { column: COLUMN.a, value: a },
-        { column: COLUMN.b, value: b },
-      ]),
-    }),
-    { minLength: 1, maxLength: 1 },
-  ),
-})
-const insertStep: fc.Arbitrary<Step> = fc.oneof(
-  { weight: 20, arbitrary: insert.map((drawn): Step => ({ kind: "write", write: drawn })) },
-  { weight: 1, arbitrary: step },
-  { weight: 4, arbitrary: read.map((drawn): Step => ({ kind: "read", read: drawn })) },
-  {
-    weight: 8,
-    arbitrary: fc
-      .tuple(read, fc.integer({ min: 0, max: 3 }))
-      .map(([drawn, clustering]): Step => ({ kind: "read", read: { ...drawn, slices: [[clustering, clustering]] } })),
-  },
-  { weight: 3, arbitrary: fc.constant<Step>({ kind: "flush" }) },
-)
-
-function sorted(rows: readonly RowSpec[]): RowSpec[] {
-  return rows.toSorted((x, y) => (x.clustering ?? -1) - (y.clustering ?? -1))
-}
+import { strategyOf, tableWith } from "./testing-store.ts"
+import { type Step, insertStep, smallFileSteps, step } from "./testing-histories.ts"
 
 function tombstoneOf({ start, startInclusive, end, endInclusive, timestamp: at }: RangeSpec): RangeTombstone {
   return { start: clusteringOf(start), startInclusive, end: clusteringOf(end), endInclusive, deletion: deletionAt(at) }
@@ -468,8 +337,8 @@ async function check(
   seed: number,
   alwaysWait: boolean,
   memtableSpaceBytes: number,
+  table = testTable(),
 ): Promise<void> {
-  const table = testTable()
   const subject = new Subject(seed, table, alwaysWait, memtableSpaceBytes)
   const model = new Model()
   await subject.open()
@@ -562,4 +431,14 @@ test("histories of inserts match the model, including direct reads", async () =>
   directReads.fill(0)
   await checkHistories(insertStep, false)
   expect(Math.min(...directReads)).toBeGreaterThan(100)
+})
+
+test("histories of many small files match the model, although reads skip files and deleted rows", async () => {
+  const table = tableWith({ compaction: strategyOf("SizeTiered", { enabled: "false" }) })
+  await fc.assert(
+    fc.asyncProperty(fc.array(smallFileSteps, { maxLength: 40, size: "max" }), fc.boolean(), (files, alwaysWait) =>
+      check(files.flat(), 1, alwaysWait, 64 << 20, table),
+    ),
+    { numRuns: Number(process.env["BELVEDERE_RUNS"] ?? 50) },
+  )
 })

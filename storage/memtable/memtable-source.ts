@@ -37,6 +37,7 @@ export class MemtableSource implements PartitionSource {
   bytes: Buffer = NO_BYTES
   at = 0
   isSingle = true
+  readonly file = null
   /** Null between uses, so that a pooled source does not keep a flushed memtable alive. */
   #memtable: MemtableRows | null = null
   readonly #pool: MemtableSource[] | null

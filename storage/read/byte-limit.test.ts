@@ -51,6 +51,8 @@ test("rows that a range tombstone hides count towards the byte limit", async () 
   const machine = new Machine()
   const store = await machine.open()
   await putRows(machine, store, 20, 1000)
+  // A read cannot seek past the deletion in a file that also has newer data.
+  store.apply(simplePut("other", 0, 3, "x"), "client", null)
   await machine.settle(store.flush())
   store.apply(mutationOf({ key: "k", table: TABLE, tombstones: [tombstone(0, 18)] }), "client", null)
   const sink = new Counts()

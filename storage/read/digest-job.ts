@@ -58,7 +58,7 @@ export async function run(
   const begunMs = clock.monotonicMs()
   let turnMs = begunMs
   try {
-    for (const path of paths) store.sstables.push(SSTable.open(disk, 0, path, cache, null))
+    for (const path of paths) store.sstables = store.sstables.concat(SSTable.open(disk, 0, path, cache, null))
     return await digestRange(cursor, store.schema, order, async () => {
       if (clock.monotonicMs() - turnMs >= TURN_MS) turnMs = await clock.sleep(0).then(() => clock.monotonicMs())
       signal.throwIfAborted()

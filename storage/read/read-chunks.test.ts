@@ -108,6 +108,8 @@ test("rows that a range tombstone hides are skipped chunk by chunk", async () =>
   const made = await setting()
   const { store, settle } = made
   for (let clustering = 0; clustering < ROWS; clustering++) put(store, simplePut("a", clustering, 1, "v"))
+  // A read cannot seek past the deletion in a file that also has newer data.
+  put(store, simplePut("other", 0, 6, "v"))
   await settle(store.flush())
   put(
     store,

@@ -92,14 +92,17 @@ test("later rounds of a cold read check only the files that missed blocks, and t
   expect(has(warm, SAMPLE[0] as (typeof SAMPLE)[number])).toBe(true)
   const table = { sstables: [warm, compacted] }
   const asked: SSTable[] = []
-  const waiting = loadMissingPartitionBlocks(table, (sstable, into) => {
-    asked.push(sstable)
-    sstable.missing(TABLE, high, low, key, EVERY_ROW, false, into)
-  })
+  const waiting = loadMissingPartitionBlocks(
+    () => table.sstables,
+    (sstable, into) => {
+      asked.push(sstable)
+      sstable.missing(TABLE, high, low, key, EVERY_ROW, false, into)
+    },
+  )
   table.sstables = [warm, output]
   compacted.retire()
   await machine.settle(waiting as Promise<void>)
-  expect([warm, compacted].map((sstable) => asked.filter((each) => each === sstable).length)).toEqual([2, 1])
+  expect([warm, compacted].map((sstable) => asked.filter((each) => each === sstable).length)).toEqual([1, 1])
   expect(loadMissingBlocks((into) => output.missing(TABLE, high, low, key, EVERY_ROW, false, into))).toBeNull()
 })
 

@@ -5,11 +5,11 @@ import { CorruptFileError } from "../directory/errors.ts"
 import type { MissingBlock, SSTable } from "./sstable.ts"
 
 /**
- * The maximum number of dependent loads. Reaching a data block can take a filter block and three index blocks: for the
- * start of the partition, for its end, and for a slice. Blocks that are still missing after that are read synchronously
- * on demand.
+ * The maximum number of dependent loads. Reaching a data block can take four rounds of filter blocks (expected-files.ts)
+ * and three index blocks: for the start of the partition, for its end, and for a slice. Blocks that are still missing
+ * after that are read synchronously on demand.
  */
-const MAX_ROUNDS = 5
+const MAX_ROUNDS = 8
 
 /**
  * Loads the blocks that `find` reports as missing, and repeats until it reports none. Returns null if none was missing
@@ -23,18 +23,19 @@ export function loadMissingBlocks(find: (into: MissingBlock[]) => void): Promise
 
 /**
  * `loadMissingBlocks` for a single-partition read. Most SSTables do not have the partition, so an SSTable that reported
- * nothing missing is not checked again unless the table's set of SSTables changes.
+ * nothing missing is not checked again. `files` is called for each round, because compactions continue.
  */
 export function loadMissingPartitionBlocks(
-  table: { readonly sstables: readonly SSTable[] },
+  files: () => readonly SSTable[],
   find: (sstable: SSTable, into: MissingBlock[]) => void,
 ): Promise<void> | null {
-  let all = table.sstables
-  let lacking = all
+  const complete = new Set<SSTable>()
   return loadMissingBlocks((into) => {
-    if (table.sstables !== all) lacking = all = table.sstables
-    for (const sstable of lacking) find(sstable, into)
-    lacking = lacking.filter((sstable) => into.some((block) => block.sstable === sstable))
+    for (const sstable of files()) {
+      const before = into.length
+      if (!complete.has(sstable)) find(sstable, into)
+      if (into.length === before) complete.add(sstable)
+    }
   })
 }
 

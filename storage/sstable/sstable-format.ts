@@ -125,6 +125,11 @@ export interface SSTableStatistics {
    */
   readonly onlyRows: boolean
   /**
+   * Filter blocks in base64 (head-filters.ts): of the partitions with a partition deletion or range tombstone, and of
+   * those with a static row. Null stands for no partition. Absent with `onlyRows`, and before 0.7.0.
+   */
+  readonly heads?: { readonly deletions: string | null; readonly statics: string | null }
+  /**
    * The lowest and highest encoded clustering of any row, in hexadecimal. Null if there are no clustering columns or no
    * rows.
    */

@@ -19,6 +19,7 @@ import {
 } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { compareInt64, int64Text } from "../../data/timestamp.ts"
+import { HeadFilterWriter } from "./head-filters.ts"
 import type { SSTableStatistics } from "./sstable-format.ts"
 
 const MAX_BUCKETS = 64
@@ -44,7 +45,8 @@ export class StatisticsCollector {
   #bucketSeconds = FIRST_BUCKET_SECONDS
   /** The histogram: counts by bucket number. */
   #buckets = new Map<number, number>()
-  #onlyRows = true
+  readonly #withDeletions = new HeadFilterWriter()
+  readonly #withStatics = new HeadFilterWriter()
   #minClustering: Buffer | null = null
   #maxClustering: Buffer | null = null
 
@@ -56,9 +58,9 @@ export class StatisticsCollector {
     return this.#tombstones
   }
 
-  /** Records that the file has a partition deletion, a range tombstone or a static row. */
-  notOnlyRows(): void {
-    this.#onlyRows = false
+  staticRow(tokenHigh: number, tokenLow: number, bytes: Buffer, at: number): void {
+    this.#withStatics.add(tokenHigh, tokenLow)
+    this.row(bytes, at)
   }
 
   /** Updates the lowest clustering from the first row of a partition. */
@@ -77,7 +79,9 @@ export class StatisticsCollector {
       this.#maxClustering = copyClustering(bytes, at)
   }
 
-  deletion(deletion: Deletion): void {
+  /** Counts a partition deletion or range tombstone. */
+  deletion(tokenHigh: number, tokenLow: number, deletion: Deletion): void {
+    this.#withDeletions.add(tokenHigh, tokenLow)
     this.#tombstones++
     this.#timestamp(deletion.timestampHigh, deletion.timestampLow)
     this.#deletionTime(deletion.localDeletionTime)
@@ -116,6 +120,8 @@ export class StatisticsCollector {
   /** Returns the statistics. `plainBytes` is the total size of the data blocks before compression. */
   finish(firstToken: string, lastToken: string, plainBytes: number): SSTableStatistics {
     const hasTimes = this.#maxDeletionTime >= this.#minDeletionTime
+    const heads = { deletions: this.#withDeletions.finish(), statics: this.#withStatics.finish() }
+    const onlyRows = heads.deletions === null && heads.statics === null
     return {
       partitions: this.partitions,
       rows: this.rows,
@@ -137,7 +143,8 @@ export class StatisticsCollector {
           .toSorted(([a], [b]) => a - b)
           .map(([bucket, count]) => [bucket * this.#bucketSeconds, count]),
       },
-      onlyRows: this.#onlyRows,
+      onlyRows,
+      ...(!onlyRows && { heads }),
       minClustering: this.#minClustering?.toString("hex") ?? null,
       maxClustering: this.#maxClustering?.toString("hex") ?? null,
     }

@@ -124,8 +124,7 @@ export class SSTableWriter {
     if (deletion !== null) {
       block.timestamp(deletion.timestampHigh, deletion.timestampLow)
       block.uint32(deletion.localDeletionTime)
-      this.#statistics.deletion(deletion)
-      this.#statistics.notOnlyRows()
+      this.#statistics.deletion(this.#tokenHigh, this.#tokenLow, deletion)
     }
     block.copy(key, 0, key.length)
   }
@@ -138,8 +137,7 @@ export class SSTableWriter {
     this.#begin(hashHigh, hashLow, bytes, key, end)
     this.#block.copy(bytes, at, end)
     if (bytes[at + 4] !== PARTITION_DELETED_FLAG) return
-    this.#statistics.deletion(deletionBefore(bytes, key))
-    this.#statistics.notOnlyRows()
+    this.#statistics.deletion(this.#tokenHigh, this.#tokenLow, deletionBefore(bytes, key))
   }
 
   /** Starts the copy of another SSTable's block. All its entries must follow, and then `endStoredBlock`. */
@@ -162,9 +160,9 @@ export class SSTableWriter {
     const to = this.#block.length
     this.#block.copy(bytes, at, at + itemSize(bytes, at))
     if (isRow) return this.#countRow(to)
-    this.#statistics.notOnlyRows()
-    if ((flags & FLAG.range) !== 0) this.#statistics.deletion(deletionBefore(bytes, at + itemSize(bytes, at)))
-    else this.#statistics.row(bytes, at)
+    if ((flags & FLAG.range) !== 0)
+      this.#statistics.deletion(this.#tokenHigh, this.#tokenLow, deletionBefore(bytes, at + itemSize(bytes, at)))
+    else this.#statistics.staticRow(this.#tokenHigh, this.#tokenLow, bytes, at)
   }
 
   /**

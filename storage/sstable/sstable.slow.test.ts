@@ -174,7 +174,7 @@ test("mayHaveRows rules out slices outside the file's clustering range", async (
 test("the tombstone histogram stays within its size and counts every tombstone, and TTLs are recorded", () => {
   const collector = new StatisticsCollector(TABLE.compareClustering)
   const out = new ByteWriter()
-  for (let index = 0; index < 5000; index++) collector.deletion(deletionAt(1, 1_000_000 + index * 977))
+  for (let index = 0; index < 5000; index++) collector.deletion(0, 0, deletionAt(1, 1_000_000 + index * 977))
   encodeRow(
     rowOf({
       clustering: 1,

@@ -48,7 +48,7 @@ export function openTables({ directory, manifest, tables, cache, readPolicy, opt
           upTo: known?.maxTimestamp,
         })
       } else {
-        table.sstables.push(sstable)
+        table.sstables = table.sstables.concat(sstable)
         table.manifestEntries.set(entry.number, entry)
       }
     }
