@@ -72,22 +72,25 @@ const baselines = (cluster: SimulatedCluster) =>
 const repaired = (cluster: SimulatedCluster, maxMs = 60_000) =>
   cluster.simulation.run(() => baselines(cluster) >= RANGES, { maxMs })
 
-test.each([100, 400])("under writes, a round over %i rows has a flush and a baseline for each range", async (rows) => {
-  const cluster = await start(rows)
-  const pieces = stats(cluster).diskBytes / PIECE_BYTES
-  const jobs = vi.spyOn(cluster.node(1).process.jobs, "run")
-  const client = cluster.client(1)
-  const scans = watchScans((count) => {
-    const keys = Array.from({ length: 20 }, (_, index) => 20 * count + index)
-    return client.query(`UPDATE ks.t SET g = 0 WHERE k IN (${keys.join()})`)
-  })
-  await pass(cluster, HOUR + 60)
-  await repaired(cluster)
-  expect(jobs.mock.calls.filter(([kind]) => kind === "flush").length).toBeLessThanOrEqual(RANGES)
-  expect(baselines(cluster)).toBe(RANGES)
-  expect(scans.length).toBeGreaterThan(pieces / 1.5)
-  expect(scans.length).toBeLessThan(pieces * 1.5)
-})
+test.each([100, 400])(
+  "under writes, a round over %i rows has one flush, and a baseline for each range",
+  async (rows) => {
+    const cluster = await start(rows)
+    const pieces = stats(cluster).diskBytes / PIECE_BYTES
+    const jobs = vi.spyOn(cluster.node(1).process.jobs, "run")
+    const client = cluster.client(1)
+    const scans = watchScans((count) => {
+      const keys = Array.from({ length: 20 }, (_, index) => 20 * count + index)
+      return client.query(`UPDATE ks.t SET g = 0 WHERE k IN (${keys.join()})`)
+    })
+    await pass(cluster, HOUR + 60)
+    await repaired(cluster)
+    expect(jobs.mock.calls.filter(([kind]) => kind === "flush").length).toBeLessThanOrEqual(1)
+    expect(baselines(cluster)).toBe(RANGES)
+    expect(scans.length).toBeGreaterThan(pieces / 1.5)
+    expect(scans.length).toBeLessThan(pieces * 1.5)
+  },
+)
 
 test("many small baselines are replaced without reading their data, and a restart keeps finished sessions", async () => {
   const sizes = { ...DEFAULT_SIZES, repairSessionBytes: 4000 }
@@ -161,6 +164,19 @@ test.each([true, false])("dead rows that a proof covers cause no full comparison
   await insert(cluster, 200, 10)
   const scans = watchScans()
   await repair(cluster)
+  expect(new Set(scans.map(({ hashing }) => typeof hashing?.writtenFrom))).toEqual(new Set(["bigint"]))
+})
+
+test("while a replica is down for longer than the grace, the others read no old rows", async () => {
+  const cluster = await start(50, { options: `WITH gc_grace_seconds = ${4 * HOUR}` })
+  await pass(cluster, HOUR + 60)
+  cluster.kill(3)
+  await cluster.sleep(20_000)
+  const scans = watchScans()
+  for (let hour = 0; hour < 7; hour++) {
+    await run(cluster, 1, `DELETE FROM ks.t WHERE k IN (${[0, 10, 20, 30].map((k) => k + hour).join()})`)
+    await pass(cluster, HOUR + 60)
+  }
   expect(new Set(scans.map(({ hashing }) => typeof hashing?.writtenFrom))).toEqual(new Set(["bigint"]))
 })
 

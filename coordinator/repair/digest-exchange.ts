@@ -8,7 +8,7 @@
 //   step of the repair's proof (proof-steps.ts).
 //   Flag ROW_HASHES adds a u32 seed, and asks for digests of row hashes, which the replica keeps (row-exchange.ts). Flag
 //   INCREMENTAL then adds the i64 timestamp from which data is hashed. Both need FEATURE_LEVEL.largeClusters.
-//   Flag PROVEN says that every replica has a purge proof up to the cut. Releases before 0.7.0 ignore it.
+//   Flag PROVEN lets the replica rely on its purge proof up to the cut. Releases before 0.7.0 ignore it.
 //
 // VERB.repairDigestAnswer, the response, with the same request id:
 //   u8 status (STATUS); the other fields follow only if it is `digests`
@@ -80,7 +80,7 @@ export interface DigestRequest {
   readonly isSlow: boolean
   /** The latest cut, for tombstones that are older than gc_grace_seconds but may not be on every replica. */
   readonly unprovenFrom?: number
-  /** Whether every replica has a proof up to `unprovenFrom`. */
+  /** Whether `unprovenFrom` comes from proofs, and no replica is known to have lost its own. */
   readonly isProven?: boolean | undefined
   /** Shortens the time that a scan and its messages may take. */
   readonly timeoutMs?: number

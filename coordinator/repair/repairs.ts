@@ -162,13 +162,13 @@ export class Repairs {
       supports(metadata, "largeClusters") && (isLarge || (bytes > 0 && !isBuiltInKeyspace(table.keyspace)))
     const hasBaseline = !isUnchanged && unprovenFrom !== Infinity && keepsBaselines
     const baseline = hasBaseline ? await rows.openBaseline(replicas, table.id, range, random.uint32()) : null
-    const writtenFrom =
-      isFull || isUnchanged || !isLarge
-        ? undefined
-        : (baseline?.agreedBelow ?? (await this.#partlyAgreedBelow(session)))
-    const mutations = isUnchanged
-      ? 0
-      : await this.run({ ...session, isProven: proof?.hasEarlierProofs }, isSlow, unprovenFrom, writtenFrom)
+    const compare = (): Promise<number> => {
+      const isIncremental = isLarge && !isFull
+      if (isIncremental && session.isPartial === true) return this.#runPartial(session, isSlow)
+      const writtenFrom = isIncremental ? baseline?.agreedBelow : undefined
+      return this.run({ ...session, isProven: proof?.hasEarlierProofs }, isSlow, unprovenFrom, writtenFrom)
+    }
+    const mutations = isUnchanged ? 0 : await compare()
     if (this.#writes.size >= MAX_REMEMBERED) this.#writes.clear()
     if (!counts.includes(null)) this.#writes.set(name, counts.join())
     if (!(proof === null ? isComplete : await proof.complete())) return mutations
@@ -179,11 +179,17 @@ export class Repairs {
     return mutations
   }
 
-  /** A partial repair uses the baseline that its replicas share, without opening a new one. */
-  async #partlyAgreedBelow({ table, range, replicas, isPartial }: RepairSession): Promise<bigint | undefined> {
-    const { metadata, rows } = this.#options
-    if (isPartial !== true || !supports(metadata, "repairingWaits")) return undefined
-    return rows.agreedBelow(replicas, table.id, range)
+  /** A partial repair builds on the baseline and the proof of the last complete one, without opening new ones. */
+  async #runPartial(session: RepairSession, isSlow: boolean): Promise<number> {
+    const { metadata, rows, proofs, records } = this.#options
+    const { table, range, replicas } = session
+    const writtenFrom = supports(metadata, "repairingWaits")
+      ? await rows.agreedBelow(replicas, table.id, range)
+      : undefined
+    // The recorded time was taken before any replica noted its own bound.
+    const bound = Math.min(proofs.boundOf(table.id, range), records.repairedAt(table.id, range))
+    const isProven = writtenFrom !== undefined && bound > 0
+    return this.run({ ...session, isProven }, isSlow, isProven ? bound : Infinity, writtenFrom)
   }
 
   #bytesOf({ id }: TableSchema): number {

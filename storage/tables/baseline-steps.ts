@@ -7,19 +7,24 @@ import type { TokenRange } from "../../data/topology.ts"
 import { turnEnd } from "../../runtime/clock.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { ScheduledTask } from "../../runtime/scheduled-task.ts"
-import { MAX_TIMESTAMP, lower } from "./baselines.ts"
+import type { Memtable } from "../memtable/memtable.ts"
+import { lower } from "./baselines.ts"
 import type { Flushes } from "./flushes.ts"
 import { SAME_ROWS, type SSTableFiles } from "./sstable-files.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 
 const SAVE_AFTER_MS = 1000
+/** The ranges that get their first baseline within this time share a flush. */
+const SHARE_FLUSH_MS = 60_000
 
 export class BaselineSteps implements BaselineStore {
   readonly #state: StoreState
   readonly #files: SSTableFiles
   readonly #flushes: Flushes
   readonly #unsaved = new Set<TableStore>()
+  /** When a flush for a baseline made each memtable the active one. */
+  readonly #begunAtMs = new WeakMap<Memtable, number>()
   readonly #saving: ScheduledTask
 
   constructor(state: StoreState, files: SSTableFiles, flushes: Flushes) {
@@ -32,15 +37,22 @@ export class BaselineSteps implements BaselineStore {
   async open(tableId: TableId, range: TokenRange, id: number): Promise<Baseline | null> {
     const table = this.#state.tables.get(tableId)
     if (table === undefined || this.#saving.isStopped) return null
-    // Flush only if the baseline cannot advance otherwise, which is once for all ranges that have one. Flushes reports a
-    // failure, and the baseline is correct without the flush.
-    if (
-      table.hasUnflushed(range) &&
-      lowestUnflushed(table) <= (table.baselines.of(range)?.unchangedBelow ?? MAX_TIMESTAMP)
-    )
+    if (this.#needsFlush(table, range)) {
+      // Flushes reports a failure, and the baseline is correct without the flush.
       await this.#flushes.flush(table).catch(() => undefined)
+      this.#begunAtMs.set(table.active, this.#state.clock.monotonicMs())
+    }
     table.baselines.open(range, id)
     return this.current(tableId, range)
+  }
+
+  /** Whether the baseline cannot advance without a flush. One flush serves all ranges that have a baseline. */
+  #needsFlush(table: TableStore, range: TokenRange): boolean {
+    if (!table.hasUnflushed(range)) return false
+    const baseline = table.baselines.of(range)
+    if (baseline !== null) return lowestUnflushed(table) <= baseline.unchangedBelow
+    const begunAtMs = this.#begunAtMs.get(table.active) ?? -Infinity
+    return this.#state.clock.monotonicMs() - begunAtMs >= SHARE_FLUSH_MS
   }
 
   async current(tableId: TableId, range: TokenRange): Promise<Baseline | null> {
