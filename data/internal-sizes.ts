@@ -28,6 +28,10 @@ export const DEFAULT_SIZES = {
   cursorStepBytes: 4 << 20,
   /** The maximum size of an SSTable block, regardless of the table's chunk length. */
   maxBlockBytes: 64 << 10,
+  /** The size of compacted SSTables, to which the other default sizes of compaction are proportional. */
+  sstableTargetBytes: 1 << 30,
+  /** The partitions from which one compaction purges. It must remember their tokens. */
+  purgedPartitions: 1 << 22,
   /** A replica remembers a run of at least this many hidden view entries, so that later reads seek past it. */
   hiddenRunEntries: 32,
   /** A replica remembers hidden partitions in 2^this buckets of the token ring. */

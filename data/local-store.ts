@@ -216,11 +216,13 @@ export interface StoreEvents {
   /** Reports that background work (a flush, a compaction, removing files) failed. The store retries a failed flush. */
   failed?(error: Error): void
   /**
-   * Returns the tokens of the table's partitions that have pending view updates, or "all" for the whole table.
-   * Compaction purges nothing from these partitions, because the updates are built from the stored rows, tombstones
-   * included (rule F2). It is called only for tables with views. The default is "all".
+   * Returns the tokens of the table's partitions that have pending view updates of this version or an earlier one, or
+   * "all" for the whole table. Compaction purges nothing from these partitions, because the updates are built from the
+   * stored rows, tombstones included (rule F2). It is called only for tables with views. The default is "all".
    */
-  pendingViewTokens?(table: TableId): readonly Token[] | "all"
+  pendingViewTokens?(table: TableId, version: number): readonly Token[] | "all"
+  /** Returns the version of the latest view update, or Infinity while the replayed ones have no versions yet. */
+  viewVersion?(): number
   /**
    * Returns the second as of which a view is read if only refreshes update it, or null if it is read at the current
    * time. Compaction must keep data that was live at that second.
@@ -237,6 +239,8 @@ export interface StoreEvents {
   purging?(table: TableSchema, beforeSeconds: number): void
   /** Reports that the new SSTable at `path` has a partition that exceeds the store's `partitionLimits`. */
   largePartition?(table: TableSchema, path: string, partition: LargePartition): void
+  /** Reports that the table needs a compaction of this size, for which the disk has no room. */
+  compactionLacksSpace?(table: TableSchema, neededBytes: number, roomBytes: number): void
   /** Reports that a compaction completed successfully. */
   compacted?(record: CompactionRecord): void
   /**

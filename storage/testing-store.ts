@@ -145,7 +145,7 @@ class VisibleSink extends TextSink {
   }
   override rangeTombstone(): void {}
   override row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
-    const row = decodeRow(new ByteReader(Buffer.from(bytes), from, to))
+    const row = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
     const marker =
       row.marker !== null && (row.marker.expiresAt === 0 || row.marker.expiresAt > this.#nowSeconds) ? row.marker : null
     const cells = row.cells.filter(

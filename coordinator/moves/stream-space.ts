@@ -1,20 +1,10 @@
 // Stops a stream before it fills the disk. A node whose disk is completely full can neither store the metadata entry
 // that aborts the range movement, nor flush and remove what it has received.
 import type { CopierDeps } from "./copy-plan.ts"
+import { type DiskSpace, reservedBytesOf } from "../../data/disk-space.ts"
 
-/** The free space to reserve is this fraction of the node's SSTable bytes, clamped to the two bounds below. */
-const RESERVE_RATIO = 0.01
-const MIN_RESERVE_BYTES = 64 << 10
-const MAX_RESERVE_BYTES = 1 << 30
 /** Clients write to the same disk, so it is measured again after a stream has written this much. */
 const MEASURE_EVERY_BYTES = 4 << 20
-
-export interface DiskSpace {
-  readonly freeBytes: number
-  readonly sstableBytes: number
-  /** Memtable data, for which disk space is needed when it is flushed. */
-  readonly memtableBytes: number
-}
 
 export class StreamSpaceError extends Error {
   override readonly name = "StreamSpaceError"
@@ -26,10 +16,8 @@ export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: ()
   let budgetBytes = 0
   const claim = (bytes: number): void => {
     if (bytes > budgetBytes) {
-      const { freeBytes, sstableBytes, memtableBytes } = measure()
-      const reservedBytes =
-        memtableBytes +
-        Math.min(Math.max(Math.ceil(sstableBytes * RESERVE_RATIO), MIN_RESERVE_BYTES), MAX_RESERVE_BYTES)
+      const { freeBytes, ...used } = measure()
+      const reservedBytes = reservedBytesOf(used)
       if (bytes > freeBytes - reservedBytes) {
         throw new StreamSpaceError(
           `not enough disk space: ${freeBytes} bytes are free, and ${reservedBytes} are kept for flushes and metadata`,

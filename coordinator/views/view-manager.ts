@@ -230,12 +230,17 @@ export class ViewManager {
    * are pending (rule F2 in docs/internals/views.md). It returns "all" while this node has yet to build one of the
    * views that the table's writes update, and before `start`, when the obligations are not known yet.
    */
-  pendingTokens(base: TableId): readonly Token[] | "all" {
+  pendingTokens(base: TableId, version: number): readonly Token[] | "all" {
     const { self, metadata } = this.#options
     const { schema, viewBuilds } = metadata.current()
     const views = schema.tableById(base)?.immediateViews ?? []
     if (!this.#open || views.some((view) => viewBuilds.get(view.id)?.get(self) !== "SUCCESS")) return "all"
-    return this.#outbox.pendingTokensOf(base)
+    return this.#outbox.pendingTokensOf(base, version)
+  }
+
+  /** See StoreEvents.viewVersion. */
+  get purgeWatermark(): number {
+    return this.#open ? this.#outbox.lastVersion : Infinity
   }
 
   /** The store calls this for each obligation in a commit log record, both on a write and during replay. */

@@ -5,6 +5,7 @@ import { ownValue } from "../../data/own-value.ts"
 import { ConfigurationError } from "../errors.ts"
 import { type Options, type StoredOptions, classNameIn, sorted } from "./map-options.ts"
 import { formatDouble, parseJavaInteger } from "../catalog/properties.ts"
+import type { Property } from "../language/ast-schema.ts"
 
 export const COMPACTION_PACKAGE = "org.apache.cassandra.db.compaction."
 
@@ -189,6 +190,17 @@ export function compactionOption(given: Options): StoredOptions {
   options.set("class", className)
   checkOptions(options, strategyChecks, strategy)
   return sorted(options)
+}
+
+/** Levels follow from the density of SSTables, so there are no buckets, and no file moves between levels. */
+const WITHOUT_EFFECT = ["bucket_low", "bucket_high", "single_sstable_uplevel"]
+
+export function compactionWarnings(properties: readonly Property[]): string[] {
+  const value = properties.find(({ name }) => name === "compaction")?.value
+  const names = (value?.kind === "map" ? value.entries : [])
+    .map(({ key }) => key)
+    .filter((key) => WITHOUT_EFFECT.includes(key))
+  return names.length === 0 ? [] : [`These compaction options are stored, but have no effect: ${names.join(", ")}`]
 }
 
 function checkOptions(

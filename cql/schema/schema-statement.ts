@@ -28,6 +28,7 @@ import { dialectOf } from "../../data/dialect.ts"
 import { tablePropertiesOf } from "./table-properties.ts"
 import { withTransactionalTables } from "./transactional-tables.ts"
 import { viewLog, withIgnoredClauses } from "./ignored-clauses.ts"
+import { compactionWarnings } from "./compaction.ts"
 
 /**
  * Compiles any DDL statement. `keyspace` is the session's keyspace, and `functions` provides the runtime for
@@ -55,7 +56,8 @@ export function compileSchemaStatement(
     transform: (schema, descriptor, ...rest) => {
       const outcome = transform(schema, descriptor, ...rest)
       checkGrowth(descriptor, outcome.next)
-      return suppressNoOpChange(withIgnoredClauses(outcome, statement), descriptor)
+      const warnings = [...outcome.warnings, ...compactionWarnings(tablePropertiesOf(statement)?.properties ?? [])]
+      return suppressNoOpChange(withIgnoredClauses({ ...outcome, warnings }, statement), descriptor)
     },
   }
 }

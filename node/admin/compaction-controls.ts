@@ -96,7 +96,7 @@ function thresholds(node: NodeParts, parameters: URLSearchParams): OperationResp
   const options = storageOf(node).compactionOptions(tableOf(node, parameters).id)
   if (!("tiers" in options))
     throw new OperationError(`${options.strategy} has no thresholds: it uses scaling_parameters`)
-  return { min: options.tiers.minThreshold, max: options.tiers.maxThreshold }
+  return { min: options.levels[0]?.threshold ?? 0, max: options.maxInputs }
 }
 
 async function rewrite(node: NodeParts, ids: readonly TableId[], begin: (table: TableId) => void): Promise<void> {

@@ -129,7 +129,12 @@ function openNodeStore(
     events: {
       /** An obligation is a pending view update that is recorded in the commit log. */
       obligation: (bytes, position) => views.obligation(bytes, position),
-      pendingViewTokens: (table) => views.pendingTokens(table),
+      pendingViewTokens: (table, version) => views.pendingTokens(table, version),
+      viewVersion: () => views.purgeWatermark,
+      compactionLacksSpace: ({ keyspace, name }, neededBytes, roomBytes) =>
+        log.warn(
+          `A compaction of ${keyspace}.${name} waits for disk space: it needs ${neededBytes} bytes, and ${roomBytes} are available`,
+        ),
       restoreObserver: (table, summary) => totals.restore(table, summary),
       refreshedAt: (view) => refreshedAt(metadata.current(), view),
       writesSlowed: ({ keyspace, name }, behind) =>

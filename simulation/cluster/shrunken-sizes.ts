@@ -18,10 +18,15 @@ type Choices = Partial<Record<keyof InternalSizes, readonly number[]>>
 const COSTLY_SIZES: readonly (keyof InternalSizes)[] = [
   "repairSessionBytes",
   "repairPieceBytes",
+  "sstableTargetBytes",
+  "purgedPartitions",
   "manifestListedTables",
   "backupPieceBytes",
   "loadProgressBytes",
 ]
+
+/** With these, a few flushes fill several shards and levels, and a merge takes several steps. */
+export const SMALL_SHARDS: Choices = { sstableTargetBytes: [1000, 4000, 30_000], purgedPartitions: [2, 8] }
 
 /** Draws the sizes. Each has its own generator, named after it, so that adding a size does not change the others. */
 export function drawSizes(seed: number | string, mode: SizesMode = "small", given: Choices = {}): InternalSizes {

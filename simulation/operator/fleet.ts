@@ -18,7 +18,7 @@ import type { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"
 import type { SimulatedProcess } from "../../runtime/simulated/simulation.ts"
 import { SimulatedCluster } from "../cluster/cluster.ts"
 import type { Plan } from "./plan.ts"
-import { drawSizes } from "../cluster/shrunken-sizes.ts"
+import { SMALL_SHARDS, drawSizes } from "../cluster/shrunken-sizes.ts"
 
 /** The commit log segment size. It is small so that a full disk soon rejects writes and a disk copy is cheap. */
 export const SEGMENT_BYTES = 16 << 10
@@ -84,7 +84,7 @@ export class Fleet {
     this.cluster = new SimulatedCluster({
       seed: plan.seed,
       nodes: plan.nodes,
-      sizes: drawSizes(plan.seed, plan.seed % 2 === 0 ? "mixed" : "production"),
+      sizes: drawSizes(plan.seed, plan.seed % 2 === 0 ? "mixed" : "production", SMALL_SHARDS),
       metadataLagMs: 20,
       obligationChecksPerEvent: 1,
       storeOptions: {

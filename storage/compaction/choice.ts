@@ -1,18 +1,21 @@
-// The input and output types of compaction strategies. A strategy is a pure function: the same SSTables, options and
-// time always give the same choice.
-//
-// A `busy` SSTable is an input of a running compaction and must not be chosen. Strategies still see it, because that
-// compaction's output will cover its token range.
+// The input and output types of the compaction engine. It is a pure function: the same SSTables, options and time always
+// give the same choice.
 import type { TokenRange } from "../../data/topology.ts"
 import type { ArrivalGroup } from "../directory/manifest.ts"
 import type { ForgottenRow } from "./forgotten-rows.ts"
 
-/** The metadata of one SSTable that a compaction strategy needs. */
+/** The metadata of one SSTable that the engine needs. */
 export interface SSTableInfo {
   readonly number: number
   readonly bytes: number
-  readonly level: number
+  /** Whether a release before 0.7.0 placed all its data in a level above 0. */
+  readonly hasStoredLevel: boolean
+  /** An input of a running compaction, or a reserved file. It must not be chosen, but still holds back purging. */
   readonly busy: boolean
+  /** Set if it is the result of splitting one file, so that another split would not make it smaller. */
+  readonly wasSplit?: boolean
+  /** Set if the compaction that wrote it had reached its limit of purged partitions. */
+  readonly isPartlyPurged?: boolean
   readonly partitions: number
   readonly rows: number
   /** Write timestamps may be any 64-bit integer. */
@@ -20,7 +23,7 @@ export interface SSTableInfo {
   readonly maxTimestamp: bigint
   readonly firstToken: bigint
   readonly lastToken: bigint
-  /** The numbers of tombstones, of expiring cells, and of items that are neither (`lasting`). */
+  /** The numbers of tombstones, of expiring cells and row markers, and of items that are neither (`lasting`). */
   readonly tombstones: number
   readonly expiringCells: number
   readonly lasting: number
@@ -45,27 +48,36 @@ export interface ChoiceContext {
   readonly retractionsBefore: number | null
   /** The lowest timestamp in the table's memtables, or null if they are empty. */
   readonly memtableMinTimestamp: bigint | null
-  /** The approximate size of a flushed SSTable. */
-  readonly flushBytes: number
+  /** The free disk space that a compaction may claim. */
+  readonly roomBytes: number
   /** Whether it is time to check for fully expired SSTables. */
   readonly checkExpired: boolean
 }
 
+/** Where a compaction starts a new output file. */
+export interface OutputCuts {
+  /** At these tokens, which are in ascending order, unless the file is smaller than `minOutputBytes`. */
+  readonly boundaries: readonly bigint[]
+  readonly minOutputBytes: number
+  /** And when the file reaches this size. */
+  readonly maxOutputBytes: number
+}
+
+export const NO_CUTS: OutputCuts = { boundaries: [], minOutputBytes: 0, maxOutputBytes: Infinity }
+
 /**
- * One compaction to run. A "merge" rewrites its inputs into one or more SSTables, a "drop" removes fully expired
- * SSTables without reading them, and a "move" only changes their level.
+ * One compaction to run. A "merge" rewrites its inputs into one or more SSTables, and a "drop" removes fully expired
+ * SSTables without reading them.
  */
 export interface Choice {
-  readonly kind: "merge" | "drop" | "move"
+  readonly kind: "merge" | "drop"
   /** Shown to operators in system_views.sstable_tasks and compaction_history. */
   readonly reason: string
   readonly inputs: readonly number[]
-  /** The level of the outputs. */
-  readonly level: number
-  /** A new output is started when the current one reaches this size. */
-  readonly maxOutputBytes: number
-  /** A new output is also started at each of these tokens, which are in ascending order. */
-  readonly boundaries: readonly bigint[]
+  readonly bytes: number
+  readonly cuts: OutputCuts
+  /** Set if the outputs still overlap other SSTables of the step's goal (steps.ts). */
+  readonly isPartial?: boolean
   /** Set for a cleanup: partitions outside these ranges are dropped. */
   readonly owned?: readonly TokenRange[]
   /** Set with `owned` to rewrite the input even though no partition is dropped, for example to change its format. */
@@ -83,20 +95,14 @@ export function merge(
     kind: "merge",
     reason,
     inputs: sstables.map(({ number }) => number),
-    level: 0,
-    maxOutputBytes: Number.POSITIVE_INFINITY,
-    boundaries: [],
+    bytes: totalBytes(sstables),
+    cuts: NO_CUTS,
     ...more,
   }
 }
 
 export function totalBytes(sstables: readonly SSTableInfo[]): number {
   return sstables.reduce((sum, { bytes }) => sum + bytes, 0)
-}
-
-/** Whether the token ranges of two SSTables overlap. */
-export function overlap(a: SSTableInfo, b: SSTableInfo): boolean {
-  return a.firstToken <= b.lastToken && b.firstToken <= a.lastToken
 }
 
 export function compareBigInt(a: bigint, b: bigint): number {

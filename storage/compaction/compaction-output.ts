@@ -26,19 +26,20 @@ import type { EntryArrivals } from "./entry-arrivals.ts"
 import type { ProbedPartition } from "./row-probe.ts"
 import type { ForgottenRows } from "./forgotten-rows.ts"
 import type { Purger } from "./purger.ts"
+import type { OutputCuts } from "./choice.ts"
 
-export interface OutputSpec {
+export interface OutputSpec extends OutputCuts {
   readonly directory: string
   /** Outputs are numbered from here. Once `count` numbers are used, the last output takes all remaining data. */
   readonly firstNumber: number
   readonly count: number
-  readonly maxOutputBytes: number
-  readonly boundaries: readonly bigint[]
 }
 
 export interface WrittenSSTable {
   readonly number: number
   readonly summary: SSTableSummary
+  /** Set if the purger had reached its limit, so that the file may have more to purge. */
+  readonly isPartlyPurged?: boolean
   /** Set for a view. */
   readonly arrivals?: readonly ArrivalGroup[]
 }
@@ -101,11 +102,16 @@ export class CompactionOutput {
       isPast = true
     }
     if (this.#writer === null || this.#begun >= this.#spec.count) return false
-    if (isPast) return true
+    if (isPast && this.#writer.bytesWritten >= this.#spec.minOutputBytes) return true
     return (
       this.#writer.bytesWritten >= this.#spec.maxOutputBytes &&
       (tokenHigh !== this.#tokenHigh || tokenLow !== this.#tokenLow)
     )
+  }
+
+  /** The size of the finished outputs. */
+  get finishedBytes(): number {
+    return this.#written.reduce((sum, { summary }) => sum + summary.bytes, 0)
   }
 
   /** Finishes the current output. */
@@ -116,7 +122,12 @@ export class CompactionOutput {
     const summary = await writer.finish()
     this.#writer = null
     this.#paths.push(sstablePath(this.#spec.directory, number))
-    this.#written.push({ number, summary, ...(this.#arrivals === null ? {} : { arrivals: this.#arrivals.take() }) })
+    this.#written.push({
+      number,
+      summary,
+      isPartlyPurged: this.#purger?.isFull === true,
+      ...(this.#arrivals === null ? {} : { arrivals: this.#arrivals.take() }),
+    })
   }
 
   /**

@@ -7,11 +7,12 @@
 import type { Clock } from "../../runtime/clock.ts"
 import type { Disk, ReadFile } from "../../runtime/disk.ts"
 
-/** Indexes into the shared memory: KiB read so far, the stop flag, and the rate in KiB per second (0 for no limit). */
+/** Indexes into the shared memory: KiB read, the stop flag, the rate in KiB per second, and KiB written. */
 const READ_KIB = 0
 const STOPPED = 1
 const RATE_KIB = 2
-const INTS = 3
+const WRITTEN_KIB = 3
+const INTS = 4
 const READ_AHEAD_BYTES = 256 << 10
 
 /** The progress, rate limit and stop flag that a compaction job shares with the main thread. */
@@ -29,6 +30,12 @@ export class CompactionControl {
   }
   set bytesRead(bytes: number) {
     Atomics.store(this.#ints, READ_KIB, Math.ceil(bytes / 1024))
+  }
+  get bytesWritten(): number {
+    return Atomics.load(this.#ints, WRITTEN_KIB) * 1024
+  }
+  set bytesWritten(bytes: number) {
+    Atomics.store(this.#ints, WRITTEN_KIB, Math.floor(bytes / 1024))
   }
   /** The rate limit, or 0 for no limit. */
   get bytesPerSecond(): number {
@@ -58,6 +65,11 @@ export class CompactionRateLimiter {
     this.#clock = clock
     this.#control = control
     this.#lastMs = clock.monotonicMs()
+  }
+
+  /** Whether so much has been read since the last `pause` that the job should not wait for the end of its batch. */
+  get isPauseDue(): boolean {
+    return this.#bytes - this.#lastBytes >= READ_AHEAD_BYTES
   }
 
   /** Wraps the disk so that bytes read through it count against the rate. */

@@ -56,6 +56,8 @@ interface Obligation {
   readonly key: readonly Buffer[]
   version: number
   targets: Set<number>
+  /** For each view replica, the oldest version that it may lack. */
+  readonly lacks: number[]
 }
 interface Message {
   readonly base: number
@@ -81,9 +83,14 @@ class History {
   #messages: Message[] = []
   /** Writes that have not yet reached a base replica. */
   #undelivered: { readonly base: number; readonly row: Row }[] = []
+  /** Each base replica's row as of its last flush, the latest version then, and the writes since. */
+  readonly #files = [0, 1].map(() => ({ row: null, version: 0, newer: [] }))
+  /** If set, only flushed data is purged, beside newer writes whose view updates may be pending. */
+  hasFiles = false
   #epoch = 0
   #version = 0
   purges = 0
+  purgesBesideWrites = 0
 
   constructor(definition: ViewDefinition, seed: number, missing: Fence) {
     this.#definition = definition
@@ -179,8 +186,11 @@ class History {
       view(merged),
     )
     for (const key of [...keys, ...staleNullKeys(BASE, this.#view, view(incoming), view(merged))]) {
-      replica.pending.set(nameOf(key), { key, version: ++this.#version, targets: new Set([0, 1]) })
+      const version = ++this.#version
+      const lacks = replica.pending.get(nameOf(key))?.lacks ?? [version, version]
+      replica.pending.set(nameOf(key), { key, version, targets: new Set([0, 1]), lacks })
     }
+    this.#files[base].newer.push(incoming)
     replica.row = merged
   }
 
@@ -215,6 +225,7 @@ class History {
       entry: known === undefined ? mergeEntries(this.#view, [entry]) : mergeEntries(this.#view, [known.entry, entry]),
     })
     const obligation = this.#base(base).pending.get(name)
+    if (obligation !== undefined) obligation.lacks[target] = Math.max(obligation.lacks[target], version + 1)
     if (obligation === undefined || obligation.version !== version) return
     obligation.targets.delete(target)
     if (obligation.targets.size === 0) this.#base(base).pending.delete(name)
@@ -228,12 +239,33 @@ class History {
     const replica = this.#base(index)
     // F4: purge only when every base replica has received every write.
     if (replica.row === null || this.#undelivered.length > 0) return
+    if (this.hasFiles) return this.#purgeFile(index)
     if (this.#missing !== "F2" && replica.pending.size > 0) return
     const left = purgeRow(replica.row, this.#rules())
     if (left === replica.row) return
     this.purges++
     this.#epoch++
     replica.row = left
+  }
+
+  #purgeFile(index: number): void {
+    const [replica, file] = [this.#base(index), this.#files[index]]
+    if (file.row === null || this.#random(4) === 0) {
+      this.#files[index] = { row: replica.row, version: this.#version, newer: [] }
+      this.#epoch += this.#random(2)
+      return
+    }
+    const lacking = [...replica.pending.values()].flatMap(({ lacks }) => lacks)
+    if (this.#missing !== "F2" && Math.min(...lacking) <= file.version) return
+    const outside = file.newer.flatMap(({ marker, deletion, cells }) => [marker ?? [], deletion ?? [], cells].flat())
+    const canPurge = (_high, low, second) => second < this.now && outside.every((item) => low < item.timestampLow)
+    const left = purgeRow(file.row, { ...this.#rules(), canPurge })
+    if (left === file.row) return
+    if (lacking.length > 0) this.purgesBesideWrites++
+    this.#epoch++
+    file.row = left
+    const rows = [left ?? [], file.newer].flat()
+    replica.row = rows.length === 0 ? null : mergeRows(rows, null)
   }
 
   #purgeView(index: number): void {
@@ -310,6 +342,19 @@ test.each(Object.entries(VIEWS))("with %s, fenced purges do not change what read
   expect(wrong).toBeNull()
   expect(purges).toBeGreaterThan(300)
 })
+
+test.each(Object.entries(VIEWS))(
+  "with %s, a purge need not wait for the view updates of later writes",
+  (_, definition) => {
+    let purges = 0
+    for (let seed = 1; seed <= HISTORIES / 3; seed++) {
+      const history = Object.assign(new History(definition, seed, "none"), { hasFiles: true })
+      expect(history.run(100 + (seed % 100)), `seed ${seed}`).toBeNull()
+      purges += history.purgesBesideWrites
+    }
+    expect(purges).toBeGreaterThan(3)
+  },
+)
 
 test.each(["F2", "F3"] as const)("without %s, some history produces a wrong view", (missing) => {
   expect(Object.values(VIEWS).some((definition) => search(definition, missing, 6000).wrong !== null)).toBe(true)

@@ -7,15 +7,14 @@
 //    (judged by Bloom filter and lowest timestamp). Otherwise shadowed data would reappear. This bound is computed once
 //    per partition, and only if the partition has something to purge. A view entry that is dead as a whole is
 //    compared with its own other versions instead (purged-entries.ts).
-// 3. The partition is not fenced, which means that none of its rows has a pending view update (F2).
+// 3. The partition is not fenced, which means that the views have received what the inputs hold of it (F2).
 // 4. In a view, no update that was built before the data arrived is still in flight. This is judged by the
 //    arrival time of each entry (F3; entry-arrivals.ts).
 //
 // The purger records the token and the highest purged timestamp of each partition, so that these conditions can be
 // checked again when the compaction ends.
 //
-// Drawbacks: one very old write in a memtable prevents purging from every partition in that memtable until the flush.
-// One compaction purges from at most four million partitions, because it must remember their tokens.
+// Drawback: one very old write in a memtable prevents purging from every partition in that memtable until the flush.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { type PurgeRules, purgeEntry, purgeRow } from "../../data/purge-row.ts"
@@ -40,6 +39,8 @@ export interface PurgeSpec {
    * `retractionsBefore` are purged even though their cells are live.
    */
   readonly view: { readonly arrivedBy: number; readonly retractionsBefore: number } | null
+  /** Purging stops after this many partitions, and another compaction of the output continues it. */
+  readonly maxPartitions: number
   /** The partitions from which nothing may be purged, in TokenSet format. */
   readonly fenced: Int32Array
   /** The paths of SSTables outside the compaction that may hold data as old as its inputs. */
@@ -71,11 +72,6 @@ export function highestPurged(
   return { high: highest[2 * index] as number, low: (highest[2 * index + 1] as number) >>> 0 }
 }
 
-/**
- * The tokens of purged partitions are kept in memory, so purging stops after this many. A later compaction purges the
- * rest.
- */
-const MAX_PARTITIONS = 1 << 22
 /** Once the list of purged entries has this size, further ones are judged by timestamps alone. */
 const MAX_LISTED_BYTES = 30 << 20
 
@@ -121,6 +117,10 @@ export class Purger implements PurgeRules {
     this.#probes = spec.view === null ? [] : others.map((other) => RowProbe.of(table, other))
     this.#fenced = new TokenSet(spec.fenced)
     this.#outside = [...others.map(outsideOfSSTable), ...spec.memtables.map(outsideOfMemtable)]
+  }
+
+  get isFull(): boolean {
+    return this.#purged.size >= this.#spec.maxPartitions
   }
 
   /** Starts a partition. In a view, all of its data had arrived by `arrivedBy`. */
@@ -245,7 +245,7 @@ export class Purger implements PurgeRules {
 
   /** Whether nothing may be purged from the current partition. */
   #isBlocked(): boolean {
-    return this.#purged.size >= MAX_PARTITIONS || this.#fenced.has(this.#tokenHigh, this.#tokenLow)
+    return (this.isFull && !this.#hasPurged) || this.#fenced.has(this.#tokenHigh, this.#tokenLow)
   }
 
   #raiseMax(timestampHigh: number, timestampLow: number): void {

@@ -5,14 +5,17 @@ import { type CompactionOptions, parseCompactionOptions } from "./compaction-opt
 export const MIB = 1 << 20
 
 export function optionsOf(strategy: string, texts: Readonly<Record<string, string>> = {}): CompactionOptions {
-  return parseCompactionOptions({ class: `org.apache.cassandra.db.compaction.${strategy}CompactionStrategy`, ...texts })
+  return parseCompactionOptions(
+    { class: `org.apache.cassandra.db.compaction.${strategy}CompactionStrategy`, ...texts },
+    { sstableTargetBytes: 1 << 30, memtableSpaceBytes: MIB },
+  )
 }
 
 export function tableOf(number: number, more: Partial<SSTableInfo> = {}): SSTableInfo {
   return {
     number,
     bytes: MIB,
-    level: 0,
+    hasStoredLevel: false,
     busy: false,
     partitions: 1000,
     rows: 1000,
@@ -36,6 +39,6 @@ export const CONTEXT: ChoiceContext = {
   gcBefore: 900_000,
   retractionsBefore: null,
   memtableMinTimestamp: null,
-  flushBytes: MIB,
+  roomBytes: Infinity,
   checkExpired: true,
 }

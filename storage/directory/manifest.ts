@@ -58,7 +58,7 @@ export interface ManifestSSTable {
   readonly number: number
   /** Absent before 0.6.0. Release 0.5.0 may copy it to the entry of another file, whose number then differs. */
   readonly file?: FileRecord
-  /** The level in leveled compaction, where SSTables of a level above 0 are disjoint. Always 0 for other strategies. */
+  /** The lowest level that a release before 0.7.0 gave any of its data under leveled compaction. New data has 0. */
   readonly level: number
   /** When the SSTable's last write had arrived, in Unix seconds on this node's clock. */
   readonly arrivedBy: number

@@ -1,7 +1,7 @@
 // The compaction job, which runs on a worker thread. It merges SSTables of one table into one or more outputs, and
 // omits data that may be purged.
 import type { Clock } from "../../runtime/clock.ts"
-import type { Disk } from "../../runtime/disk.ts"
+import { type Disk, DiskError } from "../../runtime/disk.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { PartitionMeasures } from "../../data/local-store.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
@@ -40,6 +40,8 @@ export interface CompactSpec {
   readonly inputs: readonly string[]
   readonly identities?: Identities
   readonly output: OutputSpec
+  /** The job fails if less disk space than this is free, because other writers may take what it has claimed. */
+  readonly minFreeBytes?: number
   /** The limits on purging, or null if nothing may be purged. */
   readonly purge: PurgeSpec | null
   /** Set for a view. */
@@ -75,7 +77,8 @@ declare module "../../runtime/jobs.ts" {
 
 export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, clock: Clock): Promise<CompactResult> {
   const table = resolveTable(spec.table)
-  const rateLimiter = new CompactionRateLimiter(clock, new CompactionControl(spec.control))
+  const control = new CompactionControl(spec.control)
+  const rateLimiter = new CompactionRateLimiter(clock, control)
   const cache = new BlockCache(CACHE_BYTES)
   const opened: SSTable[] = []
   const open = (from: Pick<Disk, "readFile">, path: string): SSTable => {
@@ -89,7 +92,10 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
     const inputs = spec.inputs.map((path) => open(counting, path))
     const pause = async (): Promise<void> => {
       signal.throwIfAborted()
+      control.bytesWritten = output?.finishedBytes ?? 0
       await rateLimiter.pause()
+      if (disk.freeBytes(spec.output.directory) < (spec.minFreeBytes ?? 0))
+        throw new DiskError("ENOSPC", spec.output.directory, "compact into")
     }
     if (spec.owned !== undefined) return await cleanUp(spec, spec.owned, inputs, disk, pause)
     const purger =
@@ -105,7 +111,7 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
     const arrivals = spec.arrivals === undefined ? null : new EntryArrivals(table, spec.arrivals, inputs)
     output = new CompactionOutput(disk, spec.output, options, purger, table.dropped?.gone ?? null, forgotten, arrivals)
     const walk = new PartitionWalk(inputs.map((input) => new SSTableCursor(input, table)))
-    const merged = await mergeAll(walk, table, output, pause)
+    const merged = await mergeAll(walk, table, output, pause, () => rateLimiter.isPauseDue)
     return { written: await output.finish(), purged: purger?.result() ?? null, merged }
   } catch (error) {
     output?.abandon()
@@ -149,6 +155,7 @@ async function mergeAll(
   table: ReturnType<typeof resolveTable>,
   output: CompactionOutput,
   pause: () => Promise<void>,
+  isPauseDue: () => boolean,
 ): Promise<number[]> {
   const merge = new PartitionMerge()
   const merged: number[] = []
@@ -170,7 +177,7 @@ async function mergeAll(
         await pause()
       }
     }
-    if (count % BATCH_SIZE !== 0) continue
+    if (count % BATCH_SIZE !== 0 && !isPauseDue()) continue
     await output.drain()
     await pause()
   }

@@ -1,13 +1,17 @@
-// Converts a table's state to the inputs of the compaction strategies (compaction/choice.ts).
+// Converts a table's state to the inputs of the compaction engine (compaction/choice.ts).
 import { toBigInt } from "../../data/timestamp.ts"
 import type { SSTableInfo } from "../compaction/choice.ts"
-import { type CompactionOptions, parseCompactionOptions } from "../compaction/compaction-options.ts"
+import { type CompactionOptions, type StoreScale, parseCompactionOptions } from "../compaction/compaction-options.ts"
 import type { ManifestSSTable } from "../directory/manifest.ts"
 import type { SSTable } from "../sstable/sstable.ts"
+import { DEFAULT_STORE_OPTIONS } from "./store-options.ts"
 import type { TableStore } from "./table-store.ts"
+import { reservedBytesOf } from "../../data/disk-space.ts"
+import { DiskError } from "../../runtime/disk.ts"
+import type { StoreState } from "./store-state.ts"
 
-export function compactionOptionsOf(table: TableStore): CompactionOptions {
-  return parseCompactionOptions({ ...table.schema.descriptor.options.compaction, ...table.compactionOverrides })
+export function compactionOptionsOf(table: TableStore, scale: StoreScale = DEFAULT_STORE_OPTIONS): CompactionOptions {
+  return parseCompactionOptions({ ...table.schema.descriptor.options.compaction, ...table.compactionOverrides }, scale)
 }
 
 export function memtableMinTimestamp(table: TableStore): bigint | null {
@@ -23,15 +27,16 @@ export function sstableInfo(
   { level, arrivedBy, createdAt, arrivals }: ManifestSSTable,
   busy: boolean,
 ): SSTableInfo {
-  const { partitions, tombstones, expiringCells, lasting, minLocalDeletionTime, maxLocalDeletionTime } = statistics
+  const { partitions, tombstones, tombstoneTimes, lasting, minLocalDeletionTime, maxLocalDeletionTime } = statistics
   return {
     number,
     bytes,
-    level,
+    hasStoredLevel: level > 0,
     busy,
     partitions,
     tombstones,
-    expiringCells,
+    // Only the histogram counts row markers, which are all that expires in a row without values.
+    expiringCells: tombstoneTimes.counts.reduce((sum, [, count]) => sum + count, 0) - tombstones,
     lasting,
     minLocalDeletionTime,
     maxLocalDeletionTime,
@@ -43,5 +48,21 @@ export function sstableInfo(
     maxTimestamp: BigInt(statistics.maxTimestamp),
     firstToken: BigInt(statistics.firstToken),
     lastToken: BigInt(statistics.lastToken),
+  }
+}
+
+export function measureSpace({ disk, directory, tables }: StoreState): { freeBytes: number; reservedBytes: number } {
+  let [sstableBytes, memtableBytes] = [0, 0]
+  for (const { sstables, active, flushing } of tables.values()) {
+    for (const { bytes } of sstables) sstableBytes += bytes
+    for (const { totalBytes } of [active, ...flushing]) memtableBytes += totalBytes
+  }
+  const reservedBytes = reservedBytesOf({ sstableBytes, memtableBytes })
+  try {
+    return { freeBytes: disk.freeBytes(directory.path), reservedBytes }
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error
+    // The job measures again, and reports the error.
+    return { freeBytes: Infinity, reservedBytes }
   }
 }

@@ -29,7 +29,7 @@ import { WaitingWrites } from "./waiting-writes.ts"
 import type {} from "../jobs/flush.ts"
 import { PERIODS_PER_WAIT } from "../compaction/entry-arrivals.ts"
 import { retractionWaitSeconds } from "./purge-fence.ts"
-import { parseCompactionOptions } from "../compaction/compaction-options.ts"
+import { compactionOptionsOf } from "./compaction-inputs.ts"
 import { PendingSummary } from "./summary-file.ts"
 import { fileRecordOf } from "../sstable/file-record.ts"
 
@@ -373,9 +373,9 @@ export class Flushes {
   }
 }
 
-function loadedWindowSize({ schema }: TableStore): number | null {
-  const options = schema.descriptor.load && parseCompactionOptions(schema.options.compaction)
-  return options?.strategy === "TimeWindowCompactionStrategy" ? Number(options.windows.windowTimestamps) : null
+function loadedWindowSize(table: TableStore): number | null {
+  const size = table.schema.descriptor.load === undefined ? null : compactionOptionsOf(table).windowTimestamps
+  return size === null ? null : Number(size)
 }
 
 function manifestEntryOf({ arrivedBy }: FlushTask, sstable: SSTable): ManifestSSTable {

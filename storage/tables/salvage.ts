@@ -12,6 +12,7 @@ import type { SSTableFiles } from "./sstable-files.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 import { fileRecordOf } from "../sstable/file-record.ts"
+import { NO_CUTS } from "../compaction/choice.ts"
 
 export interface SalvageParts {
   readonly state: StoreState
@@ -30,7 +31,7 @@ export async function copyRanges(
   const spec = {
     table: table.schema.descriptor,
     inputs: [sstablePath(directory, from)],
-    output: { directory, firstNumber: number, count: 1, maxOutputBytes: Infinity, boundaries: [] },
+    output: { directory, firstNumber: number, count: 1, ...NO_CUTS },
     purge: null,
     owned: ranges,
     isSalvage: true,

@@ -22,12 +22,14 @@ import type { TableStore } from "./table-store.ts"
 import type { CopyRecord, NewerData } from "../../data/source-choice.ts"
 import { lowestUnflushed } from "./baseline-steps.ts"
 import { type Identities, identitiesOf } from "../sstable/file-record.ts"
+import type { Rewrites } from "./rewrites.ts"
 
 const IO_ERROR_PAUSE_MS = 1000
 
 interface DamageParts extends SalvageParts {
   readonly flushes: Flushes
   readonly compactor: Compactor
+  readonly rewrites: Rewrites
   readonly ingests: Ingests
 }
 
@@ -285,7 +287,7 @@ export class StoreDamage implements DamageStore {
     if (table === undefined || table.damage.provisional.size === 0) return
     const { damage } = table
     damage.progress = null
-    await this.#parts.compactor.cleanUp(
+    await this.#parts.rewrites.cleanUp(
       table,
       () => [],
       (number) => damage.provisional.has(number),
@@ -306,7 +308,7 @@ export class StoreDamage implements DamageStore {
     // A quarantined file may have rows whose tombstones are about to go. Each change of the manifest records this.
     damage.detachFiles(ranges, copied)
     this.keepRefill(id)
-    await this.#parts.compactor.cleanUp(
+    await this.#parts.rewrites.cleanUp(
       table,
       () => complementOf(intersectionOf(ranges, damage.ranges)),
       (number) => damage.version === version && damage.isSuspect(number),

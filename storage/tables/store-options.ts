@@ -18,6 +18,8 @@ type StoreSizes = Pick<
   | "cursorStepRows"
   | "cursorStepBytes"
   | "maxBlockBytes"
+  | "sstableTargetBytes"
+  | "purgedPartitions"
   | "largeRowBytes"
   | "hiddenRunEntries"
   | "hiddenBucketBits"
@@ -123,6 +125,8 @@ export function storeSizes(sizes: InternalSizes): StoreSizes {
     cursorStepBytes,
     maxBlockBytes,
     largeRowBytes,
+    sstableTargetBytes: sizes.sstableTargetBytes,
+    purgedPartitions: sizes.purgedPartitions,
     hiddenRunEntries: sizes.hiddenRunEntries,
     hiddenBucketBits: sizes.hiddenBucketBits,
     refreshBucketTokens: sizes.refreshBucketTokens,
@@ -132,10 +136,10 @@ export function storeSizes(sizes: InternalSizes): StoreSizes {
 
 /**
  * Returns the number of threads for long worker jobs: one per concurrent compactor, one for a small compaction that
- * overtakes the others (compactor.ts), and one for repairs.
+ * overtakes the others (compactor.ts), one for a major compaction or cleanup, and one for repairs.
  */
 export function backgroundThreads({ concurrentCompactors }: Pick<StoreOptions, "concurrentCompactors">): number {
-  return concurrentCompactors + 2
+  return concurrentCompactors + 3
 }
 
 /** Whether the operator has chosen to go on without a file after repeated I/O errors, and to serve what is left. */

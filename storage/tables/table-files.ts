@@ -21,6 +21,7 @@ import { StoreDamage } from "./store-damage.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 import { WriteThrottle } from "./write-throttle.ts"
+import { Rewrites } from "./rewrites.ts"
 
 export class TableFiles {
   readonly throttle: WriteThrottle
@@ -31,6 +32,7 @@ export class TableFiles {
   readonly #files: SSTableFiles
   readonly #flushes: Flushes
   readonly #compactor: Compactor
+  readonly #rewrites: Rewrites
   readonly #ingests: Ingests
 
   constructor(state: StoreState) {
@@ -40,6 +42,7 @@ export class TableFiles {
     this.#flushes = new Flushes(state, this.#files, this.#background, (table) => this.#compactor.check(table))
     this.throttle = new WriteThrottle(state)
     this.#compactor = new Compactor(state, this.#files, this.#flushes, this.throttle, this.#background)
+    this.#rewrites = new Rewrites(state, this.#compactor)
     this.baselines = new BaselineSteps(state, this.#files, this.#flushes)
     this.#ingests = new Ingests(state, this.#files, this.#background)
     this.damage = new StoreDamage({
@@ -48,6 +51,7 @@ export class TableFiles {
       background: this.#background,
       flushes: this.#flushes,
       compactor: this.#compactor,
+      rewrites: this.#rewrites,
       ingests: this.#ingests,
     })
     this.#compactor.onFailure = (error) => this.damage.failed(error)
@@ -84,11 +88,11 @@ export class TableFiles {
 
   /** Runs a major compaction, which merges all SSTables of the table as far as its strategy allows. */
   async compact(table: TableStore, begin?: () => void): Promise<void> {
-    await this.#compactor.major(table, begin)
+    await this.#rewrites.major(table, begin)
   }
-  /** Removes wrong rows from a view's SSTables for the view scrub, which repairs views. See Compactor.removeRows. */
-  removeRows(table: TableStore, begin: Parameters<Compactor["removeRows"]>[1]): Promise<void> {
-    return this.#compactor.removeRows(table, begin)
+  /** Removes wrong rows from a view's SSTables for the view scrub, which repairs views. See Rewrites.removeRows. */
+  removeRows(table: TableStore, begin: Parameters<Rewrites["removeRows"]>[1]): Promise<void> {
+    return this.#rewrites.removeRows(table, begin)
   }
   /** How long the oldest waiting write has waited for memtable space. */
   get longestWaitMs(): number {
@@ -99,7 +103,7 @@ export class TableFiles {
       // Cleaning the other files may make room.
       if (!isResourceExhausted(error)) throw error
     })
-    await this.#compactor.cleanUp(table, owned)
+    await this.#rewrites.cleanUp(table, owned)
     // This is the cleanup of the quarantined files, of which only marked ranges can return.
     if (table.damage.isMarked) await this.damage.clear(table.id, complementOf(owned() ?? WHOLE_RING))
   }
@@ -134,7 +138,7 @@ export class TableFiles {
     await this.#ingests.ingest(table, rows, isRefill)
     this.#compactor.check(table)
   }
-  get compactor(): Pick<Compactor, "limitBytes" | "throughputBytes" | "interrupt" | "canInterrupt"> {
+  get compactor(): Pick<Compactor, "limitBytes" | "throughputBytes" | "interrupt" | "canInterrupt" | "obstacleOf"> {
     return this.#compactor
   }
   runningCompactions(): RunningCompaction[] {

@@ -1,4 +1,4 @@
-// Back pressure for when compaction falls behind (compaction/backlog.ts). First the compaction throughput is raised,
+// Back pressure for when compaction falls behind (compaction/unified.ts). First the compaction throughput is raised,
 // unless an operator has set it. If the backlog keeps growing, writes are throttled.
 //
 // All throttled tables use one leaky bucket. It drains at the operator's compaction throughput limit, or else at
@@ -50,9 +50,8 @@ export class WriteThrottle {
     this.compactionThroughputBytes = state.options.compactionThroughputBytes
   }
 
-  /** Records that the table's compaction is `behind` SSTables behind. */
+  /** Records that writes have put the table's compaction `behind` SSTables behind. */
   set(table: TableStore, behind: number): void {
-    table.sstablesBehind = behind
     if (behind <= NORMAL_BACKLOG && !this.#behind.has(table.id)) return
     const wasSlowed = this.#isFarBehind(table.id)
     this.#drain()

@@ -6,7 +6,7 @@ import { kindOfError } from "../../../runtime/bugs.ts"
 import { type Clock, resultWithin } from "../../../runtime/clock.ts"
 import { SimulatedRandom } from "../../../runtime/simulated/simulated-random.ts"
 import { responseText } from "../../../simulation/client/response-text.ts"
-import { drawSizes } from "../../../simulation/cluster/shrunken-sizes.ts"
+import { SMALL_SHARDS, drawSizes } from "../../../simulation/cluster/shrunken-sizes.ts"
 import { oneIn, pick } from "../../../simulation/operator/draws.ts"
 import { Fleet, type Machine } from "../../../simulation/operator/fleet.ts"
 import { drawPlan } from "../../../simulation/operator/plan.ts"
@@ -41,6 +41,7 @@ export class Site {
   constructor(seed: number) {
     this.random = new SimulatedRandom(`recovery ${seed}`)
     const sizes = drawSizes(seed, this.pick(["production", "mixed", "mixed", "small"] as const), {
+      ...SMALL_SHARDS,
       repairSessionBytes: [500, 2000],
       manifestListedTables: [1, 3, 8],
       backupPieceBytes: [300, 1000],

@@ -56,7 +56,7 @@ import { RowObligations } from "./row-obligations.ts"
 import { VersionTimes } from "./version-times.ts"
 
 /**
- * The most obligations that `pendingTokensOf` examines. It hashes a key for each, so more would stall client requests.
+ * The most obligations that `pendingTokensOf` lists. It hashes a key for each, so more would stall client requests.
  */
 const MAX_LISTED = 10_000
 /**
@@ -155,16 +155,19 @@ export class Outbox {
   }
 
   /**
-   * Returns the tokens of the base partitions that have pending view updates, or "all" if they are unknown or too many
-   * to list. Compaction must not purge their tombstones, which the views still have to receive (rule F2 in
-   * docs/internals/views.md).
+   * Returns the tokens of the base partitions for which a view replica may lack an update up to `version`, or "all" if
+   * they are unknown or too many to list. Compaction must not purge their tombstones, which the views still have to
+   * receive (rule F2 in docs/internals/views.md). The view builder sends old rows, so its updates count at any version.
    */
-  pendingTokensOf(base: TableId): readonly Token[] | "all" {
-    if (this.overflow.size > 0 || this.#byName.size > MAX_LISTED) return "all"
-    const tokens: Token[] = []
-    for (const { bytes } of this.#byName.values())
-      if (baseOf(bytes) === base) tokens.push(tokenOf(bytes.subarray(keyStart, keyEndOf(bytes))))
-    return tokens
+  pendingTokensOf(base: TableId, version: number = Infinity): readonly Token[] | "all" {
+    const views = this.#options.current().schema.tableById(base)?.views ?? []
+    if (views.some(({ id }) => this.overflow.oldestVersion(id) <= Math.min(version, this.#lastVersion))) return "all"
+    const pending: Buffer[] = []
+    for (const each of this.#byName.values()) {
+      if (baseOf(each.bytes) !== base || (each.onDone === null && each.oldestUnacknowledged > version)) continue
+      if (pending.push(each.bytes) > MAX_LISTED) return "all"
+    }
+    return pending.map((bytes) => tokenOf(bytes.subarray(keyStart, keyEndOf(bytes))))
   }
 
   start(): void {
