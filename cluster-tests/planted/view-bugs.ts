@@ -156,8 +156,8 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
     name: "purge-resurrects",
     description: "A base tombstone is purged before it has reached the view.",
     file: "coordinator/views/outbox/outbox.ts",
-    right: "if (baseOf(bytes) === base) tokens.push",
-    wrong: "if (false) tokens.push",
+    right: "if (baseOf(each.bytes) !== base ||",
+    wrong: "if (true ||",
     test: ["coordinator/views/outbox/outbox.test.ts"],
   },
   {

@@ -94,7 +94,7 @@ function autoCompaction(isEnabled: boolean): Control {
 
 function thresholds(node: NodeParts, parameters: URLSearchParams): OperationResponse {
   const options = storageOf(node).compactionOptions(tableOf(node, parameters).id)
-  if (!("tiers" in options))
+  if (options.strategy === "UnifiedCompactionStrategy")
     throw new OperationError(`${options.strategy} has no thresholds: it uses scaling_parameters`)
   return { min: options.levels[0]?.threshold ?? 0, max: options.maxInputs }
 }

@@ -54,6 +54,8 @@ export interface CompactionOptions extends Layout {
   readonly overlapInclusion: "NONE" | "SINGLE" | "TRANSITIVE"
   /** The window size, in the unit of the table's write timestamps. */
   readonly windowTimestamps: bigint | null
+  /** The same in seconds, or 0. */
+  readonly windowSeconds: number
   /** An SSTable whose fraction of droppable tombstones exceeds this is compacted to purge them. */
   readonly tombstoneThreshold: number
   /** The minimum age of an SSTable for such a compaction. */
@@ -78,6 +80,8 @@ export function parseCompactionOptions(texts: Texts, scale: StoreScale): Compact
   const strategy = (texts["class"] ?? "SizeTieredCompactionStrategy").replace(PACKAGE, "")
   const layout = LAYOUTS[strategy]?.(texts, scale)
   assert(layout !== undefined, `a compaction strategy, not ${strategy}`)
+  const windowSeconds = strategy === "TimeWindowCompactionStrategy" ? windowSecondsOf(texts) : 0
+  const perSecond = BigInt(PER_SECOND[texts["timestamp_resolution"] ?? "MICROSECONDS"] as string)
   const method = texts["overlap_inclusion_method"]?.toUpperCase()
   return {
     ...layout,
@@ -85,7 +89,8 @@ export function parseCompactionOptions(texts: Texts, scale: StoreScale): Compact
     enabled: flag(texts, "enabled", true),
     stepBytes: FILES_PER_STEP * Math.max(layout.shards.targetBytes, scale.sstableTargetBytes),
     overlapInclusion: method === "NONE" || method === "SINGLE" ? method : "TRANSITIVE",
-    windowTimestamps: strategy === "TimeWindowCompactionStrategy" ? windowSize(texts) : null,
+    windowTimestamps: windowSeconds === 0 ? null : BigInt(windowSeconds) * perSecond,
+    windowSeconds,
     tombstoneThreshold: number(texts, "tombstone_threshold", 0.2),
     tombstoneIntervalSeconds: number(texts, "tombstone_compaction_interval", 86_400),
     uncheckedTombstoneCompaction: flag(texts, "unchecked_tombstone_compaction", false),
@@ -164,10 +169,8 @@ function scaled(value: number, { sstableTargetBytes }: StoreScale): number {
 const UNIT_SECONDS: Texts = { MINUTES: "60", HOURS: "3600", DAYS: "86400" }
 const PER_SECOND: Texts = { SECONDS: "1", MILLISECONDS: "1000", MICROSECONDS: "1000000", NANOSECONDS: "1000000000" }
 
-function windowSize(texts: Texts): bigint {
-  const unitSeconds = BigInt(UNIT_SECONDS[texts["compaction_window_unit"] ?? "DAYS"] as string)
-  const perSecond = BigInt(PER_SECOND[texts["timestamp_resolution"] ?? "MICROSECONDS"] as string)
-  return BigInt(number(texts, "compaction_window_size", 1)) * unitSeconds * perSecond
+function windowSecondsOf(texts: Texts): number {
+  return number(texts, "compaction_window_size", 1) * Number(UNIT_SECONDS[texts["compaction_window_unit"] ?? "DAYS"])
 }
 
 const UNITS = ["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"]

@@ -8,6 +8,8 @@ import type { CompactionOptions } from "./compaction-options.ts"
 import { overlapSearch } from "./overlaps.ts"
 import type { Goal } from "./steps.ts"
 
+type Cutoffs = Pick<ChoiceContext, "gcBefore" | "retractionsBefore">
+
 /** Returns the SSTables that can be dropped without being read. */
 export function expiredSSTables(
   sstables: readonly SSTableInfo[],
@@ -30,35 +32,46 @@ export function* garbageGoals(
   options: CompactionOptions,
   context: ChoiceContext,
 ): Generator<Goal> {
-  const { tombstoneThreshold, tombstoneIntervalSeconds } = options
+  const { tombstoneThreshold: threshold, tombstoneIntervalSeconds, windowSeconds } = options
   const { nowSeconds, gcBefore, retractionsBefore } = context
+  const isView = retractionsBefore !== null
   const overlapping = overlapSearch(sstables)
+  const isDroppedSoon = (sstable: SSTableInfo): boolean =>
+    !isView && isDeadBy(sstable, gcBefore + tombstoneIntervalSeconds + windowSeconds)
   // The oldest data goes first, because it holds back the purging of the rest.
   for (const sstable of sstables.toSorted((a, b) => a.arrivedBy - b.arrivedBy)) {
     if (sstable.busy) continue
     const alone = { reason: "tombstones", sstables: [sstable] }
     if (sstable.isPartlyPurged) yield alone
     if (nowSeconds - sstable.createdAt <= tombstoneIntervalSeconds) continue
-    if (retractionsBefore !== null && hasNewGarbage(sstable, tombstoneThreshold, context)) yield alone
-    const isDroppedSoon = !isDeadBy(sstable, gcBefore) && isDeadBy(sstable, gcBefore + tombstoneIntervalSeconds)
-    if (isDroppedSoon || deadRatio(sstable, context) <= tombstoneThreshold) continue
-    if (options.uncheckedTombstoneCompaction && droppableRatio(sstable, gcBefore) > tombstoneThreshold) yield alone
-
+    if (isView && hasNewGarbage(sstable, threshold, context)) yield alone
+    if (deadRatio(sstable, context) <= threshold) continue
     const neighbours = overlapping(sstable)
     const hidden = neighbours.filter(({ minTimestamp }) => minTimestamp <= sstable.maxTimestamp)
+    if ((isDeadBy(sstable, gcBefore) ? hidden : [sstable]).every(isDroppedSoon)) continue
+    if (options.uncheckedTombstoneCompaction && droppableRatio(sstable, gcBefore) > threshold) yield alone
     const older = hidden.filter(({ arrivedBy }) => arrivedBy <= sstable.arrivedBy)
-    // A view purges entry by entry, so timestamps do not predict what stays, and the SSTable has been tried alone.
-    const purgedRatio = (input: SSTableInfo, bound: bigint): number =>
-      Math.min(deadRatio(input, context), retractionsBefore === null ? ratioBelow(input, bound) : 1)
-    for (const inputs of retractionsBefore === null ? [[sstable], older, hidden] : [hidden, older]) {
+    for (const inputs of isView ? [hidden, older] : [[sstable], older, hidden]) {
       const chosen = new Set(inputs)
       const outside = neighbours.filter((other) => !chosen.has(other))
       const bound = lowestTimestamp(outside, context)
-      const purgedBytes = inputs.reduce((sum, input) => sum + input.bytes * purgedRatio(input, bound), 0)
-      if (purgedBytes > tombstoneThreshold * totalBytes(inputs) && inputs.every(({ busy }) => !busy))
+      const purgedBytes = inputs.reduce((sum, input) => sum + input.bytes * purgedRatio(input, bound, context), 0)
+      if (purgedBytes > threshold * totalBytes(inputs) && inputs.every(({ busy }) => !busy))
         yield { ...alone, sstables: inputs }
     }
   }
+}
+
+/** Estimates the fraction of the SSTable that a compaction purges, if the data outside it begins at `bound`. */
+function purgedRatio(sstable: SSTableInfo, bound: bigint, context: ChoiceContext): number {
+  const dead = deadRatio(sstable, context)
+  // A view purges entry by entry, so timestamps do not predict what stays.
+  if (context.retractionsBefore !== null) return dead
+  const { minTimestamp, maxTimestamp } = sstable
+  const below = Math.max(0, Math.min(1, Number(bound - minTimestamp) / Number(maxTimestamp - minTimestamp + 1n)))
+  // Dead data is usually the oldest. What has already survived a compaction is assumed to be the newest.
+  const survived = deadRatio(sstable, cutoffsAtCreation(sstable, context))
+  return Math.min(below, dead - Math.min(survived, 1 - below))
 }
 
 /** Estimates the fraction of the SSTable's contents, from 0 to 1, that was deleted or expired before `gcBefore`. */
@@ -72,19 +85,23 @@ export function droppableRatio(sstable: SSTableInfo, gcBefore: number): number {
 
 /** Whether enough of a view's SSTable has become purgeable since it was written. */
 function hasNewGarbage(sstable: SSTableInfo, threshold: number, context: ChoiceContext): boolean {
-  const ageSeconds = context.nowSeconds - sstable.createdAt
-  const retractionsBefore = context.retractionsBefore as number
-  const then = { gcBefore: context.gcBefore - ageSeconds, retractionsBefore: retractionsBefore - ageSeconds }
+  const then = cutoffsAtCreation(sstable, context)
+  const hasArrived = ({ retractionsBefore }: Cutoffs): boolean => sstable.arrivedBy < (retractionsBefore ?? 0)
   // Only a compaction counts retractions, so a flushed SSTable is rewritten once in any case.
-  const isDue = sstable.arrivedBy >= then.retractionsBefore && sstable.arrivedBy < retractionsBefore
-  return (sstable.arrivals === undefined && isDue) || deadRatio(sstable, context) - deadRatio(sstable, then) > threshold
+  if (sstable.arrivals === undefined && hasArrived(context) && !hasArrived(then)) return true
+  return deadRatio(sstable, context) - deadRatio(sstable, then) > threshold
+}
+
+function cutoffsAtCreation(
+  { createdAt }: SSTableInfo,
+  { nowSeconds, gcBefore, retractionsBefore }: ChoiceContext,
+): Cutoffs {
+  const ageSeconds = nowSeconds - createdAt
+  return { gcBefore: gcBefore - ageSeconds, retractionsBefore: retractionsBefore && retractionsBefore - ageSeconds }
 }
 
 /** Like `droppableRatio`, but also counts a view's retractions, which may consist of live cells. */
-function deadRatio(
-  sstable: SSTableInfo,
-  { gcBefore, retractionsBefore }: Pick<ChoiceContext, "gcBefore" | "retractionsBefore">,
-): number {
+function deadRatio(sstable: SSTableInfo, { gcBefore, retractionsBefore }: Cutoffs): number {
   let retractions = 0
   for (const { areRetractions, arrivedBy, entries } of sstable.arrivals ?? [])
     if (areRetractions && arrivedBy < (retractionsBefore ?? 0)) retractions += entries
@@ -101,9 +118,4 @@ function lowestTimestamp(sstables: readonly SSTableInfo[], { memtableMinTimestam
     (lowest, { minTimestamp }) => (minTimestamp < lowest ? minTimestamp : lowest),
     memtableMinTimestamp ?? 2n ** 63n,
   )
-}
-
-/** Estimates the fraction of the SSTable that was written before the timestamp. */
-function ratioBelow({ minTimestamp, maxTimestamp }: SSTableInfo, timestamp: bigint): number {
-  return Math.max(0, Number(timestamp - minTimestamp) / Number(maxTimestamp - minTimestamp + 1n))
 }

@@ -89,3 +89,10 @@ test("an oversized file is split if it fits, and otherwise does not hold up the 
   const full = Object.assign(new ModelTable(optionsOf("SizeTiered"), [...giants, ...runs]), { diskBytes: 480 * GIB })
   expect(full.settle().depth).toBe(3)
 })
+
+test.each([50, 500])("a flush does not rewrite %i files that each hold one large partition", (count) => {
+  const points = run(1, count, { bytes: 400 * MIB }).map((one) => ({ ...one, firstToken: one.lastToken }))
+  const model = new ModelTable(optionsOf("Leveled"), points)
+  model.flush({ bytes: 200 * MIB })
+  expect(model.settle().writtenBytes).toBe(0)
+})

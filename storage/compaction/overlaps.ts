@@ -58,11 +58,14 @@ export function overlapSearch(sstables: readonly SSTableInfo[]): (span: Span) =>
 }
 
 function runsOf(sstables: readonly SSTableInfo[]): SSTableInfo[][] {
-  const runs: SSTableInfo[][] = []
+  const byEnd = sstables.toSorted((a, b) => compareBigInt(a.lastToken, b.lastToken))
+  const runs = new Map<SSTableInfo, SSTableInfo[]>()
+  let continued = 0
   for (const sstable of inTokenOrder(sstables)) {
-    const run = runs.find((each) => (each.at(-1) as SSTableInfo).lastToken < sstable.firstToken)
-    if (run === undefined) runs.push([sstable])
-    else run.push(sstable)
+    const earliest = byEnd[continued] as SSTableInfo
+    const run = earliest.lastToken < sstable.firstToken ? (runs.get(earliest) as SSTableInfo[]) : []
+    if (run.push(sstable) > 1) continued++
+    runs.set(sstable, run)
   }
-  return runs
+  return [...new Set(runs.values())]
 }

@@ -137,9 +137,12 @@ describe("F2: pending view updates", () => {
     expect(await compacted(rig)).toEqual([])
   })
 
-  test("an expired SSTable is not dropped while one of its partitions has pending view updates", async () => {
+  test.each(["60", "0"])("pending view updates keep an expired SSTable that is checked every %s s", async (seconds) => {
     let pending = [tokenOf(Buffer.from("k"))]
-    const rig = await rigOf(() => pending, strategyOf("TimeWindow", { expired_sstable_check_frequency_seconds: "60" }))
+    const rig = await rigOf(
+      () => pending,
+      strategyOf("TimeWindow", { expired_sstable_check_frequency_seconds: seconds }),
+    )
     rig.write(
       itemMutation("k", 5, { kind: "expiring", clustering: 1, column: COLUMN.a, value: "x", second: rig.nowSeconds }),
     )

@@ -42,7 +42,7 @@ export function nextStep(goal: Goal, options: CompactionOptions, roomBytes: numb
 
   const inputs = widestOf(first, fits)
   const divisible = inputs.find((one) => !one.wasSplit && one.partitions > 1 && one.bytes > 2 * shards.targetBytes)
-  if (totalBytes(inputs) > roomBytes && divisible !== undefined && divisible.bytes <= roomBytes)
+  if (totalBytes(inputs) > roomBytes / 2 && divisible !== undefined && divisible.bytes <= roomBytes)
     return step([divisible], { isPartial: true })
   return step(inputs, { isPartial: inputs.length < first.length })
 }

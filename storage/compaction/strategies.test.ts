@@ -326,6 +326,19 @@ describe("tombstones", () => {
     })
   })
 
+  test("tombstones that have survived a compaction are not tried again under the same conditions", () => {
+    const mixed = tableOf(1, { ...dead, tombstones: 300, lasting: 700, maxLocalDeletionTime: 1 })
+    const other = tableOf(2, { minTimestamp: 1400n, bytes: 10 * MIB })
+    expect(chooseCompaction([mixed, other], options, CONTEXT)?.inputs).toEqual([1])
+    expect(chooseCompaction([{ ...mixed, createdAt: 500_000 }, other], options, CONTEXT)).toBeNull()
+  })
+
+  test.each([899_999, 1_200_000])("a window that is dead by %i waits to be dropped", (maxLocalDeletionTime) => {
+    const weekly = optionsOf("TimeWindow", { compaction_window_size: "7" })
+    const window = tableOf(1, { ...dead, maxLocalDeletionTime })
+    expect(chooseCompaction([window], weekly, { ...CONTEXT, checkExpired: false })).toBeNull()
+  })
+
   test("the droppable ratio is estimated from the range of deletion times", () => {
     const table = tableOf(1, { tombstones: 50, lasting: 50, minLocalDeletionTime: 0, maxLocalDeletionTime: 99 })
     expect([0, 25, 50, 100, 1000].map((second) => droppableRatio(table, second))).toEqual([0, 0.125, 0.25, 0.5, 0.5])

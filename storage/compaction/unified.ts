@@ -84,11 +84,17 @@ function smallNeighbours(members: readonly SSTableInfo[], { shards, maxInputs }:
 }
 
 function levelsOf(sstables: readonly SSTableInfo[], options: CompactionOptions): [number, SSTableInfo[]][] {
-  return [...Map.groupBy(sstables, (sstable) => levelOf(sstable, options))].sort(([a], [b]) => a - b)
+  const isSmall = ({ bytes }: SSTableInfo): boolean => bytes < options.shards.smallBytes
+  // A file with one large partition has no width. Such partitions are taken to divide the ring among themselves.
+  const isPoint = (one: SSTableInfo): boolean => one.firstToken === one.lastToken && !isSmall(one)
+  const points = new Set(sstables.filter(isPoint).map(({ firstToken }) => firstToken)).size
+  const levels = Map.groupBy(sstables, (one) =>
+    isSmall(one) ? 0 : levelOf(isPoint(one) ? one.bytes * points : densityOf(one.bytes, one), options),
+  )
+  return [...levels].sort(([a], [b]) => a - b)
 }
 
-function levelOf(sstable: SSTableInfo, options: CompactionOptions): number {
-  const density = sstable.bytes < options.shards.smallBytes ? 0 : densityOf(sstable.bytes, sstable)
+function levelOf(density: number, options: CompactionOptions): number {
   let level = 0
   for (let limit = Math.max(1, options.firstLevelBytes); density >= limit;)
     limit *= optionsOfLevel(++level, options).fanout

@@ -61,8 +61,14 @@ export class CompactionNotes {
     const viewVersion = this.viewVersionOf(table, inputs)
     const isInherited = inputs.every((input) => this.of(table, input).isInherited)
     const wasSplit = inputs.length === 1 && choice.isPartial === true
+    const itemsOf = (sstables: readonly SSTable[]): number =>
+      sstables
+        .map((sstable) => this.of(table, sstable).info)
+        .reduce((sum, { tombstones, expiringCells, lasting }) => sum + tombstones + expiringCells + lasting, 0)
+    // The purger also counts partitions whose view entries it then keeps, so another attempt may change nothing.
+    const hasShrunk = itemsOf(outputs.map(({ sstable }) => sstable)) < itemsOf(inputs)
     for (const { sstable, isPartlyPurged } of outputs) {
-      const info = { ...this.of(table, sstable).info, wasSplit, isPartlyPurged }
+      const info = { ...this.of(table, sstable).info, wasSplit, isPartlyPurged: isPartlyPurged && hasShrunk }
       this.#notes.set(sstable, { info, viewVersion, isInherited })
     }
   }

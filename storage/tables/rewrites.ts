@@ -19,7 +19,7 @@ interface Merge {
   readonly reason: string
   readonly groups: (readonly SSTableInfo[])[]
   /** Asked before each step. Other files leave the merge. */
-  readonly isWanted: (number: number) => boolean
+  readonly isWanted: (sstable: SSTable) => boolean
   readonly forgotten?: readonly ForgottenRow[]
 }
 
@@ -45,7 +45,7 @@ export class Rewrites {
       await this.#merge(table, reservation, {
         reason: "major",
         groups: majorGroups(reservation.sstables, compactionOptionsOf(table), retractionsBefore),
-        isWanted: (number) => !table.damage.isSuspect(number) && !table.damage.provisional.has(number),
+        isWanted: ({ number }) => !table.damage.isSuspect(number) && !table.damage.provisional.has(number),
       })
     })
   }
@@ -98,10 +98,8 @@ export class Rewrites {
       if (!reservation.isValid()) return
       const { rows, ready } = begin()
       await ready()
-      const isWanted = (number: number): boolean => {
-        const { filter } = table.sstables.find((one) => one.number === number) as SSTable
-        return rows.some(({ token }) => filter.mayContain(token.high, token.low))
-      }
+      const isWanted = ({ filter }: SSTable): boolean =>
+        rows.some(({ token }) => filter.mayContain(token.high, token.low))
       await this.#merge(table, reservation, {
         reason: "scrub",
         groups: [reservation.sstables],
@@ -117,8 +115,9 @@ export class Rewrites {
     { reason, groups, isWanted, forgotten }: Merge,
   ): Promise<void> {
     for (let group = groups.shift(); group !== undefined && reservation.isValid(); group = groups.shift()) {
+      const live = new Map(table.sstables.map((sstable) => [sstable.number, sstable]))
       const { wanted, unwanted = [] } = Object.groupBy(group, ({ number }) =>
-        isWanted(number) ? "wanted" : "unwanted",
+        isWanted(live.get(number) as SSTable) ? "wanted" : "unwanted",
       )
       reservation.release(unwanted)
       if (wanted === undefined) continue
