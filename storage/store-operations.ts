@@ -6,6 +6,7 @@
 import { kindOfError } from "../runtime/bugs.ts"
 import { type Buffer, type MaybePromise, assert } from "../runtime/pure.ts"
 import type { BlockStreams } from "../data/block-stream.ts"
+import type { DeadBytes } from "../data/dead-data.ts"
 import type { RunningCompaction } from "../data/local-store.ts"
 import type { RangeDigestSpec, FileDigests } from "../data/range-digest.ts"
 import type { BaselineStore } from "../data/repair-baseline.ts"
@@ -28,7 +29,7 @@ import {
 } from "./directory/snapshots.ts"
 import { compactionOptionsOf } from "./tables/compaction-inputs.ts"
 import { digestFiles } from "./read/file-digests.ts"
-import { heldBytes } from "./tables/held-bytes.ts"
+import { deadBytes, heldBytes } from "./tables/held-bytes.ts"
 import type { CopiedRows } from "./tables/ingests.ts"
 import { type SizeEstimate, type TokenInterval, estimateSizes } from "./tables/size-estimates.ts"
 import type { StoreState } from "./tables/store-state.ts"
@@ -166,6 +167,13 @@ export class StoreOperations implements FileDigests {
     const { tables, clock, events } = this.#state
     const table = tables.get(id)
     return table === undefined ? 0 : heldBytes(table, Math.floor(clock.nowMicros() / 1e6), events)
+  }
+
+  deadBytes(id: TableId): DeadBytes[] {
+    const { tables, clock, events } = this.#state
+    const table = tables.get(id)
+    if (table === undefined) return []
+    return deadBytes(table, Math.floor(clock.nowMicros() / 1e6), events, this.compactor.obstacleOf(table))
   }
 
   /** Returns statistics for each of the table's live SSTables. */

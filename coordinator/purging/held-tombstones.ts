@@ -1,6 +1,6 @@
 // Reports the tombstones and expired cells that this node keeps beyond gc_grace_seconds, and the nodes that they wait
 // for: in `nodetool status`, the metrics, the log, and the errors of reads that they slow down.
-import type { TableId } from "../../data/schema.ts"
+import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
@@ -55,18 +55,21 @@ export class HeldTombstones {
   }
 
   report(): HeldBytes[] {
-    const { metadata, policy, heldBytes } = this.#options
+    const { metadata, heldBytes } = this.#options
     const byCause = new Map<string, HeldBytes>()
     for (const { tables } of metadata.current().schema.keyspaces.values()) {
       for (const table of tables.values()) {
         const bytes = heldBytes(table.id)
-        for (const hold of bytes === 0 ? [] : policy.holdsOf(table)) {
-          const cause = this.#describe(hold)
+        for (const cause of bytes === 0 ? [] : this.causesOf(table)) {
           byCause.set(cause.explanation, { ...cause, bytes: bytes + (byCause.get(cause.explanation)?.bytes ?? 0) })
         }
       }
     }
     return [...byCause.values()]
+  }
+
+  causesOf(table: TableSchema): Omit<HeldBytes, "bytes">[] {
+    return this.#options.policy.holdsOf(table).map((hold) => this.#describe(hold))
   }
 
   /** The text to append to the error of a read that may have met too many tombstones, or "" if none are held. */

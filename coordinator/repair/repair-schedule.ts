@@ -129,13 +129,13 @@ export class RepairSchedule {
     const totalBytes = sizes.reduce((sum, bytes) => sum + bytes, 0)
     const shortestMs = 1000 * minOf(scheduledTables(metadata.current()).map((table) => this.#intervalSeconds(table)))
     const begunMs = clock.monotonicMs()
-    let [checkedMs, share] = [begunMs, 0]
+    let [checkedMs, fraction] = [begunMs, 0]
     for (const [index, { session, isFirst }] of due.entries()) {
       if (this.#task.isStopped) return
       run.step(index, due.length, session.table)
-      share += (sizes[index] as number) / totalBytes
+      fraction += (sizes[index] as number) / totalBytes
       const roundMs = (1000 * this.#intervalSeconds(session.table)) / 2
-      const deadlineMs = Math.min(begunMs + share * roundMs, clock.monotonicMs() + shortestMs / 4)
+      const deadlineMs = Math.min(begunMs + fraction * roundMs, clock.monotonicMs() + shortestMs / 4)
       const candidate = { session: { ...session, deadlineMs }, isFirst }
       // Check again before each repair, because another replica may have repaired the range in the meantime.
       if (this.#isDue(candidate)) await this.#repair(candidate)

@@ -36,6 +36,7 @@ export function operationParts(parts: NodeParts): OperationParts {
       mover: parts.mover,
       clockSkew: parts.clockSkew,
       heldTombstones: () => parts.purging.held.report(),
+      deadDataWarnings: () => parts.purging.deadData.warnings(),
       incomplete: () => parts.damage?.all() ?? [],
       drain: () => drainNode(parts),
       mode: () => modeOf(parts),

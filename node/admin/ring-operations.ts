@@ -41,7 +41,7 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
       self: members.hostId,
       heldTombstones: members.heldTombstones?.() ?? [],
       incomplete: members.incomplete?.() ?? [],
-      warnings: placementWarnings(members, parameters.get("keyspace")),
+      warnings: [...placementWarnings(members, parameters.get("keyspace")), ...(members.deadDataWarnings?.() ?? [])],
     }),
   voters: ({ members }) => ({ voters: votersOf(members) }),
   ring: ({ members, system }, parameters) => ({

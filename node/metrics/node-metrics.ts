@@ -2,6 +2,7 @@
 // cassandra_client_request_latency_seconds), so that existing dashboards work. Metrics specific to Belvedere begin with
 // belvedere_.
 import type { IncompleteReplica } from "../../coordinator/damage/damage-report.ts"
+import type { DeadDataRow } from "../../coordinator/purging/dead-data.ts"
 import type { HeldBytes } from "../../coordinator/purging/held-tombstones.ts"
 import type { LatencyHistogram } from "../../coordinator/requests/latency-histogram.ts"
 import { OPERATION, type OperationHistograms } from "../../coordinator/requests/request-latencies.ts"
@@ -37,6 +38,7 @@ export interface MetricsParts {
   skewMs(node: number): number | null
   absentSeconds(node: number): number
   readonly incomplete: readonly IncompleteReplica[]
+  readonly deadData: readonly DeadDataRow[]
   readonly heldTombstones: readonly HeldBytes[]
   readonly refusedDelayedWrites: number
 }
@@ -178,6 +180,7 @@ function clusterFamilies({
   skewMs,
   absentSeconds,
   heldTombstones,
+  deadData,
   refusedDelayedWrites,
 }: MetricsParts): Family[] {
   const snapshot = system.snapshot()
@@ -225,6 +228,7 @@ function clusterFamilies({
       help: "Estimated bytes of tombstones kept beyond gc_grace_seconds, by the node that they wait for.",
       samples: heldTombstones.map(({ endpoint, reason, bytes }) => ({ labels: { endpoint, reason }, value: bytes })),
     },
+    deadDataMetric(deadData),
     {
       name: "belvedere_delayed_writes_refused_total",
       type: "counter",
@@ -238,6 +242,18 @@ function clusterFamilies({
       samples: one(snapshot.epoch),
     },
   ]
+}
+
+function deadDataMetric(deadData: readonly DeadDataRow[]): Family {
+  return {
+    name: "belvedere_dead_data_bytes",
+    type: "gauge",
+    help: "Estimated bytes of tombstones and expired cells in SSTables, by what keeps them.",
+    samples: deadData.map(({ keyspace, table, cause, bytes }) => ({
+      labels: { keyspace, table, cause },
+      value: bytes,
+    })),
+  }
 }
 
 function requestFamilies(

@@ -251,6 +251,7 @@ function startAdmin(
           pendingHintBytes: pendingHintBytes(parts),
           phi: (node) => parts.heartbeats.phi(node),
           heldTombstones: parts.purging.held.report(),
+          deadData: parts.purging.deadData.report(),
           incomplete: parts.damage?.own() ?? [],
           refusedDelayedWrites: parts.purging.delayedWrites.refused,
           skewMs: (node) => parts.clockSkew.skewMs(node),

@@ -60,6 +60,7 @@ import { type SystemRow, VirtualRows, type VirtualRowsSource } from "./virtual-r
 import { directoryRows, localMemberRows, peerMemberRows } from "./member-rows.ts"
 import { blockedTransactionsRows } from "./transaction-rows.ts"
 import { damageRows } from "./damage-table.ts"
+import { deadDataRows } from "./dead-data-table.ts"
 
 type NodeRows = (source: SystemSource, hostKey?: HostKey) => SystemRow[]
 
@@ -76,6 +77,7 @@ const NODE_ROWS: Readonly<Record<string, NodeRows>> = {
   "system_views.disk_usage": (source) => diskUsageRows(source, allKeyspaces(source)),
   "system_views.gossip_info": gossipRows,
   "system_views.incomplete_ranges": damageRows,
+  "system_views.dead_data": deadDataRows,
   "system_views.local": localMemberRows,
   "system_views.peers": peerMemberRows,
   "system_views.cluster_metadata_directory": directoryRows,

@@ -1,5 +1,6 @@
 // The interfaces through which the system tables read the state of a node. The node's wiring provides a SystemSource at
 // startup.
+import type { DeadDataRow } from "../../coordinator/purging/dead-data.ts"
 import type { ClientState } from "../../cql/request.ts"
 import type { Liveness, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { StatementExecutor, StatementStats } from "../../coordinator/statements/execute.ts"
@@ -80,6 +81,7 @@ export interface SystemSource {
   compactions(): readonly RunningCompaction[]
   /** Returns the view jobs and view back-pressure. If absent, the tables that show them are empty. */
   views?(): { readonly viewJobs: ViewJobs; readonly viewPressure: ViewPressure }
+  deadData?(): readonly DeadDataRow[]
   /** Returns the incomplete replicas of the whole cluster. */
   damage?(): readonly IncompleteReplica[]
   /** Gathers the long operations of the whole cluster. */

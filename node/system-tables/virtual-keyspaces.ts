@@ -9,6 +9,7 @@ import { UNUSED_TABLES } from "./unused-tables.ts"
 import { VIEW_TABLES } from "./view-tables.ts"
 import { OPERATIONS_TABLE } from "./operations-table.ts"
 import { DAMAGE_TABLE } from "./damage-table.ts"
+import { DEAD_DATA_TABLE } from "./dead-data-table.ts"
 
 const VIRTUAL_SCHEMA: readonly SystemTableDefinition[] = [
   {
@@ -154,5 +155,6 @@ export const VIEWS_TABLES: readonly TableDescriptor[] = [
   ...VIEW_TABLES,
   OPERATIONS_TABLE,
   DAMAGE_TABLE,
+  DEAD_DATA_TABLE,
   ...UNUSED_TABLES,
 ].map((definition) => systemTable("system_views", definition))

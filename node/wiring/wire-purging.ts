@@ -1,6 +1,7 @@
 // Wires the parts that decide what compaction may purge, and that refuse the writes which could undo a purge
 // (docs/internals/purging.md).
 import { ClockJumps } from "../../coordinator/purging/clock-jumps.ts"
+import { DeadData } from "../../coordinator/purging/dead-data.ts"
 import { HeldTombstones } from "../../coordinator/purging/held-tombstones.ts"
 import { PurgePolicy } from "../../coordinator/purging/purge-policy.ts"
 import { ViewProofs } from "../../coordinator/purging/view-proofs.ts"
@@ -20,6 +21,7 @@ export interface PurgingParts extends PurgeChecks {
   readonly delayedWrites: DelayedWrites
   readonly clockJumps: ClockJumps
   readonly held: HeldTombstones
+  readonly deadData: DeadData
   readonly events: Required<Pick<StoreEvents, "purgeableBefore" | "purgesOnProof" | "purging">>
   /** Must be called periodically. */
   tick(): void
@@ -53,12 +55,20 @@ export function wirePurging(
     heldBytes: (table) => store().operations?.heldBytes(table) ?? 0,
     warn: (line) => log.warn(line),
   })
+  const deadData = new DeadData({
+    ...common,
+    held,
+    deadBytes: (table) => store().operations?.deadBytes(table) ?? [],
+    diskBytes: (table) => store().stats(table).diskBytes,
+    warn: (line) => log.warn(line),
+  })
   return {
     proofs,
     policy,
     delayedWrites,
     clockJumps,
     held,
+    deadData,
     admit: (mutation, sender, beganMicros, kind) => delayedWrites.check(mutation, sender, beganMicros, kind),
     arriving: (mutation) => proofs.arriving(mutation),
     trustedSeconds: () => policy.trustedSeconds(),
@@ -73,6 +83,7 @@ export function wirePurging(
       void clockJumps.tick()
       viewProofs.tick()
       held.tick()
+      deadData.tick()
     },
   }
 }

@@ -89,6 +89,7 @@ export function wireRequests(
     compactions: () => store.compactions?.() ?? [],
     activity,
     views: () => viewParts,
+    deadData: () => storage.purging.deadData.report(),
     damage: () => later().damage?.all() ?? [],
     operations: async () => (await later().operationList.all()).map(({ row }) => row),
     transactions: () => transactions,

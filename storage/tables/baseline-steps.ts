@@ -16,7 +16,7 @@ import type { TableStore } from "./table-store.ts"
 
 const SAVE_AFTER_MS = 1000
 /** The ranges that get their first baseline within this time share a flush. */
-const SHARE_FLUSH_MS = 60_000
+const REUSE_FLUSH_MS = 60_000
 
 export class BaselineSteps implements BaselineStore {
   readonly #state: StoreState
@@ -52,7 +52,7 @@ export class BaselineSteps implements BaselineStore {
     const baseline = table.baselines.of(range)
     if (baseline !== null) return lowestUnflushed(table) <= baseline.unchangedBelow
     const begunAtMs = this.#begunAtMs.get(table.active) ?? -Infinity
-    return this.#state.clock.monotonicMs() - begunAtMs >= SHARE_FLUSH_MS
+    return this.#state.clock.monotonicMs() - begunAtMs >= REUSE_FLUSH_MS
   }
 
   async current(tableId: TableId, range: TokenRange): Promise<Baseline | null> {
