@@ -6,6 +6,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   cluster: async (args) => (await import("./cluster.ts")).benchCluster(args),
   copy: async (args) => (await import("./copy.ts")).benchCopy(args),
   deletion: async (args) => (await import("./deletion.ts")).benchDeletion(args),
+  "expiring-rows": async (args) => (await import("./expiring-rows.ts")).benchExpiringRows(args),
   growth: async (args) => (await import("./growth.ts")).benchGrowth(args),
   import: async (args) => (await import("./import.ts")).benchImport(args),
   join: async (args) => (await import("./join.ts")).benchJoin(args),

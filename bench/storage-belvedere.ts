@@ -51,6 +51,7 @@ export async function withStoreOptions<T>(
   directory: string,
   options: StoreParts["options"],
   run: (store: Store) => Promise<T>,
+  events: Partial<StoreParts["events"]> = {},
 ): Promise<T> {
   const modules = {
     flush: moduleUrl("../storage/jobs/flush.ts", import.meta.url),
@@ -67,7 +68,7 @@ export async function withStoreOptions<T>(
     hostId: "00000000-0000-0000-0000-000000000001",
     clusterName: "bench",
     options,
-    events: { obligation: () => undefined },
+    events: { obligation: () => undefined, ...events },
   })
   try {
     return await run(store)

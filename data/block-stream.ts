@@ -27,6 +27,8 @@ export interface OutgoingSegment {
   readonly range: TokenRange
   readonly slices: readonly FileSlice[]
   readonly repairState: RepairState
+  /** The highest version of the SSTables. */
+  readonly format: number
   /**
    * Reads a slice from the given block on: one block, or as many as fit. They replace the contents of `into`. Rejects with
    * DiskError or CorruptFileError.
@@ -52,8 +54,8 @@ export interface IncomingSegment {
 }
 
 export interface BlockStreams {
-  /** Nodes exchange blocks only if this is equal. */
-  readonly format: number
+  /** The highest SSTable version to ask a source for. Sources before 0.7.0 decline any but their own. */
+  format(): number
   /** Resolves when every write that was applied before the call is in an SSTable. */
   flush(table: TableId): Promise<void>
   /** Opens a range that does not wrap around, or with `limits`, a first part that has about that size. */

@@ -240,8 +240,11 @@ export function stopWords(language: string): ReadonlySet<string> {
 }
 
 /** Compresses the bytes into a Zstandard frame. `level` ranges from -131072 to 22. */
-export function zstdCompress(bytes: Uint8Array, level: number): Buffer {
-  return zlib.zstdCompressSync(bytes, { params: { [constants.ZSTD_c_compressionLevel]: level } })
+export function zstdCompress(bytes: Uint8Array, level: number, dictionary?: Uint8Array): Buffer {
+  return zlib.zstdCompressSync(bytes, {
+    params: { [constants.ZSTD_c_compressionLevel]: level },
+    ...(dictionary && { dictionary }),
+  })
 }
 /** Decompresses a Zstandard frame. Throws if it is corrupt or holds more than `maxSize` bytes. */
 export function zstdDecompress(bytes: Uint8Array, maxSize: number): Buffer {

@@ -3,15 +3,16 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { expect, test } from "vitest"
 import { createSimulation } from "../runtime/simulated/simulation.ts"
-import { decodeRangeTombstone, decodeRow, FLAG } from "../data/row-format.ts"
+import { decodeRangeTombstone, decodeRow, FLAG, rowBytes } from "../data/row-format.ts"
 import { visitMutation } from "../data/mutation.ts"
 import { AnnotatingReader } from "../data/testdata/annotating-reader.ts"
 import { SEGMENT_HEADER_BYTES, chunkEnd, decodeSegmentHeader, segmentName } from "./log/commit-log-format.ts"
 import { run as compact } from "./jobs/compact.ts"
 import { run as flush } from "./jobs/flush.ts"
 import { openStore } from "./open-store.ts"
+import { makeTimesRelative } from "./sstable/relative-times.ts"
 import { FOOTER_BYTES, PARTITION_FLAG, decodeFooter } from "./sstable/sstable-format.ts"
-import { COLUMN, clusteringOf, deletionAt, mutationOf, testTable } from "./testing.ts"
+import { COLUMN, clusteringOf, deletionAt, mutationOf, rowOf, testTable } from "./testing.ts"
 
 function expectGolden(name: string, dump: string): void {
   const file = new URL(`testdata/${name}`, import.meta.url)
@@ -195,6 +196,29 @@ test("sstable.hex", () => {
   reader.bytes(4, "magic")
   expect(reader.remaining).toBe(0)
   expectGolden("sstable.hex", reader.dump)
+})
+
+test("relative-times.hex", () => {
+  // Rows written at seconds 1,000 and 1,010 with a TTL of 60, by a coordinator whose clock is a second ahead.
+  const rows = [1000, 1010].map((second, clustering) => {
+    const expiring = { value: "v", ttl: 60, expiresAt: second + 61 }
+    const cells = [
+      { column: COLUMN.a, ...expiring },
+      { column: COLUMN.b },
+      { column: COLUMN.c, path: "p", ...expiring },
+    ]
+    const row = rowOf({ clustering, timestamp: second * 1e6, marker: true, cells })
+    const marker = clustering === 0 ? { ...row.marker!, ttlSeconds: 60, expiresAt: second + 61 } : row.marker
+    return Buffer.from(rowBytes({ ...row, marker }))
+  })
+  const bytes = Buffer.concat([...rows, Buffer.from([0, rows.length, 0, 0])])
+  makeTimesRelative(bytes)
+  const reader = new AnnotatingReader(bytes)
+  for (const _ of rows) {
+    reader.heading("row")
+    decodeRow(reader)
+  }
+  expectGolden("relative-times.hex", reader.dump)
 })
 
 function block(reader: AnnotatingReader, size: number): void {

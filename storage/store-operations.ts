@@ -14,7 +14,7 @@ import type { TableId, TableSchema } from "../data/schema.ts"
 import type { Token, TokenRange } from "../data/topology.ts"
 import { sstablePath } from "./directory/data-directory.ts"
 import type { CacheStats } from "./sstable/block-cache.ts"
-import { SSTABLE_VERSION } from "./sstable/sstable-format.ts"
+import { COMPATIBLE_VERSION } from "./sstable/sstable-format.ts"
 import type { CompactionOptions } from "./compaction/compaction-options.ts"
 import { UnknownTableError } from "./directory/errors.ts"
 import type { VerifiedFile } from "./jobs/verify.ts"
@@ -32,7 +32,7 @@ import { digestFiles } from "./read/file-digests.ts"
 import { deadBytes, heldBytes } from "./tables/held-bytes.ts"
 import type { CopiedRows } from "./tables/ingests.ts"
 import { type SizeEstimate, type TokenInterval, estimateSizes } from "./tables/size-estimates.ts"
-import type { StoreState } from "./tables/store-state.ts"
+import { type StoreState, maxVersionOf } from "./tables/store-state.ts"
 import type { TableFiles } from "./tables/table-files.ts"
 import type { TableStore } from "./tables/table-store.ts"
 
@@ -135,7 +135,7 @@ export class StoreOperations implements FileDigests {
   }
 
   readonly blocks: BlockStreams = {
-    format: SSTABLE_VERSION,
+    format: () => maxVersionOf(this.#state),
     flush: async (id) => {
       await this.#table(id).deferred.settled()
       await this.flush([id])
@@ -316,7 +316,15 @@ export class StoreOperations implements FileDigests {
         incomplete: [...(before[at]?.incomplete ?? []), ...incomplete],
         repaired: isUnflushed ? [] : repaired,
       }
-      return { ...described, table: table.schema.descriptor, sstables, copy, ...(isUnflushed && { isUnflushed }) }
+      const hasNewFiles = table.sstables.some(({ version }) => version > COMPATIBLE_VERSION)
+      return {
+        ...described,
+        table: table.schema.descriptor,
+        sstables,
+        hasNewFiles,
+        copy,
+        ...(isUnflushed && { isUnflushed }),
+      }
     })
     await this.#snapshots.take(name, sources, this.#state.clock.nowMicros())
   }

@@ -60,7 +60,7 @@ export async function snapshotCluster(
   const nodes = parts.map((part) => filesOf(part, ring))
   const reached = parts.map(({ hostId }) => hostId)
   const gaps = withLoadingTables(ring === null ? null : gapsOf(ring, reached, unfinished), schema)
-  const format = formatOf(schema, gaps !== null)
+  const format = formatOf(schema, gaps !== null, nodes)
   const manifest = {
     format,
     takenAt: new Date(heldAtMs).toISOString(),

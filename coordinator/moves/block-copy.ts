@@ -103,7 +103,7 @@ export class BlockCopy {
   async #copySegment(rest: TokenRange, sources: readonly NodeId[]): Promise<Token | null> {
     const { blockClient, metadata } = this.#deps
     const { id: table } = this.#plan.table
-    const { format } = this.#streams
+    const format = this.#streams.format()
     const session = this.#deps.openSession()
     const usesBaselines = sources.length > 1 && supports(metadata, "streamBaselines")
     const needed = new NeededSlices()

@@ -83,13 +83,17 @@ export class BlockServer {
 
   async #openSegment({ table, range, format, isFirst, flushes }: OpenRequest): Promise<Response> {
     const { blocks, store, sizes, clock } = this.#deps
-    if (blocks?.format !== format) return BLOCK_OUTCOME.declined
+    if (!blocks) return BLOCK_OUTCOME.declined
     const { diskBytes, memtableBytes } = store.stats(table)
     if (isFirst && diskBytes + memtableBytes < sizes.streamBlocksFromBytes) return BLOCK_OUTCOME.declined
     if (flushes) await blocks.flush(table)
     if (this.#isStopped) return BLOCK_OUTCOME.failed
     const limits = { rows: sizes.streamSegmentRows, bytes: sizes.streamSegmentBytes }
     const segment = blocks.send(table, range, isFirst ? limits : null)
+    if (segment.format > format) {
+      segment.close()
+      return BLOCK_OUTCOME.declined
+    }
     const id = (this.#lastId = (this.#lastId + 1) >>> 0)
     this.#open.set(id, { segment, timer: clock.after(IDLE_MS, () => this.#close(id)) })
     return (out) => writeOpenedSegment({ ...segment, id }, out)

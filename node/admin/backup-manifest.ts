@@ -12,7 +12,7 @@
 // uses features of a dialect, format 6 for a schema that needs FEATURE_LEVEL.purgeProof or above, format 7 for one
 // that needs FEATURE_LEVEL.viewVersions, and format 8 for FEATURE_LEVEL.viewStamps. Format 9 is written only when the
 // backup has the files of an incomplete replica, which older releases would take for complete. Format 10 is for a
-// schema that needs FEATURE_LEVEL.largeNodes.
+// schema that needs FEATURE_LEVEL.largeNodes, and for SSTables of version 4.
 //
 // Drawbacks: a backup holds every replica's copy of the data, and two backups share no files.
 import { dialectUses } from "../../data/dialect-usage.ts"
@@ -20,7 +20,7 @@ import { requiredRelease } from "../../coordinator/cluster/required-release.ts"
 import type { RolesDescriptor } from "../../data/roles.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import { fileNameFault } from "../../storage/directory/file-name.ts"
-import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
+import { NEW_FILES_SNAPSHOT_FORMAT, type SnapshotInfo } from "../../storage/directory/snapshots.ts"
 import type { BackupGaps, DamagedReplica } from "./backup-gaps.ts"
 import type { BackupRange, BackupRing } from "./backup-ring.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
@@ -76,9 +76,10 @@ export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> &
   }
 
 /** Returns the lowest format version that is rejected by every release that would misread the backup. */
-export function formatOf(schema: SchemaDescriptor, isPartial: boolean): number {
+export function formatOf(schema: SchemaDescriptor, isPartial: boolean, nodes: readonly NodeFiles[] = []): number {
   const { level } = requiredRelease(schema)
-  if (level >= FEATURE_LEVEL.largeNodes) return LARGE_NODES_BACKUP_FORMAT
+  const hasNewFiles = nodes.some(({ tables }) => tables.some(({ format }) => format >= NEW_FILES_SNAPSHOT_FORMAT))
+  if (level >= FEATURE_LEVEL.largeNodes || hasNewFiles) return LARGE_NODES_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.viewStamps) return VIEW_STAMPS_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.viewVersions) return VIEW_VERSIONS_BACKUP_FORMAT
   if (level >= FEATURE_LEVEL.purgeProof) return SEMANTICS_BACKUP_FORMAT

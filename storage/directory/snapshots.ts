@@ -25,6 +25,8 @@ import type { FileRecord } from "./manifest.ts"
 
 /** Incremented when an older release could misread a snapshot. */
 export const SNAPSHOT_FORMAT = 1
+/** The format of a snapshot with an SSTable of version 4. */
+export const NEW_FILES_SNAPSHOT_FORMAT = 2
 const INFO = "snapshot.json"
 /** The name under which `writeWhole` prepares INFO. */
 const UNFINISHED = `${INFO}.tmp`
@@ -69,6 +71,8 @@ export interface SnapshotSSTable extends Partial<FileRecord> {
 /** A table and its SSTables to link into a snapshot. */
 export interface SnapshotSource extends Pick<SnapshotInfo, "table" | "copy" | "isUnflushed" | "origin"> {
   readonly sstables: readonly (SnapshotSSTable & { readonly path: string })[]
+  /** Whether one of them has version 4. */
+  readonly hasNewFiles?: boolean
   /** The statements that create the table, or null if they are not available. */
   readonly createStatement: string | null
 }
@@ -125,12 +129,12 @@ export class Snapshots {
     for (const source of sources) this.#link(name, source)
     const parent = this.#path.slice(0, this.#path.lastIndexOf("/"))
     for (const directory of [parent, this.#path, this.#directory(name)]) await syncDirectory(this.#disk, directory)
-    for (const { table, sstables, createStatement, ...records } of sources) {
+    for (const { table, sstables, createStatement, hasNewFiles, ...records } of sources) {
       const folder = this.folder(name, table.id)
       if (createStatement !== null)
         await writeWhole(this.#disk, `${folder}/schema.cql`, Buffer.from(`${createStatement}\n`))
       const info: SnapshotInfo = {
-        format: SNAPSHOT_FORMAT,
+        format: hasNewFiles === true ? NEW_FILES_SNAPSHOT_FORMAT : SNAPSHOT_FORMAT,
         name,
         table,
         createdAtMicros,
@@ -179,8 +183,10 @@ export class Snapshots {
     if (!this.#disk.exists(path)) return null
     const info = parse(readWhole(this.#disk, path).toString())
     if (typeof info?.format !== "number") return null
-    if (info.format > SNAPSHOT_FORMAT) {
-      throw new SnapshotError(`${path} has format ${info.format}; this version reads up to ${SNAPSHOT_FORMAT}`)
+    if (info.format > NEW_FILES_SNAPSHOT_FORMAT) {
+      throw new SnapshotError(
+        `${path} has format ${info.format}; this version reads up to ${NEW_FILES_SNAPSHOT_FORMAT}`,
+      )
     }
     // If the name does not match, the folder is the user's copy of a snapshot, or a symbolic link to one.
     return this.#isSameDirectory(name, String(info.name)) && info.table?.id === table && Array.isArray(info.sstables)

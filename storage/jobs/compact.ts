@@ -36,6 +36,7 @@ export interface CompactSpec {
   readonly table: TableDescriptor
   readonly partitionLimits?: PartitionMeasures | null
   readonly maxBlockBytes?: number
+  readonly maxVersion?: number
   /** The paths of the input SSTables, newest first. */
   readonly inputs: readonly string[]
   readonly identities?: Identities
@@ -106,7 +107,7 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
             spec.purge,
             spec.purge.others.map((path) => open(disk, path)),
           )
-    const options = writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes)
+    const options = writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes, spec.maxVersion)
     const forgotten = spec.forgotten === undefined ? null : new ForgottenRows(table, spec.forgotten)
     const arrivals = spec.arrivals === undefined ? null : new EntryArrivals(table, spec.arrivals, inputs)
     output = new CompactionOutput(disk, spec.output, options, purger, table.dropped?.gone ?? null, forgotten, arrivals)
@@ -137,7 +138,7 @@ async function cleanUp(
   const { directory, firstNumber: number } = spec.output
   const path = sstablePath(directory, number)
   const options = {
-    ...writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes),
+    ...writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes, spec.maxVersion),
     dictionary: input.dictionary,
   }
   const summary = await copyOwned(cleanup, () => new SSTableWriter(disk, path, options)).catch((error: unknown) => {

@@ -2,8 +2,8 @@
 //
 // Cassandra's `chunk_length_in_kb` is the size of a compression chunk, which is cut without regard to rows. Our blocks
 // hold whole entries and are the unit that a point read decompresses and searches, so they are a quarter of that size:
-// 4 KiB for the default of 16. Small blocks compress badly on their own, so LZ4 blocks share a dictionary, which is the
-// end of the file's first block.
+// 4 KiB for the default of 16. Small blocks compress badly on their own, so LZ4 and Zstandard blocks share a dictionary,
+// which is the end of the file's first block.
 //
 // Measured on rows of 236 bytes, half of which are random:
 //
@@ -28,10 +28,23 @@ import {
 } from "../../runtime/pure.ts"
 import { CorruptionError, type ByteWriter } from "../../data/bytes.ts"
 import type { BlockCache } from "./block-cache.ts"
+import { makeTimesAbsolute, makeTimesRelative } from "./relative-times.ts"
+import { COMPATIBLE_VERSION, SSTABLE_VERSION } from "./sstable-format.ts"
+import { zstdCompressWith, zstdDecompressWith } from "./zstd-dictionary.ts"
 
 export const STORED_BLOCK_HEADER_BYTES = 12
-export const CODEC = { none: 0, lz4: 1, snappy: 2, deflate: 3, zstd: 4, lz4WithDictionary: 5 } as const
+export const CODEC = {
+  none: 0,
+  lz4: 1,
+  snappy: 2,
+  deflate: 3,
+  zstd: 4,
+  lz4WithDictionary: 5,
+  zstdWithDictionary: 6,
+} as const
 export type Codec = (typeof CODEC)[keyof typeof CODEC]
+/** A flag beside the codec. */
+const RELATIVE_TIMES = 0x80
 
 /** The size of the dictionary, which is taken from the end of the file's first block. */
 export const DICTIONARY_BYTES = 4 << 10
@@ -59,6 +72,15 @@ export interface Compression {
   readonly blockBytes: number
   /** A block is stored uncompressed unless its compression ratio exceeds this. */
   readonly minRatio: number
+}
+
+/** What a data block can use to compress better. */
+export interface BlockContext {
+  /** The highest version that the file may get. */
+  readonly maxVersion: number
+  /** Null for the first block. */
+  readonly dictionary: Buffer | null
+  readonly hasExpiringCells: boolean
 }
 
 const CODEC_OF: Readonly<Record<string, Codec>> = {
@@ -92,21 +114,22 @@ export function compressionOf(options: Readonly<Record<string, string>>): Compre
 
 /**
  * Appends the stored form of the block to `out`, and returns its size. `extra` is the space that a reader must reserve
- * after the block for its lookup tables, and must be below 2^24. `dictionary` may be null. Only LZ4 uses it, because
- * the other codecs have much larger windows or none.
+ * after the block for its lookup tables, and must be below 2^24. `context` is null except for a data block, whose
+ * bytes may be changed.
  */
 export function storeBlock(
   block: Buffer,
   extra: number,
   compression: Compression,
-  dictionary: Buffer | null,
+  context: BlockContext | null,
   out: ByteWriter,
 ): number {
-  const withDictionary = compression.codec === CODEC.lz4 && dictionary !== null && block.length <= LZ4_MAX_BYTES
-  const codec = withDictionary ? CODEC.lz4WithDictionary : compression.codec
-  const compressed = withDictionary
-    ? lz4CompressWith(block, dictionary)
-    : compress(block, compression.codec, compression.level)
+  const isCurrent = context?.maxVersion === SSTABLE_VERSION
+  const isRelative = isCurrent && context.hasExpiringCells && compression.codec !== CODEC.none
+  if (isRelative) makeTimesRelative(block)
+  const dictionary = block.length <= LZ4_MAX_BYTES ? (context?.dictionary ?? null) : null
+  const codec = codecFor(compression.codec, dictionary !== null, isCurrent)
+  const compressed = compress(block, codec, compression.level, dictionary)
   const isSmaller = compressed.length * compression.minRatio < block.length
   const content = isSmaller ? compressed : block
   const size = STORED_BLOCK_HEADER_BYTES + content.length
@@ -114,10 +137,15 @@ export function storeBlock(
   const bytes = out.buffer
   bytes.writeUInt32BE(block.length, at + 4)
   bytes.writeUInt32BE(extra, at + 8)
-  bytes[at + 8] = isSmaller ? codec : CODEC.none
+  bytes[at + 8] = (isSmaller ? codec : CODEC.none) | (isRelative ? RELATIVE_TIMES : 0)
   bytes.set(content, at + STORED_BLOCK_HEADER_BYTES)
   bytes.writeUInt32BE(crc32(bytes.subarray(at + 4, at + size)), at)
   return size
+}
+
+/** Returns the lowest version of a file that may hold the stored block at `at`. */
+export function versionOfBlock(bytes: Buffer, at: number): number {
+  return (bytes[at + 8] as number) > CODEC.lz4WithDictionary ? SSTABLE_VERSION : COMPATIBLE_VERSION
 }
 
 /** Returns the space that must be reserved after the block in memory, for its lookup tables. */
@@ -139,19 +167,17 @@ export function loadBlock(
     throw new CorruptionError("expected a block with a matching CRC", offset)
   }
   const size = stored.readUInt32BE(4)
-  const codec = stored[8] as number
+  const codec = (stored[8] as number) & ~RELATIVE_TIMES
   const length = stored.length - STORED_BLOCK_HEADER_BYTES
   if (size > MAX_PLAIN_BYTES || (codec === CODEC.none && size !== length))
     throw new CorruptionError(`expected a valid block size, found ${size}`, offset + 4)
   cache.reserve(size + extraOf(stored))
   const target = cache.reservedBytes
   const at = cache.reservedAt
-  if (codec === CODEC.none) {
-    stored.copy(target, at, STORED_BLOCK_HEADER_BYTES)
-    return size
-  }
   try {
-    if (codec === CODEC.lz4 || codec === CODEC.lz4WithDictionary) {
+    if (codec === CODEC.none) {
+      stored.copy(target, at, STORED_BLOCK_HEADER_BYTES)
+    } else if (codec === CODEC.lz4 || codec === CODEC.lz4WithDictionary) {
       lz4DecompressInto(
         stored,
         STORED_BLOCK_HEADER_BYTES,
@@ -161,15 +187,16 @@ export function loadBlock(
         size,
         codec === CODEC.lz4 ? undefined : dictionary,
       )
-      return size
+    } else {
+      const plain = decompress(stored.subarray(STORED_BLOCK_HEADER_BYTES), codec, size, dictionary)
+      if (plain === null || plain.length !== size)
+        throw new CorruptionError(
+          plain === null ? `expected a codec, found ${codec}` : `expected a block of ${size} bytes`,
+          offset + 8,
+        )
+      plain.copy(target, at)
     }
-    const plain = decompress(stored.subarray(STORED_BLOCK_HEADER_BYTES), codec, size)
-    if (plain === null || plain.length !== size)
-      throw new CorruptionError(
-        plain === null ? `expected a codec, found ${codec}` : `expected a block of ${size} bytes`,
-        offset + 8,
-      )
-    plain.copy(target, at)
+    if (((stored[8] as number) & RELATIVE_TIMES) !== 0) makeTimesAbsolute(target, at, at + size)
     return size
   } catch (error) {
     if (error instanceof CorruptionError || !(error instanceof Error)) throw error
@@ -178,26 +205,38 @@ export function loadBlock(
   }
 }
 
-function compress(block: Buffer, codec: Codec, level: number): Buffer {
+function codecFor(wanted: Codec, hasDictionary: boolean, isCurrent: boolean): Codec {
+  if (wanted === CODEC.lz4 || wanted === CODEC.lz4WithDictionary)
+    return hasDictionary ? CODEC.lz4WithDictionary : CODEC.lz4
+  if (wanted === CODEC.zstd || wanted === CODEC.zstdWithDictionary)
+    return hasDictionary && isCurrent ? CODEC.zstdWithDictionary : CODEC.zstd
+  return wanted
+}
+
+function compress(block: Buffer, codec: Codec, level: number, dictionary: Buffer | null): Uint8Array {
   switch (codec) {
     case CODEC.none:
       return block
     case CODEC.lz4:
-    case CODEC.lz4WithDictionary:
       return lz4Compress(block)
+    case CODEC.lz4WithDictionary:
+      return lz4CompressWith(block, dictionary as Buffer)
     case CODEC.snappy:
       return snappyCompress(block)
     case CODEC.deflate:
       return deflate(block)
     case CODEC.zstd:
       return zstdCompress(block, level)
+    case CODEC.zstdWithDictionary:
+      return zstdCompressWith(block, dictionary as Buffer, level)
   }
 }
 
 /** Returns null for an unknown codec. */
-function decompress(content: Buffer, codec: number, size: number): Buffer | null {
+function decompress(content: Buffer, codec: number, size: number, dictionary: Buffer): Buffer | null {
   if (codec === CODEC.snappy) return snappyDecompress(content, size)
   if (codec === CODEC.deflate) return inflate(content, size)
   if (codec === CODEC.zstd) return zstdDecompress(content, size)
+  if (codec === CODEC.zstdWithDictionary) return zstdDecompressWith(content, dictionary, size)
   return null
 }

@@ -1,4 +1,4 @@
-// The SSTable file format, version 3. An SSTable is an immutable file with one table's partitions, ordered by token and
+// The SSTable file format, version 4. An SSTable is an immutable file with one table's partitions, ordered by token and
 // then by key as unsigned bytes. Integers are big-endian.
 //
 // The file consists of:
@@ -10,7 +10,7 @@
 //   filter        u32 crc of the rest, then a filter block for the partitions after the last stored filter block
 //   statistics    u32 crc of the rest, JSON (SSTableStatistics)
 //   dictionary    u32 crc of the rest, the last 4 KiB of the first block, or the dictionary of the file whose blocks were
-//                 copied; used by all blocks with codec 5
+//                 copied; used by all blocks with codec 5 or 6
 //   filter directory
 //                 u32 crc of the rest, then for each filter block: i64 last token, u64 offset, u32 storedSize.
 //                 Absent (offset and length 0) if there is no filter block.
@@ -21,7 +21,8 @@
 // Data, index and filter blocks are all stored in the same envelope:
 //
 //   stored block  u32 crc of the rest, u32 uncompressed size, u8 codec (0: none, 1: LZ4, 2: Snappy, 3: zlib,
-//                 4: Zstandard, 5: LZ4 with the dictionary), u24 space that a reader must reserve after the block
+//                 4: Zstandard, 5: LZ4 with the dictionary, 6: Zstandard with the dictionary; plus 0x80 for a data block
+//                 with relative times, see relative-times.ts), u24 space that a reader must reserve after the block
 //                 for its lookup tables (sstable-block.ts), then the block's bytes
 //
 // Their uncompressed contents are:
@@ -56,21 +57,25 @@
 // The file is written under a temporary name, synced and renamed, and then its directory is synced. A file with its
 // final name is therefore complete.
 //
+// Version 3 lacks codec 6 and relative times. A file that uses neither still gets that version, for older releases.
 // Version 2 can still be read; it has no filter blocks, so its whole filter stays in memory. Version 1, with a single
-// in-memory index, is rejected, as is any version above 3. testdata/sstable.hex is an annotated example.
+// in-memory index, is rejected, as is any version above 4. testdata/sstable.hex is an annotated example.
 //
 // Tokens and row offsets are computed instead of stored, which saves a tenth of the file. A third index level would
 // save only about 100 MB of memory for 500 GB of data, and add a search to every read.
 //
 // Drawbacks:
 // - The summary and the filter directory stay in memory while the file is open (0.025% of a file of small rows).
+// - The header is written with the first 256 KiB. If those need only version 3, the later blocks must do with it too.
 // - An index entry repeats the whole key.
 // - A partition's range tombstones precede its rows, so reading a page from its middle reads all of them.
 // - A corrupt data block loses all of its entries, and a corrupt index block loses half a megabyte of data.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 
-export const SSTABLE_VERSION = 3
+export const SSTABLE_VERSION = 4
+/** The version that every release since 0.2.0 reads. */
+export const COMPATIBLE_VERSION = 3
 const OLDEST_VERSION = 2
 export const SSTABLE_MAGIC = 0x424c5674
 export const FILE_HEADER_BYTES = 8
@@ -153,10 +158,10 @@ export interface Footer {
   readonly blocks: number
 }
 
-export function encodeFileHeader(): Buffer {
+export function encodeFileHeader(version: number): Buffer {
   const header = Buffer.alloc(FILE_HEADER_BYTES)
   header.writeUInt32BE(SSTABLE_MAGIC, 0)
-  header[4] = SSTABLE_VERSION
+  header[4] = version
   return header
 }
 

@@ -9,6 +9,7 @@ export function writerOptions(
   descriptor: TableDescriptor,
   partitionLimits: PartitionMeasures | null = null,
   maxBlockBytes = Infinity,
+  maxVersion?: number,
 ): SSTableWriterOptions {
   const { options } = descriptor
   const compression = compressionOf(options.compression)
@@ -18,5 +19,6 @@ export function writerOptions(
     bloomFilterFpChance: options.bloomFilterFpChance,
     compareClustering: clustering.length === 0 ? null : compareClustering,
     partitionLimits,
+    maxVersion,
   }
 }

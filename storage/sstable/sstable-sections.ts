@@ -29,6 +29,7 @@ const CRC_BYTES = 4
 export type Steps<Result> = Generator<void, Result, void>
 
 export interface Sections extends FilterSections {
+  readonly version: number
   readonly summary: Summary
   readonly dictionary: Buffer
 }
@@ -58,6 +59,7 @@ export function* readSections(file: ReadFile, path: string): Steps<Sections> {
   const entries =
     directorySection.length === 0 ? Buffer.alloc(0) : yield* readSection(file, directorySection, "filter directory")
   return {
+    version: header[4] as number,
     summary,
     filterDirectory: new FilterDirectory(entries, directorySection.offset),
     lastFilter,

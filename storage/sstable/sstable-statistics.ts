@@ -54,6 +54,9 @@ export class StatisticsCollector {
     this.#compare = compareClustering
   }
 
+  get expiringCells(): number {
+    return this.#expiringCells
+  }
   get tombstones(): number {
     return this.#tombstones
   }

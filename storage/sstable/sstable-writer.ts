@@ -15,6 +15,7 @@ import { FilterWriter } from "./filter-writer.ts"
 import { LargePartitions } from "./large-partitions.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
 import {
+  COMPATIBLE_VERSION,
   DELETION_BYTES,
   FOOTER_BYTES,
   INDEX_ENTRY_BYTES,
@@ -29,7 +30,14 @@ import {
   encodeFooter,
   encodeSection,
 } from "./sstable-format.ts"
-import { CODEC, type Compression, DICTIONARY_BYTES, storeBlock } from "./sstable-codec.ts"
+import {
+  type BlockContext,
+  CODEC,
+  type Compression,
+  DICTIONARY_BYTES,
+  storeBlock,
+  versionOfBlock,
+} from "./sstable-codec.ts"
 import { tableBytes } from "./sstable-block.ts"
 import { StatisticsCollector } from "./sstable-statistics.ts"
 
@@ -49,6 +57,8 @@ export interface SSTableWriterOptions {
   readonly partitionLimits?: PartitionMeasures | null
   /** The dictionary of the SSTable whose stored blocks are copied. */
   readonly dictionary?: Buffer
+  /** The highest version that the file may get. The default is COMPATIBLE_VERSION. */
+  readonly maxVersion?: number | undefined
 }
 
 export interface SSTableSummary {
@@ -79,6 +89,11 @@ export class SSTableWriter {
   #dictionary: Buffer | null
   /** True between `beginStoredBlock` and `endStoredBlock`. */
   #isCopyingBlock = false
+  /** The version that the blocks so far need. It is final once the header has left the output buffer. */
+  #version = COMPATIBLE_VERSION
+  #maxVersion: number
+  /** The number of expiring cells before the current block. */
+  #expiringCells = 0
   #blocks = 0
   #offset = 0
   #unsynced = 0
@@ -95,12 +110,13 @@ export class SSTableWriter {
     this.#path = path
     this.#options = options
     this.#dictionary = options.dictionary ?? null
+    this.#maxVersion = options.maxVersion ?? COMPATIBLE_VERSION
     this.#statistics = new StatisticsCollector(options.compareClustering)
     const { partitionLimits = null } = options
     this.#large = partitionLimits === null ? null : new LargePartitions(partitionLimits)
     this.#filters = new FilterWriter(options.bloomFilterFpChance)
     this.#file = disk.appendFile(this.#temporaryPath, { truncateTo: 0 })
-    this.#append(encodeFileHeader())
+    this.#append(encodeFileHeader(this.#version))
   }
 
   get #temporaryPath(): string {
@@ -146,10 +162,10 @@ export class SSTableWriter {
     this.#isCopyingBlock = true
   }
 
-  /** Writes the block in its stored form, instead of compressing the entries again. */
+  /** Writes the block in its stored form, instead of compressing the entries again, if the file's version allows it. */
   endStoredBlock(stored: Buffer): void {
     this.#isCopyingBlock = false
-    this.#endBlock(stored)
+    this.#endBlock(versionOfBlock(stored, 0) <= this.#maxVersion ? stored : null)
   }
 
   /** Copies the encoded static row, range tombstone or row at offset `at` into the current partition. */
@@ -323,14 +339,21 @@ export class SSTableWriter {
     block.uint16(this.#entryCount)
     block.uint16(this.#partitionCount)
     this.#plainBytes += block.length
-    if (stored !== null) {
+    const { expiringCells } = this.#statistics
+    const at = this.#out.length
+    if (stored === null) {
+      const hasExpiringCells = expiringCells > this.#expiringCells
+      const context: BlockContext = { maxVersion: this.#maxVersion, dictionary: this.#dictionary, hasExpiringCells }
+      const extra = tableBytes(this.#entryCount, this.#partitionCount)
+      storeBlock(block.view(), extra, this.#options.compression, context, this.#out)
+    } else {
       assert(stored.readUInt32BE(4) === block.length, "a copied block has all its entries")
-      this.#append(stored)
+      this.#out.bytes(stored)
     }
-    this.#index.patchUint32(
-      this.#storedSizeAt,
-      stored?.length ?? this.#store(block.view(), tableBytes(this.#entryCount, this.#partitionCount)),
-    )
+    this.#expiringCells = expiringCells
+    this.#version = Math.max(this.#version, versionOfBlock(this.#out.buffer, at))
+    this.#index.patchUint32(this.#storedSizeAt, this.#out.length - at)
+    this.#appended(this.#out.length - at)
     // The dictionary is a sample of the table's rows. With it, small blocks compress nearly as well as large ones.
     this.#dictionary ??= Buffer.from(block.buffer.subarray(Math.max(block.length - DICTIONARY_BYTES, 0), block.length))
     this.#blocks++
@@ -342,7 +365,7 @@ export class SSTableWriter {
     // when it begins.
     if (this.#filters.isFull) {
       this.#filters.endBlock(this.#offset, (filter) =>
-        this.#store(filter, 0, { ...this.#options.compression, codec: CODEC.none }),
+        this.#store(filter, { ...this.#options.compression, codec: CODEC.none }),
       )
     }
   }
@@ -360,13 +383,13 @@ export class SSTableWriter {
     summary.patchUint32(at + 16, Math.floor(this.#offset / 2 ** 32))
     summary.patchUint32(at + 20, this.#offset >>> 0)
     writeOffsets(index, this.#indexEntries)
-    summary.patchUint32(at + 24, this.#store(index.view(), 0))
+    summary.patchUint32(at + 24, this.#store(index.view()))
     index.reset()
     this.#indexEntries.length = 0
   }
 
-  #store(block: Buffer, extra: number, compression = this.#options.compression): number {
-    const size = storeBlock(block, extra, compression, extra === 0 ? null : this.#dictionary, this.#out)
+  #store(block: Buffer, compression = this.#options.compression): number {
+    const size = storeBlock(block, 0, compression, null, this.#out)
     this.#appended(size)
     return size
   }
@@ -390,6 +413,10 @@ export class SSTableWriter {
   }
 
   #writeOut(): void {
+    if (this.#offset === this.#out.length) {
+      encodeFileHeader(this.#version).copy(this.#out.buffer)
+      this.#maxVersion = this.#version
+    }
     this.#file.write(this.#out.view())
     this.#unsynced += this.#out.length
     this.#out.reset()

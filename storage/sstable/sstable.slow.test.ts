@@ -29,6 +29,7 @@ async function write(codec: Codec): Promise<Written> {
   const disk = new SimulatedDisk({ clock })
   disk.makeDirectory("tables")
   const writer = new SSTableWriter(disk, PATH, {
+    maxVersion: codec === CODEC.zstdWithDictionary ? 4 : 3,
     compression: { codec, level: 3, blockBytes: DEFAULT_BLOCK_BYTES, minRatio: 1.1 },
     bloomFilterFpChance: 0.01,
     compareClustering: TABLE.compareClustering,
@@ -124,7 +125,7 @@ test("a file truncated at any point is rejected as corrupt", async () => {
 test("newer and older format versions are rejected with an error that names them", async () => {
   const { disk } = await write(CODEC.none)
   const bytes = Buffer.from(disk.contents(PATH))
-  for (const version of [4, 1]) {
+  for (const version of [8, 1]) {
     bytes[4] = version
     disk.appendFile(PATH, { truncateTo: 0 }).write(bytes)
     expect(() => SSTable.open(disk, 1, PATH, new BlockCache(1000), null)).toThrow(

@@ -10,7 +10,7 @@ import type { ManifestSSTable } from "../directory/manifest.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 import type { Background } from "./background.ts"
 import type { SSTableFiles } from "./sstable-files.ts"
-import type { StoreState } from "./store-state.ts"
+import { type StoreState, maxVersionOf } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 
 import type {} from "../jobs/ingest.ts"
@@ -68,7 +68,14 @@ export class Ingests {
     await this.install(table, generation, [number], async () => {
       const path = sstablePath(await this.#files.directory(table), number)
       const { partitionLimits } = this.#state.options
-      const spec = { table: table.schema.descriptor, mutations, spare: this.#spare.splice(0), path, partitionLimits }
+      const spec = {
+        table: table.schema.descriptor,
+        mutations,
+        spare: this.#spare.splice(0),
+        path,
+        partitionLimits,
+        maxVersion: maxVersionOf(this.#state),
+      }
       const { written, spare } = await this.#state.jobs.run("ingest", spec, this.#background.signal)
       this.#spare = [...spare]
       for (const large of written?.largePartitions ?? []) this.#state.events.largePartition?.(table.schema, path, large)

@@ -1,6 +1,6 @@
 // The sending side of block streaming (data/block-stream.ts).
 import type { OutgoingSegment } from "../../data/block-stream.ts"
-import { compareTokens, parseToken } from "../../data/token.ts"
+import { compareTokens } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { SSTable } from "../sstable/sstable.ts"
@@ -43,6 +43,7 @@ export function openSegment(
   return {
     range,
     slices: slices.map(({ sstable: { dictionary }, count, rows }) => ({ blocks: count, rows, dictionary })),
+    format: slices.reduce((highest, { sstable }) => Math.max(highest, sstable.version), 0),
     repairState: { baseline: baselineOf(table, range), maxTimestamps: slices.map(maxTimestampOf) },
     read: (index, from, maxBytes, into) => {
       const slice = slices[index]
@@ -59,9 +60,9 @@ function maxTimestampOf({ sstable }: Slice): bigint {
 
 function slicesOf(sstables: readonly SSTable[], range: TokenRange): Slice[] {
   return sstables.flatMap((sstable) => {
-    const { firstToken, lastToken, rows, plainBytes } = sstable.statistics
-    if (compareTokens(parseToken(lastToken) as Token, range.start) <= 0) return []
-    if (compareTokens(parseToken(firstToken) as Token, range.end) > 0) return []
+    const { rows, plainBytes } = sstable.statistics
+    if (compareTokens(sstable.lastToken, range.start) <= 0) return []
+    if (compareTokens(sstable.firstToken, range.end) > 0) return []
     const { first, count } = sstable.index.blocksOf(range)
     const fraction = count / sstable.index.count
     return { sstable, first, count, rows: Math.ceil(fraction * rows), bytes: fraction * plainBytes }
