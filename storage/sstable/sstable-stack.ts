@@ -87,13 +87,18 @@ export class ReadingOrder {
 
   /** No file before this index has rows of the slices. */
   startOf(slices: readonly ClusteringSlice[]): number {
+    // In most tables, all files have about the same bounds, and neither search is needed.
+    const first = this.#reaches[0]
+    if (first === undefined || !this.precedes(first, slices)) return 0
     return partitionPoint(this.#reaches, (reach) => this.precedes(reach, slices))
   }
   /** No file from this index on has rows of the slices. */
   endOf(slices: readonly ClusteringSlice[]): number {
     const slice = slices.at(this.#reversed ? 0 : -1)
-    if (slice === undefined) return 0
+    const last = this.files.at(-1)
+    if (slice === undefined || last === undefined) return 0
     const end = this.#reversed ? sliceStart(slice) : sliceEnd(slice)
+    if (this.#isBefore(this.firstOf(last), end)) return this.files.length
     return partitionPoint(this.files, (sstable) => this.#isBefore(this.firstOf(sstable), end))
   }
 
