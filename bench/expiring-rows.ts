@@ -41,17 +41,17 @@ async function compareVersions(table: TableSchema, ttlSeconds: number, rounds: n
     sensorReading(table, at % SENSORS, Math.floor(at / SENSORS), ttlSeconds),
   )
   const options = { tables: [table], blockCacheBytes: 256 << 10, compactionThroughputBytes: 0 }
-  const least: Record<3 | 4, Costs> = { 3: {}, 4: {} }
+  const lowest: Record<3 | 4, Costs> = { 3: {}, 4: {} }
   let version: 3 | 4 = 3
   const run = async (store: Store): Promise<void> => {
     for (let round = 0; round < 2 * rounds; round++) {
       version = round % 2 === 0 ? 3 : 4
       for (const [name, cost] of Object.entries(await measure(store, table, rows)))
-        least[version][name] = Math.min(least[version][name] ?? Infinity, cost)
+        lowest[version][name] = Math.min(lowest[version][name] ?? Infinity, cost)
     }
   }
   await inDirectory((directory) => withStoreOptions(directory, options, run, { hasOlderPeers: () => version === 3 }))
-  return least
+  return lowest
 }
 
 async function measure(store: Store, table: TableSchema, rows: readonly Buffer[]): Promise<Costs> {

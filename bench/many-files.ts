@@ -101,7 +101,7 @@ function readMicros(store: Store, spec: Omit<ReadSpec, "table">, expectedRows: n
   const command = commandOf({ table: TABLE, limit: 10, ...spec })
   let rows = 0
   const sink = { partition() {}, rangeTombstone() {}, row: () => ++rows > 0, partitionEnd() {} }
-  return leastMicros(READS, async () => {
+  return minMicros(READS, async () => {
     rows = 0
     for (let read = 0; read < READS; read++) await store.read(command, sink)
     strictEqual(rows, expectedRows * READS)
@@ -112,7 +112,7 @@ function readMicros(store: Store, spec: Omit<ReadSpec, "table">, expectedRows: n
 function digestMicros(store: Store, rows: number): Promise<number> {
   const range = { start: MIN_TOKEN, end: MAX_TOKEN }
   const repeats = Math.ceil(SHARDED_ROWS / rows)
-  return leastMicros(rows * repeats, async () => {
+  return minMicros(rows * repeats, async () => {
     for (let left = repeats; left > 0; left--) {
       const cursor = store.cursor(TABLE.id, range, null)
       const leaves = await digestRange(cursor, TABLE, { range, leaves: [range], cut: 0 }, async () => true)
@@ -121,13 +121,13 @@ function digestMicros(store: Store, rows: number): Promise<number> {
   })
 }
 
-async function leastMicros(count: number, run: () => Promise<void>): Promise<number> {
-  let least = Infinity
+async function minMicros(count: number, run: () => Promise<void>): Promise<number> {
+  let lowest = Infinity
   for (let round = 0; round < ROUNDS; round++) {
     const before = process.cpuUsage()
     await run()
     const { user, system } = process.cpuUsage(before)
-    least = Math.min(least, (user + system) / count)
+    lowest = Math.min(lowest, (user + system) / count)
   }
-  return least
+  return lowest
 }

@@ -10,6 +10,7 @@ export type Step =
   /** These steps do not wait for the operation to finish, so that the following steps run concurrently with it. */
   | { readonly kind: "begin flush" | "begin truncate" | "pass time" }
 
+const partitionKey = fc.nat(KEYS.length - 1).map((index) => KEYS[index] as string)
 const timestamp = fc.integer({ min: 1, max: 12 })
 const value = fc.constantFrom("", "x", "y", "zz", "a longer value than the others have")
 const cell: fc.Arbitrary<CellSpec> = fc.oneof(
@@ -54,7 +55,7 @@ const rangeSpec: fc.Arbitrary<RangeSpec> = fc.record({
 })
 const write: fc.Arbitrary<Write> = fc
   .record({
-    key: fc.constantFrom(...KEYS),
+    key: partitionKey,
     deletion: fc.option(timestamp, { nil: undefined, freq: 15 }),
     ranges: fc.oneof(
       { weight: 5, arbitrary: fc.constant([]) },
@@ -67,7 +68,7 @@ const write: fc.Arbitrary<Write> = fc
   })
   .map(({ rows, ranges, ...rest }) => ({ ...rest, rows: sorted(rows), ranges: ranges.slice(0, 1) }) as Write)
 const read: fc.Arbitrary<Read> = fc.record({
-  key: fc.option(fc.constantFrom(...KEYS)),
+  key: fc.option(partitionKey),
   slices: fc.option(
     fc.constantFrom<readonly (readonly [number, number])[]>(
       [[2, 2]],
@@ -100,7 +101,7 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
 
 /** An insert of one whole row, without deletions. */
 const insert: fc.Arbitrary<Write> = fc.record({
-  key: fc.constantFrom(...KEYS),
+  key: partitionKey,
   ranges: fc.constant([]),
   rows: fc.array(
     fc.record({
@@ -130,7 +131,7 @@ export const insertStep: fc.Arbitrary<Step> = fc.oneof(
 
 /** Consecutive rows with one timestamp, as a window of a time series has. */
 const series: fc.Arbitrary<Write> = fc
-  .tuple(fc.constantFrom(...KEYS), regularRow, fc.integer({ min: 1, max: CLUSTERINGS }), fc.nat(CLUSTERINGS))
+  .tuple(partitionKey, regularRow, fc.integer({ min: 1, max: CLUSTERINGS }), fc.nat(CLUSTERINGS))
   .map(([key, { timestamp: at, cells: values = [] }, length, offset]) => {
     const first = offset % (CLUSTERINGS - length + 1)
     const rows = Array.from({ length }, (_, index) => ({
@@ -143,7 +144,7 @@ const series: fc.Arbitrary<Write> = fc
   })
 const head: fc.Arbitrary<Write> = fc
   .tuple(
-    fc.constantFrom(...KEYS),
+    partitionKey,
     fc.oneof(
       { weight: 1, arbitrary: timestamp.map((deletion) => ({ deletion })) },
       { weight: 4, arbitrary: rangeSpec.map((range) => ({ ranges: [range] })) },
