@@ -25,6 +25,7 @@ export async function startScaled(nodes: number, gigabyte: number, options: Part
       ...DEFAULT_SIZES,
       sstableTargetBytes: gigabyte,
       streamSegmentBytes: gigabyte,
+      repairSessionBytes: 16 * gigabyte,
       indexGrowthBytes: gigabyte / 256,
     },
     ...options,
