@@ -20,6 +20,7 @@ import { takenWithDamage } from "./backup-sources.ts"
 import type { ReachableNodes } from "../client/reachable-nodes.ts"
 import { type CommandPorts, THIS_MACHINE } from "../client/command-ports.ts"
 import { isOfTable } from "./damaged-replicas.ts"
+import { NEW_FILES_SNAPSHOT_FORMAT } from "../../storage/directory/snapshots.ts"
 
 const CLEANUP_TIMEOUT_MS = 60_000
 
@@ -43,7 +44,13 @@ export async function snapshotCluster(
   const named = targets.findIndex(({ guessedFor }) => guessedFor === undefined)
   if (named < 0) throw new Error("The named node no longer responds. Name a node that is up with -h")
   const partial: Parameters = isPartial ? [["partial", ""]] : []
-  const tag: Parameters = [["tag", name], ["bypass", ""], ["records", ""], ...partial]
+  const tag: Parameters = [
+    ["tag", name],
+    ["bypass", ""],
+    ["records", ""],
+    ["format", `${NEW_FILES_SNAPSHOT_FORMAT}`],
+    ...partial,
+  ]
   const everywhere = (verb: string) => allAfterSettling(targets.map((target) => askNode(target, verb, tag)))
   await everywhere("flush")
   const heldAtMs = Math.floor(clock.nowMicros() / 1000)

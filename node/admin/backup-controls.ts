@@ -91,6 +91,9 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
         ({ name, table }) =>
           name === tag && (parameters.has("records") || !incomplete.some(({ id }) => id === table.id)),
       )
+    // A caller that takes records also checks the files, and would list those that it cannot read as damaged.
+    if (parameters.has("records") && tables.some(({ format }) => format > Number(parameters.get("format") ?? 1)))
+      throw new OperationError("This backup command cannot read the node's SSTables. Use that of the node's release")
     node.operationList.local.backups.begun(tag, tables)
     const members = [...nodes.values()].map((member) => member.hostId)
     const { clusterId } = node.metadata.state()

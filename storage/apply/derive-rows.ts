@@ -236,15 +236,10 @@ export function addMissingForDerive(
         end: clustering,
         endInclusive: true,
       }))
-      const slices = deletion !== null ? EVERY_ROW : [...tombstones, ...written]
-      table.addMissing(
-        bytes.readInt32BE(MUTATION_TOKEN_AT),
-        bytes.readUInt32BE(MUTATION_TOKEN_AT + 4),
-        key,
-        slices,
-        false,
-        into,
-      )
+      const [high, low] = [bytes.readInt32BE(MUTATION_TOKEN_AT), bytes.readUInt32BE(MUTATION_TOKEN_AT + 4)]
+      // Each list of slices must be in clustering order.
+      for (const slices of deletion !== null ? [EVERY_ROW] : [tombstones, written])
+        if (slices.length > 0) table.addMissing(high, low, key, slices, false, into)
     }
     update = updateEnd(bytes, update)
   }
