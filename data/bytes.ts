@@ -198,7 +198,7 @@ export class ByteWriter {
 
 /**
  * Returns a copy with its own memory, for long-lived data. `Buffer.from` allocates from the Node.js buffer pool, so a
- * copy of a few bytes would keep a whole 8 KiB pool alive.
+ * copy of a few bytes would keep a whole 64 KiB pool alive.
  */
 export function unpooledCopy(bytes: Uint8Array): Buffer {
   const copy = Buffer.alloc(bytes.length)

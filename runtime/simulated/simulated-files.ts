@@ -39,7 +39,8 @@ export class FileNode {
     const end = at + bytes.length
     const oldEnd = Math.min(end, this.length)
     if (oldEnd > at) {
-      this.#overwritten.push({ at, bytes: Buffer.from(this.bytes.subarray(at, oldEnd)) })
+      // Some files are never synced, and each pooled copy would keep its pool alive.
+      this.#overwritten.push({ at, bytes: Buffer.alloc(oldEnd - at, this.bytes.subarray(at, oldEnd)) })
       this.#overwriteCount++
     }
     if (end > this.bytes.length) {

@@ -4,6 +4,7 @@
 import { Buffer } from "../../runtime/pure.ts"
 import { BloomFilter } from "./bloom-filter.ts"
 import type { SSTableStatistics } from "./sstable-format.ts"
+import { unpooledCopy } from "../../data/bytes.ts"
 
 /** The filters stay in memory, so one for more partitions (3.6 KB) is replaced by one that matches everything. */
 const MAX_PARTITIONS = 2048
@@ -57,5 +58,5 @@ export class HeadFilters {
 
 function filterOf(base64: string | null | undefined): BloomFilter | null {
   if (base64 === undefined) return EVERY_PARTITION
-  return base64 === null ? null : new BloomFilter(Buffer.from(base64, "base64"))
+  return base64 === null ? null : new BloomFilter(unpooledCopy(Buffer.from(base64, "base64")))
 }
