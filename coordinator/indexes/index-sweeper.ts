@@ -71,7 +71,7 @@ interface Sweep {
 
 export class IndexSweeper {
   readonly #options: IndexSweeperOptions
-  /** Bytes of each index after its last sweep. */
+  /** The smallest size of each index since its last sweep. It shrinks only later, when compaction purges the entries. */
   readonly #swept = new Map<TableId, number>()
   readonly #task: ScheduledTask
 
@@ -107,7 +107,8 @@ export class IndexSweeper {
   }
 
   #hasGrown({ table }: IndexSchema): boolean {
-    const before = this.#swept.get(table.id) ?? 0
+    const before = Math.min(this.#swept.get(table.id) ?? 0, this.#bytes(table.id))
+    this.#swept.set(table.id, before)
     const { sizes = DEFAULT_SIZES, minGrowthBytes = sizes.indexGrowthBytes } = this.#options
     return this.#bytes(table.id) - before >= Math.max(minGrowthBytes, before / 2)
   }
