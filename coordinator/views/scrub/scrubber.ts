@@ -5,8 +5,8 @@
 // 1. A base table gets a new pass if it or its views were written since the last full pass began, or if a node has come
 //    back since then, because that node may have lost data. It also gets one if the last pass was interrupted or could
 //    not compare every entry.
-// 2. The pass pauses after each page, so that it uses about 1% of a core, or as much more as it needs to end within a
-//    week. Operators can pause it or set its rate as the view job `scrub-ID` (job-throttle.ts).
+// 2. The pass pauses after each page, so that it uses about 1% of a core, or as much more as it needs to end within its
+//    share of a week. Operators can pause it or set its rate as the view job `scrub-ID` (job-throttle.ts).
 // 3. The pass saves its position to a file periodically, and resumes from there after a restart. Writes from before the
 //    restart count as new, so another pass follows.
 // 4. The pass begins with a digest comparison of each view (view-digests.ts), and reads only what differs. All owners take part
@@ -41,6 +41,7 @@ import type { Differences } from "./differences.ts"
 import { PURPOSE } from "./digest-protocol.ts"
 import { DirtyScrubs } from "./dirty-scrubs.ts"
 import { type EntryKey, EntryScrub, baseKeyOf } from "./entry-scrub.ts"
+import { passPeriodMs } from "./pass-period.ts"
 import { type PassPosition, runScrubPass, scrubObstacle } from "./scrub-pass.ts"
 import { type ScrubCounts, ScrubWalk, noCounts } from "./scrub-walk.ts"
 import { ViewDigests } from "./view-digests.ts"
@@ -51,9 +52,7 @@ const POLL_MS = 10_000
  * The delay before the first pass. A node that has just started is busy, and so are the nodes that were waiting for it.
  */
 const FIRST_POLL_MS = 60_000
-export const SCRUB_ROWS_PER_SECOND = 50
-/** The digest comparisons of a pass get half of this time, and its walks the rest. */
-const PASS_MS = 7 * 86_400_000
+const SCRUB_ROWS_PER_SECOND = 50
 /** The rate limit charges each page at least this many rows, because even an empty page costs a range read. */
 const MIN_ROWS_PER_PAGE = 50
 /** The same after a digest comparison, when a page often has the few rows of one leaf. */
@@ -201,12 +200,15 @@ export class Scrubber {
     return Object.fromEntries(known.map(([base, throttle]) => [jobId("scrub", base), throttle.progress]))
   }
 
-  async #poll(): Promise<void> {
+  #bases(): TableSchema[] {
     const { keyspaces } = this.#options.metadata.current().schema
-    const bases = [...keyspaces.values()]
+    return [...keyspaces.values()]
       .flatMap(({ tables }) => [...tables.values()])
       .filter(({ immediateViews }) => immediateViews.length > 0)
-    for (const { id } of bases) if (!this.#task.isStopped) await this.#scrub(id).catch(this.#failed)
+  }
+
+  async #poll(): Promise<void> {
+    for (const { id } of this.#bases()) if (!this.#task.isStopped) await this.#scrub(id).catch(this.#failed)
     if (!this.#task.isStopped) await this.entries.replaceHeld()
   }
 
@@ -216,9 +218,10 @@ export class Scrubber {
     const snapshot = metadata.current()
     const base = snapshot.schema.tableById(id)
     if (base === null || scrubObstacle(snapshot, base.immediateViews) !== null) return
-    const throttle = this.#throttles.get(id) ?? this.#newThrottle(id, PASS_MS)
     const isCompared = base.immediateViews.every((view) => this.digests.resultOf(PURPOSE.background, view.id) !== null)
-    if ((this.#changesAtLastPass.get(id) === this.#changes(base) && !isCompared) || throttle.isPaused) return
+    if (this.#changesAtLastPass.get(id) === this.#changes(base) && !isCompared) return
+    const throttle = this.#throttles.get(id) ?? this.#newThrottle(base, 1)
+    if (throttle.isPaused) return
     this.#throttles.set(id, throttle)
     const startMs = clock.monotonicMs()
     let endMs = Infinity
@@ -275,15 +278,18 @@ export class Scrubber {
     await this.#note(base, { place: null, endedAtMicros: clock.nowMicros(), mismatches: counts.mismatches })
   }
 
-  #newThrottle(base: TableId, periodMs: number): JobThrottle {
-    return new JobThrottle(jobId("scrub", base), this.#options, SCRUB_ROWS_PER_SECOND, periodMs)
+  /** A throttle for work that may take this fraction of the time of a pass. */
+  #newThrottle(base: TableSchema, fraction: number): JobThrottle {
+    const periodMs = fraction * passPeriodMs(base, this.#bases(), (id) => this.#options.store().stats(id).diskBytes)
+    return new JobThrottle(jobId("scrub", base.id), this.#options, SCRUB_ROWS_PER_SECOND, periodMs)
   }
 
   /** The scans of a digest comparison obey the limits of the work that it is for. */
   #digestThrottle(purpose: string, base: TableSchema): Throttle {
     if (purpose === PURPOSE.dirty) return { wait: (rows) => this.#options.rateLimiter.take(rows) }
     if (purpose !== PURPOSE.background) return new JobThrottle(purpose, this.#options)
-    return this.#newThrottle(base.id, PASS_MS / 2 / base.immediateViews.length)
+    // The digest comparisons of a pass get half of its time, and its walks the rest.
+    return this.#newThrottle(base, 0.5 / base.immediateViews.length)
   }
 
   /**
