@@ -3,6 +3,9 @@
 import type { Schema, TableDescriptor, TableLoad, TableSchema } from "./schema.ts"
 import { rootsOf } from "./stages.ts"
 
+/** The restore of a whole cluster also sets this grace, which suspends purging on releases that lack the mark of a load. */
+export const LOADING_GRACE_SECONDS = 1_000_000_000
+
 /** Whether the table, or one that it derives from, is being loaded. */
 export function isLoading(table: TableSchema, schema: Schema): boolean {
   return rootsOf(table, schema).some(({ descriptor }) => descriptor.load !== undefined)

@@ -1,5 +1,6 @@
 // Follows expired rows through the reports of a node, and takes its advice.
 import { expect, test, vi } from "vitest"
+import { LOADING_GRACE_SECONDS } from "../../data/table-loads.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { operate, run } from "../simulated/members.ts"
 import { compact, insertAll, pass, repair } from "../simulated/purging.ts"
@@ -35,6 +36,10 @@ test("expired rows are reported with their cause until the advised ALTER and a r
   await pass(cluster, 4 * 3600, 4)
   expect(logged).toEqual([expect.stringMatching(/^ks.t keeps about 1024 MiB .* hints .* clocks/)])
   expect((await operate(cluster, 1, "status")).warnings).toContain(logged[0])
+
+  await run(cluster, 1, `ALTER TABLE ks.t WITH gc_grace_seconds = ${LOADING_GRACE_SECONDS}`)
+  expect(await causes()).toBe("t loading")
+  expect(String((await operate(cluster, 1, "status")).warnings)).not.toContain("ALTER")
 
   await run(cluster, 1, /ALTER .*? = \d+/.exec(logged[0]!)![0])
   expect(await causes()).toBe("t unscheduled")

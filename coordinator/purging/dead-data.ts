@@ -5,6 +5,7 @@ import type { DeadBytes, StoreCause } from "../../data/dead-data.ts"
 import { isHidden, shownName } from "../../data/logical-schema.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { purgeableByTombstoneGc } from "../../data/scylla-options.ts"
+import { LOADING_GRACE_SECONDS, isLoading } from "../../data/table-loads.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
@@ -21,9 +22,10 @@ const DOMINANT_FRACTION = 0.5
 /** The shortest grace that suits conditional updates and transactions too. */
 const SHORT_GRACE_HOURS = 3
 
-type LocalCause = Exclude<StoreCause, "policy"> | "tombstone_gc"
+type LocalCause = Exclude<StoreCause, "policy"> | "tombstone_gc" | "loading"
 
 const EXPLANATIONS: Readonly<Record<LocalCause, string>> = {
+  loading: "a restore or an import has not ended",
   grace: "its grace period has not ended",
   refresh: "the view is read as of its last refresh. Run REFRESH MATERIALIZED VIEW",
   tombstone_gc: "the option tombstone_gc keeps it",
@@ -106,6 +108,11 @@ export class DeadData {
   }
 
   #explain(table: TableSchema, { cause, bytes, path }: DeadBytes): Finding[] {
+    if (
+      table.options.gcGraceSeconds === LOADING_GRACE_SECONDS ||
+      isLoading(table, this.#options.metadata.current().schema)
+    )
+      return [{ cause: "loading", bytes, explanation: EXPLANATIONS.loading, needsWarning: false }]
     if (cause === "policy") return this.#explainPolicy(table, bytes)
     const fraction = bytes / this.#options.diskBytes(table.id)
     const advice = cause === "grace" && fraction > DOMINANT_FRACTION ? graceAdvice(table) : ""
@@ -143,8 +150,8 @@ function graceAdvice(table: TableSchema): string {
   const target = `${kind === "view" ? "MATERIALIZED VIEW" : "TABLE"} ${quoteIdentifier(keyspace)}.${quoteIdentifier(name)}`
   return (
     `. To free it sooner, run ALTER ${target} WITH gc_grace_seconds = ${seconds}. Deleted rows still cannot return. ` +
-    `But hints older than ${SHORT_GRACE_HOURS} hours are then dropped, repair runs more often, and clocks that are all ` +
-    `more than ${SHORT_GRACE_HOURS} hours ahead can purge rows that have not expired`
+    `But hints and logged batches older than ${SHORT_GRACE_HOURS} hours are then dropped, repair runs more often, ` +
+    `and clocks that are all more than ${SHORT_GRACE_HOURS} hours ahead can purge rows that have not expired`
   )
 }
 

@@ -6,6 +6,7 @@ import { decodeMutations } from "../../data/decode-mutation.ts"
 import { findUserTable } from "../../data/logical-schema.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
 import type { LoadProgress, Schema, TableDescriptor, TableId, TableSchema } from "../../data/schema.ts"
+import { LOADING_GRACE_SECONDS } from "../../data/table-loads.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type BackupRing, backupRing } from "./backup-ring.ts"
 import type { Controls } from "./control.ts"
@@ -14,8 +15,6 @@ import { retriedWrite } from "./retried-write.ts"
 import { TableLoads } from "./table-loads.ts"
 import { isBuiltInKeyspace } from "../../data/built-in-keyspaces.ts"
 
-/** The restore of a whole cluster also sets this grace, which suspends purging on releases that lack the mark of a load. */
-export const LOADING_GRACE_SECONDS = 1_000_000_000
 /** Thousands of rows queue at once. With a client's timeout, a slow replica would also get their hints and retries. */
 const BATCH_TIMEOUT_MS = 30_000
 const SPACE_ADVICE = "If the rows are much smaller than their files, use belvedere import --skip-space-check"
