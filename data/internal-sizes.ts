@@ -125,7 +125,7 @@ export const DEFAULT_SIZES = {
   /** A repair splits a range into sessions with at most this much data. An interruption loses one session's work. */
   repairSessionBytes: 16 * 2 ** 30,
   /** A session compares its range in pieces for which a replica reads about this much. */
-  repairPieceBytes: 64 << 20,
+  repairPieceBytes: 16 << 20,
   /** Hints in flight to one peer. */
   hintBatch: 64,
   hintFileBytes: 4 << 20,

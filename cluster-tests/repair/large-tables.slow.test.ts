@@ -1,11 +1,11 @@
 // What repair costs as a table grows, counted in flushes, baselines, scans and rows. A piece is scaled down to 8 KiB.
 import { createHash } from "node:crypto"
 import { afterEach, expect, test, vi } from "vitest"
-import { DigestExchange, type DigestRequest } from "../../coordinator/repair/digest-exchange.ts"
+import { DigestExchange, type DigestRequest, type DigestResponse } from "../../coordinator/repair/digest-exchange.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { RowHasher } from "../../data/row-hashes.ts"
-import { tokenOf } from "../../data/token.ts"
+import { compareTokens, tokenOf } from "../../data/token.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { operate, run } from "../simulated/members.ts"
 import { pass, repair } from "../simulated/purging.ts"
@@ -51,8 +51,11 @@ async function everywhere(cluster: SimulatedCluster, verb: "flush" | "compact"):
   for (const { node } of cluster.running) await operate(cluster, node, verb, { keyspace: "ks" })
 }
 
-/** Collects the comparisons of pieces, and awaits `before` for each. */
-function watchScans(before: (count: number) => unknown = () => undefined): DigestRequest[] {
+/** Collects the comparisons of pieces, and awaits `before` for each. `refusal` may replace the responses. */
+function watchScans(
+  before: (count: number) => unknown = () => undefined,
+  refusal?: (request: DigestRequest) => DigestResponse | null,
+): DigestRequest[] {
   const scans: DigestRequest[] = []
   const { requestDigests } = DigestExchange.prototype
   vi.spyOn(DigestExchange.prototype, "requestDigests").mockImplementation(async function (
@@ -61,7 +64,8 @@ function watchScans(before: (count: number) => unknown = () => undefined): Diges
     request,
   ) {
     if (request.leaves > 0) await before(scans.push(request))
-    return requestDigests.call(this, nodes, request)
+    const response = request.leaves > 0 ? refusal?.(request) : null
+    return response ? nodes.map(() => response) : requestDigests.call(this, nodes, request)
   })
   return scans
 }
@@ -179,6 +183,49 @@ test("while a replica is down for longer than the grace, the others read no old 
   }
   expect(new Set(scans.map(({ hashing }) => typeof hashing?.writtenFrom))).toEqual(new Set(["bigint"]))
 })
+
+test("a failing piece lets the rest of its session through, and the session backs off", async () => {
+  const cluster = await start(100)
+  const { range } = widestSession(cluster)
+  const isFirst = (scan: DigestRequest): boolean => compareTokens(scan.range.start, range.start) === 0
+  const scans = watchScans(
+    () => cluster.simulation.clock.sleep(5000),
+    (scan) => (isFirst(scan) ? { kind: "failed" } : null),
+  )
+  await pass(cluster, HOUR + 60)
+  await cluster.sleep(200_000)
+  expect(scans.some((scan) => !isFirst(scan) && compareTokens(scan.range.end, range.end) === 0)).toBe(true)
+  const before = scans.length
+  await cluster.sleep(120_000)
+  expect(scans.length).toBe(before)
+  await pass(cluster, HOUR)
+  expect(scans.length).toBeGreaterThan(before)
+})
+
+test("a failing scan makes only its piece full, and a slow one makes later pieces smaller", async () => {
+  const cluster = await start(20, { autoRepair: false })
+  await repair(cluster)
+  await insert(cluster, 20, 100)
+  await everywhere(cluster, "flush")
+  const refusals: DigestResponse[] = []
+  const scans = watchScans(undefined, () => refusals.pop() ?? null)
+  const lastScan = async (): Promise<DigestRequest> => {
+    await cluster.wait(cluster.node(1).parts.repairs.run(widestSession(cluster), false, Infinity, 1n))
+    return scans.at(-1)!
+  }
+  refusals.push({ kind: "failed" })
+  const usual = await lastScan()
+  expect.soft(usual.hashing?.writtenFrom).toBe(1n)
+  refusals.push({ kind: "tooLarge" })
+  expect(compareTokens((await lastScan()).range.start, usual.range.start)).toBeGreaterThan(0)
+})
+
+function widestSession(cluster: SimulatedCluster) {
+  const sessions = cluster
+    .node(1)
+    .parts.repairs.sessions({ tables: [cluster.table("ks", "t")], isPrimary: false, range: null })
+  return sessions.sort(({ range: a }, { range: b }) => b.end.high - b.start.high - (a.end.high - a.start.high))[0]!
+}
 
 /** Two keys near the ends of the ring, which differ for each number. */
 function outermostKeys(number: number): number[] {

@@ -6,8 +6,10 @@ import type { NodeId } from "../../runtime/network.ts"
 import { ScheduledTask } from "../../runtime/scheduled-task.ts"
 
 const KEEP_MS = 60_000
-/** A node coordinates one scheduled repair at a time, and usually at most one of an operator. */
-const SCANS_PER_COORDINATOR = 2
+/** The sessions that table-reconciliation.ts runs at once. */
+export const CONCURRENT_SESSIONS = 4
+/** Besides those, a node coordinates one scheduled repair at a time, and usually at most one of an operator. */
+const SCANS_PER_COORDINATOR = CONCURRENT_SESSIONS + 2
 /** The memory limit, as a multiple of the limit for one scan. */
 const FULL_SCANS = 2
 

@@ -3,7 +3,7 @@
 // 1. The coordinator splits the range into pieces, and requests the Merkle tree leaf digests of one piece at a time from
 //    every replica (digest-exchange.ts).
 // 2. It finds the differing rows of the differing leaves from their hashes (row-repair.ts). If a replica has no hashes, or
-//    most rows differ, a leaf with many rows is split and compared again, and any other counts as differing in full.
+//    most rows differ, a leaf with much data is split and compared again, and any other counts as differing in full.
 // 3. The differing rows or leaves are read from all replicas and merged, as in a read repair at ALL, and each replica
 //    receives what it lacks as mutations. The mutations carry the metadata epoch of the read, so a TRUNCATE between the
 //    read and the write discards them.
@@ -42,6 +42,10 @@ const ATTEMPTS = 5
 const RETRY_MS = 1000
 /** A range that takes too long to read is split into this many parts, which are compared separately. */
 const PARTS = 16
+/** After this many consecutive pieces have failed, the cause is probably a replica and not their data. */
+const MAX_FAILED_PIECES = 3
+/** A differing leaf with more pages of older data than this is split instead of read. */
+const MAX_OLD_PAGES = 4
 /** Concurrent reads of single partitions each get this fraction of a page. */
 const PARTITION_PAGE_FRACTION = 1 / 8
 
@@ -50,9 +54,12 @@ export class RepairError extends Error {
   override readonly name = "RepairError"
   /** The replica that made it fail, if one did: the others may still be repaired without it. */
   readonly replica: NodeId | null
+  /** The time spent on scans that another attempt would repeat, only to meet the same failing piece. */
+  readonly scannedMs: number
 
-  constructor(message: string, replica: NodeId | null = null) {
+  constructor(message: string, replica: NodeId | null = null, scannedMs = 0) {
     super(message)
+    this.scannedMs = scannedMs
     this.replica = replica
   }
 }
@@ -81,6 +88,8 @@ export interface RepairSession {
   readonly isWanted?: () => boolean
   /** A short timeout for digests, so that a lost message delays a client less. It doubles whenever a request fails. */
   readonly firstTimeoutMs?: number
+  /** Whether the session ends at the first piece that fails, instead of repairing the others first. */
+  readonly failsFast?: boolean
   /** The monotonic time from which a throttled session runs at full speed. */
   readonly deadlineMs?: number
 }
@@ -104,8 +113,13 @@ export interface RangeTask extends RepairSession, Pick<DigestRequest, "isProven"
  */
 export async function repairRange(options: RangeRepairOptions, task: RangeTask): Promise<number> {
   const repair = new RangeRepair(options, task)
-  await repair.compare(task.range, Infinity)
+  await repair.run()
   return repair.mutations
+}
+
+interface Piece extends Pick<RangeTask, "range" | "writtenFrom"> {
+  /** The row count, or Infinity if that is unknown. */
+  readonly rows: number
 }
 
 /** The result of one scan of a range on every replica. */
@@ -120,63 +134,94 @@ class RangeRepair {
   readonly #options: RangeRepairOptions
   readonly #task: RangeTask
   readonly #batches: ReadBatches
-  #writtenFrom: bigint | undefined
+  #pieceBytes: number
+  #scannedMs = 0
   #timeoutMs: number
 
   constructor(options: RangeRepairOptions, task: RangeTask) {
     this.#options = options
     this.#task = task
     this.#batches = new ReadBatches(options.sizes.repairPageBytes)
-    this.#writtenFrom = task.writtenFrom
+    this.#pieceBytes = options.sizes.repairPieceBytes
     this.#timeoutMs = task.firstTimeoutMs ?? Infinity
   }
 
-  /**
-   * Compares a range and repairs its differences, recursively. `rows` is its row count, or Infinity if that is unknown.
-   */
-  async compare(range: TokenRange, rows: number): Promise<void> {
-    const bytes = this.#task.bytesIn(range, this.#writtenFrom === undefined)
-    const pieces = splitRange(range, Math.max(1, Math.round(bytes / this.#options.sizes.repairPieceBytes)))
-    if (pieces.length === 1) return this.#comparePiece(range, rows)
-    for (const piece of pieces) await this.compare(piece, rows)
+  async run(): Promise<void> {
+    const { range, writtenFrom, failsFast = false } = this.#task
+    const stack: Piece[] = [{ range, writtenFrom, rows: Infinity }]
+    let failure: RepairError | null = null
+    let failedPieces = 0
+    for (let piece = this.#takePiece(stack); piece !== null; piece = this.#takePiece(stack)) {
+      this.#check()
+      try {
+        const parts = await this.#compare(piece)
+        for (const part of parts.reverse()) stack.push(part)
+        // Only a piece that needs no further comparison shows that the replicas work.
+        if (parts.length === 0) failedPieces = 0
+      } catch (error) {
+        if (!(error instanceof RepairError)) throw error
+        failure = error
+        if (failsFast || ++failedPieces === MAX_FAILED_PIECES) break
+      }
+    }
+    if (failure !== null) throw new RepairError(failure.message, failure.replica, this.#scannedMs)
   }
 
-  async #comparePiece(range: TokenRange, rows: number): Promise<void> {
-    const trees = await this.#trees(range)
-    if (trees === "needsFull") {
-      this.#writtenFrom = undefined
-      return this.compare(range, rows)
+  /** Splits the top of the stack until it is small enough for one scan, and removes it. */
+  #takePiece(stack: Piece[]): Piece | null {
+    for (let piece = stack.pop(); piece !== undefined; piece = stack.pop()) {
+      const bytes = this.#task.bytesIn(piece.range, piece.writtenFrom === undefined)
+      const ranges = splitRange(piece.range, Math.max(1, Math.round(bytes / this.#pieceBytes)))
+      if (ranges.length === 1) return piece
+      for (const range of ranges.reverse()) stack.push({ ...piece, range })
     }
-    if (trees === "tooLarge") return this.#compareInParts(range)
+    return null
+  }
+
+  /** Compares a piece and repairs its differences. Resolves with the parts that need a comparison of their own. */
+  async #compare(piece: Piece): Promise<Piece[]> {
+    const trees = await this.#trees(piece)
+    if (trees === "needsFull") return [{ ...piece, writtenFrom: undefined }]
+    if (trees === "tooLarge") return this.#shrink(piece)
     const { leaves, digests } = trees
     const { repairPageRows: pageRows, repairHashRows } = this.#options.sizes
     // Use all hashes first, because further scans evict them.
     const remaining: Difference[][] = []
     for (const group of inGroups(differences(leaves, digests), repairHashRows))
       if (!(await this.#repairRows(trees, group))) remaining.push(group)
-    const small: Difference[] = []
-    for (const difference of remaining.flat()) {
-      // If one leaf holds all rows of the range, it is probably a single partition, and splitting it would not help.
-      if (difference.rows <= pageRows || difference.rows >= rows || leaves.length === 1) small.push(difference)
-      else await this.compare(difference.range, difference.rows)
-    }
+    const { small = [], large = [] } = Object.groupBy(remaining.flat(), (difference) =>
+      leaves.length > 1 && this.#isWorthSplitting(difference, piece) ? "large" : "small",
+    )
     for (const difference of joinNeighbours(small, pageRows)) await this.#reconcile(difference)
+    return large.map(({ range, rows }) => ({ ...piece, range, rows }))
   }
 
-  async #compareInParts(range: TokenRange): Promise<void> {
-    const parts = splitRange(range, PARTS)
-    if (parts.length === 1) throw new RepairError("a partition takes too long to read")
-    for (const part of parts) await this.compare(part, Infinity)
+  #isWorthSplitting({ range, rows }: Difference, piece: Piece): boolean {
+    const { repairPageRows, repairPageBytes } = this.#options.sizes
+    // An incremental comparison counts only the new rows, but a read of the leaf returns the older ones too.
+    if (piece.writtenFrom !== undefined && this.#task.bytesIn(range, true) > MAX_OLD_PAGES * repairPageBytes)
+      return true
+    // If one leaf holds all rows of the piece, it is probably a single partition, and splitting it would not help.
+    return rows > repairPageRows && rows < piece.rows
   }
 
-  async #trees(range: TokenRange): Promise<Trees | "tooLarge" | "needsFull"> {
+  /** Splits a piece that took too long, and makes the later ones smaller. */
+  #shrink(piece: Piece): Piece[] {
+    const ranges = splitRange(piece.range, PARTS)
+    if (ranges.length === 1) throw new RepairError("a partition takes too long to read")
+    // Without a lower limit, one huge partition would reduce the size to nothing.
+    this.#pieceBytes = Math.max(this.#pieceBytes / 2, this.#options.sizes.repairPieceBytes / PARTS)
+    return ranges.map((range) => ({ ...piece, range, rows: Infinity }))
+  }
+
+  async #trees({ range, writtenFrom }: Piece): Promise<Trees | "tooLarge" | "needsFull"> {
     const { metadata, random, clock } = this.#options
     const { table, replicas, unprovenFrom, isProven, deadlineMs = Infinity } = this.#task
     const isSlow = this.#task.isSlow && clock.monotonicMs() < deadlineMs
     for (let attempt = 1; ; attempt++) {
       this.#check()
       const hasRowHashes = supports(metadata, "largeClusters")
-      const hashing = hasRowHashes ? { seed: random.uint32(), writtenFrom: this.#writtenFrom } : undefined
+      const hashing = hasRowHashes ? { seed: random.uint32(), writtenFrom } : undefined
       const request = {
         table,
         range,
@@ -187,13 +232,15 @@ class RangeRepair {
         hashing,
         timeoutMs: this.#timeoutMs,
       }
+      const begunMs = clock.monotonicMs()
       const answers = await this.#options.digests.requestDigests(replicas, request)
+      if (answers.every(({ kind }) => kind !== "silent")) this.#scannedMs += clock.monotonicMs() - begunMs
       const digests = answers.flatMap((answer) => (answer.kind === "digests" ? [answer.digests] : []))
       if (digests.length === answers.length) return { leaves: splitRange(range, FANOUT), digests, hashing }
       this.#timeoutMs *= 2
       if (answers.some(({ kind }) => kind === "tooLarge")) return "tooLarge"
       // A failed scan may have quarantined an SSTable with older data.
-      if (this.#writtenFrom !== undefined && answers.some(({ kind }) => kind === "needsFull" || kind === "failed"))
+      if (writtenFrom !== undefined && answers.some(({ kind }) => kind === "needsFull" || kind === "failed"))
         return "needsFull"
       if (attempt === ATTEMPTS) throw failureOf(this.#options.metadata.current(), replicas, answers)
       await clock.sleep(RETRY_MS)

@@ -16,6 +16,7 @@
 //    once per interval. That is not recorded as a repair, so the range stays due.
 // 6. A round should end within half an interval. Each session gets its share of that time, and is not throttled beyond
 //    it. Between sessions, the tables with shorter intervals get rounds of their own.
+// 7. A session with a failing piece backs off in proportion to the scans that it would repeat.
 //
 // Views, tables with gc_grace_seconds = 0, and the built-in keyspaces are skipped. A table's `auto_repair` option can
 // exclude it too, or put it before other tables.
@@ -41,6 +42,10 @@ const CHECK_INTERVAL_MS = 60_000
 const FIRST_AFTER_SECONDS = 3600
 /** The key in `#unrecorded` for attempts to take over from the first replica. */
 const TAKEOVER = "takeover"
+/** The key in `#unrecorded` for the times until which failed sessions back off. */
+const BACKOFF = "backoff"
+/** A failed session waits this many times as long as its scans took, and at most half an interval. */
+const BACKOFF_FACTOR = 9
 
 export interface RepairScheduleOptions extends ReplicaChangesOptions {
   readonly repairs: Repairs
@@ -152,14 +157,17 @@ export class RepairSchedule {
 
   /** Repairs the range among all replicas if possible, and otherwise among as many as possible. */
   async #repair({ session, isFirst }: Candidate): Promise<void> {
-    const { table, replicas: all } = session
+    const { clock } = this.#options
+    const { table, range, replicas: all } = session
+    if (clock.monotonicMs() - this.#startedMs < (this.#unrecorded.get(table.id)?.get(BACKOFF)?.oldest(range) ?? 0))
+      return
     let replicas = all.filter((node) => this.#changes.isUp(node))
     const down = all.find((node) => !replicas.includes(node))
     if (down !== undefined) this.#logOnce(table, `postponed: ${notAlive(this.#options.metadata.current(), down)}`)
-    // The first replica retries a failing repair in every round. Replicas that take over try once per interval.
+    // The first replica retries a failing repair after its backoff. Replicas that take over try once per interval.
     if (!isFirst && !this.#hasReturned(session)) {
       if (this.#wasTried(session, TAKEOVER)) return
-      this.#noteUnrecorded(session, TAKEOVER, this.#options.clock.monotonicMs())
+      this.#noteUnrecorded(session, TAKEOVER, clock.monotonicMs())
     }
     while (replicas.length > 1 && !this.#wasTried(session, this.#attemptName(session, replicas))) {
       try {
@@ -168,7 +176,9 @@ export class RepairSchedule {
       } catch (error) {
         if (!(error instanceof RepairError)) throw error
         this.#logOnce(table, `postponed: ${error.message}`)
-        const { replica } = error
+        const { replica, scannedMs } = error
+        const backoffMs = Math.min(BACKOFF_FACTOR * scannedMs, (1000 * this.#intervalSeconds(table)) / 2)
+        this.#noteUnrecorded(session, BACKOFF, clock.monotonicMs() + backoffMs)
         if (replica === null || !replicas.includes(replica)) return
         replicas = replicas.filter((node) => node !== replica)
       }
@@ -246,11 +256,11 @@ export class RepairSchedule {
     return this.#startedMs + noted >= maxOf([intervalBeganMs, this.#changes.lossAtMs, ...changesMs])
   }
 
-  #noteUnrecorded({ table, range }: RepairSession, name: string, begunMs: number): void {
+  #noteUnrecorded({ table, range }: RepairSession, name: string, atMs: number): void {
     const byName = this.#unrecorded.get(table.id) ?? new Map<string, RepairedRanges>()
     const ranges = byName.get(name) ?? new RepairedRanges()
     const { ringRanges } = ownReplicaSet(this.#options.metadata.current(), table.keyspace, this.#options.self)
-    ranges.add(range, Math.ceil(begunMs - this.#startedMs), ringRanges)
+    ranges.add(range, Math.ceil(atMs - this.#startedMs), ringRanges)
     this.#unrecorded.set(table.id, byName.set(name, ranges))
   }
 

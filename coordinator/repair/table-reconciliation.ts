@@ -11,10 +11,10 @@ import { incompleteIn, splitAtMarks } from "../cluster/cluster-damage.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { quorum } from "../cluster/consistency.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
+import { CONCURRENT_SESSIONS } from "./kept-hashes.ts"
 import { RepairError } from "./range-repair.ts"
 import type { Repairs } from "./repairs.ts"
 
-const CONCURRENT_SESSIONS = 4
 const FIRST_TIMEOUT_MS = 5000
 const RETRY_MS = 250
 
@@ -80,6 +80,7 @@ export class TableReconciliation {
         range,
         replicas,
         isPartial: true,
+        failsFast: true,
         isWanted: this.#isWanted,
         firstTimeoutMs: FIRST_TIMEOUT_MS,
       }
