@@ -7,6 +7,7 @@ import { ProofRound } from "../../coordinator/repair/proof-round.ts"
 import { RepairProofs } from "../../coordinator/repair/repair-proofs.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import { MutationWriter } from "../../data/mutation.ts"
+import { ringFraction } from "../../data/range-set.ts"
 import { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { readResponse } from "../../coordinator/reads/response-reader.ts"
@@ -272,4 +273,33 @@ test("while a member is of an older release, leaves are repaired without row has
   await missOnThird(cluster, insert(0, 7, 1))
   vi.spyOn(cluster.node(1).parts.metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[2]!)
   expect(await repair(cluster)).toEqual({ hashed: 0, mutations: 1 })
+})
+
+test.each([false, true])(
+  "an old tombstone whose source has lost it hides no difference (purged: %s)",
+  async (isPurged) => {
+    const proofs = vi.spyOn(RepairProofs.prototype, "open")
+    const cluster = await start()
+    const { store } = cluster.node(3)
+    const tombstone = oldTombstone(cluster, FIRST_KEY)
+    for (const one of proofs.mock.contexts as RepairProofs[]) one.arriving(tombstone, true)
+    await cluster.wait(Promise.resolve(store.apply(tombstone, "read_repair", null)))
+    if (isPurged) await cluster.wait(store.operations!.compact([cluster.table("ks", "t").id]))
+    // The repair must not skip the range as unwritten.
+    for (let key = ROWS; key < ROWS + 30; key++) await run(cluster, 1, insert(key, 0), CONSISTENCY.all)
+    expect((await repair(cluster)).mutations).toBe(isPurged ? 1 : 2)
+  },
+)
+
+test("without row hashes, a leaf with much old data is split before it is read", async () => {
+  const cluster = await start({ repairHashBytes: 1 })
+  await missOnThird(cluster, insert(150, 150, 1))
+  vi.spyOn(cluster.node(1).parts.repairs, "estimatorFor").mockImplementation(
+    (_, writtenFrom) => (range) => (writtenFrom === undefined ? 2 ** 40 * ringFraction([range]) : 0),
+  )
+  const reconcile = vi.spyOn(NodeCoordinator.prototype, "reconcile")
+  expect((await repair(cluster)).mutations).toBe(1)
+  const read = reconcile.mock.calls.flatMap(([{ target }]) => (target.kind === "range" ? [target.range] : []))
+  expect(read).toHaveLength(1)
+  expect(2 ** 40 * ringFraction(read)).toBeLessThan(4 * DEFAULT_SIZES.repairPageBytes)
 })

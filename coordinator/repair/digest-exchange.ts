@@ -255,7 +255,7 @@ export class DigestExchange {
       const digests = await this.#scan(table, spec, isSlow, timeoutMs / 2)
       if (digests === null) return { kind: "tooLarge" }
       // What died before the proofs has reached every replica, and so cannot hide a difference in older data.
-      const areDeathsDelivered = isProven === true && proofs.boundOf(table.id, range) >= cut
+      const areDeathsDelivered = isProven === true && proofs.boundOf(table.id, range, "compared") >= cut
       if (!areDeathsDelivered && digests.some(({ hasUnhashedDeaths }) => hasUnhashedDeaths))
         return { kind: "needsFull" }
       // Older data may have been lost since the baseline was offered, even during this scan.

@@ -8,25 +8,25 @@
 //
 // INVARIANT: every tombstone or expired cell on this replica that died before a range's bound was here when that repair
 // opened. A write that brings an older one lowers the table's bounds, including those of open repairs. Read repairs do
-// not, because their source keeps the tombstone until it has a proof of its own.
+// not, because their source keeps the tombstone until it has a proof of its own. The source may still lose it, so
+// incremental repair relies on a second set of bounds, which read repairs lower too.
 //
 // Proofs are void once the replicas or the grace change, a replica reports damage, or a peer's disk is rolled back. They
 // are kept in memory, so that neither a crash nor a rollback of this node's own disk can leave a proof that is no
 // longer true.
-import { minOf } from "../../data/arrays.ts"
 import { visitEarliestDeaths } from "../../data/mutation-deaths.ts"
 import { ringFraction } from "../../data/range-set.ts"
 import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import { type Buffer, assert } from "../../runtime/pure.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { ownReplicaSet } from "../cluster/replica-set.ts"
-import { RepairedRanges } from "./repaired-ranges.ts"
+import { ProofBounds } from "./proof-bounds.ts"
 
-/** The number of open repairs per table. Beyond it the oldest is dropped, which most likely has failed. */
-const MAX_OPEN = 64
+/** What died before a `purgeable` bound may be purged. What died before a `compared` bound was also part of a repair. */
+type BoundKind = "purgeable" | "compared"
 
 export interface RepairProofsOptions {
   readonly self: NodeId
@@ -36,17 +36,9 @@ export interface RepairProofsOptions {
   rollbacks(): number
 }
 
-interface TableProofs {
+interface TableProofs extends Readonly<Record<BoundKind, ProofBounds>> {
   /** The replicas, disks and grace for which the proofs hold. */
   readonly conditions: string
-  readonly bounds: RepairedRanges
-  /** The bounds of open repairs, by the repair's id. */
-  readonly open: Map<number, number>
-  /** No bound is later than this, so that most writes need one comparison. */
-  latestSeconds: number
-  /** The earliest bound of this node's ranges, or null if it must be computed again. */
-  earliestSeconds: number | null
-  readonly ringRanges: number
 }
 
 export class RepairProofs {
@@ -67,63 +59,53 @@ export class RepairProofs {
     if (replicas.moving.length > 0 || replicas.since !== since) return false
     const proofs = this.#current(table.id) ?? this.#create(table)
     const nowSeconds = Math.floor(clock.nowMicros() / 1e6)
-    if (!proofs.open.has(id)) proofs.open.set(id, nowSeconds)
-    proofs.latestSeconds = Math.max(proofs.latestSeconds, nowSeconds)
-    if (proofs.open.size > MAX_OPEN) proofs.open.delete(proofs.open.keys().next().value as number)
+    proofs.purgeable.open(id, nowSeconds)
+    proofs.compared.open(id, nowSeconds)
     return true
   }
 
   isOpen(table: TableId, id: number): boolean {
-    return this.#current(table)?.open.has(id) === true
+    return this.#current(table)?.purgeable.isOpen(id) === true
   }
 
   /** Records an open proof, with a bound of at most `limitSeconds`. Returns false if it is void. */
   confirm(table: TableId, id: number, range: TokenRange, limitSeconds: number): boolean {
     const proofs = this.#current(table)
-    const bound = proofs?.open.get(id)
-    if (proofs === null || bound === undefined) return false
-    assert(bound <= proofs.latestSeconds, "a write that lowers the bounds lowers those of open repairs too")
-    proofs.open.delete(id)
-    proofs.bounds.add(range, Math.min(bound, limitSeconds), proofs.ringRanges)
-    proofs.earliestSeconds = null
+    if (proofs === null || !proofs.purgeable.isOpen(id)) return false
+    proofs.purgeable.confirm(id, range, limitSeconds)
+    proofs.compared.confirm(id, range, limitSeconds)
     this.#provenAtMs.set(table, this.#options.clock.monotonicMs())
     return true
   }
 
-  /** Must be called before a mutation is applied, unless it is a read repair. */
-  arriving(mutation: Buffer): void {
-    if (this.#tables.size > 0) visitEarliestDeaths(mutation, this.#lower)
+  /** Must be called before a mutation is applied. The writes of a repair count as read repairs. */
+  arriving(mutation: Buffer, isReadRepair = false): void {
+    if (this.#tables.size > 0) visitEarliestDeaths(mutation, isReadRepair ? this.#lowerCompared : this.#lowerBoth)
   }
 
-  readonly #lower = (table: TableId, second: number): void => {
+  readonly #lowerCompared = (table: TableId, second: number): void => this.#tables.get(table)?.compared.lowerTo(second)
+
+  readonly #lowerBoth = (table: TableId, second: number): void => {
     const proofs = this.#tables.get(table)
-    if (proofs === undefined || second >= proofs.latestSeconds) return
-    proofs.latestSeconds = second
-    proofs.earliestSeconds = null
-    proofs.bounds.lowerTo(second)
-    for (const [id, bound] of proofs.open) proofs.open.set(id, Math.min(bound, second))
+    proofs?.purgeable.lowerTo(second)
+    proofs?.compared.lowerTo(second)
   }
 
   /** The range's bound in seconds since 1970, or 0 if part of it has no proof. */
-  boundOf(table: TableId, range: TokenRange): number {
-    return this.#current(table)?.bounds.oldest(range) ?? 0
+  boundOf(table: TableId, range: TokenRange, kind: BoundKind = "purgeable"): number {
+    return this.#current(table)?.[kind].of(range) ?? 0
   }
 
   /**
    * Every replica has the data of this node that died before the returned second. It is 0 while one of this node's
    * ranges is moving, and Infinity if this node is their only replica.
    */
-  provenBefore({ id, keyspace }: TableSchema): number {
+  provenBefore({ id, keyspace }: TableSchema, kind: BoundKind = "purgeable"): number {
     const { self, metadata } = this.#options
     const { moving, shared } = ownReplicaSet(metadata.current(), keyspace, self)
     if (moving.length > 0) return 0
     if (shared.length === 0) return Infinity
-    const proofs = this.#current(id)
-    assert(
-      proofs === null || (proofs.earliestSeconds ?? 0) <= Math.max(0, proofs.latestSeconds),
-      "the cached bound is dropped when the bounds are lowered",
-    )
-    return proofs === null ? 0 : (proofs.earliestSeconds ??= minOf(shared.map((range) => proofs.bounds.oldest(range))))
+    return this.#current(id)?.[kind].earliest(shared) ?? 0
   }
 
   /** When the table's last proof was confirmed, by the monotonic clock. */
@@ -156,13 +138,11 @@ export class RepairProofs {
     const { schema } = snapshot
     for (const byTable of [this.#tables, this.#failures, this.#provenAtMs])
       for (const id of byTable.keys()) if (schema.tableById(id) === null) byTable.delete(id)
+    const { ringRanges } = ownReplicaSet(snapshot, table.keyspace, this.#options.self)
     const proofs = {
       conditions: this.#conditionsOf(table),
-      bounds: new RepairedRanges(),
-      open: new Map<number, number>(),
-      latestSeconds: 0,
-      earliestSeconds: null,
-      ringRanges: ownReplicaSet(snapshot, table.keyspace, this.#options.self).ringRanges,
+      purgeable: new ProofBounds(ringRanges),
+      compared: new ProofBounds(ringRanges),
     }
     this.#tables.set(table.id, proofs)
     return proofs

@@ -82,7 +82,7 @@ export interface PurgeChecks {
   /** See DelayedWrites.check. */
   admit(mutation: Buffer, sender: NodeId, beganMicros: number, kind: OriginKind): void
   /** See RepairProofs.arriving. */
-  arriving(mutation: Buffer): void
+  arriving(mutation: Buffer, isReadRepair: boolean): void
   /** See PurgePolicy.trustedSeconds. */
   trustedSeconds(): number
   /** See PurgePolicy.slowestClockSeconds. */

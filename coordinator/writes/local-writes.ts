@@ -95,7 +95,7 @@ export class LocalWrites {
     if (stillValid === null) return false
     if (createdEpoch < snapshot.epoch && ROUTED.has(source)) this.#checkOwnership(stillValid, snapshot)
     if (createdEpoch < snapshot.epoch && source !== "stream") checkSeal(stillValid, createdEpoch, snapshot)
-    if (source !== "read_repair") purging?.arriving(stillValid)
+    purging?.arriving(stillValid, source === "read_repair")
     // Streamed and imported rows are not changes, so CDC does not record them.
     const captured =
       changes?.isOn === true && source !== "stream" && source !== "import"

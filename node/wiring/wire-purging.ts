@@ -70,7 +70,7 @@ export function wirePurging(
     held,
     deadData,
     admit: (mutation, sender, beganMicros, kind) => delayedWrites.check(mutation, sender, beganMicros, kind),
-    arriving: (mutation) => proofs.arriving(mutation),
+    arriving: (mutation, isReadRepair) => proofs.arriving(mutation, isReadRepair),
     trustedSeconds: () => policy.trustedSeconds(),
     slowestClockSeconds: () => policy.slowestClockSeconds(),
     adviceFor: (table) => held.adviceFor(table),
