@@ -32,12 +32,12 @@ interface Database {
   readonly endWindow: () => Promise<unknown>
 }
 
-type Figures = Record<string, number>
+type Results = Record<string, number>
 
 export async function benchOldTables(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
   const { address } = values
-  const run = (database: Database): Promise<Figures> =>
+  const run = (database: Database): Promise<Results> =>
     measure(database, Number(values.windows), Number(values.deleted)).finally(() => database.server.stop())
   const flushUrl = `http://${address}:${DEFAULTS.adminPort}/operations/flush?keyspace=bench`
   const ours = await run({
@@ -57,7 +57,7 @@ export async function benchOldTables(args: readonly string[]): Promise<void> {
   printTable(Object.entries(ours).map(([name, value]) => ({ name, Belvedere: value, Cassandra: theirs[name] ?? null })))
 }
 
-async function measure(database: Database, windows: number, deleted: number): Promise<Figures> {
+async function measure(database: Database, windows: number, deleted: number): Promise<Results> {
   const { server } = database
   const connection = await connectTo(server.address, server.port)
   const load = { ...server.target, connections: 2, outstanding: 16, seconds: 0, warmSeconds: 0 }
@@ -71,7 +71,7 @@ async function measure(database: Database, windows: number, deleted: number): Pr
     if (errors > 0) throw new Error(`${errors} reads of ${table} failed`)
     return serverAllUs as number
   }
-  const figures: Figures = {}
+  const results: Results = {}
   await connection.query(
     "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
   )
@@ -92,7 +92,7 @@ async function measure(database: Database, windows: number, deleted: number): Pr
   // Both databases look for expired files after a flush.
   await sleep(45_000).then(flush)
   await sleep(10_000)
-  figures["Expired data left under writes, %"] =
+  results["Expired data left under writes, %"] =
     (100 * (await statistic("expiring", "Space used (live)"))) / expiredBytes
   await writing
 
@@ -102,9 +102,9 @@ async function measure(database: Database, windows: number, deleted: number): Pr
     const rows = Array.from({ length: 100 }, (_, at) => row(at)).join("")
     await connection.query(`BEGIN UNLOGGED BATCH USING TIMESTAMP ${day * DAY_MICROS} ${rows} APPLY BATCH`)
     await database.endWindow()
-    if (day === 1 || day === windows) figures[`Newest ten rows of ${day} windows, CPU us`] = await readUs("series")
+    if (day === 1 || day === windows) results[`Newest ten rows of ${day} windows, CPU us`] = await readUs("series")
   }
-  figures["Files of those windows"] = await statistic("series", "SSTable count")
+  results["Files of those windows"] = await statistic("series", "SSTable count")
 
   await connection.query(`CREATE TABLE bench.history (k int, at text, PRIMARY KEY (k, at))
     WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': false}`)
@@ -114,8 +114,8 @@ async function measure(database: Database, windows: number, deleted: number): Pr
   await connection.query("DELETE FROM bench.history WHERE k = 0")
   await runLoad({ ...history, values: "s1", count: 1 })
   await flush()
-  figures[`LIMIT 10 after deleting ${deleted} rows, CPU us`] = await readUs("history")
+  results[`LIMIT 10 after deleting ${deleted} rows, CPU us`] = await readUs("history")
   connection.close()
-  console.log(JSON.stringify(figures))
-  return figures
+  console.log(JSON.stringify(results))
+  return results
 }
