@@ -17,6 +17,7 @@ import {
   ACTIVITY,
   type ComparisonSpec,
   type DigestDeps,
+  PURPOSE,
   type StepRequest,
   type StepResponse,
   type WantRequest,
@@ -103,6 +104,7 @@ export class DigestCoordinator {
       ofView: bucketsText(ofView),
       depth: depthFor(maxOf(rows) / sizes.scrubLeafRows),
       cutSeconds: entries.purgeableBefore(view),
+      ...(purpose === PURPOSE.background && { startMicros: clock.nowMicros() }),
     }
     return { spec, wantedMs: clock.monotonicMs() }
   }

@@ -47,6 +47,8 @@ export interface ComparisonSpec {
   readonly ofView: string
   readonly depth: number
   readonly cutSeconds: number
+  /** Set if the comparison ignores passing entries (passing-entries.ts). Releases before 0.7.0 hash them anyway. */
+  readonly startMicros?: number
 }
 
 export interface WantRequest extends Pick<ComparisonSpec, "purpose" | "view" | "epoch"> {

@@ -26,6 +26,7 @@ import type { OmissionMarks } from "../entries/omission-marks.ts"
 import { KeyedRowSink } from "../entries/row-walk.ts"
 import type { DigestScope } from "./digest-scope.ts"
 import { EntryHasher } from "./entry-hash.ts"
+import type { PassingEntries } from "./passing-entries.ts"
 
 /** The size of the fields before the first item of a mutation's update that has no partition deletion. */
 const UPDATE_HEADER_BYTES = 14
@@ -58,10 +59,10 @@ export class StoredEntrySink implements DigestSink {
   readonly #hasher: EntryHasher
   #key: Buffer = Buffer.alloc(0)
 
-  constructor(scope: DigestScope, hashes: HashSink) {
+  constructor(scope: DigestScope, hashes: HashSink, passing: PassingEntries | null) {
     this.#scope = scope
     this.#hashes = hashes
-    this.#hasher = new EntryHasher(scope.view, scope.cutSeconds)
+    this.#hasher = new EntryHasher(scope.view, scope.cutSeconds, passing)
   }
 
   partition(token: Token, key: Uint8Array): void {
@@ -104,13 +105,19 @@ export class ExpectedEntrySink implements DigestSink {
   #isDecoding = false
 
   /** With UNNEST, few rows can have many entries, so a step also ends when `work` reaches `maxWork`. */
-  constructor(scope: DigestScope, hashes: HashSink, maxWork: number, omissions: OmissionMarks) {
+  constructor(
+    scope: DigestScope,
+    hashes: HashSink,
+    maxWork: number,
+    omissions: OmissionMarks,
+    passing: PassingEntries | null,
+  ) {
     const { base, view, cutSeconds } = scope
     this.#scope = scope
     this.#hashes = hashes
     this.#maxWork = maxWork
     this.#omissions = omissions
-    this.#hasher = new EntryHasher(view, cutSeconds)
+    this.#hasher = new EntryHasher(view, cutSeconds, passing)
     this.#decoder = new KeyedRowSink(base, (row) => this.#addDecodedRow(row))
     this.#flat = base.descriptor.compact === true ? null : flatViewOf(base, view)
   }

@@ -20,6 +20,7 @@ import { DigestScope } from "./digest-scope.ts"
 import { type DigestSink, ExpectedEntrySink, StoredEntrySink } from "./digest-sinks.ts"
 import { LeafSums } from "./leaf-sums.ts"
 import { LeafSet } from "./leaves.ts"
+import { PassingEntries } from "./passing-entries.ts"
 
 /** Rate limits count rows that are read from all replicas. This many hashed rows cost about as much as one of those. */
 const HASHED_PER_ROW = 32
@@ -33,6 +34,7 @@ export class DigestTask {
   readonly #scope: DigestScope
   readonly #ranges: readonly TokenRange[]
   readonly #changes: number
+  readonly #passing: PassingEntries | null
   readonly #sums: LeafSums
   readonly #hashedRanges = new Map<string, number>()
   /** The number of the last message of sums from each node, and from this one. */
@@ -52,6 +54,7 @@ export class DigestTask {
     this.#scope = new DigestScope(base, view, { ofBase: BigInt(spec.ofBase), ofView: BigInt(spec.ofView) }, cutSeconds)
     this.#ranges = replicatedRanges(snapshot, view.keyspace, self)
     this.#changes = deps.changes(base)
+    this.#passing = spec.startMicros === undefined ? null : new PassingEntries(deps.clock, spec.startMicros)
     this.#sums = new LeafSums(self, spec.depth, (high, low) => snapshot.placement(view.keyspace, high, low).read)
   }
 
@@ -84,7 +87,9 @@ export class DigestTask {
     const anywhere = new LeafSet(depth)
     anywhere.addText(leaves)
     const found = { local: this.differing(), anywhere, hashedRanges: this.#hashedRanges }
-    return new Differences({ id, changes: this.#changes, scope: this.#scope, ...found })
+    // No table has this number of changes, so another pass follows.
+    const changes = this.#passing?.hasNew === true ? -1 : this.#changes
+    return new Differences({ id, changes, scope: this.#scope, ...found })
   }
 
   async #scanAll(shouldContinue: () => boolean): Promise<boolean> {
@@ -104,10 +109,16 @@ export class DigestTask {
       throttle: { wait: throttle.wait.bind(throttle), reached },
       shouldContinue,
     })
-    const expected = new ExpectedEntrySink(scope, this.#sums, sizes.scrubDigestRows, this.#deps.omissions)
+    const expected = new ExpectedEntrySink(
+      scope,
+      this.#sums,
+      sizes.scrubDigestRows,
+      this.#deps.omissions,
+      this.#passing,
+    )
     const isDone = await job.run(async ({ table }, range) => {
       if (table === scope.base) return this.#scanRange(table, range, expected, job)
-      const stored = new StoredEntrySink(scope, this.#sums)
+      const stored = new StoredEntrySink(scope, this.#sums, this.#passing)
       if (!(await this.#scanRange(table, range, stored, job))) return false
       if (!stored.hasRetractions) this.#hashedRanges.set(rangeName(range), stored.hashed)
       return true

@@ -12,6 +12,7 @@ import type { TableSchema } from "../../../data/schema.ts"
 import { type ViewShape, isData, viewShape } from "../../../data/view-shape.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import { comparablePart } from "./scrub-verdict.ts"
+import type { PassingEntries } from "./passing-entries.ts"
 
 export class EntryHasher {
   /** The halves of the last hash. They are fields because allocating a pair for each entry is slow. */
@@ -20,10 +21,12 @@ export class EntryHasher {
   readonly #view: TableSchema
   readonly #shape: ViewShape
   readonly #cutSeconds: number
+  readonly #passing: PassingEntries | null
   readonly #row = new FlatRow()
 
-  /** Data that died before `cutSeconds` is ignored. */
-  constructor(view: TableSchema, cutSeconds: number) {
+  /** Data that died before `cutSeconds` is ignored. The hash of `passing` entries is 0. */
+  constructor(view: TableSchema, cutSeconds: number, passing: PassingEntries | null = null) {
+    this.#passing = passing
     this.#view = view
     this.#shape = viewShape(view)
     this.#cutSeconds = cutSeconds
@@ -38,8 +41,7 @@ export class EntryHasher {
       return this.decoded(key.subarray(keyStart, keyEnd), decodeRow(new ByteReader(bytes, at)))
     if (!this.#isFlatComparable()) return false
     this.#begin(key, keyStart, keyEnd, bytes, at)
-    this.#addFlatRow()
-    this.#end()
+    this.#endWithFlatRow()
     return true
   }
 
@@ -49,12 +51,12 @@ export class EntryHasher {
     if (part === null) return false
     const bytes = rowBytes(part)
     this.#begin(key, 0, key.length, bytes, 0)
-    if (readFlatRow(this.#row, bytes, 0)) this.#addFlatRow()
+    if (readFlatRow(this.#row, bytes, 0)) this.#endWithFlatRow()
     else {
       this.#add(itemFlags(bytes, 0))
       this.#addBytes(bytes, clusteringEnd(bytes, 0), bytes.length)
+      this.#end()
     }
-    this.#end()
     return true
   }
 
@@ -93,6 +95,12 @@ export class EntryHasher {
     if (form === null) return this.#addBytes(bytes, clusteringStart(at), clusteringEnd(bytes, at))
     const clustering = asBuffer(form(bytes.subarray(clusteringStart(at), clusteringEnd(bytes, at))))
     this.#addBytes(clustering, 0, clustering.length)
+  }
+
+  #endWithFlatRow(): void {
+    this.#addFlatRow()
+    this.#end()
+    if (this.#passing?.has(this.#row, this.#shape.witness) === true) this.high = this.low = 0
   }
 
   #addFlatRow(): void {
