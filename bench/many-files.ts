@@ -27,8 +27,10 @@ const FLUSHED_ROWS = 1_000_000
 const ROUNDS = 7
 const READS = 5000
 
-/** Fills the store, and returns the microseconds of each kind of read. */
-type Workload = (store: Store, size: number) => Promise<Record<string, number>>
+/** Returns the microseconds of one read. */
+type Probe = () => Promise<number>
+/** Fills the store, and yields each kind of read. */
+type Workload = (store: Store, size: number) => AsyncGenerator<[name: string, Probe]>
 
 export async function benchManyFiles(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
@@ -39,45 +41,60 @@ export async function benchManyFiles(args: readonly string[]): Promise<void> {
   ])
 }
 
+/** The two tables take turns, so that a busy machine slows both alike. */
 async function compare(workload: Workload, unit: string, sizes: readonly [number, number]): Promise<Row[]> {
-  const results: Record<string, number>[] = []
-  for (const size of sizes)
-    await inDirectory(async (directory) => {
-      results.push(await withStore(directory, TABLE, CACHE_BYTES, (store) => workload(store, size)))
-    })
-  return Object.entries(results[0]!).map(([read, small]) => {
-    const large = results[1]![read]!
-    return { read, sizes: `${sizes.join(" and ")} ${unit}`, "small us": small, "large us": large, ratio: large / small }
-  })
+  const lines: Row[] = []
+  const run = async (smallStore: Store, largeStore: Store): Promise<void> => {
+    const largeReads = workload(largeStore, sizes[1])
+    for await (const [read, smallProbe] of workload(smallStore, sizes[0])) {
+      const [, largeProbe] = (await largeReads.next()).value as [string, Probe]
+      let [small, large] = [Infinity, Infinity]
+      for (let round = 0; round < ROUNDS; round++) {
+        small = Math.min(small, await smallProbe())
+        large = Math.min(large, await largeProbe())
+      }
+      lines.push({
+        read,
+        sizes: `${sizes.join(" and ")} ${unit}`,
+        "small us": small,
+        "large us": large,
+        ratio: large / small,
+      })
+    }
+  }
+  await inStore((small) => inStore((large) => run(small, large)))
+  return lines
 }
 
-const timeSeries: Workload = async (store, windows) => {
+function inStore(run: (store: Store) => Promise<void>): Promise<void> {
+  return inDirectory((directory) => withStore(directory, TABLE, CACHE_BYTES, run))
+}
+
+const timeSeries: Workload = async function* (store, windows) {
   for (let row = 0; row < windows * WINDOW_ROWS; row++) {
     for (let sensor = 0; sensor < SENSORS; sensor++) await write(store, simplePut(`s${sensor}`, row, row + 1, "v"))
     if ((row + 1) % WINDOW_ROWS === 0) await store.flush()
   }
   const middle = (windows * WINDOW_ROWS) / 2
-  return {
-    "newest ten rows": await readMicros(store, { key: "s1", reversed: true }, 10),
-    "ten rows from the middle": await readMicros(store, { key: "s1", slices: [slice(middle, null)] }, 10),
-    "one row": await readMicros(store, { key: "s1", slices: [slice(middle, middle)] }, 1),
-    "digest, per row": await digestMicros(store, windows * WINDOW_ROWS * SENSORS),
-  }
+  yield ["newest ten rows", readProbe(store, { key: "s1", reversed: true }, 10)]
+  yield ["ten rows from the middle", readProbe(store, { key: "s1", slices: [slice(middle, null)] }, 10)]
+  yield ["one row", readProbe(store, { key: "s1", slices: [slice(middle, middle)] }, 1)]
+  yield ["digest, per row", digestProbe(store, windows * WINDOW_ROWS * SENSORS)]
 }
 
-const deletions: Workload = async (store, rows) => {
+const deletions: Workload = async function* (store, rows) {
   for (let row = 0; row < rows + 10; row++) {
     await write(store, simplePut("k", row, 1, "v"))
     if (row % FLUSHED_ROWS === FLUSHED_ROWS / 2) await store.flush()
   }
   await store.flush()
   await write(store, itemMutation("k", 2, { kind: "range", from: 0, to: rows - 1, second: 1 }))
-  const range = await readMicros(store, { key: "k" }, 10)
+  yield ["past a range deletion", readProbe(store, { key: "k" }, 10)]
   await write(store, itemMutation("k", 3, { kind: "partition", second: 1 }))
-  return { "past a range deletion": range, "deleted partition": await readMicros(store, { key: "k" }, 0) }
+  yield ["deleted partition", readProbe(store, { key: "k" }, 0)]
 }
 
-const shards: Workload = async (store, files) => {
+const shards: Workload = async function* (store, files) {
   const keys = Array.from({ length: SHARDED_ROWS }, (_, at) => ({
     key: `k${at}`,
     token: tokenOf(Buffer.from(`k${at}`)),
@@ -87,21 +104,19 @@ const shards: Workload = async (store, files) => {
     while (at * files < (file + 1) * keys.length) await write(store, simplePut(keys[at++]!.key, 0, 1, "v"))
     await store.flush()
   }
-  return {
-    "one partition": await readMicros(store, { key: "k1" }, 1),
-    "digest, per row": await digestMicros(store, keys.length),
-  }
+  yield ["one partition", readProbe(store, { key: "k1" }, 1)]
+  yield ["digest, per row", digestProbe(store, keys.length)]
 }
 
 function write(store: Store, mutation: Buffer): unknown {
   return store.apply(mutation, "client", null)
 }
 
-function readMicros(store: Store, spec: Omit<ReadSpec, "table">, expectedRows: number): Promise<number> {
+function readProbe(store: Store, spec: Omit<ReadSpec, "table">, expectedRows: number): Probe {
   const command = commandOf({ table: TABLE, limit: 10, ...spec })
   let rows = 0
   const sink = { partition() {}, rangeTombstone() {}, row: () => ++rows > 0, partitionEnd() {} }
-  return minMicros(READS, async () => {
+  return probeOf(READS, async () => {
     rows = 0
     for (let read = 0; read < READS; read++) await store.read(command, sink)
     strictEqual(rows, expectedRows * READS)
@@ -109,10 +124,10 @@ function readMicros(store: Store, spec: Omit<ReadSpec, "table">, expectedRows: n
 }
 
 /** What repair does on each replica. */
-function digestMicros(store: Store, rows: number): Promise<number> {
+function digestProbe(store: Store, rows: number): Probe {
   const range = { start: MIN_TOKEN, end: MAX_TOKEN }
   const repeats = Math.ceil(SHARDED_ROWS / rows)
-  return minMicros(rows * repeats, async () => {
+  return probeOf(rows * repeats, async () => {
     for (let left = repeats; left > 0; left--) {
       const cursor = store.cursor(TABLE.id, range, null)
       const leaves = await digestRange(cursor, TABLE, { range, leaves: [range], cut: 0 }, async () => true)
@@ -121,13 +136,11 @@ function digestMicros(store: Store, rows: number): Promise<number> {
   })
 }
 
-async function minMicros(count: number, run: () => Promise<void>): Promise<number> {
-  let lowest = Infinity
-  for (let round = 0; round < ROUNDS; round++) {
+function probeOf(count: number, run: () => Promise<void>): Probe {
+  return async () => {
     const before = process.cpuUsage()
     await run()
     const { user, system } = process.cpuUsage(before)
-    lowest = Math.min(lowest, (user + system) / count)
+    return (user + system) / count
   }
-  return lowest
 }

@@ -34,7 +34,7 @@ export class LaterFiles implements LaterSources {
   /** The files that remain, as indexes into `#order`. */
   #next = 0
   #end = 0
-  #sieved = 0
+  #sieved: number | null = null
 
   /** The key is borrowed until the merge is closed. */
   constructor(table: Table, stack: SSTableStack, tokenHigh: number, tokenLow: number, key: Buffer) {
@@ -65,27 +65,29 @@ export class LaterFiles implements LaterSources {
 
   start(slices: readonly ClusteringSlice[], reversed: boolean): void {
     const order = (this.#order = this.#stack.order(this.#table.schema, reversed))
-    const first = order.startOf(slices)
     this.#end = order.endOf(slices)
-    if (first === 0 && this.#end > 1) this.#sieved = sieve(order.files, this.#tokenHigh, this.#tokenLow)
-    this.#moveTo(first)
+    this.#moveTo(order.startOf(slices))
   }
 
   take(slices: readonly ClusteringSlice[], deleted: DeletedSpans | null): PartitionSource | null {
-    const sstable = (this.#order as ReadingOrder).files[this.#next] as SSTable
-    this.#moveTo(this.#next + 1)
+    const { files } = this.#order as ReadingOrder
+    const sstable = files[this.#next] as SSTable
     const isNeeded =
       sstable.filter.spans(this.#tokenHigh) &&
       this.#openedForHead?.has(sstable) !== true &&
       deleted?.covers(sstable) !== true &&
       sstable.mayHaveRows(slices, this.#table.schema)
-    return isNeeded ? this.#open(sstable) : null
+    const source = isNeeded ? this.#open(sstable) : null
+    // Probing all filters at once pays only for a partition that some files lack.
+    if (isNeeded && source === null) this.#sieved ??= sieve(files, this.#tokenHigh, this.#tokenLow)
+    this.#moveTo(this.#next + 1)
+    return source
   }
 
   #moveTo(index: number): void {
     const order = this.#order as ReadingOrder
     this.#next = index
-    while (isRuledOut(this.#sieved, this.#next)) this.#next++
+    while (isRuledOut(this.#sieved ?? 0, this.#next)) this.#next++
     this.bound = this.#next < this.#end ? order.firstOf(order.files[this.#next] as SSTable) : null
   }
 
