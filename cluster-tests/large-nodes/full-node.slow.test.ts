@@ -34,9 +34,10 @@ async function fullNode(gigabytes) {
     for (; seen.seconds < 5 || !isDone(); seen.seconds++) {
       expect(seen.seconds).toBeLessThan(200 * gigabytes)
       insert(int(seen.seconds % BUSY_ROWS), noise(seen.seconds, ROW_BYTES)).catch(() => seen.refused++)
-      if (seen.seconds % ROWS_PER_FLUSH === 0) void store.flush(id)
       await cluster.sleep(1000)
       seen.largestStep = Math.max(seen.largestStep, ...store.compactions().map(({ totalBytes }) => totalBytes))
+      if (seen.seconds % ROWS_PER_FLUSH !== 0) continue
+      void store.flush(id)
       seen.maxFiles = Math.max(seen.maxFiles, stats("t").sstables)
       seen.minFree = Math.min(seen.minFree, disk.freeBytes())
     }
@@ -67,7 +68,7 @@ test.each(sampled([47], [47, 1023]))(
 
     const before = stats("t").diskBytes
     void cluster.startNode(2)
-    await writeUntil(() => stats("t").diskBytes < 0.7 * before && isIdle())
+    await writeUntil(() => isIdle() && stats("t").diskBytes < 0.7 * before)
     expect((await cql("SELECT count(*) FROM ks.t")).rows[0][0].readBigInt64BE()).toBe(BigInt(rows))
   },
 )

@@ -14,7 +14,7 @@ import { assert } from "../pure.ts"
 import type { Buffer } from "../pure.ts"
 import type { Random } from "../random.ts"
 import { SimulatedCrash } from "./simulated-crash.ts"
-import { DirectoryNode, FileNode, filesBelow, NameJournal } from "./simulated-files.ts"
+import { DirectoryNode, FileNode, bytesBelow, filesBelow, NameJournal } from "./simulated-files.ts"
 import type { Node } from "./simulated-files.ts"
 import { SimulatedAppendFile, SimulatedReadFile, SimulatedWriteFile } from "./simulated-open-files.ts"
 import type { DiskOperationKind, OpenFileHost } from "./simulated-open-files.ts"
@@ -88,8 +88,7 @@ export class SimulatedDisk implements Disk, OpenFileHost {
     return this.#isCrashed
   }
   get usedBytes(): number {
-    let used = 0
-    for (const file of filesBelow(this.#root)) used += file.length
+    let used = bytesBelow(this.#root)
     for (const bytes of this.#fillers.values()) used += bytes
     return used
   }
@@ -289,7 +288,7 @@ export class SimulatedDisk implements Disk, OpenFileHost {
   }
 
   room(size: number): number {
-    return this.capacityBytes === null ? size : Math.max(Math.min(size, this.capacityBytes - this.usedBytes), 0)
+    return size === 0 ? 0 : Math.min(size, this.freeBytes())
   }
 
   later(latencyMs: readonly [number, number], generation: number, fn: () => void): void {

@@ -17,6 +17,8 @@ const BLOCK_SIZE = 512
 export class FileNode {
   bytes = Buffer.alloc(0)
   length = 0
+  /** The last call of `bytesBelow` that has counted this file. */
+  countedBy: object | null = null
   durableLength = 0
   /** The number of hard links to this file. */
   links = 0
@@ -254,4 +256,17 @@ export function filesBelow(directory: DirectoryNode, into = new Set<FileNode>())
     else filesBelow(node, into)
   }
   return into
+}
+
+/** The size of all files below the directory, each once. A disk with a capacity needs it for every write. */
+export function bytesBelow(directory: DirectoryNode, call: object = {}): number {
+  let bytes = 0
+  for (const node of directory.entries.values()) {
+    if (!(node instanceof FileNode)) bytes += bytesBelow(node, call)
+    else if (node.countedBy !== call) {
+      node.countedBy = call
+      bytes += node.length
+    }
+  }
+  return bytes
 }
