@@ -22,11 +22,10 @@ import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
 import { decodeRow, encodeRow } from "../../data/row-format.ts"
 import { hasDead, visitTimes } from "../../data/row-times.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { compareInt64, highOfBigInt, lowOfBigInt } from "../../data/timestamp.ts"
+import { compareInt64 } from "../../data/timestamp.ts"
 import { countSlots, sortedTokens } from "../memtable/partition-index.ts"
-import type { SSTable } from "../sstable/sstable.ts"
+import type { OutsideFiles, OutsideSource, OutsideSpec } from "./outside-files.ts"
 import { type DeadEntry, hidesAnything, listEntry } from "./purged-entries.ts"
-import { RowProbe } from "./row-probe.ts"
 import { TokenList, TokenSet } from "./token-set.ts"
 
 /** The limits on what one compaction may purge. Plain data, so that it can be cloned to a worker thread. */
@@ -43,8 +42,8 @@ export interface PurgeSpec {
   readonly maxPartitions: number
   /** The partitions from which nothing may be purged, in TokenSet format. */
   readonly fenced: Int32Array
-  /** The paths of SSTables outside the compaction that may hold data as old as its inputs. */
-  readonly others: readonly string[]
+  /** The SSTables outside the compaction that may hold data as old as its inputs. */
+  readonly others: readonly OutsideSpec[]
   /**
    * The memtables that may hold such data: the lowest timestamp of each, and its tokens, as copies of the hash tables
    * of memtable/partition-index.ts.
@@ -77,13 +76,6 @@ const MAX_LISTED_BYTES = 30 << 20
 
 type Fate = "kept" | "changed" | "gone"
 
-/** A memtable or SSTable outside the compaction. `high` and `low` are the halves of its lowest timestamp. */
-interface OutsideSource {
-  readonly high: number
-  readonly low: number
-  mayHave(tokenHigh: number, tokenLow: number): boolean
-}
-
 export class Purger implements PurgeRules {
   /** Applies to the current entry. */
   purgesRetractions = false
@@ -92,8 +84,8 @@ export class Purger implements PurgeRules {
   readonly #table: TableSchema
   readonly #spec: PurgeSpec
   readonly #fenced: TokenSet
-  readonly #outside: OutsideSource[]
-  readonly #probes: readonly RowProbe[]
+  readonly #memtables: readonly OutsideSource[]
+  readonly #files: OutsideFiles
   readonly #entries = new ByteWriter()
   readonly #purged = new TokenList()
   /** The highest purged timestamp for each token in `#purged`, as (high, low) pairs. */
@@ -110,13 +102,13 @@ export class Purger implements PurgeRules {
   /** Whether rule F3 keeps the partition and range deletions of the current partition. */
   #keepsDeletions = false
 
-  /** `others` are the SSTables of `spec.others`, opened. */
-  constructor(table: TableSchema, spec: PurgeSpec, others: readonly SSTable[]) {
+  /** `files` are those of `spec.others`. */
+  constructor(table: TableSchema, spec: PurgeSpec, files: OutsideFiles) {
     this.#table = table
     this.#spec = spec
-    this.#probes = spec.view === null ? [] : others.map((other) => RowProbe.of(table, other))
+    this.#files = files
     this.#fenced = new TokenSet(spec.fenced)
-    this.#outside = [...others.map(outsideOfSSTable), ...spec.memtables.map(outsideOfMemtable)]
+    this.#memtables = spec.memtables.map(outsideOfMemtable)
   }
 
   get isFull(): boolean {
@@ -166,7 +158,8 @@ export class Purger implements PurgeRules {
     if ((!this.purgesRetractions && !this.mayChange(bytes, at)) || this.#isBlocked()) return "kept"
     const row = decodeRow(new ByteReader(bytes, at))
     if (this.#entries.length < MAX_LISTED_BYTES && this.#isDeadAsWhole(row)) {
-      if (hidesAnything(this.#table, entry, this.#probes)) return "kept"
+      const probes = this.#filesHere().map(({ probe }) => probe)
+      if (hidesAnything(this.#table, entry, probes)) return "kept"
       listEntry(this.#entries, entry)
       // Record the partition, with a timestamp that causes no conflict for its other rows.
       this.#note(-0x80000000, 0)
@@ -232,7 +225,7 @@ export class Purger implements PurgeRules {
       this.#boundLow = 0
       return
     }
-    for (const outside of this.#outside) {
+    for (const outside of [...this.#filesHere(), ...this.#memtables]) {
       if (
         compareInt64(outside.high, outside.low, this.#boundHigh, this.#boundLow) >= 0 ||
         !outside.mayHave(this.#tokenHigh, this.#tokenLow)
@@ -241,6 +234,10 @@ export class Purger implements PurgeRules {
       this.#boundHigh = outside.high
       this.#boundLow = outside.low
     }
+  }
+
+  #filesHere(): ReturnType<OutsideFiles["at"]> {
+    return this.#files.at({ high: this.#tokenHigh, low: this.#tokenLow >>> 0 })
   }
 
   /** Whether nothing may be purged from the current partition. */
@@ -268,25 +265,6 @@ export class Purger implements PurgeRules {
       this.#highest[last] = timestampHigh
       this.#highest[last + 1] = timestampLow
     }
-  }
-}
-
-function outsideOfSSTable(sstable: SSTable): OutsideSource {
-  const { minTimestamp, firstToken, lastToken } = sstable.statistics
-  const [lowest, first, last] = [BigInt(minTimestamp), BigInt(firstToken), BigInt(lastToken)]
-  const [firstHigh, firstLow, lastHigh, lastLow] = [
-    highOfBigInt(first),
-    lowOfBigInt(first),
-    highOfBigInt(last),
-    lowOfBigInt(last),
-  ]
-  return {
-    high: highOfBigInt(lowest),
-    low: lowOfBigInt(lowest),
-    mayHave: (high, low) =>
-      compareInt64(high, low, firstHigh, firstLow) >= 0 &&
-      compareInt64(high, low, lastHigh, lastLow) <= 0 &&
-      sstable.filter.mayContain(high, low),
   }
 }
 

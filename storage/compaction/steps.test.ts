@@ -140,3 +140,20 @@ test.each([5, 15])("%i expired windows leave although the oldest has a row witho
   await rig.pass(180)
   expect([rig.store.stats(1000).diskRows, rig.visible(rig.nowSeconds).length]).toEqual([1, 1])
 })
+
+test.each([500, 2000])(
+  "a small compaction beside %i rows opens only the files that its tombstone may hide",
+  async (rows) => {
+    const rig = await rigWith(1, rows)
+    await rig.settle(rig.store.compact(1000))
+    const older = rig.process.disk.list("data/tables/1000").map((name) => `data/tables/1000/${name}`)
+    expect(older.length).toBeGreaterThan(rows / 100)
+    rig.write(itemMutation("file 0 7", 2, DELETION))
+    for (let file = 0; file < 4; file++) await flush(rig, "new", 10, 2)
+    const read = new Set()
+    rig.simulation.disk(1).onOperation = ({ kind, path }) => void (kind.startsWith("read") && read.add(path))
+    rig.store.setTables([tableOf("SizeTiered")])
+    await rig.quiet()
+    expect([older.filter((path) => read.has(path)).length, total(rig, "tombstones")]).toEqual([1, 1])
+  },
+)

@@ -23,6 +23,7 @@ import { SSTableCursor } from "../sstable/sstable-source.ts"
 import { SSTableWriter } from "../sstable/sstable-writer.ts"
 import { SSTable } from "../sstable/sstable.ts"
 import type { Identities } from "../sstable/file-record.ts"
+import { OutsideFiles } from "../compaction/outside-files.ts"
 
 /** Inputs are read sequentially, so the cache needs only a few blocks for each. */
 const CACHE_BYTES = 1 << 20
@@ -81,16 +82,14 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
   const control = new CompactionControl(spec.control)
   const rateLimiter = new CompactionRateLimiter(clock, control)
   const cache = new BlockCache(CACHE_BYTES)
-  const opened: SSTable[] = []
-  const open = (from: Pick<Disk, "readFile">, path: string): SSTable => {
-    const sstable = SSTable.open(from, 0, path, cache, null).expect(spec.identities?.[path])
-    opened.push(sstable)
-    return sstable
-  }
+  const open = (from: Pick<Disk, "readFile">, path: string): SSTable =>
+    SSTable.open(from, 0, path, cache, null).expect(spec.identities?.[path])
+  const inputs: SSTable[] = []
+  const outside = new OutsideFiles(table, spec.purge?.others ?? [], (path) => open(disk, path))
   let output: CompactionOutput | null = null
   try {
     const counting = rateLimiter.counting(disk)
-    const inputs = spec.inputs.map((path) => open(counting, path))
+    for (const path of spec.inputs) inputs.push(open(counting, path))
     const pause = async (): Promise<void> => {
       signal.throwIfAborted()
       control.bytesWritten = output?.finishedBytes ?? 0
@@ -99,14 +98,7 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
         throw new DiskError("ENOSPC", spec.output.directory, "compact into")
     }
     if (spec.owned !== undefined) return await cleanUp(spec, spec.owned, inputs, disk, pause)
-    const purger =
-      spec.purge === null
-        ? null
-        : new Purger(
-            table,
-            spec.purge,
-            spec.purge.others.map((path) => open(disk, path)),
-          )
+    const purger = spec.purge === null ? null : new Purger(table, spec.purge, outside)
     const options = writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes, spec.maxVersion)
     const forgotten = spec.forgotten === undefined ? null : new ForgottenRows(table, spec.forgotten)
     const arrivals = spec.arrivals === undefined ? null : new EntryArrivals(table, spec.arrivals, inputs)
@@ -118,7 +110,8 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
     output?.abandon()
     throw error
   } finally {
-    for (const sstable of opened) sstable.retire()
+    outside.close()
+    for (const sstable of inputs) sstable.retire()
   }
 }
 
