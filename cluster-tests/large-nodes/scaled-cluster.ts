@@ -1,5 +1,7 @@
 // A simulated cluster in which sizes and rates are scaled down, and durations are real.
 import { createHash } from "node:crypto"
+import { setFlagsFromString } from "node:v8"
+import { runInNewContext } from "node:vm"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { operate } from "../simulated/members.ts"
@@ -12,6 +14,14 @@ export function int(value: number): Buffer {
   const bytes = Buffer.alloc(4)
   bytes.writeInt32BE(value)
   return bytes
+}
+
+export function memoryInUse(): NodeJS.MemoryUsage {
+  setFlagsFromString("--expose-gc")
+  // Buffers are freed in the background, and the second collection waits for that.
+  runInNewContext("gc(); gc()")
+  setFlagsFromString("--no-expose-gc")
+  return process.memoryUsage()
 }
 
 /** Starts nodes that all replicate the keyspace ks. `gigabyte` is the number of bytes that stands for one. */

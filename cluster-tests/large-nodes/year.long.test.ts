@@ -1,10 +1,8 @@
 // A year of steady load on three nodes with default settings: an expiring time series, overwritten profiles and a queue,
 // each with a view and an index. The live data stays the same, so every cost must level off.
-import { setFlagsFromString } from "node:v8"
-import { runInNewContext } from "node:vm"
 import { expect, test } from "vitest"
 import { pass } from "../simulated/purging.ts"
-import { int, noise, startScaled } from "./scaled-cluster.ts"
+import { int, memoryInUse, noise, startScaled } from "./scaled-cluster.ts"
 
 const DAYS = 365
 const TTL_DAYS = 30
@@ -17,20 +15,18 @@ const TABLES = {
   queue: "",
 }
 
-setFlagsFromString("--expose-gc")
-const collectGarbage = runInNewContext("gc")
-
 test("disk use, files, memory and the cost of reads level off", async () => {
   const { cluster, cql, prepare, many, nodetool } = await startScaled(3, 128 << 10, {
     storeOptions: { commitlogSegmentBytes: 128 << 10, commitlogTotalBytes: 1 << 20, blockCacheBytes: 1 << 20 },
     configure: () => ({ tokensPerNode: 2 }),
   })
-  const inserts = {}
+  const [inserts, searches] = [{}, {}]
   for (const [name, options] of Object.entries(TABLES)) {
     await cql(`CREATE TABLE ks.${name} (k int, at int, g int, v blob, PRIMARY KEY (k, at)) ${options}`)
     await cql(`CREATE MATERIALIZED VIEW ks.${name}_view AS SELECT * FROM ks.${name}
       WHERE k IS NOT NULL AND at IS NOT NULL AND g IS NOT NULL PRIMARY KEY (g, k, at)`)
     await cql(`CREATE INDEX ON ks.${name} (g)`)
+    searches[name] = await prepare(`SELECT * FROM ks.${name} WHERE g = ? LIMIT 10`)
     inserts[name] = await prepare(`INSERT INTO ks.${name} (k, at, g, v) VALUES (?, ?, ?, ?)`)
   }
   const remove = await prepare("DELETE FROM ks.queue WHERE k = ? AND at = ?")
@@ -75,13 +71,13 @@ test("disk use, files, memory and the cost of reads level off", async () => {
       const before = examined()
       await cql(`SELECT * FROM ks.${name} WHERE k = 1 LIMIT 10`)
       await cql(`SELECT * FROM ks.${name}_view LIMIT 10`)
-      await cql(`SELECT * FROM ks.${name} WHERE g = ${day} LIMIT 10`)
+      await cluster.wait(searches[name](int(day)))
       note(`${name}: rows read`, examined() - before)
     }
     if (day % 10 === 0) {
-      collectGarbage()
-      note("heap", process.memoryUsage().heapUsed)
-      note("buffers", process.memoryUsage().arrayBuffers)
+      const { heapUsed, arrayBuffers } = memoryInUse()
+      note("heap", heapUsed)
+      note("buffers", arrayBuffers)
     }
     note(
       "disks",
