@@ -39,6 +39,8 @@ beforeAll(async () => {
     }
   }
   await run(cluster, 1, "CREATE INDEX ON ks.narrow (e) USING 'sai'")
+  // Reads would seek past the deletion in a file that has nothing newer.
+  await run(cluster, 1, "INSERT INTO ks.dead (p, c) VALUES (1, 0) USING TIMESTAMP 4000000000000000")
   await cluster.wait(cluster.node(1).store.flush())
   await run(cluster, 1, "DELETE FROM ks.dead WHERE p = 0 AND c >= 0")
   await cluster.sleep(5000)
