@@ -19,7 +19,7 @@ const STRATEGIES = [
   "'UnifiedCompactionStrategy', 'scaling_parameters': 'T3, N'",
 ]
 
-forSeeds("purging in shards under faults", 30, async (seed) => {
+forSeeds("purging in shards under faults", { all: 30, regressions: [24] }, async (seed) => {
   const random = new SimulatedRandom(`purging ${seed}`)
   const pick = (...choices) => choices[random.below(choices.length)]
   const sizes = { sstableTargetBytes: pick(1500, 3000, 30_000), purgedPartitions: pick(4, 1000), maxBlockBytes: 300 }
@@ -97,6 +97,8 @@ forSeeds("purging in shards under faults", 30, async (seed) => {
     )
   }
   await run(cluster, 1, "ALTER TABLE ks.t WITH compaction = {'class': 'SizeTieredCompactionStrategy'}")
+  // A repair that conflicts with a compaction suspends purging for a minute.
+  await pass(cluster, 120)
   await compact(cluster)
   expect([1, 2, 3].map((node) => stats("t", node).diskRows)).toEqual([1, 2, 3].map(() => rows.length))
 })

@@ -44,7 +44,8 @@ export class DelayedWrites {
   /** Must be called before a purge of the data that died before `beforeSeconds` takes effect. */
   purging(table: TableId, beforeSeconds: number, provenAtMs: number): void {
     const { clock } = this.#options
-    const beforeMs = clock.monotonicMs() - (clock.nowMicros() / 1000 - beforeSeconds * 1000)
+    // The cutoff was in the past, even if the clock has been set back since the compaction began.
+    const beforeMs = clock.monotonicMs() - Math.max(0, clock.nowMicros() / 1000 - beforeSeconds * 1000)
     this.#purgedBeforeMs.set(table, Math.max(beforeMs, this.#purgedBeforeMs.get(table) ?? -Infinity))
     this.#provenAtMs.set(table, Math.max(provenAtMs, this.#provenAtMs.get(table) ?? -Infinity))
   }
