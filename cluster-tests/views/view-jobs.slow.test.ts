@@ -175,6 +175,7 @@ test("the background scrub can be paused and sped up", async () => {
   const session = await ViewSession.start(5, { nodes: 1 }, 1)
   await session.createView()
   const job = `scrub-${session.cluster.table("k", "t").id}`
+  expect(await session.job(job)).toMatchObject({ rows_per_second: 50 })
   await session.operate("pause", { job })
   await session.operate("rate", { job, rate: 0 })
   await session.loseView(1)

@@ -1,5 +1,6 @@
 // Finds which SSTables share tokens. A table may have thousands, so nothing here compares every pair.
 import { partitionPoint } from "../../data/arrays.ts"
+import { runsOf } from "../sstable/runs.ts"
 import { type SSTableInfo, compareBigInt } from "./choice.ts"
 
 /** A token range that includes both ends. */
@@ -49,23 +50,10 @@ export function deepestSet(sstables: readonly SSTableInfo[]): SSTableInfo[] {
 export function overlapSearch(sstables: readonly SSTableInfo[]): (span: Span) => SSTableInfo[] {
   let runs: SSTableInfo[][] | undefined
   return (span) =>
-    (runs ??= runsOf(sstables)).flatMap((run) =>
+    (runs ??= runsOf(inTokenOrder(sstables), compareBigInt)).flatMap((run) =>
       run.slice(
         partitionPoint(run, ({ lastToken }) => lastToken < span.firstToken),
         partitionPoint(run, ({ firstToken }) => firstToken <= span.lastToken),
       ),
     )
-}
-
-function runsOf(sstables: readonly SSTableInfo[]): SSTableInfo[][] {
-  const byEnd = sstables.toSorted((a, b) => compareBigInt(a.lastToken, b.lastToken))
-  const runs = new Map<SSTableInfo, SSTableInfo[]>()
-  let continued = 0
-  for (const sstable of inTokenOrder(sstables)) {
-    const earliest = byEnd[continued] as SSTableInfo
-    const run = earliest.lastToken < sstable.firstToken ? (runs.get(earliest) as SSTableInfo[]) : []
-    if (run.push(sstable) > 1) continued++
-    runs.set(sstable, run)
-  }
-  return [...new Set(runs.values())]
 }

@@ -173,7 +173,7 @@ describe.each(STRATEGIES)("%s", (name, options) => {
         model.settle().onStep = (_, inputs) => expect(inputs.length <= 2 || totalBytes(inputs) <= stepBytes).toBe(true)
         expect(model.major().depth).toBe(1)
       }),
-      { numRuns: Number(process.env.RUNS ?? 30) },
+      { numRuns: 30 },
     )
   })
 })

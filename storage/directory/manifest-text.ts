@@ -1,6 +1,6 @@
 // Serializes the manifest to the same text as JSON.stringify, but encodes only the parts that have changed. The state
 // is immutable, so a part that is the same object has the same text.
-import type { ByteWriter } from "../../data/bytes.ts"
+import { type ByteWriter, unpooledCopy } from "../../data/bytes.ts"
 import { Buffer } from "../../runtime/pure.ts"
 
 /** A shorter list is encoded again, which costs less than keeping its text. */
@@ -39,7 +39,6 @@ function writeList(items: readonly object[], write: (item: object, out: ByteWrit
 
 function writeKept(part: object, out: ByteWriter): void {
   let bytes = kept.get(part)
-  // Copy the text, because a small Buffer would keep its whole pool alive.
-  if (bytes === undefined) kept.set(part, (bytes = new Uint8Array(Buffer.from(JSON.stringify(part)))))
+  if (bytes === undefined) kept.set(part, (bytes = unpooledCopy(Buffer.from(JSON.stringify(part)))))
   out.bytes(bytes)
 }

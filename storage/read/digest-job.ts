@@ -57,14 +57,16 @@ export async function run(
   })
   const begunMs = clock.monotonicMs()
   let turnMs = begunMs
+  const opened: SSTable[] = []
   try {
-    for (const path of paths) store.sstables = store.sstables.concat(SSTable.open(disk, 0, path, cache, null))
+    for (const path of paths) opened.push(SSTable.open(disk, 0, path, cache, null))
+    store.sstables = opened
     return await digestRange(cursor, store.schema, order, async () => {
       if (clock.monotonicMs() - turnMs >= TURN_MS) turnMs = await clock.sleep(0).then(() => clock.monotonicMs())
       signal.throwIfAborted()
       return turnMs - begunMs < timeoutMs
     })
   } finally {
-    for (const sstable of store.sstables) sstable.retire()
+    for (const sstable of opened) sstable.retire()
   }
 }

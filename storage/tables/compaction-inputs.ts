@@ -25,14 +25,13 @@ export function memtableMinTimestamp(table: TableStore): bigint | null {
 export function sstableInfo(
   { number, bytes, statistics }: SSTable,
   { level, arrivedBy, createdAt, arrivals }: ManifestSSTable,
-  busy: boolean,
 ): SSTableInfo {
   const { partitions, tombstones, tombstoneTimes, lasting, minLocalDeletionTime, maxLocalDeletionTime } = statistics
   return {
     number,
     bytes,
     hasStoredLevel: level > 0,
-    busy,
+    busy: false,
     partitions,
     tombstones,
     // Only the histogram counts row markers, which are all that expires in a row without values.

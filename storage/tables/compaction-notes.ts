@@ -35,7 +35,7 @@ export class CompactionNotes {
   of(table: TableStore, sstable: SSTable): Note {
     let note = this.#notes.get(sstable)
     if (note === undefined) {
-      const info = sstableInfo(sstable, table.manifestEntries.get(sstable.number) as ManifestSSTable, false)
+      const info = sstableInfo(sstable, table.manifestEntries.get(sstable.number) as ManifestSSTable)
       this.#notes.set(sstable, (note = { info, viewVersion: Infinity, isInherited: false }))
     }
     if (note.viewVersion === Infinity) note.viewVersion = this.#events.viewVersion?.() ?? Infinity

@@ -29,28 +29,34 @@ export function openTables({ directory, manifest, tables, cache, readPolicy, opt
     if (!manifest.wasStale) table.baselines.restore(baselines ?? [])
     table.late.restore(purgedUpTo, late)
     if (damage !== undefined) table.damage.restore(manifest.wasStale ? { marks: damage.marks } : damage)
-    for (const entry of sstables) {
-      const path = sstablePath(directory.tablePath(id), entry.number)
-      const known = entry.file?.number === entry.number ? entry.file : undefined
-      const sstable = openTwice(
-        () => SSTable.open(directory.disk, entry.number, path, cache, readPolicy).expect(known?.identity),
-        options,
-        events,
-      )
-      if (sstable === null) {
-        // The marks of an index are tokens of its table, which its files do not record.
-        const ranges = known === undefined || table.schema.kind === "index" ? WHOLE_RING : parseRanges([known.span])
-        table.damage.add({
-          cause: "file",
-          ranges,
-          file: entry.number,
-          identity: known?.identity,
-          upTo: known?.maxTimestamp,
-        })
-      } else {
-        table.sstables = table.sstables.concat(sstable)
-        table.manifestEntries.set(entry.number, entry)
+    const opened: SSTable[] = []
+    try {
+      for (const entry of sstables) {
+        const path = sstablePath(directory.tablePath(id), entry.number)
+        const known = entry.file?.number === entry.number ? entry.file : undefined
+        const sstable = openTwice(
+          () => SSTable.open(directory.disk, entry.number, path, cache, readPolicy).expect(known?.identity),
+          options,
+          events,
+        )
+        if (sstable === null) {
+          // The marks of an index are tokens of its table, which its files do not record.
+          const ranges = known === undefined || table.schema.kind === "index" ? WHOLE_RING : parseRanges([known.span])
+          table.damage.add({
+            cause: "file",
+            ranges,
+            file: entry.number,
+            identity: known?.identity,
+            upTo: known?.maxTimestamp,
+          })
+        } else {
+          opened.push(sstable)
+          table.manifestEntries.set(entry.number, entry)
+        }
       }
+    } finally {
+      // A start that fails closes the files of its tables.
+      table.sstables = table.sstables.concat(opened)
     }
   }
 }

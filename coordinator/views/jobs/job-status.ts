@@ -9,6 +9,7 @@ import { buildStatus } from "../../cluster/build-status.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { type JobCounts, type ViewJob, jobId, sumCounts } from "../../cluster/view-jobs.ts"
 import type { OmittedRows } from "../omissions/omitted-rows.ts"
+import { SCRUB_ROWS_PER_SECOND } from "../scrub/scrubber.ts"
 import { allDefinedViews, buildState } from "../state/view-state.ts"
 import type { TaskReport } from "./job-task.ts"
 import { successorTables } from "./view-versions.ts"
@@ -30,7 +31,7 @@ export interface JobStatus extends Partial<JobCounts> {
   readonly dry_run: boolean
   readonly progress_percent: number
   readonly remaining_seconds: number | null
-  /** The rate limit that an operator has set, or null if there is none. */
+  /** The rate limit, or null if there is none. The scrub exceeds its default if a pass would take over a week. */
   readonly rows_per_second: number | null
   readonly waits_for: string | null
   /** The base rows that the view omits at present. No job can repair them. */
@@ -123,7 +124,8 @@ export function isOpen({ state }: Pick<JobStatus, "state">): boolean {
 type Named = Pick<JobStatus, "kind" | "state"> & { readonly id: string }
 
 function statusOf(snapshot: Snapshot, view: TableSchema, job: Named, tasks: readonly TaskReport[]): JobStatus {
-  const { isPaused = false, rowsPerSecond = 0 } = snapshot.viewJobs.controls[job.id] ?? {}
+  const { isPaused = false, rowsPerSecond = job.kind === "scrub" ? SCRUB_ROWS_PER_SECOND : 0 } =
+    snapshot.viewJobs.controls[job.id] ?? {}
   const state = isPaused && isOpen(job) ? "paused" : job.state
   const waitsFor = tasks.map((task) => task.waitsFor).find((each) => typeof each === "string") ?? null
   const slowest = maxOf(tasks.map(({ remainingSeconds }) => remainingSeconds ?? Infinity))

@@ -52,7 +52,7 @@ const POLL_MS = 10_000
  * The delay before the first pass. A node that has just started is busy, and so are the nodes that were waiting for it.
  */
 const FIRST_POLL_MS = 60_000
-const SCRUB_ROWS_PER_SECOND = 50
+export const SCRUB_ROWS_PER_SECOND = 50
 /** The rate limit charges each page at least this many rows, because even an empty page costs a range read. */
 const MIN_ROWS_PER_PAGE = 50
 /** The same after a digest comparison, when a page often has the few rows of one leaf. */
