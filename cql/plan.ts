@@ -283,11 +283,10 @@ export interface DirectResult extends DirectSink {
   start(out: ByteWriter): void
   /** The number of rows appended so far. */
   readonly count: number
-  /**
-   * Ends the request and returns the paging state, or null if there are no more pages. REQUIRES: the buffers of the
-   * rows read are still valid.
-   */
+  /** Returns null if there are no more pages. REQUIRES: the buffers of the rows read are still valid. */
   pagingState(): Buffer | null
+  /** Ends the request, so that a cached plan does not retain its buffers. */
+  unbind(): void
 }
 
 /**

@@ -206,6 +206,17 @@ export function unpooledCopy(bytes: Uint8Array): Buffer {
   return copy
 }
 
+/** Builds a long-lived object whose buffers all have their own memory, for the same reason. `build` is synchronous. */
+export function withoutBufferPool<T>(build: () => T): T {
+  const { poolSize } = Buffer
+  Buffer.poolSize = 0
+  try {
+    return build()
+  } finally {
+    Buffer.poolSize = poolSize
+  }
+}
+
 /**
  * Copies `source[from, to)`. For short ranges, this avoids the temporary object that `Buffer.from(source.subarray(…))`
  * allocates.

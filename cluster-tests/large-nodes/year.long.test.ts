@@ -20,13 +20,12 @@ test("disk use, files, memory and the cost of reads level off", async () => {
     storeOptions: { commitlogSegmentBytes: 128 << 10, commitlogTotalBytes: 1 << 20, blockCacheBytes: 1 << 20 },
     configure: () => ({ tokensPerNode: 2 }),
   })
-  const [inserts, searches] = [{}, {}]
+  const inserts = {}
   for (const [name, options] of Object.entries(TABLES)) {
     await cql(`CREATE TABLE ks.${name} (k int, at int, g int, v blob, PRIMARY KEY (k, at)) ${options}`)
     await cql(`CREATE MATERIALIZED VIEW ks.${name}_view AS SELECT * FROM ks.${name}
       WHERE k IS NOT NULL AND at IS NOT NULL AND g IS NOT NULL PRIMARY KEY (g, k, at)`)
     await cql(`CREATE INDEX ON ks.${name} (g)`)
-    searches[name] = await prepare(`SELECT * FROM ks.${name} WHERE g = ? LIMIT 10`)
     inserts[name] = await prepare(`INSERT INTO ks.${name} (k, at, g, v) VALUES (?, ?, ?, ?)`)
   }
   const remove = await prepare("DELETE FROM ks.queue WHERE k = ? AND at = ?")
@@ -71,7 +70,7 @@ test("disk use, files, memory and the cost of reads level off", async () => {
       const before = examined()
       await cql(`SELECT * FROM ks.${name} WHERE k = 1 LIMIT 10`)
       await cql(`SELECT * FROM ks.${name}_view LIMIT 10`)
-      await cluster.wait(searches[name](int(day)))
+      await cql(`SELECT * FROM ks.${name} WHERE g = ${day} LIMIT 10`)
       note(`${name}: rows read`, examined() - before)
     }
     if (day % 10 === 0) {

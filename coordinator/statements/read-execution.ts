@@ -180,8 +180,10 @@ export class ReadExecution {
   ): boolean {
     const { coordinator } = this.#deps
     const begunMs = this.#latencies.begin()
-    if (!coordinator.mayReadDirect(select.table.keyspace, options.consistency) || !select.bind(options, nowSeconds))
+    if (!coordinator.mayReadDirect(select.table.keyspace, options.consistency) || !select.bind(options, nowSeconds)) {
+      select.unbind()
       return false
+    }
     const out = reply.beginRows(select.metadata, options.skipMetadata, metadataChanged)
     const isSearch = "search" in select
     let pagingState: Buffer | null
@@ -195,6 +197,8 @@ export class ReadExecution {
     } catch (error) {
       reply.dropRows()
       throw error
+    } finally {
+      select.unbind()
     }
     reply.endRows(pagingState, select.count)
     this.#latencies.done(select.table.id, isSearch ? OPERATION.scan : OPERATION.read, begunMs, reply.statement)

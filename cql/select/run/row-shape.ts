@@ -1,8 +1,8 @@
 // A precomputed copy plan that turns SIMPLE rows (plain cells with one timestamp, see data/row-format.ts) with one
 // particular set of columns into result rows. The plan is a list of pieces. Values that are adjacent in both the stored
 // row and the result form one piece, so a query that selects columns in stored order copies all values at once.
-import { Buffer } from "../../../runtime/pure.ts"
-import { type ByteWriter, readInt32, readUint16 } from "../../../data/bytes.ts"
+import type { Buffer } from "../../../runtime/pure.ts"
+import { type ByteWriter, readInt32, readUint16, unpooledCopy } from "../../../data/bytes.ts"
 import { componentEnd } from "../../../data/comparator.ts"
 import { clusteringEnd, clusteringStart, itemSize, simpleColumnsAt } from "../../../data/row-format.ts"
 import type { ColumnSchema, TableSchema } from "../../../data/schema.ts"
@@ -66,7 +66,7 @@ export class RowShape {
       else if (ids.includes(column.id)) addPiece(pieces, PIECE.values, ids.indexOf(column.id))
       else pieces.push(PIECE.missing, 0, 0)
     })
-    return new RowShape(Buffer.from(header), pieces, table.clustering.length)
+    return new RowShape(unpooledCopy(header), pieces, table.clustering.length)
   }
 
   /** Returns true if the SIMPLE row at `from` has this shape. */

@@ -95,7 +95,12 @@ export class DirectSearchSelect implements DirectResult, DirectSearch {
   }
 
   pagingState(): null {
-    this.#out = null
     return null
+  }
+
+  unbind(): void {
+    this.#search = undefined
+    this.#predicates = []
+    this.#out = null
   }
 }

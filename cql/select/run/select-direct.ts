@@ -169,8 +169,6 @@ export class DirectRun implements DirectResult, DirectRead {
   pagingState(): Buffer | null {
     const { count } = this
     const bytes = this.#lastBytes
-    this.#lastBytes = NO_BYTES
-    this.#out = null
     if (
       count < this.#maxRows ||
       count === 0 ||
@@ -183,6 +181,12 @@ export class DirectRun implements DirectResult, DirectRead {
     const clustering = bytes.subarray(from, clusteringEnd(bytes, this.#lastAt))
     const limit = this.#limit === NO_LIMIT ? NO_LIMIT : this.#limit - count
     return encodePagingState(this.table.id, { limit, key: this.key, taken: this.#takenBefore + count, clustering })
+  }
+
+  unbind(): void {
+    this.key = this.#lastBytes = NO_BYTES
+    this.slices = EVERY_ROW
+    this.after = this.#out = null
   }
 }
 

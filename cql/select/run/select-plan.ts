@@ -37,6 +37,7 @@ export class SelectPlan implements ReadPlan {
   /** Null if the run reads the stored rows itself, in a single pass. */
   readonly #openSource: (() => RowSource) | null
   #pooledBytes = 0
+  #finishedRuns = 0
 
   constructor(definition: SelectDefinition, variables: BindVariables, rewriting?: Rewriting) {
     this.rewriting = rewriting
@@ -67,6 +68,8 @@ export class SelectPlan implements ReadPlan {
   }
 
   #release(run: SelectRun): void {
+    // A statement with literal values usually runs once, but stays cached. An idle run would retain its buffers.
+    if (++this.#finishedRuns === 1) return
     if (this.#pool.length >= POOL_SIZE || this.#pooledBytes + run.keptBytes > POOL_BYTES) return
     this.#pool.push(run)
     this.#pooledBytes += run.keptBytes
