@@ -12,6 +12,8 @@ export interface Property {
   readonly value: PropertyValue
   /** Set if a replication map had lists of racks, each of which is replaced by its length. */
   readonly hasRackLists?: true
+  /** For `refresh`, the expression after Oracle's NEXT. It is evaluated when the statement runs. */
+  readonly next?: string
 }
 export type PropertyValue =
   /** A constant or an unreserved keyword. A string has its quotes removed; anything else is kept as written. */

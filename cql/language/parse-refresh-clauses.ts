@@ -69,8 +69,7 @@ function parseRefresh(stream: TokenStream, verb: Verb, ignored: Set<string>): Pr
   if (event !== null && event !== "demand")
     return [option("refresh", "immediate"), option("synchronous_updates", "true")]
   const endOfOnCommit = verb === "alter" ? [option("synchronous_updates", "false")] : []
-  if (stream.isWord("start") || stream.isWord("next"))
-    return [{ name: "refresh", value: { kind: "map", entries: parseSchedule(stream) } }, ...endOfOnCommit]
+  if (stream.isWord("start") || stream.isWord("next")) return [parseSchedule(stream), ...endOfOnCommit]
   if (event === "demand") return [option("refresh", "on_demand"), ...endOfOnCommit]
   if (method === undefined && early === null) throw stream.mismatch("FAST, COMPLETE, FORCE, ON or NEXT")
   if (verb === "create") return [option("refresh", method === "complete" ? "on_demand" : "immediate")]

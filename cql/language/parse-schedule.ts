@@ -6,10 +6,18 @@
 // Oracle evaluates NEXT at each refresh. Applying it repeatedly therefore reveals its period, time of day and weekday.
 import { DAY_SECONDS, WEEKDAYS, timeOfDayText, weekdayNamed } from "../../data/refresh-times.ts"
 import { SyntaxError } from "../errors.ts"
+import type { Property } from "./ast-schema.ts"
 import { parseLeaf } from "./parse-terms.ts"
 import type { TokenStream } from "./token-stream.ts"
 
-interface DateExpression {
+/** The texts of these entries of the option. */
+export interface Recurrence {
+  readonly every: string
+  readonly on: string | undefined
+  readonly at: string | undefined
+}
+
+export interface DateExpression {
   /** Both times are seconds since 1970. */
   readonly at: (now: number) => number
   readonly isRounded?: true
@@ -19,19 +27,25 @@ interface DateExpression {
 const UNIT_SECONDS = { second: 1, minute: 60, hour: 3600, day: DAY_SECONDS }
 const FORMAT_SECONDS = new Map(Object.entries({ mi: 60, hh: 3600, hh24: 3600, dd: DAY_SECONDS }))
 
-export function parseSchedule(stream: TokenStream): { key: string; value: string }[] {
+export function parseSchedule(stream: TokenStream): Property {
   const start = stream.takeWords("start", "with") ? parseStart(stream) : null
   if (!stream.takeWord("next")) throw unsupportedSchedule()
-  const { at, isRounded, hasWeekday } = parseDate(stream)
-  const first = at(at(0))
+  const from = stream.at
+  const { every } = recurrenceOf(parseDate(stream), 0)
+  const entries = Object.entries({ every, ...(start !== null && { start }) }).map(([key, value]) => ({ key, value }))
+  return { name: "refresh", value: { kind: "map", entries }, next: stream.sourceSince(from) }
+}
+
+/** The time of day can depend on the first refresh, as that of `TRUNC(SYSDATE, 'HH') + 1` does. Throws SyntaxError. */
+export function recurrenceOf({ at, isRounded, hasWeekday }: DateExpression, startSeconds: number): Recurrence {
+  const first = at(at(startSeconds))
   const period = at(first) - first
   if (!Number.isSafeInteger(first) || first < 0 || (isRounded ? period <= 0 : hasWeekday)) throw unsupportedSchedule()
-  return Object.entries({
+  return {
     every: `${period}s`,
-    ...(hasWeekday && { on: WEEKDAYS[Math.floor(first / DAY_SECONDS) % 7] as string }),
-    ...(isRounded && { at: timeOfDayText(first % period) }),
-    ...(start !== null && { start }),
-  }).map(([key, value]) => ({ key, value }))
+    on: hasWeekday && WEEKDAYS[Math.floor(first / DAY_SECONDS) % 7],
+    at: isRounded && timeOfDayText(first % period),
+  }
 }
 
 /** Throws SyntaxError. */

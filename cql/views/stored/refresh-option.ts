@@ -3,7 +3,7 @@ import { DAY_SECONDS, WEEK_SECONDS, timeOfDayText, weekdayNamed } from "../../..
 import type { ViewMaintenance, ViewSchedule } from "../../../data/view-descriptor.ts"
 import { ConfigurationError, SyntaxError } from "../../errors.ts"
 import type { Property } from "../../language/ast-schema.ts"
-import { parseDate } from "../../language/parse-schedule.ts"
+import { type DateExpression, type Recurrence, parseDate, recurrenceOf } from "../../language/parse-schedule.ts"
 import { attempt } from "../../language/sql-fallback.ts"
 import { TokenStream } from "../../language/token-stream.ts"
 import { durationMs } from "../../values/duration-text.ts"
@@ -24,7 +24,7 @@ export function refreshOption(
   nowMicros: number,
 ): ViewMaintenance["refresh"] | undefined {
   if (property === undefined) return undefined
-  const { value } = property
+  const { value, next } = property
   const word = value.kind === "text" ? value.text.toLowerCase() : null
   if (word === "immediate" || word === "on_demand") return word
   const entries = value.kind === "map" ? value.entries : []
@@ -34,10 +34,13 @@ export function refreshOption(
     throw new ConfigurationError(
       "Invalid value for refresh: expected 'immediate', 'on_demand' or a schedule such as {'every': '1h'}",
     )
-  return {
-    ...scheduleOf(every ?? (on === undefined ? "1d" : "7d"), on, at),
-    ...(start !== undefined && { startSeconds: startOption(start, Math.floor(nowMicros / 1e6)) }),
-  }
+  const nowSeconds = Math.floor(nowMicros / 1e6)
+  const startSeconds = start === undefined ? nowSeconds : startOption(start, nowSeconds)
+  const recurrence =
+    next === undefined
+      ? { every: every ?? (on === undefined ? "1d" : "7d"), on, at }
+      : recurrenceOf(dateOf(next), startSeconds)
+  return { ...scheduleOf(recurrence), ...(start !== undefined && { startSeconds }) }
 }
 
 /** Returns the entries of the option's map. */
@@ -63,7 +66,7 @@ export function secondsOption(name: string, text: string, min: number): number {
   throw invalid(name, text, `whole seconds, at least ${min}, such as '30s', '1h' or '7d'`)
 }
 
-function scheduleOf(every: string, on: string | undefined, at: string | undefined): ViewSchedule {
+function scheduleOf({ every, on, at }: Recurrence): ViewSchedule {
   const everySeconds = secondsOption("every", every, 1)
   if ((on ?? at) === undefined) return { everySeconds }
   const atSeconds = at === undefined ? 0 : timeOption(at)
@@ -87,18 +90,18 @@ function timeOption(text: string): number {
 /** The text is a time, or the expression after Oracle's START WITH. */
 function startOption(text: string, nowSeconds: number): number {
   const isTime = /^\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?$/.test(text)
-  const seconds = isTime ? Number(parseTimestamp(`${text}Z`) ?? NaN) / 1000 : attempt(() => dateAt(text, nowSeconds))
+  const seconds = isTime ? Number(parseTimestamp(`${text}Z`) ?? NaN) / 1000 : attempt(() => dateOf(text).at(nowSeconds))
   const isInRange = !(seconds instanceof SyntaxError) && seconds >= 0 && seconds <= MAX_START_SECONDS
   // A day such as February 30 must not become another one.
   if (isInRange && (!isTime || text.startsWith(startText(seconds)))) return seconds
   throw invalid("start", text, "a time in UTC, such as '2030-01-31 02:30'")
 }
 
-function dateAt(text: string, nowSeconds: number): number {
+function dateOf(text: string): DateExpression {
   const stream = new TokenStream(text, true)
   const date = parseDate(stream)
   stream.expectEnd()
-  return date.at(nowSeconds)
+  return date
 }
 
 function startText(seconds: number): string {
