@@ -39,6 +39,7 @@ import { withListedColumns, withWrappedGroups, withWrappedKeys } from "./wrapped
 import { withSqlClock } from "./sql-clock.ts"
 import { compileFilters, compileLookup } from "./select-lookup.ts"
 import { equatesZeros, mayHaveTwoRuns } from "../where/equal-zeros.ts"
+import { falseIfNull } from "../where/null-comparisons.ts"
 
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
@@ -113,9 +114,9 @@ function planOf(select: SelectStatement, given: CompileContext): SelectPlan {
       minLimit: context.semantics === "sql" ? 0 : 1,
       offset: compileLimit(written.offset ?? null, "[offset]", table, { ...context, table }),
       perPartitionLimit,
-      filters,
+      filters: filters.map(falseIfNull),
       filtersImplicitly,
-      groupFilter: groupFilters.length === 0 ? null : { expressions: tested, filters: groupFilters },
+      groupFilter: groupFilters.length === 0 ? null : { expressions: tested, filters: groupFilters.map(falseIfNull) },
       across: groups?.across ?? null,
       metadata: resultMetadata((groups?.across?.selection ?? selection).columns),
       ...compileLookup(table, where, context),

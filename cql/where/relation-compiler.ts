@@ -38,7 +38,9 @@ export function compileRelation(
   context: TermContext,
 ): Searchable {
   // Cassandra 5 has no NOT IN, and therefore no rules for it.
-  const rules = isExclusion(relation) ? UNIFORM_RULES : relationRules(context)
+  const ofDialect = isExclusion(relation) ? UNIFORM_RULES : relationRules(context)
+  const isSqlRead = context.semantics === "sql" && context.functions.isViewDefinition !== true
+  const rules: RelationRules = isSqlRead ? { ...ofDialect, toleratesNull: false, hasSqlNulls: true } : ofDialect
   if (!rules.hasNotEqual && "operator" in relation && relation.operator === "!=")
     throw new InvalidRequestError(`Unsupported "!=" relation: ${relationText(relation)}`)
   switch (relation.kind) {
@@ -81,7 +83,7 @@ function compileValues(operand: RelationOperand, relation: ValueRelation, contex
   const { columns } = operand
   const list = relation.values
   if (isExclusion(relation))
-    return { kind: "slice", columns, lower: null, upper: null, excluded: compileList(operand, list, context) }
+    return { kind: "slice", columns, lower: null, upper: null, excluded: compileList(operand, list, context, true) }
   if (list.kind === "values" && list.values.length === 1)
     return compileComparison(operand, "=", list.values[0] as Term, context)
   return { kind: "in", columns, tuples: compileList(operand, list, context) }

@@ -28,6 +28,7 @@ import type {
 import { unwrappedType } from "../../data/logical-columns.ts"
 import { wrappedValue } from "../../data/wrapped-values.ts"
 import type { CqlType } from "../../data/cql-type.ts"
+import { NullComparisonError } from "./null-comparisons.ts"
 
 export function columnOperand(table: TableSchema, column: ColumnSchema, rules: RelationRules): RelationOperand {
   return { kind: "value", columns: [column], receiver: columnReceiver(table, column), rules }
@@ -75,7 +76,12 @@ export function compileTuple(operand: RelationOperand, term: Term, use: TupleUse
 }
 
 /** Compiles the list after IN or NOT IN. */
-export function compileList(operand: RelationOperand, list: InValues, context: TermContext): TuplesSource {
+export function compileList(
+  operand: RelationOperand,
+  list: InValues,
+  context: TermContext,
+  isNegated = false,
+): TuplesSource {
   const { kind, receiver, rules } = operand
   if (list.kind === "marker" && list.valuesOf !== undefined) {
     const held = { name: list.valuesOf, type: unwrappedType(receiver.type) as CqlType }
@@ -95,7 +101,8 @@ export function compileList(operand: RelationOperand, list: InValues, context: T
     return (values) => {
       const value = marker.value(values)
       if (value !== null && value !== UNSET) return unpackCollection(value).map(tupleOf)
-      throw new InvalidRequestError(rules.missingList(operand, value === null ? "null" : "unset"))
+      if (value === null && rules.hasSqlNulls === true && !isNegated) return []
+      throw missingError(operand, value, rules.missingList(operand, value === null ? "null" : "unset"))
     }
   }
   if (kind === "tuple") {
@@ -103,15 +110,23 @@ export function compileList(operand: RelationOperand, list: InValues, context: T
     return (values) => tuples.map((tuple) => tuple(values))
   }
   const terms = list.values.map((term) => compileTerm(term, receiver, context))
+  const skipsNull = (isFilter = false): boolean =>
+    rules.hasSqlNulls === true ? !isNegated : isFilter && rules.toleratesNull
   return (values, isFilter) =>
     terms
-      .filter((term) => isFilter !== true || !rules.toleratesNull || term.value(values) !== null)
+      .filter((term) => !skipsNull(isFilter) || term.value(values) !== null)
       .map((term) => [requiredValue(operand, term.value(values), isFilter)])
 }
 
 function requiredValue(operand: RelationOperand, value: TermValue, isFilter = false): Buffer {
   if (value !== null && value !== UNSET) return value
-  throw new InvalidRequestError(operand.rules.missingValue(operand, value === null ? "null" : "unset", isFilter))
+  throw missingError(operand, value, operand.rules.missingValue(operand, value === null ? "null" : "unset", isFilter))
+}
+
+/** A comparison of tuples can be true despite a null, so that stays an error. */
+function missingError({ kind, rules }: RelationOperand, value: TermValue, message: string): InvalidRequestError {
+  const matchesNothing = value === null && rules.hasSqlNulls === true && kind !== "tuple"
+  return matchesNothing ? new NullComparisonError(message) : new InvalidRequestError(message)
 }
 
 function requiredElements(operand: RelationOperand, elements: readonly TermValue[], use: TupleUse): Tuple {

@@ -26,6 +26,8 @@ export interface RelationRules {
   readonly ordersVectors: boolean
   /** Null is accepted as a clustering column's bound in a read, and matches nothing in a filter's IN list. */
   readonly toleratesNull: boolean
+  /** A comparison with null matches nothing (null-comparisons.ts). */
+  readonly hasSqlNulls?: true
   /** The elements of a tuple literal are compiled for their columns, instead of as one tuple. */
   readonly splitsTuples: boolean
   /** The names of the bind variables. `entry` is the text of a map entry, such as `m[1]`. */

@@ -25,6 +25,7 @@ import { boundSlices } from "../../where/select-targets.ts"
 import { ViewVisibility } from "../../../data/view-visibility.ts"
 import { conditionColumn } from "../../../data/view-shape.ts"
 import { storedPartitionKey } from "../../../data/partition-key.ts"
+import { NullComparisonError } from "../../where/null-comparisons.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 const EVERY_ROW: readonly ClusteringSlice[] = [
@@ -114,10 +115,15 @@ export class DirectRun implements DirectResult, DirectRead {
       definition.perPartitionLimit === null
         ? NO_LIMIT
         : boundLimit(definition.perPartitionLimit, "per partition limit", values)
-    this.slices = this.#bindSlices(values)
-    if (this.slices.length === 0) return false
-    const key = storedPartitionKey(this.table, this.#equalKey.key(values, this.#keys))
-    this.key = key
+    try {
+      this.slices = this.#bindSlices(values)
+      if (this.slices.length === 0) return false
+      this.key = storedPartitionKey(this.table, this.#equalKey.key(values, this.#keys))
+    } catch (error) {
+      if (error instanceof NullComparisonError) return false
+      throw error
+    }
+    const { key } = this
     this.nowSeconds = nowSeconds
     this.count = 0
     this.after = null

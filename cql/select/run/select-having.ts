@@ -73,9 +73,10 @@ export function compileHaving(
       ? equalKeyOrder(type, compareValues(type))
       : compareValues(type)
     return (bound) => {
-      const wanted = terms.map((term) => {
+      const wanted = terms.flatMap((term) => {
         const value = term.value(bound)
-        if (value !== null && value !== UNSET) return Buffer.from(value)
+        if (value !== null && value !== UNSET) return [Buffer.from(value)]
+        if (value === null && context.semantics === "sql") return []
         throw new InvalidRequestError(`Invalid ${value === null ? "null" : "unset"} value in condition for ${name}`)
       })
       return (group) => {

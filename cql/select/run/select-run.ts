@@ -53,6 +53,7 @@ import type { SourceCommand, SourceReader, SourceSink, Supplied, WholeGroup } fr
 import { storedPartitionKey } from "../../../data/partition-key.ts"
 import { withWrapWarning, wrappedSums } from "../../functions/wrapped-sums.ts"
 import { KeyForecast } from "./key-forecast.ts"
+import { NullComparisonError } from "../../where/null-comparisons.ts"
 
 /** A paging state with this limit means that everything has been read. */
 const NOTHING_LEFT = 0
@@ -184,11 +185,12 @@ export class SelectRun implements SourceReader, SourceSink {
         : [...definition.warnings, ...topKWarnings(this.#limit, options.pageSize)]
     try {
       this.#targets = fixed === undefined ? this.#bindTargets(values) : [fixed.target]
+      this.#slices = fixed === undefined ? this.#bindSlices(values) : fixed.slices
     } catch (error) {
-      if (!(error instanceof EmptyKeyError && this.#readsNothing(values))) throw error
-      this.#targets = []
+      const isEmpty = error instanceof EmptyKeyError ? this.#readsNothing(values) : error instanceof NullComparisonError
+      if (!isEmpty) throw error
+      this.#slices = []
     }
-    this.#slices = fixed === undefined ? this.#bindSlices(values) : fixed.slices
     if (this.#slices?.length === 0) this.#targets = []
     this.#index = definition.where.index?.bind(values)
     this.#target = 0
