@@ -3,6 +3,7 @@ import type { Selector, TableName } from "./ast-dml.ts"
 import type { SubqueryNode } from "./ast-terms.ts"
 import type { FromItem, JoinItem, SelectQuery, Star, ViewQuery } from "./ast-view-query.ts"
 import { withSpanOf } from "./source-spans.ts"
+import { WORK, spendWork } from "./work-budget.ts"
 
 /** Returns the tables and views that a query and its subqueries select from, starting with those of its FROM. */
 export function tablesIn(query: ViewQuery): TableName[] {
@@ -44,6 +45,7 @@ export function selectorsOf({ selectors }: SelectQuery): Selector[] {
 /** Returns the subqueries in the expressions of one SELECT, or of a part of it. */
 export function subqueriesOf(syntax: unknown): ViewQuery[] {
   if (typeof syntax !== "object" || syntax === null) return []
+  spendWork(WORK.copy)
   const isSubquery = (syntax as Partial<SubqueryNode>).kind === "subquery"
   return Object.entries(syntax).flatMap(([field, value]) =>
     field !== "query" ? subqueriesOf(value) : isSubquery ? (value as ViewQuery) : [],
@@ -53,6 +55,7 @@ export function subqueriesOf(syntax: unknown): ViewQuery[] {
 /** Replaces the objects in a tree, from the leaves up. Parts without a replacement keep their identity. */
 export function replaceSyntax<Syntax>(syntax: Syntax, replace: (part: object, field: string) => object): Syntax {
   if (typeof syntax !== "object" || syntax === null) return syntax
+  spendWork(WORK.copy)
   let result = syntax
   for (const [field, old] of Object.entries(syntax)) {
     if (typeof old !== "object" || old === null) continue

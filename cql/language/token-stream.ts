@@ -8,6 +8,7 @@ import { tokenize } from "./lexer.ts"
 import { RESERVED_WORDS, SQL_RESERVED_WORDS } from "./reserved-words.ts"
 import { errorWithLookahead, syntaxError } from "./syntax-error.ts"
 import { TOKEN, type Token, type TokenKind, type Tokens, tokenAt } from "./tokens.ts"
+import { WORK, spendWork } from "./work-budget.ts"
 
 /** The maximum nesting of terms and types. It is far below the depth that would overflow the call stack. */
 const MAX_DEPTH = 200
@@ -90,6 +91,7 @@ export class TokenStream {
     }
   }
   #moveTo(at: number): void {
+    spendWork(WORK.copy)
     this.#at = at
     this.#current = this.#tokens.list[at] as Token
   }

@@ -21,6 +21,7 @@ import { alterByReplacing, replaceView } from "./replace-view.ts"
 import { checkResult, checkStillAtomic } from "./result-checks.ts"
 import { switchedBack } from "./switch-back.ts"
 import { withPromptInvoker } from "./prompt-invoker.ts"
+import { withWorkBudget } from "../language/work-budget.ts"
 
 type Transform = SchemaPlan["transform"]
 
@@ -38,6 +39,7 @@ export function compileDdl(
         : statement.kind === "alterView"
           ? changeAggregation(statement, keyspace, functions, alterByReplacing(functions, plan.transform))
           : plan.transform
+    const whole = withLevel(withPromptInvoker(statement, name, onAllVersions(statement, name, functions, transform)))
     return {
       ...plan,
       needs(schema, descriptor) {
@@ -45,7 +47,8 @@ export function compileDdl(
         const later = planned === descriptor ? [] : plan.needs(resolvedFor(planned, name, { schema }), planned)
         return [...plan.needs(schema, descriptor), ...later]
       },
-      transform: withLevel(withPromptInvoker(statement, name, onAllVersions(statement, name, functions, transform))),
+      // Other statements analyze only stored views, whose number must not make them fail.
+      transform: statement.kind === "createView" ? (...args) => withWorkBudget(() => whole(...args)) : whole,
       withoutProperties: (names) => extend(plan.withoutProperties(names)),
     }
   }

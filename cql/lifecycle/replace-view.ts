@@ -25,6 +25,7 @@ import { viewParts } from "../../data/view-parts.ts"
 import { INDENT } from "../describe/create-text-tables.ts"
 import { withSameBindings } from "./same-bindings.ts"
 import { typeWarnings, withFirstTypes } from "./changed-types.ts"
+import { withWorkBudget } from "../language/work-budget.ts"
 
 type Transform = SchemaPlan["transform"]
 type Create = (schema: Schema, descriptor: SchemaDescriptor) => Pick<SchemaOutcome, "next" | "warnings">
@@ -171,7 +172,8 @@ function withRecreated(
 
 function carriedOver(view: TableDescriptor, what: string, create: () => SchemaDescriptor): SchemaDescriptor {
   try {
-    return create()
+    // The number of dependent views must not prevent a replacement.
+    return withWorkBudget(create)
   } catch (error) {
     if (!(error instanceof RequestError)) throw error
     throw refusal(view, `${what} would be invalid (${problemOf(error)}): change or drop that first`)

@@ -2,6 +2,7 @@
 import { md5 } from "../../runtime/pure.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { MIRRORED, isComparison, withoutParentheses } from "../language/conditions.ts"
+import { WORK, spendWork } from "../language/work-budget.ts"
 
 /** Longer identities are hashed, so that those of all nodes of a tree take linear space. */
 const MAX_LENGTH = 256
@@ -11,6 +12,7 @@ const identities = new WeakMap<object, string>()
 
 /** Ignores parentheses, the order of conditions and of group terms, and the direction of comparisons. */
 export function identityOf(part: unknown): string {
+  spendWork(WORK.visit)
   if (typeof part !== "object" || part === null) return JSON.stringify(part ?? null)
   const known = identities.get(part)
   if (known !== undefined) return known

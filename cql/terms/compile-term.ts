@@ -26,9 +26,11 @@ import { functionArguments, functionSite, resolveTypeNode, testAssignment } from
 import { boundValueError } from "./value-errors.ts"
 import { isClockFunction } from "../functions/time-functions.ts"
 import { spanOf } from "../language/source-spans.ts"
+import { WORK, spendWork } from "../language/work-budget.ts"
 
 /** Throws InvalidRequestError when the term cannot be a value of the receiver's type. */
 export function compileTerm(term: Term, receiver: ColumnSpecification, context: TermContext): CompiledTerm {
+  spendWork(WORK.compile)
   switch (term.kind) {
     case "constant":
       return constantTerm(receiver, compileConstant(term, receiver, context))

@@ -14,6 +14,7 @@ import { functionNameCql, negatedCql, termCql, castTypeText } from "./term-text.
 import { bindsLoosely, sqlText } from "./sql-text.ts"
 import { ARRAY_CONCAT } from "../language/sql-symbols.ts"
 import { withSpanOf } from "../language/source-spans.ts"
+import { WORK, spendWork } from "../language/work-budget.ts"
 
 /** Throws SyntaxError. */
 export function parseExpression(text: string): Selectable {
@@ -49,6 +50,7 @@ export function replaceNodes(node: Selectable, replacement: (node: Selectable) =
   const copy = (value: unknown): unknown => {
     if (Array.isArray(value)) return value.map(copy)
     if (typeof value !== "object" || value === null) return value
+    spendWork(WORK.copy)
     const replaced = "kind" in value ? replacement(value as Selectable) : null
     if (replaced !== null) return replaced
     const result: Record<string, unknown> = { ...value }
@@ -80,6 +82,7 @@ export function asOperand(node: Selectable): Selectable {
 export function visitNodes(root: Selectable, visit: (node: Selectable) => void): void {
   const walk = (value: unknown): void => {
     if (typeof value !== "object" || value === null) return
+    spendWork(WORK.visit)
     if (Array.isArray(value)) return value.forEach(walk)
     if ("kind" in value) visit(value as Selectable)
     for (const key in value) if (key !== "type") walk((value as Record<string, unknown>)[key])
@@ -159,6 +162,7 @@ export function expressionCql(node: Selectable): string {
 const sqlTexts = new WeakMap<Selectable, string>()
 
 function printed(node: Selectable, isInSql: boolean): string {
+  spendWork(WORK.print)
   const text = (part: Selectable): string => printed(part, isInSql)
   const tight = (part: Selectable): string => (bindsLoosely(part) ? `(${text(part)})` : text(part))
   const list = (nodes: readonly Selectable[]): string => nodes.map(text).join(", ")

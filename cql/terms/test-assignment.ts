@@ -21,8 +21,10 @@ import { testType } from "../values/value-compatibility.ts"
 import { castTarget, constantType, literalParser, operationFor } from "./operators.ts"
 import { termText } from "./term-text.ts"
 import type { TermContext } from "./term.ts"
+import { WORK, spendWork } from "../language/work-budget.ts"
 
 export function testAssignment(term: Term, type: CqlType, context: TermContext): Assignable {
+  spendWork(WORK.copy)
   switch (term.kind) {
     case "constant":
       return testLiteral(term, type, context)
@@ -81,6 +83,7 @@ function testCall(term: FunctionNode<Term>, type: CqlType, context: TermContext)
 
 /** Returns the term's own type, or null if the type depends on its context. */
 export function inferType(term: Term, context: TermContext): CqlType | null {
+  spendWork(WORK.copy)
   switch (term.kind) {
     case "constant":
       return constantType(term, context)

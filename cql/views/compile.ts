@@ -50,6 +50,7 @@ import { isUniqueIn } from "./unique-keys.ts"
 import { asksForTotals } from "./stored/maintenance.ts"
 import { lookupIn } from "../../data/stages.ts"
 import { withWrappersByValue } from "./stored/keys-by-value.ts"
+import { WORK, spendWork } from "../language/work-budget.ts"
 
 type Request = Omit<Target, "schema" | "keyspace" | "id">
 
@@ -322,6 +323,7 @@ class Compilation implements Sources, Stages {
   }
 
   #emit(plan: Operator, key: Key, isStage: boolean, clock?: ClockStage): CompiledView {
+    spendWork(WORK.view)
     this.#plans.push(plan)
     // Placement adds stages, so the target's id and schema are taken after it.
     const target = (): Target => (isStage ? this.#innerTarget() : this.#target(this.#request.statement))

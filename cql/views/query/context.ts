@@ -1,4 +1,5 @@
 import { InvalidRequestError } from "../../errors.ts"
+import { WORK, spendWork } from "../../language/work-budget.ts"
 
 /** Lowering copies parts of a query, and each level of nesting can multiply the copies. */
 const MAX_LENGTH = 4_000_000
@@ -33,6 +34,7 @@ export class Context {
     let count = 0
     // A part that is shared counts each time, and may be too large to print.
     const text = JSON.stringify(part, (_, value: unknown) => {
+      spendWork(WORK.visit)
       if (++count > MAX_LENGTH / 8) throw tooLarge()
       return value
     })
