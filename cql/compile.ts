@@ -33,9 +33,10 @@ import { compileTransaction } from "./transactions/compile-transaction.ts"
 import { compilePreview } from "./preview/compile-preview.ts"
 import { whyClosed } from "../data/table-loads.ts"
 import { compileViewWait } from "./views/stored/wait-plan.ts"
-import { compileMatched } from "./matching/compile-matched.ts"
+import { type Refusal, compileMatched } from "./matching/compile-matched.ts"
 import { orRefusal } from "./matching/resolved-queries.ts"
 import { withCure } from "./language/cures.ts"
+import { withWorkBudget } from "./language/work-budget.ts"
 
 /**
  * Compiles one statement against a schema. Throws SyntaxError, InvalidRequestError or another RequestError.
@@ -53,6 +54,11 @@ export function compileStatement(
   hidesMasked = false,
 ): Prepared {
   const context: CompileContext = { schema, keyspace, variables: new BindVariables(), functions, hidesMasked }
+  return withWorkBudget(() => compileText(text, context), text.length)
+}
+
+function compileText(text: string, context: CompileContext): Prepared {
+  const { functions } = context
   const dialect = dialectOf(functions)
   const accepts: AcceptsSql = (table, asQualifier) =>
     table !== null && asQualifier === true ? qualifiesColumns(table, context) : acceptsSql(table, context)
@@ -60,11 +66,11 @@ export function compileStatement(
     const { statement, tokenCount } = parseCounted(text, accepts, dialect)
     return prepare(text, statement, tokenCount, context)
   })
-  const refusal = written instanceof RequestError ? written : explainedRefusal(written.plan)
+  const refusal = written instanceof RequestError ? { error: written, lookups: [] } : refusalIn(written.plan)
   const matched =
     refusal &&
-    compileMatched(text, refusal, context, (statement, tokenCount, readWarnings) =>
-      prepare(text, statement, tokenCount, { ...context, variables: new BindVariables(), readWarnings }),
+    compileMatched(text, refusal, context, (statement, tokenCount, standIn) =>
+      prepare(text, statement, tokenCount, { ...context, variables: new BindVariables(), standIn }),
     )
   if (matched !== null && !(matched instanceof RequestError)) return matched
   if (!(written instanceof RequestError)) return written
@@ -72,10 +78,15 @@ export function compileStatement(
   throw functions.hasViewExtensions === true ? withCure(error, text, dialect) : error
 }
 
-/** EXPLAIN accepts a query that is refused for its filtering. */
-function explainedRefusal(plan: Plan): RequestError | null {
-  const rejection = plan.kind === "explain" ? (plan.filtering?.rejection ?? null) : null
-  return rejection === null ? null : new InvalidRequestError(rejection)
+/** A query that its table refuses still compiles in EXPLAIN, or as a lookup in simple views. */
+function refusalIn(plan: Plan): Refusal | null {
+  if (plan.kind === "explain") {
+    const rejection = plan.filtering?.rejection ?? null
+    return rejection === null ? refusalIn(plan.explained) : { error: new InvalidRequestError(rejection), lookups: [] }
+  }
+  if (plan.kind !== "read" || plan.rewriting === undefined || plan.rewriting.rejection === null) return null
+  const { rejection, rewrites } = plan.rewriting
+  return { error: new InvalidRequestError(rejection), lookups: rewrites.map((each) => each.plan.table) }
 }
 
 function prepare(text: string, statement: Statement, tokenCount: number, context: CompileContext): Prepared {

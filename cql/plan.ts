@@ -206,6 +206,7 @@ export interface ReadPlan {
   readonly rewriting?: Rewriting | undefined
   /** Set if the query names tables, but only views can answer it. A request must then choose among them. */
   readonly matches?: Matches | undefined
+  readonly standIn?: StandIn | undefined
   /** For SELECT ... WITH CHECK, the base table that the view's rows are compared with. */
   readonly checkedAgainst?: TableSchema | undefined
   /** Set for SUBSCRIBE. The rest of the plan is that of its query. */
@@ -236,9 +237,26 @@ export interface Subscription {
   readonly readsCellTimes: boolean
 }
 
+/** Describes a read of a view that the client did not name. Such a client has not seen the warnings of CREATE. */
+export interface StandIn {
+  /** Set if the query keeps the types and semantics of its table. */
+  readonly isLookup?: true
+  /** They accompany every result. */
+  readonly warnings: readonly string[]
+  /** Warnings that the client cannot avoid by a condition, and that are therefore sent only now and then. */
+  readonly advice: readonly string[]
+  /**
+   * Set if the query names partitions of a table whose `transactional_mode` is 'full'. If it also reads an ordinary table,
+   * it cannot be a transaction, but must still see those that were acknowledged.
+   */
+  readonly needs: "transaction" | "acknowledged writes" | null
+}
+
 export interface Matches {
   /** A plan for each view, best first. They have the same bind variables and result columns. */
   readonly plans: readonly Pick<ViewRewrite, "plan" | "covers">[]
+  /** Why each other view that matches is not among them. */
+  readonly misfits: readonly string[]
   /** The error message if a request can use none. */
   readonly rejection: string
 }

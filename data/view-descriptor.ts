@@ -22,6 +22,8 @@ export interface ViewSchedule {
 export interface ViewMaintenance {
   /** The `query_rewrite` option: if set, the view may serve queries that do not name it. */
   readonly rewritesQueries?: true
+  /** Its place among the keyspace's views with that option (rewrite-order.ts). */
+  readonly rewriteOrder?: number
   /** Set for `security = 'definer'`: SELECT on the view suffices to read its result. */
   readonly isDefiner?: true
   readonly refresh: "immediate" | "on_demand" | ViewSchedule

@@ -1,8 +1,8 @@
 // Queries that only a view can answer (cql/matching). PREVIEW computes the expected rows from the tables.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
-import { ViewSession, valuesOf } from "../simulated/view-session.ts"
+import { valuesOf } from "../simulated/view-session.ts"
+import { create, start } from "./rewrite-session.ts"
 
 const ONE = { consistency: CONSISTENCY.one }
 const QUORUM = { consistency: CONSISTENCY.quorum }
@@ -57,23 +57,6 @@ const CASES: readonly (readonly [string, readonly string[], readonly string[]])[
   ["SELECT a FROM t EXCEPT SELECT id FROM g", [], ["SELECT id FROM g EXCEPT SELECT a FROM t"]],
   [EXISTS, [`${EXISTS} AND b > 3`], [EXISTS.replace("t.a", "g.name"), EXISTS.replace("EXISTS", "NOT EXISTS")]],
 ]
-
-async function start(nodes = 1): Promise<ViewSession> {
-  const session = await ViewSession.start(15, { nodes, sizes: DEFAULT_SIZES }, nodes)
-  const clients = Array.from({ length: nodes }, (_, at) => session.cluster.client(at + 1))
-  // Keep the connections, so that USE lasts.
-  session.cluster.client = (node) => clients[node - 1]!
-  await session.run("USE k")
-  await session.run("CREATE TABLE g (id int PRIMARY KEY, name int)")
-  for (const id of [0, 1, 2]) await session.run(`INSERT INTO g (id, name) VALUES (${id}, ${id % 2})`)
-  await session.run("INSERT INTO t (p) VALUES (20)")
-  return session
-}
-
-async function create(session: ViewSession, query: string, clause = "", name = "v"): Promise<void> {
-  await session.run(`CREATE OR REPLACE MATERIALIZED VIEW ${name} ${clause} ENABLE QUERY REWRITE AS ${query}`)
-  await session.run(`WAIT FOR VIEW ${name}`)
-}
 
 test.each(["sql", "cql"])("under '%s', a view answers exactly the queries whose rows it has", async (semantics) => {
   const session = await start()
@@ -144,7 +127,8 @@ test("a reader is warned if the semantics 'cql' can leave out rows that its quer
     const lines = (rows: readonly object[]): string[] =>
       rows.map((row) => JSON.stringify(row, Object.keys(expected[0]!))).sort()
     const differs = lines(valuesOf(result)).join() !== lines(expected).join()
-    expect.soft(result.warnings, query).toEqual(differs ? [expect.stringContaining("k.v has the semantics 'cql'")] : [])
+    const ofNulls = result.warnings.filter((text) => !text.includes("follows CQL"))
+    expect.soft(ofNulls, query).toEqual(differs ? [expect.stringContaining("k.v has the semantics 'cql'")] : [])
     await session.run("DROP MATERIALIZED VIEW v")
   }
 })
@@ -155,7 +139,7 @@ test("the search for null keys does not follow each of the 8^12 paths through ne
   let query = "SELECT p AS x FROM t"
   for (let level = 0; level < 12; level++) query = `SELECT ${sum} AS x FROM (${query}) q GROUP BY 1`
   await create(session, `${query} WITH semantics = 'cql'`)
-  expect((await session.run(query, ONE)).warnings).toEqual([])
+  expect((await session.run(query, ONE)).warnings).toEqual([expect.stringContaining("SQL's for int + int.")])
 })
 
 test.for([
@@ -221,12 +205,14 @@ test("a request gets only a view that is built and keeps its consistency level",
   await expect(session.run(query, { consistency: CONSISTENCY.serial })).rejects.toThrow("a serial read needs")
 })
 
-test("a refreshed view answers only within its max_staleness", async () => {
+test("a refreshed view answers within its max_staleness, or with a warning if it has none", async () => {
   const session = await start()
-  await create(session, GROUPS, "REFRESH ON DEMAND")
-  await expect(session.run(GROUPS, ONE)).rejects.toThrow("it is not refreshed immediately")
+  await create(session, GROUPS, "TABLESPACE example PARALLEL 4 BUILD IMMEDIATE REFRESH COMPLETE")
+  const warnings = async (): Promise<string> => String((await session.run(GROUPS, ONE)).warnings)
+  expect(await warnings()).toContain("since the last refresh of materialized view k.v")
   await session.run("ALTER MATERIALIZED VIEW v WITH max_staleness = '10s'")
   expect(await session.rows(GROUPS, ONE)).toHaveLength(2)
+  expect(await warnings()).not.toContain("refresh")
   await expect(session.run(GROUPS, QUORUM)).rejects.toThrow("above ONE")
   await session.cluster.sleep(11_000)
   await expect(session.run(GROUPS, ONE)).rejects.toThrow("older than its max_staleness")

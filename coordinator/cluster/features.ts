@@ -72,6 +72,8 @@ export const FEATURE_LEVEL = {
   operationList: 10,
   /** The formats and messages for a terabyte on each node. */
   largeNodes: 11,
+  /** Views record the order in which they got `query_rewrite`. An older node would choose among them by name. */
+  rewriteOrder: 11,
   /** SSTables of version 4, whose blocks streaming copies. */
   compactBlocks: 11,
 } as const

@@ -63,11 +63,12 @@ function levelOf(table: TableDescriptor): number {
 
 /** A table or view of any release can get these options later. */
 function levelOfOptions(table: TableDescriptor): number {
-  const { isSynchronous, rewritesQueries, refresh, isDefiner } = maintenanceOf(table)
+  const { isSynchronous, rewritesQueries, rewriteOrder, refresh, isDefiner } = maintenanceOf(table)
   const hasTimes = typeof refresh === "object" && (refresh.atSeconds ?? refresh.startSeconds) !== undefined
   return Math.max(
     isSynchronous && table.view?.isStaged === true ? FEATURE_LEVEL.currentReads : FEATURE_LEVEL.none,
     rewritesQueries === true && !isSimpleView(table) ? FEATURE_LEVEL.matchedQueries : FEATURE_LEVEL.none,
+    rewriteOrder === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.rewriteOrder,
     table.lockedSinceMicros === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.serialReads,
     isDefiner === true ? FEATURE_LEVEL.definerViews : FEATURE_LEVEL.none,
     (table.isFilling ?? table.view?.rebuild?.drops) === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.pendingVersions,

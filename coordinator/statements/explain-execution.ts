@@ -103,15 +103,13 @@ function explainRead(request: Request, explained: ReadPlan): void {
   const { table, rewriting } = explained
   const snapshot = deps.metadata.current()
   let rejection = filtering?.rejection ?? null
-  if (rejection === null && readsInTransaction(explained, options.consistency, deps.metadata)) {
-    out.check(table, () => explainLocks(request, explained))
-    const consistency = transactionLevel(options.consistency, "read", table.keyspace, deps)
-    return explainAccess({ ...request, options: { ...options, consistency } }, explained)
-  }
+  if (rejection === null && readsInTransaction(explained, options.consistency, deps.metadata))
+    return explainTransaction(request, explained)
   out.addAll(request.plan.misfits)
   if (rejection === null && rewriting !== undefined) {
     const trace = { onlyExplains: true, event: (text: string): void => out.add("view", table, text) }
     const onView = chooseRewrite(rewriting, options, deps, trace)
+    if (onView?.standIn?.needs === "transaction") return explainTransaction(request, onView)
     if (onView !== null) return explainAccess(request, onView)
     rejection = rewriting.rejection
   }
@@ -120,6 +118,13 @@ function explainRead(request: Request, explained: ReadPlan): void {
   if (rejection !== null) out.add("rejected", table, rejection)
   else if (filtering !== null) out.add("warning", table, "Filtering may read far more rows than it returns")
   if (filtering !== null) out.addAll(filtering.remedies(snapshot.schemaDescriptor, options))
+}
+
+function explainTransaction(request: Request, plan: ReadPlan): void {
+  const { deps, options, out } = request
+  out.check(plan.table, () => explainLocks(request, plan))
+  const consistency = transactionLevel(options.consistency, "read", plan.table.keyspace, deps)
+  explainAccess({ ...request, options: { ...options, consistency } }, plan)
 }
 
 function explainLocks({ deps, out }: Request, plan: ReadPlan): void {

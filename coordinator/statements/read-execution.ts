@@ -98,10 +98,13 @@ export class ReadExecution {
     const ownPlan = this.#readPlans.choose(statement.prepared, plan, options.pagingState, reply.client)
     const chosenPlan = (ownPlan.matches && chooseMatch(ownPlan.matches, options, this.#deps, session)) ?? ownPlan
     const isChanged = resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId
-    if (readsInTransaction(chosenPlan, options.consistency, this.#deps.metadata))
-      return finishAsync(this.#transactions.page(chosenPlan, options, reply, isChanged), reply, session)
-    const viewPlan = chosenPlan.rewriting && chooseRewrite(chosenPlan.rewriting, options, this.#deps, session)
-    const usedPlan = viewPlan ?? chosenPlan
+    const isTransaction = readsInTransaction(chosenPlan, options.consistency, this.#deps.metadata)
+    const rewriting = isTransaction ? undefined : chosenPlan.rewriting
+    const usedPlan = (rewriting && chooseRewrite(rewriting, options, this.#deps, session)) ?? chosenPlan
+    if (usedPlan.standIn !== undefined)
+      this.#viewReads.adviseOfSemantics(usedPlan.table, usedPlan.standIn.advice, reply)
+    if (isTransaction || usedPlan.standIn?.needs === "transaction")
+      return finishAsync(this.#transactions.page(usedPlan, options, reply, isChanged), reply, session)
     const wait = untilCurrent(this.#deps, usedPlan.table, options)
     if (wait === null) return this.#read(usedPlan, options, reply, isChanged, session)
     session?.event("Waiting for the stages of the view")

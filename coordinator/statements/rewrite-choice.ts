@@ -1,6 +1,6 @@
 // Decides, for each request, whether a query is served from a materialized view or index that it does not name. The
 // candidates are found at compile time (cql/rewrite and cql/matching).
-import { InvalidRequestError } from "../../cql/errors.ts"
+import { InvalidRequestError, CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { Matches, ReadPlan, Rewriting, ViewRewrite } from "../../cql/plan.ts"
 import type { QueryOptions } from "../../cql/request.ts"
 import { tableOfPagingState } from "../../cql/select/run/paging-state.ts"
@@ -9,8 +9,9 @@ import { isSerial } from "../cluster/consistency.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { buildObstacle, viewObstacle } from "./rewrite-obstacles.ts"
 import type { TraceSession } from "./tracing.ts"
-import { whyNotAtomic } from "../../data/atomic-views.ts"
-import { lookupIn } from "../../data/stages.ts"
+import { whyNotAtomic, missingScanOption } from "../../data/atomic-views.ts"
+import { lookupIn, rootTables } from "../../data/stages.ts"
+import { sourceOf } from "./transaction-levels.ts"
 
 type ChoiceDeps = Pick<ExecutorDeps, "metadata" | "omittedRows" | "clock">
 /** With `onlyExplains`, a rejection is left to the caller. */
@@ -18,6 +19,7 @@ type Trace = (Pick<TraceSession, "event"> & { readonly onlyExplains?: boolean })
 
 /** A paged query must stay where it began, because tables and views order their rows differently. */
 const OTHER_SOURCE = "the first page was not read from it"
+const FULL_READ = "under transactional_mode = 'full', a read of named partitions"
 const NOT_COVERED = "it may not have exactly the requested rows"
 
 /**
@@ -35,12 +37,16 @@ export function chooseRewrite(
 
 /** Like `chooseRewrite`. The request continues as if it had named the view, so it may still use one of its indexes. */
 export function chooseMatch(
-  { plans, rejection }: Matches,
+  { plans, misfits, rejection }: Matches,
   options: QueryOptions,
   deps: ChoiceDeps,
   trace: Trace,
 ): ReadPlan | null {
-  return firstUsable(plans, (each) => matchObstacle(each, options, deps), rejection, trace)
+  for (const misfit of misfits) trace?.event(misfit)
+  // A view with a better key may lack the rows that are too large for it.
+  const omits = ({ plan }: Matches["plans"][number]): number => Math.sign(deps.omittedRows.of(plan.table))
+  const preferred = plans.length === 1 ? plans : plans.toSorted((a, b) => omits(a) - omits(b))
+  return firstUsable(preferred, (each) => matchObstacle(each, options, deps), rejection, trace, misfits)
 }
 
 function firstUsable<Candidate extends Pick<ViewRewrite, "plan" | "index">>(
@@ -48,6 +54,7 @@ function firstUsable<Candidate extends Pick<ViewRewrite, "plan" | "index">>(
   obstacleOf: (candidate: Candidate) => string | null,
   rejection: string | null,
   trace: Trace,
+  misfits: readonly string[] = [],
 ): ReadPlan | null {
   const reasons: string[] = []
   for (const candidate of candidates) {
@@ -65,22 +72,26 @@ function firstUsable<Candidate extends Pick<ViewRewrite, "plan" | "index">>(
     reasons.push(reason)
   }
   if (rejection !== null && trace?.onlyExplains !== true)
-    throw new InvalidRequestError([rejection, ...reasons].join(". "))
+    throw new InvalidRequestError([rejection, ...reasons, ...misfits].join(". "))
   return null
 }
 
 /** The reason why this request cannot use the view, or null if it can. */
 function rewriteObstacle(
-  { plan: { table: view }, covers, onlyResumes, index }: ViewRewrite,
+  { plan, covers, onlyResumes, index }: ViewRewrite,
   { values, pagingState, consistency }: QueryOptions,
   deps: ChoiceDeps,
   isRefused: boolean,
 ): string | null {
+  const view = plan.table
   if (onlyResumes !== null && pagingState === null) return onlyResumes
   if (isSerial(consistency)) return "serial reads go to the table"
   if (!covers(values)) return NOT_COVERED
   if (pagingState !== null) return tableOfPagingState(pagingState) === view.id ? null : OTHER_SOURCE
-  if (index === undefined) return viewObstacle(view, consistency, deps, isRefused)
+  if (index === undefined)
+    return (
+      transactionObstacle(plan, consistency, deps) ?? viewObstacle(view, levelOf(plan, consistency), deps, isRefused)
+    )
   const unbuilt = buildObstacle(deps.metadata.current(), view)
   if (unbuilt !== null || (index.isBuilding ?? index.view.descriptor.isFilling) === true)
     return unbuilt ?? "it is being built"
@@ -93,12 +104,32 @@ function matchObstacle(
   { values, pagingState, consistency }: QueryOptions,
   deps: ChoiceDeps,
 ): string | null {
-  const { schema } = deps.metadata.current()
-  const serial = isSerial(consistency) ? schema.tableById(plan.table.id) : null
-  const reason = serial && whyNotAtomic(serial.descriptor, lookupIn(schema))
-  if (reason !== null) return `a serial read needs REFRESH ON COMMIT and transactional tables, and ${reason}`
+  const obstacle = transactionObstacle(plan, consistency, deps)
+  if (obstacle !== null) return obstacle
   if (!covers(values)) return NOT_COVERED
-  if (pagingState === null) return viewObstacle(plan.table, consistency, deps, true)
+  if (pagingState === null) return viewObstacle(plan.table, levelOf(plan, consistency), deps, true)
   const sources = [plan, ...(plan.rewriting?.rewrites ?? []).map((each) => each.plan)]
   return sources.some(({ table }) => table.id === tableOfPagingState(pagingState)) ? null : OTHER_SOURCE
+}
+
+function levelOf({ standIn }: ReadPlan, requested: Consistency): Consistency {
+  return standIn?.needs === "transaction" ? CONSISTENCY.serial : requested
+}
+
+function transactionObstacle(plan: ReadPlan, requested: Consistency, { metadata }: ChoiceDeps): string | null {
+  if (
+    plan.standIn?.needs === "acknowledged writes" &&
+    (requested === CONSISTENCY.one || requested === CONSISTENCY.localOne)
+  )
+    return `${FULL_READ} needs REFRESH ON COMMIT and a quorum if it also reads an ordinary table`
+  const { schema } = metadata.current()
+  const view = isSerial(levelOf(plan, requested)) ? schema.tableById(plan.table.id) : null
+  if (view === null) return null
+  const missing =
+    sourceOf(plan)?.isScan === true ? missingScanOption(rootTables(view.descriptor, lookupIn(schema))) : null
+  const reason = whyNotAtomic(view.descriptor, lookupIn(schema)) ?? (missing && `its scan needs ${missing}`)
+  const need = isSerial(requested)
+    ? "a serial read needs REFRESH ON COMMIT and transactional tables"
+    : `${FULL_READ} is a transaction`
+  return reason && `${need}, and ${reason}`
 }

@@ -23,12 +23,11 @@ export function viewObstacle(
   const chain = chainOf(snapshot.schema, view)
   if (!chain.every(isImmediate)) {
     const refreshes = refreshesBehind(snapshot, view)
-    // Even a read at ONE eventually sees every write, so the view's owner must have put a bound on its age.
-    const isBounded =
-      refreshes.length > 0 && refreshes.every((each) => maintenanceOf(each.view).maxStalenessSeconds > 0)
-    if (!isRefused || !isBounded) return "it is not refreshed immediately"
+    if (!isRefused || refreshes.length === 0) return "it is not refreshed immediately"
     const nowSeconds = Math.floor(clock.nowMicros() / 1e6)
-    const stale = refreshes.find((each) => nowSeconds - each.atSeconds > maintenanceOf(each.view).maxStalenessSeconds)
+    const stale = refreshes.find(
+      (each) => nowSeconds - each.atSeconds > (maintenanceOf(each.view).maxStalenessSeconds || Infinity),
+    )
     if (stale !== undefined) return `the last refresh of ${stale.view.name} is older than its max_staleness`
   }
   const unready = chain.find((each) => isCatchingUp(snapshot, each)) ?? view

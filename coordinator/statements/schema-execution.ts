@@ -36,6 +36,7 @@ import { definerNeeds } from "../../cql/schema/definer-needs.ts"
 import { checkEarlySwitch } from "./early-switch.ts"
 import { Conversion, type ConversionParts } from "../conversions/conversion.ts"
 import { type LevelDeps, localLevelWarnings } from "./transaction-levels.ts"
+import { withRewriteOrder } from "../../data/rewrite-order.ts"
 
 export interface SchemaExecutionDeps {
   readonly metadata: ClusterMetadata
@@ -233,7 +234,8 @@ function schemaChange(
   const before = snapshot.schemaDescriptor
   const upgraded = isUpgraded ? withUpgradedTables(before, outcome.next) : outcome.next
   const hasMarks = supports(metadata, "purgeProof")
-  const schema = hasMarks ? withPurgeMarks(before, upgraded, coordinator.slowestClockSeconds()) : upgraded
+  const marked = hasMarks ? withPurgeMarks(before, upgraded, coordinator.slowestClockSeconds()) : upgraded
+  const schema = supports(metadata, "rewriteOrder") ? withRewriteOrder(before, marked) : marked
   return {
     kind: "schema",
     expected: snapshot.schemaEpoch,

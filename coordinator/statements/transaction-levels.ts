@@ -27,6 +27,7 @@ const DATA_CENTER_LEVELS: readonly Consistency[] = [
 
 /** Whether each page of the SELECT is a transaction. That may still refuse the read, and give the reason. */
 export function readsInTransaction(plan: ReadPlan, level: Consistency, metadata: ClusterMetadata): boolean {
+  if (plan.standIn?.needs === "transaction") return true
   const mode = plan.table.descriptor.transactionalMode
   if (mode === undefined) {
     if (!isSerial(level) || plan.checkedAgainst !== undefined) return false

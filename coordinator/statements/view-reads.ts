@@ -46,6 +46,7 @@ export class ViewReads {
   readonly #stalls: ViewStalls
   /** The warnings that follow from the definition of a view. */
   readonly #differences = new WeakMap<TableSchema, readonly string[]>()
+  readonly #nextAdviceMs = new WeakMap<TableSchema, number>()
   #snapshot: Snapshot | null = null
   /**
    * The state of each view that is not fully built, or that depends on refreshes.
@@ -112,6 +113,14 @@ export class ViewReads {
     const warning = warningOf(owner, caveat, nowSeconds)
     if (warning !== null) warn(reply, view, warning)
     return caveat.refreshedAtSeconds ?? nowSeconds
+  }
+
+  /** Sends `StandIn.advice`, at most once a minute for each view. */
+  adviseOfSemantics(view: TableSchema, advice: readonly string[], reply: Pick<Reply, "warnings">): void {
+    const nowMs = this.#clock.monotonicMs()
+    if (advice.length === 0 || nowMs < (this.#nextAdviceMs.get(view) ?? -Infinity)) return
+    this.#nextAdviceMs.set(view, nowMs + 60_000)
+    reply.warnings = [...(reply.warnings ?? []), ...advice]
   }
 
   #differencesOf(view: TableSchema): readonly string[] {

@@ -9,7 +9,7 @@ import type {
   TableSchema,
   TypeDescriptor,
 } from "../../data/schema.ts"
-import { inDependencyOrder, lookupInKeyspace, rootTables, upstreamOf } from "../../data/stages.ts"
+import { inDependencyOrder, lookupInKeyspace, rootTables, upstreamOf, sourceIdsOf } from "../../data/stages.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { keyspaceAnnotationsText, tableAnnotationsText, typeAnnotationsText } from "./annotation-text.ts"
 import { createAggregateText, createFunctionText, functionName } from "./create-text-functions.ts"
@@ -18,14 +18,20 @@ import { createKeyspaceText, createTypeText } from "./create-text-keyspaces.ts"
 import { createTableText } from "./create-text-tables.ts"
 import { createViewIndexText, createViewText } from "./create-text-views.ts"
 import { referencesUserType } from "../values/types.ts"
-import { hasParts } from "../../data/view-parts.ts"
+import { hasParts, hiddenPartIds } from "../../data/view-parts.ts"
 import type { ViewSemantics } from "../../data/view-descriptor.ts"
+import { rewriteOrderOf } from "../../data/rewrite-order.ts"
+import { maxOf } from "../../data/arrays.ts"
+import { memoized } from "../../data/schema-changes.ts"
+import { maintenanceOf } from "../../data/view-maintenance.ts"
 
 export interface SchemaElement {
   readonly keyspace: string
   readonly type: "keyspace" | "type" | "function" | "aggregate" | "table" | "index" | "materialized_view"
   /** The name as written in CQL, quoted if necessary. */
   readonly name: string
+  /** The view itself, or the table or view of an index. */
+  readonly table?: TableDescriptor
   /** `semantics` is the cluster's default for new views. */
   text(withInternals: boolean, dialect?: Dialect, semantics?: ViewSemantics): string
 }
@@ -85,6 +91,7 @@ export function tableElement(keyspace: KeyspaceSchema, table: TableSchema): Sche
   return {
     keyspace: keyspace.name,
     type: "materialized_view",
+    table: table.descriptor,
     name: quoteIdentifier(table.name),
     text: (withInternals, _dialect, semantics) =>
       createViewText(table, lookupInKeyspace(keyspace), withInternals, semantics),
@@ -96,6 +103,7 @@ export function indexElements(table: TableSchema): SchemaElement[] {
   return byName([...table.indexes, ...(table.view?.indexes ?? [])]).map((index) => ({
     keyspace: table.keyspace,
     type: "index",
+    table: table.descriptor,
     name: quoteIdentifier(index.name),
     text: (_withInternals, dialect) =>
       "columns" in index ? createViewIndexText(table, index) : createIndexText(table, index, dialect),
@@ -132,7 +140,10 @@ export function tableAndAllViews(keyspace: KeyspaceSchema, table: TableSchema): 
   const byId = lookupInKeyspace(keyspace)
   const staged = stagedViews(keyspace).filter(({ descriptor }) => rootTables(descriptor, byId)[0]?.id === table.id)
   const direct = table.definedViews.filter((view) => !staged.includes(view))
-  return [...tableElements(keyspace, table, direct), ...staged.flatMap((view) => tableElements(keyspace, view))]
+  return inRewriteOrder(keyspace, [
+    ...tableElements(keyspace, table, direct),
+    ...staged.flatMap((view) => tableElements(keyspace, view)),
+  ])
 }
 
 /** Returns the visible views that read stored results, each after its sources. Those on a pending version are left out. */
@@ -165,7 +176,7 @@ export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
     .flatMap((view) => [view, ...viewsOn(view, all)])
     .filter((view) => !staged.includes(view))
     .concat(staged)
-  return [
+  return inRewriteOrder(keyspace, [
     keyspaceElement(keyspace),
     ...typesInOrder(keyspace).map((type) => typeElement(keyspace, type)),
     ...byName(keyspace.functions).map((each) => functionElement(keyspace, each)),
@@ -178,7 +189,22 @@ export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
       ),
     ),
     ...last.flatMap((view) => tableElements(keyspace, view)),
-  ]
+  ])
+}
+
+/** Moves views to the end, each with those that depend on it, so that running the statements gives queries the same meaning. */
+function inRewriteOrder(keyspace: KeyspaceSchema, elements: SchemaElement[]): SchemaElement[] {
+  const views = elements.flatMap(({ type, table }) => (type === "materialized_view" ? (table ?? []) : []))
+  if (views.filter((view) => maintenanceOf(view).rewritesQueries).length < 2) return elements
+  const byId = lookupInKeyspace(keyspace)
+  const placeOf: (table: TableDescriptor) => number = memoized((table: TableDescriptor) =>
+    maxOf(
+      [...sourceIdsOf(table), ...hiddenPartIds(table.view)].map((id) => placeOf(byId(id))),
+      rewriteOrderOf(table),
+    ),
+  )
+  const keyOf = ({ table }: SchemaElement): number => (table === undefined ? 0 : placeOf(table))
+  return elements.toSorted((a, b) => keyOf(a) - keyOf(b))
 }
 
 function typesInOrder(keyspace: KeyspaceSchema): TypeDescriptor[] {

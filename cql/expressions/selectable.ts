@@ -64,6 +64,8 @@ import {
 import { type OperandCompiler, bareLiteral, functionArgument, peerOperands } from "./sql-operands.ts"
 import { isClockFunction } from "../functions/time-functions.ts"
 import { outsideRowWork } from "../functions/json/row-work.ts"
+import { WORK, spendWork } from "../language/work-budget.ts"
+import { notingWraps } from "../functions/wrapped-sums.ts"
 
 export { isTerm }
 
@@ -127,6 +129,7 @@ export class SelectableCompiler {
    * that `node` is a copy of. Throws InvalidRequestError.
    */
   compile(node: Selectable, original: Selectable = node): Expression {
+    spendWork(WORK.compile)
     const outer = this.#context
     const isOfView = outer.viewNodes?.has(original) === true
     if (isOfView && outer.viewRules !== undefined)
@@ -325,8 +328,9 @@ export class SelectableCompiler {
     const isDescending = node.operand.kind === "column" && columnNamed(this.#table, node.operand.name).reversed
     if (sqlTypeName(operand.type) === sqlTypeName(type) && !(isDescending && numericName(type) !== null))
       return isLocalTime(operand.type) === isLocalTime(type) ? operand : { ...operand, type }
+    const cast = castFor(operand.type, type, operand.name, this.#context)
     return this.#call(
-      castFor(operand.type, type, operand.name, this.#context),
+      node.narrowsSum === true ? notingWraps(cast, castFor(type, operand.type, operand.name, this.#context)) : cast,
       [operand],
       `cast(${operand.name} as ${typeName(type)})`,
     )

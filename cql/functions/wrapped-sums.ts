@@ -1,8 +1,12 @@
 // Under 'cql' a sum of integers wraps around, as in Cassandra. Its state is exact, so computing the result shows that.
 import type { TableSchema } from "../../data/schema.ts"
+import type { ScalarFunction } from "./function.ts"
 import { shownFullName } from "../../data/logical-schema.ts"
+import { compareValues } from "../../data/types/type-operations.ts"
 
 export const WRAPPED_SUM = "has a sum that has wrapped around: use semantics = 'sql', or cast its argument to varint"
+const NARROWED_SUM =
+  "answers with a sum that has wrapped around in the type of its table's column: name the view for the exact sum"
 
 let count = 0
 
@@ -15,10 +19,25 @@ export function noteWrappedSum(): void {
   count++
 }
 
-/** Adds the warning to those of a read, if the sum is one of a view's own. */
-export function withWrapWarning(warnings: readonly string[], table: TableSchema): readonly string[] {
-  if ((table.view?.groups ?? table.view?.ranking) === undefined || hasWrapWarning(warnings)) return warnings
-  return [...warnings, `Materialized view ${shownFullName(table)} ${WRAPPED_SUM}`]
+/** Returns the cast of an exact sum to a narrower type. `widen` is its inverse. */
+export function notingWraps(narrow: ScalarFunction, widen: ScalarFunction): ScalarFunction {
+  const compare = compareValues(widen.returnType)
+  return {
+    ...narrow,
+    execute(args, context) {
+      const result = narrow.execute(args, context)
+      const [exact, kept] = [args[0], widen.execute([result], context)]
+      if (exact && kept && compare(exact, 0, exact.length, kept, 0, kept.length) !== 0) noteWrappedSum()
+      return result
+    },
+  }
+}
+
+/** Adds the warning to those of a read, if the sum is one of a view's own or the view stands in for its table. */
+export function withWrapWarning(warnings: readonly string[], table: TableSchema, isLookup: boolean): readonly string[] {
+  if (!isLookup && (table.view?.groups ?? table.view?.ranking) === undefined) return warnings
+  const text = `Materialized view ${shownFullName(table)} ${isLookup && table.semantics === "sql" ? NARROWED_SUM : WRAPPED_SUM}`
+  return warnings.includes(text) ? warnings : [...warnings, text]
 }
 
 export function hasWrapWarning(warnings: readonly string[]): boolean {

@@ -47,7 +47,7 @@ export function mayLoseNulls(query: Select, terms: readonly Selectable[]): boole
   )
 }
 
-function mayBeNull(written: Selectable, query: Select): boolean {
+export function mayBeNull(written: Selectable, query: Select): boolean {
   const term = withoutParentheses(written)
   const isNullable = (node: Selectable): boolean => mayBeNull(node, query)
   // An aggregate of the term, such as count(), can have a value although the term is null.

@@ -36,10 +36,12 @@ import type { Output } from "../views/plan/operator.ts"
 import { isAmong } from "./identity.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { keyFormOf } from "../../data/types/key-form.ts"
+import { rewriteOrderOf } from "../../data/rewrite-order.ts"
+import { withWorkBudget } from "../language/work-budget.ts"
 
 const viewQueries = memoized((_: Schema) => new Map<TableSchema, ViewQuery | RequestError>())
 
-/** Returns the views that have `query_rewrite`, by name, so that every node prefers the same one. */
+/** Returns the views that have `query_rewrite`, in the order in which they got it, and then by name. */
 export const rewritingViews: (schema: Schema) => readonly TableSchema[] = memoized((schema: Schema) =>
   [...schema.keyspaces.values()]
     .flatMap(({ tables }) => [...tables.values()])
@@ -48,7 +50,7 @@ export const rewritingViews: (schema: Schema) => readonly TableSchema[] = memoiz
     .filter(
       ({ descriptor, view }) => ignoredColumns(descriptor, lookupIn(schema)(view?.baseTable as number)).length === 0,
     )
-    .sort((a, b) => (a.name < b.name ? -1 : 1)),
+    .sort((a, b) => rewriteOrderOf(a) - rewriteOrderOf(b) || (a.name < b.name ? -1 : 1)),
 )
 
 /** Returns the result, or the RequestError that computing it throws. */
@@ -83,7 +85,8 @@ export function resolvedQuery(statement: CreateViewStatement, view: TableSchema,
 
 /** Resolves the query that DESCRIBE prints. That can fail, for example if an added column has made a name ambiguous. */
 export function queryOfView(view: TableSchema, schema: Schema): ViewQuery | RequestError {
-  const query = viewQueries(schema).get(view) ?? orRefusal(() => resolvedView(view, schema))
+  // The result is shared, so it must not depend on how much work the statement has left.
+  const query = viewQueries(schema).get(view) ?? orRefusal(() => withWorkBudget(() => resolvedView(view, schema)))
   viewQueries(schema).set(view, query)
   return query
 }

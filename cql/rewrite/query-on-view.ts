@@ -8,7 +8,7 @@ import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { unwrappedKeyColumns, viewShape } from "../../data/view-shape.ts"
 import type { SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
-import type { Selectable } from "../language/ast-terms.ts"
+import type { CastNode, Selectable } from "../language/ast-terms.ts"
 import { bareColumns, isCassandraAggregate, isViewFunctionCall } from "../select/run/select-having.ts"
 import {
   columnNode,
@@ -178,7 +178,10 @@ function asOnTable(name: string, definition: Selectable, base: TableSchema): Sel
   if (definition.kind !== "function" || definition.arguments[0]?.kind !== "column") return null
   const type = typeName((base.columnByName.get(definition.arguments[0].name) as ColumnSchema).type)
   const [call, isExact] = [definition.name.name, /^(\w*int|decimal)$/.test(type)]
-  if (call === "sum" && isExact) return parseExpression(`CAST(coalesce(${quoteIdentifier(name)}, 0) AS ${type})`)
+  if (call === "sum" && isExact) {
+    const cast = parseExpression(`CAST(coalesce(${quoteIdentifier(name)}, 0) AS ${type})`) as CastNode<Selectable>
+    return { ...cast, narrowsSum: true }
+  }
   const isSortedAlike = isExact || ["text", "ascii", "date", "time", "timestamp"].includes(type)
   return call === "count" || (["min", "max"].includes(call) && isSortedAlike) ? columnNode(name) : null
 }

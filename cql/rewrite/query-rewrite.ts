@@ -14,7 +14,7 @@ import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { baseColumnOf, unwrappedKeyColumns } from "../../data/view-shape.ts"
 import { InvalidRequestError, RequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
-import type { ViewRewrite } from "../plan.ts"
+import type { StandIn, ViewRewrite } from "../plan.ts"
 import type { BoundValues } from "../request.ts"
 import { SelectPlan } from "../select/run/select-plan.ts"
 import { compileSelect } from "../select/select.ts"
@@ -32,6 +32,8 @@ import { WRAPPER_BYTES } from "../../data/wrapped-values.ts"
 import { isHidden } from "../../data/logical-schema.ts"
 import { compileWithIndexes } from "./view-indexes.ts"
 import { isSimpleView } from "../../data/simple-views.ts"
+import { rewriteOrderOf } from "../../data/rewrite-order.ts"
+import { stalenessOf, stalenessWarnings } from "./currency.ts"
 
 /**
  * Limits the product of IN lists. A view looks up every combination of their values, whereas a filter tests each row
@@ -97,7 +99,9 @@ export function compileWithRewrites(
       ? "a user-defined function may depend on the order of rows"
       : rewriteTo(view, original, context)
   }
-  const rewrites = [...views.filter(hasGroups), ...views.filter((view) => !hasGroups(view))].flatMap((view) => {
+  const costOf = (view: TableSchema): number => 2 * stalenessOf(view, context.schema) + Number(!hasGroups(view))
+  const preferred = views.toSorted((a, b) => costOf(a) - costOf(b) || rewriteOrderOf(a) - rewriteOrderOf(b))
+  const rewrites = preferred.flatMap((view) => {
     const result = attempt(view)
     if (typeof result === "string") onMisfit?.(view, result)
     return typeof result === "string" ? [] : result
@@ -157,8 +161,18 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
     ofView.some(({ column }) => column.id === baseColumnOf(descriptor, id)),
   )
   const others = statement.where.filter(({ column }) => !repeated.some(({ name }) => name === column))
+  const isTransaction =
+    base.descriptor.transactionalMode === "full" &&
+    described.definition.where.keys !== null &&
+    query.subscription === undefined
+  const standIn: StandIn = {
+    isLookup: true,
+    warnings: stalenessWarnings(view, context.schema),
+    advice: [],
+    needs: isTransaction ? "transaction" : null,
+  }
   const onView = (select: SelectStatement): SelectPlan | InvalidRequestError =>
-    tryCompile(select, { ...scratchContext(context), tokenTable: base })
+    tryCompile(select, { ...scratchContext(context), tokenTable: base, standIn })
   const plan = onView({ ...statement, allowFiltering: true })
   const unfiltered = plan instanceof SelectPlan ? onView({ ...statement, where: others }) : plan
   if (!(plan instanceof SelectPlan) || !(unfiltered instanceof SelectPlan))

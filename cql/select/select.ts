@@ -128,9 +128,10 @@ function planOf(select: SelectStatement, given: CompileContext): SelectPlan {
         !where.restrictsRegulars &&
         !where.filters.some((filter) => indexesFor(indexed, filter).some(({ sasi }) => sasi !== null)),
       warnings: [
-        ...(context.readWarnings ?? []),
+        ...(context.standIn?.warnings ?? []),
         ...(groups === null && (aggregates || grouping !== null) ? aggregationWarnings(where, context) : []),
       ],
+      standIn: context.standIn,
       indexed,
       slowRows: slowRows(table, where, context),
     },

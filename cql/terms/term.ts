@@ -1,5 +1,6 @@
 // Compiled terms. A term is compiled for a receiver (the column or pseudo-column that takes its value), and yields
 // serialized bytes once the request's values are bound.
+import type { StandIn } from "../plan.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { Schema, TableSchema, ViewSemantics } from "../../data/schema.ts"
 import type { Buffer } from "../../runtime/pure.ts"
@@ -47,8 +48,8 @@ export interface CompileContext {
   readonly semantics?: ViewSemantics | undefined
   /** The table that the query names, when a view is read in its place. token() takes that table's partition key. */
   readonly tokenTable?: TableSchema
-  /** The warnings that accompany every result of a SELECT, besides those that follow from its text. */
-  readonly readWarnings?: readonly string[]
+  /** Set for a SELECT on a view that the client did not name. */
+  readonly standIn?: StandIn
   /** Set within a transaction. */
   readonly compileReference?: (reference: Reference, receiver: ColumnSpecification) => CompiledTerm
 }

@@ -1,4 +1,5 @@
 // The compiled form of a SELECT: immutable data that all its executions share.
+import type { StandIn } from "../../plan.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { ColumnSchema, TableSchema } from "../../../data/schema.ts"
@@ -85,6 +86,7 @@ export interface SelectDefinition {
   readonly filtersImplicitly: boolean
   /** True if a partition that has only a static row produces a result row. */
   readonly showsStaticOnly: boolean
+  readonly standIn: StandIn | undefined
   readonly warnings: readonly string[]
   /** Set if rows are expensive to process, so that they are read in adaptively sized batches. */
   readonly slowRows: SlowRows | null

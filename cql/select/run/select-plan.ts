@@ -2,7 +2,7 @@
 // starts it with the request's values.
 import type { TableSchema } from "../../../data/schema.ts"
 import type { ResultMetadata } from "../../metadata.ts"
-import type { DirectSelect, Matches, ReadPlan, Rewriting, Select, Subscription } from "../../plan.ts"
+import type { DirectSelect, Matches, ReadPlan, Rewriting, Select, StandIn, Subscription } from "../../plan.ts"
 import type { QueryOptions } from "../../request.ts"
 import type { BindVariables } from "../../terms/bind-variables.ts"
 import { orderValues } from "../../terms/bind-variables.ts"
@@ -27,6 +27,7 @@ export class SelectPlan implements ReadPlan {
   /** The description of the result columns, as returned by PREPARE. */
   readonly resultMetadata: ResultMetadata
   readonly rewriting: Rewriting | undefined
+  readonly standIn: StandIn | undefined
   readonly direct: DirectSelect | null
   readonly warnings: readonly string[]
   checkedAgainst: TableSchema | undefined = undefined
@@ -41,6 +42,7 @@ export class SelectPlan implements ReadPlan {
 
   constructor(definition: SelectDefinition, variables: BindVariables, rewriting?: Rewriting) {
     this.rewriting = rewriting
+    this.standIn = definition.standIn
     this.table = definition.table
     this.definition = definition
     this.resultMetadata = definition.metadata

@@ -439,7 +439,8 @@ export class SelectRun implements SourceReader, SourceSink {
   }
 
   warnOfWrappedSum(): void {
-    this.#warnings = withWrapWarning(this.#warnings, this.#definition.table)
+    const { table, standIn } = this.#definition
+    this.#warnings = withWrapWarning(this.#warnings, table, standIn?.isLookup === true)
   }
 
   #stateAfterAllRows(count: number): Buffer | null {

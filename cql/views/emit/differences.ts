@@ -33,6 +33,10 @@ export function differenceWarnings(view: string, differences: readonly string[],
   const constructs = [...new Set(differences)].filter(
     (each) => each !== "sum(bigint)" || plans.flatMap(operatorsIn).some(sumsBigints),
   )
+  return constructWarnings(view, constructs)
+}
+
+export function constructWarnings(view: string, constructs: readonly string[]): string[] {
   if (constructs.length === 0) return []
   const rest = constructs.length > MAX_LISTED ? `, and ${constructs.length - MAX_LISTED} more` : ""
   return [

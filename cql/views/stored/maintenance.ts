@@ -62,6 +62,7 @@ export function withMaintenance(
       (before.refresh === "immediate") !== (refresh === "immediate")
         ? Math.floor(nowMicros / 1e6)
         : before.sinceSeconds + Number(before.isSynchronous && !isSynchronous),
+    ...(rewritesQueries === true && before.rewriteOrder !== undefined && { rewriteOrder: before.rewriteOrder }),
   }
   if (refresh !== "immediate" && maintenance.isSynchronous)
     throw new ConfigurationError("synchronous_updates needs refresh = 'immediate'")

@@ -1,0 +1,104 @@
+// How the semantics 'cql' of a view affect a query that it answers.
+import { underSemantics } from "../../data/resolve-schema.ts"
+import type { Schema, TableSchema } from "../../data/schema.ts"
+import { shownTable } from "../../data/shown-table.ts"
+import { lookupIn, upstreamOf } from "../../data/stages.ts"
+import { hiddenPartIds } from "../../data/view-parts.ts"
+import { constructsIn } from "../expressions/computation.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import { conditionOf } from "../language/conditions.ts"
+import type { StandIn } from "../plan.ts"
+import type { CompileContext } from "../terms/term.ts"
+import { columnsIn, expressionCql, nodesIn } from "../terms/expression-tree.ts"
+import { constructWarnings } from "../views/emit/differences.ts"
+import { type StoredExpression, storedExpressions } from "../views/emit/stored-expressions.ts"
+import { KEEP_NULLS, earlyDateWarnings } from "../views/place/warning-texts.ts"
+import { type Select, isReference } from "../views/query/query.ts"
+import { identityOfSet } from "./identity.ts"
+import { mayBeNull, mayLoseNulls } from "./lost-nulls.ts"
+import type { Remainder, ViewQuery } from "./match.ts"
+import { scratchContext } from "../rewrite/query-rewrite.ts"
+import { orRefusal } from "./resolved-queries.ts"
+import { SelectableCompiler } from "../expressions/selectable.ts"
+
+interface Match {
+  readonly query: Select
+  readonly view: TableSchema
+  readonly ofView: ViewQuery
+  readonly remainder: Remainder
+}
+
+export interface CqlEffects extends Pick<StandIn, "warnings" | "advice"> {
+  /**
+   * It is equal for two views if they leave out the same nulls and compute the same parts of the query. A part that fails
+   * is null if the view computes it, but an error if the read does.
+   */
+  readonly meaning: string
+}
+
+export function cqlEffects({ query, view, ofView, remainder }: Match, context: CompileContext): CqlEffects {
+  if (view.semantics === "sql") return { meaning: "", warnings: [], advice: [] }
+  const { nonNullTerms, columns } = ofView
+  const read = [
+    ...(remainder.selectors ?? []).map(({ selectable }) => selectable),
+    ...remainder.where.map(conditionOf),
+    ...(remainder.sortBy ?? []).map(({ expression }) => expression),
+  ]
+  const used = new Set(read.flatMap(columnsIn))
+  const computed = columns.flatMap(({ name, node }) => (used.has(name) && !isReference(node) ? node : []))
+  const losesNulls = nonNullTerms !== null && mayLoseNulls(query, nonNullTerms)
+  return {
+    meaning:
+      identityOfSet(computed) +
+      (losesNulls ? identityOfSet(nonNullTerms.filter((term) => mayBeNull(term, query))) : ""),
+    warnings: losesNulls ? [nullRowsWarning(view)] : [],
+    advice: adviceFor(query, view, read, context),
+  }
+}
+
+function nullRowsWarning({ keyspace, name }: TableSchema): string {
+  return (
+    `Materialized view ${keyspace}.${name} has the semantics 'cql', so the result can lack rows with a null in a term ` +
+    `that the query groups, ranks or joins by. ${KEEP_NULLS}, or write IS NOT NULL in the view and the query to confirm`
+  )
+}
+
+/** Only stored expressions have types, so this lists their constructs, except for functions that the query does not call. */
+function adviceFor(query: Select, view: TableSchema, read: readonly Selectable[], context: CompileContext): string[] {
+  const { schema } = context
+  const calls = nodesIn(query as unknown as Selectable).flatMap((node) =>
+    node.kind === "function" ? node.name.name : [],
+  )
+  const isUsed = (construct: string): boolean => {
+    const name = /^([a-z][\w$]*)\(/.exec(construct)?.[1]
+    return name === undefined || calls.includes(name)
+  }
+  const stored = expressionsBehind(view, schema)
+  const differences = new Set(
+    stored.flatMap(({ node, condition = node, table }) => [
+      ...constructsIn(condition, underSemantics(table, "sql")).differences,
+    ]),
+  )
+  const shown = underSemantics(shownTable(view), "sql")
+  const inSql = {
+    ...scratchContext(context),
+    table: shown,
+    allowsSql: true,
+    semantics: shown.semantics,
+    usedZones: new Map(),
+    differences,
+  }
+  for (const node of read) orRefusal(() => new SelectableCompiler(shown, inSql).compile(node))
+  const ofDates = (calls.includes("floor") ? stored : []).flatMap(({ node, table }) =>
+    earlyDateWarnings([node], { ...table, name: view.name }, schema, expressionCql),
+  )
+  return [...constructWarnings(view.name, [...differences].filter(isUsed)), ...new Set(ofDates)]
+}
+
+function expressionsBehind({ descriptor }: TableSchema, schema: Schema): StoredExpression[] {
+  const byId = lookupIn(schema)
+  return upstreamOf(descriptor, byId)
+    .filter(({ view }) => view !== null && view.semantics !== "sql")
+    .flatMap((each) => [each, ...hiddenPartIds(each.view).map(byId)])
+    .flatMap((part) => storedExpressions(part, schema))
+}
