@@ -12,10 +12,11 @@ import { requireFeature } from "../cluster/features.ts"
 import { proposeDerived } from "../cluster/propose-derived.ts"
 import { type ConversionDeps, ConversionError } from "./conversion-deps.ts"
 import { type Fences, MAX_PAUSE_MS } from "./fences.ts"
-import type { Step } from "./node-step.ts"
+import { STEPS, type Step } from "./node-step.ts"
 import { ABANDONED_MS, type StepCalls, type StepRequest } from "./step-calls.ts"
 import type { Run, Runs } from "../cluster/runs.ts"
 import { nodetoolFor } from "../cluster/node-names.ts"
+import { assert } from "../../runtime/pure.ts"
 
 const POLL_MS = 20
 /** Each preparation handles the writes that arrived during the one before. A short one predicts a short pause. */
@@ -48,6 +49,8 @@ export class Conversion {
   readonly #id: number
   #pause: Pause | null = null
   #listed: Run | null = null
+  /** The last step that all nodes have finished. */
+  #finished: Step | null = null
   #hasEnded = false
   #table: TableId | null = null
   #failure = OTHER_FAILED
@@ -71,7 +74,11 @@ export class Conversion {
     this.#table = table.id
     try {
       this.#checked(table.id, snapshot)
-      if (this.#pause !== null) return true
+      if (this.#pause !== null) {
+        assert(this.#finished === "sync", "a table becomes transactional only after every step")
+        assert(this.#isSealed(table), "a table becomes transactional only under the fence of those steps")
+        return true
+      }
       // A repeated statement shares the outcome of the first, so that writes pause only once.
       const running = runs.get(table.id)
       if (running !== undefined && running !== this.#ended.promise) throw new ConversionError(await running)
@@ -156,8 +163,19 @@ export class Conversion {
   async #onAllNodes(table: TableId, step: Step): Promise<void> {
     const { metadata, random } = this.#parts.deps
     const snapshot = metadata.current()
+    const index = STEPS.indexOf(step)
+    assert(index === 0 || this.#finished === STEPS[index - 1], "all nodes finish a step before any begins the next")
+    assert(
+      this.#isSealed(this.#checked(table, snapshot)) === index >= STEPS.indexOf("seal"),
+      "the fence is sealed after pending writes have settled, and before the replicas are made equal",
+    )
     const request = { id: random.uint32(), step, table, epoch: snapshot.epoch }
     await Promise.all(membersOf(snapshot).map((node) => this.#onNode(node, request)))
+    this.#finished = step
+  }
+
+  #isSealed({ descriptor: { fence } }: TableSchema): boolean {
+    return fence?.id === this.#id && fence.isSealed
   }
 
   async #onNode(node: NodeId, request: StepRequest): Promise<void> {
