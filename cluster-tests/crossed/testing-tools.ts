@@ -48,8 +48,8 @@ export const TESTING_TOOLS: readonly Tool[] = [
       const shell = [process.execPath, LAUNCHER, "shell", "--request-timeout=90", "-f", path("client.cql")]
       const command = ["sh", "-c", 'exec "$@" "$BELVEDERE_HOST" "$BELVEDERE_PORT"', "sh", ...shell]
       const output = await succeed("chaos", "--json", "--seed", "1", ...options, ...files, "--", ...command)
-      // Only a refresh brings the views "refreshed" and "versioned" up to date, and totals store no rows to verify.
-      const convergence = { state: "converged", verifiedViews: VIEWS.length - 4 }
+      // Only a refresh brings the views "refreshed" and "versioned" up to date.
+      const convergence = { state: "converged", verifiedViews: VIEWS.length - 2 }
       expect((JSON.parse(output) as Report).runs).toMatchObject([{ findings: [], problems: [], convergence }])
       return hasRows(await ofEach(({ name }) => readFileSync(path(name), "utf8").trim().split(/\r?\n/)))
     },

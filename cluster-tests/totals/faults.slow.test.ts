@@ -11,6 +11,7 @@ import { forSeeds } from "../simulated/seeds.ts"
 import { ModelledClient, QUERY, TABLE, attempt, insist } from "./modelled-client.ts"
 import { Sales, TOTALS } from "./sales.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
+import { NOTHING_FOUND, ViewSession } from "../simulated/view-session.ts"
 
 const GRACE_SECONDS = 3600
 const STEPS = 10
@@ -109,6 +110,13 @@ forSeeds("totals equal the model under faults", { all: 50, sample: [1, 2, 3, 4, 
   cluster.kill(node)
   await cluster.restart(node)
   await all((client) => client.check("v", insist))
+  await cluster.simulation.run(() => cluster.isStable, { maxMs: 120_000 })
+  const session = new ViewSession(cluster)
+  expect(await session.one("REPAIR MATERIALIZED VIEW ks.v")).toMatchObject(NOTHING_FOUND)
+  const status = await session.one(
+    "SELECT * FROM system_views.view_status WHERE keyspace_name = 'ks' AND view_name = 'v'",
+  )
+  expect(status).toMatchObject({ mismatches_missing: 0, mismatches_ghost: 0, mismatches_stale: 0 })
 })
 
 test("a row that arrives between the comparison and the sum does not come back without its deletion", async () => {

@@ -1,8 +1,9 @@
 // A view gives clients the same answers with entries and with totals.
-import { beforeAll, expect, test } from "vitest"
+import { beforeAll, expect, onTestFinished, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
-import { ViewSession, valuesOf } from "../simulated/view-session.ts"
+import { NOTHING_FOUND, ViewSession, valuesOf } from "../simulated/view-session.ts"
+import { ComputedReader } from "../../coordinator/views/computed/computed-reader.ts"
 
 /** A query, its semantics, and reads besides `SELECT * FROM v`. */
 const VIEWS: readonly (readonly [string, string, ...string[]])[] = [
@@ -49,6 +50,36 @@ const VIEWS: readonly (readonly [string, string, ...string[]])[] = [
     "* FROM v WHERE shop = 0",
     "* FROM v WHERE shop = 1",
     "shop FROM v",
+  ],
+  ["SELECT shop, count(*) AS n, sum(10 / amount) AS parts FROM sales GROUP BY shop", "cql"],
+  [
+    "SELECT shop, count(*) AS n, sum(10 / amount) AS parts FROM sales GROUP BY shop HAVING sum(amount) > 12",
+    "sql",
+    "n FROM v",
+  ],
+  [
+    "SELECT shop, count(*) AS n FROM sales WHERE 10 / amount > 1 GROUP BY shop",
+    "sql",
+    "* FROM v WHERE shop = 1",
+    "DISTINCT shop FROM v",
+  ],
+  ["SELECT 10 / amount AS part, count(*) AS n FROM sales GROUP BY 10 / amount", "sql", "* FROM v WHERE part = 2"],
+  ["SELECT shop, sum(10 / amount + 1) AS parts FROM sales GROUP BY shop ORDER BY parts DESC, shop LIMIT 2", "sql"],
+  [
+    "SELECT p.category, sum(10 / s.amount) AS parts FROM sales s JOIN products p ON s.product = p.id GROUP BY p.category",
+    "sql",
+    "* FROM v WHERE category = 'c2'",
+  ],
+  [
+    "SELECT p.id, count(*) AS n, sum(10 / s.amount) AS parts FROM sales s JOIN products p ON s.product = p.id GROUP BY p.id",
+    "sql",
+    "n FROM v",
+    "* FROM v WHERE id = 1",
+  ],
+  [
+    "SELECT tag, 10 / amount AS part, count(*) AS n FROM sales, UNNEST(tags) AS tag GROUP BY tag, 10 / amount",
+    "sql",
+    "* FROM v WHERE tag = 't1'",
   ],
 ]
 
@@ -102,10 +133,15 @@ async function answer(read: string, view: string): Promise<unknown> {
 }
 
 test.each(VIEWS)("%s", async (query, semantics, ...reads) => {
+  const scans = vi.spyOn(ComputedReader.prototype, "read")
+  onTestFinished(() => scans.mockRestore())
   const compare = async (): Promise<void> => {
     for (const form of ["entries", "totals"]) await session.run(`WAIT FOR VIEW k.with_${form}`)
-    for (const read of ["* FROM v", ...reads])
-      expect(await answer(read, "with_totals"), read).toEqual(await answer(read, "with_entries"))
+    for (const read of ["* FROM v", ...reads]) {
+      const [expected, before] = [await answer(read, "with_entries"), scans.mock.calls.length]
+      expect(await answer(read, "with_totals"), read).toEqual(expected)
+      expect(scans.mock.calls.slice(before).filter(([{ table }]) => table.name === "sales").length, read).toBe(0)
+    }
   }
   for (const form of ["entries", "totals"]) await session.run(`DROP MATERIALIZED VIEW IF EXISTS k.with_${form}`)
   await session.run("TRUNCATE k.sales")
@@ -129,4 +165,5 @@ test.each(VIEWS)("%s", async (query, semantics, ...reads) => {
   const before = examined()
   for (const read of ["* FROM v", ...reads]) await answer(read, "with_totals")
   expect(examined()).toEqual(before)
+  expect(await session.one("REPAIR MATERIALIZED VIEW k.with_totals")).toMatchObject(NOTHING_FOUND)
 })

@@ -26,7 +26,11 @@ export class Sales {
   /** `shops` is the number of partitions. */
   static async start(rows: number, options: Partial<ClusterOptions> = {}, shops = Infinity): Promise<Sales> {
     const sales = new Sales(
-      await ViewSession.start(0, { sizes: DEFAULT_SIZES, warned() {}, ...options }, Math.min(options.nodes ?? 3, 3)),
+      await ViewSession.start(
+        0,
+        { sizes: DEFAULT_SIZES, warned() {}, onError: (line) => expect.fail(line), ...options },
+        Math.min(options.nodes ?? 3, 3),
+      ),
       shops,
     )
     await sales.session.run("CREATE TABLE k.sales (shop int, id int, status int, amount int, PRIMARY KEY (shop, id))")

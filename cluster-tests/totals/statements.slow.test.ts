@@ -40,7 +40,8 @@ test("what needs entries is refused with the reason", async () => {
   await expect(session.run("ALTER MATERIALIZED VIEW k.v WITH aggregation = 'sums'")).rejects.toThrow(
     "expected 'entries' or 'totals'",
   )
-  await expect(session.run("REPAIR MATERIALIZED VIEW k.v")).rejects.toThrow("has no entries to compare")
+  for (const statement of ["PRUNE MATERIALIZED VIEW k.v", "REPAIR MATERIALIZED VIEW k.v WHERE shop = 1"])
+    await expect(session.run(statement)).rejects.toThrow("checked as a whole")
   await expect(session.run("SELECT * FROM k.v", { consistency: CONSISTENCY.serial })).rejects.toThrow("not supported")
 })
 
@@ -138,7 +139,8 @@ test("the view with too many groups scans and warns, and the others keep their t
 })
 
 test("EXPLAIN, CREATE and view_status recommend totals only for large groups", async () => {
-  const { session } = await Sales.start(11_000, { nodes: 1 })
+  const sales = await Sales.start(11_000, { nodes: 1 })
+  const { session } = sales
   const create = (query: string): string => `CREATE MATERIALIZED VIEW k.v AS ${query} WITH semantics = 'sql'`
   const explained = async (query: string): Promise<string> =>
     JSON.stringify(await session.rows(`EXPLAIN ${create(query)}`))
@@ -153,6 +155,13 @@ test("EXPLAIN, CREATE and view_status recommend totals only for large groups", a
     expect(await explained(query)).not.toContain("totals")
   expect((await session.run(create(BY_STATUS))).warnings.join()).toMatch(advice)
   expect((await session.status())["advice"]).toMatch(advice)
+
+  await session.run("DROP MATERIALIZED VIEW k.v")
+  await sales.write(0, 300, "USING TTL 1000")
+  expect(await explained(BY_STATUS)).not.toContain("totals")
+  await session.run("ALTER TABLE k.sales WITH default_time_to_live = 1000")
+  const { warnings } = await session.run(`${create(BY_STATUS)} AND aggregation = 'totals'`)
+  expect(warnings.join()).toContain("need frequent recounts")
 })
 
 test("EXPLAIN samples few wide rows, and survives a DROP between them", async () => {
@@ -193,7 +202,7 @@ test("a slowed build does not hold up a range movement", async () => {
   await sales.create()
   // Otherwise the build would end before its rate is set.
   for (const { store } of sales.cluster.running) store.rows!.prefetch = () => sales.cluster.simulation.clock.sleep(2)
-  await sales.session.run("REFRESH MATERIALIZED VIEW k.v USING RATE 1 AND TIMEOUT 1s")
+  await sales.session.run("REFRESH MATERIALIZED VIEW CONCURRENTLY k.v USING RATE 1 AND TIMEOUT 1s")
   void startOperation(sales.cluster, 4, "decommission")
   await untilMembers(sales.cluster, 3)
   expect(sales.cluster.table("k", "v$new")).toBeDefined()

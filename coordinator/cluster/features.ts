@@ -76,6 +76,8 @@ export const FEATURE_LEVEL = {
   rewriteOrder: 11,
   /** SSTables of version 4, whose blocks streaming copies. */
   compactBlocks: 11,
+  /** Replicas name the errors in their totals, and count their rows again for a job or a read at ALL. */
+  totalsChecks: 11,
 } as const
 
 export type Feature = keyof typeof FEATURE_LEVEL

@@ -10,6 +10,8 @@ import { type JobStatus, isOpen } from "../views/jobs/job-status.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { asRequestError } from "./schema-execution.ts"
 import { untilDrain } from "./until-drain.ts"
+import { isUnstored } from "../../data/view-totals.ts"
+import { supports } from "../cluster/features.ts"
 
 const CHAIN_TIMEOUT_MS = 2000
 
@@ -24,13 +26,16 @@ export async function executeViewJob(
   const { viewJobs: jobs } = deps
   const { action, view, settings } = plan
   const scope = plan.scope(values)
+  // Older nodes count their rows again only for a new version.
+  const isRecount = isUnstored(view) && action === "refresh" && !settings.isDryRun && scope === null
+  const buildsVersion = plan.buildsVersion || (isRecount && !supports(deps.metadata, "totalsChecks"))
   const run = async (): Promise<JobStatus> =>
-    plan.buildsVersion
+    buildsVersion
       ? jobs.rebuild(view, timeoutMs, settings.rowsPerSecond)
       : jobs.outcome(await jobs.begin(view, { ...settings, kind: action, ...(scope && { scope }) }), timeoutMs)
   const running = run().catch((error: unknown) => Promise.reject(asRequestError(error)))
   const job = await untilDrain(deps.clock, reply.client, running)
-  if (!plan.buildsVersion && view.view?.isStaged === true && job.state === "done" && !job.dry_run) {
+  if (!buildsVersion && view.view?.isStaged === true && job.state === "done" && !job.dry_run) {
     // Repairs of the views below a stage reach this view as ordinary updates.
     await jobs.waitFor(view, Math.min(timeoutMs, CHAIN_TIMEOUT_MS)).catch((error: unknown) => {
       if (!(error instanceof ReadTimeoutError)) throw error

@@ -21,12 +21,16 @@ export function storedFailure(error: unknown): Buffer | null {
   return isOfValues ? storedFailure(withoutValues(error)) : null
 }
 
+/** The inverse of `storedFailure`. */
+export function failureError(text: string): FunctionFailureError {
+  const at = text.indexOf(" ")
+  return new FunctionFailureError("system", text.slice(0, at), [], text.slice(at + 1))
+}
+
 export function checkFailure({ name }: Call): ScalarFunction {
   const execute: ScalarFunction["execute"] = ([failure = null]) => {
     if (failure === null) return TRUE
-    const text = asBuffer(failure).toString()
-    const at = text.indexOf(" ")
-    throw new FunctionFailureError("system", text.slice(0, at), [], text.slice(at + 1))
+    throw failureError(asBuffer(failure).toString())
   }
   return { kind: "scalar", name, argumentTypes: [TEXT], returnType: native("boolean"), deterministic: true, execute }
 }

@@ -44,6 +44,11 @@ export function withAggregation(keyspace: KeyspaceDescriptor, view: TableDescrip
   const warnings = [...read].map(
     ({ name }) => `A read of ${view.name} may read all of ${name}, which must therefore stay small`,
   )
+  for (const { name, options } of new Set(counted.values()))
+    if (options.defaultTimeToLive > 0)
+      warnings.push(
+        `The rows of ${name} expire, so the totals of ${view.name} need frequent recounts of the table: if it is large, use aggregation = 'entries'`,
+      )
   return { keyspace: withTables(keyspace, unstored), warnings }
 }
 

@@ -8,17 +8,17 @@ import { MISMATCHES } from "../../coordinator/cluster/view-jobs.ts"
 import type { ViewReport } from "../../coordinator/views/jobs/node-reports.ts"
 import type { ViewPressure } from "../../coordinator/views/outbox/pressure.ts"
 import type { StageReport } from "../../coordinator/views/stages/stages.ts"
-import { allViews, refreshedAt } from "../../coordinator/views/state/view-state.ts"
+import { allDefinedViews, allViews, refreshedAt } from "../../coordinator/views/state/view-state.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import type { Family } from "./exposition.ts"
+import type { Family, Sample } from "./exposition.ts"
 import type { SystemSource } from "../system-tables/system-source.ts"
 
 export function viewStatusFamilies(system: SystemSource): Family[] {
   if (system.views === undefined) return []
   const snapshot = system.snapshot()
   const { viewJobs, viewPressure } = system.views()
-  const { views, stages = {}, shares: tasks } = viewJobs.ownReport()
+  const { views, stages = {}, totals = {}, shares: tasks } = viewJobs.ownReport()
   const all = allViews(snapshot).map((view) => ({
     view,
     report: views[view.id] as ViewReport,
@@ -37,8 +37,8 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
         .map(of),
       0,
     )
-  const mismatches = all.flatMap(({ report, labels }) =>
-    MISMATCHES.map((kind) => ({ labels: { ...labels, class: kind }, value: report.mismatches[kind] })),
+  const mismatches = allDefinedViews(snapshot).flatMap((view) =>
+    mismatchSamples(view, (views[view.id] ?? totals[view.id])?.mismatches),
   )
   const running = Object.entries(tasks).filter(
     ([id]) => !snapshot.viewJobs.jobs.some((job) => job.id === id && job.state !== "running"),
@@ -106,4 +106,9 @@ function pressureFamilies(viewPressure: ViewPressure): Family[] {
 
 function family(name: string, help: string, samples: Family["samples"]): Family {
   return { name: `belvedere_view_${name}`, type: name.endsWith("_total") ? "counter" : "gauge", help, samples }
+}
+
+function mismatchSamples({ keyspace, name }: TableSchema, found: ViewReport["mismatches"] | undefined): Sample[] {
+  if (found === undefined) return []
+  return MISMATCHES.map((kind) => ({ labels: { keyspace, view: name, class: kind }, value: found[kind] }))
 }

@@ -14,7 +14,7 @@ export interface Convergence {
   /** The mutations that repair sent to replicas which lacked them. */
   readonly repairedMutations: number
   readonly verifiedViews: number
-  /** The views that only a refresh updates, which may differ from their tables, and totals, which store no rows. */
+  /** The views that only a refresh updates, which may differ from their tables. */
   readonly skippedViews: number
   readonly problems: readonly string[]
 }

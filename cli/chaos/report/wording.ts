@@ -51,8 +51,7 @@ export function convergenceText(convergence: Convergence): string {
   if (state === "diverged") return `The cluster did not converge: ${problems.join("; ")}.`
   const repair = repairedMutations === 0 ? "" : ` after a repair of ${counted(repairedMutations, "mutation")}`
   const verified = verifiedViews === 0 ? "" : `; ${counted(verifiedViews, "view")} verified`
-  const skipped =
-    skippedViews === 0 ? "" : `; ${counted(skippedViews, "view")} skipped (updated only by REFRESH, or kept as totals)`
+  const skipped = skippedViews === 0 ? "" : `; ${counted(skippedViews, "view")} skipped (updated only by REFRESH)`
   return `Replicas converged${repair}${verified}${skipped}.`
 }
 

@@ -70,9 +70,7 @@ class ConvergenceCheck {
 
   async views(): Promise<string[]> {
     const { rows } = await this.#ask<{ rows: Record<string, string>[] }>("viewstatus", {})
-    const maintained = rows.filter(
-      ({ refresh, state, aggregation }) => refresh === "immediate" && state !== "deferred" && aggregation !== "totals",
-    )
+    const maintained = rows.filter(({ refresh, state }) => refresh === "immediate" && state !== "deferred")
     const problems: string[] = []
     const connection = await Connection.open({ ...connectionOptions(this.#cluster), requestTimeoutMs: TIMEOUT_MS })
     try {

@@ -153,10 +153,7 @@ export function receivedPage(response: Buffer): GroupPage {
 }
 
 /** Returns the results, or null if one of them fails. */
-export function valuesOf({
-  failures,
-  states,
-}: Pick<PartialAggregate, "failures" | "states">): (Uint8Array | null)[] | null {
+function valuesOf({ failures, states }: Pick<PartialAggregate, "failures" | "states">): (Uint8Array | null)[] | null {
   try {
     return failures > 0 ? null : states.map((state) => state.compute())
   } catch {

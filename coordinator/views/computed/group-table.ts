@@ -13,8 +13,7 @@ import { Buffer } from "../../../runtime/pure.ts"
 import { plainRow } from "../entries/plain-row.ts"
 import { type GroupTotals, type Total, groupValues, mergeTotal } from "../totals/group-totals.ts"
 import { MemoryTable } from "./memory-table.ts"
-import { valuesOf } from "../aggregates/group-records.ts"
-import { wrappedSums } from "../../../cql/functions/wrapped-sums.ts"
+import { UNKNOWN_CAUSE, errorAmong } from "../totals/failure-counts.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 const INDEX_COLUMN = [{ id: 0 }]
@@ -62,7 +61,7 @@ export class GroupTable {
     yield* this.#order.sort()
   }
 
-  /** Where an expression has failed, it gives up, so that the reader raises the error from the rows. */
+  /** At a failure of unknown cause, it gives up, so that the reader raises the error from the rows. */
   *read(command: ReadCommand, sink: AggregatesSink): Generator<void> {
     const isScan = command.aggregateLevel === SCAN_LEVEL
     let [token, isComplete] = [MIN_TOKEN, !this.#hasFailures]
@@ -83,13 +82,12 @@ export class GroupTable {
 
   #aggregatesOf({ values, total }: TotalGroup): GroupAggregates | null {
     const view = this.#view
-    const wraps = wrappedSums()
-    const results = valuesOf(total)
-    if (results === null) return null
-    // The reader notices a wrapped sum when it computes it.
-    const states = wrappedSums() > wraps ? total.states : results.map((value) => ({ compute: () => value }))
-    if (view.keyForms.partition === null) return { rows: total.rows, states }
+    const { rows, states, failures } = total
+    if (failures?.has(UNKNOWN_CAUSE) === true) return null
+    const aggregates: GroupAggregates =
+      failures === null ? { rows, states } : { rows, states, errorAmong: (indexes) => errorAmong(failures, indexes) }
+    if (view.keyForms.partition === null) return aggregates
     const key = [...values, ...view.clustering.slice(groupDepth(view)).map(() => NO_BYTES)]
-    return { rows: total.rows, states, firstRow: rowBytes(plainRow(writtenClustering(view, key), [], [])) }
+    return { ...aggregates, firstRow: rowBytes(plainRow(writtenClustering(view, key), [], [])) }
   }
 }

@@ -11,10 +11,13 @@ import { TotalsAttempt, type TotalsQuery } from "../totals/totals-attempt.ts"
 import { TOO_MANY_GROUPS } from "../totals/view-counting.ts"
 import { livePages } from "./base-scan.ts"
 import type { ComputingRequest } from "./computing-request.ts"
+import { type Difference, compareTotals } from "../totals/totals-differences.ts"
 
 const CONCURRENT_READS = 32
 const FIRST_PAUSE_MS = 2
 const MAX_PAUSE_MS = 100
+const DISPUTED =
+  "has replicas with different totals for the same rows, so reads at ALL scan its table until a recount: see system_views.view_status"
 
 /** Returns the groups whose names begin with `prefix`, and charges their memory. Rejects with a RequestError. */
 export async function readTotals(
@@ -39,6 +42,8 @@ export async function readTotals(
     }
     if (request.leftMs < scanBelowMs || !uncounted.some(({ isWorthWaiting }) => isWorthWaiting)) {
       const isComplete = await attempt.collect()
+      request.charge(-(attempt.secondTotals?.bytes ?? 0))
+      if (isComplete && (await isDisputed(request, counter, attempt))) return countDisputed(request, query, attempt)
       const ranges = attempt.unmatched.concat(isComplete ? uncounted.map(({ range }) => range) : [])
       trace?.event(
         `Read totals of ${attempt.sections.length - uncounted.length} of ${attempt.sections.length} sections of the ring; reading the rows of ${ranges.length} ranges`,
@@ -54,6 +59,31 @@ export async function readTotals(
       reportIfBug(error, totalsCalls.deps.reportBug, "a read of totals"),
     )
   }
+}
+
+async function isDisputed(
+  request: ComputingRequest,
+  counter: RowCounter,
+  { totals, secondTotals }: TotalsAttempt,
+): Promise<boolean> {
+  const found: Difference[] = []
+  if (secondTotals !== null) await request.drive(compareTotals(counter, [totals], [secondTotals], found))
+  return found.length > 0
+}
+
+/** Only the rows can tell which replica is right. */
+async function countDisputed(
+  request: ComputingRequest,
+  query: TotalsQuery,
+  attempt: TotalsAttempt,
+): Promise<GroupTotals> {
+  attempt.doubt()
+  request.warnings.add(DISPUTED)
+  request.delay = `it ${DISPUTED}`
+  request.charge(-attempt.totals.bytes)
+  const [totals, ranges] = [query.counter.empty(), attempt.sections.map(({ range }) => range)]
+  await addRows(request, query, ranges, totals)
+  return totals
 }
 
 async function addRows(

@@ -1,7 +1,7 @@
 // This node's task (its part of the work) in one view job: a verify, repair, prune or refresh. The task checks the view
 // entries on this node. Unless it prunes, it then checks the base rows for which this node is the primary replica
 // (scrub/scrub-walk.ts). A job that updates a non-immediate view, which writes do not update, scans only the base rows
-// and updates all entries of each row together (refresh/row-refresh.ts).
+// and updates all entries of each row together (refresh/row-refresh.ts). For totals, each node counts its own rows again.
 //
 // 1. The task is a list of steps, each of them a token range. The list depends only on the job and on range ownership.
 //    If ownership changes, the task restarts.
@@ -26,7 +26,7 @@ import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { ALL_BUCKETS, type Buckets, bucketsTouching } from "../../cluster/ring-buckets.ts"
-import { isResult } from "../../cluster/view-chain.ts"
+import { chainOf, isResult } from "../../cluster/view-chain.ts"
 import { type JobCounts, NO_JOB_COUNTS, type ViewJob, type WriteMarks, sumCounts } from "../../cluster/view-jobs.ts"
 import type { ScrubMessages } from "../../requests/scrub-messages.ts"
 import type { OmittedRows } from "../omissions/omitted-rows.ts"
@@ -47,6 +47,9 @@ import { baseTableOf, isUnchanged, storedChain, storedViews, withIndexViews } fr
 import type { AggregateCache } from "../aggregates/aggregate-cache.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 import { nodeName } from "../../cluster/node-names.ts"
+import { hasTotals, isUnstored } from "../../../data/view-totals.ts"
+import type { NodeTotals } from "../totals/node-totals.ts"
+import { recountStep } from "./recount-step.ts"
 
 const POLL_MS = 250
 const UNSETTLED_PAUSE_MS = 1000
@@ -66,6 +69,7 @@ export interface TaskDeps {
   readonly scrubber: Scrubber
   readonly refresh: RowRefresh
   readonly stages: Stages
+  readonly totals: NodeTotals
   readonly cache: AggregateCache
   readonly omittedRows: OmittedRows
   readonly reportBug: ReportBug
@@ -197,6 +201,7 @@ export class JobTask {
       // Cached sums outlast restarts, so an operator's repair has them counted again.
       if (this.#job.kind === "repair" && !this.#job.isDryRun && this.#job.isCatchUp !== true)
         for (const { id } of views) this.#deps.cache.forgetView(id)
+      if (!this.#job.isDryRun) for (const { id } of views) this.#deps.totals.of(id)?.forgetOverflow()
     }
     const shouldContinue = (): boolean =>
       !this.#task.isStopped && isUnchanged(metadata.current(), views, snapshot.epoch) && !owners.some(isDown)
@@ -240,7 +245,9 @@ export class JobTask {
 
   #compare({ views, within, shouldContinue }: TaskPlan): Promise<Map<TableId, Differences>> {
     const compared =
-      this.#job.scope === undefined && within === ALL_BUCKETS ? views.filter((view) => !isResult(view)) : []
+      this.#job.scope === undefined && within === ALL_BUCKETS
+        ? views.filter((view) => !isResult(view) && !hasTotals(view))
+        : []
     return this.#deps.scrubber.digests.obtain(this.#job.id, compared, shouldContinue, this.#throttle.compared)
   }
 
@@ -288,6 +295,11 @@ export class JobTask {
       })
       if (isDone) this.#position.left = []
       return isDone
+    }
+    if (hasTotals(view)) {
+      const { totals, metadata, self } = this.#deps
+      const [counting, replica] = [totals.of(view.id), nodeName(metadata.current().nodes, self)]
+      return counting !== null && recountStep(counting, { start: step.start, end: step.end }, replica, params)
     }
     if (isResult(view)) {
       const stage = this.#deps.stages.of(view.id)
@@ -385,6 +397,7 @@ export class JobTask {
 }
 
 function viewsOf({ scope, isDryRun }: ViewJob, snapshot: Snapshot, view: TableSchema): TableSchema[] {
+  if (isUnstored(view)) return chainOf(snapshot.schema, view).filter(hasTotals)
   // A repair would refresh a view that is not immediate, so only its own jobs may change it.
   if (!isImmediate(view) && !isDryRun) return [view]
   // A WHERE clause names keys of the view itself, which mean nothing in the stages below it.
@@ -420,6 +433,6 @@ function stepsOf(job: ViewJob, self: number, snapshot: Snapshot, view: TableSche
     return ordered.map((range) => ({ ...range, of, view, base }))
   }
   const ofView = isByRow === true ? [] : steps("view", replicatedRanges(snapshot, keyspace, self))
-  if (isResult(view) || (kind === "prune" && isByRow !== true)) return ofView
+  if (isResult(view) || hasTotals(view) || (kind === "prune" && isByRow !== true)) return ofView
   return [...ofView, ...steps("base", primaryRanges(snapshot, keyspace, self, within))]
 }

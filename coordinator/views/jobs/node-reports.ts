@@ -7,7 +7,7 @@ import type { StageReport } from "../stages/stages.ts"
 import { allViews } from "../state/view-state.ts"
 import type { ViewManager } from "../view-manager.ts"
 import type { TaskDeps, TaskReport } from "./job-task.ts"
-import type { NodeTotals, TotalsReport } from "../totals/node-totals.ts"
+import type { TotalsReport } from "../totals/node-totals.ts"
 import type { BacklogReport } from "../waits/backlog-step.ts"
 import { type StoredSize, viewSizes } from "../state/view-sizes.ts"
 
@@ -44,7 +44,6 @@ export interface NodeReport extends BacklogReport {
 export interface ReportDeps extends TaskDeps {
   readonly incarnation: number
   readonly views: ViewManager
-  readonly totals: NodeTotals
 }
 
 export function ownReport(

@@ -13,7 +13,7 @@ import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { hasHiddenTables, maintenanceOf } from "../../../data/view-maintenance.ts"
 import type { StateFile } from "../../../runtime/state-file.ts"
 import { type Snapshot, StaleSchemaError, type Unsubscribe } from "../../cluster/cluster-metadata.ts"
-import { supports } from "../../cluster/features.ts"
+import { requireFeature, supports } from "../../cluster/features.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { type JobControl, type JobOrder, MAX_RUNNING_JOBS, jobId } from "../../cluster/view-jobs.ts"
 import { Checkpoints } from "../state/checkpoints.ts"
@@ -129,10 +129,13 @@ export class ViewJobs {
   async begin(view: TableSchema, { isComplete = false, rowsPerSecond, ...request }: JobRequest): Promise<string> {
     const { metadata } = this.#deps
     const { isDeferred, refresh } = maintenanceOf(view)
-    if (isUnstored(view))
-      throw new InvalidRequestError(
-        `Materialized view ${shownFullName(view)} keeps totals, and has no entries to compare: repair its table, or count its rows again with REFRESH MATERIALIZED VIEW`,
-      )
+    if (isUnstored(view)) {
+      if (request.kind === "prune" || request.scope !== undefined)
+        throw new InvalidRequestError(
+          `Materialized view ${shownFullName(view)} keeps totals, which are checked as a whole: use REPAIR MATERIALIZED VIEW without WHERE`,
+        )
+      requireFeature(metadata, "totalsChecks", "Checking totals", InvalidRequestError)
+    }
     if (isDeferred && (request.kind !== "refresh" || request.isDryRun)) throw deferredError(view)
     if (refresh !== "immediate" && hasHiddenTables(view) && !request.isDryRun)
       throw new InvalidRequestError(`Only REFRESH MATERIALIZED VIEW changes the rows of ${shownFullName(view)}`)

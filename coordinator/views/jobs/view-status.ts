@@ -6,7 +6,7 @@ import { maxOf, minOf } from "../../../data/arrays.ts"
 import type { KeyspaceDescriptor, TableSchema } from "../../../data/schema.ts"
 import { isRefreshed, maintenanceOf } from "../../../data/view-maintenance.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
-import { jobId, sumCounts } from "../../cluster/view-jobs.ts"
+import { type JobCounts, jobId, sumCounts } from "../../cluster/view-jobs.ts"
 import {
   baseTableOf,
   buildState,
@@ -48,7 +48,7 @@ export function viewStatus(
     reports.reduce((all, report) => all + report[name], 0)
   const rows = stages.reduce((all, { groups }) => all + groups, sum("rows"))
   const dirtyRanges = stages.reduce((all, { dirtyBuckets }) => all + dirtyBuckets, sum("dirtyBuckets"))
-  const { missing, ghost, stale, hiding } = sumCounts(reports.map(({ mismatches }) => mismatches))
+  const { missing, ghost, stale, hiding } = mismatchesOf(stored, answers)
   const { refresh } = maintenanceOf(view)
   const state = buildState(snapshot, view)
   const unreachableNodes = isUnstored(view)
@@ -137,6 +137,14 @@ export function aggregationStatus(
         ? `Materialized view ${shownFullName(view)} ${TOO_MANY_GROUPS}`
         : advice.of(view, schema, keyspace),
   }
+}
+
+function mismatchesOf(views: readonly TableSchema[], answers: Responses<NodeReport>): JobCounts {
+  return sumCounts(
+    [...answers.values()].flatMap((answer) =>
+      views.map(({ id }) => (answer?.views[id] ?? answer?.totals?.[id])?.mismatches ?? {}),
+    ),
+  )
 }
 
 /** The dirty ranges of a refreshed view hold only writes since its refresh, so they do not make it any staler. */

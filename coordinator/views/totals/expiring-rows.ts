@@ -66,6 +66,11 @@ export class ExpiringRows {
     if (this.bytes > this.#maxBytes) this.#halve()
   }
 
+  /** Whether the invariant demands a copy of this counted row. */
+  needsCopy(row: StoredRow): boolean {
+    return expiriesOf(row).some((expiry) => this.fromSeconds < expiry && expiry < this.untilSeconds)
+  }
+
   has(row: StoredRow): boolean {
     return this.#copies.size > 0 && this.#copies.has(this.#nameOf(row))
   }

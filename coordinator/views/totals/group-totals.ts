@@ -1,10 +1,11 @@
 // The accumulators of one view's groups over some set of rows. Sets can be added and subtracted exactly. Encoded, big-endian:
 //
 //   u64 omitted, u64 failures, and for each group:
-//   u32 size, name, u64 rows, u64 failures, the state of each aggregate (cql/functions/accumulators.ts)
+//   u32 size, name, u64 rows, failures (failure-counts.ts), the state of each aggregate (cql/functions/accumulators.ts)
 import { type Accumulator, type Sign, readCount, readSized, writeCount } from "../../../cql/functions/accumulators.ts"
 import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
-import { Buffer } from "../../../runtime/pure.ts"
+import { Buffer, assert } from "../../../runtime/pure.ts"
+import { CAUSE_BYTES, type FailureCounts, mergeFailures, readFailures, writeFailures } from "./failure-counts.ts"
 
 /** The estimated memory of a total with its map entry, and of each of its states. */
 const TOTAL_BYTES = 170
@@ -16,8 +17,8 @@ export type GroupName = string
 
 export interface Total {
   rows: number
-  /** The rows among them for which an expression failed. Unless it is 0, `states` is incomplete. */
-  failures: number
+  failures: FailureCounts
+  /** A failed expression adds its substitute: null under 'cql', and a placeholder under 'sql'. */
   readonly states: readonly Accumulator[]
   /** The estimated memory use when it was created. */
   readonly bytes: number
@@ -41,7 +42,8 @@ export function groupValues(name: GroupName): Buffer[] {
 
 export function mergeTotal(total: Total, part: Omit<Total, "bytes">, sign: Sign): void {
   total.rows += sign * part.rows
-  total.failures += sign * part.failures
+  assert(total.rows >= 0, "a row is subtracted only from a group that it was added to")
+  total.failures = mergeFailures(total.failures, part.failures, sign)
   for (let index = 0; index < part.states.length; index++)
     total.states[index]?.merge(part.states[index] as Accumulator, sign)
 }
@@ -65,20 +67,21 @@ export class GroupTotals {
   /** REQUIRES: rows are subtracted only after they were added. */
   add(name: GroupName, part: Omit<Total, "bytes">, sign: Sign): void {
     let total = this.groups.get(name)
-    for (const before of this.#snapshots)
-      if (!before.has(name))
-        before.set(name, total === undefined ? null : writeTotal(name, total, new ByteWriter(64)).view())
+    for (const before of this.#snapshots) if (!before.has(name)) before.set(name, this.recordOf(name))
     if (total === undefined) {
       const bytes = part.states.reduce(
         (all, { extraBytes = 0 }) => all + STATE_BYTES + extraBytes,
         TOTAL_BYTES + name.length,
       )
-      total = { rows: 0, failures: 0, states: this.#newStates(), bytes }
+      total = { rows: 0, failures: null, states: this.#newStates(), bytes }
       this.groups.set(name, total)
       this.bytes += bytes
     }
+    const causes = total.failures?.size ?? 0
     mergeTotal(total, part, sign)
+    this.bytes += CAUSE_BYTES * ((total.failures?.size ?? 0) - causes)
     if (total.rows === 0) {
+      assert(total.failures === null, "a group without rows has no failures")
       this.groups.delete(name)
       this.bytes -= total.bytes
     }
@@ -88,6 +91,7 @@ export class GroupTotals {
   addUngrouped(omitted: number, failures: number): void {
     this.omitted += omitted
     this.failures += failures
+    assert(this.omitted >= 0 && this.failures >= 0, "a row without a group is subtracted only after it was added")
     for (const sum of this.sums) sum.addUngrouped(omitted, failures)
   }
 
@@ -105,15 +109,21 @@ export class GroupTotals {
     this.addUngrouped(sign * readCount(reader), sign * readCount(reader))
     while (reader.remaining > 0) {
       const name = readSized(reader).toString("latin1")
-      const part = { rows: readCount(reader), failures: readCount(reader), states: this.#newStates() }
+      const part = { rows: readCount(reader), failures: readFailures(reader), states: this.#newStates() }
       for (const state of part.states) state.read(reader)
       this.add(name, part, sign)
     }
   }
 
-  encoded(): Buffer {
+  /** Encodes one group, if it has rows. The same rows give the same bytes. */
+  recordOf(name: GroupName): Buffer | null {
+    const total = this.groups.get(name)
+    return total === undefined ? null : writeTotal(name, total, new ByteWriter(64)).view()
+  }
+
+  encoded(hasCauses = true): Buffer {
     const out = this.#head()
-    for (const [name, total] of this.groups) writeTotal(name, total, out)
+    for (const [name, total] of this.groups) writeTotal(name, total, out, hasCauses)
     return out.view()
   }
 
@@ -145,12 +155,12 @@ export class GroupTotals {
   }
 }
 
-function writeTotal(name: GroupName, { rows, failures, states }: Total, out: ByteWriter): ByteWriter {
+function writeTotal(name: GroupName, { rows, failures, states }: Total, out: ByteWriter, hasCauses = true): ByteWriter {
   out.uint32(name.length)
   const at = out.grow(name.length)
   out.buffer.write(name, at, "latin1")
   writeCount(rows, out)
-  writeCount(failures, out)
+  writeFailures(failures, hasCauses, out)
   for (const state of states) state.write(out)
   return out
 }

@@ -13,7 +13,7 @@ import type { StoredRow } from "../../../data/row-observer.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { tokenBefore } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
-import { Buffer } from "../../../runtime/pure.ts"
+import { Buffer, assert } from "../../../runtime/pure.ts"
 
 export const FANOUT = 256
 export const NODE_INTS = 3
@@ -134,4 +134,8 @@ function addNode(nodes: Int32Array, index: number, high: number, low: number, ro
   nodes[at] = (nodes[at] as number) + high
   nodes[at + 1] = (nodes[at + 1] as number) + low
   nodes[at + 2] = (nodes[at + 2] as number) + rows
+  assert(
+    rows > 0 || nodes[at + 2] !== 0 || (nodes[at] === 0 && nodes[at + 1] === 0),
+    "subtracting rows undoes adding them",
+  )
 }

@@ -4,7 +4,7 @@ import type { GroupTotals } from "./group-totals.ts"
 
 const MAX_SUMS = 4
 
-interface Sum {
+export interface Sum {
   readonly totals: GroupTotals
   readonly parts: readonly GroupTotals[]
   /** The number of parts that have been added. */
@@ -22,6 +22,10 @@ export class KeptSums {
 
   get bytes(): number {
     return [...this.#sums].reduce((bytes, { totals }) => bytes + totals.bytes, 0)
+  }
+
+  get complete(): Sum[] {
+    return [...this.#sums].filter(({ parts, added }) => added === parts.length)
   }
 
   /** Does the work of `of` in steps. */

@@ -13,6 +13,7 @@ import { TableTotals } from "./table-totals.ts"
 import { type CountingDeps, ViewCounting } from "./view-counting.ts"
 import { ViewRanges } from "./view-ranges.ts"
 import { TotalsAdvice } from "./totals-advice.ts"
+import type { Mismatch } from "../../cluster/view-jobs.ts"
 
 export const MAX_TOTALS_BYTES = 256 << 20
 const POLL_MS = 20
@@ -30,6 +31,8 @@ export interface NodeTotalsDeps extends CountingDeps {
 export interface TotalsReport {
   readonly bytes: number
   readonly hasOverflowed: boolean
+  /** Older releases omit it. */
+  readonly mismatches?: Readonly<Record<Mismatch, number>>
 }
 
 const countedViews = collectFromTables((table) => (hasTotals(table) ? [table] : []))
@@ -57,7 +60,10 @@ export class NodeTotals {
   /** By the id of the table whose groups are counted. */
   reports(): Record<TableId, TotalsReport> {
     return Object.fromEntries(
-      this.#views.map(({ ranges, hasOverflowed }) => [ranges.counter.view.id, { bytes: ranges.bytes, hasOverflowed }]),
+      this.#views.map(({ ranges, hasOverflowed, check }) => [
+        ranges.counter.view.id,
+        { bytes: ranges.bytes, hasOverflowed, mismatches: check.mismatches },
+      ]),
     )
   }
 
@@ -119,7 +125,7 @@ export class NodeTotals {
       this.#tables.set(counter.base.id, table)
       const ranges = table.views.get(view.id)?.ranges
       if (ranges === undefined) {
-        const added = new ViewRanges(counter, new RecentChanges(random.uint32() * 2 ** 20))
+        const added = new ViewRanges(counter, new RecentChanges(random.uint32() * 2 ** 20), reportBug)
         table.views.set(view.id, new ViewCounting(this.#deps, added, () => this.#checkMemory()))
       } else if (ranges.counter !== counter) {
         if (!table.signatureOf(counter).equals(table.signatureOf(ranges.counter))) ranges.lost(() => true)

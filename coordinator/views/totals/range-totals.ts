@@ -8,7 +8,7 @@ import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
 import type { StoredRow } from "../../../data/row-observer.ts"
 import { rangeContains, readRange, writeRange } from "../../../data/token.ts"
 import type { TokenRange } from "../../../data/topology.ts"
-import type { Buffer } from "../../../runtime/pure.ts"
+import { type Buffer, assert } from "../../../runtime/pure.ts"
 import { ExpiringRows } from "./expiring-rows.ts"
 import type { GroupTotals } from "./group-totals.ts"
 import { HashTree } from "./hash-tree.ts"
@@ -19,10 +19,12 @@ import type { RowCounter } from "./row-counter.ts"
 /** Totals are counted again at this age, so that no undetected fault lasts. */
 const RECOUNT_SECONDS = 86_400
 
-/** What the ranges of one view have in common. Both change with the metadata. */
+/** What the ranges of one view have in common. The properties change with the metadata. */
 export interface RangeOwner {
   readonly counter: RowCounter
   readonly expiryBytes: number
+  /** Discards all ranges after a bug. */
+  failed(error: unknown): void
 }
 
 export class RangeTotals {
@@ -32,6 +34,7 @@ export class RangeTotals {
   readonly expiring: ExpiringRows
   /** Null once the range is counted. */
   scan: RangeScan | null
+  isDoubted = false
   readonly #owner: RangeOwner
   readonly #countedSeconds: number
   /** This node's time. A read may move the totals to another, but the window must be kept around this one. */
@@ -73,8 +76,9 @@ export class RangeTotals {
   without(parts: readonly RangeTotals[], range: TokenRange): RangeTotals {
     const rest = new RangeTotals(this.#owner, range, this.#countedSeconds, this.#nowSeconds)
     rest.scan = null
+    rest.isDoubted = this.isDoubted
     for (const term of [this, ...parts]) {
-      term.moveTo(this.#nowSeconds)
+      term.#moveToNow()
       rest.totals.addEncoded(term.totals.encoded(), term === this ? 1 : -1)
       rest.hashes.addEncoded(term.hashes.encoded(), term === this ? 1 : -1)
     }
@@ -86,6 +90,7 @@ export class RangeTotals {
   }
 
   get isDue(): boolean {
+    if (this.isDoubted) return true
     return this.#nowSeconds >= Math.min(this.#countedSeconds + RECOUNT_SECONDS, this.expiring.renewalSeconds)
   }
 
@@ -98,8 +103,10 @@ export class RangeTotals {
   changed(before: StoredRow | null, after: StoredRow | null): void {
     const row = (before ?? after) as StoredRow
     if (this.scan?.hasPassed(row) === false) return
-    this.moveTo(this.#nowSeconds)
-    const counted = this.expiring.take(row) ?? before
+    this.#moveToNow()
+    const copy = this.expiring.take(row)
+    assert(copy !== null || before === null || !this.expiring.needsCopy(before), "a row in the window has a copy")
+    const counted = copy ?? before
     if (after !== null) this.add(after)
     if (counted !== null) this.#count(counted, this.#nowSeconds, -1)
   }
@@ -115,16 +122,21 @@ export class RangeTotals {
     const { atSeconds } = this.expiring
     if (seconds === atSeconds) return true
     if (!this.expiring.covers(seconds)) return false
-    this.expiring.moveTo(seconds, (row) => {
-      this.#count(row, seconds, 1)
-      this.#count(row, atSeconds, -1)
-    })
-    return true
+    try {
+      this.expiring.moveTo(seconds, (row) => {
+        this.#count(row, seconds, 1)
+        this.#count(row, atSeconds, -1)
+      })
+      return true
+    } catch (error) {
+      this.#owner.failed(error)
+      return false
+    }
   }
 
   /** Returns steps that encode the present state. They must be run to their end. */
   snapshot(): Generator<void, Buffer> {
-    this.moveTo(this.#nowSeconds)
+    this.#moveToNow()
     const { atSeconds, fromSeconds, untilSeconds, copies } = this.expiring
     const out = new ByteWriter(256)
     writeRange(this.range, out)
@@ -132,6 +144,10 @@ export class RangeTotals {
       out.uint32(seconds === Infinity ? 0 : seconds)
     writeSized(this.hashes.encoded(), out)
     return encodeRest(out, this.totals.snapshot(), copies)
+  }
+
+  #moveToNow(): void {
+    assert(this.moveTo(this.#nowSeconds), "the window of expiries covers this node's time")
   }
 
   #count(row: StoredRow, seconds: number, sign: Sign): void {

@@ -1,38 +1,29 @@
 // Adds a row of a user's table to the totals of a view, or subtracts it.
 //
 // INVARIANT: the effect depends only on the row's live part, so subtracting a row undoes adding it.
-import type { AggregateCall, Scope } from "../../../cql/expressions/select-expression.ts"
-import { bindTerms } from "../../../cql/expressions/selection.ts"
-import type { Accumulator, Sign } from "../../../cql/functions/accumulators.ts"
+import type { Sign } from "../../../cql/functions/accumulators.ts"
 import { RowReader } from "../../../cql/select/run/select-row-reader.ts"
-import { viewAggregates } from "../../../cql/select/run/view-aggregates.ts"
-import { NO_VALUES } from "../../../cql/terms/bind-variables.ts"
 import type { StoredRow } from "../../../data/row-observer.ts"
 import type { ColumnSchema, Schema, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
 import { groupDepth } from "../../../data/view-groups.ts"
 import type { CellValue } from "../../../data/view-values.ts"
 import { rowPathOf } from "../../../data/view-totals.ts"
-import type { Buffer } from "../../../runtime/pure.ts"
-import { GroupTotals, type Total } from "./group-totals.ts"
+import { AssertionError, type Buffer } from "../../../runtime/pure.ts"
+import { GroupTotals } from "./group-totals.ts"
 import { decoded, livePart } from "./live-row.ts"
 import { type InputRow, RowStep } from "./row-step.ts"
-import { beginRowWork, endRowWork, workLimitOf } from "../../../cql/functions/json/row-work.ts"
-
-const FAILED: Omit<Total, "bytes"> = { rows: 1, failures: 1, states: [] }
+import { RowTotal } from "./row-total.ts"
 
 const counters = new WeakMap<TableSchema, RowCounter>()
 
 export class RowCounter {
   readonly view: TableSchema
   readonly base: TableSchema
-  readonly #calls: readonly AggregateCall[]
-  readonly #arguments: (Uint8Array | null)[][]
   readonly #reader: RowReader
   readonly #cell: CellValue
   readonly #first: RowStep
   readonly #last: RowStep
-  readonly #scope: Scope
-  readonly #one: Omit<Total, "bytes">
+  readonly #row: RowTotal
   #totals: GroupTotals
   #sign: Sign = 1
 
@@ -52,7 +43,8 @@ export class RowCounter {
     for (let index = path.length - 4; index >= 0; index -= 2) {
       const next = this.#first
       const step: RowStep = new RowStep(schema, at(index), at(index + 1), () => {
-        if (step.meetsCondition) this.#run(next, step.resultRow(at(index + 2)))
+        const row = step.resultRow(at(index + 2))
+        if (row !== null) this.#run(next, row)
       })
       this.#first = step
     }
@@ -60,20 +52,15 @@ export class RowCounter {
     const slots = this.base.columnById.map((column) => columns.indexOf(column as ColumnSchema))
     this.#reader = new RowReader(this.base, columns, false)
     this.#cell = (id) => ((slots[id] ?? -1) < 0 ? null : this.#reader.value(slots[id] as number))
-    const selection = viewAggregates(this.view, schema)
-    const row = { value: (slot: number) => this.#last.value(selection.fetched[slot] as ColumnSchema), cells: () => [] }
-    this.#scope = { row, terms: bindTerms(selection, NO_VALUES), aggregates: [], nowSeconds: 0 }
-    this.#calls = selection.aggregates
-    this.#arguments = this.#calls.map((call) => call.arguments.map(() => null))
-    this.#one = { rows: 1, failures: 0, states: this.#newStates() }
+    this.#row = new RowTotal(this.view, schema, this.#last)
     this.#totals = this.empty()
   }
 
   empty(): GroupTotals {
-    return new GroupTotals(this.#newStates)
+    return new GroupTotals(this.#row.newStates)
   }
 
-  /** Counts the part of the row that is live at `nowSeconds`, and returns that part. It does not throw. */
+  /** Counts the part of the row that is live at `nowSeconds`, and returns that part. Only assertions throw. */
   count(totals: GroupTotals, stored: StoredRow, nowSeconds: number, sign: Sign): StoredRow | null {
     const row = livePart(this.base, stored, nowSeconds)
     if (row === null) return null
@@ -92,11 +79,13 @@ export class RowCounter {
         cell: this.#cell,
         keyed: () => ({ token: row, key: row.key, row: decoded(row) }),
       })
-    } catch {
+    } catch (error) {
+      if (error instanceof AssertionError) throw error
       // An expression must not fail a write. Reads find the count, and raise the error from the row itself.
       totals.addUngrouped(0, sign)
+    } finally {
+      this.#totals = idle
     }
-    this.#totals = idle
     return row
   }
 
@@ -105,28 +94,9 @@ export class RowCounter {
   }
 
   #aggregate(): void {
-    let part = this.#one
-    beginRowWork(workLimitOf(this.view))
-    try {
-      if (!this.#last.meetsCondition) return
-      this.#scope.row.unpacked = undefined
-      for (let index = 0; index < this.#calls.length; index++) {
-        const state = part.states[index] as Accumulator
-        state.reset()
-        const call = this.#calls[index] as AggregateCall
-        const values = this.#arguments[index] as (Uint8Array | null)[]
-        for (let at = 0; at < values.length; at++) values[at] = call.arguments[at]?.evaluate(this.#scope) ?? null
-        state.add(values)
-      }
-    } catch {
-      part = FAILED
-    } finally {
-      endRowWork()
-    }
-    this.#totals.add(this.#last.groups.name, part, this.#sign)
+    const part = this.#row.compute()
+    if (part !== null) this.#totals.add(this.#last.groups.name, part, this.#sign)
   }
-
-  readonly #newStates = (): Accumulator[] => this.#calls.map((call) => call.function.newState() as Accumulator)
 }
 
 /** Returns the primary key, followed by the other columns that the view reads. */

@@ -17,6 +17,9 @@ import type { Buffer } from "../../../runtime/pure.ts"
 import { isOmitted } from "../entries/omission.ts"
 import { plainRow } from "../entries/plain-row.ts"
 import { GroupKeys } from "./group-keys.ts"
+import { tolerantSchema } from "../entries/tolerant-schema.ts"
+import { storedFailure } from "../../../cql/functions/failure-functions.ts"
+import { storesFailures } from "../../../cql/views/stored/failures.ts"
 
 export interface InputRow {
   readonly primaryKey: readonly Buffer[]
@@ -27,6 +30,8 @@ export interface InputRow {
 
 export class RowStep {
   readonly groups: GroupKeys
+  /** The view as it is evaluated after a failure. */
+  readonly tolerant: TableSchema
   #key: readonly Buffer[] = []
   #cell: CellValue = () => null
   readonly #schema: Schema
@@ -41,6 +46,8 @@ export class RowStep {
     this.#schema = schema
     this.#base = base
     this.#view = view
+    this.tolerant =
+      view.semantics === "sql" ? (tolerantSchema(schema, "toleratesFailures").tableById(view.id) as TableSchema) : view
     this.#shape = viewShape(view)
     this.#condition = conditionColumn(view.descriptor)
     this.#emit = emit
@@ -65,27 +72,40 @@ export class RowStep {
     )
   }
 
-  /** Tests the view's read condition. Like the next two methods, it throws the error of an expression. */
+  /** Tests the view's read condition. Like the next method, it throws the error of an expression. */
   get meetsCondition(): boolean {
     return this.#condition === null || isTrue(this.value(this.#condition))
   }
 
-  value({ id, computed }: ColumnSchema): Buffer | null {
-    const view = this.#view
+  value({ id, computed }: ColumnSchema, view: TableSchema = this.#view): Buffer | null {
     if (computed === undefined) return this.#key[id] ?? this.#cell(baseColumnOf(view.view as ViewDescriptor, id) ?? -1)
     return evaluatorOf(
       view,
       computed,
-    )(computed.sources.map((source) => this.value(view.columnById[source] as ColumnSchema)))
+    )(computed.sources.map((source) => this.value(view.columnById[source] as ColumnSchema, view)))
   }
 
-  /** Returns the current row as a stage would store it. */
-  resultRow(result: TableSchema): InputRow {
+  /** Returns the current row as a stage would store it, with its error, or null if the read condition excludes it. */
+  resultRow(result: TableSchema): InputRow | null {
+    try {
+      return this.meetsCondition ? this.#resultRow(result, this.#view, null) : null
+    } catch (error) {
+      const failure = storesFailures(result) ? storedFailure(error) : null
+      if (failure === null) throw error
+      return this.#resultRow(result, this.tolerant, failure)
+    }
+  }
+
+  #resultRow(result: TableSchema, view: TableSchema, failure: Buffer | null): InputRow {
     const valueOf = ({ name }: ColumnSchema): Buffer | null =>
-      this.value(this.#view.columnByName.get(name) as ColumnSchema)
+      this.value(view.columnByName.get(name) as ColumnSchema, view)
     const partition = normalizePartitionKey(this.#view.keyForms.partition, result.partitionKey.map(valueOf) as Buffer[])
     const clustering = result.clustering.map(valueOf) as Buffer[]
-    const row = plainRow(encodeClustering(clustering), result.regulars, result.regulars.map(valueOf))
+    const row = plainRow(
+      encodeClustering(clustering),
+      [...result.regulars, ...result.hidden],
+      [...result.regulars.map(valueOf), failure],
+    )
     return {
       primaryKey: [...partition, ...clustering],
       cell: (id) => keyValue(row, null, id),

@@ -14,6 +14,7 @@ import { unwrapPlaced } from "../state/range-job.ts"
 import type { GroupName } from "./group-totals.ts"
 import { RowCounter } from "./row-counter.ts"
 import type { CountingDeps } from "./view-counting.ts"
+import { expiriesOf } from "./live-row.ts"
 
 /** Below this many rows, entries cost too little to matter. */
 const MIN_ROWS = 10_000
@@ -57,6 +58,7 @@ export class TotalsAdvice {
     let [rows, groups] = [0, 0]
     for (const [each, base] of counted) {
       const sample = this.#sample(RowCounter.of(each, schema))
+      if (sample.hasExpiries || base.options.defaultTimeToLive > 0) return null
       rows += this.#rowsOf(base) * sample.entriesPerRow
       groups += sample.groups
     }
@@ -67,11 +69,12 @@ export class TotalsAdvice {
     )
   }
 
-  #sample(counter: RowCounter): { groups: number; entriesPerRow: number } {
+  #sample(counter: RowCounter): { groups: number; entriesPerRow: number; hasExpiries: boolean } {
     const { store, clock } = this.#deps
     const nowSeconds = Math.floor(clock.nowMicros() / 1e6)
     const samplesOf = new Map<GroupName, number>()
     let [rows, entries, left] = [0, 0, SAMPLES]
+    let hasExpiries = false
     let after: RowPosition | null = null
     do {
       const totals = counter.empty()
@@ -82,6 +85,7 @@ export class TotalsAdvice {
         SAMPLE_ROWS,
         (row) => {
           rows++
+          hasExpiries ||= expiriesOf(row).length > 0
           counter.count(totals, row, nowSeconds, 1)
         },
       )
@@ -97,6 +101,7 @@ export class TotalsAdvice {
     return {
       groups: Math.min(samplesOf.size + missed, samplesOf.size / fraction),
       entriesPerRow: entries / Math.max(rows, 1),
+      hasExpiries,
     }
   }
 

@@ -2,10 +2,11 @@
 //
 // 1. Every live replica sends the hashes of its branches. Each section takes the sufficient set that differs least.
 // 2. Where a set differs, it compares leaves.
-// 3. One member of each set sends its totals of the matched leaves, each as of the round in which it matched.
+// 3. One member of each set sends its totals of the matched leaves, each as of the round in which it matched. At ALL,
+//    a second member does too.
 //
 // The caller reads the other leaves' rows. A node gets one message in each round, whatever the number of its sections.
-import type { Consistency } from "../../../cql/errors.ts"
+import { CONSISTENCY, type Consistency } from "../../../cql/errors.ts"
 import type { Epoch } from "../../../data/schema.ts"
 import type { TokenRange } from "../../../data/topology.ts"
 import type { Timer } from "../../../runtime/clock.ts"
@@ -18,6 +19,7 @@ import { type RingSection, ringSections } from "./ring-section.ts"
 import type { RowCounter } from "./row-counter.ts"
 import type { TotalsCalls } from "./totals-calls.ts"
 import type { HashRequest, SumRequest, TotalsResponse } from "./totals-messages.ts"
+import { supports } from "../../cluster/features.ts"
 
 /** Once enough replicas have responded but differ, the others get this long to offer a better set. */
 const SPARE_WAIT_MS = 100
@@ -37,6 +39,8 @@ export interface TotalsQuery {
 export class TotalsAttempt {
   readonly sections: readonly RingSection[]
   readonly totals: GroupTotals
+  /** The same from other replicas, if the read compares them. */
+  readonly secondTotals: GroupTotals | null
   /** The leaves that `totals` lacks, in the sections that have an agreement. */
   unmatched: TokenRange[] = []
   untilSeconds = Infinity
@@ -46,6 +50,7 @@ export class TotalsAttempt {
   readonly #query: TotalsQuery
   readonly #epoch: Epoch
   readonly #timeoutMs: number
+  readonly #isUpgraded: boolean
   readonly #positions = new Map<NodeId, number[]>()
 
   /** `timeoutMs` applies to each message. Throws UnavailableError. */
@@ -57,6 +62,10 @@ export class TotalsAttempt {
     this.latestEpoch = this.#epoch = cluster.snapshot().epoch
     this.sections = ringSections({ cluster, keyspace: query.counter.base.keyspace, consistency: query.consistency })
     this.totals = query.counter.empty()
+    this.#isUpgraded = supports(calls.deps.metadata, "totalsChecks")
+    const isCompared =
+      query.consistency === CONSISTENCY.all && this.sections.some(({ replicas }) => replicas.length > 1)
+    this.secondTotals = isCompared && this.#isUpgraded ? query.counter.empty() : null
   }
 
   /** Step 1. */
@@ -97,8 +106,19 @@ export class TotalsAttempt {
       if (round > LEAF_ROUNDS) await clock.sleep(2 ** (round - LEAF_ROUNDS - 1))
       if (!(await this.#compareLeaves(round, differing))) return false
     }
-    const byNode = Map.groupBy(agreements, ({ replicas }) => replicas[0] as NodeId)
-    return (await Promise.all([...byNode].map(([node, own]) => this.#addSum(node, own)))).every(Boolean)
+    this.unmatched = agreements.flatMap(({ matches }) => unmatchedRanges(matches))
+    const sums = [this.totals, this.secondTotals].flatMap((into, member) => {
+      if (into === null) return []
+      const byNode = Map.groupBy(agreements, ({ replicas }) => replicas[member % replicas.length] as NodeId)
+      return Array.from(byNode, ([node, own]) => this.#addSum(node, own, into))
+    })
+    return (await Promise.all(sums)).every(Boolean)
+  }
+
+  /** Asks all replicas to count their rows again. */
+  doubt(): void {
+    for (const node of byReplica(this.sections).keys())
+      void this.#ask(node, { kind: "hashes", sections: [], isDoubted: true })
   }
 
   async #compareLeaves(round: number, agreements: readonly Agreement[]): Promise<boolean> {
@@ -120,19 +140,19 @@ export class TotalsAttempt {
     return true
   }
 
-  async #addSum(node: NodeId, agreements: readonly Agreement[]): Promise<boolean> {
+  async #addSum(node: NodeId, agreements: readonly Agreement[], into: GroupTotals): Promise<boolean> {
     const sections = agreements.map(({ matches }) => matches)
-    this.unmatched = this.unmatched.concat(sections.flatMap(unmatchedRanges))
     const response = await this.#ask(node, {
       kind: "sum",
       sections,
       positions: this.#positions.get(node) ?? [],
       prefix: this.#query.prefix,
+      ...(this.#isUpgraded && { wantsCauses: true }),
     })
     if (!isReady(response)) return false
-    const { bytes } = this.totals
-    for (const [index, part] of response.parts.entries()) this.totals.addEncoded(part, index < 2 ? 1 : -1)
-    this.#query.charge(this.totals.bytes - bytes)
+    const { bytes } = into
+    for (const [index, part] of response.parts.entries()) into.addEncoded(part, index < 2 ? 1 : -1)
+    this.#query.charge(into.bytes - bytes)
     this.untilSeconds = Math.min(this.untilSeconds, response.untilSeconds ?? Infinity)
     return true
   }

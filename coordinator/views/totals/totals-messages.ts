@@ -1,7 +1,7 @@
 // The messages of a read of totals. A request is JSON, and its property names are part of the format. A response is a list
 // of parts, each after a u32 size: its head as JSON, and then its `parts`.
 //
-// Versions: only nodes of feature level 10 have views with totals.
+// Versions: only nodes of feature level 10 have views with totals. `wantsCauses` and `isDoubted` need level 11.
 import { readSized, writeSized } from "../../../cql/functions/accumulators.ts"
 import { ByteReader, type ByteWriter } from "../../../data/bytes.ts"
 import type { Epoch, TableId } from "../../../data/schema.ts"
@@ -22,6 +22,8 @@ interface RequestHead {
 /** Gets one part for each section: the nodes of all its branches, or the leaves of those listed. */
 export interface HashRequest {
   readonly kind: "hashes"
+  /** Replicas with equal hashes have sent different totals, so this one should count its rows again. */
+  readonly isDoubted?: true
   readonly sections: readonly { readonly range: TokenRange; readonly branches?: readonly number[] }[]
 }
 
@@ -44,6 +46,8 @@ export interface SumRequest {
   readonly positions: readonly number[]
   /** Only the groups whose names begin with this are wanted. */
   readonly prefix: GroupName
+  /** See failure-counts.ts. */
+  readonly wantsCauses?: true
 }
 
 export type TotalsRequest = RequestHead & (HashRequest | SumRequest)

@@ -49,6 +49,7 @@ export async function serveTotals(deps: ServerDeps, request: TotalsRequest): Pro
   const view = deps.totals.of(request.view)
   if (view === null) return refusal(request, "unable")
   if (request.kind === "sum") return sum(deps, view, request)
+  if (request.isDoubted) view.doubt()
   const reporting = deps
     .store()
     .rows?.unreported(view.ranges.counter.base.id)
@@ -103,7 +104,9 @@ function hashes(deps: ServerDeps, view: ViewCounting, request: TotalsRequest & H
 /** Counts the unmatched leaves, in order to leave them out. */
 async function sum(deps: ServerDeps, view: ViewCounting, request: TotalsRequest & SumRequest): Promise<Answer> {
   const { clock, sizes } = deps
-  const { counter, listeners } = view.ranges
+  const { counter, listeners, changes } = view.ranges
+  // The listener below must get every write to the rows that it has counted.
+  if (changes.since(request.positions[0] as number) === null) return refusal(request, "later")
   const rows = deps.store().rows as ObservableRows
   const partsNow = (): RangeTotals[] => request.sections.flatMap(({ range }) => view.ranges.tiling(range) ?? [])
   const unmatched = new UnmatchedCount(
@@ -158,7 +161,7 @@ function sumWithout(
     request.prefix === ""
       ? [ranges.sums.of(all.map(({ totals }) => totals)), plus, minus]
       : [all.map(({ totals }) => totals), [plus], [minus]].map(wanted)
-  const parts = terms.map((totals) => totals.encoded())
+  const parts = terms.map((totals) => totals.encoded(request.wantsCauses === true))
   if (parts.reduce((bytes, { length }) => bytes + length, 0) > MAX_MESSAGE_SIZE / 2) {
     view.overflow()
     return refusal(request, "overflowed")

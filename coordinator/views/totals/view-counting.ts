@@ -1,11 +1,12 @@
 // Keeps this node's ranges of one view counted. A build, a range movement, a lost range, the end of a window of expiries
-// and the daily recount are all the same step: a range without fresh totals is scanned once.
+// and the daily recount are all the same step: a range without fresh totals is scanned once. If it still has
+// totals, the result is compared with them.
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { LocalStore } from "../../../data/local-store.ts"
 import { shownFullName } from "../../../data/logical-schema.ts"
 import { overlaps } from "../../../data/range-set.ts"
 import type { ObservableRows } from "../../../data/row-observer.ts"
-import type { TokenRange } from "../../../data/topology.ts"
+import type { Token, TokenRange } from "../../../data/topology.ts"
 import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
 import type { Clock, Timer } from "../../../runtime/clock.ts"
 import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
@@ -16,6 +17,8 @@ import { RangeTotals } from "./range-totals.ts"
 import type { ViewRanges } from "./view-ranges.ts"
 import { unwrapPlaced } from "../state/range-job.ts"
 import { compareTokens } from "../../../data/token.ts"
+import { TotalsCheck } from "./totals-check.ts"
+import type { Difference } from "./totals-differences.ts"
 
 const DOING = "Counting totals"
 const PERIOD_MS = 1000
@@ -23,6 +26,8 @@ const PERIOD_MS = 1000
 const RENEWAL_PAUSE_MS = 10
 /** A checkpoint flushes the table, so frequent recounts wait for a common one. */
 const CHECKPOINT_INTERVAL_MS = 60_000
+/** Replicas may differ for a cause that no recount removes, such as their versions of Node.js. */
+const DOUBT_INTERVAL_MS = 600_000
 const OVERFLOW_RETRY_MS = 600_000
 
 export interface CountingDeps {
@@ -35,8 +40,12 @@ export interface CountingDeps {
   readonly reportBug: ReportBug
 }
 
+/** Called after each step of a count, with its rows. Resolves with false to abandon the count. */
+export type AfterStep = (rows: number, reached: Token, isWanted: () => boolean) => Promise<boolean | void>
+
 export class ViewCounting {
   readonly ranges: ViewRanges
+  readonly check: TotalsCheck
   readonly #deps: CountingDeps
   readonly #checkMemory: () => void
   readonly #task: ScheduledTask
@@ -48,9 +57,11 @@ export class ViewCounting {
   #isUnsaved = false
   #savedMs = -Infinity
   #overflowUntilMs = -Infinity
+  #doubtedMs = -Infinity
 
   constructor(deps: CountingDeps, ranges: ViewRanges, checkMemory: () => void) {
     this.ranges = ranges
+    this.check = new TotalsCheck(deps, ranges)
     this.#deps = deps
     this.#checkMemory = checkMemory
     this.#task = new ScheduledTask(deps.clock, () => this.#pass(), {
@@ -81,6 +92,30 @@ export class ViewCounting {
     this.#deps.warn(
       `The totals of ${shownFullName(this.ranges.counter.view)} exceed their memory: see system_views.view_status`,
     )
+  }
+
+  /** Lets the next count find out whether the groups fit again. */
+  forgetOverflow(): void {
+    this.#overflowUntilMs = -Infinity
+  }
+
+  /** Has all ranges counted again soon, because another replica has other totals for the same rows. */
+  doubt(): void {
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (nowMs < this.#doubtedMs + DOUBT_INTERVAL_MS) return
+    this.#doubtedMs = nowMs
+    for (const each of this.ranges.all) each.isDoubted = true
+    this.hurry()
+  }
+
+  /** Resolves with the differences, or null if the range could not be counted. A dry run keeps the old totals. */
+  async recount(range: TokenRange, afterStep: AfterStep, isDryRun = false): Promise<Difference[] | null> {
+    const found = this.isDamaged(range) ? null : await this.#count(range, afterStep, isDryRun)
+    if (found === null || isDryRun) return found
+    this.#removeUnused()
+    // A restart must not bring the wrong totals back.
+    if (found.length > 0) await this.#save()
+    return found
   }
 
   /** Looks for uncounted ranges now. */
@@ -127,7 +162,7 @@ export class ViewCounting {
       this.#throttle?.reached(index / missing.length)
       this.advance()
       if (this.ranges.addRest(range)) this.#isUnsaved = true
-      else await this.#count(range, false)
+      else await this.#count(range, this.#afterBuildStep)
     }
     this.#removeUnused()
     // A new version that cannot hold its groups must not replace one that works.
@@ -137,15 +172,20 @@ export class ViewCounting {
     for (const { resolve } of this.#waiting.splice(0, waiting)) resolve()
     for (const range of wanted) {
       if (this.#isHurried) return
-      if (this.ranges.tiling(range)?.some(({ isDue }) => isDue) === true && (await this.#count(range, true)))
-        this.#removeUnused()
+      if (this.ranges.tiling(range)?.some(({ isDue }) => isDue) === true)
+        await this.recount(range, this.#afterRenewalStep)
     }
   }
 
-  /** Resolves with false if the range was lost meanwhile. */
-  async #count(range: TokenRange, isRenewal: boolean): Promise<boolean> {
-    const { clock, sizes } = this.#deps
-    if (this.#task.isStopped || this.hasOverflowed) return false
+  readonly #afterBuildStep: AfterStep = (rows, _reached, isWanted) =>
+    this.#throttle?.wait(rows, isWanted) ?? this.#deps.clock.nextSlice()
+
+  readonly #afterRenewalStep: AfterStep = (...step) =>
+    this.#isHurried ? this.#afterBuildStep(...step) : this.#deps.clock.sleep(RENEWAL_PAUSE_MS)
+
+  async #count(range: TokenRange, afterStep: AfterStep, isDryRun = false): Promise<Difference[] | null> {
+    const { sizes } = this.#deps
+    if (this.#task.isStopped || this.hasOverflowed) return null
     const counting = new RangeTotals(this.ranges, range, this.#nowSeconds)
     const scan = counting.scan as RangeScan
     const isWanted = (): boolean => this.ranges.all.has(counting)
@@ -161,26 +201,27 @@ export class ViewCounting {
             counting.add(row)
           })
         this.#checkMemory()
-        await (isRenewal && !this.#isHurried
-          ? clock.sleep(RENEWAL_PAUSE_MS)
-          : (this.#throttle?.wait(rows, isWanted) ?? clock.nextSlice()))
+        if ((await afterStep(rows, scan.token ?? range.end, isWanted)) === false) return null
       }
+      const found = isWanted() ? await this.check.compare(counting, isDryRun) : null
+      if (!isWanted()) return null
+      if (isDryRun) return found
       counting.scan = null
-      this.#isUnsaved ||= isWanted()
-      return isWanted()
+      this.#isUnsaved = true
+      return found
     } finally {
       this.ranges.removeIf((each) => each.scan === scan)
     }
   }
 
-  /** Keeps what makes up the owned ranges, and what overlaps one that is not counted yet. */
+  /** Keeps running counts, what makes up the owned ranges, and what overlaps one that is not counted yet. */
   #removeUnused(): void {
     if (this.#task.isStopped) return
     const owned = this.#owned("write")
     const tilings = owned.map((range) => this.ranges.tiling(range))
     const used = new Set(tilings.flat())
     const missing = owned.filter((_, index) => tilings[index] === null)
-    this.ranges.removeIf((each) => !used.has(each) && !overlaps(missing, each.range))
+    this.ranges.removeIf((each) => each.scan === null && !used.has(each) && !overlaps(missing, each.range))
   }
 
   async #save(): Promise<void> {

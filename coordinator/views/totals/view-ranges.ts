@@ -8,6 +8,7 @@ import { FANOUT, branchOf, branchesOf } from "./hash-tree.ts"
 import type { RangeOwner, RangeTotals } from "./range-totals.ts"
 import type { RecentChanges } from "./recent-changes.ts"
 import type { RowCounter } from "./row-counter.ts"
+import type { ReportBug } from "../../../runtime/bugs.ts"
 
 export class ViewRanges implements RangeOwner {
   counter: RowCounter
@@ -18,8 +19,10 @@ export class ViewRanges implements RangeOwner {
   readonly #all = new Set<RangeTotals>()
   readonly #byBranch = Array.from({ length: FANOUT }, (): RangeTotals[] => [])
   readonly sums = new KeptSums(() => this.counter.empty())
+  readonly #reportBug: ReportBug
 
-  constructor(counter: RowCounter, changes: RecentChanges) {
+  constructor(counter: RowCounter, changes: RecentChanges, reportBug: ReportBug) {
+    this.#reportBug = reportBug
     this.counter = counter
     this.changes = changes
   }
@@ -53,7 +56,10 @@ export class ViewRanges implements RangeOwner {
       for (const branch of branchesOf(removed.range))
         this.#byBranch[branch] = this.#at(branch).filter((each) => each !== removed)
       // Writes to the range are no longer reported.
-      if (removed.scan === null && this.tiling(removed.range) === null) this.changes.lost()
+      if (removed.scan === null && this.tiling(removed.range) === null) {
+        this.changes.lost()
+        this.listeners.clear()
+      }
     }
   }
 
@@ -71,6 +77,11 @@ export class ViewRanges implements RangeOwner {
 
   lost(isAffected: RangeTest): void {
     this.removeIf(({ range }) => isAffected(range))
+  }
+
+  failed(error: unknown): void {
+    this.removeIf(() => true)
+    this.#reportBug(error, "keeping totals")
   }
 
   advance(nowSeconds: number): void {
@@ -105,8 +116,13 @@ export class ViewRanges implements RangeOwner {
       if (whole.scan !== null || !equalTokens(whole.range.end, range.end)) continue
       const parts = this.tiling({ start: whole.range.start, end: range.start })
       if (parts === null) continue
-      this.add(whole.without(parts, range))
-      return true
+      try {
+        this.add(whole.without(parts, range))
+        return true
+      } catch (error) {
+        this.failed(error)
+        break
+      }
     }
     return false
   }

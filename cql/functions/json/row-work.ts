@@ -70,6 +70,10 @@ export function outsideRowWork<Result>(work: () => Result): Result {
   }
 }
 
+export function isRowWorkSpent(): boolean {
+  return limit !== null && steps > MAX_ROW_STEPS
+}
+
 /** Called before the work. Under 'cql' an ordinary failure would be a null that depends on the other selected columns. */
 export function spendSteps(count: number): void {
   if (limit === null || (steps += count) <= MAX_ROW_STEPS) return

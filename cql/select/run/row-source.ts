@@ -25,6 +25,8 @@ export interface SourceCommand extends ReadCommand {
 
 /** What a source has computed for a group. The sink may keep it. */
 export interface Supplied {
+  /** The error that aggregating the group's rows would raise. */
+  readonly error?: Error | undefined
   /** Results for the whole group, by the index of the aggregate in the SELECT. The sink computes the others. */
   readonly results: readonly (AggregateResult | undefined)[]
   /** True if the group has no rows after all. */

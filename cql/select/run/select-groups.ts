@@ -233,6 +233,7 @@ export class Groups {
   }
 
   #add(supplied?: Supplied): void {
+    if (supplied?.error !== undefined) throw supplied.error
     this.#scope.row = this.#reader
     if (!this.#hasFirst || this.#keepsLast) this.#first.keep(this.#reader)
     this.#hasFirst = true

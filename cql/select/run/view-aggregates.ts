@@ -40,6 +40,9 @@ export interface Group {
 
 export type AggregateResult = Pick<AggregateState, "compute">
 
+/** Stands for the view's read condition among the indexes of aggregates, where -1 means none. */
+export const READ_CONDITION = -2
+
 /** The row count and aggregate states of a whole group, obtained without reading its rows. */
 export interface GroupAggregates {
   readonly rows: number
@@ -47,6 +50,8 @@ export interface GroupAggregates {
   readonly states: readonly AggregateResult[]
   /** Only for totals: a row that has the key of the group as it was written. */
   readonly firstRow?: Buffer
+  /** Only for totals with failed rows: the error of the first of these aggregates whose state has a substitute value. */
+  readonly errorAmong?: (indexes: readonly number[]) => Error | undefined
   /** A hash of the visible entries. It is absent with `spans`. */
   readonly fingerprint?: readonly number[]
   /** The next time at which a cell of the group expires. It is reliable only with `ReadCommand.wantsExpiry`. */
@@ -150,11 +155,13 @@ function markCall(node: Selectable, { needsSqlViews, groups }: ViewDescriptor): 
 /**
  * Compiles the view's selection for its stored rows. All its aggregates are native, so their states are
  * Accumulators. Sorted calls are left to their parts, and `collectsRows` calls to the coordinator. REQUIRES: the view has
- * groups and no join, or is a summarized side.
+ * groups and no join, or is a summarized side. With `substitutes`, `afterFailure` applies to each expression.
  */
-export function viewAggregates(view: TableSchema, schema: Schema): Selection {
+export function viewAggregates(view: TableSchema, schema: Schema, substitutes = false): Selection {
   const owner = view.view?.groups === undefined ? (schema.tableById(view.view?.partOf as TableId) as TableSchema) : view
+  const { statement, having, nodes } = groupsDefinition(owner)
   const context = {
+    ...(substitutes && { viewNodes: nodes }),
     schema,
     keyspace: null,
     table: view,
@@ -164,7 +171,6 @@ export function viewAggregates(view: TableSchema, schema: Schema): Selection {
     semantics: view.semantics,
     ...storedRules(owner.view ?? {}),
   }
-  const { statement, having, nodes } = groupsDefinition(owner)
   if (owner.view?.join !== undefined) {
     const { calls } = summarizedSide(owner, schema) as SummarizedSide
     const selectors = calls.map((selectable) => ({ selectable, alias: null, text: "" }))
@@ -236,7 +242,7 @@ export function hasBareColumns(view: TableSchema): boolean {
 
 /** Returns null unless the view has groups of a join, which the cached aggregates of one side can supply. */
 export function summarizedSide(view: TableSchema, schema: Schema): SummarizedSide | null {
-  if (view.view?.groups === undefined || view.view.join === undefined || isTolerant(view)) return null
+  if (view.view?.groups === undefined || view.view.join === undefined) return null
   const found = summarizedSideOrObstacle(view, schema)
   return typeof found === "string" ? null : found
 }

@@ -21,7 +21,7 @@ import {
 } from "../run/row-source.ts"
 import { prefixOf } from "../run/select-groups.ts"
 import { readPage } from "./source-pages.ts"
-import { type Group, type GroupAggregates, aggregateCommand } from "../run/view-aggregates.ts"
+import { type Group, type GroupAggregates, READ_CONDITION, aggregateCommand } from "../run/view-aggregates.ts"
 import { hasTotals } from "../../../data/view-totals.ts"
 
 export interface CachePlan {
@@ -36,6 +36,8 @@ export interface CachePlan {
   readonly needsFirstRow: boolean
   /** True if the last cached aggregate counts the rows that meet the view's read condition. */
   readonly hasCondition: boolean
+  /** Only for totals: the query takes neither a null nor a placeholder for an expression that fails. */
+  readonly raisesErrors?: boolean
 }
 
 /** Reading this many rows costs about as much as the two round trips needed to skip them. */
@@ -149,6 +151,9 @@ export class CachedGroups implements RowSource {
 
   #whole({ token, key, prefix }: Group, stored: GroupAggregates, firstRow = stored.firstRow): WholeGroup {
     const { rows, states, bytes = 0 } = stored
+    const errorAmong = this.#plan.raisesErrors ? stored.errorAmong : undefined
+    const conditionError = errorAmong?.([READ_CONDITION])
+    if (conditionError !== undefined) throw conditionError
     const results = this.#plan.indexes.map((index) => (index < 0 ? undefined : states[index]))
     const isEmpty = this.#plan.hasCondition
       ? states
@@ -156,7 +161,7 @@ export class CachedGroups implements RowSource {
           ?.compute()
           ?.every((byte) => byte === 0) === true
       : rows === 0
-    return { token, key, prefix, results, isEmpty, firstRow, bytes }
+    return { token, key, prefix, results, isEmpty, firstRow, bytes, error: errorAmong?.(this.#plan.indexes) }
   }
 }
 

@@ -11,21 +11,19 @@ import { Buffer } from "../../../runtime/pure.ts"
 import { type Reads, type RowSource, STORED_ROWS, type SourceCommand, type SourceSink } from "../run/row-source.ts"
 import { prefixOf } from "../run/select-groups.ts"
 import { aggregateCommand } from "../run/view-aggregates.ts"
-import { CachedGroups, NO_ROWS } from "./cached-groups.ts"
+import { type CachePlan, CachedGroups, NO_ROWS } from "./cached-groups.ts"
 import { NestedLoop, readSide } from "./join-read.ts"
 import type { SidePage } from "./join-sides.ts"
 import type { JoinTables, SideTable } from "./joined-row.ts"
 import { type Partition, type SourcePage, clusteringOf, readPage } from "./source-pages.ts"
 import { clusteringStart } from "../../../data/row-format.ts"
 
-export interface JoinedGroupsPlan {
+export interface JoinedGroupsPlan extends Required<Pick<CachePlan, "indexes" | "raisesErrors">> {
   /** The summarized side. */
   readonly stored: TableSchema
   /** The same as a table with one row for each group, and the join of that table. */
   readonly grouped: TableSchema
   readonly tables: JoinTables
-  /** As in `CachePlan`. */
-  readonly indexes: readonly number[]
   readonly sizes: InternalSizes
 }
 
@@ -71,7 +69,8 @@ export class JoinedGroups implements RowSource {
         const firstRow = copyOf(bytes, from, to)
         const prefix = prefixOf(firstRow, clusteringStart(0), depth)
         // Without a match there are no results, and the sink aggregates the row of nulls.
-        return sink.wholeGroup({ token, key, prefix, firstRow, results: supplied?.results ?? [], bytes: to - from })
+        const { results = [], error } = supplied ?? {}
+        return sink.wholeGroup({ token, key, prefix, firstRow, results, error, bytes: to - from })
       },
     }
     const loop = new NestedLoop(tables, { ...command, after, limit }, groups, sizes.joinCommandRows).run()
@@ -89,9 +88,15 @@ export class JoinedGroups implements RowSource {
 
   /** Returns null if the aggregates are unavailable. */
   *#readGroups(read: ReadCommand): Reads<SidePage | null> {
-    const { stored: table, grouped, indexes, sizes } = this.#plan
+    const { stored: table, grouped, indexes, raisesErrors, sizes } = this.#plan
     const pageOf = (command: ReadCommand): Reads<SourcePage> => {
-      const source = new CachedGroups({ indexes, firstRows: 1, needsFirstRow: false, hasCondition: false })
+      const source = new CachedGroups({
+        indexes,
+        raisesErrors,
+        firstRows: 1,
+        needsFirstRow: false,
+        hasCondition: false,
+      })
       return readPage(source, { ...command, table, limit: 1, groups: read.limit }, sizes.joinCommandBytes)
     }
     const { rows, hasMore, ...page } = yield* pageOf(read)

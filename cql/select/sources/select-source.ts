@@ -88,11 +88,15 @@ function aggregated(input: SourcePlan, stored: TableSchema, query: SourceQuery, 
   const { table, selection, distinct, sizes } = query
   // SELECT DISTINCT returns only partition keys.
   if (distinct && !(hasTotals(stored) && input.open === null)) return input
+  // The expressions of a query that was rewritten from the table are its own, and so always fail it.
+  const raisesErrors =
+    context.tokenTable !== undefined || (stored.semantics === "sql" && stored.view?.toleratesFailures !== true)
   const ofSide = stored.view?.join === undefined ? null : sideAggregateIndexes(stored, selection, context)
   if (ofSide !== null) {
     const plan = {
       ...overGroups(joinTables(stored, context.schema, query), ofSide.side),
       indexes: ofSide.indexes,
+      raisesErrors,
       sizes,
     }
     const step = "Joins the groups of one side, from cached partial aggregates where possible"
@@ -105,6 +109,7 @@ function aggregated(input: SourcePlan, stored: TableSchema, query: SourceQuery, 
   const plan = {
     indexes,
     hasCondition,
+    raisesErrors,
     firstRows: sizes.groupFirstRows,
     needsFirstRow: showsWrittenKey(table) && !hasTotals(stored),
   }

@@ -20,7 +20,6 @@ import { resultMetadata } from "../../terms/result-metadata.ts"
 import type { CompileContext } from "../../terms/term.ts"
 import { hasParts } from "../../../data/view-parts.ts"
 import { hasHiddenTables, isImmediate, maintenanceOf } from "../../../data/view-maintenance.ts"
-import { isUnstored } from "../../../data/view-totals.ts"
 
 const JOB_TIMEOUT_MS = 3_600_000
 const MAX_TIMEOUT_MS = 86_400_000
@@ -96,9 +95,7 @@ function buildsVersion(
   view: TableSchema,
 ): boolean {
   const changesRows = !isDryRun && (action === "refresh" || !maintenanceOf(view).isDeferred)
-  const isRecounted = isUnstored(view) && action === "refresh" && !isDryRun
-  if (isConcurrent !== true && !isRecounted && !(changesRows && hasHiddenTables(view) && !isImmediate(view)))
-    return false
+  if (isConcurrent !== true && !(changesRows && hasHiddenTables(view) && !isImmediate(view))) return false
   if (!isDryRun && where.length === 0 && limits.concurrency === undefined) return true
   throw new InvalidRequestError(
     `This statement builds a new version of ${view.keyspace}.${view.name}, so it cannot have WHERE, CONCURRENCY or DRY RUN`,

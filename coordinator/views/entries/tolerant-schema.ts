@@ -1,4 +1,4 @@
-// The schema with which a stage reads the rows whose expressions fail (docs/internals/view-errors.md).
+// The schema with which stages and totals read the rows whose expressions fail (docs/internals/view-errors.md).
 import { resolveTable } from "../../../data/resolve-schema.ts"
 import type { Schema, TableSchema } from "../../../data/schema.ts"
 
