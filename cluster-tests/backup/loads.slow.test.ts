@@ -13,6 +13,8 @@ import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { mutationsOf } from "../../storage/snapshot-rows.ts"
 import { firstRows, operate, rowsOf, run, startMembers, untilMembers } from "../simulated/members.ts"
 import { compact, holders, pass, repair } from "../simulated/purging.ts"
+import { ViewSession } from "../simulated/view-session.ts"
+import { TableLoads } from "../../node/admin/table-loads.ts"
 
 const W = { keyspace: "ks", table: "w", snapshot: "s" }
 
@@ -173,4 +175,26 @@ test("one node's snapshot only warns after another replica has left", async () =
   await operate(cluster, 4, "decommission")
   await untilMembers(cluster, 3)
   expect(String((await operate(cluster, 1, "import", { ...W, table: "t" }))["warnings"])).toContain(hostId)
+})
+
+test("a load ends only when a synchronous view has its rows", async () => {
+  const session = await ViewSession.start(20, {}, 1)
+  const { cluster } = session
+  await session.createView("WITH synchronous_updates = true")
+  await operate(cluster, 1, "snapshot", { keyspace: "k", tag: "s" })
+  await session.run("TRUNCATE k.t")
+  const [{ parts }, table] = [cluster.node(1), cluster.table("k", "t")]
+  const files = parts.store.operations
+    .listSnapshots()
+    .filter((info) => info.name === "s" && info.table.id === table.id)
+    .map((info) => ({ info, folder: `node1/data/snapshots/s/${table.id}` }))
+  const loads = new TableLoads(parts)
+  await cluster.wait(loads.begin("s", [table], false))
+  for (const { node } of cluster.running) cluster.simulation.clock.after(3000, session.starve(node))
+  for (const row of mutationsOf(parts.ports.disk, files, table, 1 << 20))
+    if (row !== null) await cluster.wait(parts.coordinator.beginImport()(row.mutation, { isSynced: true }))
+  await cluster.wait(loads.end([table]))
+  const rows = await session.shown("t")
+  expect(rows).not.toEqual([])
+  expect(await session.shown("v", { consistency: CONSISTENCY.quorum })).toEqual(rows)
 })

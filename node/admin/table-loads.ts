@@ -2,7 +2,7 @@
 import { MetadataUnavailableError, type Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { requireFeature, supports } from "../../coordinator/cluster/features.ts"
 import { ownersOf } from "../../coordinator/cluster/range-ownership.ts"
-import { CONSISTENCY } from "../../cql/errors.ts"
+import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
 import type { SchemaDescriptor, TableDescriptor, TableLoad, TableSchema } from "../../data/schema.ts"
 import { withEditedTables } from "../../data/schema-changes.ts"
@@ -17,6 +17,7 @@ import { proposeDerived } from "../../coordinator/cluster/propose-derived.ts"
 import { isSynchronous } from "../../data/view-maintenance.ts"
 import { dropsIn, dropText } from "../../cql/lifecycle/planned-schema.ts"
 import { nodeName } from "../../coordinator/cluster/node-names.ts"
+import { shownFullName } from "../../data/logical-schema.ts"
 
 const APPLY_TIMEOUT_MS = 30_000
 const ADVICE = "Run the command again when all nodes are up"
@@ -140,6 +141,7 @@ export class TableLoads {
     complete = (schema: SchemaDescriptor): SchemaDescriptor => schema,
   ): Promise<void> {
     const { viewJobs, ports, loadPeers } = this.#node
+    await Promise.all(tables.flatMap(({ views }) => views.filter(isSynchronous)).map((view) => this.#delivered(view)))
     // A load can be ended while a node is down. The other replicas of its ranges then ask for the scrub.
     for (const table of tables.filter(({ views }) => views.length > 0))
       await Promise.all(this.#upgradedOwners(table).map((node) => loadPeers.ask(node, "scrubViews", table.id)))
@@ -147,6 +149,19 @@ export class TableLoads {
     for (const view of tables.filter(isTransactional).flatMap(({ views }) => views.filter(isSynchronous)))
       await retriedWrite(ports.clock, ADVICE, () => viewJobs.caughtUp(view, APPLY_TIMEOUT_MS))
     await this.change((snapshot) => complete(withLoads(snapshot, tables, () => null)))
+  }
+
+  /**
+   * Synced writes do not wait for their view updates, so the load does. A build, known gaps or a missing quorum could
+   * delay that for hours. The scrub at the end of the load then covers the rows.
+   */
+  async #delivered(view: TableSchema): Promise<void> {
+    try {
+      await this.#node.viewJobs.caughtUp(view, APPLY_TIMEOUT_MS, true)
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error
+      this.#node.log.warn(`${shownFullName(view)} may lack loaded rows until WAIT FOR VIEW returns: ${error.message}`)
+    }
   }
 
   async edit(tables: readonly TableSchema[], loadOf: (table: TableDescriptor) => TableLoad | null): Promise<void> {
