@@ -1,5 +1,5 @@
 // Which views transactions may read, and which locks protect those reads (docs/internals/transactions.md).
-import { shownName } from "./logical-schema.ts"
+import { ownerOf, shownName } from "./logical-schema.ts"
 import type { Schema, TableDescriptor, TableSchema } from "./schema.ts"
 import { type TableLookup, lookupIn, rootTables, upstreamOf } from "./stages.ts"
 import { isSynchronous, maintenanceOf } from "./view-maintenance.ts"
@@ -19,18 +19,22 @@ export function followsTransactions(view: TableDescriptor, byId: TableLookup): b
   return maintenanceOf(view).isSynchronous && rootTables(view, byId).some((each) => each.transactionalMode)
 }
 
-/** Names what keeps a view from being atomic once it is built, or returns null. */
-export function whyNotAtomic(view: TableDescriptor, byId: TableLookup): string | null {
-  if (!maintenanceOf(view).isSynchronous) return "it lacks REFRESH ON COMMIT"
+/** Lists all that keeps a view from being atomic once it is built, or returns null. With `isScan`, it adds what that needs. */
+export function whyNotAtomic(view: TableDescriptor, byId: TableLookup, isScan = false): string | null {
   const tables = rootTables(view, byId)
-  const ordinary = tables.find(({ transactionalMode }) => transactionalMode === undefined)
-  if (ordinary !== undefined) return `its table ${ordinary.name} is not transactional`
-  const source = upstreamOf(view, byId).find(
-    (each) => each.view !== null && each.unstored === undefined && !maintenanceOf(each).isSynchronous,
+  const late = [view, ...upstreamOf(view, byId).filter((each) => each.view !== null && each.unstored === undefined)]
+    .filter((each) => !maintenanceOf(each).isSynchronous)
+    .map((each) => ownerOf(each, byId))
+  const reasons = [...new Set(late.map(shownName))].map(
+    (name) => `${name === shownName(ownerOf(view, byId)) ? "it" : `its source ${name}`} lacks REFRESH ON COMMIT`,
   )
-  if (source !== undefined) return `its source ${shownName(source)} lacks REFRESH ON COMMIT`
-  const missing = needsTableLocks(view) ? missingScanOption(tables) : null
-  return missing && `its ${view.unstored === undefined ? "stages" : "totals"} need ${missing}`
+  for (const { name, transactionalMode } of tables)
+    if (transactionalMode === undefined) reasons.push(`its table ${name} lacks transactional_mode = 'full'`)
+  const missing = missingScanOption(tables)
+  if (missing !== null && needsTableLocks(view))
+    reasons.push(`its ${view.unstored === undefined ? "stages" : "totals"} need ${missing}`)
+  else if (missing !== null && isScan && reasons.length > 0) reasons.push(`a scan needs ${missing}`)
+  return reasons.length === 0 ? null : reasons.join(", and ")
 }
 
 /** Whether no commit writes the view's partitions, so that even a read by key must lock its tables. */

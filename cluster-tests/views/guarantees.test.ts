@@ -23,7 +23,7 @@ test.for<[string, string, ...string[]]>([
   [`BUILD DEFERRED REFRESH ON COMMIT AS ${SUMS}`, "atomic"],
   [`REFRESH ON COMMIT AS ${DISTINCT.replace("k.w", "k.t")}`, "synchronous"],
   [`REFRESH ON COMMIT AS ${DISTINCT}`, "atomic"],
-  [`REFRESH ON COMMIT AS ${MIXED}`, "synchronous", "its table t is not transactional"],
+  [`REFRESH ON COMMIT AS ${MIXED}`, "synchronous", "its table t lacks transactional_mode = 'full'"],
   ["REFRESH ON COMMIT AS SELECT a, p, a2 FROM k.w, unnest(s) AS a2 PRIMARY KEY (a, p, a2)", "atomic"],
   ["REFRESH ON COMMIT AS SELECT DISTINCT ON (a) a, b FROM k.w ORDER BY a, b", "atomic"],
 ])("%s is %s", async ([definition, guarantee, ...reasons]) => {
@@ -50,4 +50,18 @@ test("the error for max_staleness names ON COMMIT", async () => {
   const session = await start()
   const create = `CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT AS ${SUMS} WITH max_staleness = '1h'`
   await expect(session.run(create)).rejects.toThrow("ON COMMIT")
+})
+
+test("the first refusal of a serial read lists all that it needs", async () => {
+  const session = await start()
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS ${MIXED}`)
+  const read = (): Promise<unknown> => session.run("SELECT * FROM k.v", { consistency: CONSISTENCY.serial })
+  await expect(read()).rejects.toThrow(
+    "because it lacks REFRESH ON COMMIT, and its table t lacks transactional_mode = 'full', and a scan needs the table option serial_scans = true on k.t, k.w",
+  )
+  await session.run("ALTER MATERIALIZED VIEW k.v WITH synchronous_updates = true")
+  for (const name of ["t", "w"])
+    await session.run(`ALTER TABLE k.${name} WITH transactional_mode = 'full' AND serial_scans = true`)
+  await session.run("WAIT FOR VIEW k.v")
+  await read()
 })

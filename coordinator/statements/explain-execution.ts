@@ -150,8 +150,8 @@ function explainSubscription({ options, out }: Request, { table, subscription }:
 function explainAccess({ deps, viewReads, options, out }: Request, plan: ReadPlan): void {
   const { table } = plan
   const { consistency, nowSeconds } = options
-  // `admit` rejects serial levels. At other levels it would begin to wait for a build.
-  if (table.view !== null && isSerial(consistency)) void viewReads.admit(table, consistency)
+  if (table.view !== null && isSerial(consistency))
+    throw viewReads.serialRefusal(table, consistency, sourceOf(plan)?.isScan)
   const access = readAccess(plan, options, nowSeconds, deps.metadata.current().schema)
   out.addAll(access.rows)
   new ReplicaRows(deps.coordinator.clusterView, table, out).read(access, consistency)

@@ -19,7 +19,6 @@ import { copyOptions } from "./prior-reads.ts"
 import { invalidPagingState } from "./sealed-paging-state.ts"
 import { type ViewReads, omissionWarning } from "./view-reads.ts"
 import { filledTable, isStreamed } from "../views/computed/fill-tables.ts"
-import { untilCurrent } from "./current-reads.ts"
 import { WRAPPED_SUM, hasWrapWarning } from "../../cql/functions/wrapped-sums.ts"
 
 const ID_BYTES = 16
@@ -111,8 +110,8 @@ export class PreviewExecution {
   /** Waits for short builds of the views in FROM, and adds the warnings that a SELECT on them would get. */
   async #admitViews({ sources }: PreviewPlan, options: QueryOptions, nowMs: number, reply: Reply): Promise<void> {
     for (const view of new Set(sources.filter(({ kind }) => kind === "view"))) {
-      await untilCurrent(this.#deps, view, options)
-      const admit = (): Promise<void> | null => this.#viewReads.admit(view, options.consistency)
+      await this.#viewReads.current.wait(view, options, reply)
+      const admit = (): Promise<void> | null => this.#viewReads.admit(view)
       for (let wait = admit(); wait !== null; wait = admit()) await wait
       this.#viewReads.begin(view, Math.floor(nowMs / 1000), reply)
     }

@@ -4,7 +4,7 @@ import type { DirectSelect, ReadPlan } from "../../cql/plan.ts"
 import type { QueryOptions, Reply } from "../../cql/request.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Access } from "./access.ts"
-import { validateForRead } from "../cluster/consistency.ts"
+import { isSerial, validateForRead } from "../cluster/consistency.ts"
 import type { RequestGuardrails } from "../guardrails/request-guardrails.ts"
 import { MaskedPaging, type PlainRead } from "./masked-paging.ts"
 import type { CachedStatement } from "./prepared-cache.ts"
@@ -22,10 +22,9 @@ import type { ExecutorDeps } from "./executor-deps.ts"
 import type { RequestClock } from "./request-clock.ts"
 import { hasReadClauses } from "../../data/read-command.ts"
 import type { TransactionExecution } from "./transaction-execution.ts"
-import { readsInTransaction } from "./transaction-levels.ts"
+import { readsInTransaction, sourceOf } from "./transaction-levels.ts"
 import { isUnstored } from "../../data/view-totals.ts"
 import { TotalsReader } from "./computed-reads.ts"
-import { untilCurrent } from "./current-reads.ts"
 import { virtualReader } from "./virtual-reader.ts"
 
 export class ReadExecution {
@@ -105,7 +104,7 @@ export class ReadExecution {
       this.#viewReads.adviseOfSemantics(usedPlan.table, usedPlan.standIn.advice, reply)
     if (isTransaction || usedPlan.standIn?.needs === "transaction")
       return finishAsync(this.#transactions.page(usedPlan, options, reply, isChanged), reply, session)
-    const wait = untilCurrent(this.#deps, usedPlan.table, options)
+    const wait = this.#viewReads.current.wait(usedPlan.table, options, reply)
     if (wait === null) return this.#read(usedPlan, options, reply, isChanged, session)
     session?.event("Waiting for the stages of the view")
     const read = this.#read.bind(this, usedPlan, copyOptions(options), reply, isChanged, session)
@@ -136,7 +135,9 @@ export class ReadExecution {
     const { table, checkedAgainst } = requestedPlan
     let nowSeconds = this.#requestClock.nowSeconds(options)
     if (table.view !== null) {
-      const buildWait = this.#viewReads.admit(table, options.consistency, options.deadlineMs)
+      if (isSerial(options.consistency))
+        throw this.#viewReads.serialRefusal(table, options.consistency, sourceOf(requestedPlan)?.isScan)
+      const buildWait = this.#viewReads.admit(table, options.deadlineMs)
       if (buildWait !== null)
         return replyOnFailure(
           buildWait.then(this.#read.bind(this, requestedPlan, copyOptions(options), reply, metadataChanged, session)),

@@ -37,6 +37,7 @@ import { checkEarlySwitch } from "./early-switch.ts"
 import { Conversion, type ConversionParts } from "../conversions/conversion.ts"
 import { type LevelDeps, localLevelWarnings } from "./transaction-levels.ts"
 import { withRewriteOrder } from "../../data/rewrite-order.ts"
+import { dataCenterWarnings } from "./data-center-warnings.ts"
 
 export interface SchemaExecutionDeps {
   readonly metadata: ClusterMetadata
@@ -199,7 +200,7 @@ export function evaluateSchema(
   if ((access?.ownerFor(client) ?? null) !== null) checkReadersKept(snapshot, outcome)
   return {
     snapshot,
-    outcome,
+    outcome: { ...outcome, warnings: [...outcome.warnings, ...dataCenterWarnings(snapshot.schemaDescriptor, outcome)] },
     guard: () => (isGuarded ? guardSchema(guardrails, snapshot.schemaDescriptor, outcome) : []),
   }
 }

@@ -8,7 +8,6 @@ import type { TableId, TableSchema } from "../../data/schema.ts"
 import { isRefreshed, maintenanceOf } from "../../data/view-maintenance.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
-import { isSerial } from "../cluster/consistency.ts"
 import type { OmittedRows } from "../views/omissions/omitted-rows.ts"
 import {
   type Refresh,
@@ -25,6 +24,10 @@ import { chainOf } from "../cluster/view-chain.ts"
 import { shownFullName, shownName } from "../../data/logical-schema.ts"
 import { SWITCH_WAIT_MS } from "./pending-versions.ts"
 import { WRAPPED_SUM } from "../../cql/functions/wrapped-sums.ts"
+import { CurrentReads } from "./current-reads.ts"
+import type { ExecutorDeps } from "./executor-deps.ts"
+import { whyNotAtomic } from "../../data/atomic-views.ts"
+import { lookupIn } from "../../data/stages.ts"
 
 /**
  * How long reads wait for a view that is being built. A small build ends within this time, so that its first readers
@@ -40,6 +43,7 @@ interface Caveat {
 }
 
 export class ViewReads {
+  readonly current: CurrentReads
   readonly #metadata: ClusterMetadata
   readonly #clock: Clock
   readonly #omittedRows: OmittedRows
@@ -55,23 +59,30 @@ export class ViewReads {
   /** For each view that is being built, the time until which its reads wait. */
   readonly #waitUntilMs = new Map<TableId, number>()
 
-  constructor(metadata: ClusterMetadata, clock: Clock, omittedRows: OmittedRows, stalls: ViewStalls) {
-    this.#stalls = stalls
-    this.#metadata = metadata
-    this.#clock = clock
-    this.#omittedRows = omittedRows
+  constructor(deps: ExecutorDeps) {
+    this.current = new CurrentReads(deps)
+    this.#stalls = deps.viewStalls
+    this.#metadata = deps.metadata
+    this.#clock = deps.clock
+    this.#omittedRows = deps.omittedRows
+  }
+
+  /** The error for a serial read that does not run as a transaction. */
+  serialRefusal(table: TableSchema, consistency: Consistency, isScan = false): InvalidRequestError {
+    const { schema } = this.#metadata.current()
+    const view = schema.tableById(table.id)
+    const reason = view && whyNotAtomic(view.descriptor, lookupIn(schema), isScan)
+    const advice = reason === null ? ": read its base table" : `, because ${reason}`
+    return new InvalidRequestError(
+      `${consistencyName(consistency)} consistency is not supported on materialized view ${shownFullName(table)}${advice}`,
+    )
   }
 
   /**
    * Returns null if the view can be read now. Otherwise returns a promise, after which the caller must call this again.
-   * Throws InvalidRequestError for a serial consistency level or a dropped view.
+   * Throws InvalidRequestError for a dropped view.
    */
-  admit(view: TableSchema, consistency: Consistency, deadlineMs: number = Infinity): Promise<void> | null {
-    if (isSerial(consistency)) {
-      throw new InvalidRequestError(
-        `${consistencyName(consistency)} consistency is not supported on materialized view ${view.keyspace}.${view.name}: read its base table`,
-      )
-    }
+  admit(view: TableSchema, deadlineMs: number = Infinity): Promise<void> | null {
     const { schema } = this.#metadata.current()
     if (schema.tableById(view.id) === null)
       throw schema.table(view.keyspace, shownName(view)) === null

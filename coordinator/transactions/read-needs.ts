@@ -34,7 +34,7 @@ export class ReadNeeds {
 
   #add(table: TableSchema, isScan: boolean): void {
     const { schema } = this.snapshot
-    const reason = table.view && whyNotAtomic(table.descriptor, lookupIn(schema))
+    const reason = table.view && whyNotAtomic(table.descriptor, lookupIn(schema), isScan)
     if (reason !== null)
       throw new InvalidRequestError(
         `SERIAL consistency is not supported on materialized view ${shownFullName(table)}, because ${reason}`,

@@ -91,7 +91,7 @@ export class TransactionParts {
     const plan = compileSelect(statement, this.#context)
     const table = findTable(statement.table, this.#context)
     if (!isTransactional(table) && !isAtomicView(table, this.#context.schema))
-      throw this.#readsTransactional(table) ? this.#refusal(this.#notAtomic(table), part) : this.#disabled(table, part)
+      throw this.#explainsView(table) ? this.#refusal(this.#notAtomic(table, plan), part) : this.#disabled(table, part)
     const { where, selection, across, limit, ann } = plan.definition
     if (table.view?.groups === undefined ? selection.aggregates.length > 0 : across !== null)
       throw this.#refusal("No aggregation functions allowed within a transaction", part)
@@ -115,8 +115,9 @@ export class TransactionParts {
     throw new InvalidRequestError(`${refusal().message}. A scan needs ${missing}`)
   }
 
-  #notAtomic({ name, descriptor }: TableSchema): string {
-    const reason = whyNotAtomic(descriptor, lookupIn(this.#context.schema)) ?? "it is deferred"
+  #notAtomic({ name, descriptor }: TableSchema, { definition }: SelectPlan): string {
+    const reason =
+      whyNotAtomic(descriptor, lookupIn(this.#context.schema), definition.where.keys === null) ?? "it is deferred"
     return `A transaction can read a view only if it is atomic, and ${name} is not, because ${reason}`
   }
 
@@ -130,6 +131,11 @@ export class TransactionParts {
         : `Table ${root.keyspace}.${root.name} is not transactional: run ${conversionText(root)}`,
     )
     return new InvalidRequestError([this.#refusal(`Transactions ${reason}`, part).message, ...cures].join(". "))
+  }
+
+  /** Cassandra's dialect keeps its message for the view of an ordinary table. */
+  #explainsView(table: TableSchema): boolean {
+    return table.view !== null && (!dialectOf(this.#context.functions).followsAccord || this.#readsTransactional(table))
   }
 
   #readsTransactional(view: TableSchema): boolean {

@@ -79,6 +79,8 @@ export interface RequestRecord {
   readonly tested?: readonly string[]
   /** For a SELECT, the columns that its result depends on. */
   readonly selected?: readonly string[]
+  /** See `RequestObserver.readingBelowQuorum`. */
+  readonly isBelowQuorum?: boolean
   /** The time by which a read decided what had expired. */
   readonly nowSeconds?: number
   /** For a conditional update, the mutations of all its Paxos rounds. */

@@ -1,0 +1,68 @@
+// What the readers of a view with REFRESH ON COMMIT and stages are told, and which of their pages wait.
+import { expect, test, vi } from "vitest"
+import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
+import { ViewSession } from "../simulated/view-session.ts"
+
+const TOP = "SELECT a, count(*) AS n FROM t GROUP BY a ORDER BY n DESC LIMIT 2 WITH semantics = 'sql'"
+const QUORUM = { consistency: CONSISTENCY.quorum }
+
+test.each([
+  [1, "only at replication factor 1"],
+  [3, "does not wait for its stages"],
+])("at factor %i, reads at LOCAL_ONE warn once a minute", async (factor, text) => {
+  const session = await ViewSession.start(0, { nodes: factor }, factor)
+  await session.run(`CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT AS ${TOP}`)
+  await session.run("WAIT FOR VIEW k.v")
+  const warningsAt = async (consistency: Consistency): Promise<string> =>
+    (await session.run("SELECT * FROM k.v", { consistency })).warnings.join()
+  expect(await warningsAt(CONSISTENCY.localQuorum)).toBe("")
+  expect(await warningsAt(CONSISTENCY.localOne)).toContain(text)
+  expect(await warningsAt(CONSISTENCY.localOne)).toBe("")
+  await session.cluster.sleep(60_000)
+  expect(await warningsAt(CONSISTENCY.one)).toContain(text)
+})
+
+test("the statement that makes a view need other data centres warns", async () => {
+  const session = await ViewSession.start(0, { nodes: 2, configure: (node) => ({ dataCenter: `dc${node}` }) }, 1)
+  const replication = "WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': 1"
+  for (const [statement, ...views] of [
+    [`CREATE KEYSPACE d ${replication}}`],
+    ["CREATE TABLE d.t (p int PRIMARY KEY, a int)"],
+    [`CREATE MATERIALIZED VIEW d.early REFRESH ON COMMIT AS ${TOP}`],
+    [`ALTER KEYSPACE d ${replication}, 'dc2': 1}`, "d.early"],
+    [`CREATE MATERIALIZED VIEW d.v REFRESH ON COMMIT AS ${TOP}`, "d.v"],
+    ["CREATE MATERIALIZED VIEW d.plain REFRESH ON COMMIT AS SELECT a, count(*) FROM t GROUP BY a"],
+    [`CREATE MATERIALIZED VIEW d.late AS ${TOP}`],
+    ["ALTER MATERIALIZED VIEW d.late WITH synchronous_updates = true", "d.late"],
+  ]) {
+    const { warnings } = await session.run(statement!)
+    const named = warnings.flatMap((text) => /view (\S+) .* every data center/.exec(text)?.[1] ?? [])
+    expect(named, statement).toEqual(views)
+  }
+})
+
+test("a later page waits only after a TRUNCATE or a switch, and then has all rows", async () => {
+  const session = await ViewSession.start(20)
+  await session.run("CREATE TABLE k.u (p int PRIMARY KEY, c int)")
+  const source = "MATERIALIZED VIEW k.sums AS SELECT a, sum(b) AS n FROM t GROUP BY a WITH semantics = 'sql'"
+  await session.run(`CREATE ${source}`)
+  await session.run(
+    "CREATE MATERIALIZED VIEW k.v REFRESH ON COMMIT AS SELECT s.n, count(u.c) AS m FROM sums s LEFT JOIN u ON s.a = u.p GROUP BY s.n WITH semantics = 'sql'",
+  )
+  await session.run("WAIT FOR VIEW k.v")
+  const rest = (await session.rows("SELECT * FROM k.v")).slice(1)
+  const { pagingState } = await session.run("SELECT * FROM k.v", { ...QUORUM, pageSize: 1 })
+  const waits = vi.spyOn(session.cluster.node(1).parts.viewJobs.waits, "forRead")
+  for (const statement of [
+    "TRUNCATE k.u",
+    "REFRESH MATERIALIZED VIEW CONCURRENTLY k.sums",
+    `CREATE OR REPLACE ${source}`,
+  ]) {
+    await session.run(statement)
+    if (statement.startsWith("CREATE")) await session.run("WAIT FOR VIEW k.sums")
+    waits.mockClear()
+    for (let left = 2; left > 0; left--)
+      expect(await session.rows("SELECT * FROM k.v", { ...QUORUM, pageSize: 10, pagingState }), statement).toEqual(rest)
+    expect(waits, statement).toHaveBeenCalledTimes(1)
+  }
+})
