@@ -38,7 +38,7 @@ export class SelectPlan implements ReadPlan {
   /** Null if the run reads the stored rows itself, in a single pass. */
   readonly #openSource: (() => RowSource) | null
   #pooledBytes = 0
-  #finishedRuns = 0
+  #executions = 0
 
   constructor(definition: SelectDefinition, variables: BindVariables, rewriting?: Rewriting) {
     this.rewriting = rewriting
@@ -57,6 +57,7 @@ export class SelectPlan implements ReadPlan {
 
   bind(options: QueryOptions, nowSeconds: number, fixed?: FixedTarget): Select {
     const values = orderValues(options.values, this.#variables.specifications())
+    this.#executions++
     const pooled = this.#pool.pop()
     this.#pooledBytes -= pooled?.keptBytes ?? 0
     const run = pooled ?? new SelectRun(this.definition, (finished) => this.#release(finished))
@@ -71,7 +72,7 @@ export class SelectPlan implements ReadPlan {
 
   #release(run: SelectRun): void {
     // A statement with literal values usually runs once, but stays cached. An idle run would retain its buffers.
-    if (++this.#finishedRuns === 1) return
+    if (this.#executions === 1) return
     if (this.#pool.length >= POOL_SIZE || this.#pooledBytes + run.keptBytes > POOL_BYTES) return
     this.#pool.push(run)
     this.#pooledBytes += run.keptBytes
