@@ -71,4 +71,5 @@ test.each(sampled([47], [47, 1023]))(
     await writeUntil(() => isIdle() && stats("t").diskBytes < 0.7 * before)
     expect((await cql("SELECT count(*) FROM ks.t")).rows[0][0].readBigInt64BE()).toBe(BigInt(rows))
   },
+  sampled(600_000, 4 * 3_600_000),
 )
