@@ -150,7 +150,7 @@ export class NodeCoordinator implements Coordinator {
     const exchanges = new Exchanges(deps, view, this.#requests, this.#speculations, latency, readLocally)
     this.#readLocally = readLocally
     this.#exchanges = exchanges
-    this.#writes = new WritePath(deps, view, this.#requests, this.#local)
+    this.#writes = new WritePath(deps, view, this.#requests, this.#local, this.reconcile.bind(this))
     this.#reconciler = new ReadReconciler(deps, view, exchanges, this.#writes)
     this.#reads = new ReadPath(deps, view, exchanges, this.#reconciler, latency)
     this.#nearestReads = new NearestReads({ deps, view, exchanges, latency }, this.#reads)

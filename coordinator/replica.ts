@@ -20,13 +20,13 @@ import type { ApplySource, LocalStore } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../data/mutation.ts"
 import { firstTable } from "../data/mutation-updates.ts"
-import { LANE, MAX_MESSAGE_SIZE, type NodeId } from "../runtime/network.ts"
+import { LANE, MAX_MESSAGE_SIZE } from "../runtime/network.ts"
 import { type Buffer, type MaybePromise, isPromise } from "../runtime/pure.ts"
 import type { Snapshot } from "./cluster/cluster-metadata.ts"
 import { afterCatchUp, requiredEpochOf } from "./requests/catch-up.ts"
-import type { CoordinatorDeps } from "./requests/coordinator-deps.ts"
+import type { Applied, CoordinatorDeps } from "./requests/coordinator-deps.ts"
 import { FAILURE, Refusal, failureCodeOf } from "./requests/failure.ts"
-import { ENVELOPE_SIZE, type Message, type MessageHandler, type MessageRouter, VERB } from "./requests/messages.ts"
+import { ENVELOPE_SIZE, type Message, type MessageHandler, VERB } from "./requests/messages.ts"
 import { READ_SIZE, pageBytesOfFlags } from "./reads/response-size.ts"
 import { BlockServer } from "./reads/block-server.ts"
 import { StreamingReadThrottle } from "./reads/streaming-read-throttle.ts"
@@ -46,13 +46,11 @@ import {
   viewLevelOf,
 } from "./writes/write-message.ts"
 import { SlicedResponses } from "./reads/sliced-response.ts"
+import { type WriteAck, sendAcks } from "./writes/write-acks.ts"
 
 /** The sender of a request, and the envelope fields needed to respond to it. */
-interface Requester {
-  readonly from: NodeId
-  readonly requestId: number
+interface Requester extends WriteAck {
   readonly epoch: number
-  readonly timeoutMs: number
   readonly trace: TracePart | null
 }
 
@@ -60,29 +58,6 @@ const TRUNCATED = new Refusal(FAILURE.truncated)
 const TOO_LARGE = new Refusal(READ_SIZE)
 const OVERLOADED = new Refusal(FAILURE.overloaded)
 const TOO_LATE = "Dropping the response because the requester has timed out"
-
-/**
- * Sends each node one message that acknowledges all its writes, because sending a message costs as much as all the
- * other work of acknowledging.
- */
-function acknowledge(router: MessageRouter, requesters: readonly Requester[]): void {
-  for (let first = 0; first < requesters.length; first++) {
-    const { from, requestId, timeoutMs } = requesters[first] as Requester
-    if (isAmong(from, requesters, first)) continue
-    const out = router.begin(VERB.writeAck, 0, requestId, timeoutMs)
-    for (let index = first + 1; index < requesters.length; index++) {
-      const other = requesters[index] as Requester
-      if (other.from === from) out.uint32(other.requestId)
-    }
-    router.send(from)
-  }
-}
-
-/** Whether one of the first `count` requesters is this node. There are few nodes, so the search ends quickly. */
-function isAmong(node: NodeId, requesters: readonly Requester[], count: number): boolean {
-  for (let index = 0; index < count; index++) if ((requesters[index] as Requester).from === node) return true
-  return false
-}
 
 const MAX_POOLED_WRITERS = 16
 const MAX_POOLED_BYTES = 256 * 1024
@@ -108,7 +83,7 @@ export class Replica {
       for (const requester of requesters) this.#refuse(requester, VERB.writeFailed, error)
       return
     }
-    acknowledge(router, requesters)
+    sendAcks(router, requesters)
   }
 
   /** `fence` resolves when all writes accepted so far are applied; see StreamingReadThrottle. */
@@ -174,7 +149,7 @@ export class Replica {
     const requester = requesterOf(message)
     const mutation = message.bytes.subarray(message.at + WRITE_HEAD_SIZE)
     const { waiting, purging } = this.#deps
-    let applied: MaybePromise<boolean>
+    let applied: MaybePromise<Applied>
     try {
       waiting.admit(message)
       // Only plain writes are checked here. A hint or a repair is addressed to this particular node, and LocalWrites
@@ -190,10 +165,10 @@ export class Replica {
     else this.#respondToWrite(requester, applied)
   }
 
-  #respondLater(requester: Requester, applied: Promise<boolean>, waiting: WaitingRequest): void {
+  #respondLater(requester: Requester, applied: Promise<Applied>, waiting: WaitingRequest): void {
     applied.then(
-      (isFullyApplied) => {
-        if (waiting.end()) this.#respondToWrite(requester, isFullyApplied)
+      (outcome) => {
+        if (waiting.end()) this.#respondToWrite(requester, outcome)
         else endTrace(requester, TOO_LATE)
       },
       (error: unknown) => {
@@ -203,8 +178,9 @@ export class Replica {
     )
   }
 
-  #respondToWrite(requester: Requester, isFullyApplied: boolean): void {
-    if (isFullyApplied) this.#acknowledge(requester)
+  #respondToWrite(requester: Requester, applied: Applied): void {
+    if (typeof applied === "number") requester.digest = applied
+    if (applied) this.#acknowledge(requester)
     else this.#refuse(requester, VERB.writeFailed, TRUNCATED)
   }
 
@@ -385,7 +361,7 @@ export class Replica {
 }
 
 function requesterOf({ from, requestId, epoch, timeoutMs, trace }: Message): Requester {
-  return { from, requestId, epoch, timeoutMs, trace }
+  return { from, requestId, epoch, timeoutMs, trace, digest: 0 }
 }
 
 /**

@@ -142,8 +142,14 @@ export function reachesNullKey(view: FlatView, row: FlatRow): boolean {
 }
 
 /** Whether the write can leave a replica that has missed others at a null key (`staleNullKeys` in null-entry.ts). */
-export function omitsNullableKey(view: FlatView, write: FlatRow): boolean {
-  return view.isNullable && (write.hasMarker || write.count > 0) && !hasValue(write, view.newKey)
+export function omitsNullableKey(view: FlatView, write: FlatRow, merged: FlatRow): boolean {
+  if (!view.isNullable || !(write.hasMarker || write.count > 0)) return false
+  const [written, kept] = [write.find(view.newKey, 0), merged.find(view.newKey, 0)]
+  return (
+    !hasValue(write, view.newKey) ||
+    write.highs[written] !== merged.highs[kept] ||
+    write.lows[written] !== merged.lows[kept]
+  )
 }
 
 /** Returns the second from which the cell is dead. */

@@ -22,7 +22,7 @@ import type { ColumnId, TableSchema } from "./schema.ts"
 import { unpackTuple } from "./types/tuples.ts"
 import { equalKeys, keyOf, matchesFilters } from "./view-key.ts"
 import { type NullsShape, type ViewShape, isData, viewShape } from "./view-shape.ts"
-import { type CellValue, baseKeyValues, findCell, keyValue } from "./view-values.ts"
+import { type CellValue, baseKeyValues, findCell } from "./view-values.ts"
 
 export interface Interval {
   readonly fromSeconds: number
@@ -61,9 +61,10 @@ export function staleNullKeys(
   const { contextOf, nulls } = viewShape(view)
   if (nulls === null || (write.marker === null && write.cells.length + write.complexDeletions.length === 0)) return []
   const context = merged.row.cells.filter(({ column, value }) => contextOf.has(column) && value !== null)
-  const earlier = context.filter(({ column }) => keyValue(write, null, column) === null)
+  // A cell of the write that loses here may lose to a tombstone there.
+  const earlier = context.filter((cell) => timestampOf(cell) !== timestampOf(findCell(write, cell.column)))
   let contexts = [context]
-  for (const missed of Map.groupBy(earlier, (cell) => `${cell.timestampHigh} ${cell.timestampLow}`).values())
+  for (const missed of Map.groupBy(earlier, timestampOf).values())
     if (missed.some(({ column }) => nulls.inputs.has(column)))
       contexts = contexts.flatMap((cells) => [cells, cells.filter((cell) => !missed.includes(cell))])
   return contexts
@@ -72,6 +73,10 @@ export function staleNullKeys(
     )
     .filter(({ fromSeconds }) => fromSeconds === 0)
     .map(({ key }) => key)
+}
+
+function timestampOf(cell: Cell | null): string {
+  return `${cell?.timestampHigh} ${cell?.timestampLow}`
 }
 
 /** Like `projectEntry`. REQUIRES: `viewKey` is a null key. */

@@ -5,6 +5,7 @@
 // index, which change together with their table.
 import type { Buffer } from "../runtime/pure.ts"
 import type { TokenRange } from "./topology.ts"
+import type { RangeTest } from "./row-observer.ts"
 
 /** A write to one partition. The object and the buffers that it returns are valid only during the call. */
 export interface PartitionWrite {
@@ -25,5 +26,5 @@ export interface PartitionWrite {
 export interface TableListener {
   written(write: PartitionWrite): void
   /** Rows appeared or vanished without a write: by streaming, TRUNCATE, DROP, a view scrub, cleanup or quarantine. */
-  anythingChanged(within?: readonly TokenRange[]): void
+  anythingChanged(within?: readonly TokenRange[], isAffected?: RangeTest): void
 }

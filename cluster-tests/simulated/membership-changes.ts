@@ -53,6 +53,11 @@ export class MembershipChanges {
     return [...this.#machines].every((machine) => this.cluster.isRunning(machine))
   }
 
+  /** Whether each data centre keeps a quorum without any one node. */
+  get toleratesOneDown(): boolean {
+    return this.#copies >= 3
+  }
+
   /** Appends the changes made so far and the current membership state to the error's message. */
   explained(error: unknown): unknown {
     const { move, voters, nodes } = this.cluster.state

@@ -1,5 +1,6 @@
 // REFRESH ON COMMIT keeps its promises for every kind of view: a QUORUM read has the acknowledged writes, and a SERIAL read
 // equals the query at one instant. Requests may fail only while nodes crash, are cut off, or are changed by an operator.
+// In the end, QUORUM reads must succeed with one node down.
 import { expect } from "vitest"
 import { pick } from "../../simulation/operator/draws.ts"
 import { MembershipChanges } from "../simulated/membership-changes.ts"
@@ -104,6 +105,11 @@ async function check(seed: number, environment: Environment): Promise<void> {
 
   clients.hasFaults = false
   await cluster.wait(round(0))
+
+  if (!changes.toleratesOneDown) return
+  cluster.kill(pick(random, cluster.running).node)
+  await cluster.sleep(15_000)
+  await cluster.wait(write(0))
 }
 
 function definitionOf({ name, query, options = "" }: ViewKind): string {

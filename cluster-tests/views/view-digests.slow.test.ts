@@ -129,15 +129,15 @@ test("moved buckets survive a restart and a repair that began earlier, and a mis
   let saved: unknown = null
   const file = { read: () => saved, write: async (value: unknown) => void (saved = value) }
   const ranges = new DirtyRanges(file)
-  await ranges.updateOwners(new Map([[7, { since: 3, before: 3, moved: 0n }]]))
+  await ranges.updateOwners(new Map([[7, { since: 3, before: 3, moved: 0n, lacking: null }]]))
   await ranges.suspect(7, 0b001n)
   const claim = ranges.claim(7)
-  await ranges.updateOwners(new Map([[7, { since: 5, before: 3, moved: 0b100n }]]))
+  await ranges.updateOwners(new Map([[7, { since: 5, before: 3, moved: 0b100n, lacking: null }]]))
   await claim.scrubbed()
   expect(BigInt(file.read()[7].dirty), "what an older release reads").toBe(ALL_BUCKETS)
   const restarted = new DirtyRanges(file)
   expect(restarted.claim(7)).toMatchObject({ dirty: 0b101n, moved: 0b100n })
-  await restarted.updateOwners(new Map([[7, { since: 9, before: 8, moved: 0n }]]))
+  await restarted.updateOwners(new Map([[7, { since: 9, before: 8, moved: 0n, lacking: null }]]))
   expect(restarted.of(7).dirty).toBe(ALL_BUCKETS)
 })
 

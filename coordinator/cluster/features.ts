@@ -74,6 +74,10 @@ export const FEATURE_LEVEL = {
   largeNodes: 11,
   /** Views record the order in which they got `query_rewrite`. An older node would choose among them by name. */
   rewriteOrder: 11,
+  /** A range movement records the view updates that its old owners have delivered (`Move.handovers`). */
+  viewHandovers: 11,
+  /** Replicas acknowledge a synchronous write with a digest of its rows (writes/row-settlement.ts). */
+  settledRows: 11,
   /** SSTables of version 4, whose blocks streaming copies. */
   compactBlocks: 11,
   /** Replicas name the errors in their totals, and count their rows again for a job or a read at ALL. */

@@ -1,7 +1,7 @@
 // The data types of a move (a range movement: a change of token ownership) and of the metadata changes that advance it.
 // The state machine is in moves.ts. The types are serialized as JSON in the metadata log; property names and kinds are
 // part of the format.
-import type { Epoch } from "../../data/schema.ts"
+import type { Epoch, TableId } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import type { ReplicationOptions } from "./replication.ts"
 
@@ -45,6 +45,14 @@ export interface Move {
   readonly dropped?: DroppedReplicas
   /** The epoch at which nodes that may have a last copy were added to `dropped`. It names their snapshots. */
   readonly lastCopiesSince?: Epoch
+  /** Set in the clean step. Requires FEATURE_LEVEL.viewHandovers. */
+  readonly handovers?: readonly ViewHandover[]
+}
+
+/** States that all replicas of these views, except `lacking`, have the writes from before the switch step. */
+export interface ViewHandover {
+  readonly views: readonly TableId[]
+  readonly lacking: readonly number[]
 }
 
 /** The nodes that lost ranges through ALTER KEYSPACE, or may have the last copy of a range, by keyspace name. */
@@ -68,7 +76,13 @@ export type MoveChange =
   /** Records that a node has finished the step. */
   | { readonly kind: "stepDone"; readonly move: Epoch; readonly step: Move["step"]; readonly node: number }
   /** Advances the move to the step after `from`. */
-  | { readonly kind: "nextStep"; readonly move: Epoch; readonly from: Move["step"]; readonly dropped?: DroppedReplicas }
+  | {
+      readonly kind: "nextStep"
+      readonly move: Epoch
+      readonly from: Move["step"]
+      readonly dropped?: DroppedReplicas
+      readonly handovers?: readonly ViewHandover[]
+    }
   /** Marks a dead node as permanently lost, so that no step waits for it. See `NodeDescriptor.lost`. */
   | { readonly kind: "giveUp"; readonly node: number; readonly fate: NonNullable<NodeDescriptor["lost"]> }
   /** Cancels the move and keeps the old owners. Only allowed during the copy step, and not for a replication move. */

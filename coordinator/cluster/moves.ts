@@ -58,7 +58,7 @@ function updatesOf(state: Ownership, change: MoveChange, epoch: Epoch): Partial<
       return { move: { ...move, done: [...move.done, change.node] } }
     case "nextStep":
       if (move.step !== change.from) throw new StaleSchemaError("the move is at another step")
-      return next(state, move, epoch, change.dropped)
+      return next(state, { ...move, ...(change.handovers && { handovers: change.handovers }) }, epoch, change.dropped)
     case "revertSwitch":
       if (move.step !== "switch") throw new StaleSchemaError("the move is at another step")
       return { move: atStep(move, "revert", epoch) }

@@ -21,10 +21,7 @@ import { streamingLevel } from "./move-leader.ts"
 import { awaitedNodes } from "./move-ranges.ts"
 
 const PAUSE_MS = 50
-/**
- * Under load some view updates are always pending. After every move, a background comparison of views with their base
- * tables (the view scrub) repairs what is left.
- */
+/** Under load some view updates are always pending. The switch step covers the rest (views/waits/handover.ts). */
 const VIEW_UPDATES_TIMEOUT_MS = 30_000
 /** A statement may be waiting for this very move, as REPAIR MATERIALIZED VIEW does. */
 const REQUESTS_TIMEOUT_MS = 30_000

@@ -10,7 +10,7 @@ import {
   StaleSchemaError,
 } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, supports } from "../cluster/features.ts"
-import type { Move, MoveChange, MoveStart } from "../cluster/move.ts"
+import type { Move, MoveChange, MoveStart, ViewHandover } from "../cluster/move.ts"
 import { isLost, needsJointChanges, startOfMove, subjectsOf } from "../cluster/moves.ts"
 import { allowsJointChanges } from "../cluster/propose-all.ts"
 import { strandedKeyspace } from "../cluster/stranded-data.ts"
@@ -26,15 +26,21 @@ export interface MoveLeaderOptions {
    * Whether the metadata log could not commit without a leaving node's vote. If so, the switch step must not end yet.
    */
   needsLeaver(): boolean
+  /** Has the nodes deliver their view updates, within a bounded time. */
+  handOverViews(isWanted: () => boolean): Promise<readonly ViewHandover[]>
   readonly log: (line: string) => void
 }
 
 export class MoveLeader {
   readonly #options: MoveLeaderOptions
   readonly #reports: StepReports
+  readonly #onProgress: () => void
   #isProposing = false
+  /** For the switch step that began at `since`. */
+  #handover: { readonly since: number; outcome: readonly ViewHandover[] | null } | null = null
 
-  constructor(options: MoveLeaderOptions, reports: StepReports) {
+  constructor(options: MoveLeaderOptions, reports: StepReports, onProgress: () => void) {
+    this.#onProgress = onProgress
     this.#reports = reports
     this.#options = options
   }
@@ -93,11 +99,39 @@ export class MoveLeader {
     // A machine may have died after it applied the step.
     if (!isTrueOfQuorums(snapshot, (node) => isLost(snapshot, node) || liveness.isAlive(node))) return null
     if (this.#awaitsKeepers(snapshot)) return null
+    const handovers = this.#handoversOf(move)
+    if (handovers === null) return null
     const dropped =
       move.kind === "replication" && move.step === "switch"
         ? droppedReplicas(snapshot)
         : snapshotTakers(snapshot, liveness)
-    return { kind: "nextStep", move: move.epoch, from: move.step, ...(dropped === null ? {} : { dropped }) }
+    return {
+      kind: "nextStep",
+      move: move.epoch,
+      from: move.step,
+      ...(dropped && { dropped }),
+      ...(handovers.length > 0 && { handovers }),
+    }
+  }
+
+  /** Starts the handover of views if need be. Returns null until it has ended. */
+  #handoversOf({ since, step }: Move): readonly ViewHandover[] | null {
+    const { metadata, handOverViews, log } = this.#options
+    if (step !== "switch" || !supports(metadata, "viewHandovers")) return []
+    if (this.#handover?.since !== since) {
+      this.#handover = { since, outcome: null }
+      const started = this.#handover
+      void handOverViews(() => metadata.current().move?.since === since)
+        .catch((error: unknown) => {
+          log(`The handover of view updates failed, so the views need a scrub: ${String(error)}`)
+          return []
+        })
+        .then((outcome) => {
+          started.outcome = outcome
+          this.#onProgress()
+        })
+    }
+    return this.#handover.outcome
   }
 
   #awaitsKeepers(snapshot: Snapshot): boolean {

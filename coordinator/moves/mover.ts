@@ -46,8 +46,8 @@ export interface MoverOptions
   isLeader(): boolean
   /** Resolves when all writes that this node has begun to apply have ended. */
   writesSettled(): Promise<void>
-  /** Resolves when the totals of views cover the ranges that this node gains. */
-  totalsCounted?(shouldContinue: () => boolean): Promise<void>
+  /** Resolves when the totals and stages of views cover the ranges that this node has streamed. */
+  prepareViews?(shouldContinue: () => boolean): Promise<void>
   readonly checkpoint: StateFile
   /** Measures free disk space. If absent, streams write until the disk is full. */
   readonly diskSpace?: () => DiskSpace
@@ -76,7 +76,7 @@ export class Mover {
   constructor(options: MoverOptions) {
     this.#options = options
     this.#reports = new StepReports(options, () => this.#checkMove())
-    this.#leader = new MoveLeader(options, this.#reports)
+    this.#leader = new MoveLeader(options, this.#reports, () => this.#checkMove())
     this.#rebuild = new Rebuild(options, (plan) => this.stream(plan))
     this.#failure = new StepFailure(options)
     this.departure = new Departure(options)
@@ -148,7 +148,7 @@ export class Mover {
     const snapshot = this.#options.metadata.current()
     const { move } = snapshot
     this.departure.review()
-    if (this.#options.isLeader()) this.#leader.lead(snapshot)
+    if (!this.#isStopped && this.#options.isLeader()) this.#leader.lead(snapshot)
     if (move === null || this.#isStopped) return
     this.#failure.observe(move)
     const step = `${move.since} ${move.step}`
@@ -238,7 +238,7 @@ export class Mover {
     })
     this.#copied = copying.catch(() => undefined)
     await copying
-    if (shouldContinue()) await this.#options.totalsCounted?.(shouldContinue)
+    if (shouldContinue()) await this.#options.prepareViews?.(shouldContinue)
     if (shouldContinue()) await checkStreamed(this.#options, metadata.current(), self)
   }
 

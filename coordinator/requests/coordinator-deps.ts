@@ -16,6 +16,7 @@ import type { TruncationBarrier } from "../cluster/truncation-barrier.ts"
 import type { OriginKind } from "./coordinator.ts"
 import type { MessageRouter } from "./messages.ts"
 import type { WaitingRequests } from "./waiting-requests.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
 
 export interface CoordinatorTimeouts {
   readonly readMs: number
@@ -61,6 +62,12 @@ export interface ChangeSink {
   record(mutation: Buffer, isOfTransaction: boolean): MaybePromise<void>
 }
 
+/**
+ * The outcome of a write on a replica: false if a TRUNCATE or DROP has invalidated some of it, and otherwise true, or
+ * the digest of its rows if replicas must agree on them (writes/row-settlement.ts). A digest is never 0.
+ */
+export type Applied = boolean | number
+
 /** Delays a base replica's acknowledgement until the synchronous views have the write. */
 export interface ViewWaits {
   /** Whether any synchronous view exists. */
@@ -74,7 +81,9 @@ export interface ViewWaits {
     level: Consistency,
     timeoutMs: number,
     apply: () => MaybePromise<boolean>,
-  ): MaybePromise<boolean>
+  ): MaybePromise<Applied>
+  /** Returns a read of each row that the mutation's digest covers. */
+  comparedRows(mutation: Buffer, nowSeconds: number): ReadCommand[]
 }
 
 /** The checks that keep purged data from returning (docs/internals/purging.md). */

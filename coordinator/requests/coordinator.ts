@@ -26,6 +26,8 @@ export interface Completion {
    * REQUIRES: FEATURE_LEVEL.transactions.
    */
   readonly isSynced?: boolean | undefined
+  /** For a delivery to one replica: the level at which it waits for synchronous views. By default it does not. */
+  readonly viewLevel?: Consistency
   /** For writes with USING TIMEOUT: the deadline that replaces the configured timeout (deadline.ts). */
   readonly deadlineMs?: number | undefined
   /** For writes that began before this call, such as hints and read repairs. */

@@ -34,8 +34,7 @@ export const ENVELOPE_SIZE = 14
  * The message types: 1-31 for data, 32-63 for views, and 64-95 for control (msgpack payload). Numbers are never reused.
  *
  * A `write` is routed to the owners of its range. A `hint`, a `readRepair`, a `batchLog` row and a missed `paxosCommit`
- * are addressed to one particular node. The response to all five is writeFailed or writeAck, whose payload lists the
- * u32 ids of further requests that it acknowledges.
+ * are addressed to one particular node. The response to all five is writeFailed or writeAck (writes/write-acks.ts).
  */
 export const VERB = {
   write: 1,

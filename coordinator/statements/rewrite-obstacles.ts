@@ -1,14 +1,16 @@
 // Decides whether a view is current enough to stand in for its tables. Each function returns the reason why not, or null.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
-import type { Schema, TableSchema } from "../../data/schema.ts"
+import type { TableSchema } from "../../data/schema.ts"
 import { isTransactional } from "../../data/transactional.ts"
 import { isImmediate, isSynchronous, maintenanceOf, readersWait } from "../../data/view-maintenance.ts"
 import { isUnstored } from "../../data/view-totals.ts"
-import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"
 import { chainOf } from "../cluster/view-chain.ts"
 import { buildState, isCatchingUp, refreshesBehind } from "../views/state/view-state.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
+import { nodeName } from "../cluster/node-names.ts"
 
 const QUORUMS: readonly Consistency[] = [CONSISTENCY.quorum, CONSISTENCY.localQuorum, CONSISTENCY.eachQuorum]
 
@@ -31,7 +33,7 @@ export function viewObstacle(
     if (stale !== undefined) return `the last refresh of ${stale.view.name} is older than its max_staleness`
   }
   const unready = chain.find((each) => isCatchingUp(snapshot, each)) ?? view
-  return buildObstacle(snapshot, unready) ?? levelObstacle(view, chain, consistency, snapshot.schema, isRefused)
+  return buildObstacle(snapshot, unready) ?? levelObstacle(view, chain, consistency, metadata, isRefused)
 }
 
 export function buildObstacle(snapshot: Snapshot, view: TableSchema): string | null {
@@ -41,15 +43,15 @@ export function buildObstacle(snapshot: Snapshot, view: TableSchema): string | n
 }
 
 /**
- * Above ONE, a client expects to see acknowledged writes, so the view must be updated synchronously. Even that is not enough
- * if its key and WHERE clause use two or more non-key columns of a table (`view.context`): separate writes to them may reach
- * different base replicas, so that no replica can derive the view row yet. Stages and transactions write whole rows.
+ * Above ONE, a client expects to see acknowledged writes, so the view must be updated synchronously. If its key and WHERE
+ * use several non-key columns of a table (`view.context`), a stale replica can still add the row at another key, so a
+ * query that the tables can answer stays with them. Stages and transactions write whole rows.
  */
 function levelObstacle(
   view: TableSchema,
   chain: readonly TableSchema[],
   consistency: Consistency,
-  schema: Schema,
+  metadata: ClusterMetadata,
   isRefused: boolean,
 ): string | null {
   if (consistency === CONSISTENCY.one || consistency === CONSISTENCY.localOne || isUnstored(view)) return null
@@ -57,11 +59,15 @@ function levelObstacle(
   // Readers wait only for the writes that a quorum has, whereas ALL must see every write.
   if (readersWait(view) && !QUORUMS.includes(consistency) && !isSerial(consistency))
     return "it has stages, so above ONE it needs a quorum or serial level"
+  const outdated = metadata.outdatedMember(FEATURE_LEVEL.settledRows)
+  if (isRefused && outdated === null) return null
+  const { schema, nodes } = metadata.current()
   const maySplitRows = (each: TableSchema): boolean => {
     const base = each.view !== null && each.view.context.length > 1 ? schema.tableById(each.view.baseTable) : null
     return base !== null && base.descriptor.stage === undefined && !(isRefused && isTransactional(base))
   }
+  const until = isRefused && outdated !== null ? `, until ${nodeName(nodes, outdated.node)} is upgraded` : ""
   return chain.some(maySplitRows)
-    ? "above ONE its key and WHERE may have one column outside the table's primary key"
+    ? `above ONE its key and WHERE may have one column outside the table's primary key${until}`
     : null
 }

@@ -26,7 +26,7 @@ import { BuildAgreement } from "./backfill/build-agreement.ts"
 import { ViewBuilder, type WaitForStage } from "./backfill/builder.ts"
 import { ViewMessenger } from "./outbox/delivery.ts"
 import { ObligationCounter, createDerive } from "./entries/derive.ts"
-import { DirtyRanges } from "./outbox/dirty-ranges.ts"
+import { DirtyRanges, type Lacking } from "./outbox/dirty-ranges.ts"
 import { FailedRows } from "./entries/failed-rows.ts"
 import { MAX_OPEN, Outbox, loadOf } from "./outbox/outbox.ts"
 import { PartialEntries } from "./outbox/partial-entries.ts"
@@ -121,7 +121,8 @@ export class ViewManager {
     this.#messenger = messenger
     this.dirty = new DirtyRanges(options.dirtyFile)
     this.gaps = new KnownGaps(store, this.dirty)
-    const quorums = new ViewQuorums(new ClusterView(self, metadata, liveness))
+    const cluster = new ClusterView(self, metadata, liveness)
+    const quorums = new ViewQuorums(cluster)
     const backlog = { maxSegments: options.maxSegments, dirty: this.dirty, rateLimiter: options.rateLimiter, quorums }
     this.#outbox = new Outbox({
       self,
@@ -154,7 +155,7 @@ export class ViewManager {
       maxOpenBytes: sizes.viewBuildBytes,
       failedRows: this.failedRows,
     })
-    this.synchronous = new SynchronousViews({ clock, store, outbox: this.#outbox, dirty: this.dirty, quorums })
+    this.synchronous = new SynchronousViews({ ...options, cluster, outbox: this.#outbox, dirty: this.dirty, quorums })
     this.indexBuilder = new IndexBuilder(options)
     this.#indexSweeper = new IndexSweeper({ ...options, sizes })
   }
@@ -200,6 +201,11 @@ export class ViewManager {
   /** Returns the nodes that may lack an update of the view with an outbox version up to `version`. */
   nodesLacking(view: TableSchema, version: number): number[] {
     return nodesLacking(this.#outbox, this.#options.metadata.current(), view, version)
+  }
+
+  /** Returns the nodes that may lack writes which no obligation covers. */
+  nodesWithGaps(view: TableSchema): Lacking {
+    return this.gaps.of(view) === 0n ? this.dirty.lackingIn(view.id) : null
   }
 
   /** Returns the oldest version among the view's obligations that are only in the commit log, or Infinity. */

@@ -55,7 +55,7 @@ export class ImportWrites {
     const placement = snapshot.placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
     if (placement === LOCAL_PLACEMENT) {
       const source = table === snapshot.schema.table("system", "batches") ? "batch" : "import"
-      return this.#local.applyAt(CONSISTENCY.any, mutation, this.#createdEpoch, source)
+      return (await this.#local.applyAt(CONSISTENCY.any, mutation, this.#createdEpoch, source)) !== false
     }
     // Older releases do not know the mark of an imported row, and would log it as a change.
     const outdated = this.#metadata.outdatedMember(FEATURE_LEVEL.purgeProof)

@@ -6,7 +6,7 @@ import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import type { TableId } from "../../data/schema-ids.ts"
 import { rangeContains } from "../../data/token.ts"
 import { andThen, type MaybePromise } from "../../runtime/pure.ts"
-import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import type { Applied, CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { incompleteRefusal } from "../requests/failure.ts"
 
 /** Those of the mutation's tables that are marked at its token. */
@@ -37,7 +37,7 @@ export function applyBesideMarks(
 /** Throws Refusal once the write is applied. A write that a TRUNCATE has invalidated keeps that outcome. */
 export function refusedAfter(
   { servesIncomplete, store }: CoordinatorDeps,
-  applied: MaybePromise<boolean>,
+  applied: MaybePromise<Applied>,
 ): MaybePromise<boolean> {
   return andThen(applied, (isWhole) => {
     if (!isWhole) return false

@@ -13,7 +13,7 @@ import { Buffer, type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import { caughtUp } from "../requests/catch-up.ts"
-import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import type { Applied, CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal } from "../requests/failure.ts"
 import { applyBesideMarks, markedTablesOf, refusedAfter } from "./incomplete-writes.ts"
 import { isSealedOut } from "../../data/write-fence.ts"
@@ -125,7 +125,7 @@ export class LocalWrites {
     createdEpoch: Epoch,
     source: ApplySource,
     timeoutMs = 0,
-  ): MaybePromise<boolean> {
+  ): MaybePromise<Applied> {
     const isUncounted = this.#marked.size > 0 && COUNTED.has(source) && markedTablesOf(this.#deps, mutation).length > 0
     const applied = this.#applyAt(level, mutation, createdEpoch, source, timeoutMs)
     return isUncounted ? refusedAfter(this.#deps, applied) : applied
@@ -137,7 +137,7 @@ export class LocalWrites {
     createdEpoch: Epoch,
     source: ApplySource,
     timeoutMs: number,
-  ): MaybePromise<boolean> {
+  ): MaybePromise<Applied> {
     const { viewWaits, timeouts } = this.#deps
     if (level === SYNCED) return this.#synced(this.apply(mutation, createdEpoch, source, timeoutMs, true))
     if (source === "batch" && this.#batches !== null) {

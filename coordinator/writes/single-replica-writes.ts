@@ -7,7 +7,7 @@ import type { Epoch } from "../../data/schema.ts"
 import { type MaybePromise, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import type { Completion } from "../requests/coordinator.ts"
-import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import type { Applied, CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, incompleteCodeOf, isTooLate, withIncomplete } from "../requests/failure.ts"
 import type { RequestTable } from "../requests/request-table.ts"
 import { type LocalWrites, CREATED_NOW, SYNCED } from "./local-writes.ts"
@@ -35,7 +35,7 @@ export class SingleReplicaWrites {
     completion: Completion,
   ): void {
     const timeoutMs = timeLeftMs(this.#deps.clock, completion.deadlineMs, 0)
-    let applied: MaybePromise<boolean>
+    let applied: MaybePromise<Applied>
     try {
       const { origin } = completion
       if (origin !== undefined) this.#deps.purging?.admit(mutation, this.#view.self, origin.beganMicros, origin.kind)
@@ -55,7 +55,7 @@ export class SingleReplicaWrites {
     else this.#completeLater(applied, consistency, writeType, completion)
   }
 
-  #completeLater(applied: Promise<boolean>, consistency: Consistency, writeType: WriteType, client: Completion): void {
+  #completeLater(applied: Promise<Applied>, consistency: Consistency, writeType: WriteType, client: Completion): void {
     // The store limits a wait for memtable space, but not a wait for a sync, so guard against a hung disk.
     const isTimed = this.#deps.syncsBeforeAck === true || client.isSynced === true || client.deadlineMs !== undefined
     const completion = isTimed ? this.#withDeadline(client, consistency, writeType) : client

@@ -6,7 +6,7 @@
 // 3. Otherwise the mutation is kept in a pooled WriteRecord, encoded into one message, sent to each live replica, and
 //    applied locally if this node is a replica. Responses find the record by its request id.
 // 4. The client gets its response at the consistency level. The record stays until all replicas respond or it times
-//    out.
+//    out. For a synchronous view, replicas that differ are repaired before the response (row-settlement.ts).
 // 5. A hint is stored for a replica that is down, times out, rejects the write, has too many unacknowledged bytes, or
 //    cannot be sent to. This node also hints itself if its store is overloaded. Writes to a view's table are never
 //    hinted, because base replicas resend their entries. If too many replicas are overloaded and the mutation is the
@@ -31,7 +31,7 @@ import {
   type WriteType,
 } from "../../cql/errors.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
-import { CorruptionError, readUint32 } from "../../data/bytes.ts"
+import { CorruptionError } from "../../data/bytes.ts"
 import type { ApplySource } from "../../data/local-store.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { keepUpdates } from "../../data/mutation-updates.ts"
@@ -44,7 +44,7 @@ import type { ClusterView } from "../cluster/cluster-view.ts"
 import { isEachQuorum, quorumsByDataCenter, validateForWrite } from "../cluster/consistency.ts"
 import { onceCaughtUp } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
-import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import type { Applied, CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, incompleteCodeOf, isIncomplete, isOverload, isTooLate, localRejection } from "../requests/failure.ts"
 import { GroupCompletion } from "../requests/group-completion.ts"
 import { type Message, VERB } from "../requests/messages.ts"
@@ -64,6 +64,8 @@ import { storeHint } from "./write-hints.ts"
 import { failure, isHopeless, isSatisfied, takeLastResort, timeout } from "./write-outcome.ts"
 import { WriteRecordPool } from "./write-record-pool.ts"
 import { timeLeftMs } from "../requests/deadline.ts"
+import { type Reconcile, RowSettlement } from "./row-settlement.ts"
+import { readAcks } from "./write-acks.ts"
 
 export class WritePath {
   readonly #deps: CoordinatorDeps
@@ -72,10 +74,18 @@ export class WritePath {
   readonly #local: LocalWrites
   readonly #singleReplica: SingleReplicaWrites
   readonly #unanswered: UnansweredWrites
+  readonly #settlement: RowSettlement
   readonly #records: WriteRecordPool
   readonly #expired = (record: WriteRecord): void => this.#expire(record)
 
-  constructor(deps: CoordinatorDeps, view: ClusterView, requests: RequestTable, local: LocalWrites) {
+  constructor(
+    deps: CoordinatorDeps,
+    view: ClusterView,
+    requests: RequestTable,
+    local: LocalWrites,
+    reconcile: Reconcile,
+  ) {
+    this.#settlement = new RowSettlement(deps, view, this, reconcile)
     this.#deps = deps
     this.#view = view
     this.#requests = requests
@@ -83,7 +93,7 @@ export class WritePath {
     this.#records = new WriteRecordPool(deps, view, this.#unanswered, this.#expired)
     this.#local = local
     this.#singleReplica = new SingleReplicaWrites(deps, this.#local, view, requests)
-    deps.router.handle(VERB.writeAck, (message) => this.#acknowledged(message))
+    deps.router.handle(VERB.writeAck, (message) => readAcks(message, this.#acknowledged))
     deps.router.handle(VERB.writeFailed, (message) => this.#refused(message, message.bytes.readUInt16BE(message.at)))
     onReplicaRemoved(deps, requests, (record, node) => {
       if (!(record instanceof WriteRecord) || record.states[record.nodes.indexOf(node)] !== REPLICA.waiting) return
@@ -337,7 +347,7 @@ export class WritePath {
       : record.isImport
         ? "import"
         : "client"
-    let applied: MaybePromise<boolean>
+    let applied: MaybePromise<Applied>
     try {
       const mutation = record.mutation()
       this.#deps.purging?.admit(mutation, this.#view.self, record.beganMicros, record.originKind)
@@ -348,17 +358,17 @@ export class WritePath {
     }
     if (isPromise(applied))
       applied.then(
-        (isFullyApplied) => this.#appliedHere(id, isFullyApplied),
+        (outcome) => this.#appliedHere(id, outcome),
         (error: unknown) => this.#failHere(id, error),
       )
-    else if (applied) this.#settle(record, this.#view.self, true, 0)
-    else this.#handleNewerMetadata(record, this.#view.self, FAILURE.truncated)
+    else this.#appliedHere(id, applied)
   }
 
-  #appliedHere(id: number, isFullyApplied: boolean): void {
+  #appliedHere(id: number, applied: Applied): void {
+    if (typeof applied === "number") this.#noteDigest(id, this.#view.self, applied)
     const record = this.#requests.get(id)
     if (!(record instanceof WriteRecord)) return
-    if (isFullyApplied) this.#settle(record, this.#view.self, true, 0)
+    if (applied) this.#settle(record, this.#view.self, true, 0)
     else this.#handleNewerMetadata(record, this.#view.self, FAILURE.truncated)
   }
 
@@ -377,10 +387,14 @@ export class WritePath {
     )
   }
 
-  /** Handles a writeAck, which acknowledges the request in its envelope and any further ones listed in its payload. */
-  #acknowledged({ requestId, from, bytes, at }: Message): void {
+  readonly #acknowledged = (requestId: number, from: NodeId, digest: number): void => {
+    if (digest !== 0) this.#noteDigest(requestId, from, digest)
     this.#onResponse(requestId, from, true, 0)
-    for (let next = at; next + 4 <= bytes.length; next += 4) this.#onResponse(readUint32(bytes, next), from, true, 0)
+  }
+
+  #noteDigest(requestId: number, node: NodeId, digest: number): void {
+    const record = this.#requests.get(requestId)
+    if (record instanceof WriteRecord) record.digests[record.nodes.indexOf(node)] = digest
   }
 
   #refused({ requestId, from, epoch }: Message, code: number): void {
@@ -432,7 +446,9 @@ export class WritePath {
       const dataCenter = this.#view.dataCenterOf(node)
       missing.set(dataCenter, (missing.get(dataCenter) ?? 0) - 1)
     }
-    if (record.completion !== null && isSatisfied(this.#view, record)) this.#finish(record, null)
+    if (record.completion === null || !isSatisfied(this.#view, record)) return
+    if (record.digests.length > 0) record.completion = this.#settlement.before(record.completion, record)
+    this.#finish(record, null)
   }
 
   #fail(record: WriteRecord, node: NodeId, code: number): void {
@@ -528,6 +544,6 @@ export class WritePath {
 }
 
 /** The consistency level for synchronous views. Deliveries such as hints and repairs do not wait for views. */
-function viewLevel({ isDelivery, isSynced, consistency }: WriteRecord): Consistency {
-  return isSynced ? SYNCED : isDelivery ? CONSISTENCY.any : consistency
+function viewLevel({ isDelivery, isSynced, consistency, completion }: WriteRecord): Consistency {
+  return isSynced ? SYNCED : isDelivery ? (completion?.viewLevel ?? CONSISTENCY.any) : consistency
 }

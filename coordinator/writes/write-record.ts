@@ -36,6 +36,8 @@ export class WriteRecord implements InFlight {
   /** The replicas and, at the same index, their REPLICA state. */
   readonly nodes: NodeId[] = []
   readonly states: number[] = []
+  /** The digests of rows that replicas have sent with their acknowledgements, by the same index. Usually empty. */
+  readonly digests: number[] = []
   required = 0
   received = 0
   /** How many of the acknowledgements are from incomplete replicas. */
@@ -105,6 +107,7 @@ export class WriteRecord implements InFlight {
   clearResponses(): void {
     this.nodes.length = 0
     this.states.length = 0
+    if (this.digests.length > 0) this.digests.length = 0
     this.received = 0
     this.lastResorts = 0
     this.waiting = 0

@@ -116,7 +116,7 @@ export function wireRequests(
   const parts = { coordinator, transactions, conversions, repairs, storage, viewParts, functions, logins }
   const executor = wireExecutor(base, cluster, parts)
   const { handler, protocol } = wireProtocol(base, cluster, { executor, coordinator, store, functions, logins })
-  const mover = wireMover(base, cluster, storage, coordinator, protocol)
+  const mover = wireMover(base, cluster, storage, coordinator, viewParts, protocol)
   const serving = { executor, handler, protocol, logins, system, functions, timeouts }
   return { coordinator, transactions, conversions, mover, ...viewParts, ...repairing, ...serving }
 }
@@ -264,6 +264,7 @@ function wireMover(
   cluster: ClusterParts,
   storage: StorageParts,
   coordinator: NodeCoordinator,
+  { stages, viewJobs }: ViewWorkParts,
   clients: ProtocolServer,
 ): Mover {
   const { store, local, views, hints } = storage
@@ -294,7 +295,8 @@ function wireMover(
     readFrom: (command, nodes, sink) => coordinator.readFrom(command, nodes, sink),
     reconcile: (command, nodes, sink) => coordinator.reconcile(command, nodes, sink),
     writesSettled: () => local.writesSettled(),
-    totalsCounted: (shouldContinue) => storage.totals.allCounted(shouldContinue),
+    prepareViews: (isWanted) => storage.totals.allCounted(isWanted).then(() => stages.scanStreamed(isWanted)),
+    handOverViews: (isWanted) => viewJobs.waits.handOver(isWanted),
     openSession: () => coordinator.openCopySession(),
     files: operations ?? null,
     blockClient: new BlockClient(calls),

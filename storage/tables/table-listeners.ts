@@ -8,6 +8,7 @@ import { MUTATION_KEY_AT, MUTATION_TOKEN_AT, hasPartitionDeletion, itemsAt, keyE
 import { visitTimes } from "../../data/row-times.ts"
 import { toNumber } from "../../data/timestamp.ts"
 import type { TokenRange } from "../../data/topology.ts"
+import type { RangeTest } from "../../data/row-observer.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 
@@ -28,8 +29,8 @@ export class TableListeners implements PartitionWrite {
     this.#bytes = NO_BYTES
   }
 
-  anythingChanged(within?: readonly TokenRange[]): void {
-    for (const listener of this.all) listener.anythingChanged(within)
+  anythingChanged(within?: readonly TokenRange[], isAffected?: RangeTest): void {
+    for (const listener of this.all) listener.anythingChanged(within, isAffected)
   }
 
   get tokenHigh(): number {

@@ -219,7 +219,10 @@ class FlatViewUpdates implements FlatDerive {
       return true
     for (const view of views) {
       if (reachesNullKey(view, merged) || (existing !== null && reachesNullKey(view, existing))) return false
-      if (omitsNullableKey(view, incoming) && isReplicated(snapshot, base, tokenOf(key.subarray(keyStart, keyEnd))))
+      if (
+        omitsNullableKey(view, incoming, merged) &&
+        isReplicated(snapshot, base, tokenOf(key.subarray(keyStart, keyEnd)))
+      )
         return false
     }
     parts.set(base, key, keyStart, keyEnd, merged)

@@ -23,7 +23,7 @@ import type { Owners } from "../outbox/dirty-ranges.ts"
 import type { DirtyScrubs } from "../scrub/dirty-scrubs.ts"
 import { scrubObstacle } from "../scrub/scrub-pass.ts"
 import type { ViewManager } from "../view-manager.ts"
-import { movedBuckets } from "../state/moved-buckets.ts"
+import { lackingAfter, movedBuckets } from "../state/moved-buckets.ts"
 import { allViews, baseTableOf } from "../state/view-state.ts"
 
 const ACTIVITY = "dirty ranges of a view"
@@ -101,7 +101,7 @@ export class DirtyRangeRepair {
       if (maintained.length === 0) continue
       const [since, before] = [snapshot.placement(name, 0, 0).since, previous.placement(name, 0, 0).since]
       const owners = { since, before, moved: movedBuckets(previous, snapshot, name) }
-      for (const { id } of maintained) byView.set(id, owners)
+      for (const view of maintained) byView.set(view.id, { ...owners, lacking: lackingAfter(previous, snapshot, view) })
     }
     // A failure to write the file is harmless: the next start finds the older ownership epoch in it and marks the view
     // again.

@@ -114,9 +114,9 @@ export class ViewStalls {
   #causeInView(view: TableSchema): string | null {
     const { self, metadata, liveness, views } = this.#deps
     if (!isImmediate(view)) return null
-    if ((views.dirty.of(view.id).dirty | views.gaps.of(view)) !== 0n)
-      return "has known gaps, whose repair needs all replicas"
-    const lacking = views.nodesLacking(view, this.#version).find((node) => node === self || liveness.isAlive(node))
+    const isLive = (node: number): boolean => node === self || liveness.isAlive(node)
+    if (views.nodesWithGaps(view)?.some(isLive) ?? true) return "has known gaps, whose repair needs all replicas"
+    const lacking = views.nodesLacking(view, this.#version).find(isLive)
     return lacking === undefined ? null : `has overdue updates for ${nodeName(metadata.current().nodes, lacking)}`
   }
 

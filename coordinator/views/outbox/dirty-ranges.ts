@@ -14,10 +14,11 @@
 // the last mark, leaves nothing unresolved. A ghost row is a view row that has no matching base row.
 //
 // Until then, the bucket also records the consistency levels that its dropped obligations had not met. A synchronous
-// view cannot acknowledge writes to the bucket at those levels.
+// view cannot acknowledge writes to the bucket at those levels. The view also records which of its replicas may lack
+// acknowledged writes, so that a wait for a quorum can do with the others.
 //
 // INVARIANT: if a bucket is marked while it is being repaired, that repair does not clear the new mark.
-import type { Consistency } from "../../../cql/errors.ts"
+import { CONSISTENCY, type Consistency } from "../../../cql/errors.ts"
 import type { Epoch, TableId } from "../../../data/schema.ts"
 import { assert } from "../../../runtime/pure.ts"
 import type { StateFile } from "../../../runtime/state-file.ts"
@@ -38,6 +39,9 @@ export interface DirtyCauses {
   readonly moved: Buckets
 }
 
+/** The view replicas that may lack acknowledged writes, or null if any may. */
+export type Lacking = readonly number[] | null
+
 /** A view's range ownership. */
 export interface Owners {
   /** The epoch of its last change. */
@@ -45,6 +49,8 @@ export interface Owners {
   /** An earlier value of `since`, and the buckets that have changed owners after it. */
   readonly before: Epoch
   readonly moved: Buckets
+  /** The replicas that this change may have left without updates. */
+  readonly lacking: Lacking
 }
 
 /**
@@ -66,6 +72,8 @@ interface ViewRecord {
   readonly unmet: Map<Consistency, Buckets>
   /** The buckets marked since the last claim. They are not saved, because no claim outlives the process. */
   markedAgain: Buckets
+  /** Covers all marks since the view was last clean. */
+  lacking: Lacking
   /** The epoch of the range ownership that the marks account for, or 0 if it is not known yet. */
   ownersSince: Epoch
 }
@@ -92,6 +100,8 @@ interface SavedView {
   /** Absent if nothing has moved. Older releases ignore these two, so `dirty` then has all buckets. */
   readonly moved?: string
   readonly marked?: string
+  /** Absent if the view is clean or any replica may lack writes, and in files of older releases. */
+  readonly lacking?: readonly number[]
   /** Pairs of a consistency level's protocol code and its buckets. Absent if empty, and in files of older releases. */
   readonly unmet?: readonly (readonly [Consistency, string])[]
 }
@@ -116,7 +126,7 @@ export class DirtyRanges {
     this.#savedText = JSON.stringify(saved)
     for (const [
       view,
-      { dirty, untold: unsent, ownersSince, moved = "0", marked = dirty, unmet = [] },
+      { dirty, untold: unsent, ownersSince, moved = "0", marked = dirty, unmet = [], lacking = null },
     ] of Object.entries(saved)) {
       this.#views.set(Number(view), {
         dirty: BigInt(marked) | BigInt(moved),
@@ -125,6 +135,7 @@ export class DirtyRanges {
         moved: BigInt(moved),
         unmet: new Map(unmet.map(([level, text]) => [level, BigInt(text)])),
         markedAgain: 0n,
+        lacking: BigInt(dirty) === 0n ? [] : lacking,
         ownersSince,
       })
     }
@@ -132,6 +143,13 @@ export class DirtyRanges {
 
   of(view: TableId): DirtyState {
     return this.#views.get(view) ?? CLEAN
+  }
+
+  lackingIn(view: TableId): Lacking {
+    const record = this.#views.get(view)
+    if (record === undefined) return []
+    // Streaming is sure to find only the updates that a quorum has.
+    return record.moved !== 0n && (record.unmet.get(CONSISTENCY.quorum) ?? 0n) !== 0n ? null : record.lacking
   }
 
   /** The views that have at least one dirty bucket. */
@@ -153,19 +171,25 @@ export class DirtyRanges {
    * Marks buckets whose obligations are being dropped. Their rows must be sent again, and then scrubbed. `unmet` gives,
    * for each consistency level, the buckets among them in which an obligation has not met it.
    */
-  mark(view: TableId, buckets: Buckets, unmet: ReadonlyMap<Consistency, Buckets> = new Map()): Promise<void> {
+  mark(
+    view: TableId,
+    buckets: Buckets,
+    unmet: ReadonlyMap<Consistency, Buckets> = new Map(),
+    lacking: Lacking = null,
+  ): Promise<void> {
     const record = this.#record(view)
     record.untold |= buckets
     for (const [level, more] of unmet) record.unmet.set(level, (record.unmet.get(level) ?? 0n) | more)
-    return this.suspect(view, buckets)
+    return this.suspect(view, buckets, lacking)
   }
 
   /** Marks buckets that need a scrub, but whose rows need not be sent again. */
-  suspect(view: TableId, buckets: Buckets): Promise<void> {
+  suspect(view: TableId, buckets: Buckets, lacking: Lacking = null): Promise<void> {
     const record = this.#record(view)
     record.dirty |= buckets
     record.marked |= buckets
     record.markedAgain |= buckets
+    if (buckets !== 0n) addLacking(record, lacking)
     return this.#save()
   }
 
@@ -176,14 +200,16 @@ export class DirtyRanges {
    */
   updateOwners(views: ReadonlyMap<TableId, Owners>): Promise<void> {
     for (const view of this.#views.keys()) if (!views.has(view)) this.#views.delete(view)
-    for (const [view, { since, before, moved }] of views) {
+    for (const [view, { since, before, moved, lacking }] of views) {
       const record = this.#record(view)
       if (record.ownersSince !== 0 && record.ownersSince !== since) {
         record.moved |= record.ownersSince === before ? moved : ALL_BUCKETS
         record.dirty |= record.moved
         // A repair in progress has divided its work among the previous owners, so it must clear nothing.
         record.markedAgain = record.dirty
+        if (record.ownersSince !== before) record.lacking = null
       }
+      if (record.moved !== 0n) addLacking(record, lacking)
       record.ownersSince = since
     }
     return this.#save()
@@ -196,6 +222,7 @@ export class DirtyRanges {
     const keepNewMarks = (...sets: readonly (keyof DirtyState | keyof DirtyCauses)[]): Promise<void> => {
       assert(this.claimsOf(view).lastClaim === number, "only the latest claim clears marks")
       for (const set of sets) record[set] &= record.markedAgain
+      if (record.dirty === 0n) record.lacking = []
       return this.#save()
     }
     const { dirty, untold: unsent, marked, moved } = record
@@ -214,7 +241,7 @@ export class DirtyRanges {
     if (record === undefined)
       this.#views.set(
         view,
-        (record = { ...CLEAN, marked: 0n, moved: 0n, unmet: new Map(), markedAgain: 0n, ownersSince: 0 }),
+        (record = { ...CLEAN, marked: 0n, moved: 0n, unmet: new Map(), markedAgain: 0n, lacking: [], ownersSince: 0 }),
       )
     return record
   }
@@ -223,7 +250,7 @@ export class DirtyRanges {
   #save(): Promise<void> {
     const write = async (): Promise<void> => {
       const saved: Saved = {}
-      for (const [view, { dirty, untold: unsent, ownersSince, moved, marked, unmet }] of this.#views) {
+      for (const [view, { dirty, untold: unsent, ownersSince, moved, marked, unmet, lacking }] of this.#views) {
         const levels = [...unmet]
           .filter(([, buckets]) => buckets !== 0n)
           .map(([level, buckets]) => [level, bucketsText(buckets)] as const)
@@ -233,6 +260,7 @@ export class DirtyRanges {
           ownersSince,
           ...(moved === 0n ? {} : { moved: bucketsText(moved), marked: bucketsText(marked) }),
           ...(levels.length === 0 ? {} : { unmet: levels }),
+          ...(dirty === 0n || lacking === null ? {} : { lacking }),
         }
       }
       const text = JSON.stringify(saved)
@@ -244,6 +272,10 @@ export class DirtyRanges {
     this.#saving = this.#saving.then(write, write)
     return this.#saving
   }
+}
+
+function addLacking(record: ViewRecord, more: Lacking): void {
+  record.lacking = record.lacking && more && [...new Set([...record.lacking, ...more])]
 }
 
 /** Returns the content of a file in which every bucket of the views is dirty for every reason. */

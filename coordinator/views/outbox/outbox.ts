@@ -324,7 +324,10 @@ export class Outbox {
   metadataChanged(next: Snapshot, previous: Snapshot): void {
     if (next.schema === previous.schema && haveEqualOwners(next, previous)) return
     this.#dispatcher.retarget(this.#byName.values(), next)
-    this.overflow.ownersChanged()
+    this.overflow.ownersChanged((view) => {
+      const keyspace = next.schema.tableById(view)?.keyspace
+      return keyspace === undefined || next.ownersEpoch(keyspace) !== previous.ownersEpoch(keyspace)
+    })
   }
 
   /**

@@ -144,14 +144,15 @@ export class Overflow {
   }
 
   /**
-   * Makes every segment eligible for reading after a change of range ownership. A parked obligation may be waiting for
-   * a node that is no longer a replica, and must go to the new one.
+   * Makes the segments of views that are dropped or have other owners eligible for reading. A parked obligation may be
+   * waiting for a node that is no longer a replica, and must go to the new one.
    */
-  ownersChanged(): void {
-    for (const spilled of this.#segments.values()) {
-      spilled.hasUnsent = true
-      for (const view of spilled.oldest.keys()) spilled.unsentViews.add(view)
-    }
+  ownersChanged(isAffected: (view: TableId) => boolean): void {
+    for (const spilled of this.#segments.values())
+      for (const view of [...spilled.oldest.keys()].filter(isAffected)) {
+        spilled.hasUnsent = true
+        spilled.unsentViews.add(view)
+      }
   }
 
   /**
@@ -187,7 +188,7 @@ export class Overflow {
     }
   }
 
-  async #markDirty(segment: number, { unmet, oldest, hasUnsent }: SpilledSegment): Promise<void> {
+  async #markDirty(segment: number, { unmet, oldest, hasUnsent, targets }: SpilledSegment): Promise<void> {
     assert(!hasUnsent, "only obligations that every live replica has become dirty ranges")
     const byView = new Map<TableId, Set<number>>()
     await this.#store().obligationsIn(segment, (found) => {
@@ -198,7 +199,7 @@ export class Overflow {
     })
     await Promise.all(
       [...byView].map(([view, indexes]) =>
-        this.#backlog.dirty.mark(view, bucketsAt(indexes), bucketsByLevel(unmet.get(view))),
+        this.#backlog.dirty.mark(view, bucketsAt(indexes), bucketsByLevel(unmet.get(view)), [...targets]),
       ),
     )
   }

@@ -16,10 +16,10 @@ import { tablesOf } from "../../../data/mutation-updates.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isSynchronous } from "../../../data/view-maintenance.ts"
 import type { Clock } from "../../../runtime/clock.ts"
-import type { Buffer, MaybePromise } from "../../../runtime/pure.ts"
-import type { Snapshot } from "../../cluster/cluster-metadata.ts"
+import { type Buffer, type MaybePromise, andThen } from "../../../runtime/pure.ts"
+import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { bucketIndex } from "../../cluster/ring-buckets.ts"
-import type { ViewWaits } from "../../requests/coordinator-deps.ts"
+import type { Applied, ViewWaits } from "../../requests/coordinator-deps.ts"
 import { ViewTimeoutError } from "../../requests/failure.ts"
 import { allViews, baseTableOf } from "../state/view-state.ts"
 import type { DirtyRanges } from "./dirty-ranges.ts"
@@ -28,6 +28,10 @@ import type { Obligation } from "./outbox-obligation.ts"
 import { type TouchedRows, deletesManyRows, touchedRows } from "./row-obligations.ts"
 import type { Shortfall, ViewQuorums } from "./view-quorums.ts"
 import { rangeContains } from "../../../data/token.ts"
+import type { ReadCommand } from "../../../data/read-command.ts"
+import type { ClusterView } from "../../cluster/cluster-view.ts"
+import { supports } from "../../cluster/features.ts"
+import { comparedRows, digestOfRows } from "./row-digests.ts"
 
 const POLL_MS = 50
 /** The counts that are reported for obligations that are not in memory. */
@@ -35,6 +39,8 @@ const UNKNOWN_SHORTFALL: Shortfall = { received: 0, required: 1 }
 
 export interface SynchronousViewsOptions {
   readonly clock: Clock
+  readonly metadata: ClusterMetadata
+  readonly cluster: ClusterView
   readonly store: () => LocalStore
   readonly outbox: Outbox
   readonly dirty: DirtyRanges
@@ -86,7 +92,7 @@ export class SynchronousViews implements ViewWaits {
     level: Consistency,
     timeoutMs: number,
     apply: () => MaybePromise<boolean>,
-  ): MaybePromise<boolean> {
+  ): MaybePromise<Applied> {
     if (!tablesOf(mutation).some((table) => this.#bases.has(table))) return apply()
     const [high, low] = [mutationTokenHigh(mutation), mutationTokenLow(mutation)]
     const { damage } = this.#options.store()
@@ -96,17 +102,35 @@ export class SynchronousViews implements ViewWaits {
     )
     const bucket = bucketIndex(high)
     const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs
-    return this.#applyAndWait({ touched, bucket, level, deadlineMs, awaited: null }, apply)
+    const { cluster, metadata } = this.#options
+    const keyspace = touched[0]?.table.keyspace
+    const isCompared =
+      keyspace !== undefined && cluster.requiredForRead(keyspace, level) > 1 && supports(metadata, "settledRows")
+    // Nothing has expired at time 0, so the digest does not depend on this node's clock.
+    const compared = isCompared ? comparedRows(touched, 0) : []
+    return this.#applyAndWait({ touched, bucket, level, deadlineMs, awaited: null }, apply, compared)
   }
 
-  async #applyAndWait(waiter: Waiter, apply: () => MaybePromise<boolean>): Promise<boolean> {
-    if (!(await apply())) return false
+  comparedRows(mutation: Buffer, nowSeconds: number): ReadCommand[] {
+    return comparedRows(touchedRows(mutation, this.#bases), nowSeconds)
+  }
+
+  async #applyAndWait(
+    waiter: Waiter,
+    apply: () => MaybePromise<boolean>,
+    compared: readonly ReadCommand[],
+  ): Promise<Applied> {
+    // The digest comes first, so that the wait covers every write that it includes.
+    const applied = await andThen<boolean, Applied>(apply(), (isWhole) =>
+      isWhole && compared.length > 0 ? digestOfRows(this.#options.store(), compared) : isWhole,
+    )
+    if (!applied) return false
     await new Promise<void>((resolve, reject) => {
       this.#waiters.set(waiter, (error) => (error === null ? resolve() : reject(error)))
       this.#check(waiter, this.#options.clock.monotonicMs())
       this.#tick()
     })
-    return true
+    return applied
   }
 
   /** Ends the waits that are satisfied or have timed out. Called after each ack and periodically. */

@@ -54,7 +54,7 @@ async function updateAgreed(parts: StageParts, reads: Read[], replicas: StageRep
   if (inputs.some((input) => viewShape(input).nonEmpty.length > 1)) return reads
   const byReplicas = Map.groupBy(reads, (read) => {
     const { id, token, range } = read[0] as Mark
-    if (range !== null || marks.failedAttempts(id) > 0) return null
+    if (range !== null || marks.failedAttempts(id) > 0 || pages.isPendingAt(token)) return null
     return pages
       .placementAt(token)
       .read.toSorted((a, b) => a - b)

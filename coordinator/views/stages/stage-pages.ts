@@ -64,10 +64,19 @@ export class StagePages {
   readonly #cluster: ClusterView
   readonly #claims: StageClaims
   readonly #expiries: ChangeTracker
+  /** Whether this node has streamed its pending ranges. It then compares their groups, but does not update them. */
+  readonly #coversPending: boolean
   #rows: StageRows | null = null
   #lastBug: string | null = null
 
-  constructor(deps: StageDeps, claims: StageClaims, result: TableSchema, expiries: ChangeTracker) {
+  constructor(
+    deps: StageDeps,
+    claims: StageClaims,
+    result: TableSchema,
+    coversPending: boolean,
+    expiries: ChangeTracker,
+  ) {
+    this.#coversPending = coversPending
     this.#deps = deps
     this.#cluster = new ClusterView(deps.self, deps.metadata, deps.liveness)
     this.#claims = claims
@@ -114,9 +123,13 @@ export class StagePages {
 
   /** Returns this node's index among the token's live replicas, or -1 if it is not a replica. */
   rankAt(token: Token): number {
-    return this.placementAt(token)
-      .read.filter((node) => isLive(this.#deps, node))
-      .indexOf(this.#deps.self)
+    const { read, pending } = this.placementAt(token)
+    const replicas = this.#coversPending ? [...read, ...pending] : read
+    return replicas.filter((node) => isLive(this.#deps, node)).indexOf(this.#deps.self)
+  }
+
+  isPendingAt(token: Token): boolean {
+    return this.#coversPending && this.placementAt(token).pending.includes(this.#deps.self)
   }
 
   /** Returns the replicas that take part in an update. Throws UnavailableError unless they are a quorum. */
@@ -162,6 +175,7 @@ export class StagePages {
   async update(whole: Extent, first: LocalComparison, replicas: StageReplicas): Promise<Update> {
     const { result } = this
     const { sizes } = this.#deps
+    if (this.isPendingAt(tokenIn(whole))) return { ...first, hasYielded: false }
     let local = first
     for (let before = Infinity; local.differences.length > 0;) {
       const rows = new Set(local.differences.map(({ position }) => rowId(position)))

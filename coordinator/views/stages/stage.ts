@@ -6,7 +6,7 @@
 import { isHidden, shownFullName } from "../../../data/logical-schema.ts"
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
-import { FULL_RANGE, commonRange } from "../../../data/token.ts"
+import { FULL_RANGE, commonRange, compareTokens } from "../../../data/token.ts"
 import type { TokenRange } from "../../../data/topology.ts"
 import { buildStatus } from "../../cluster/build-status.ts"
 import { ALL_BUCKETS, type Buckets, bucketsTouching, partsWithin } from "../../cluster/ring-buckets.ts"
@@ -33,7 +33,7 @@ import type { StageParts } from "./stage-parts.ts"
 import { StageVoter } from "./stage-voter.ts"
 import type { PartitionWrite } from "../../../data/table-changes.ts"
 import { resultWithin } from "../../../runtime/clock.ts"
-import { differenceOf, unionOf } from "../../../data/range-set.ts"
+import { differenceOf, intersectionOf, unionOf } from "../../../data/range-set.ts"
 
 /** Batches begin at multiples of this, so that a steady stream of marks is not taken one at a time. */
 const BATCH_INTERVAL_MS = 10
@@ -68,6 +68,9 @@ export class Stage implements StageParts {
    */
   phase: "waiting" | "building" | "running" = "waiting"
   readonly #ranges: readonly TokenRange[]
+  /** The buckets of the pending ranges that no scan has covered yet. Waits need them only once reads have switched. */
+  #unscanned: Buckets
+  readonly #pending: readonly TokenRange[]
   readonly #inputs: readonly TableSchema[]
   readonly #depths: ReadonlyMap<TableId, number>
   readonly #expiries: ExpiryTimers
@@ -91,20 +94,23 @@ export class Stage implements StageParts {
     result: TableSchema,
     source: TableSchema,
     ranges: readonly TokenRange[],
+    pending: readonly TokenRange[],
   ) {
     const { clock, sizes, metadata } = deps
     const { schema } = metadata.current()
     this.deps = deps
     this.claims = claims
     this.source = source
-    this.#ranges = ranges
+    this.#ranges = [...ranges, ...pending].sort((a, b) => compareTokens(a.start, b.start))
+    this.#pending = pending
+    this.#unscanned = bucketsIn(pending)
     this.#failureLog = new FailureLog(deps, shownFullName(source))
     this.#depths = inputDepths(schema, source)
     this.#inputs = [...this.#depths.keys()].flatMap((id) => schema.tableById(id) ?? [])
     this.depth = maxOf(this.#depths.values())
     this.#pressure = new StagePressure(sizes)
     this.#expiries = new ExpiryTimers(sizes.stageMarkBytes)
-    this.pages = new StagePages(deps, claims, result, {
+    this.pages = new StagePages(deps, claims, result, pending.length > 0, {
       expires: (table, key, clustering, seconds) =>
         this.#expiries.set(groupId(key, clustering, this.#depths.get(table) ?? 0), 1000 * seconds),
       changes: ({ key, prefix }, atMs) => this.#expiries.set(groupId(key, prefix, this.depth), atMs),
@@ -162,16 +168,26 @@ export class Stage implements StageParts {
     }
   }
 
+  /** Scans the pending ranges once, beside the scans that waits cover. What fails is left to the successor. */
+  async scanPending(): Promise<void> {
+    if (this.phase !== "running" || !this.isComplete || this.#unscanned === 0n) return
+    // Pages of damaged data fail instead of waiting, so that they do not hold up the range movement.
+    const failed = await new StageScan(this, { number: Infinity, build: null, isComplete: () => true }).run(
+      this.#pending,
+    )
+    if (!this.pages.isStopped && this.isComplete) this.#unscanned = failed
+  }
+
   /** Returns the work of a successor with other token ranges. A marked range may have been split. */
   workWithin(ranges: readonly TokenRange[]): PendingWork {
     const { ids, buckets, changedBuckets } = this.marks
-    const gained = differenceOf(ranges, this.#ranges)
+    const gained = bucketsIn(differenceOf(ranges, this.#ranges)) | this.#unscanned
     return {
       ...this.pendingWork,
       // An interrupted daily scan is repeated later.
       ...(buckets !== changedBuckets && { nextFullScanMs: msOf(this.deps.clock.nowMicros()) + ON_TIME_MS }),
       groups: ids.filter((id) => rangeIn(id) === null),
-      buckets: (changedBuckets | bucketsIn(gained) | bucketsIn(ids.flatMap((id) => rangeIn(id) ?? []))).toString(16),
+      buckets: (changedBuckets | gained | bucketsIn(ids.flatMap((id) => rangeIn(id) ?? []))).toString(16),
     }
   }
 
@@ -254,7 +270,10 @@ export class Stage implements StageParts {
         for (const clustering of (depth === 0 ? null : write.clusterings()) ?? [NO_PREFIX])
           mark(groupId(key, clustering, depth), write)
       },
-      anythingChanged: (within) => (within === undefined ? this.#markEverything() : this.#markRanges(within)),
+      anythingChanged: (within, isAffected = () => true) =>
+        within === undefined
+          ? this.#markEverything()
+          : this.#markRanges(intersectionOf(within, this.#ranges).filter(isAffected)),
     })
     this.#listeners.push(remove)
   }

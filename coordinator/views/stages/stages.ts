@@ -78,6 +78,9 @@ export class Stages {
   readonly #claims: StageClaims
   readonly #running = new Map<TableId, RunningStage>()
   #halted: RunningStage[] = []
+  /** The epoch at which the last copy step began for which this node has streamed its ranges. */
+  #streamedSince = 0
+  #started = 0
   #unsubscribe: Unsubscribe | null = null
   #timer: Timer | null = null
 
@@ -117,6 +120,15 @@ export class Stages {
   /** Records the latest releases, so that the next start does not rewrite their rows. */
   async saveClaims(): Promise<void> {
     await this.#claims.save()
+  }
+
+  /** Compares the ranges that this node has streamed, so that no wait needs a scan once it serves them. */
+  async scanStreamed(shouldContinue: () => boolean): Promise<void> {
+    const { metadata } = this.#deps
+    if (!shouldContinue()) return
+    this.#streamedSince = metadata.current().move?.since ?? 0
+    if (this.#running.size > 0) this.#follow(metadata.current())
+    for (const { stage } of this.#running.values()) await stage.scanPending()
   }
 
   of(result: TableId): Stage | undefined {
@@ -218,20 +230,22 @@ export class Stages {
     const { schema } = snapshot
     const source = sourceOf(schema, result) as TableSchema
     const ranges = rangesOf(snapshot, result.keyspace, (owners) => owners.includes(self))
+    const hasStreamed = snapshot.move?.since === this.#streamedSince
+    const ahead = hasStreamed ? rangesOf(snapshot, result.keyspace, (_, pending) => pending.includes(self)) : []
     const tables = [result.id, ...inputDepths(schema, source).keys()].map((id) => [
       definitionDigest((schema.tableById(id) as TableSchema).descriptor),
       snapshot.truncationEpoch(id),
     ])
-    const signature = md5(canonicalJson([ranges, tables, sizes.stageMarkBytes])).toString("hex")
+    const signature = md5(canonicalJson([ranges, ahead, tables, sizes.stageMarkBytes])).toString("hex")
     const before = this.#running.get(result.id)
     if (before?.signature === signature) return
     before?.stage.stop()
-    const stage = new Stage(this.#deps, this.#claims, result, source, ranges)
+    const stage = new Stage(this.#deps, this.#claims, result, source, ranges, ahead)
     this.#running.set(result.id, {
       stage,
       signature,
       tables: tables.join(),
-      instance: `${incarnation} ${snapshot.epoch}`,
+      instance: `${incarnation} ${++this.#started}`,
     })
     if (saved?.signature === signature) stage.tick(saved)
     else if (before?.tables === tables.join() && before.stage.phase === "running")

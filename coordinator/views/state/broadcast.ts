@@ -36,10 +36,20 @@ export class Broadcast<TRequest, TResponse> {
   }
 
   /** Resolves with null if the node is down or does not respond. */
-  async askOne(node: number, asked: TRequest): Promise<TResponse | null> {
+  askOne(node: number, asked: TRequest): Promise<TResponse | null> {
+    return this.#ask(node, asked, () => true)
+  }
+
+  /** Also resolves with null unless the node has responded under the range ownership that this node knows. */
+  askInSameRing(node: number, asked: TRequest): Promise<TResponse | null> {
+    const { metadata } = this.#deps
+    return this.#ask(node, asked, (epoch) => metadata.current().ringEpoch <= epoch && epoch <= metadata.current().epoch)
+  }
+
+  async #ask(node: number, asked: TRequest, isValidAt: (epoch: number) => boolean): Promise<TResponse | null> {
     const { self, liveness, messages } = this.#deps
     if (node !== self && !liveness.isAlive(node)) return null
     const answer = await messages.ask(node, this.#kind, Buffer.from(JSON.stringify(asked)), REQUEST_TIMEOUT_MS)
-    return answer === null ? null : (JSON.parse(answer.payload.toString()) as TResponse)
+    return answer !== null && isValidAt(answer.epoch) ? (JSON.parse(answer.payload.toString()) as TResponse) : null
   }
 }

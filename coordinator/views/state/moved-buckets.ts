@@ -1,7 +1,11 @@
-// Finds the part of the token ring whose replicas differ between two metadata snapshots.
+// Finds what the changes of owners between two metadata snapshots mean for views.
 import { MAX_TOKEN, MIN_TOKEN, compareTokens, equalTokens } from "../../../data/token.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ALL_BUCKETS, type Buckets, bucketsTouching } from "../../cluster/ring-buckets.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { isLost, subjectsOf } from "../../cluster/moves.ts"
+import { ownersOf } from "../../cluster/range-ownership.ts"
+import { buildState } from "./view-state.ts"
 
 /**
  * Returns the buckets in which the keyspace's replicas for reads or for writes have changed. If there are epochs between
@@ -24,6 +28,22 @@ export function movedBuckets(previous: Snapshot, next: Snapshot, keyspace: strin
     start = end
   }
   return moved
+}
+
+/**
+ * Returns the replicas that the changes may have left without acknowledged writes, or null if any may be
+ * (waits/handover.ts). A node may miss a whole movement, but a quorum of every range sees its switch step.
+ */
+export function lackingAfter(previous: Snapshot, next: Snapshot, view: TableSchema): readonly number[] | null {
+  const [before, { move }] = [previous.move, next]
+  const leavers = move?.kind === "leave" ? subjectsOf(move) : []
+  const hasLostDisk = ownersOf(previous, view.keyspace).some((node) => isLost(next, node) && !leavers.includes(node))
+  const hasMissedEnd = before !== null && before.step !== "clean" && before.epoch !== move?.epoch
+  if (hasLostDisk || hasMissedEnd || move?.step === "revert") return null
+  // No obligation covers the rows that a build has yet to reach.
+  if (move?.since !== before?.since && buildState(previous, view) !== "built") return null
+  if (move?.step !== "clean" || (move.isAborted === true && before?.step !== "switch")) return []
+  return move.handovers?.find(({ views }) => views.includes(view.id))?.lacking ?? null
 }
 
 function isSameSet(a: readonly number[], b: readonly number[]): boolean {

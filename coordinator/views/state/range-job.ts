@@ -105,11 +105,11 @@ export function primaryRanges(snapshot: Snapshot, keyspace: string, node: number
 export function rangesOf(
   snapshot: Snapshot,
   keyspace: string,
-  isOurs: (owners: readonly number[]) => boolean,
+  isOurs: (owners: readonly number[], pending: readonly number[]) => boolean,
 ): TokenRange[] {
   return snapshot
     .ranges(keyspace)
-    .filter(({ placement }) => isOurs(placement.read))
+    .filter(({ placement }) => isOurs(placement.read, placement.pending))
     .flatMap(unwrapPlaced)
     .toSorted((a, b) => compareTokens(a.start, b.start))
 }

@@ -16,6 +16,7 @@ import { FIRST_PAUSE_MS, MAX_PAUSE_MS, StepRun } from "./step-run.ts"
 import type { Step } from "./step.ts"
 import { deferredError, droppedError } from "./wait-errors.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
+import { assert } from "../../../runtime/pure.ts"
 
 /**
  * The fastest nodes in one step may be stuck in the next. If a step takes this long without some live nodes, the wait
@@ -69,9 +70,7 @@ export class ChainWait {
     const view = this.#currentView()
     const links = this.#linksOf(view)
     const nodes = ownersOf(before, this.#view.keyspace)
-    const quorums = level === CONSISTENCY.all ? null : quorumsOf(cluster, this.#view.keyspace, level)
-    const suffice = (some: ReadonlySet<number>): boolean =>
-      quorums?.every((each) => isReached(cluster, each, level, (node) => some.has(node))) ?? some.size === nodes.length
+    const suffice = levelTest(cluster, view.keyspace, level)
     const isCurrent = (): boolean =>
       isWanted() &&
       (cluster.snapshot() === before || basisOf(cluster.snapshot(), this.#currentView()) === basisOf(before, view))
@@ -94,6 +93,11 @@ export class ChainWait {
         this.cause = () => run.causes
         const remaining = await run.run()
         if (remaining === null) return isCurrent() ? "stuck" : "outdated"
+        assert(suffice(new Set(remaining)), "the members of a wait meet its level for every range")
+        assert(
+          remaining.every((node) => !others.includes(node)),
+          "each member has finished all earlier steps",
+        )
         members = remaining
       }
     }
@@ -128,6 +132,18 @@ function basisOf(snapshot: Snapshot, view: TableSchema): string {
 /** Returns the error if some range has too few live replicas for the level. */
 export function unavailable(cluster: ClusterView, keyspace: string, level: Consistency): UnavailableError | null {
   return unavailableForMove(cluster, quorumsOf(cluster, keyspace, level), level)
+}
+
+/** Returns a test of whether some of the keyspace's current owners meet the level for every range. */
+export function levelTest(
+  cluster: ClusterView,
+  keyspace: string,
+  level: Consistency,
+): (nodes: ReadonlySet<number>) => boolean {
+  const owners = ownersOf(cluster.snapshot(), keyspace)
+  const quorums = level === CONSISTENCY.all ? null : quorumsOf(cluster, keyspace, level)
+  return (nodes) =>
+    quorums?.every((each) => isReached(cluster, each, level, (node) => nodes.has(node))) ?? nodes.size === owners.length
 }
 
 function quorumsOf(cluster: ClusterView, keyspace: string, level: Consistency): OwnersQuorum[] {

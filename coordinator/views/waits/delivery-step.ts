@@ -11,6 +11,7 @@ import {
   anyRemain,
   deletionsOf,
 } from "./step.ts"
+import { assert } from "../../../runtime/pure.ts"
 
 const POLL_MS = 2
 
@@ -28,6 +29,8 @@ export interface DeliveryRequest {
   /** More views. Releases before 0.6.0 ignore them, and respond at once. */
   readonly others?: readonly TableId[]
   readonly holdMs?: number
+  /** Only acknowledged writes matter, so dirty ranges count only for the nodes that may lack those. */
+  readonly isQuorum?: boolean
   /** A node without a valid ticket issues one for its current obligations. */
   readonly ticket: Ticket | null
 }
@@ -39,12 +42,19 @@ export interface DeliveryResponse extends StepState {
 export function deliveryStep(
   requests: Broadcast<DeliveryRequest, DeliveryResponse>,
   views: readonly TableSchema[],
+  isQuorum: boolean,
 ): Step {
   const [view, ...others] = views.map(({ id }) => id) as [TableId, ...TableId[]]
   const tickets = new Map<number, Ticket>()
   return {
     async ask(node, holdMs) {
-      const response = await requests.askOne(node, { view, others, holdMs, ticket: tickets.get(node) ?? null })
+      const response = await requests.askInSameRing(node, {
+        view,
+        others,
+        holdMs,
+        isQuorum,
+        ticket: tickets.get(node) ?? null,
+      })
       if (response?.ticket) tickets.set(node, response.ticket)
       return response
     },
@@ -53,7 +63,7 @@ export function deliveryStep(
 
 export async function serveDelivery(deps: WaitDeps, request: DeliveryRequest): Promise<DeliveryResponse> {
   const { self, incarnation, metadata, clock, store, views, scrubber } = deps
-  const { others = [], holdMs = 0 } = request
+  const { others = [], holdMs = 0, isQuorum = false } = request
   const ids = [request.view, ...others]
   const known = (): TableSchema[] => ids.flatMap((id) => metadata.current().schema.tableById(id) ?? [])
   const unknown = { ticket: null, obstacle: "does not know the view" }
@@ -68,13 +78,18 @@ export async function serveDelivery(deps: WaitDeps, request: DeliveryRequest): P
     await clock.sleep(POLL_MS)
   }
   const number = given.number ?? views.lastVersion
+  assert(number <= views.lastVersion, "a ticket names a version of this process")
   const ticket = { ...given, number }
   for (const isSending = views.sending(ids, number); isSending() && clock.monotonicMs() < untilMs;)
     await clock.sleep(POLL_MS)
   const tables = known()
   if (tables.length < ids.length) return unknown
-  const dirty = tables.filter((view) => (views.dirty.of(view.id).dirty | views.gaps.of(view)) !== 0n)
-  for (const { id } of dirty) scrubber.dirty.hurry(self, id)
-  if (dirty.length > 0) return { ticket, obstacle: DIRTY }
-  return { ticket, obstacle: null, lacking: [...new Set(tables.flatMap((view) => views.nodesLacking(view, number)))] }
+  const lacking = tables.map((view) => {
+    const withGaps = isQuorum || views.dirty.of(view.id).dirty === 0n ? views.nodesWithGaps(view) : null
+    if (withGaps?.length !== 0) scrubber.dirty.hurry(self, view.id)
+    return withGaps && [...withGaps, ...views.nodesLacking(view, number)]
+  })
+  return lacking.every((nodes) => nodes !== null)
+    ? { ticket, obstacle: null, lacking: [...new Set(lacking.flat())] }
+    : { ticket, obstacle: DIRTY }
 }

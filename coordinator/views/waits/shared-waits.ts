@@ -3,6 +3,7 @@
 // INVARIANT: a caller's wait begins after its call. One that has begun may have passed the caller's write.
 import { type Clock, resultWithin } from "../../../runtime/clock.ts"
 import type { ChainWait } from "./chain-wait.ts"
+import { assert } from "../../../runtime/pure.ts"
 
 /** A wait with this many callers is followed by an equally long rest, so that stages get larger batches. */
 const BUSY_CALLERS = 4
@@ -40,6 +41,7 @@ export class SharedWaits {
     }
     const caller: Caller = Promise.withResolvers()
     const callers = queue.next
+    assert(callers !== queue.running, "a caller's wait begins after its call")
     callers.add(caller)
     if (deadlineMs < clock.monotonicMs() + URGENT_MS) queue.urgent.resolve()
     if (known === undefined) void this.#run(key, queue, create)

@@ -19,7 +19,7 @@ export function stageStep(
   const ownDone = Promise.withResolvers<void>()
   const send = async (node: number, holdMs: number): Promise<WaitResponse | null> => {
     const request = { result: result.id, tickets: { [node]: tickets.get(node) ?? null }, holdMs }
-    const response = await requests.askOne(node, { ...request, isOwnOnly: working.size > 0 })
+    const response = await requests.askInSameRing(node, { ...request, isOwnOnly: working.size > 0 })
     if (response?.ticket) tickets.set(node, response.ticket)
     if (response?.hasOwnWork !== true && working.delete(node) && working.size === 0) ownDone.resolve()
     return response

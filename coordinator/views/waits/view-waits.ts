@@ -21,6 +21,8 @@ import type { WaitDeps } from "./step.ts"
 import { deferredError, droppedError, notCurrentError, waitTimeoutError } from "./wait-errors.ts"
 import type { ViewJob } from "../../cluster/view-jobs.ts"
 import { isHidden } from "../../../data/logical-schema.ts"
+import type { ViewHandover } from "../../cluster/move.ts"
+import { handOver } from "./handover.ts"
 
 /** The replicas that must have the writes. "complete" is "all", and covers running jobs and counts of omitted rows too. */
 type WaitKind = "quorum" | "all" | "complete"
@@ -81,6 +83,11 @@ export class ViewWaits {
     if (cause !== null) throw waitTimeoutError(table, level, cause)
   }
 
+  /** REQUIRES: a range movement is in its switch step, which the live nodes have applied. */
+  handOver(isWanted: () => boolean): Promise<ViewHandover[]> {
+    return handOver(this.#deps, this.#cluster, this.#deliveries, () => this.#stopped === null && isWanted())
+  }
+
   async #wait(named: TableSchema, kind: WaitKind, deadlineMs: number): Promise<string | null> {
     if (this.#stopped !== null) throw this.#stopped
     const { metadata, clock } = this.#deps
@@ -122,19 +129,19 @@ export class ViewWaits {
     return layersOf(storedChain(metadata.current(), view)).flatMap((layer) => {
       const views = layer.filter((each) => !isResult(each))
       const last =
-        views.length === 0 ? [] : [kind === "complete" ? this.#backlogLink(views) : this.#deliveryLink(views)]
+        views.length === 0 ? [] : [kind === "complete" ? this.#backlogLink(views) : this.#deliveryLink(views, kind)]
       return [...layer.filter(isResult).map(stageLink), ...last]
     })
   }
 
-  #deliveryLink(views: readonly TableSchema[]): Link {
+  #deliveryLink(views: readonly TableSchema[], kind: WaitKind): Link {
     const { metadata } = this.#deps
     const requests = supports(metadata, "currentReads") ? [views] : views.map((each) => [each])
     return {
       unready: () =>
         this.#building(views) ??
         (views.some((each) => isCatchingUp(metadata.current(), each)) ? "it is catching up" : null),
-      steps: () => requests.map((some) => deliveryStep(this.#deliveries, some)),
+      steps: () => requests.map((some) => deliveryStep(this.#deliveries, some, kind === "quorum")),
     }
   }
 
