@@ -12,6 +12,8 @@ import { hold } from "../simulated/hold-moves.ts"
 import { connect, operate, rowsOf, run, startMembers, startOperation, untilMembers } from "../simulated/members.ts"
 import { responseText } from "../../simulation/client/response-text.ts"
 
+/** The switch step reaches its end once the views are handed over. */
+const HANDOVER_MS = 1000
 const LEAVER = 4
 const OTHERS = [1, 2, 3]
 const KEYS = Array.from({ length: 20 }, (_, k) => k)
@@ -130,6 +132,7 @@ test.each([
   const release = hold(cluster, "switch")
   await operate(cluster, LEAVER, "decommission")
   await cluster.simulation.run(() => cluster.state.move?.step === "switch" && cluster.isStable)
+  await cluster.sleep(HANDOVER_MS)
   cluster.partition([LEAVER], OTHERS)
   const written = Promise.all(KEYS.map((k) => cluster.client(1).query(text(k), { consistency: CONSISTENCY.quorum })))
   release()
@@ -247,6 +250,7 @@ test.each([
     const release = hold(cluster, "switch")
     await operate(cluster, LEAVER, "decommission")
     await cluster.simulation.run(() => cluster.state.move?.step === "switch" && cluster.isStable)
+    await cluster.sleep(HANDOVER_MS)
     cluster.partition([LEAVER], OTHERS)
     release()
     await untilMembers(cluster, 3)

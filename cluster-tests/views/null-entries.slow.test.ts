@@ -22,18 +22,20 @@ async function start(query: string, options = "synchronous_updates = true", rows
 }
 
 test("a replica that has missed a row does not put its next update into the null group", async () => {
-  const session = await start(GROUPS)
+  // A synchronous write would repair the replica.
+  const session = await start(GROUPS, "synchronous_updates = false")
   for (const { parts } of session.cluster.running) parts.hints.isEnabled = false
   session.cluster.kill(3)
   await session.run("INSERT INTO k.t (p, a, b) VALUES (7, 7, 1)", { consistency: CONSISTENCY.quorum })
   await session.cluster.restart(3)
   await session.cluster.sleep(3000)
   await session.run("UPDATE k.t SET b = 2 WHERE p = 7")
+  await session.run("WAIT FOR VIEW k.v")
   expect(await session.rows("SELECT a FROM k.t WHERE p = 7", { consistency: CONSISTENCY.one }, 3)).toEqual([
     { a: null },
   ])
   expect(await session.rows(NULLS)).toEqual([])
-  await run(session, "INSERT INTO k.t (p) VALUES (7)", "DELETE b FROM k.t WHERE p = 7")
+  await run(session, "INSERT INTO k.t (p) VALUES (7)", "DELETE b FROM k.t WHERE p = 7", "WAIT FOR VIEW k.v")
   expect(await session.rows(NULLS)).toEqual([])
 })
 

@@ -221,5 +221,5 @@ test("readers do not wait for a scan when a node joins", async () => {
   const [result] = Object.keys(cluster.node(1).parts.stages.reports())
   const hasScanned = (node: number) =>
     scans.mock.contexts.includes(cluster.node(node).parts.stages.of(Number(result))!.marks)
-  expect([1, 2, 3, 4].filter(hasScanned)).toEqual([4])
+  expect([1, 2, 3, 4].filter(hasScanned)).toEqual([])
 })

@@ -12,7 +12,7 @@ import { tokenOf } from "../../data/token.ts"
 import { keysToNotify, mergeEntries, projectEntry, visibleRow } from "../../data/view-entry.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 
-const HISTORIES = sampled(500, 10_000)
+const HISTORIES = sampled(1000, 10_000)
 const WRITES = [
   { deleteRow: true },
   { insert: true, set: { a: "x", c: "x", b: 1 } },

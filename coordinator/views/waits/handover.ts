@@ -38,7 +38,8 @@ export async function handOver(
       members: nodes,
       narrowAtMs: startMs + TIMEOUT_MS / 2,
       suffice: levelTest(cluster, keyspace, level),
-      isUseful: () => isWanted() && clock.monotonicMs() < startMs + TIMEOUT_MS,
+      isUseful: () =>
+        isWanted() && clock.monotonicMs() < startMs + TIMEOUT_MS && unavailable(cluster, keyspace, level) === null,
     }).run()
     if (members === null) return []
     return [{ views: views.map(({ id }) => id), lacking: nodes.filter((node) => !members.includes(node)) }]
