@@ -20,6 +20,7 @@ import { kindOfError } from "../../../runtime/bugs.ts"
 const FREE_BACKLOG = 4000
 const PAUSE_MS_PER_UPDATE = 0.02
 const MAX_PAUSE_MS = 1000
+const POLL_MS = 50
 /** After waiting for an earlier replica in vain, a scan does not wait again for this long. */
 const SOLO_MS = 2000
 /** After yielding, a scan lets the other replica get ahead, so that it does not compare every page twice. */
@@ -141,7 +142,10 @@ export class StageScan {
     const first = await pages.compare(extent)
     const rank = pages.rankAt(tokenIn(extent))
     if (first.differences.length === 0 || rank <= 0 || clock.monotonicMs() < this.#soloUntilMs) return first
-    await clock.sleep(marks.delayMs(rank, this.#options.number))
+    // A wait that begins meanwhile shortens the delay.
+    const startMs = clock.monotonicMs()
+    const leftMs = (): number => Math.round(startMs + marks.delayMs(rank, this.#options.number) - clock.monotonicMs())
+    while (leftMs() > 0) await clock.sleep(Math.min(leftMs(), POLL_MS))
     const second = await pages.compare(extent)
     if (second.differences.length > 0) this.#soloUntilMs = clock.monotonicMs() + SOLO_MS
     return second
