@@ -29,6 +29,8 @@ export interface RequiredTerm extends CompiledTerm {
 export interface Limit {
   readonly inclusive: boolean
   readonly tuple: TupleSource
+  /** The number of compared values, if `tuple` ends before the first null among them (where/null-comparisons.ts). */
+  readonly width?: number | undefined
   /** Tests whether the bound's value is null, which `tuple` rejects. Null where a null bound is an error. */
   readonly isNull: ((values: BoundValues) => boolean) | null
 }

@@ -45,7 +45,12 @@ export function withEqualZeros<Given extends Restriction>(given: Given): Given |
       if (limit === null) return null
       const inclusive = limit.inclusive || isWidened
       const sign = inclusive === (side === 0) ? NEGATIVE : 0
-      return { ...limit, inclusive, tuple: (...args) => signed(columns, upToZero(columns, limit.tuple(...args)), sign) }
+      return {
+        ...limit,
+        inclusive,
+        width: isWidened ? undefined : limit.width,
+        tuple: (...args) => signed(columns, upToZero(columns, limit.tuple(...args)), sign),
+      }
     })
     const { excluded } = restriction
     return { ...restriction, lower, upper, excluded: excluded && ((...args) => excluded(...args).flatMap(forms)) }

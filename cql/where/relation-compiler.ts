@@ -98,21 +98,26 @@ function compileComparison(
   const { kind, columns, receiver, rules } = operand
   if (kind === "tuple") {
     const tuple = compileTuple(operand, value, operator === "=" ? "equality" : "slice", context)
-    return operator === "=" ? { kind: "eq", columns, tuple, term: null } : slice(columns, operator, tuple, null)
+    return operator === "=" ? { kind: "eq", columns, tuple, term: null } : slice(operand, operator, tuple, null)
   }
   const term = compileTerm(value, receiver, context)
   const equality = equalTo(operand, term)
   if (operator === "=") return equality
-  return slice(columns, operator, equality.tuple, rules.toleratesNull ? (values) => term.value(values) === null : null)
+  return slice(operand, operator, equality.tuple, rules.toleratesNull ? (values) => term.value(values) === null : null)
 }
 
 function slice(
-  columns: readonly ColumnSchema[],
+  { kind, columns }: RelationOperand,
   operator: Exclude<ComparisonOperator, "=">,
   tuple: Limit["tuple"],
   isNull: Limit["isNull"],
 ): KeyRestriction {
-  const limit = { inclusive: operator.endsWith("="), tuple, isNull }
+  const limit = {
+    inclusive: operator.endsWith("="),
+    tuple,
+    width: kind === "tuple" ? columns.length : undefined,
+    isNull,
+  }
   return {
     kind: "slice",
     columns,

@@ -57,8 +57,12 @@ export function equalTo(operand: RelationOperand, given: CompiledTerm): Extract<
 export function compileTuple(operand: RelationOperand, term: Term, use: TupleUse, context: TermContext): TupleSource {
   const { columns, receiver, rules } = operand
   if (term.kind !== "tuple" || !rules.splitsTuples) {
-    const whole = compileValue(operand, term, context)
-    return (values) => requiredElements(operand, unpackTuple(whole.value(values)), use)
+    const whole = compileTerm(term, receiver, context)
+    return (values) => {
+      const value = whole.value(values)
+      const isAllNull = value === null && rules.hasSqlNulls === true
+      return requiredElements(operand, isAllNull ? [] : unpackTuple(requiredValue(operand, value)), use)
+    }
   }
   if (term.elements.length !== columns.length)
     throw new InvalidRequestError(
@@ -93,6 +97,7 @@ export function compileList(
     )
     return (values, isFilter) => tuples(values, isFilter).map((tuple) => [wrappedValue(tuple, false)])
   }
+  const isWhole = (tuple: Tuple): boolean => tuple.length === operand.columns.length
   if (list.kind === "marker") {
     const type = { kind: "list", element: receiver.type, frozen: false } as const
     const marker = compileTerm(list.marker, pseudoReceiver(receiver, rules.listName(operand), type), context)
@@ -100,14 +105,14 @@ export function compileList(
       kind === "tuple" ? requiredElements(operand, unpackTuple(each), "list") : [each]
     return (values) => {
       const value = marker.value(values)
-      if (value !== null && value !== UNSET) return unpackCollection(value).map(tupleOf)
+      if (value !== null && value !== UNSET) return unpackCollection(value).map(tupleOf).filter(isWhole)
       if (value === null && rules.hasSqlNulls === true && !isNegated) return []
       throw missingError(operand, value, rules.missingList(operand, value === null ? "null" : "unset"))
     }
   }
   if (kind === "tuple") {
     const tuples = list.values.map((term) => compileTuple(operand, term, "list", context))
-    return (values) => tuples.map((tuple) => tuple(values))
+    return (values) => tuples.map((tuple) => tuple(values)).filter(isWhole)
   }
   const terms = list.values.map((term) => compileTerm(term, receiver, context))
   const skipsNull = (isFilter = false): boolean =>
@@ -123,16 +128,19 @@ function requiredValue(operand: RelationOperand, value: TermValue, isFilter = fa
   throw missingError(operand, value, operand.rules.missingValue(operand, value === null ? "null" : "unset", isFilter))
 }
 
-/** A comparison of tuples can be true despite a null, so that stays an error. */
-function missingError({ kind, rules }: RelationOperand, value: TermValue, message: string): InvalidRequestError {
-  const matchesNothing = value === null && rules.hasSqlNulls === true && kind !== "tuple"
+function missingError({ rules }: RelationOperand, value: TermValue, message: string): InvalidRequestError {
+  const matchesNothing = value === null && rules.hasSqlNulls === true
   return matchesNothing ? new NullComparisonError(message) : new InvalidRequestError(message)
 }
 
+/** Under 'sql', the tuple of a slice or list ends before its first null. */
 function requiredElements(operand: RelationOperand, elements: readonly TermValue[], use: TupleUse): Tuple {
-  return operand.columns.map((column, index) => {
+  const { columns, rules } = operand
+  const mayEnd = rules.hasSqlNulls === true && use !== "equality"
+  const end = mayEnd ? columns.findIndex((_, index) => (elements[index] ?? null) === null) : -1
+  return (end < 0 ? columns : columns.slice(0, end)).map((column, index) => {
     const element = elements[index] ?? null
-    if (element === null) throw new InvalidRequestError(operand.rules.nullElement(operand, column, use))
+    if (element === null) throw missingError(operand, null, rules.nullElement(operand, column, use))
     if (element === UNSET) throw new InvalidRequestError(`Invalid unset value for tuple field number ${index}`)
     return element
   })

@@ -8,6 +8,7 @@ import type { ValueComparator } from "../../data/types/operations.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import type { BoundValues } from "../request.ts"
 import type { CollectionCondition, Limit, Restriction, Tuple } from "../expressions/select-restriction.ts"
+import { includesBound } from "./null-comparisons.ts"
 import { likeTest } from "./select-like.ts"
 import { SortedTuples } from "./sorted-tuples.ts"
 import { asBuffer } from "../../data/bytes.ts"
@@ -117,7 +118,9 @@ interface BoundLimit {
 }
 
 function bindLimit(limit: Limit | null, values: BoundValues): BoundLimit | null {
-  return limit === null ? null : { inclusive: limit.inclusive, tuple: copyTuple(limit.tuple(values, true)) }
+  if (limit === null) return null
+  const tuple = copyTuple(limit.tuple(values, true))
+  return { inclusive: includesBound(limit, tuple), tuple }
 }
 
 /** Copies bound values, because the filter outlives the request's buffer. */

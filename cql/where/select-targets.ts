@@ -28,6 +28,7 @@ import {
   prefixSlice,
   toClusteringSlice,
 } from "./clustering-slices.ts"
+import { includesBound } from "./null-comparisons.ts"
 import { keyTooLong } from "./equal-values.ts"
 import type { KeyRestriction, TokenRestriction, Tuple } from "../expressions/select-restriction.ts"
 
@@ -205,10 +206,11 @@ function sliceOf(
       if (greater === (table.clustering[prefix.length]?.reversed ?? false)) return []
       continue
     }
+    const tuple = limit.tuple(values)
     slices = intersectSlices(
       table,
       slices,
-      comparisonSlices(table, prefix, limit.tuple(values), greater, limit.inclusive),
+      comparisonSlices(table, prefix, tuple, greater, includesBound(limit, tuple)),
     )
   }
   return slices

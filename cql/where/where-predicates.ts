@@ -119,6 +119,9 @@ function needsSql(table: TableSchema, relation: Relation, context: TermContext):
     case "tupleComparison":
     case "tupleIn":
       return relation.columns.some((name) => columnNamed(table, name).kind !== "clustering")
+    case "tupleNotIn":
+      // A tuple with a null excludes rows that form no slice.
+      return context.semantics === "sql"
     default:
       return false
   }
