@@ -18,3 +18,13 @@ export async function create(session: ViewSession, query: string, clause = "", n
   await session.run(`CREATE OR REPLACE MATERIALIZED VIEW ${name} ${clause} ENABLE QUERY REWRITE AS ${query}`)
   await session.run(`WAIT FOR VIEW ${name}`)
 }
+
+/** Leaves the views as release 0.6.0 stores them. */
+export async function forgetOrder(session: ViewSession): Promise<void> {
+  const { metadata } = session.cluster.node(1)
+  const { schemaDescriptor, schemaEpoch } = metadata.current()
+  const schema = JSON.parse(
+    JSON.stringify(schemaDescriptor, (key, value) => (key === "rewriteOrder" ? undefined : value)),
+  )
+  await session.cluster.wait(metadata.propose({ kind: "schema", expected: schemaEpoch, schema }))
+}

@@ -21,9 +21,9 @@ import { referencesUserType } from "../values/types.ts"
 import { hasParts, hiddenPartIds } from "../../data/view-parts.ts"
 import type { ViewSemantics } from "../../data/view-descriptor.ts"
 import { rewriteOrderOf } from "../../data/rewrite-order.ts"
-import { maxOf } from "../../data/arrays.ts"
+import { isSimpleView } from "../../data/simple-views.ts"
 import { memoized } from "../../data/schema-changes.ts"
-import { maintenanceOf } from "../../data/view-maintenance.ts"
+import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
 
 export interface SchemaElement {
   readonly keyspace: string
@@ -195,16 +195,31 @@ export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
 /** Moves views to the end, each with those that depend on it, so that running the statements gives queries the same meaning. */
 function inRewriteOrder(keyspace: KeyspaceSchema, elements: SchemaElement[]): SchemaElement[] {
   const views = elements.flatMap(({ type, table }) => (type === "materialized_view" ? (table ?? []) : []))
-  if (views.filter((view) => maintenanceOf(view).rewritesQueries).length < 2) return elements
+  const ranked = views.filter((view) => maintenanceOf(view).rewritesQueries).sort(byPrecedence)
+  if (ranked.length < 2) return elements
   const byId = lookupInKeyspace(keyspace)
-  const placeOf: (table: TableDescriptor) => number = memoized((table: TableDescriptor) =>
-    maxOf(
-      [...sourceIdsOf(table), ...hiddenPartIds(table.view)].map((id) => placeOf(byId(id))),
-      rewriteOrderOf(table),
+  const bits = new Map(ranked.map(({ id }, rank) => [id, 1n << BigInt(rank)]))
+  // A place has the bits of the view and of all its sources, so views that follow one late source keep their own order.
+  const placeOf: (table: TableDescriptor) => bigint = memoized((table: TableDescriptor) =>
+    [...sourceIdsOf(table), ...hiddenPartIds(table.view)].reduce(
+      (place, id) => place | placeOf(byId(id)),
+      bits.get(table.id) ?? 0n,
     ),
   )
-  const keyOf = ({ table }: SchemaElement): number => (table === undefined ? 0 : placeOf(table))
-  return elements.toSorted((a, b) => keyOf(a) - keyOf(b))
+  const keyOf = ({ table }: SchemaElement): bigint => (table === undefined ? 0n : placeOf(table))
+  return elements.toSorted((a, b) => Number(keyOf(a) - keyOf(b)))
+}
+
+/** Views without a recorded order are ranked as queries rank them, as far as that does not depend on the query. */
+function byPrecedence(a: TableDescriptor, b: TableDescriptor): number {
+  const currencyOf = (view: TableDescriptor): number =>
+    Number(isImmediate(view)) + Number(maintenanceOf(view).isSynchronous || view.unstored !== undefined)
+  return (
+    rewriteOrderOf(a) - rewriteOrderOf(b) ||
+    Number(isSimpleView(b)) - Number(isSimpleView(a)) ||
+    currencyOf(b) - currencyOf(a) ||
+    (a.name < b.name ? -1 : 1)
+  )
 }
 
 function typesInOrder(keyspace: KeyspaceSchema): TypeDescriptor[] {
