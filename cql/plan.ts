@@ -252,9 +252,14 @@ export interface StandIn {
   readonly needs: "transaction" | "acknowledged writes" | null
 }
 
+export interface Match extends Pick<ViewRewrite, "plan" | "covers"> {
+  /** It is not preferred even to an earlier view that omits rows. */
+  readonly isFallback: boolean
+}
+
 export interface Matches {
   /** A plan for each view, best first. They have the same bind variables and result columns. */
-  readonly plans: readonly Pick<ViewRewrite, "plan" | "covers">[]
+  readonly plans: readonly Match[]
   /** Why each other view that matches is not among them. */
   readonly misfits: readonly string[]
   /** The error message if a request can use none. */

@@ -1,7 +1,7 @@
 // A query that succeeds keeps its types and rows, whichever views get query rewrite afterwards.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { create, start } from "./rewrite-session.ts"
+import { create, forgetOrder, start } from "./rewrite-session.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 import { pick, shuffled } from "../simulated/random-views.ts"
@@ -164,18 +164,27 @@ test("a view keeps its place until its option is switched off, and DESCRIBE keep
 
 test("views without a recorded order are preferred by ON COMMIT and by name, and before all others", async () => {
   const session = await start()
-  const { metadata } = session.cluster.node(1)
   const types = async (): Promise<unknown> => answerOf(await session.run(MEANS, ONE))[0]
   await create(session, `${MEANS} ${SQL}`, "", "w")
   await create(session, MEANS)
-  const { schemaDescriptor, schemaEpoch } = metadata.current()
-  const schema = JSON.parse(
-    JSON.stringify(schemaDescriptor, (key, value) => (key === "rewriteOrder" ? undefined : value)),
-  )
-  await session.cluster.wait(metadata.propose({ kind: "schema", expected: schemaEpoch, schema }))
+  await forgetOrder(session)
   await create(session, `${MEANS} ${SQL}`, "REFRESH ON COMMIT", "a")
   await create(session, SUMS)
   expect(await types()).toBe("a int,m int")
   await create(session, `${MEANS} ${SQL}`, "REFRESH ON COMMIT", "w")
   expect(await types()).toBe("a int,m decimal")
+})
+
+test.each([
+  ["is stale", "SELECT p, s FROM u", "REFRESH ON DEMAND"],
+  ["may fail", "SELECT p, s, count(*) OVER (PARTITION BY 1 / (p - 1)) AS x FROM u", ""],
+])("a view that omits a row does not yield to a later one that %s", async (_, newer, refresh) => {
+  const session = await start()
+  await session.run("CREATE TABLE u (p int PRIMARY KEY, s text)")
+  await create(session, `SELECT p, s FROM u PRIMARY KEY (s, p) ${SQL}`)
+  await create(session, `${newer} ${SQL}`, refresh, "a")
+  await session.run("INSERT INTO u (p, s) VALUES (1, 'x')")
+  await session.run(`INSERT INTO u (p, s) VALUES (2, '${"y".repeat(70_000)}')`)
+  await session.cluster.sleep(5000)
+  expect(await session.rows("SELECT y.p FROM u y", ONE)).toEqual([{ p: 1 }])
 })

@@ -1,7 +1,7 @@
 // Decides, for each request, whether a query is served from a materialized view or index that it does not name. The
 // candidates are found at compile time (cql/rewrite and cql/matching).
 import { InvalidRequestError, CONSISTENCY, type Consistency } from "../../cql/errors.ts"
-import type { Matches, ReadPlan, Rewriting, ViewRewrite } from "../../cql/plan.ts"
+import type { Match, Matches, ReadPlan, Rewriting, ViewRewrite } from "../../cql/plan.ts"
 import type { QueryOptions } from "../../cql/request.ts"
 import { tableOfPagingState } from "../../cql/select/run/paging-state.ts"
 import { weakensGuarantee } from "../../data/view-maintenance.ts"
@@ -44,8 +44,8 @@ export function chooseMatch(
 ): ReadPlan | null {
   for (const misfit of misfits) trace?.event(misfit)
   // A view with a better key may lack the rows that are too large for it.
-  const omits = ({ plan }: Matches["plans"][number]): number => Math.sign(deps.omittedRows.of(plan.table))
-  const preferred = plans.length === 1 ? plans : plans.toSorted((a, b) => omits(a) - omits(b))
+  const delayOf = ({ plan, isFallback }: Match): number => Number(isFallback || deps.omittedRows.of(plan.table) > 0)
+  const preferred = plans.length === 1 ? plans : plans.toSorted((a, b) => delayOf(a) - delayOf(b))
   return firstUsable(preferred, (each) => matchObstacle(each, options, deps), rejection, trace, misfits)
 }
 
@@ -100,7 +100,7 @@ function rewriteObstacle(
 }
 
 function matchObstacle(
-  { plan, covers }: Matches["plans"][number],
+  { plan, covers }: Match,
   { values, pagingState, consistency }: QueryOptions,
   deps: ChoiceDeps,
 ): string | null {

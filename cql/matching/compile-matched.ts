@@ -60,11 +60,15 @@ export function compileMatched(
       `${error.message}. Materialized view ${keyspace}.${name} is not used: it needs ALLOW FILTERING`,
     )
   }
-  const { first, alike, misfits } = choice
+  const { first, alike, fallbacks, misfits } = choice
   const { view, statement, prepared, plan } = first
   if (!precedes(view)) return error
   plan.matches = {
-    plans: alike.map((each) => ({ plan: each.plan, covers: coverageOf(each.prepared) })),
+    plans: alike.map((each) => ({
+      plan: each.plan,
+      covers: coverageOf(each.prepared),
+      isFallback: fallbacks.includes(each),
+    })),
     misfits,
     rejection: error instanceof SyntaxError ? "Only a materialized view can answer this query" : error.message,
   }

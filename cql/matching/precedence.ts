@@ -15,6 +15,8 @@ export interface Choice {
   readonly first: Candidate
   /** The views that may serve requests, best first. */
   readonly alike: readonly Candidate[]
+  /** Those among them that are less current than the best, or that may fail for reasons of their own. */
+  readonly fallbacks: readonly Candidate[]
   /** Why each other view may not. */
   readonly misfits: readonly string[]
 }
@@ -37,7 +39,11 @@ export function choiceAmong(candidates: readonly Candidate[], schema: Schema): C
   }
   // A later view that may fail for reasons of its own serves only the requests that no earlier one can.
   const delayOf = (each: Candidate): number => (each.mayFail && each !== first ? rewriteOrderOf(each.view) : 0)
-  return { first, alike: alike.sort((a, b) => delayOf(a) - delayOf(b)), misfits }
+  const [best = first] = alike.sort((a, b) => delayOf(a) - delayOf(b))
+  const fallbacks = alike.filter(
+    (each) => delayOf(each) > 0 || stalenessOf(each.view, schema) > stalenessOf(best.view, schema),
+  )
+  return { first, alike, fallbacks, misfits }
 }
 
 function rankOf({ view, plan }: Candidate, schema: Schema): number {
