@@ -123,6 +123,19 @@ test.for([5_000, 60_000])("old owners whose updates are lost for %i ms cause no 
   else await expect(check()).rejects.toThrow("has dirty ranges")
 })
 
+test("the gaps of one view do not cost the others their handover", async () => {
+  const { session, cluster, write, check } = await start(3, 1)
+  await session.run("CREATE MATERIALIZED VIEW k.other AS SELECT pad, p FROM filler PRIMARY KEY (pad, p)")
+  await session.run("WAIT FOR VIEW k.other")
+  await write(10)
+  const { views } = cluster.node(3)
+  const nodesWithGaps = views.nodesWithGaps.bind(views)
+  views.nodesWithGaps = (view) => (view.name === "other" ? null : nodesWithGaps(view))
+  void cluster.startNode(4)
+  await untilMembers(cluster, 4)
+  await check()
+})
+
 test("after a lost disk, reads wait for the scrub", async () => {
   const { session, cluster, write, check, kill } = await start(4)
   await write(10)

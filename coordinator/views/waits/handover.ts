@@ -26,14 +26,15 @@ export async function handOver(
   isWanted: () => boolean,
 ): Promise<ViewHandover[]> {
   const [snapshot, startMs] = [cluster.snapshot(), clock.monotonicMs()]
-  const inKeyspace = async ([keyspace, views]: [string, TableSchema[]]): Promise<ViewHandover[]> => {
+  const ofView = async (view: TableSchema): Promise<ViewHandover[]> => {
+    const { keyspace } = view
     const level = snapshot.replication(keyspace).dataCenters.size > 1 ? CONSISTENCY.eachQuorum : CONSISTENCY.quorum
     if (unavailable(cluster, keyspace, level) !== null) return []
     const nodes = ownersOf(snapshot, keyspace)
     const members = await new StepRun({
       clock,
       cluster,
-      step: deliveryStep(requests, views, true),
+      step: deliveryStep(requests, [view], true),
       nodes,
       members: nodes,
       narrowAtMs: startMs + TIMEOUT_MS / 2,
@@ -42,9 +43,9 @@ export async function handOver(
         isWanted() && clock.monotonicMs() < startMs + TIMEOUT_MS && unavailable(cluster, keyspace, level) === null,
     }).run()
     if (members === null) return []
-    return [{ views: views.map(({ id }) => id), lacking: nodes.filter((node) => !members.includes(node)) }]
+    return [{ views: [view.id], lacking: nodes.filter((node) => !members.includes(node)) }]
   }
-  // No scrub runs during a movement, so a view that already has gaps would only hold up the others.
+  // No scrub runs during a movement, so a view that already has gaps would only hold it up.
   const sound = allViews(snapshot).filter((view) => isImmediate(view) && manager.nodesWithGaps(view) !== null)
-  return (await Promise.all([...Map.groupBy(sound, ({ keyspace }) => keyspace)].map(inKeyspace))).flat()
+  return (await Promise.all(sound.map(ofView))).flat()
 }
