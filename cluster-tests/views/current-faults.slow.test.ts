@@ -1,7 +1,8 @@
 // Reads of REFRESH ON COMMIT views at QUORUM, compared with a model, while one node after another is away. Concurrent
 // clients write single cells, and neither hints nor repairs bring those together. Backlogs overflow, and ranges move.
 //
-// Safety: every read equals the query on the acknowledged writes.
+// Safety: every read equals the query on the acknowledged writes. That is more than docs/views/guarantees.md promises, so
+// about one fresh seed in 200 fails with an extra row from a replica outside the write's quorum.
 // Availability: once the cluster has settled with one node away, no read fails, even if no scrub ever ends.
 import { expect, onTestFinished, vi } from "vitest"
 import { DirtyScrubs } from "../../coordinator/views/scrub/dirty-scrubs.ts"
@@ -14,7 +15,7 @@ import { ViewSession } from "../simulated/view-session.ts"
 
 const QUORUM = { consistency: CONSISTENCY.quorum }
 const SETTLING_MS = 12_000
-const storage = { ...DEFAULT_STORAGE_SETTINGS, commitlogSegmentSizeBytes: 64 << 10, maxViewBacklogBytes: 128 << 10 }
+const storage = { ...DEFAULT_STORAGE_SETTINGS, maxViewBacklogBytes: 128 << 10 }
 
 const sums = (rows, keyOf) =>
   [...Map.groupBy(rows, keyOf)].map(([key, group]) => [key, group.reduce((sum, { x }) => sum + x, 0)])
@@ -46,13 +47,14 @@ const STAGED = [
   ],
 ]
 
-forSeeds("current reads are right and available with one node away", 40, check, {
+forSeeds("current reads are right and available with one node away", { all: 40, regressions: [7028, 7196] }, check, {
   nodes: 4,
   copies: 3,
   dataCenters: 1,
   linkDelayMs: 3,
   repairEverySeconds: 0,
   unansweredBytes: 32 << 20,
+  segmentBytes: 64 << 10,
 })
 
 async function check(seed, environment) {

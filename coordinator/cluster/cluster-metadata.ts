@@ -82,6 +82,8 @@ export interface Snapshot {
   readonly ringEpoch: Epoch
   /** Like `ringEpoch`, but the fence of a refill does not count, since it changes no owner. */
   readonly unfencedRingEpoch: Epoch
+  /** The `epoch` at which a cleanup ended. It has the same owners as the earlier `ringEpoch`. */
+  readonly cleanup?: { readonly epoch: Epoch; readonly ringEpoch: Epoch } | undefined
   readonly damage: ClusterDamage
   /**
    * The replicas of a token. Never throws; an unknown keyspace has no replicas. Costs one binary search and no

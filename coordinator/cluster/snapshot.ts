@@ -76,6 +76,8 @@ export interface MetadataState extends Ownership {
   readonly damage?: DamageState
   /** The epoch of the last fence, and that of the last change of owners before it. */
   readonly fence?: { readonly epoch: Epoch; readonly ringEpoch: Epoch }
+  /** The same for the end of the last cleanup after a handover of views, which changed no owner either. */
+  readonly cleanup?: { readonly epoch: Epoch; readonly ringEpoch: Epoch }
 }
 
 /** The state for deduplicating the proposals of one node, which numbers them consecutively. */
@@ -210,7 +212,9 @@ function applyRingChange(state: MetadataState, change: MoveChange, epoch: Epoch)
   const restored = isUndone ? revertReplications(state, epoch) : {}
   const next = { ...state, ...applyMove(state, change, epoch), ...restored, epoch, ringEpoch: epoch }
   const members = next.nodes.map(({ node }) => node)
-  return { ...next, lastNode: maxOf(members, state.lastNode), viewBuilds: buildsOfMembers(state, members) }
+  const endsCleanup = state.move?.step === "clean" && state.move.handovers !== undefined && next.move === null
+  const cleanup = endsCleanup ? { cleanup: { epoch, ringEpoch: state.ringEpoch } } : {}
+  return { ...next, ...cleanup, lastNode: maxOf(members, state.lastNode), viewBuilds: buildsOfMembers(state, members) }
 }
 
 function applyDamage(state: MetadataState, change: DamageChange, epoch: Epoch): MetadataState {
@@ -471,6 +475,9 @@ class StateSnapshot implements Snapshot {
   }
   get ringEpoch(): Epoch {
     return this.state.ringEpoch
+  }
+  get cleanup(): MetadataState["cleanup"] {
+    return this.state.cleanup
   }
   get unfencedRingEpoch(): Epoch {
     return unfencedRingEpoch(this.state)

@@ -99,7 +99,10 @@ export class DirtyRangeRepair {
     for (const { name, tables } of snapshot.schema.keyspaces.values()) {
       const maintained = [...tables.values()].flatMap(({ immediateViews }) => immediateViews)
       if (maintained.length === 0) continue
-      const [since, before] = [snapshot.placement(name, 0, 0).since, previous.placement(name, 0, 0).since]
+      const [{ since }, { cleanup }] = [snapshot.placement(name, 0, 0), snapshot]
+      // A node that was down only for the end of a cleanup has missed no change of owners.
+      const before =
+        previous === snapshot && cleanup?.epoch === since ? cleanup.ringEpoch : previous.placement(name, 0, 0).since
       const owners = { since, before, moved: movedBuckets(previous, snapshot, name) }
       for (const view of maintained) byView.set(view.id, { ...owners, lacking: lackingAfter(previous, snapshot, view) })
     }

@@ -103,6 +103,8 @@ export class Outbox {
   readonly #maxOpen: number
   #timer: Timer | null = null
   #stopped = false
+  /** The commit log segment of the first obligation since startup. */
+  #firstSegment = Infinity
 
   constructor(options: OutboxOptions) {
     this.#options = options
@@ -195,6 +197,7 @@ export class Outbox {
     checkObligation(record)
     const name = nameOf(record)
     const partial = this.#partials.take(record)
+    if (this.#timer !== null && position.segment < this.#firstSegment) this.#firstSegment = position.segment
     // Replacing an existing obligation takes no extra memory, so it is allowed even at the limit.
     if (this.#load >= this.#maxOpen && !this.#byName.has(name))
       this.overflow.spill(position.segment, record, ++this.#lastVersion)
@@ -263,6 +266,9 @@ export class Outbox {
    */
   #boundLog(): void {
     if (this.#stopped || this.size === 0 || !this.overflow.isOverLimit(this.#holds.segments)) return
+    // A starting node has not heard from its peers, and would record that healthy replicas lack its replayed updates.
+    // Until it fills a segment with new ones, it holds only that segment more than before the restart.
+    if (this.#options.store().lastPosition().segment <= this.#firstSegment) return
     this.#park(0)
     this.overflow.collapseNext(
       (node) => this.#dispatcher.isUp(node),
