@@ -55,6 +55,12 @@ function workloads(keys: number): Workload[] {
       values: `${moving},${moving},${moving},${moving},b34,b34`,
       shapes: ["3x32"],
     },
+    {
+      name: "synchronous",
+      query: "INSERT INTO bench.settled (pk, k1, k2, c0) VALUES (?, ?, ?, ?)",
+      values: `${moving},${moving},${moving},b34`,
+      shapes: ["3x32"],
+    },
   ]
 }
 
@@ -67,6 +73,9 @@ const SCHEMA = [
     const [table, key] = view.split(" ")
     return `CREATE MATERIALIZED VIEW bench.${table}_by_${key} AS SELECT * FROM bench.${table} WHERE ${key} IS NOT NULL AND pk IS NOT NULL PRIMARY KEY (${key}, pk)`
   }),
+  // Two cells decide this view's key, so the replicas compare their rows (coordinator/writes/row-settlement.ts).
+  "CREATE TABLE bench.settled (pk text PRIMARY KEY, k1 text, k2 text, c0 text)",
+  "CREATE MATERIALIZED VIEW bench.pairs AS SELECT * FROM bench.settled PRIMARY KEY (k1, k2, pk) WITH synchronous_updates = true",
 ]
 
 /** The result of one run. Printed as JSON; property names are part of the output format. */

@@ -1,9 +1,9 @@
 // Writes the versions of on-commit-model.ts, and checks each read against the times at which they were written.
 import { expect } from "vitest"
 import { CONSISTENCY, type Consistency, ERROR_CODE, RequestError } from "../../cql/errors.ts"
+import type { Clock } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 import { pick } from "../../simulation/operator/draws.ts"
 import { transaction } from "./bank.ts"
 import { STAGED, type ViewKind, WRITERS, insertsOf, linesOf } from "./on-commit-model.ts"
@@ -16,21 +16,32 @@ interface Version {
   acknowledged: number
 }
 
+type Rows = (number | null)[][]
+
+/** A simulated or real cluster. */
+export interface Target {
+  readonly clock: Pick<Clock, "nowMicros" | "sleep">
+  readonly random: Random
+  /** `turn` chooses the coordinator. Resolves with null if that is lost. */
+  query(text: string, consistency: Consistency, turn: number, hasFaults: boolean): Promise<Rows | null>
+}
+
 export class OnCommitClients {
   /** Only while it is set may a request fail. */
   hasFaults = false
   /** Chooses the coordinator that the reads of a round share. */
   round = 0
-  readonly #cluster: SimulatedCluster
+  checkedInstants = 0
+  readonly #target: Target
   readonly #random: Random
   readonly #isTransactional: boolean
   /** By writer. The first has the number 1. */
   readonly #versions: Version[][] = WRITERS.map(() => [])
   #events = 0
 
-  constructor(cluster: SimulatedCluster, isTransactional: boolean) {
-    this.#cluster = cluster
-    this.#random = cluster.simulation.random.child("clients")
+  constructor(target: Target, isTransactional: boolean) {
+    this.#target = target
+    this.#random = target.random
     this.#isTransactional = isTransactional
   }
 
@@ -38,7 +49,7 @@ export class OnCommitClients {
     const version = { begun: this.#events++, acknowledged: Infinity }
     const number = this.#versions[writer]!.push(version)
     const inserts = insertsOf(writer, number).join(" ")
-    const timestamp = Math.floor(this.#cluster.simulation.clock.nowMicros())
+    const timestamp = Math.floor(this.#target.clock.nowMicros())
     const batch = `BEGIN UNLOGGED BATCH USING TIMESTAMP ${timestamp + 2 * number} ${inserts} APPLY BATCH`
     await this.insist(this.#isTransactional ? transaction(inserts) : batch)
     version.acknowledged = this.#events++
@@ -67,6 +78,7 @@ export class OnCommitClients {
       to = Math.min(to, versions[number]?.acknowledged ?? Infinity)
     }
     expect(from, `${kind.name} at SERIAL has an instant for ${result?.join(" | ")}`).toBeLessThan(to)
+    if (result !== null) this.checkedInstants++
   }
 
   /** One writer keeps the stages busy throughout the read, so that it commits between the first wait and the lock. */
@@ -82,7 +94,7 @@ export class OnCommitClients {
   async insist(text: string): Promise<void> {
     for (let left = MAX_ATTEMPTS; left > 0; left--) {
       if ((await this.#send(text, CONSISTENCY.quorum, this.#random.uint32())) !== null) return
-      await this.#cluster.simulation.clock.sleep(500)
+      await this.#target.clock.sleep(500)
     }
     throw new Error(`${text} never succeeds`)
   }
@@ -92,31 +104,41 @@ export class OnCommitClients {
     const where = keys === undefined ? "" : pick(this.#random, ["", `WHERE ${keys}`])
     const select = `SELECT w, n, CAST(x AS int) FROM ks.${name} ${where}`
     const text = level === CONSISTENCY.serial ? pick(this.#random, [select, transaction(`${select};`)]) : select
-    const rows = (await this.#send(text, level, this.round))?.rows.map((row) => row.map((cell) => cell?.readInt32BE()))
-    if (rows === undefined) return null
+    const rows = await this.#send(text, level, this.round)
+    if (rows === null) return null
     expect(rows.filter(([w]) => !WRITERS.includes(w!))).toEqual([])
     return WRITERS.map((writer) => rows.flatMap(([w, n, x]) => (w === writer ? `${n} ${x}` : [])).sort())
   }
 
-  async #send(text: string, consistency: Consistency, turn: number): Promise<ClientResult | null> {
-    const cluster = this.#cluster
-    const ready = cluster.running.filter(({ parts }) => parts.isReady || !this.hasFaults)
+  async #send(text: string, consistency: Consistency, turn: number): Promise<Rows | null> {
+    try {
+      return await this.#target.query(text, consistency, turn, this.hasFaults)
+    } catch (error) {
+      if (this.hasFaults && followsFromFault(error)) return null
+      throw new Error(`${text}: ${String(error)}`, { cause: error })
+    }
+  }
+}
+
+export function simulatedTarget(cluster: SimulatedCluster): Target {
+  const { clock, random } = cluster.simulation
+  const query: Target["query"] = async (text, consistency, turn, hasFaults) => {
+    const ready = cluster.running.filter(({ parts }) => parts.isReady || !hasFaults)
     const node = ready[turn % ready.length]
     if (node === undefined) return null
     let isOver = false
     const killed = async (): Promise<null> => {
-      while (!isOver && cluster.running.includes(node)) await cluster.simulation.clock.sleep(200)
+      while (!isOver && cluster.running.includes(node)) await clock.sleep(200)
       return null
     }
     try {
-      return await Promise.race([cluster.client(node.node).query(text, { consistency }), killed()])
-    } catch (error) {
-      if (this.hasFaults && followsFromFault(error)) return null
-      throw new Error(`${text}: ${String(error)}`, { cause: error })
+      const result = await Promise.race([cluster.client(node.node).query(text, { consistency }), killed()])
+      return result && result.rows.map((row) => row.map((cell) => (cell?.length === 4 ? cell.readInt32BE() : null)))
     } finally {
       isOver = true
     }
   }
+  return { clock, random: random.child("clients"), query }
 }
 
 function followsFromFault(error: unknown): boolean {

@@ -5,7 +5,7 @@ import { expect } from "vitest"
 import { pick } from "../../simulation/operator/draws.ts"
 import { MembershipChanges } from "../simulated/membership-changes.ts"
 import { forSeeds } from "../simulated/seeds.ts"
-import { OnCommitClients } from "./on-commit-clients.ts"
+import { OnCommitClients, simulatedTarget } from "./on-commit-clients.ts"
 import { COLUMNS, SCANNED_TABLE, STAGED, UNSTAGED, type ViewKind, WRITERS } from "./on-commit-model.ts"
 import type { Environment } from "../../simulation/cluster/environment.ts"
 
@@ -33,7 +33,7 @@ async function check(seed: number, environment: Environment): Promise<void> {
   const { clock } = cluster.simulation
   const random = cluster.simulation.random.child("on commit")
   const isTransactional = seed % 4 !== 0
-  const clients = new OnCommitClients(cluster, isTransactional)
+  const clients = new OnCommitClients(simulatedTarget(cluster), isTransactional)
   const kinds = [UNSTAGED[seed % UNSTAGED.length]!, STAGED[seed % STAGED.length]!]
   const run = (text: string): Promise<void> => cluster.wait(clients.insist(text))
 
