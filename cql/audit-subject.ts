@@ -83,6 +83,7 @@ export function auditSubjectOf(statement: Statement, keyspace: string | null): A
 }
 
 function typeOf(statement: Statement): string {
+  if (statement.kind === "preview" && statement.isSelect) return TYPES[statement.isExplained ? "explain" : "select"][0]
   if (statement.kind !== "annotate") return TYPES[statement.kind][0]
   const { annotation, target, part } = statement
   const object = target === "TABLE" && part !== null ? "COLUMN" : target

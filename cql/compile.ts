@@ -3,7 +3,7 @@ import { dialectOf } from "../data/dialect.ts"
 import { assert, md5 } from "../runtime/pure.ts"
 import type { Schema } from "../data/schema.ts"
 import { auditSubjectOf } from "./audit-subject.ts"
-import { InvalidRequestError, RequestError } from "./errors.ts"
+import { InvalidRequestError, RequestError, orRefusal } from "./errors.ts"
 import type { FunctionContext } from "./functions/context.ts"
 import type { Statement } from "./language/ast.ts"
 import type { SelectStatement, TruncateStatement } from "./language/ast-dml.ts"
@@ -34,9 +34,9 @@ import { compilePreview } from "./preview/compile-preview.ts"
 import { whyClosed } from "../data/table-loads.ts"
 import { compileViewWait } from "./views/stored/wait-plan.ts"
 import { type Refusal, compileMatched } from "./matching/compile-matched.ts"
-import { orRefusal } from "./matching/resolved-queries.ts"
-import { withCure } from "./language/cures.ts"
+import { asksForSql, withCure } from "./language/cures.ts"
 import { withWorkBudget } from "./language/work-budget.ts"
+import { compileComputed } from "./matching/computed-select.ts"
 
 /**
  * Compiles one statement against a schema. Throws SyntaxError, InvalidRequestError or another RequestError.
@@ -67,15 +67,22 @@ function compileText(text: string, context: CompileContext): Prepared {
     return prepare(text, statement, tokenCount, context)
   })
   const refusal = written instanceof RequestError ? { error: written, lookups: [] } : refusalIn(written.plan)
-  const matched =
-    refusal &&
+  if (refusal === null) return written as Prepared
+  const matched = orRefusal(() =>
     compileMatched(text, refusal, context, (statement, tokenCount, standIn) =>
       prepare(text, statement, tokenCount, { ...context, variables: new BindVariables(), standIn }),
-    )
-  if (matched !== null && !(matched instanceof RequestError)) return matched
+    ),
+  )
+  const computed = orRefusal(() =>
+    compileComputed(text, matched instanceof RequestError ? null : matched, context, (statement, tokenCount) =>
+      prepare(text, statement, tokenCount, { ...context, variables: new BindVariables() }),
+    ),
+  )
+  if (computed !== null && !(computed instanceof RequestError)) return computed
+  if (!(matched instanceof RequestError)) return matched
   if (!(written instanceof RequestError)) return written
-  const error = matched ?? written
-  throw functions.hasViewExtensions === true ? withCure(error, text, dialect) : error
+  if (computed !== null && asksForSql(written)) throw computed
+  throw functions.hasViewExtensions === true ? withCure(matched, text, dialect) : matched
 }
 
 /** A query that its table refuses still compiles in EXPLAIN, or as a lookup in simple views. */

@@ -295,3 +295,13 @@ const CONSISTENCY_NAMES = [
 export function consistencyName(consistency: Consistency): string {
   return CONSISTENCY_NAMES[consistency]
 }
+
+/** Returns the result, or the RequestError that computing it throws. */
+export function orRefusal<Result>(compute: () => Result): Result | RequestError {
+  try {
+    return compute()
+  } catch (error) {
+    if (error instanceof RequestError) return error
+    throw error
+  }
+}

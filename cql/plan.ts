@@ -421,9 +421,17 @@ export interface Filtering {
   remedies(descriptor: SchemaDescriptor, options: QueryOptions): ExplainRow[]
 }
 
-/** PREVIEW: a view that exists only in the plan's own schema. */
+/** A computed query: a view that exists only in the plan's own schema. */
 export interface PreviewPlan {
   readonly kind: "preview"
+  /** False for PREVIEW. */
+  readonly isSelect: boolean
+  readonly isExplained: boolean
+  /** The same statement on the views that match it, which is preferred if a request can use one. */
+  readonly matched?: Prepared
+  /** The features that guardrails can disable. */
+  readonly filters: boolean
+  readonly hasGroupBy: boolean
   /** The tables and views that the query names. */
   readonly sources: readonly TableSchema[]
   readonly schema: Schema

@@ -164,6 +164,8 @@ export const DEFAULT_SIZES = {
   refreshStepEntries: 2000,
   /** The written tokens that a table remembers in each token bucket. Beyond that, a refresh reads the whole bucket. */
   refreshBucketTokens: 256,
+  /** A computed query scans a table or view instead of looking up more keys than this. */
+  lookupKeys: 10_000,
   /** The rows that a stage compares at once, and the marked groups that it takes as one batch. */
   stagePageRows: 1000,
   stagePageBytes: 256 << 10,

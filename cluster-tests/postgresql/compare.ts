@@ -96,7 +96,7 @@ function loading(base: BaseRows): string[] {
   })
 }
 
-function postgresType(type: string): string {
+export function postgresType(type: string): string {
   const element = /(?:list|set)<(\w+)>/.exec(type)?.[1]
   return element === undefined ? (TYPES[type] ?? type) : `${postgresType(element)}[]`
 }

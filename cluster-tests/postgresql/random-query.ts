@@ -27,12 +27,20 @@ interface Shape {
   readonly isFinal?: boolean
 }
 
+/** Returns further conditions for a WHERE. */
+type Restrict = (from: Scope) => string[]
+
 const JOINS = ["JOIN", "JOIN", "JOIN", "LEFT JOIN", "LEFT JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN"]
 const SET_OPERATORS = ["UNION ALL", "UNION ALL", "UNION", "UNION", "INTERSECT", "EXCEPT", "INTERSECT ALL", "EXCEPT ALL"]
 
 /** `hasEveryClause` adds trees of joins, functions in FROM, grouping sets, and results in the order of a subquery. */
-export function randomQuery(random: Random, nowMs: number, hasEveryClause = false): string {
-  return new Queries(random, nowMs, hasEveryClause).draw()
+export function randomQuery(
+  random: Random,
+  nowMs: number,
+  hasEveryClause = false,
+  restrict: Restrict = () => [],
+): string {
+  return new Queries(random, nowMs, hasEveryClause, restrict).draw()
 }
 
 class Queries {
@@ -41,10 +49,12 @@ class Queries {
   readonly #calls: Calls
   readonly #with: string[] = []
   readonly #hasEveryClause: boolean
+  readonly #restrict: Restrict
   #budget: number
   #aliases = 0
 
-  constructor(random: Random, nowMs: number, hasEveryClause: boolean) {
+  constructor(random: Random, nowMs: number, hasEveryClause: boolean, restrict: Restrict) {
+    this.#restrict = restrict
     this.#hasEveryClause = hasEveryClause
     this.#random = random
     this.#expressions = new Expressions(random, nowMs)
@@ -135,6 +145,7 @@ class Queries {
       const test = this.#test(from)
       conditions.push(oneIn(random, 5) ? `(${test} OR ${this.#expressions.condition(from, 0)})` : test)
     }
+    conditions.push(...this.#restrict(from))
     return conditions.length === 0 ? "" : ` WHERE ${conditions.join(" AND ")}`
   }
 

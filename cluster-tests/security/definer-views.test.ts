@@ -53,6 +53,8 @@ test("a grant on a definer view covers its result and nothing else", async () =>
     "SELECT JSON * FROM ks.p WHERE x + 1 > 0",
     "SUBSCRIBE TO (SELECT * FROM ks.p)",
     "EXPLAIN SELECT * FROM ks.v",
+    "SELECT *, to_json(p) FROM ks.p JOIN v USING (g)",
+    "SELECT * FROM (SELECT * FROM ks.p) q",
   ])
     expect.soft(await outcome(node, statement), statement).toMatch(/^ok (?!.*secret)/s)
   for (const statement of [
@@ -75,10 +77,14 @@ test("a grant on a definer view covers its result and nothing else", async () =>
     "SELECT * FROM ks.above",
     `${TOTALS} HAVING sum(x) > 1`,
     "PREVIEW SELECT * FROM ks.p",
+    "SELECT g FROM ks.p WHERE EXISTS (SELECT 1 FROM t)",
+    "SELECT g FROM ks.p JOIN invoker USING (g)",
     "REPAIR MATERIALIZED VIEW ks.p DRY RUN",
     "WAIT FOR VIEW ks.p WITH REPAIR",
   ])
     expect.soft(await outcome(node, statement), statement).toMatch(NO_TABLE)
+  for (const each of ["id", "p.id", "max(writetime(x))"])
+    expect.soft(await outcome(node, `SELECT ${each} FROM ks.p JOIN v USING (g)`)).toMatch(/Undefined column|writetime/)
   expect(await outcome(node, "SELECT * FROM ks.failing")).toMatch(/^(?!.*secret).*data_exception/)
   await expect(node.ask("u", "SELECT * FROM ks.v", { traced: true })).rejects.toThrow("does not cover tracing")
   await node.prepareWith("ALTER MATERIALIZED VIEW ks.v WITH security = 'invoker'", "REVOKE SELECT ON ks.p FROM u")
@@ -95,20 +101,24 @@ test.for([
 ])("no condition fails for a row that is hidden by %s", async (v) => {
   const node = await start({ v })
   for (const condition of ["g <> 1 OR 1 / 0 > 0", "2 / (g - 1) > 0"])
-    expect((await node.ask("u", `SELECT g FROM ks.v WHERE ${condition}`)).rows).toHaveLength(2)
+    for (const from of ["ks.v", "(SELECT g FROM ks.v) q"])
+      expect((await node.ask("u", `SELECT g FROM ${from} WHERE ${condition}`)).rows).toHaveLength(2)
 })
 
-test("paging states are sealed, and masks apply", async () => {
-  const node = await start({ p: `SELECT s FROM ks.t ${DEFINER}` })
-  const page = (role: string, pagingState: Buffer | null = null): ReturnType<SecuredNode["ask"]> =>
-    node.ask(role, "SELECT * FROM ks.p", { pageSize: 2, pagingState })
-  const [own, plain] = [(await page("u")).pagingState, (await page("cassandra")).pagingState]
-  expect([own?.includes("secret"), plain?.includes("secret")]).toEqual([false, true])
-  expect((await page("u", own)).rows).toHaveLength(1)
-  await expect(page("u", plain)).rejects.toThrow("paging state")
-  await node.prepareWith("ALTER TABLE ks.t ALTER s MASKED WITH DEFAULT")
-  expect(await outcome(node, "SELECT * FROM ks.p")).toBe("ok ****,****,****")
-})
+test.for(["SELECT * FROM ks.p", "SELECT * FROM (SELECT s FROM ks.p) q"])(
+  "paging states are sealed, and masks apply: %s",
+  async (query) => {
+    const node = await start({ p: `SELECT s FROM ks.t ${DEFINER}` })
+    const page = (role: string, pagingState: Buffer | null = null): ReturnType<SecuredNode["ask"]> =>
+      node.ask(role, query, { pageSize: 2, pagingState })
+    const [own, plain] = [(await page("u")).pagingState, (await page("cassandra")).pagingState]
+    expect([own?.includes("secret"), plain?.includes("secret")]).toEqual([false, true])
+    expect((await page("u", own)).rows).toHaveLength(1)
+    await expect(page("u", plain)).rejects.toThrow("paging state")
+    await node.prepareWith("ALTER TABLE ks.t ALTER s MASKED WITH DEFAULT")
+    expect(await outcome(node, query)).toBe("ok ****,****,****")
+  },
+)
 
 test("a transaction has the same limits", async () => {
   const view = `SELECT g, x FROM ks.t ${DEFINER} AND synchronous_updates = true`
@@ -136,4 +146,12 @@ test("deciding what a definer view shows needs SELECT and AUTHORIZE on its table
   }
   for (const change of [...changes, "WAIT FOR VIEW ks.below"]) await node.ask("u", change)
   expect(await outcome(node, "DESCRIBE MATERIALIZED VIEW ks.v")).toMatch("security = 'definer'")
+})
+
+test("the order of a computed SELECT does not follow a key that the view hides", async () => {
+  const node = await start({ p: `SELECT g, x FROM ks.t ${DEFINER}` })
+  const { prepared } = await node.cluster.wait(node.client("u").prepare("SELECT x FROM ks.p UNION ALL SELECT g FROM p"))
+  const columns = prepared.plan.tables.flatMap(({ descriptor }) => descriptor.columns)
+  expect(columns.filter(({ type }) => type.name === "text")).toEqual([])
+  expect((await node.ask("u", prepared.text)).rows).toHaveLength(6)
 })

@@ -331,3 +331,16 @@ test("a view that is filtered without ALLOW FILTERING is subject to its guardrai
   expect(await verdict(ask("u", "SELECT * FROM ks.renamed WHERE w = ''"))).toContain("ALLOW FILTERING")
   expect(await verdict(ask("u", "SELECT * FROM ks.renamed WHERE k = 1 ORDER BY w"))).toBe("ok")
 })
+
+test("a computed SELECT is subject to the guardrails of its reads", async () => {
+  const { ask } = await guarded(
+    "allow_filtering_enabled=false group_by_enabled=false partition_keys_in_select_fail_threshold=2",
+  )
+  await ask("cassandra", "CREATE MATERIALIZED VIEW ks.renamed AS SELECT k, v AS w FROM ks.t")
+  await ask("cassandra", "WAIT FOR VIEW ks.renamed")
+  const outcome = (rest) => verdict(ask("u", `SELECT count(*) FROM ks.renamed JOIN t USING (k) WHERE ${rest}`))
+  expect(await outcome("k = 1")).toBe("ok")
+  expect(await outcome("w = ''")).toContain("ALLOW FILTERING")
+  expect(await outcome("k IN (1, 2, 3)")).toContain("partition keys")
+  expect(await outcome("k = 1 GROUP BY w")).toContain("GROUP BY")
+})

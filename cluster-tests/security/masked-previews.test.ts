@@ -78,3 +78,21 @@ test.for(["cql", "sql"])("without UNMASK, PREVIEW can only copy masked columns u
   for (const query of COPIES) expect.soft(await preview(query), query).toMatch(/secret/i)
   for (const query of uses) expect.soft(await preview(query), query).toMatch(/^rows/)
 })
+
+test("a computed SELECT has the same rules, in each execution", async () => {
+  const node = await start()
+  const client = node.client("u")
+  const prepare = async (text) => {
+    const { id } = (await node.cluster.wait(client.prepare(text))).prepared
+    return () => node.cluster.wait(client.execute(id)).then(({ rows }) => `rows ${rows.join()}`, String)
+  }
+  const copy = await prepare("SELECT word, s FROM ks.o JOIN loud USING (id)")
+  const use = await prepare("SELECT word FROM ks.o JOIN loud USING (id) ORDER BY s LIMIT 1")
+  await node.prepareWith("GRANT SELECT ON KEYSPACE ks TO u", "GRANT UNMASK ON KEYSPACE ks TO u")
+  expect([await copy(), await use()]).toEqual(["rows plain,SECRET", "rows plain"])
+  await node.prepareWith("REVOKE UNMASK ON KEYSPACE ks FROM u")
+  expect(await copy()).toMatch(/^rows plain,(?!.*secret)/i)
+  expect(await use()).toMatch("has no UNMASK permission")
+  await node.prepareWith("REVOKE SELECT ON KEYSPACE ks FROM u", "GRANT SELECT ON ks.o TO u")
+  expect(await copy()).toMatch("no SELECT permission on <table ks.t>")
+})

@@ -4,7 +4,7 @@
 import { CONSISTENCY, ReadFailureError, consistencyName } from "../../cql/errors.ts"
 import type { Statement } from "../../cql/language/ast.ts"
 import { parseCounted } from "../../cql/language/parse.ts"
-import type { CasRequest, Plan, Prepared, ReadPlan } from "../../cql/plan.ts"
+import type { CasRequest, Plan, Prepared, PreviewPlan, ReadPlan } from "../../cql/plan.ts"
 import type { BoundValues, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
 import { coversAll } from "../../cql/where/select-index.ts"
 import { SelectPlan } from "../../cql/select/run/select-plan.ts"
@@ -76,6 +76,7 @@ export class RequestGuardrails {
     // Reads of system tables are exempt, because drivers could not connect if their own queries were rejected.
     if (!this.#deps.isGuarded(reply.client) || (plan.kind === "read" && isSystemRead(plan))) return
     const guard = new Guard(this.#settings, reply)
+    if (plan.kind === "preview") return guardComputed(guard, plan, options)
     const usage =
       this.#usages.get(prepared) ??
       usageOf(prepared.rewritten ?? parseCounted(prepared.text, () => true, prepared.dialect).statement, plan)
@@ -90,10 +91,6 @@ export class RequestGuardrails {
       guard.values(plan.writes.length > 0 ? "write_consistency_levels" : "read_consistency_levels", [level])
       for (const read of plan.reads)
         guardIn(guard, read as SelectPlan, orderValues(options.values, prepared.bindVariables))
-    }
-    if (plan.kind === "preview") {
-      guard.values("read_consistency_levels", [level])
-      guard.threshold("page_size", plan.select.table.name, options.pageSize)
     }
     if (plan.kind !== "read") return
     guard.values("read_consistency_levels", [level])
@@ -168,6 +165,17 @@ export class RequestGuardrails {
     return { ...plan, direct: null, bind }
   }
 
+  /** Like `read`, for one of a computed query. A scan counts as filtering. */
+  inputRead(plan: ReadPlan, namedKeys: number, isScan: boolean, reply: Reply): ReadPlan {
+    if (this.#deps.isGuarded(reply.client)) {
+      const guard = new Guard(this.#settings, reply)
+      if (isScan) guard.feature("allow_filtering_enabled")
+      guard.threshold("in_select_cartesian_product", "partition key", namedKeys)
+      guard.threshold("partition_keys_in_select", plan.table.name, namedKeys)
+    }
+    return this.read(plan, reply)
+  }
+
   #tooManyTombstonesError(consistency: QueryOptions["consistency"]): Error {
     const { listenAddress: address = "0.0.0.0", listenPort = 0 } =
       this.#deps.metadata.current().nodes.get(this.#deps.self) ?? {}
@@ -179,6 +187,13 @@ export class RequestGuardrails {
 
 function isSystemRead({ table }: ReadPlan): boolean {
   return table.id < FIRST_USER_TABLE
+}
+
+function guardComputed(guard: Guard, { filters, hasGroupBy, select }: PreviewPlan, options: QueryOptions): void {
+  if (filters) guard.feature("allow_filtering_enabled")
+  if (hasGroupBy) guard.feature("group_by_enabled")
+  guard.values("read_consistency_levels", [consistencyName(options.consistency)])
+  guard.threshold("page_size", select.table.name, options.pageSize)
 }
 
 function guardIn(guard: Guard, { table, definition: { where } }: SelectPlan, values: BoundValues): void {
@@ -219,7 +234,6 @@ function usageOf(statement: Statement, plan: Plan): Usage {
   const members = kind === "batch" ? [statement, ...statement.statements] : [statement]
   const uses: Partial<Record<Feature, boolean>> = {
     allow_filtering_enabled:
-      kind === "preview" ||
       (kind === "select" && statement.allowFiltering) ||
       (kind === "transaction" && statement.select?.statement.allowFiltering === true) ||
       (plan instanceof SelectPlan && plan.definition.filtersImplicitly),

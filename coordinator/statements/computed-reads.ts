@@ -21,7 +21,7 @@ const ADVICE = "use ALTER MATERIALIZED VIEW with aggregation = 'entries'"
 
 type OwnOptions = Pick<
   ComputingOptions,
-  "schema" | "tables" | "client" | "consistency" | "trace" | "deadlineMs" | "timeoutError"
+  "schema" | "parameters" | "client" | "consistency" | "trace" | "deadlineMs" | "timeoutError"
 >
 
 export function computingOptions(
@@ -64,7 +64,7 @@ export class TotalsReader implements ViewReader {
     const options = computingOptions(deps, {
       ...requester,
       schema,
-      tables: [],
+      parameters: null,
       consistency,
       deadlineMs: deadlineMs ?? clock.monotonicMs() + coordinator.timeouts.rangeMs,
       timeoutError: (delay) =>

@@ -1,115 +1,188 @@
-// Executes PREVIEW: builds the plan's tables in memory (views/computed/), and reads a page of its view from them.
+// Executes a computed query: PREVIEW, or a SELECT that needs the SQL of views. Its paging state is:
 //
-// A paging state is 16 random bytes that name the workspace, followed by the state of that SELECT. It needs no sealing,
-// because a client that is subject to masks cannot preview a query that has masked values in a key.
-import { InvalidRequestError, consistencyName } from "../../cql/errors.ts"
-import type { Prepared, PreviewPlan, Select } from "../../cql/plan.ts"
+//   2 bytes   MAGIC
+//   6 bytes   the time of the first page in milliseconds, big-endian, which now() returns on every page
+//   8 bytes   random
+//   the rest  the state of the SELECT that reads the result
+//
+// The first 16 bytes name the workspace. Before 0.7.0, all of them were random. Masks need no sealing, because a client
+// that is subject to them cannot run a query that has masked values in a key.
+import { InvalidRequestError, consistencyName, orRefusal } from "../../cql/errors.ts"
+import { EXPLAIN_METADATA } from "../../cql/explain/explain-rows.ts"
+import { bindTerms } from "../../cql/expressions/selection.ts"
+import { WRAPPED_SUM, hasWrapWarning } from "../../cql/functions/wrapped-sums.ts"
+import type { Matches, Prepared, ReadPlan } from "../../cql/plan.ts"
+import type { CompiledPreview } from "../../cql/preview/compile-preview.ts"
+import { explainReads, limitAdvice } from "../../cql/preview/describe-reads.ts"
+import { isKeyed } from "../../cql/preview/input-reads.ts"
 import type { ClientState, QueryOptions, Reply } from "../../cql/request.ts"
 import { unauthorized } from "../../cql/roles/role-changes.ts"
+import { orderValues } from "../../cql/terms/bind-variables.ts"
+import { type Parameters, newParameters } from "../../cql/terms/parameters.ts"
+import { encodedRows } from "../../cql/terms/result-metadata.ts"
 import { rootsOf } from "../../data/stages.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import { Buffer, md5 } from "../../runtime/pure.ts"
 import { isSerial, validateForRead } from "../cluster/consistency.ts"
-import { ComputedReader } from "../views/computed/computed-reader.ts"
+import type { RequestGuardrails } from "../guardrails/request-guardrails.ts"
 import type { ComputingOptions } from "../views/computed/computing-request.ts"
-import { MAX_WORKSPACE_BYTES, type WorkspaceUse, type Workspaces } from "../views/computed/workspaces.ts"
-import { computingOptions } from "./computed-reads.ts"
+import type { GuardRead } from "../views/computed/input-reader.ts"
+import { QueryRun } from "../views/computed/query-run.ts"
+import type { WorkspaceUse } from "../views/computed/workspaces.ts"
 import type { Access } from "./access.ts"
+import { computingOptions } from "./computed-reads.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
+import { MaskedPaging } from "./masked-paging.ts"
 import { copyOptions } from "./prior-reads.ts"
 import { invalidPagingState } from "./sealed-paging-state.ts"
 import { type ViewReads, omissionWarning } from "./view-reads.ts"
-import { filledTable, isStreamed } from "../views/computed/fill-tables.ts"
-import { WRAPPED_SUM, hasWrapWarning } from "../../cql/functions/wrapped-sums.ts"
+import { hasUsableMatch } from "./rewrite-choice.ts"
+import type { CachedStatement } from "./prepared-cache.ts"
 
+const MAGIC = 0x7051
 const ID_BYTES = 16
 /** Below the default timeout of cqlsh, so that users see this error instead. */
 const MAX_SECONDS = 8
-const USE: WorkspaceUse = {
-  what: "PREVIEW",
-  advice: "restrict the partition keys of its tables with = or IN, or create the view",
-  baseBytes: 4 << 20,
-}
+const BASE_BYTES = 256 << 10
 
 export class PreviewExecution {
   readonly #deps: ExecutorDeps
   readonly #access: Access | null
   readonly #viewReads: ViewReads
-  readonly #memory: Workspaces
+  readonly #guardrails: RequestGuardrails | null
+  readonly #paging: MaskedPaging
+  readonly #maskedPlans = new WeakMap<Prepared, CompiledPreview>()
 
-  constructor(deps: ExecutorDeps, access: Access | null, viewReads: ViewReads) {
+  constructor(deps: ExecutorDeps, access: Access | null, viewReads: ViewReads, guardrails: RequestGuardrails | null) {
     this.#deps = deps
     this.#access = access
     this.#viewReads = viewReads
-    this.#memory = deps.workspaces
+    this.#guardrails = guardrails
+    this.#paging = new MaskedPaging(deps, access)
   }
 
-  get bytes(): number {
-    return this.#memory.bytes
+  /** Returns a computed query as a read of a view that matches it, if this request can use one. */
+  rewritten(statement: CachedStatement, options: QueryOptions, client: ClientState): CachedStatement {
+    const { plan } = statement.prepared
+    if (plan.kind !== "preview" || plan.matched === undefined) return statement
+    return this.#canUse(plan.matched, options, client) ? { ...statement, prepared: plan.matched } : statement
   }
 
-  stop(): void {
-    this.#memory.stop()
+  /** All pages have one source. */
+  #canUse({ plan, needs }: Prepared, options: QueryOptions, client: ClientState): boolean {
+    const { pagingState, consistency } = options
+    if (orRefusal(() => this.#access?.check(client, needs)) !== undefined) return false
+    if (pagingState !== null) return pagingState.length <= ID_BYTES || pagingState.readUInt16BE() !== MAGIC
+    return isSerial(consistency) || hasUsableMatch((plan as ReadPlan).matches as Matches, options, this.#deps)
   }
 
   async page(prepared: Prepared, given: QueryOptions, reply: Reply, metadataChanged: boolean): Promise<void> {
     const plan = this.#planFor(prepared, reply.client)
     const { observer: _observer, ...options } = copyOptions(given)
-    const { pagingState, consistency } = options
-    validateForRead(consistency)
-    if (isSerial(consistency))
-      throw new InvalidRequestError(`${consistencyName(consistency)} consistency is not supported by PREVIEW`)
-    if (pagingState !== null && pagingState.length <= ID_BYTES) throw invalidPagingState()
-    const request = this.#requestOf(plan, options, reply.client)
-    const nowMs = options.nowSeconds < 0 ? Math.floor(this.#deps.clock.nowMicros() / 1000) : options.nowSeconds * 1000
-    await this.#admitViews(plan, options, nowMs, reply)
-    const id = pagingState?.subarray(0, ID_BYTES) ?? this.#deps.functions.randomBytes(ID_BYTES)
-    const name = [id.toString("hex"), prepared.id.toString("hex"), plan.schema.version, consistency].join()
-    const workspace = this.#memory.take(name) ?? this.#memory.open(USE, nowMs)
-    let page: ReturnType<Select["result"]> | undefined
-    const run = new ComputedReader(request, workspace)
-    try {
-      const resumed = { pagingState: pagingState?.subarray(ID_BYTES) ?? null, maxResultBytes: MAX_WORKSPACE_BYTES }
-      const select = plan.select.bind({ ...options, ...resumed }, run.nowSeconds)
-      for (const table of plan.tables) if (!isStreamed(run, table)) await filledTable(run, table)
-      for (let command = select.next(); command !== null; command = select.next()) await run.read(command, select)
-      page = select.result()
-    } finally {
-      run.close()
-      if (page === undefined || page.pagingState === null) this.#memory.release(workspace)
-      else this.#memory.keep(name, workspace)
+    validateForRead(options.consistency)
+    if (isSerial(options.consistency))
+      throw new InvalidRequestError(
+        `${consistencyName(options.consistency)} consistency is not supported by ${plan.isSelect ? "a computed query: store it as a view with REFRESH ON COMMIT" : "PREVIEW"}`,
+      )
+    if (plan.isExplained) {
+      const { metadata, count, rows } = encodedRows(
+        EXPLAIN_METADATA,
+        explainReads(plan).map(({ item, target, detail }) => [item, target, detail]),
+      )
+      return reply.rows(metadata, options.skipMetadata, false, null, count, rows)
     }
+    if (!plan.isSelect) return this.#page(prepared, plan, options, reply, metadataChanged)
+    return new Promise((resolve, reject) => {
+      const read = (plain: QueryOptions, sealing: Reply): void =>
+        resolve(this.#page(prepared, plan, plain, sealing, metadataChanged))
+      this.#paging.run(plan.select, prepared.needs, options, reply, read)?.catch(reject)
+    })
+  }
+
+  async #page(
+    prepared: Prepared,
+    plan: CompiledPreview,
+    options: QueryOptions,
+    reply: Reply,
+    metadataChanged: boolean,
+  ): Promise<void> {
+    const { workspaces, clock } = this.#deps
+    const { pagingState, consistency } = options
+    if (pagingState !== null && pagingState.length <= ID_BYTES) throw invalidPagingState()
+    const nowMs = options.nowSeconds < 0 ? Math.floor(clock.nowMicros() / 1000) : options.nowSeconds * 1000
+    const id = pagingState?.subarray(0, ID_BYTES) ?? this.#newId(nowMs)
+    const values = bindTerms({ terms: plan.markers }, orderValues(options.values, prepared.bindVariables))
+    const now = Buffer.alloc(8)
+    now.writeUIntBE(id.readUInt16BE() === MAGIC ? id.readUIntBE(2, 6) : nowMs, 2, 6)
+    const parameters = newParameters(plan.types, [...values, now])
+    const use = { what: plan.isSelect ? "This query" : "PREVIEW", advice: limitAdvice(plan), baseBytes: BASE_BYTES }
+    const request = this.#requestOf(use, parameters, options, reply.client)
+    await this.#admitViews(plan, options, nowMs, reply)
+    // No other statement, values, role or level may continue with these rows.
+    const nameOf = (): string =>
+      md5(
+        JSON.stringify([
+          [id, prepared.id, ...values].map((each) => each?.toString("hex")),
+          plan.schema.version,
+          prepared.schemaVersion,
+          consistency,
+          reply.client.role,
+        ]),
+      ).toString("hex")
+    const workspace = (pagingState && workspaces.take(nameOf())) ?? workspaces.open(use, nowMs)
+    const run = new QueryRun(plan, request, workspace, this.#guardOf(plan, reply))
+    const page = await run
+      .page({ ...options, values: parameters, pagingState: pagingState?.subarray(ID_BYTES) ?? null })
+      .catch((error: unknown) => {
+        workspaces.release(workspace)
+        throw error
+      })
+    if (page.pagingState === null) workspaces.release(workspace)
+    else workspaces.keep(nameOf(), workspace)
+    const subject = plan.isSelect ? "The query" : "The preview"
     const warnings = [
       ...(reply.warnings ?? []),
       ...(pagingState === null ? plan.warnings : []),
-      ...(hasWrapWarning([...run.warnings, ...page.warnings]) ? [`The preview ${WRAPPED_SUM}`] : []),
-      ...(workspace.omittedRows > 0 ? [`The preview ${omissionWarning(workspace.omittedRows)}`] : []),
+      ...(hasWrapWarning([...run.warnings, ...page.warnings]) ? [`${subject} ${WRAPPED_SUM}`] : []),
+      ...(workspace.omittedRows > 0 ? [`${subject} ${omissionWarning(workspace.omittedRows)}`] : []),
     ]
     if (warnings.length > 0) reply.warnings = warnings
     const next = page.pagingState && Buffer.concat([id, page.pagingState])
     reply.rows(page.metadata, options.skipMetadata, metadataChanged, next, page.count, page.rows)
   }
 
+  #newId(nowMs: number): Buffer {
+    const id = Buffer.from(this.#deps.functions.randomBytes(ID_BYTES))
+    id.writeUInt16BE(MAGIC)
+    id.writeUIntBE(nowMs, 2, 6)
+    return id
+  }
+
   /** Returns the plan with the client's masks. Throws if the query could reveal a masked value. */
-  #planFor(prepared: Prepared, client: ClientState): PreviewPlan {
-    const plan = prepared.plan as PreviewPlan
+  #planFor(prepared: Prepared, client: ClientState): CompiledPreview {
+    const plan = prepared.plan as CompiledPreview
+    const { schema } = this.#deps.metadata.current()
     const masked = plan.sources.find(
       (source) =>
-        rootsOf(source, plan.schema).some(({ columns }) => columns.some(({ mask }) => mask !== undefined)) &&
+        rootsOf(source, schema).some(({ columns }) => columns.some(({ mask }) => mask !== undefined)) &&
         this.#access?.isMasked(client, source, []) === true,
     )
     if (masked === undefined) return plan
     if (plan.dependsOnMasked)
       throw unauthorized(
-        `User ${client.role} has no UNMASK permission on table ${masked.keyspace}.${masked.name}, so PREVIEW can only select its masked columns: they cannot be in an expression, a condition, an order or a primary key`,
+        `User ${client.role} has no UNMASK permission on table ${masked.keyspace}.${masked.name}, so ${plan.isSelect ? "this query" : "PREVIEW"} can only select its masked columns: they cannot be in an expression, a condition, an order or a primary key`,
       )
     this.#deps.scripts?.begin()
-    return this.#deps.compile(prepared.text, this.#deps.metadata.current().schema, prepared.keyspace, true)
-      .plan as PreviewPlan
+    if (!this.#maskedPlans.has(prepared))
+      this.#maskedPlans.set(
+        prepared,
+        this.#deps.compile(prepared.text, schema, prepared.keyspace, true).plan as CompiledPreview,
+      )
+    return this.#maskedPlans.get(prepared) as CompiledPreview
   }
 
-  /** Waits for short builds of the views in FROM, and adds the warnings that a SELECT on them would get. */
-  async #admitViews({ sources }: PreviewPlan, options: QueryOptions, nowMs: number, reply: Reply): Promise<void> {
-    for (const view of new Set(sources.filter(({ kind }) => kind === "view"))) {
+  /** Waits for the stages and short builds of the views in FROM, and adds the warnings that a SELECT on them would get. */
+  async #admitViews({ sources }: CompiledPreview, options: QueryOptions, nowMs: number, reply: Reply): Promise<void> {
+    for (const view of sources.filter(({ kind }) => kind === "view")) {
       await this.#viewReads.current.wait(view, options, reply)
       const admit = (): Promise<void> | null => this.#viewReads.admit(view)
       for (let wait = admit(); wait !== null; wait = admit()) await wait
@@ -117,17 +190,28 @@ export class PreviewExecution {
     }
   }
 
-  #requestOf({ schema, tables }: PreviewPlan, { consistency }: QueryOptions, client: ClientState): ComputingOptions {
-    const { coordinator, clock } = this.#deps
+  /** PREVIEW counts as filtering, and so is either refused or free to read anything. */
+  #guardOf({ isSelect }: CompiledPreview, reply: Reply): GuardRead {
+    const guardrails = isSelect ? this.#guardrails : null
+    return (access, namedKeys) => guardrails?.inputRead(access.plan, namedKeys, !isKeyed(access), reply) ?? access.plan
+  }
+
+  #requestOf(
+    { what, advice }: WorkspaceUse,
+    parameters: Parameters,
+    options: QueryOptions,
+    client: ClientState,
+  ): ComputingOptions {
+    const { coordinator, clock, metadata } = this.#deps
+    const time = options.deadlineMs === undefined ? `${MAX_SECONDS} seconds` : "its USING TIMEOUT"
     return computingOptions(this.#deps, {
-      schema,
-      tables,
+      schema: metadata.current().schema,
+      parameters,
       client,
-      consistency,
+      consistency: options.consistency,
       trace: coordinator.tracing.trace,
-      deadlineMs: clock.monotonicMs() + MAX_SECONDS * 1000,
-      timeoutError: () =>
-        new InvalidRequestError(`PREVIEW cannot run for more than ${MAX_SECONDS} seconds: ${USE.advice}`),
+      deadlineMs: options.deadlineMs ?? clock.monotonicMs() + MAX_SECONDS * 1000,
+      timeoutError: () => new InvalidRequestError(`${what} cannot run for more than ${time}: ${advice}`),
     })
   }
 }

@@ -49,7 +49,7 @@ export class ReadPlans {
 
   /** Another version may have other columns, tables and masks. Throws RequestError. */
   #planOfCopy(prepared: Prepared, schema: Schema, client: ClientState): Plan {
-    const ofCopy = this.#deps.compile(prepared.text, schema, prepared.keyspace)
+    const ofCopy = this.#compile(prepared, schema)
     this.#access?.check(client, ofCopy.needs)
     const isClosed = ({ needs }: Prepared): boolean => this.#access?.closedTable(client, needs) !== undefined
     // The paging state was admitted, and the next one is sealed, by the rules of the visible version.
@@ -58,15 +58,19 @@ export class ReadPlans {
       throw new InvalidRequestError(
         "The view was replaced with other columns after the first page: run the query again",
       )
-    return (
-      this.#isMasked(ofCopy, client) ? this.#deps.compile(prepared.text, schema, prepared.keyspace, true) : ofCopy
-    ).plan
+    return (this.#isMasked(ofCopy, client) ? this.#compile(prepared, schema, true) : ofCopy).plan
+  }
+
+  /** The statement may be a computed query that a view answers. */
+  #compile({ text, keyspace }: Prepared, schema: Schema, hidesMasked?: true): Prepared {
+    const prepared = this.#deps.compile(text, schema, keyspace, hidesMasked)
+    if (prepared.plan.kind !== "preview") return prepared
+    if (prepared.plan.matched === undefined) throw invalidPagingState()
+    return prepared.plan.matched
   }
 
   #maskedPlan(prepared: Prepared): Plan {
-    const plan =
-      this.#masked.get(prepared) ??
-      this.#deps.compile(prepared.text, this.#deps.metadata.current().schema, prepared.keyspace, true).plan
+    const plan = this.#masked.get(prepared) ?? this.#compile(prepared, this.#deps.metadata.current().schema, true).plan
     this.#masked.set(prepared, plan)
     return plan
   }

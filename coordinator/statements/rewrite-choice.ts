@@ -49,6 +49,10 @@ export function chooseMatch(
   return firstUsable(preferred, (each) => matchObstacle(each, options, deps), rejection, trace, misfits)
 }
 
+export function hasUsableMatch({ plans }: Matches, options: QueryOptions, deps: ChoiceDeps): boolean {
+  return plans.some((each) => matchObstacle(each, options, deps) === null)
+}
+
 function firstUsable<Candidate extends Pick<ViewRewrite, "plan" | "index">>(
   candidates: readonly Candidate[],
   obstacleOf: (candidate: Candidate) => string | null,

@@ -35,6 +35,9 @@ import { beginRowWork, endRowWork, workLimitOf } from "../functions/json/row-wor
 import { isSymbolOperator } from "../language/sql-symbols.ts"
 import { isViewFunction } from "../functions/view-function-names.ts"
 import { jsonFormOf } from "../values/json-type.ts"
+import { NO_MARKERS, allowsParameters, currentParameters } from "../terms/parameters.ts"
+import type { BoundValues } from "../request.ts"
+import { memoized } from "../../data/schema-changes.ts"
 
 /** The limit on an expression's length in characters. Each level of views on views can double the length. */
 const MAX_TEXT_LENGTH = 10_000
@@ -171,7 +174,7 @@ export function rejectionOf(
   semantics: ViewSemantics,
 ): string | null {
   const store = "store the value in a column of the table, or compute it when the view is read"
-  if (node.kind === "marker") return "Bind variables are not allowed in CREATE MATERIALIZED VIEW statements"
+  if (node.kind === "marker") return allowsParameters() ? null : NO_MARKERS
   if (node.kind === "cellAttribute") {
     return `Materialized views cannot keep ${node.attribute}() ${got}: select the column, and request it when the view is read`
   }
@@ -229,10 +232,11 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
   // A key must fail like any other expression, because no error may fail a write.
   const limit = !isWritten ? workLimitOf(table) : "isBounded" in computation ? "sql" : null
   return (values) => {
+    const bound = terms()
     beginRowWork(limit)
     const row = { value: (slot: number) => values[indexOfSlot[slot] as number] ?? null, cells: () => [] }
     try {
-      const value = expression.evaluate({ row, terms, aggregates: [], nowSeconds: 0 })
+      const value = expression.evaluate({ row, terms: bound, aggregates: [], nowSeconds: 0 })
       return value === null ? null : Buffer.from(value)
     } catch (error) {
       // An error such as division by zero never fails a write, and under 'cql' it does not fail a read either.
@@ -247,15 +251,20 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
   }
 }
 
-/** Compiles an expression of a view definition. Throws InvalidRequestError. */
+/** Compiles an expression of a view definition, which may be `comparedWith` a value of that type. Throws InvalidRequestError. */
 export function compileExpression(
   node: Selectable,
   table: TableSchema,
   rules: SemanticRules & { readonly allowsSql?: boolean } = {},
-): { compiler: SelectableCompiler; expression: Expression; terms: Scope["terms"] } {
-  const compiler = new SelectableCompiler(table, { ...contextFor(node, table), ...rules })
-  const expression = compiler.compile(node)
-  return { compiler, expression, terms: compiler.terms.map((term) => term.value(NO_VALUES) as Buffer | null) }
+  comparedWith?: CqlType,
+): { compiler: SelectableCompiler; expression: Expression; terms: () => Scope["terms"] } {
+  const context = { ...contextFor(node, table), ...rules }
+  const compiler = new SelectableCompiler(table, context)
+  const expression = comparedWith === undefined ? compiler.compile(node) : compiler.compared(node, comparedWith)
+  const bind = (values: BoundValues): Scope["terms"] =>
+    compiler.terms.map((term) => term.value(values) as Buffer | null)
+  const [constants, bindOnce] = context.variables.hasParameters ? [null, memoized(bind)] : [bind(NO_VALUES), bind]
+  return { compiler, expression, terms: () => constants ?? bindOnce(currentParameters()) }
 }
 
 function contextFor(node: Selectable, table: TableSchema): TermContext {

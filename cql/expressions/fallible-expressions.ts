@@ -115,5 +115,5 @@ function sumsDurations(node: FunctionNode<Selectable>, table: TableSchema): bool
 }
 
 function isVariable(node: Selectable): boolean {
-  return columnsIn(node).length > 0 || nodesIn(node).some(({ kind }) => kind === "countRows")
+  return columnsIn(node).length > 0 || nodesIn(node).some(({ kind }) => kind === "countRows" || kind === "marker")
 }

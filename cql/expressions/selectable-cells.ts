@@ -17,8 +17,10 @@ import type { Expression, Scope } from "./select-expression.ts"
 import { columnNamed } from "./select-restriction.ts"
 import { fieldIndex as indexOfField } from "../values/field-index.ts"
 import { asBuffer } from "../../data/bytes.ts"
+import { rowBytes } from "../../data/row-format.ts"
 
 const MAX_INT = 0x7fffffff
+const NO_ROW = { isStatic: false, clustering: new Uint8Array(), marker: null, deletion: null, complexDeletions: [] }
 
 /** The part of SelectableCompiler that this file needs: it assigns slots to columns and indexes to terms. */
 export interface TermCompiler {
@@ -73,6 +75,12 @@ export function stagedCellAttribute({ attribute }: CellAttributeNode): InvalidRe
 function attributeExpression(column: ColumnSchema, node: CellAttributeNode, compiler: TermCompiler): Expression {
   const { attribute, operand } = node
   const slot = compiler.slotOf(column)
+  if (attribute === "cells")
+    return {
+      type: nativeType("blob"),
+      name: column.name,
+      evaluate: ({ row }) => rowBytes({ ...NO_ROW, cells: row.cells(slot) }),
+    }
   // A field, element or slice is also compiled as a selector of its own, which validates it and gives its name.
   if (operand.kind === "column") return attributeOfColumn(attribute, column, slot)
   if (!isMultiCell(column.type)) return attributeOfFrozen(attribute, column, slot, operand, compiler.compile(operand))
@@ -133,7 +141,7 @@ function cellsBetween(type: CqlType, cells: readonly Cell[], lower: Buffer | nul
   return sorted.slice(start, upper === null ? undefined : partitionPoint(sorted, (cell) => order(cell, upper) <= 0))
 }
 
-type Attribute = CellAttributeNode["attribute"]
+type Attribute = Exclude<CellAttributeNode["attribute"], "cells">
 
 /**
  * Handles a part of a frozen value. The whole value is one cell, so the result is that cell's attribute, or null if the

@@ -22,7 +22,7 @@ import { isTerm } from "../language/term-nodes.ts"
 import type { BoundValues } from "../request.ts"
 import { NO_VALUES } from "../terms/bind-variables.ts"
 import { compileTerm, constantTerm, calledAt } from "../terms/compile-term.ts"
-import { columnsIn, expressionCql } from "../terms/expression-tree.ts"
+import { columnsIn, expressionCql, isFixed } from "../terms/expression-tree.ts"
 import { type Inherited, inheritedIn } from "../terms/inherited-expressions.ts"
 import { maskArguments } from "../terms/masks.ts"
 import { castFor, castTarget, negationFor, operationFor, stringOperandType } from "../terms/operators.ts"
@@ -61,11 +61,12 @@ import {
   sqlExpression,
   withoutFilter,
 } from "./sql-expressions.ts"
-import { type OperandCompiler, bareLiteral, functionArgument, peerOperands } from "./sql-operands.ts"
+import { type OperandCompiler, bareLiteral, comparedOperand, functionArgument, peerOperands } from "./sql-operands.ts"
 import { isClockFunction } from "../functions/time-functions.ts"
 import { outsideRowWork } from "../functions/json/row-work.ts"
 import { WORK, spendWork } from "../language/work-budget.ts"
 import { notingWraps } from "../functions/wrapped-sums.ts"
+import { allowsParameters } from "../terms/parameters.ts"
 
 export { isTerm }
 
@@ -151,6 +152,11 @@ export class SelectableCompiler {
     return conditionExpression(node, this.#operandCompiler())
   }
 
+  /** Like `compile`, for an operand that is compared with a value of this type. */
+  compared(node: Selectable, type: CqlType): Expression {
+    return comparedOperand(node, type, this.#operandCompiler())
+  }
+
   /** `receiver` is the name that bind markers get. */
   #operandCompiler(receiver = "[operand]"): OperandCompiler {
     return {
@@ -213,6 +219,8 @@ export class SelectableCompiler {
         return this.aggregates.pop() as AggregateCall
       },
       constant: (each) => {
+        if (!isFixed(each) && allowsParameters())
+          throw new InvalidRequestError(`${expressionCql(each)} must be a constant in ${name}`)
         const compiler = apart()
         const { type, evaluate } = compiler.compile(each)
         const terms = compiler.terms.map((term) => term.value(NO_VALUES) as Buffer | null)
@@ -388,7 +396,8 @@ export class SelectableCompiler {
 
   #arithmetic(node: Extract<Selectable, { kind: "arithmetic" }>): Expression {
     const leftOperand = isTerm(node.left) ? null : this.compile(node.left)
-    const rightOperand = isTerm(node.right) ? null : this.compile(node.right)
+    const typesLeft = node.left.kind === "marker" && node.left.isParameter === true && node.right.kind === "constant"
+    const rightOperand = isTerm(node.right) && !typesLeft ? null : this.compile(node.right)
     const termBeside = (term: Term, other: Expression | null): Expression => {
       const type = other === null ? null : stringOperandType(term, node.operator, other.type, this.#context)
       return type === null ? this.#termOperand(term, other) : this.#termExpression(term, type, "[selection]")

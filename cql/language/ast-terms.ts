@@ -41,6 +41,8 @@ export interface BindMarker {
   readonly index: number
   /** Null for `?`. */
   readonly name: string | null
+  /** Set within a computed query (terms/parameters.ts). */
+  readonly isParameter?: true
 }
 
 /** A reference to a transaction's LET variable: `a`, `a.column`, `a.column[key]` or `a.column.field`. */
@@ -187,7 +189,8 @@ export interface CountRowsNode {
 /** `WRITETIME(c)`, `MAXWRITETIME(c)`, `TTL(c)`; the operand is a column, an element, a slice or a field of one. */
 export interface CellAttributeNode {
   readonly kind: "cellAttribute"
-  readonly attribute: "writetime" | "maxwritetime" | "ttl"
+  /** No text is parsed as "cells", which returns the live cells as an encoded row. */
+  readonly attribute: "writetime" | "maxwritetime" | "ttl" | "cells"
   readonly operand: Selectable
 }
 /** `a.field`. */

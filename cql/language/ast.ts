@@ -12,6 +12,7 @@ import type {
 import type { RoleStatement } from "./ast-roles.ts"
 import type { CreateViewStatement, DescribeStatement, SchemaStatement } from "./ast-schema.ts"
 import type { TransactionStatement } from "./ast-transactions.ts"
+import type { BindMarker } from "./ast-terms.ts"
 
 export type Statement =
   | SelectStatement
@@ -30,10 +31,18 @@ export type Statement =
 
 export type DataStatement = SelectStatement | ModificationStatement | BatchStatement
 
-/** PREVIEW, which Cassandra does not have. */
+/** A computed query, which Cassandra does not have. */
 export interface PreviewStatement {
   readonly kind: "preview"
+  /** False for PREVIEW. */
+  readonly isSelect: boolean
+  readonly isExplained: boolean
   readonly definition: CreateViewStatement
+  /** The clauses that no definition can have, such as a limit with a bind marker. */
+  readonly clauses: Partial<SelectStatement>
+  /** Replace the names of the columns. */
+  readonly resultNames?: readonly string[]
+  readonly markers: readonly BindMarker[]
 }
 
 /** EXPLAIN, which Cassandra does not have. */

@@ -19,6 +19,10 @@ interface Cure {
 /** Only the start of a statement is examined. */
 const MAX_WORDS = 500
 const SYNTAX = /^line \S+ (mismatched input|no viable alternative|missing|extraneous)/
+const NEEDS_SQL = new RegExp(
+  `${SYNTAX.source}|^Group by (is )?currently only|^ORDER BY is only supported|^Order by is currently only|^Unsupported (restriction|"!=")|` +
+    "^LIKE restriction is only|^SELECT DISTINCT queries must only|is already grouped",
+)
 const TABLE = /^(create|alter) table /
 const PREVIEW =
   "To run the query once, write PREVIEW SELECT ... WITH semantics = 'sql'. A materialized view keeps its result"
@@ -90,10 +94,7 @@ const CURES: readonly Cure[] = [
   },
   {
     statement: /^select /,
-    message: new RegExp(
-      `${SYNTAX.source}|^Group by (is )?currently only|^ORDER BY is only supported|^Order by is currently only|^Unsupported (restriction|"!=")|` +
-        "^LIKE restriction is only|^SELECT DISTINCT queries must only|is already grouped",
-    ),
+    message: NEEDS_SQL,
     cure: PREVIEW,
     isFor: isSqlQuery,
   },
@@ -119,6 +120,15 @@ export function withCure(error: RequestError, text: string, dialect: Dialect): R
   const cure = found.cure.replace("$1", found.statement.exec(words)?.[1] ?? "")
   const message = `${error.message}${error.message.endsWith(".") ? "" : "."} ${cure}`
   return error instanceof SyntaxError ? new SyntaxError(message) : new InvalidRequestError(message)
+}
+
+/** Whether the error says only that an ordinary read lacks the query's SQL, and nothing about a mistake in it. */
+export function asksForSql(error: RequestError): boolean {
+  return (
+    error instanceof SyntaxError ||
+    NEEDS_SQL.test(error.message) ||
+    /create a materialized view|using a cast/.test(error.message)
+  )
 }
 
 function leadingWords(stream: TokenStream): string {

@@ -1,4 +1,4 @@
-// Parses a query in the grammar of view definitions, so that query rewrite can compare it with them.
+// Parses a query in the grammar of view definitions, so that it can be matched with them or computed.
 import { type Dialect, withoutAddedRelations } from "../../data/dialect.ts"
 import type { SelectStatement } from "./ast-dml.ts"
 import type { CreateViewStatement } from "./ast-schema.ts"
@@ -10,6 +10,7 @@ import { parseStored } from "./parse.ts"
 import { tablesIn } from "./query-tree.ts"
 import { TokenStream } from "./token-stream.ts"
 import { checkTreeDepth } from "./tree-depth.ts"
+import type { BindMarker } from "./ast-terms.ts"
 
 export interface SqlSelect {
   /** A view of the query, without a key or options. */
@@ -17,7 +18,7 @@ export interface SqlSelect {
   /** Has the clauses that no definition can have: JSON, limits with bind markers, ALLOW FILTERING and USING TIMEOUT. */
   readonly clauses: SelectStatement
   readonly isExplained: boolean
-  readonly markerCount: number
+  readonly markers: readonly BindMarker[]
   readonly tokenCount: number
 }
 
@@ -41,7 +42,7 @@ export function parseSqlSelect(text: string, dialect: Dialect): SqlSelect {
   if (baseTable === undefined) throw stream.mismatch("K_FROM")
   const view = parseStored("CREATE MATERIALIZED VIEW v AS SELECT * FROM t") as CreateViewStatement
   const definition = { ...view, query, baseTable, queryText: plain }
-  return { definition, clauses, isExplained, markerCount: stream.markerCount, tokenCount: stream.count }
+  return { definition, clauses, isExplained, markers: stream.markers, tokenCount: stream.count }
 }
 
 function withoutJson(text: string): string {

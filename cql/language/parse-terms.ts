@@ -260,12 +260,18 @@ function parseWordLeaf(stream: TokenStream): Constant | { readonly kind: "null" 
 }
 
 export function parseMarker(stream: TokenStream): BindMarker | null {
-  if (stream.takeSymbol("?")) return { kind: "marker", index: stream.nextMarker(), name: null }
+  if (stream.takeSymbol("?")) return stream.nextMarker(null)
   if (stream.takeSymbol(":")) {
     if (!stream.isIdentifier()) throw stream.noAlternative()
-    return { kind: "marker", index: stream.nextMarker(), name: stream.next() }
+    const name = stream.next()
+    return stream.isStored && /^\$\d{1,5}$/.test(name) ? parameterNode(Number(name.slice(1))) : stream.nextMarker(name)
   }
   return null
+}
+
+/** Its name keeps its index when an expression is printed and parsed again. */
+export function parameterNode(index: number): BindMarker {
+  return { kind: "marker", index, name: `$${index}`, isParameter: true }
 }
 
 /** Parses the argument of LIMIT, TTL or TIMESTAMP: an integer or a bind marker. */

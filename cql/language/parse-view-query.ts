@@ -9,6 +9,7 @@ import { parseSelectable, parseSelector, parseSum, takeDistinct } from "./parse-
 import { parseSetOperators } from "./parse-set-operators.ts"
 import {
   allowingWindows,
+  hasBoundLimit,
   isWindowCall,
   parseRankingClauses,
   takeNamedWindows,
@@ -19,6 +20,7 @@ import { spanned } from "./source-spans.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
 import { checkTreeDepth } from "./tree-depth.ts"
+import { SyntaxError } from "../errors.ts"
 
 const WORDS_AFTER_FROM = ["where", "union", "intersect", "except", "order", "limit", "with"]
 
@@ -32,7 +34,13 @@ export function parseViewQuery(stream: TokenStream): ViewQuery {
 }
 
 function parseSubquery(stream: TokenStream): ViewQuery {
-  return inParentheses(stream, parseViewQuery)
+  return inParentheses(stream, () => {
+    const query = parseViewQuery(stream)
+    if (!stream.leavesBoundLimit || !hasBoundLimit(stream)) return query
+    throw new SyntaxError(
+      "The LIMIT of a subquery cannot be bound: write a number, or QUALIFY row_number() OVER (ORDER BY ...) <= ?",
+    )
+  })
 }
 
 function parseSelect(stream: TokenStream): ViewQuery {

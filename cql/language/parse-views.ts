@@ -15,6 +15,8 @@ import { parseViewQuery } from "./parse-view-query.ts"
 import { withAdvice } from "./view-advice.ts"
 import { leavesOf, selectorsOf, tablesIn } from "./query-tree.ts"
 import { spanned } from "./source-spans.ts"
+import type { PreviewStatement } from "./ast.ts"
+import { parseLimitAndOffset } from "./parse-select-order.ts"
 
 /** Parses the rest of a statement after CREATE MATERIALIZED VIEW. */
 export function parseCreateView(stream: TokenStream): CreateViewStatement {
@@ -22,12 +24,14 @@ export function parseCreateView(stream: TokenStream): CreateViewStatement {
 }
 
 /** Parses the query after PREVIEW as the definition of a view. */
-export function parsePreviewQuery(stream: TokenStream): CreateViewStatement {
+export function parsePreviewQuery(stream: TokenStream): Pick<PreviewStatement, "definition" | "clauses"> {
+  const clauses = {}
+  stream.leavesBoundLimit = true
   const view = { keyspace: null, name: "preview" }
-  const definition = parseWithAdvice(stream, () => parseViewBody(stream, { view, ifNotExists: false }, []))
+  const definition = parseWithAdvice(stream, () => parseViewBody(stream, { view, ifNotExists: false }, [], clauses))
   if (definition.properties.some(({ name }) => name !== "semantics"))
     throw new SyntaxError("PREVIEW stores nothing, so its only options are semantics and CLUSTERING ORDER BY")
-  return { ...definition, view: { ...view, keyspace: definition.baseTable.keyspace } }
+  return { definition: { ...definition, view: { ...view, keyspace: definition.baseTable.keyspace } }, clauses }
 }
 
 function parseWithAdvice(stream: TokenStream, parse: typeof parseViewDefinition): CreateViewStatement {
@@ -66,10 +70,13 @@ function parseViewBody(
   stream: TokenStream,
   head: Pick<CreateViewStatement, "view" | "ifNotExists" | "columnNames" | "ignoredClauses">,
   properties: Property[],
+  boundLimit?: object,
 ): CreateViewStatement {
   const start = stream.at
   stream.isInView = true
   const query = spanned(stream, start, stream.isSql ? parseViewQuery(stream) : parseCqlQuery(stream))
+  if (boundLimit !== undefined && stream.isSql && !("limit" in query))
+    Object.assign(boundLimit, parseLimitAndOffset(stream))
   // CQL has no subqueries, and its expressions may still be too deep to search for any.
   const [baseTable] = stream.isSql
     ? tablesIn(query)

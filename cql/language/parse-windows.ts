@@ -151,7 +151,7 @@ function parseLimit(stream: TokenStream): RowLimit | null {
   return count === null && offset === 0 ? null : { count: count ?? MAX_RANK - offset, offset, withTies }
 }
 
-function hasBoundLimit(stream: TokenStream): boolean {
+export function hasBoundLimit(stream: TokenStream): boolean {
   let at = 0
   while (stream.kind(at) === TOKEN.integer || LIMIT_WORDS.has(stream.text(at))) at++
   return stream.isSymbol("?", at) || stream.isSymbol(":", at)

@@ -174,10 +174,19 @@ function parseExplain(stream: TokenStream): ExplainStatement {
 function parsePreview(stream: TokenStream): PreviewStatement {
   if (stream.takeWord("create")) {
     stream.takeWords("or", "replace")
-    if (takeView(stream)) return { kind: "preview", definition: parseCreateView(stream) }
+    if (takeView(stream)) return previewOf(stream, { definition: parseCreateView(stream), clauses: {} })
   } else if (["select", "with", "table", "values"].some((word) => stream.isWord(word)) || stream.isSymbol("("))
-    return { kind: "preview", definition: parsePreviewQuery(stream) }
+    return previewOf(stream, parsePreviewQuery(stream))
   throw new SyntaxError("PREVIEW must be followed by a query or CREATE MATERIALIZED VIEW")
+}
+
+function previewOf(
+  { isSql, markers }: TokenStream,
+  parts: Pick<PreviewStatement, "definition" | "clauses">,
+): PreviewStatement {
+  // This makes the caller try the SQL grammar. A definition in CQL's is partly compiled from its text.
+  if (!isSql && markers.length > 0) throw new SyntaxError("PREVIEW needs materialized_view_extensions_enabled")
+  return { kind: "preview", isSelect: false, isExplained: false, markers, ...parts }
 }
 
 function takeTable(stream: TokenStream): boolean {

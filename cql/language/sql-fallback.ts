@@ -22,9 +22,10 @@ const NO_JOINS =
 
 /** Parses text that is known to be allowed to contain SQL, such as part of a stored view definition. */
 export function parseCqlOrSql<T>(text: string, parse: (stream: TokenStream) => T): T {
-  if (isMisreadAsCql(text)) return parse(new TokenStream(text, true))
-  const parsed = attempt(() => parse(new TokenStream(text)))
-  return parsed instanceof SyntaxError ? parse(new TokenStream(text, true)) : parsed
+  const parseAs = (isSql: boolean): T => parse(Object.assign(new TokenStream(text, isSql), { isStored: true }))
+  if (isMisreadAsCql(text)) return parseAs(true)
+  const parsed = attempt(() => parseAs(false))
+  return parsed instanceof SyntaxError ? parseAs(true) : parsed
 }
 
 /**
@@ -120,6 +121,19 @@ function queriedTable(stream: TokenStream, verb: number): TableName | null {
     return nameAt(stream, at + 1)
   }
   return null
+}
+
+/** Finds the tables of a query that does not parse, if it has a join, a subquery or a window. */
+export function tablesOfSql(text: string): TableName[] {
+  const stream = attempt(() => new TokenStream(text, true))
+  if (stream instanceof SyntaxError || !(stream.isWord("select") || stream.isWord("with"))) return []
+  const tables: TableName[] = []
+  let isSql = false
+  for (let at = 1; stream.kind(at) !== TOKEN.end; at++) {
+    isSql ||= ["join", "select", "over"].some((word) => stream.isWord(word, at))
+    if (stream.isWord("from", at) || stream.isWord("join", at)) tables.push(nameAt(stream, at + 1))
+  }
+  return isSql ? tables : []
 }
 
 function indexedTable(stream: TokenStream): TableName | null {

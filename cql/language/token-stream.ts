@@ -9,6 +9,7 @@ import { RESERVED_WORDS, SQL_RESERVED_WORDS } from "./reserved-words.ts"
 import { errorWithLookahead, syntaxError } from "./syntax-error.ts"
 import { TOKEN, type Token, type TokenKind, type Tokens, tokenAt } from "./tokens.ts"
 import { WORK, spendWork } from "./work-budget.ts"
+import type { BindMarker } from "./ast-terms.ts"
 
 /** The maximum nesting of terms and types. It is far below the depth that would overflow the call stack. */
 const MAX_DEPTH = 200
@@ -46,7 +47,9 @@ export class TokenStream {
   readonly #tokens: Tokens
   #at = 0
   #current: Token
-  #markers = 0
+  readonly #markers: BindMarker[] = []
+  /** Set for generated text, in which a marker can be a parameter. */
+  isStored = false
   #depth = 0
   #links = 0
   #totalLinks = 0
@@ -82,10 +85,10 @@ export class TokenStream {
   }
   /** Returns a function that backtracks to the current token, and also undoes the numbering of bind markers. */
   checkpoint(): () => void {
-    const [at, markers, depth, links] = [this.#at, this.#markers, this.#depth, this.#links]
+    const [at, markers, depth, links] = [this.#at, this.markerCount, this.#depth, this.#links]
     return () => {
       this.#moveTo(at)
-      this.#markers = markers
+      this.#markers.length = markers
       this.#depth = depth
       this.#links = links
     }
@@ -100,11 +103,16 @@ export class TokenStream {
   }
   /** The number of bind markers consumed so far. */
   get markerCount(): number {
+    return this.#markers.length
+  }
+  get markers(): readonly BindMarker[] {
     return this.#markers
   }
   /** Allocates the index of the next bind marker. */
-  nextMarker(): number {
-    return this.#markers++
+  nextMarker(name: string | null): BindMarker {
+    const marker = { kind: "marker", index: this.markerCount, name } as const
+    this.#markers.push(marker)
+    return marker
   }
   kind(ahead = 0): TokenKind {
     return this.#token(ahead).kind

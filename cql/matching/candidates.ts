@@ -2,7 +2,7 @@
 import type { ColumnSchema, Schema, TableSchema, ViewSemantics } from "../../data/schema.ts"
 import { lookupIn, upstreamOf } from "../../data/stages.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
-import { RequestError } from "../errors.ts"
+import { RequestError, orRefusal } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { SqlSelect } from "../language/parse-sql-select.ts"
 import { WorkExhausted } from "../language/work-budget.ts"
@@ -15,7 +15,7 @@ import { cqlEffects } from "./cql-effects.ts"
 import { match } from "./match.ts"
 import { transactionNeeds } from "./named-partitions.ts"
 import { queryNeeds } from "./query-needs.ts"
-import { hasEqualForms, orRefusal, queryOfView, resolvedQuery, rewritingViews } from "./resolved-queries.ts"
+import { hasEqualForms, queryOfView, resolvedQuery, rewritingViews } from "./resolved-queries.ts"
 import { mayFailApart } from "./surplus.ts"
 
 export interface ParsedQuery extends SqlSelect {

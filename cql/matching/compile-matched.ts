@@ -7,7 +7,7 @@ import { dialectOf } from "../../data/dialect.ts"
 import { rewriteOrderOf } from "../../data/rewrite-order.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { auditSubjectOf } from "../audit-subject.ts"
-import { EmptyKeyError, InvalidRequestError, RequestError, SyntaxError } from "../errors.ts"
+import { EmptyKeyError, InvalidRequestError, RequestError, SyntaxError, orRefusal } from "../errors.ts"
 import { EXPLAIN_METADATA } from "../explain/explain-rows.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import { parseSqlSelect } from "../language/parse-sql-select.ts"
@@ -23,7 +23,7 @@ import { boundKeys } from "../where/select-targets.ts"
 import { type CompileOnView, type ParsedQuery, candidatesOf, isUsable, needsFiltering } from "./candidates.ts"
 import { parseCqlQuery, selectorNames, usesAnalyzer } from "./cql-query.ts"
 import { choiceAmong } from "./precedence.ts"
-import { orRefusal, rewritingViews } from "./resolved-queries.ts"
+import { rewritingViews } from "./resolved-queries.ts"
 
 export interface Refusal {
   /** The statement's error without views. */
@@ -43,11 +43,13 @@ export function compileMatched(
   if (context.functions.hasViewExtensions !== true || !rewritingViews(context.schema).some(precedes)) return error
   const parsed = orRefusal(() => parse(text, context))
   if (parsed instanceof RequestError) return error
-  const { sources, tokenCount, markerCount } = parsed
+  const { sources, tokenCount, markers } = parsed
   const inCql = parseCqlQuery(text, context)
   if (inCql !== null && usesAnalyzer(inCql, context)) return error
   const attempts = candidatesOf(parsed, inCql === null ? [] : selectorNames(inCql, context), context, compile)
-  const usable = attempts.flatMap((each) => (each instanceof RequestError || !isUsable(each, markerCount) ? [] : each))
+  const usable = attempts.flatMap((each) =>
+    each instanceof RequestError || !isUsable(each, markers.length) ? [] : each,
+  )
   const choice = choiceAmong(
     usable.filter((each) => inCql === null || !needsFiltering(each)),
     context.schema,

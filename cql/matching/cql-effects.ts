@@ -18,8 +18,8 @@ import { identityOfSet } from "./identity.ts"
 import { mayBeNull, mayLoseNulls } from "./lost-nulls.ts"
 import type { Remainder, ViewQuery } from "./match.ts"
 import { scratchContext } from "../rewrite/query-rewrite.ts"
-import { orRefusal } from "./resolved-queries.ts"
 import { SelectableCompiler } from "../expressions/selectable.ts"
+import { orRefusal } from "../errors.ts"
 
 interface Match {
   readonly query: Select

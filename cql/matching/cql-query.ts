@@ -1,6 +1,6 @@
 // A matched query that is also valid CQL syntax keeps CQL's column names, and must respect its table's indexes.
 import { shownTable } from "../../data/shown-table.ts"
-import { RequestError } from "../errors.ts"
+import { RequestError, orRefusal } from "../errors.ts"
 import { compileSelection } from "../expressions/selection.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import { parseStatement } from "../language/parse.ts"
@@ -8,7 +8,6 @@ import { scratchContext } from "../rewrite/query-rewrite.ts"
 import { acceptsSql, findTable } from "../terms/find-table.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { isAnalyzing } from "../where/select-index.ts"
-import { orRefusal } from "./resolved-queries.ts"
 
 /** Returns the SELECT, also of an EXPLAIN, or null if CQL cannot parse it. */
 export function parseCqlQuery(text: string, { functions }: CompileContext): SelectStatement | null {

@@ -6,7 +6,7 @@ import { shownTable } from "../../data/shown-table.ts"
 import { lookupIn } from "../../data/stages.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { viewQueryText } from "../describe/create-text-views.ts"
-import { RequestError } from "../errors.ts"
+import { RequestError, orRefusal } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { parseStored } from "../language/parse.ts"
 import { replaceSyntax } from "../language/query-tree.ts"
@@ -52,16 +52,6 @@ export const rewritingViews: (schema: Schema) => readonly TableSchema[] = memoiz
     )
     .sort((a, b) => rewriteOrderOf(a) - rewriteOrderOf(b) || (a.name < b.name ? -1 : 1)),
 )
-
-/** Returns the result, or the RequestError that computing it throws. */
-export function orRefusal<Result>(compute: () => Result): Result | RequestError {
-  try {
-    return compute()
-  } catch (error) {
-    if (error instanceof RequestError) return error
-    throw error
-  }
-}
 
 /** Resolves a query in the keyspace and with the semantics of `view`. Throws RequestError. */
 export function resolvedQuery(statement: CreateViewStatement, view: TableSchema, schema: Schema): Select {

@@ -1,82 +1,143 @@
-// Compiles PREVIEW as CREATE MATERIALIZED VIEW, into a schema that only the plan knows, and a SELECT of that view.
-import { resolveSchema } from "../../data/resolve-schema.ts"
-import { FIRST_USER_TABLE, type KeyspaceSchema, type TableSchema } from "../../data/schema.ts"
-import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantics.ts"
-import { InvalidRequestError } from "../errors.ts"
-import { evaluatorOf } from "../expressions/computation.ts"
+// Compiles PREVIEW, and a SELECT that needs the SQL of views (docs/internals/view-reads.md, "Computed queries").
+import { FIRST_USER_TABLE, type TableSchema } from "../../data/schema.ts"
+import { typeName } from "../../data/types/type-name.ts"
+import { InvalidRequestError, RequestError, orRefusal } from "../errors.ts"
+import { EXPLAIN_METADATA } from "../explain/explain-rows.ts"
 import type { PreviewStatement } from "../language/ast.ts"
-import type { SelectStatement } from "../language/ast-dml.ts"
-import type { CreateViewStatement } from "../language/ast-schema.ts"
-import { parseStored } from "../language/parse.ts"
-import { tablesIn } from "../language/query-tree.ts"
+import type { TableName } from "../language/ast-dml.ts"
+import type { TableItem } from "../language/ast-view-query.ts"
+import { replaceSyntax, selectsIn, tablesIn } from "../language/query-tree.ts"
+import { withSpanOf } from "../language/source-spans.ts"
 import type { PreviewPlan } from "../plan.ts"
-import { createView } from "../schema/view.ts"
-import { compileSelect } from "../select/select.ts"
 import { findTable } from "../terms/find-table.ts"
-import type { CompileContext } from "../terms/term.ts"
+import { type Parameters, newParameters, withParameters } from "../terms/parameters.ts"
+import type { CompileContext, CompiledTerm } from "../terms/term.ts"
+import { freeze } from "../values/types.ts"
+import { isGiven } from "../views/bind/key.ts"
 import { checkDefinitionSize } from "../views/limits.ts"
+import { type InputRead, compileReads } from "./input-reads.ts"
+import { inputsOf } from "./inputs.ts"
 import { dependsOnMasked } from "./masked-uses.ts"
-import { isRefreshed } from "../../data/view-maintenance.ts"
+import { addedTables, privateName } from "./private-schema.ts"
+import { declareMarkers, withWrittenParameters } from "./query-parameters.ts"
+import { type QueryView, compileQueryView } from "./query-view.ts"
+import { type Use, WantedRows } from "./wanted-rows.ts"
 
-/** Above the id of every stored table. It is fixed because paging states hold it. */
-const FIRST_ID = 0x3fff0000
-const NO_UUID = "00000000-0000-0000-0000-000000000000"
+export interface CompiledPreview extends PreviewPlan {
+  readonly select: QueryView["select"]
+  readonly reads: readonly InputRead[]
+  /** The types of the parameters, and the terms that give all but the last, which is the time. */
+  readonly types: Parameters["types"]
+  readonly markers: readonly CompiledTerm[]
+  /** The query's limit, if it has no bind markers. */
+  readonly limit: { readonly count: number; readonly offset: number } | undefined
+}
 
 /** Throws RequestError. */
-export function compilePreview({ definition }: PreviewStatement, context: CompileContext): PreviewPlan {
-  const { functions } = context
-  if (functions.hasViewExtensions !== true)
+export function compilePreview(written: PreviewStatement, context: CompileContext): CompiledPreview {
+  if (context.functions.hasViewExtensions !== true)
     throw new InvalidRequestError("PREVIEW needs materialized_view_extensions_enabled")
-  checkDefinitionSize(definition)
-  const { keyspace } = findTable(definition.baseTable, {
-    ...context,
-    keyspace: definition.view.keyspace ?? context.keyspace,
-  })
-  const sources = tablesIn(definition.query).map((table) => findTable(table, { ...context, keyspace }))
-  if (sources.some(({ id }) => id < FIRST_USER_TABLE))
-    throw new InvalidRequestError("PREVIEW cannot read system tables")
-  let { name } = definition.view
-  for (let n = 1; context.schema.table(keyspace, name) !== null; n++) name = `preview${n}`
-  const view = { keyspace, name }
-  const properties = definition.properties.filter((each) => each.name === "semantics")
-  const { schema, warnings } = schemaWith({ ...definition, view, properties }, keyspace, context)
-  const all: TableSchema[] = [...(schema.keyspaces.get(keyspace) as KeyspaceSchema).tables.values()]
-  // The stored result of a refreshed view lags behind each refresh, so it is computed too.
-  const isOfRefreshed = ({ descriptor: { stage } }: TableSchema): boolean =>
-    stage?.isForIndexes !== true && sources.some((source) => source.id === stage?.source && isRefreshed(source))
-  const tables = all.filter((each) => each.id >= FIRST_ID || isOfRefreshed(each)).sort((a, b) => a.id - b.id)
-  const query = { ...(parseStored("SELECT * FROM t") as SelectStatement), table: view }
-  const select = compileSelect(query, { ...context, schema })
-  return {
-    kind: "preview",
-    sources,
-    schema,
-    tables,
-    warnings,
-    select,
-    resultMetadata: select.resultMetadata,
-    dependsOnMasked: tables.some((table) => dependsOnMasked(table, schema)),
+  checkDefinitionSize(written.definition)
+  const { statement, sources } = withPrivateNames(written, context)
+  const parameters = newParameters([], [])
+  try {
+    return withParameters(parameters, () => planOf(statement, sources, parameters, context))
+  } catch (error) {
+    throw withWrittenParameters(error, written.markers.length)
   }
 }
 
-function schemaWith(
-  definition: CreateViewStatement,
-  name: string,
-  { schema, functions }: CompileContext,
-): Pick<PreviewPlan, "schema" | "warnings"> {
-  const { tables, types, ...rest } = schema.keyspaces.get(name) as KeyspaceSchema
-  const keyspace = {
-    ...rest,
-    tables: [...tables.values()].map(({ descriptor }) => descriptor),
-    types: [...types.values()],
-  }
-  const before = withDefaultSemantics({ keyspaces: [keyspace], nextTableId: FIRST_ID }, defaultSemantics(schema))
-  const { next, warnings } = createView(definition, name, functions, true)(
+function planOf(
+  statement: PreviewStatement,
+  sources: readonly TableSchema[],
+  parameters: Parameters,
+  context: CompileContext,
+): CompiledPreview {
+  const { definition, clauses, markers, isSelect, isExplained } = statement
+  const view = viewOf(statement, sources, context)
+  const { schema, select, query } = view
+  const limit = "branches" in query ? undefined : query.ranking.limit
+  const reads = compileReads(usesOf(statement, view, (limit ?? clauses.limit ?? null) !== null), context)
+  const tables = addedTables(schema)
+  const receiver = { keyspace: select.table.keyspace, table: select.table.name }
+  return {
+    kind: "preview",
+    isSelect,
+    isExplained,
+    sources,
     schema,
-    before,
-    functions.nowMicros(),
-    () => NO_UUID,
-  )
-  const others = [...schema.keyspaces.values()].filter((each) => each.name !== name)
-  return { schema: resolveSchema(next, others, evaluatorOf, schema), warnings }
+    tables,
+    select,
+    reads,
+    limit,
+    types: parameters.types,
+    markers: declareMarkers(markers, query, parameters, receiver, context),
+    warnings: isSelect || markers.length > 0 ? [] : view.warnings,
+    resultMetadata: isExplained ? EXPLAIN_METADATA : select.resultMetadata,
+    dependsOnMasked: tables.some((table) => dependsOnMasked(table, schema)),
+    filters: !isSelect || clauses.allowFiltering === true,
+    hasGroupBy: isSelect && selectsIn(definition.query).some(({ groupBy }) => groupBy.length > 0),
+  }
+}
+
+/** If CREATE accepts the query of PREVIEW, its view decides the columns and the warnings. */
+function viewOf(statement: PreviewStatement, sources: readonly TableSchema[], context: CompileContext): QueryView {
+  if (statement.isSelect || statement.markers.length > 0) return compileQueryView(statement, sources, context, false)
+  const own = orRefusal(() => compileQueryView(statement, sources, context, false))
+  if (!(own instanceof RequestError) && own.isAsCreated) return own
+  const created = orRefusal(() => compileQueryView(statement, sources, context, true))
+  if (created instanceof RequestError) {
+    if (own instanceof RequestError) throw own
+    return own
+  }
+  const columnsOf = ({ select }: QueryView): string =>
+    JSON.stringify(select.resultMetadata.columns.map(({ name, type }) => [name, typeName(freeze(type))]))
+  return own instanceof RequestError || columnsOf(own) !== columnsOf(created)
+    ? created
+    : { ...own, warnings: created.warnings }
+}
+
+function usesOf({ definition }: PreviewStatement, view: QueryView, hasLimit: boolean): Use[] {
+  const { primaryKey, qualifiedKeys } = definition
+  const inputs = inputsOf(view, [
+    ...primaryKey.partitionKey,
+    ...primaryKey.clustering,
+    ...qualifiedKeys.map(({ column }) => column),
+  ])
+  const byName = new Map(inputs.map((input) => [privateName(input.source, input.table.keyspace), input]))
+  const { uses } = new WantedRows(view.query, byName)
+  // A written key can leave out rows.
+  for (const use of uses) if (use.limit?.count === null && (!hasLimit || isGiven(definition))) delete use.limit
+  // Only a key can tell whether two reads have found the same row.
+  const scanned = inputs.filter((input) => input.isNumbered && uses.filter((use) => use.input === input).length > 1)
+  return [...uses, ...scanned.map((input) => ({ input, conditions: [], joins: [] }))]
+}
+
+function withPrivateNames(
+  statement: PreviewStatement,
+  context: CompileContext,
+): { statement: PreviewStatement; sources: TableSchema[] } {
+  const { definition } = statement
+  const unqualified = definition.view.keyspace ?? context.keyspace ?? definition.baseTable.keyspace
+  const find = (name: TableName): TableSchema => findTable(name, { ...context, keyspace: unqualified })
+  const { keyspace } = find(definition.baseTable)
+  const sources = [...new Set(tablesIn(definition.query).map(find))]
+  if (sources.some(({ id }) => id < FIRST_USER_TABLE))
+    throw new InvalidRequestError(`${statement.isSelect ? "A query on a view" : "PREVIEW"} cannot read system tables`)
+  const query = replaceSyntax(definition.query, (part) => {
+    const { form, table, alias } = part as Partial<TableItem>
+    if (form !== "table" || table === undefined || find(table).keyspace === keyspace) return part
+    return withSpanOf(part, {
+      ...part,
+      table: { keyspace, name: privateName(find(table), keyspace) },
+      alias: alias ?? table.name,
+    })
+  })
+  let { name } = definition.view
+  for (let n = 1; context.schema.table(keyspace, name) !== null; n++) name = `preview${n}`
+  const properties = definition.properties.filter((each) => each.name === "semantics")
+  return {
+    statement: { ...statement, definition: { ...definition, view: { keyspace, name }, query, properties } },
+    sources,
+  }
 }

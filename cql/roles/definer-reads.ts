@@ -5,6 +5,7 @@ import { shownTable } from "../../data/shown-table.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { columnsTestedBy, nodesIn } from "../terms/expression-tree.ts"
+import { isDefiner } from "../../data/view-maintenance.ts"
 
 /** Names what the query asks for beyond the view's result, or returns null. */
 export function excessOf(query: SelectStatement, view: TableSchema): string | null {
@@ -23,6 +24,12 @@ export function excessOf(query: SelectStatement, view: TableSchema): string | nu
   return view.view?.groups?.having !== undefined && query.having !== undefined
     ? "HAVING on a view with HAVING (use WHERE)"
     : null
+}
+
+/** Whether a grant on the view hides a column of its key. */
+export function hasSecretKey(view: TableSchema): boolean {
+  const shown = shownTable(view)
+  return isDefiner(view) && [...shown.partitionKey, ...shown.clustering].some(({ name }) => isUnselected(name, shown))
 }
 
 function isUnselected(name: string, { view, columnByName }: TableSchema): boolean {

@@ -92,7 +92,11 @@ function tableNeeds(statement: Statement, plan: Plan, context: CompileContext): 
     case "read":
       return readNeeds(statement as SelectStatement, context)
     case "preview":
-      return plan.sources.flatMap((source) => rootsOf(source, schema)).map((table) => ({ permission: "SELECT", table }))
+      return plan.sources.flatMap((source) =>
+        plan.isSelect
+          ? selectNeeds(source, schema, () => null)
+          : rootsOf(source, schema).map((table): TableNeed => ({ permission: "SELECT", table })),
+      )
     case "viewWait":
       return plan.views.flatMap((view) => selectNeeds(view, schema, () => (plan.repairsBase ? "WITH REPAIR" : null)))
     case "viewJob":

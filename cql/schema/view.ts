@@ -27,6 +27,7 @@ import { type GivenOptions, newOptions, refuseCdcOfView } from "./options.ts"
 import { withStamps } from "../views/stored/stamps.ts"
 import { withGivenAggregation } from "./view-aggregation.ts"
 import { refreshedSourceWarnings } from "./refreshed-sources.ts"
+import type { PreviewRules } from "../views/query/query.ts"
 
 export interface ViewOutcome extends SchemaOutcome {
   /** `ViewDraft.advice`, if a view was compiled. */
@@ -45,7 +46,7 @@ export function createView(
   written: CreateViewStatement,
   sessionKeyspace: string | null,
   functions: FunctionContext,
-  isPreview = false,
+  preview?: PreviewRules,
 ): SchemaPlan["transform"] {
   const statement = dialectOf(functions).hasPartialViewOrder ? withCompleteOrder(written) : written
   if (statement.compactStorage)
@@ -92,7 +93,7 @@ export function createView(
       isRefreshed: asksForRefreshes(statement.properties),
     }
     const draft = choosePlan(
-      { schema, keyspace, firstId, newUuid, isPreview },
+      { schema, keyspace, firstId, newUuid, preview },
       { ...request, nowMicros, functions, storageOf },
     )
     const isExtended =
@@ -104,7 +105,7 @@ export function createView(
     const warnings = [
       ...new Set(draft.warnings),
       ...formed.warnings,
-      ...(isPreview ? [] : refreshedSourceWarnings(stored, statement)),
+      ...(preview ? [] : refreshedSourceWarnings(stored, statement)),
     ]
     const outcome = { ...changed(next, "CREATED", "TABLE", keyspaceName, name, warnings), advice: draft.advice }
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)

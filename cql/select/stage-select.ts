@@ -15,11 +15,13 @@ import { encodePagingState } from "./run/paging-state.ts"
 import type { SelectPlan } from "./run/select-plan.ts"
 import type { Target } from "./run/select-run.ts"
 import { compileSelect } from "./select.ts"
+import { currentParameters } from "../terms/parameters.ts"
 
 /** Slices of one partition, or the whole partitions of a token range that follow `after`. */
 export type Extent = Pick<ReadCommand, "target" | "slices" | "after">
 
-const OPTIONS: QueryOptions = {
+/** The options of a SELECT that no client has sent. */
+export const INTERNAL_OPTIONS: QueryOptions = {
   consistency: CONSISTENCY.all,
   serialConsistency: CONSISTENCY.serial,
   values: NO_VALUES,
@@ -77,7 +79,13 @@ export class StageSelect {
             clustering: null,
           })
     return this.#plan.bind(
-      { ...OPTIONS, pageSize, pagingState, ...(maxResultBytes && { maxResultBytes }) },
+      {
+        ...INTERNAL_OPTIONS,
+        values: currentParameters(),
+        pageSize,
+        pagingState,
+        ...(maxResultBytes && { maxResultBytes }),
+      },
       nowSeconds,
       { target, slices },
     )

@@ -18,6 +18,8 @@ export class BindVariables {
   usesCompileTime = false
   /** True if the statement calls a non-deterministic function, such as now(). */
   isVolatile = false
+  /** True if a term depends on the parameters of a computed query. */
+  hasParameters = false
   readonly userFunctions: { readonly keyspace: string; readonly name: string }[] = []
 
   /** Records the receiver of a marker, and returns the marker's index in the bound values. */

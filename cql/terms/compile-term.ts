@@ -27,6 +27,7 @@ import { boundValueError } from "./value-errors.ts"
 import { isClockFunction } from "../functions/time-functions.ts"
 import { spanOf } from "../language/source-spans.ts"
 import { WORK, spendWork } from "../language/work-budget.ts"
+import { compileParameter } from "./parameters.ts"
 
 /** Throws InvalidRequestError when the term cannot be a value of the receiver's type. */
 export function compileTerm(term: Term, receiver: ColumnSpecification, context: TermContext): CompiledTerm {
@@ -42,7 +43,9 @@ export function compileTerm(term: Term, receiver: ColumnSpecification, context: 
       assert(context.compileReference !== undefined, "only a transaction has references")
       return context.compileReference(term, receiver)
     case "marker":
-      return compileMarker(term, receiver, context)
+      if (term.isParameter !== true) return compileMarker(term, receiver, context)
+      context.variables.hasParameters = true
+      return compileParameter(term, receiver)
     case "list":
     case "set":
     case "map":

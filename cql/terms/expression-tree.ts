@@ -102,6 +102,11 @@ export function columnsIn(node: Selectable): string[] {
   return [...new Set(nodesIn(node).flatMap((each) => (each.kind === "column" ? [each.name] : [])))]
 }
 
+/** Whether the expression has neither columns nor bind markers, so that a plan can rely on its value. */
+export function isFixed(node: Selectable): boolean {
+  return !nodesIn(node).some(({ kind }) => kind === "column" || kind === "marker")
+}
+
 /** Returns the names of the columns that a relation tests. */
 export function columnsTestedBy(relation: Relation): readonly string[] {
   if (relation.kind === "predicate") return columnsIn(relation.expression)

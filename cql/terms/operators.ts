@@ -113,6 +113,10 @@ export function stringOperandType(
   other: CqlType,
   rules: SemanticRules,
 ): CqlType | null {
+  if (term.kind === "marker" && term.isParameter === true) {
+    if (operator === "+" && typeName(other) === "timestamp") return nativeType("duration")
+    return (operator === "*" || operator === "/") && typeName(other) === "duration" ? nativeType("double") : null
+  }
   if (term.kind !== "constant" || term.type !== "string") return null
   if (numericName(other) !== null) return rules.semantics === "sql" ? other : null
   const isTime = ["timestamp", "date", "time", "duration"].includes(typeName(other))

@@ -47,6 +47,8 @@ function timeoutsOf(statement: Statement): WrittenTimeout[] {
   const given = (term: Term | undefined, table?: TableName): WrittenTimeout[] =>
     term === undefined ? [] : [{ term, table }]
   switch (statement.kind) {
+    case "preview":
+      return given(statement.clauses.timeout, statement.definition.view)
     case "select":
     case "truncate":
       return given(statement.timeout, statement.table)

@@ -58,7 +58,7 @@ function textOf(term: Term, style: TextStyle): string {
         term.variable + term.path.map((step) => (typeof step === "string" ? `.${step}` : `[${text(step)}]`)).join("")
       )
     case "marker":
-      return "?"
+      return term.isParameter === true ? `:"${term.name}"` : "?"
     case "list":
       return `[${term.elements.map(text).join(", ")}]`
     case "set":

@@ -107,6 +107,7 @@ class Compilation implements Sources, Stages {
   readonly hasNullEntries: boolean
   readonly equatesValues: boolean
   readonly hasTotals: boolean
+  readonly preview: DraftInput["preview"]
   readonly expansions = new Expansions()
   readonly storeOptional: Store | null
   /** Whether the plan may differ from that of the strategy "written". */
@@ -136,6 +137,7 @@ class Compilation implements Sources, Stages {
     this.hasNullEntries = input.stagesNullKeys !== true
     this.equatesValues = request.semantics === "sql" && input.keepsEqualKeysApart !== true
     this.hasTotals = asksForTotals(request.statement.properties)
+    this.preview = input.preview
     this.#draft = new ViewDraft(input)
     this.#request = request
     const storeOptional: Store = (plan) => {
@@ -196,8 +198,13 @@ class Compilation implements Sources, Stages {
   }
 
   #addView(): void {
-    if (this.#isCassandraView()) return this.#addCassandraView()
     const { statement } = this.#request
+    if (this.#isCassandraView()) {
+      this.#addCassandraView()
+      // The resolved query tells a preview which rows it needs.
+      if (this.preview !== undefined) new DefinitionResolver(statement, this.semantics, this).definition()
+      return
+    }
     const resolver = new DefinitionResolver(statement, this.semantics, this)
     const { isDirect, warnings } = resolver.context
     const lowering = new Lowering(resolver.context, statement.baseTable)

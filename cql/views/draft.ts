@@ -11,13 +11,14 @@ import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { evaluatorOf } from "../expressions/computation.ts"
 import { findTable, withTables } from "../catalog/edit.ts"
-import { needsResult, resultTable } from "./stored/result-table.ts"
+import { inputTable, isRowNumber, needsResult, resultTable } from "./stored/result-table.ts"
 import { checkStagedDefinition } from "./stored/stage-checks.ts"
 import { withInnerOptions, withoutUnusedStages } from "./stored/stage-changes.ts"
 import type { CompiledView } from "./emit/view.ts"
 import { tableWithId } from "./stored/dependencies.ts"
 import { withJoinMasks } from "./stored/masks.ts"
-import { isImmediate, isRefreshed } from "../../data/view-maintenance.ts"
+import { isRefreshed } from "../../data/view-maintenance.ts"
+import type { PreviewRules } from "./query/query.ts"
 
 export interface DraftInput {
   readonly schema: Schema
@@ -30,7 +31,7 @@ export interface DraftInput {
   readonly keepsEqualKeysApart?: true
   /** Set when an index of this view is compiled. */
   readonly indexed?: TableId
-  readonly isPreview?: boolean
+  readonly preview?: PreviewRules | undefined
 }
 
 /** A method that throws leaves the draft as it was. */
@@ -60,10 +61,21 @@ export class ViewDraft {
     const named = findTable(this.stored, name)
     if (named === null || isHidden(named)) throw new InvalidRequestError(`Base table '${name}' doesn't exist`)
     const read = findTable(this.keyspace, name) as TableDescriptor
-    // An index or a preview must have the rows of the last refresh, and not those of the base table.
-    const { indexed, isPreview } = this.#input
-    if (needsResult(read) || (isPreview === true ? !isImmediate(read) : read.id === indexed && isRefreshed(read)))
-      this.#addResult(this.stored, named, this.nextId)
+    const { indexed, preview, newUuid } = this.#input
+    // An index must have the rows of the last refresh, and not those of the base table.
+    const isOfRefresh = read.id === indexed && isRefreshed(read)
+    if (read.view !== null && preview?.read.has(read.id) === true) {
+      const { input, listed } = inputTable(
+        this.stored,
+        named,
+        this.nextId++,
+        newUuid(),
+        preview.secretKeys.has(read.id),
+      )
+      const source = preview.isSelect || input.columns.some(isRowNumber) ? withFields(named, { listed }) : named
+      this.stored = withTables(this.stored, input, source)
+      this.#showResults()
+    } else if (needsResult(read) || isOfRefresh) this.#addResult(this.stored, named, this.nextId)
     return findTable(this.keyspace, name) as TableDescriptor
   }
 
@@ -116,6 +128,7 @@ export class ViewDraft {
   #showResults(): void {
     const swapped = this.stored.tables.flatMap((table) => {
       if (table.stage === undefined) return []
+      if (table.id < this.#input.firstId && this.#input.preview?.read.has(table.stage.source) === true) return []
       if ((table.stage.isForIndexes === true) !== (table.stage.source === this.#input.indexed)) return []
       const source = tableWithId(this.stored, table.stage.source)
       return [

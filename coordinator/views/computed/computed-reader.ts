@@ -18,22 +18,19 @@ export class ComputedReader extends ComputingRequest {
   readonly #groups = new Map<TableId, { readonly prefix: GroupName; readonly table: GroupTable }>()
 
   async read(borrowed: ReadCommand, sink: RowSink & Partial<AggregatesSink>): Promise<void> {
-    const { schema, tables, readStored, deadlineMs } = this.options
+    const { schema, readStored, deadlineMs } = this.options
     const command = copyReadCommand(borrowed)
     const table = schema.tableById(command.table.id) ?? command.table
     if (this.isDue) await this.pause()
     this.check()
-    if (!isUnstored(table) && !tables.includes(table))
-      return readStored({ ...command, deadlineMs }, sink).finally(() => this.check())
+    if (!isUnstored(table)) return readStored({ ...command, deadlineMs }, sink).finally(() => this.check())
     if (command.aggregateLevel === undefined) {
       if (hasTotals(table)) this.delay = "a mask, a failing expression or this query needs the single rows of its table"
       return this.drive((await filledTable(this, table)).read(command, sink))
     }
     if (hasTotals(table) && !this.workspace.tables.has(table.id))
       return this.drive((await this.#groupsOf(table, command)).read(command, sink as AggregatesSink))
-    // The reader then falls back to the rows.
-    if (command.aggregateLevel === SCAN_LEVEL) sink.scanEnded?.(false)
-    else sink.aggregates?.(null)
+    refuseAggregates(command, sink)
   }
 
   /** Asks the replicas at most twice: for the first partition that is read, and for all groups if another follows. */
@@ -50,4 +47,10 @@ export class ComputedReader extends ComputingRequest {
     this.#groups.set(view.id, { prefix, table })
     return table
   }
+}
+
+/** The reader then falls back to the rows. */
+export function refuseAggregates({ aggregateLevel }: ReadCommand, sink: Partial<AggregatesSink>): void {
+  if (aggregateLevel === SCAN_LEVEL) sink.scanEnded?.(false)
+  else sink.aggregates?.(null)
 }

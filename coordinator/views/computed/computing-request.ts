@@ -1,4 +1,4 @@
-// One request that computes tables in memory: a page of PREVIEW, or of a view with totals. This class bounds its time and
+// One request that computes tables in memory: a page of a computed query, or of a view with totals. This class bounds its time and
 // memory, and gathers what the client must be told.
 import { type Consistency, InvalidRequestError, type RequestError } from "../../../cql/errors.ts"
 import type { FunctionContext } from "../../../cql/functions/context.ts"
@@ -12,11 +12,12 @@ import type { Trace } from "../../requests/trace.ts"
 import type { TotalsCalls } from "../totals/totals-calls.ts"
 import type { ScanSource } from "./base-scan.ts"
 import type { Workspace, Workspaces } from "./workspaces.ts"
+import { type Parameters, withParameters } from "../../../cql/terms/parameters.ts"
 
 export interface ComputingOptions {
   readonly schema: Schema
-  /** The tables that only this schema has. They are computed like those of a view with totals. */
-  readonly tables: readonly TableSchema[]
+  /** Null except in a computed query. */
+  readonly parameters: Parameters | null
   readonly functions: FunctionContext
   readonly clock: Clock
   readonly client: Pick<ClientState, "acceptsResponses">
@@ -75,7 +76,17 @@ export abstract class ComputingRequest implements ScanSource {
 
   /** Runs work that yields wherever it can pause. */
   async drive(work: Iterable<void>): Promise<void> {
-    for (const _ of work) if (this.isDue) await this.pause()
+    const steps = work[Symbol.iterator]()
+    const runSlice = (): boolean => {
+      while (steps.next().done !== true) if (this.isDue) return true
+      return false
+    }
+    while (this.within(runSlice)) await this.pause()
+  }
+
+  /** Runs work that evaluates the expressions of a computed query. */
+  within<Result>(work: () => Result): Result {
+    return withParameters(this.options.parameters, work)
   }
 
   /** Throws RequestError if there is no room. */

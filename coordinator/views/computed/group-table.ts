@@ -37,7 +37,7 @@ export class GroupTable {
   }
 
   /** Takes over the totals. Of equal keys such as 1.5 and 1.50, a group shows the least by bytes. */
-  *fill({ groups, failures }: GroupTotals): Generator<void> {
+  *fill({ groups, failures }: Pick<GroupTotals, "groups" | "failures">): Generator<void> {
     const view = this.#view
     const { partition, clustering } = view.keyForms
     const byKeyForm = new Map<string, Total>()

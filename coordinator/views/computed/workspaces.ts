@@ -4,6 +4,7 @@ import { InvalidRequestError, OverloadedError } from "../../../cql/errors.ts"
 import type { TableId } from "../../../data/schema.ts"
 import type { Clock, Timer } from "../../../runtime/clock.ts"
 import type { MemoryTable } from "./memory-table.ts"
+import type { GroupTable } from "./group-table.ts"
 
 export const MAX_WORKSPACE_BYTES = 64 << 20
 export const MAX_WORKSPACES_BYTES = 2 * MAX_WORKSPACE_BYTES
@@ -23,6 +24,8 @@ export interface Workspace {
   /** The time as of which cells expire and the clock is read. */
   readonly nowMs: number
   readonly tables: Map<TableId, MemoryTable>
+  /** The views of a computed query that have totals. */
+  readonly groups: Map<TableId, GroupTable>
   /** The input rows that a view could not hold (entries/omission.ts). */
   omittedRows: number
   bytes: number
@@ -44,7 +47,7 @@ export class Workspaces {
 
   /** The caller must `keep` or `release` the workspace. Throws OverloadedError. */
   open(use: WorkspaceUse, nowMs: number): Workspace {
-    const workspace = { use, nowMs, tables: new Map(), omittedRows: 0, bytes: 0 }
+    const workspace = { use, nowMs, tables: new Map(), groups: new Map(), omittedRows: 0, bytes: 0 }
     this.charge(workspace, use.baseBytes)
     return workspace
   }
@@ -72,6 +75,14 @@ export class Workspaces {
     }
     workspace.bytes += bytes
     this.#bytes += bytes
+  }
+
+  /** Empties a workspace that stays open. */
+  clear(workspace: Workspace): void {
+    this.charge(workspace, workspace.use.baseBytes - workspace.bytes)
+    workspace.tables.clear()
+    workspace.groups.clear()
+    workspace.omittedRows = 0
   }
 
   keep(name: string, workspace: Workspace): void {

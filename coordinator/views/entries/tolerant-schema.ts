@@ -1,9 +1,21 @@
 // The schema with which stages and totals read the rows whose expressions fail (docs/internals/view-errors.md).
 import { resolveTable } from "../../../data/resolve-schema.ts"
 import type { Schema, TableSchema } from "../../../data/schema.ts"
+import { memoized } from "../../../data/schema-changes.ts"
+
+type Flag = "toleratesFailures" | "toleratesRowWork"
+
+const schemasOf = memoized((schema: Schema) => ({
+  toleratesFailures: withFlag(schema, "toleratesFailures"),
+  toleratesRowWork: withFlag(schema, "toleratesRowWork"),
+}))
 
 /** Returns the schema in which every view has the flag. */
-export function tolerantSchema(schema: Schema, flag: "toleratesFailures" | "toleratesRowWork"): Schema {
+export function tolerantSchema(schema: Schema, flag: Flag): Schema {
+  return schemasOf(schema)[flag]
+}
+
+function withFlag(schema: Schema, flag: Flag): Schema {
   const copies = new Map<TableSchema, TableSchema>()
   const tolerant = (table: TableSchema | null): TableSchema | null => {
     if (table === null || table.view === null) return table

@@ -7,12 +7,17 @@ import { unwrappedValue, wrappedValue } from "../../../data/wrapped-values.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 
 /** `values` are the view's clustering values, or a prefix of them. */
-export function resultClustering({ descriptor, clustering }: TableSchema, values: readonly (Buffer | null)[]): Buffer {
-  const nullable = descriptor.stage?.nullable ?? []
-  return encodeClustering(
-    values.map((value, at) =>
-      nullable.includes(at) ? wrappedValue([value], clustering[at]?.reversed !== true) : (value as Buffer),
-    ),
+export function resultClustering(result: TableSchema, values: readonly (Buffer | null)[]): Buffer {
+  return encodeClustering(resultValues(result, values))
+}
+
+/** Returns the values of that clustering. A row of a compact table may lack some. */
+export function resultValues({ descriptor, clustering }: TableSchema, values: readonly (Buffer | null)[]): Buffer[] {
+  const nullable = descriptor.stage?.nullable
+  return values.map((value, at) =>
+    nullable?.includes(at) === true
+      ? wrappedValue([value], clustering[at]?.reversed !== true)
+      : (value ?? MISSING_VALUE),
   )
 }
 

@@ -30,6 +30,8 @@ import { type Reach, reachOf, widened } from "./window-reach.ts"
 import { TurnBudget } from "../../../runtime/turn-budget.ts"
 import { hasWrapWarning } from "../../../cql/functions/wrapped-sums.ts"
 import { RowWorkError } from "../../../cql/functions/json/row-work.ts"
+import { type Parameters, withParameters } from "../../../cql/terms/parameters.ts"
+import { memoized } from "../../../data/schema-changes.ts"
 
 /** The first page is small, because the size of the rows is not known yet. */
 const FIRST_PAGE_ROWS = 16
@@ -78,6 +80,8 @@ export interface ChangeTracker extends ReadTracker {
 /** Returns the second as of which a view is read, or null for the present. */
 type RefreshedAt = (view: TableSchema) => number | null
 
+const selectsOf = memoized((_owner: object) => new WeakMap<Schema, StageSelect>())
+
 export class StageRows {
   readonly schema: Schema
   readonly result: TableSchema
@@ -93,11 +97,17 @@ export class StageRows {
   readonly #clock: ClockColumns
   readonly #selectIndexes: readonly number[]
   readonly #storesFailures: boolean
-  #tolerant: StageSelect | null = null
-  #withNulls: StageSelect | null = null
+  readonly #parameters: Parameters | null
   #pageRows: number
 
-  constructor(deps: StageDeps, schema: Schema, result: TableSchema, refreshedAt: RefreshedAt = () => null) {
+  constructor(
+    deps: StageDeps,
+    schema: Schema,
+    result: TableSchema,
+    refreshedAt: RefreshedAt = () => null,
+    parameters: Parameters | null = null,
+  ) {
+    this.#parameters = parameters
     this.#refreshedAt = refreshedAt
     this.schema = schema
     this.result = result
@@ -110,7 +120,7 @@ export class StageRows {
     this.reach = reachOf(this.#source)
     this.bookmarks =
       ranking !== undefined && ranking.limit === undefined && this.reach === null ? new WindowBookmarks(result) : null
-    this.#select = new StageSelect(this.#source, schema, deps.functions)
+    this.#select = this.#selectIn(schema)
     this.#clock = new ClockColumns(this.#source, this.#select.names, (error) => this.#failureOf(error))
     const names = [...this.#select.names, ...this.#clock.names]
     this.#selectIndexes = regulars.map(({ name }) => names.indexOf(name))
@@ -176,21 +186,12 @@ export class StageRows {
       this.#read(this.#select, each, tracker).catch((error: unknown) => {
         if (!(error instanceof RowWorkError)) return this.#failureOf(error)
         // A stage always selects the same columns, so all replicas get the same nulls.
-        this.#withNulls ??= new StageSelect(
-          this.#source,
-          tolerantSchema(this.schema, "toleratesRowWork"),
-          this.#deps.functions,
-        )
-        return this.#read(this.#withNulls, each, tracker).catch((other: unknown) => this.#failureOf(other))
+        const withNulls = this.#selectIn(tolerantSchema(this.schema, "toleratesRowWork"))
+        return this.#read(withNulls, each, tracker).catch((other: unknown) => this.#failureOf(other))
       })
     const exact = await read(request)
     if (!Buffer.isBuffer(exact)) return exact
-    this.#tolerant ??= new StageSelect(
-      this.#source,
-      tolerantSchema(this.schema, "toleratesFailures"),
-      this.#deps.functions,
-    )
-    const page = await this.#read(this.#tolerant, request, tracker)
+    const page = await this.#read(this.#selectIn(tolerantSchema(this.schema, "toleratesFailures")), request, tracker)
     const rows: SourceRow[] = []
     for (const row of page.rows) {
       const { token, key, prefix } = row
@@ -203,6 +204,14 @@ export class StageRows {
       else pushAll(rows, alone.rows.slice(0, 1))
     }
     return { ...page, rows }
+  }
+
+  #selectIn(schema: Schema): StageSelect {
+    // The requests of a computed query share its schema, and so compile each of its stages once.
+    const known = selectsOf(this.#parameters === null ? this : this.#source)
+    const compile = (): StageSelect => new StageSelect(this.#source, schema, this.#deps.functions)
+    if (!known.has(schema)) known.set(schema, withParameters(this.#parameters, compile))
+    return known.get(schema) as StageSelect
   }
 
   #readFrom(command: ReadCommand, nodes: readonly number[], sink: RowSink): MaybePromise<void> {
@@ -225,12 +234,14 @@ export class StageRows {
     // Nothing expires in a view between its refreshes.
     const refreshedSeconds = this.#refreshedAt(this.#source)
     const nowSeconds = refreshedSeconds ?? secondsOf(nowMs)
-    const bound = source.bind(
-      sourceExtent(this.result, extent),
-      this.#pageRows,
-      nowSeconds,
-      bookmarks?.before(extent),
-      request.maxBytes,
+    const bound = withParameters(this.#parameters, () =>
+      source.bind(
+        sourceExtent(this.result, extent),
+        this.#pageRows,
+        nowSeconds,
+        bookmarks?.before(extent),
+        request.maxBytes,
+      ),
     )
     if (bound === null) return { rows: [], bytes: 0, end: null, inputRows: 0 }
     const select = new TrackedSelect(
@@ -240,13 +251,14 @@ export class StageRows {
       true,
     )
     const budget = new TurnBudget(clock, INPUT_ROWS_PER_TURN)
-    for (let command = select.next(), charged = 0; command !== null; command = select.next()) {
+    const next = (): ReadCommand | null => withParameters(this.#parameters, () => select.next())
+    for (let command = next(), charged = 0; command !== null; command = next()) {
       await this.#readFrom(command, nodes, select)
       const pause = budget.spend(select.rows - charged, 0)
       charged = select.rows
       if (pause !== undefined) await pause
     }
-    const page = select.result()
+    const page = withParameters(this.#parameters, () => select.result())
     if (hasWrapWarning(page.warnings)) tracker.wraps?.()
     const rows = this.#decode(page)
     assert(page.pagingState === null || rows.length > 0, "only the last page is empty")

@@ -8,8 +8,8 @@ import { Buffer, assert } from "../../../runtime/pure.ts"
 import { CAUSE_BYTES, type FailureCounts, mergeFailures, readFailures, writeFailures } from "./failure-counts.ts"
 
 /** The estimated memory of a total with its map entry, and of each of its states. */
-const TOTAL_BYTES = 170
-const STATE_BYTES = 80
+export const TOTAL_BYTES = 170
+export const STATE_BYTES = 80
 const GROUPS_PER_STEP = 1000
 
 /** A group's key values as they were written, each after a u16 size, as Latin-1. */

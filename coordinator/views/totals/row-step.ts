@@ -14,7 +14,7 @@ import { matchesFilters } from "../../../data/view-key.ts"
 import { type ViewShape, baseColumnOf, conditionColumn, isElement, viewShape } from "../../../data/view-shape.ts"
 import { type CellValue, keyValue } from "../../../data/view-values.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
-import { isOmitted } from "../entries/omission.ts"
+import { holdsFailure, isOmitted } from "../entries/omission.ts"
 import { plainRow } from "../entries/plain-row.ts"
 import { GroupKeys } from "./group-keys.ts"
 import { tolerantSchema } from "../entries/tolerant-schema.ts"
@@ -54,22 +54,46 @@ export class RowStep {
     this.groups = new GroupKeys(this.#shape, groupColumns)
   }
 
+  /** The primary key of the current row. */
+  get key(): readonly Buffer[] {
+    return this.#key
+  }
+
   /** Returns true if the view omits the row. */
   run(input: InputRow): boolean {
     const problems = excessCount() + failedComputations()
-    const { unnest } = this.#shape
-    if (unnest === null) this.#project(this.#base, input.primaryKey, input.cell)
-    else {
-      const elements = new RowElements(this.#base, this.#shape, input.keyed())
-      for (const path of elements.paths()) {
-        const { row } = elements.at(path)
-        const cell: CellValue = (id) => (isElement(id) ? keyValue(row, null, id) : input.cell(id))
-        this.#project(elementTable(this.#base, unnest), input.primaryKey, cell)
-      }
+    if (this.#shape.unnest === null) this.#project(this.#base, input.primaryKey, input.cell)
+    else Array.from(this.#projectElements(input))
+    return excessCount() + failedComputations() > problems && this.#isOmitted(input)
+  }
+
+  /** Like `run`, but yields after each row of the view. Returns the number of omitted rows. */
+  *runAll(inputs: readonly InputRow[]): Generator<void, number> {
+    const mayHoldFailures = storesFailures(this.#base)
+    let omitted = 0
+    for (const input of inputs) {
+      const problems = excessCount() + failedComputations()
+      if (this.#shape.unnest === null) this.#project(this.#base, input.primaryKey, input.cell)
+      else yield* this.#projectElements(input)
+      const isSuspect =
+        excessCount() + failedComputations() > problems || (mayHoldFailures && holdsFailure(this.#base, input.keyed()))
+      if (isSuspect && this.#isOmitted(input)) omitted++
+      yield
     }
-    return (
-      excessCount() + failedComputations() > problems && isOmitted(this.#schema, this.#base, this.#view, input.keyed())
-    )
+    return omitted
+  }
+
+  *#projectElements(input: InputRow): Generator<void> {
+    const elements = new RowElements(this.#base, this.#shape, input.keyed())
+    const table = elementTable(this.#base, this.#shape.unnest as NonNullable<ViewShape["unnest"]>)
+    for (const path of elements.paths()) {
+      const { row } = elements.at(path)
+      yield this.#project(table, input.primaryKey, (id) => (isElement(id) ? keyValue(row, null, id) : input.cell(id)))
+    }
+  }
+
+  #isOmitted(input: InputRow): boolean {
+    return isOmitted(this.#schema, this.#base, this.#view, input.keyed())
   }
 
   /** Tests the view's read condition. Like the next method, it throws the error of an expression. */

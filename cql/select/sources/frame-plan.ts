@@ -68,7 +68,7 @@ export function framePlan(table: TableSchema, call: ViewWindowCall, frame: ViewF
       }
     },
     argumentsOf: (row, scope) => {
-      const values = { row: read(row, scope), terms, aggregates: [], nowSeconds: 0 }
+      const values = { row: read(row, scope), terms: terms(), aggregates: [], nowSeconds: 0 }
       beginRowWork(workLimitOf(source))
       try {
         return operands.map((operand) => copy(operand.evaluate(values)))

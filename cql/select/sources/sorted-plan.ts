@@ -3,7 +3,7 @@ import type { Schema, TableSchema } from "../../../data/schema.ts"
 import { assert } from "../../../runtime/pure.ts"
 import { isSortedCall } from "../../expressions/sorted-calls.ts"
 import { expressionCql } from "../../terms/expression-tree.ts"
-import { NO_VALUES } from "../../terms/bind-variables.ts"
+import { currentParameters } from "../../terms/parameters.ts"
 import { ReadCondition } from "../run/read-condition.ts"
 import type { AggregateCall, Scope } from "../../expressions/select-expression.ts"
 import { RowReader } from "../run/select-row-reader.ts"
@@ -48,7 +48,7 @@ export function sortedParts(view: TableSchema, { aggregates }: Selection, schema
 export function rowScopes({ table, selection }: SortedPart, nowSeconds: number): (row: SourceRow) => Scope | null {
   const condition = ReadCondition.of(table)
   const reader = new RowReader(table, selection.fetched, selection.needsCells)
-  const scope = { row: reader, terms: bindTerms(selection, NO_VALUES), aggregates: [], nowSeconds }
+  const scope = { row: reader, terms: bindTerms(selection, currentParameters()), aggregates: [], nowSeconds }
   return ({ partition: { key }, bytes }) => {
     if (condition?.holds(key, bytes, 0, nowSeconds) === false) return null
     reader.partition(key)

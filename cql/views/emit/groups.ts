@@ -49,8 +49,11 @@ export function withGroups(rows: TableDescriptor, layout: Groups, schema: Schema
     having[at]?.values.some((value) => needsSqlTyping(value, type, context)),
   )
   // Evaluate the constants once, so that an error in them fails this statement instead of every read.
-  for (const filter of compileHaving(table, having, operands, context)) filter(NO_VALUES)
-  for (const term of compiler.terms) term.value(NO_VALUES)
+  const filters = compileHaving(table, having, operands, context)
+  if (!context.variables.hasParameters) {
+    for (const filter of filters) filter(NO_VALUES)
+    for (const term of compiler.terms) term.value(NO_VALUES)
+  }
   const additions = expressions
     .flatMap(nodesIn)
     .flatMap((node) => (node.kind === "function" && isAddition(node.name) ? [node.name.name] : []))

@@ -20,6 +20,7 @@ import { holdsPartitionKey } from "../stored/keys-by-value.ts"
 import { UNTYPED_NULL } from "../place/union-branches.ts"
 import { collisions } from "../place/union-key.ts"
 import { asPart, tableWithId } from "../stored/dependencies.ts"
+import { isFixed, parseExpression } from "../../terms/expression-tree.ts"
 
 /** Returns the union, followed by its hidden parts. The caller applies masks. Throws InvalidRequestError. */
 export function combinedBranches(
@@ -46,7 +47,7 @@ function keyOf({ columns }: TableDescriptor): ColumnDescriptor[] {
 
 function constantIn(branch: TableDescriptor, keyIndex: number): Computation | undefined {
   const { computed, keyColumns } = viewOf(branch)
-  return computed?.find(({ id, sources }) => id === keyColumns[keyIndex] && sources.length === 0)
+  return computed?.find(({ id, text }) => id === keyColumns[keyIndex] && isFixed(parseExpression(text)))
 }
 
 function checkKeys(branches: readonly TableDescriptor[]): void {

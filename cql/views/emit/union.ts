@@ -9,7 +9,7 @@ import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { assert } from "../../../runtime/pure.ts"
 import { CorrectableError, InvalidRequestError } from "../../errors.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
-import { columnsIn, selectorOf } from "../../terms/expression-tree.ts"
+import { isFixed, selectorOf } from "../../terms/expression-tree.ts"
 import { type Key, NO_KEY, isGiven } from "../bind/key.ts"
 import { unnested } from "../bind/unnest.ts"
 import type { Layout } from "../place/layout.ts"
@@ -110,7 +110,7 @@ function checkKeyHasValues({ columns, primaryKey }: KeyedColumns, branches: read
   const key = [...primaryKey.partitionKey, ...primaryKey.clustering]
   for (const column of columns.filter(({ name }) => key.includes(name))) {
     const { values } = constantsOf(column, branches)
-    const branch = column.nodes.findIndex((node, at) => columnsIn(node).length === 0 && values[at] === null)
+    const branch = column.nodes.findIndex((node, at) => isFixed(node) && values[at] === null)
     if (branch >= 0)
       throw new InvalidRequestError(
         `Key column ${column.name} is null in branch ${branch + 1} of UNION ALL, which would have no rows: select a constant instead`,

@@ -24,6 +24,7 @@ import {
   columnNode,
   columnsIn,
   expressionCql,
+  nodesIn,
   replaceColumns,
   selectorName,
 } from "../../terms/expression-tree.ts"
@@ -46,6 +47,7 @@ import { dialectOf } from "../../../data/dialect.ts"
 import { canFail } from "../../expressions/fallible-expressions.ts"
 import { isStrictByDefinition } from "../plan/null-inputs.ts"
 import { holdsFloats } from "../../functions/sql/equal-keys.ts"
+import { NO_MARKERS, allowsParameters } from "../../terms/parameters.ts"
 
 const NO_TOKEN = "Cannot use token relation when defining a materialized view"
 
@@ -186,6 +188,7 @@ function columnNamed(name: string, source: ViewSource, { columns }: ViewSelectio
 function needsPredicate(relation: Relation, source: ViewSource, selection: ViewSelection, scope: WhereScope): boolean {
   if (isPredicate(relation)) return true
   if (!("column" in relation)) return false
+  if (allowsParameters() && nodesIn(conditionOf(relation)).some(({ kind }) => kind === "marker")) return true
   const { id, type } = columnNamed(relation.column, source, selection)
   if (hasSqlTypedValue(relation, type, constantContext(source.from, scope))) return true
   if (source.from.semantics === "sql" && holdsFloats(type) && separatesZeros(relation)) return true
@@ -337,7 +340,7 @@ function viewFilter(
 }
 
 function bindVariables(): InvalidRequestError {
-  return new InvalidRequestError("Bind variables are not allowed in CREATE MATERIALIZED VIEW statements")
+  return new InvalidRequestError(NO_MARKERS)
 }
 
 /**

@@ -101,7 +101,7 @@ function withoutUnused(select: Select, used: readonly string[]): Select {
   return isSame && columns.length < select.columns.length ? rest : select
 }
 
-function hasOpenName(condition: Selectable): boolean {
+export function hasOpenName(condition: Selectable): boolean {
   return hasOwn(
     replaceReferences(condition, () => ({ kind: "null" })),
     ({ kind }) => kind === "column",

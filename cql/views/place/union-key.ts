@@ -8,7 +8,7 @@ import { InvalidRequestError } from "../../errors.ts"
 import type { PrimaryKeyDefinition } from "../../language/ast-schema.ts"
 import type { Selectable } from "../../language/ast-terms.ts"
 import { computationOf, evaluatorOf } from "../../expressions/computation.ts"
-import { columnNode, columnsIn, parseExpression } from "../../terms/expression-tree.ts"
+import { columnNode, isFixed, parseExpression } from "../../terms/expression-tree.ts"
 import { nullableKeys } from "../plan/nullable-keys.ts"
 import { takeName } from "../plan/selection.ts"
 import { type Branch, type UnionColumn, hasUserType } from "./union-branches.ts"
@@ -93,7 +93,7 @@ export function completedKey(
 export function constantsOf({ type, nodes }: UnionColumn, branches: readonly Branch[]): Constants {
   const values = nodes.map((node, at) => {
     const { from } = branches[at] as Branch
-    return columnsIn(node).length > 0 ? null : evaluatorOf(from, computationOf(node, from))([])
+    return !isFixed(node) ? null : evaluatorOf(from, computationOf(node, from))([])
   })
   return { type, values }
 }

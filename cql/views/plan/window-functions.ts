@@ -7,7 +7,7 @@ import { isRankingCall, isWindowCall } from "../../language/parse-windows.ts"
 import {
   asOperand,
   callNode,
-  columnsIn,
+  isFixed,
   expressionCql,
   parseExpression,
   replaceColumns,
@@ -130,7 +130,7 @@ function frameOf({ over: { orderBy, frame = UP_TO_PEERS } }: WindowCall): Frame 
   for (const bound of [start, end]) {
     const { offset } = bound
     if (unit !== "range") distanceOf(bound)
-    else if (offset !== undefined && (columnsIn(offset).length > 0 || /-|\bNULL\b/.test(expressionCql(offset))))
+    else if (offset !== undefined && (!isFixed(offset) || /-|\bNULL\b/.test(expressionCql(offset))))
       throw new InvalidRequestError(
         `The offset of a frame in RANGE must be a constant that is not negative (got ${expressionCql(offset)})`,
       )

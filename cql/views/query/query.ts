@@ -5,7 +5,7 @@
 // them among the key columns of stored subqueries. Over a join, such a name may lack its alias.
 //
 // Invariant: no table has the alias of a table of an enclosing query that it can refer to.
-import type { ViewDescriptor } from "../../../data/schema.ts"
+import type { TableId, ViewDescriptor, ViewSemantics } from "../../../data/schema.ts"
 import type { RankingClauses, Star, UnnestClause } from "../../language/ast-view-query.ts"
 import type { TableName } from "../../language/ast-dml.ts"
 import type { FunctionNode, Selectable, SubqueryNode } from "../../language/ast-terms.ts"
@@ -77,6 +77,18 @@ export interface Reference {
   readonly kind: "field"
   readonly operand: { readonly kind: "column"; readonly name: string }
   readonly field: string
+}
+
+/** How a view that is only computed differs from a stored one (cql/preview). */
+export interface PreviewRules {
+  /** Each view among these gets a result table of its own, which a SELECT on it fills. */
+  readonly read: ReadonlySet<TableId>
+  /** The views whose keys must not even decide the order of the result. */
+  readonly secretKeys: ReadonlySet<TableId>
+  /** Such a query is never direct (resolve/direct.ts), so it can name only the columns that its views select. */
+  readonly isSelect: boolean
+  /** Returns the query to compile. `names` are those of its columns, which may repeat. */
+  rewrite(resolved: Query, names: readonly string[], semantics: ViewSemantics): Query
 }
 
 export type Subquery = SubqueryNode<Query>

@@ -35,7 +35,7 @@ export class DefinitionResolver implements Resolver {
     const { query, columnNames } = statement
     this.#statement = statement
     this.catalog = catalog
-    this.context = new Context(semantics === "sql", isDirect(query, semantics))
+    this.context = new Context(semantics === "sql", catalog.preview?.isSelect !== true && isDirect(query, semantics))
     this.text = new QueryText(statement)
     const countsColumns = (each: ViewQuery): boolean =>
       "branches" in each ? each.branches.some(countsColumns) : "from" in each && starsOf(each).length > 0
@@ -56,13 +56,16 @@ export class DefinitionResolver implements Resolver {
     const repeated = names.find((name, at) =>
       isListed ? names.indexOf(name) < at : name !== columnsOf(resolved.rows)[at]?.name,
     )
-    if (repeated !== undefined) throw twoColumns(view.name, repeated)
-    const query = isListed ? withColumnNames(resolved.rows, names) : resolved.rows
+    const { preview } = this.catalog
+    if (repeated !== undefined && (isListed || preview === undefined)) throw twoColumns(view.name, repeated)
+    const rows = isListed ? withColumnNames(resolved.rows, names) : resolved.rows
+    const query = preview?.rewrite(rows, names, this.context.isSql ? "sql" : "cql") ?? rows
     return { query, key: withKeyNames(this.#statement, (name) => this.#keyName(name, { ...resolved, names })) }
   }
 
   /** Returns the text from which the view can be created again. REQUIRES: the query has been bound. */
   queryText(): string {
+    if (this.catalog.preview !== undefined) return this.#statement.queryText
     const { isSql, isDirect: wasDirect } = this.context
     return this.text.written((text) => {
       if (isSql || wasDirect) return true

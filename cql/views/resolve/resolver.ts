@@ -4,13 +4,14 @@ import type { ViewQuery } from "../../language/ast-view-query.ts"
 import type { Expansions } from "../limits.ts"
 import type { Scan } from "../plan/scan.ts"
 import type { Context } from "../query/context.ts"
-import type { Query, Selected } from "../query/query.ts"
+import type { PreviewRules, Query, Selected } from "../query/query.ts"
 import type { QueryText } from "./query-text.ts"
 import type { Level, Scope } from "./scope.ts"
 
 /** Methods throw InvalidRequestError. */
 export interface Catalog {
   readonly expansions: Expansions
+  readonly preview?: PreviewRules | undefined
   named(name: string): Scan
   /** Returns the view whose rows a Scan reads, directly or from its result table. */
   viewOf(scan: Scan): ViewDescriptor | null

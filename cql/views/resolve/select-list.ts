@@ -127,8 +127,10 @@ export class SelectList {
   }
 
   #atPosition(term: Selectable, clause: string): Selectable | null {
-    if (term.kind !== "constant" || term.type !== "integer") return null
-    const found = this.columns[Number(term.text) - 1]
+    // As in PostgreSQL, a query takes any constant for a mistaken position. Definitions have always allowed others.
+    if (term.kind !== "constant" || (term.type !== "integer" && this.#resolver.catalog.preview?.isSelect !== true))
+      return null
+    const found = term.type === "integer" ? this.columns[Number(term.text) - 1] : undefined
     if (found !== undefined) return found.node
     throw new InvalidRequestError(`${clause} position ${expressionCql(term)} is not in the select list`)
   }

@@ -30,6 +30,16 @@ import { withCurrentRules } from "./rules.ts"
 import { FAILURE_COLUMN, clockCanFail } from "./failures.ts"
 import { nativeType } from "../../../data/types/type-name.ts"
 
+const ROW_NUMBER = {
+  id: 0,
+  name: "input$row",
+  type: nativeType("int"),
+  kind: "partition_key",
+  position: 0,
+  reversed: false,
+  hidden: null,
+} as const
+
 /** Returns true if a row of the view can depend on several base rows, so that views on it need its stored result. */
 export function needsResult({ view }: TableDescriptor): boolean {
   return (view?.groups ?? view?.join ?? view?.ranking) !== undefined
@@ -48,11 +58,54 @@ export function resultTable(
     throw new UnstorableResultError(`Cannot create a materialized view on ${what} ${obstacle}`)
   }
   const nullable = nullableClustering(keyspace, source)
-  const columns = resultColumns(keyspace, source, nullable)
+  return tableOf(source, { id, uuid, columns: resultColumns(keyspace, source, nullable) }, nullable)
+}
+
+/**
+ * Returns the table as which a computed query sees a view, and the columns of the view's `*`. It has no failed rows. If
+ * the view's key is secret or does not identify its rows, they are numbered.
+ */
+export function inputTable(
+  keyspace: KeyspaceDescriptor,
+  source: TableDescriptor,
+  id: TableId,
+  uuid: string,
+  hidesKey: boolean,
+): { input: TableDescriptor; listed: readonly string[] } {
+  const isNumbered = hidesKey || keyObstacle(source) !== null
+  const nullable = isNumbered ? [] : nullableClustering(keyspace, source)
+  const listed = source.view?.listed ?? shownTable(resolveTable(source)).columns.map(({ name }) => name)
+  const shown = resultColumns(keyspace, source, nullable).filter(({ hidden }) => hidden === null)
+  const name = `${source.name}$input`
+  if (!isNumbered) return { input: { ...tableOf(source, { id, uuid, columns: shown }, nullable), name }, listed }
+  const values = shown
+    .filter((column) => listed.includes(column.name))
+    .map(({ isApart: _apart, isKeyForm: _form, ...column }, at): ColumnDescriptor => ({
+      ...column,
+      id: at + 1,
+      kind: "regular",
+      position: -1,
+      reversed: false,
+    }))
+  return {
+    input: { ...tableOf({ ...source, bareKey: [] }, { id, uuid, columns: [ROW_NUMBER, ...values] }, []), name },
+    listed,
+  }
+}
+
+export function isRowNumber({ name }: ColumnDescriptor): boolean {
+  return name === ROW_NUMBER.name
+}
+
+function tableOf(
+  source: TableDescriptor,
+  { id, uuid, columns }: Pick<TableDescriptor, "id" | "uuid" | "columns">,
+  nullable: readonly number[],
+): TableDescriptor {
   return {
     id,
     uuid,
-    keyspace: keyspace.name,
+    keyspace: source.keyspace,
     name: `${source.name}$result`,
     columns,
     nextColumnId: columns.length,

@@ -1,0 +1,125 @@
+// A SELECT that uses the SQL of views: its parameters, pages, semantics and guarantees.
+import { afterEach, expect, test, vi } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { SelectableCompiler } from "../../cql/expressions/selectable.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
+import { typeName } from "../../data/types/type-name.ts"
+import { ViewSession, valuesOf } from "../simulated/view-session.ts"
+
+const SQL = "WITH semantics = 'sql'"
+const SUMS = "SELECT a, sum(b)::int AS n FROM t GROUP BY a"
+const int = (value) => Buffer.of(0, 0, 0, value)
+
+afterEach(() => vi.restoreAllMocks())
+
+/** The view has the rows (0, 5), (1, 7), (2, 9), (3, 11) and (4, 13). */
+async function start(definition = `AS ${SUMS} ${SQL}`) {
+  const session = await ViewSession.start(10, { sizes: DEFAULT_SIZES })
+  await session.run(`CREATE MATERIALIZED VIEW k.v ${definition}`)
+  await session.run("WAIT FOR VIEW k.v")
+  const client = session.cluster.client(1)
+  const prepare = async (text) => (await session.cluster.wait(client.prepare(text))).prepared
+  return { session, cluster: session.cluster, client, prepare }
+}
+
+test.for(["", "AND aggregation = 'totals'"])(
+  "concurrent executions share one compiled plan, but no values %s",
+  async (option) => {
+    const { cluster, client, prepare } = await start(`AS ${SUMS} ${SQL} ${option}`)
+    const { id } = await prepare(
+      "SELECT max(s) + ? AS x FROM (SELECT sum(n * ?) OVER (ORDER BY v.a)::int AS s FROM k.v JOIN t ON p = v.a AND b < n + ? WHERE v.a <= ?) q",
+    )
+    const execute = (at) =>
+      client.execute(id, { values: [at, at, at, at % 2].map(int), consistency: CONSISTENCY.quorum })
+    await cluster.wait(execute(1))
+    const compiled = vi.spyOn(SelectableCompiler.prototype, "compile")
+    const results = await cluster.wait(Promise.all(Array.from({ length: 60 }, (_, at) => execute(at))))
+    expect(results.flatMap(valuesOf)).toEqual(results.map((_, at) => ({ x: at + at * (at % 2 === 0 ? 5 : 12) })))
+    if (option === "") expect(compiled).not.toHaveBeenCalled()
+  },
+)
+
+test("markers take their types from their use or their cast", async () => {
+  const { prepare } = await start()
+  const { bindVariables } = await prepare(
+    `SELECT now() - ?::interval AS w, ? * interval '1 minute' AS x, :doc::jsonb -> 'a' AS y, date_trunc(?, ?::timestamptz) AS z
+     FROM k.v WHERE a IN ? AND n = ANY (?::int[]) AND n > (SELECT min(n) FROM v HAVING count(*) > ?) LIMIT ?`,
+  )
+  expect(bindVariables.map(({ type }) => typeName(type).replace(/frozen<(.*)>/, "$1")).join(" ")).toBe(
+    "duration double text text timestamp list<int> list<int> bigint int",
+  )
+  expect([bindVariables[2].name, bindVariables[5].name]).toEqual(["doc", "a"])
+  for (const call of ["percentile_cont(?) WITHIN GROUP (ORDER BY n)", "lag(n, ?) OVER (ORDER BY a)"])
+    await expect(prepare(`SELECT ${call} FROM k.v`)).rejects.toThrow(/constant|integer/)
+})
+
+test("a bound value gives the rows of its literal, wherever it stands", async () => {
+  const { session, cluster, client, prepare } = await start()
+  const lines = ({ rows }) => rows.map((row) => row.map((cell) => cell?.toString("hex")).join()).sort()
+  const zoned = "SELECT date_trunc('day', to_timestamp(n * 7200), ?::text) AS d, count(*) AS c FROM k.v GROUP BY 1"
+  for (const text of [
+    "SELECT a FROM k.v UNION SELECT ?::int * 3",
+    "SELECT ?::int AS x, a FROM k.v UNION ALL SELECT ?::int, p FROM t",
+    "SELECT ?::int AS x, count(*) AS c FROM k.v GROUP BY 1",
+    "SELECT a / ?::int AS x, count(DISTINCT n % ?::int) AS c FROM k.v GROUP BY ROLLUP (1)",
+    "SELECT g, n FROM generate_series(0, ?::int) g LEFT JOIN k.v ON a = g",
+    "SELECT b, n FROM k.v RIGHT JOIN (VALUES (?::int), (3)) x (b) ON a = b",
+    "SELECT a, x FROM k.v LEFT JOIN (SELECT p, ?::int AS x FROM t) q ON p = n",
+    "SELECT a FROM k.v QUALIFY row_number() OVER (ORDER BY n) <= ?::int",
+    "SELECT lag(n, 1, ?::int) OVER (ORDER BY a) AS l, sum(n * ?::int) OVER (PARTITION BY ?::int) AS s FROM k.v",
+    "SELECT a % 2 AS x, sum(n) FILTER (WHERE a > ?::int) AS s FROM k.v GROUP BY 1 HAVING count(*) > ?::int",
+    "SELECT n FROM k.v JOIN t ON p = v.a + ?::int WHERE ?::int IS NULL OR b > ?::int",
+    zoned,
+  ]) {
+    const { id, bindVariables } = await prepare(text)
+    for (const value of text === zoned ? ["Asia/Tokyo", "America/Lima"] : [1, null, 2]) {
+      const [bytes, literal] =
+        typeof value === "string" ? [Buffer.from(value), `'${value}'`] : [value && int(value), value]
+      const bound = await cluster
+        .wait(client.execute(id, { values: bindVariables.map(() => bytes) }))
+        .then(lines, String)
+      expect.soft(bound, `${text} with ${value}`).toEqual(lines(await session.run(text.replaceAll("?", literal))))
+    }
+  }
+})
+
+test("a later page has the same time on any node, and the rows of its own values", async () => {
+  const { session, cluster } = await start()
+  const text = "SELECT a, now() AS at, sum(n + ?) OVER (ORDER BY a) AS s FROM k.v WHERE n > ? ORDER BY a"
+  const first = await session.run(text, { values: [int(0), int(0)], pageSize: 4 })
+  const [{ pagingState }, { at }] = [first, valuesOf(first)[0]]
+  await cluster.sleep(5000)
+  expect(await session.rows(text, { values: [int(0), int(0)], pagingState }, 2)).toEqual([{ a: 4, at, s: 45 }])
+  expect(await session.rows(text, { values: [int(0), int(99)], pagingState })).toEqual([])
+})
+
+test("a query on a view with ON COMMIT and stages has the acknowledged writes, until they expire", async () => {
+  const { session, cluster } = await start(`REFRESH ON COMMIT AS ${SUMS} ORDER BY n DESC LIMIT 3 ${SQL}`)
+  const quorum = { consistency: CONSISTENCY.quorum }
+  const best = async () => (await session.rows("SELECT n FROM k.v WHERE n = (SELECT max(n) FROM v)", quorum, 2))[0].n
+  for (const b of [20, 30]) {
+    await session.run(`INSERT INTO k.t (p, a, b) VALUES (99, 9, ${b}) USING TTL 5`, quorum)
+    expect(await best()).toBe(b)
+  }
+  await cluster.sleep(6000)
+  expect(await best()).toBe(13)
+})
+
+test("a later view with query_rewrite serves the query if it can, and never changes or interrupts it", async () => {
+  const { session, cluster } = await start()
+  const query = "SELECT a / 2 AS g, avg(a) AS mean FROM k.v GROUP BY 1"
+  const read = async (level = "one") => {
+    const reads = vi.spyOn(cluster.node(1).coordinator, "read").mockClear()
+    const rows = await session.rows(`${query} ORDER BY g`, { consistency: CONSISTENCY[level] })
+    return { rows, table: reads.mock.calls[0][0].table.name }
+  }
+  const computed = await read()
+  await session.run(`CREATE MATERIALIZED VIEW k.other ENABLE QUERY REWRITE AS ${query} WITH semantics = 'cql'`)
+  await session.run("WAIT FOR VIEW k.other")
+  expect(await read()).toEqual(computed)
+  await session.run("DROP MATERIALIZED VIEW k.other")
+  await session.run(`CREATE MATERIALIZED VIEW k.same ENABLE QUERY REWRITE AS ${query} ${SQL}`)
+  expect((await read()).rows).toEqual(computed.rows)
+  await session.run("WAIT FOR VIEW k.same")
+  expect([await read(), await read("quorum")]).toEqual([{ ...computed, table: "same" }, computed])
+})

@@ -1,0 +1,43 @@
+// Describes the reads of a computed query, for EXPLAIN and for the errors about its limits.
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { explainRow, qualifiedName } from "../explain/explain-rows.ts"
+import type { ExplainRow } from "../plan.ts"
+import type { CompiledPreview } from "./compile-preview.ts"
+import { type Access, type InputRead, isKeyed } from "./input-reads.ts"
+
+export function explainReads({ reads, select }: CompiledPreview): ExplainRow[] {
+  const rows = reads.map(({ input, accesses }) => {
+    const access = accesses[0] as Access
+    const parts = [
+      ...access.bounds.map(({ column, operator }) => `${quoteIdentifier(column)} ${operator} ?`),
+      ...access.joins.map(
+        ({ read, columns }) => `${listOf(columns)} from ${qualifiedName((reads[read] as InputRead).input.source)}`,
+      ),
+    ]
+    const restrictions = parts.length === 0 ? "" : ` with ${parts.join(", ")}`
+    const limit = access.limit === null ? "" : ", until it has enough rows for LIMIT"
+    return explainRow(
+      "step",
+      input.source,
+      `${isKeyed(access) ? "Reads by key" : "Scans all partitions"}${restrictions}${limit}`,
+    )
+  })
+  return [
+    ...rows,
+    explainRow("step", null, `Computes the query on the coordinator, with the semantics '${select.table.semantics}'`),
+  ]
+}
+
+/** Says how the query can need less memory and time. */
+export function limitAdvice({ reads }: CompiledPreview): string {
+  const scans = reads.filter(({ accesses }) => !accesses.some(isKeyed))
+  const cures = (scans.length > 0 ? scans : reads).flatMap(({ input: { source, partitionKey, clustering } }) => {
+    if (scans.length > 0) return `restrict ${listOf(partitionKey)} of ${qualifiedName(source)} with = or IN, or `
+    return clustering.length === 0 ? [] : `narrow ${listOf(clustering.slice(0, 1))} of ${qualifiedName(source)}, or `
+  })
+  return `${[...new Set(cures)].join("")}store its result with CREATE MATERIALIZED VIEW ... AS this query, without the conditions that vary`
+}
+
+function listOf(columns: readonly string[]): string {
+  return columns.map(quoteIdentifier).join(" and ")
+}
