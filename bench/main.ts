@@ -26,6 +26,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   peers: async (args) => (await import("./peers.ts")).benchPeers(args),
   protocol: async () => (await import("./protocol.ts")).benchProtocol(),
   reads: async (args) => (await import("./reads.ts")).benchReads(args),
+  regroup: async (args) => (await import("./regroup.ts")).benchRegroup(args),
   repair: async (args) => (await import("./repair.ts")).benchRepair(args),
   replicated: async (args) => (await import("./replicated.ts")).benchReplicated(args),
   security: async (args) => (await import("./security.ts")).benchSecurity(args),

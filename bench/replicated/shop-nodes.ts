@@ -28,6 +28,11 @@ export interface Usage {
   readonly rows: number
 }
 
+export interface Request {
+  readonly text: string
+  readonly values: readonly (Change["values"][number] | Buffer)[]
+}
+
 interface Member {
   readonly server: ServerProcess
   readonly connection: Connection
@@ -97,7 +102,7 @@ export class ShopNodes {
   }
 
   /** Sends the changes in batches. With a period, one batch is due that often. */
-  async write(changes: Iterable<Change>, batchSize: number, periodMs = 0): Promise<void> {
+  async write(changes: Iterable<Request>, batchSize: number, periodMs = 0): Promise<void> {
     const batch: Promise<unknown>[] = []
     let dueMs = performance.now()
     for (const change of changes) {
@@ -160,7 +165,7 @@ export class ShopNodes {
     return [...this.#members.values()].reduce((sum, { server }) => sum + scheduledUs(server.pid), 0)
   }
 
-  async send({ text, values }: Change, node: number, consistency: Consistency = CONSISTENCY.quorum): Promise<unknown> {
+  async send({ text, values }: Request, node: number, consistency: Consistency = CONSISTENCY.quorum): Promise<unknown> {
     const { connection, prepared } = this.#member(node)
     // A batch may change a row twice, through different coordinators.
     const micros = (this.#lastMicros = Math.max(this.#lastMicros + 1, 1000 * Date.now()))
