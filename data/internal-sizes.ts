@@ -166,6 +166,8 @@ export const DEFAULT_SIZES = {
   refreshBucketTokens: 256,
   /** A computed query scans a table or view instead of looking up more keys than this. */
   lookupKeys: 10_000,
+  /** It holds at most this much of a table whose rows a join can also read by itself. */
+  lookupBytes: 8 << 20,
   /** The rows that a stage compares at once, and the marked groups that it takes as one batch. */
   stagePageRows: 1000,
   stagePageBytes: 256 << 10,

@@ -112,7 +112,7 @@ test.for(["SELECT * FROM ks.p", "SELECT * FROM (SELECT s FROM ks.p) q"])(
     const page = (role: string, pagingState: Buffer | null = null): ReturnType<SecuredNode["ask"]> =>
       node.ask(role, query, { pageSize: 2, pagingState })
     const [own, plain] = [(await page("u")).pagingState, (await page("cassandra")).pagingState]
-    expect([own?.includes("secret"), plain?.includes("secret")]).toEqual([false, true])
+    expect([own?.includes("secret"), plain?.includes("secret")]).toEqual([false, query === "SELECT * FROM ks.p"])
     expect((await page("u", own)).rows).toHaveLength(1)
     await expect(page("u", plain)).rejects.toThrow("paging state")
     await node.prepareWith("ALTER TABLE ks.t ALTER s MASKED WITH DEFAULT")

@@ -5,6 +5,7 @@ import { SelectableCompiler } from "../../cql/expressions/selectable.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { ViewSession, valuesOf } from "../simulated/view-session.ts"
+import { MemoryTable } from "../../coordinator/views/computed/memory-table.ts"
 
 const SQL = "WITH semantics = 'sql'"
 const SUMS = "SELECT a, sum(b)::int AS n FROM t GROUP BY a"
@@ -29,8 +30,7 @@ test.for(["", "AND aggregation = 'totals'"])(
     const { id } = await prepare(
       "SELECT max(s) + ? AS x FROM (SELECT sum(n * ?) OVER (ORDER BY v.a)::int AS s FROM k.v JOIN t ON p = v.a AND b < n + ? WHERE v.a <= ?) q",
     )
-    const execute = (at) =>
-      client.execute(id, { values: [at, at, at, at % 2].map(int), consistency: CONSISTENCY.quorum })
+    const execute = (at) => client.execute(id, { values: [at, at, at, at % 2].map(int), consistency: CONSISTENCY.all })
     await cluster.wait(execute(1))
     const compiled = vi.spyOn(SelectableCompiler.prototype, "compile")
     const results = await cluster.wait(Promise.all(Array.from({ length: 60 }, (_, at) => execute(at))))
@@ -122,4 +122,49 @@ test("a later view with query_rewrite serves the query if it can, and never chan
   expect((await read()).rows).toEqual(computed.rows)
   await session.run("WAIT FOR VIEW k.same")
   expect([await read(), await read("quorum")]).toEqual([{ ...computed, table: "same" }, computed])
+})
+
+test("pages by OFFSET have each tied row once", async () => {
+  const { session } = await start(
+    `AS SELECT 0 AS zero, a, p FROM t WHERE a IS NOT NULL PRIMARY KEY (zero, a, p) ${SQL}`,
+  )
+  const at = (offset) =>
+    session.one(
+      `SELECT v.p FROM k.v LEFT JOIN t ON t.p = v.p WHERE zero = 0 ORDER BY v.a DESC LIMIT 1 OFFSET ${offset}`,
+    )
+  expect([(await at(0)).p, (await at(1)).p].sort()).toEqual([4, 9])
+})
+
+test("a row of a view that fails does not fail a query that excludes it", async () => {
+  const { session } = await start(`AS SELECT a, 12 / a AS r, max(b) AS m FROM t GROUP BY a ${SQL}`)
+  const read = (min) => session.rows("SELECT count(DISTINCT r) AS n FROM k.v WHERE a >= ?", { values: [int(min)] })
+  expect(await read(1)).toEqual([{ n: 4 }])
+  await expect(read(0)).rejects.toThrow("division by zero")
+})
+
+test("another node continues a page over a hidden key, although rows were added", async () => {
+  const { session } = await start(`REFRESH ON COMMIT AS SELECT b FROM t ${SQL} AND security = 'definer'`)
+  const text = "SELECT b FROM (SELECT b FROM k.v) q"
+  const first = await session.run(text, { pageSize: 5 })
+  for (let p = 10; p < 20; p++) await session.run(`INSERT INTO k.t (p, b) VALUES (${p}, ${p})`)
+  const rows = [...valuesOf(first), ...(await session.rows(text, { pagingState: first.pagingState }, 2))]
+  expect(rows.flatMap(({ b }) => (b < 10 ? b : [])).sort()).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
+})
+
+test("PREVIEW over a plain view breaks ties as the created view does", async () => {
+  const { session } = await start(`AS SELECT -p AS q, a, p FROM t PRIMARY KEY (q, p) ${SQL}`)
+  const query = `SELECT a, array_agg(p) AS ps FROM k.v GROUP BY a ${SQL}`
+  await session.run(`CREATE MATERIALIZED VIEW k.lists AS ${query}`)
+  await session.run("WAIT FOR VIEW k.lists")
+  expect(await session.rows(`PREVIEW ${query}`)).toEqual(await session.rows("SELECT * FROM k.lists"))
+})
+
+test("a join reads large rows of a table itself, instead of holding them", async () => {
+  const session = await ViewSession.start(10, { nodes: 1, sizes: { ...DEFAULT_SIZES, lookupBytes: 1000 } }, 1)
+  await session.run("CREATE TABLE k.docs (p int PRIMARY KEY, body text)")
+  for (let p = 0; p < 10; p++) await session.run(`INSERT INTO k.docs (p, body) VALUES (${p}, '${"x".repeat(600)}')`)
+  const added = vi.spyOn(MemoryTable.prototype, "add")
+  const rows = await session.rows(`PREVIEW SELECT length(body) AS n FROM k.t JOIN docs d ON d.p = b ${SQL}`)
+  expect(rows).toEqual(Array(10).fill({ n: 600 }))
+  expect(added.mock.results.filter(({ value }) => value > 600)).toHaveLength(2)
 })

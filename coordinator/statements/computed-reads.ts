@@ -38,6 +38,7 @@ export function computingOptions(
     functions,
     totalsCalls,
     memory: workspaces,
+    secret: metadata.current().roles.pagingKey?.secret,
     readStored,
     refreshedAt: (view) => refreshedAt(metadata.current(), view),
   }

@@ -65,7 +65,7 @@ function parseSqlLimit(stream: TokenStream): Term | null {
   const count = stream.isWord("row") || stream.isWord("rows") ? ONE : parseIntegerOrMarker(stream)
   if (!takeRows(stream)) throw stream.mismatch("K_ROWS")
   if (stream.takeWords("with", "ties"))
-    throw new SyntaxError("WITH TIES is not supported in a query: put it in the definition of a materialized view")
+    throw new SyntaxError("WITH TIES needs a constant count, and PREVIEW or a view that Cassandra would refuse")
   stream.expectWord("only")
   return count
 }

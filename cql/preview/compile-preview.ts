@@ -22,6 +22,10 @@ import { addedTables, privateName } from "./private-schema.ts"
 import { declareMarkers, withWrittenParameters } from "./query-parameters.ts"
 import { type QueryView, compileQueryView } from "./query-view.ts"
 import { type Use, WantedRows } from "./wanted-rows.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import { isListCall } from "../language/parse-aggregate-calls.ts"
+import { isWindowCall } from "../language/parse-windows.ts"
+import { nodesIn } from "../terms/expression-tree.ts"
 
 export interface CompiledPreview extends PreviewPlan {
   readonly select: QueryView["select"]
@@ -92,9 +96,16 @@ function viewOf(statement: PreviewStatement, sources: readonly TableSchema[], co
   }
   const columnsOf = ({ select }: QueryView): string =>
     JSON.stringify(select.resultMetadata.columns.map(({ name, type }) => [name, typeName(freeze(type))]))
-  return own instanceof RequestError || columnsOf(own) !== columnsOf(created)
+  const breaksTiesOtherwise = created.read.length < sources.length && dependsOnTies(statement)
+  return own instanceof RequestError || breaksTiesOtherwise || columnsOf(own) !== columnsOf(created)
     ? created
     : { ...own, warnings: created.warnings }
+}
+
+/** The key of the source decides among tied rows, and a plain view has another than its table. */
+function dependsOnTies({ definition: { query } }: PreviewStatement): boolean {
+  const hasCalls = nodesIn(query as unknown as Selectable).some((node) => isListCall(node) || isWindowCall(node))
+  return hasCalls || selectsIn(query).some(({ distinctOn }) => distinctOn !== undefined)
 }
 
 function usesOf({ definition }: PreviewStatement, view: QueryView, hasLimit: boolean): Use[] {
@@ -108,9 +119,7 @@ function usesOf({ definition }: PreviewStatement, view: QueryView, hasLimit: boo
   const { uses } = new WantedRows(view.query, byName)
   // A written key can leave out rows.
   for (const use of uses) if (use.limit?.count === null && (!hasLimit || isGiven(definition))) delete use.limit
-  // Only a key can tell whether two reads have found the same row.
-  const scanned = inputs.filter((input) => input.isNumbered && uses.filter((use) => use.input === input).length > 1)
-  return [...uses, ...scanned.map((input) => ({ input, conditions: [], joins: [] }))]
+  return uses
 }
 
 function withPrivateNames(

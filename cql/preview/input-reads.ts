@@ -21,6 +21,9 @@ import { jsonFormOf } from "../values/json-type.ts"
 import { comparisonsIn, compileOperands } from "./comparisons.ts"
 import type { Input } from "./inputs.ts"
 import type { JoinKey, Use, WantedLimit } from "./wanted-rows.ts"
+import { viewParts } from "../../data/view-parts.ts"
+import { canFail } from "../expressions/fallible-expressions.ts"
+import { allOf, sqlNode } from "../language/conditions.ts"
 
 export interface InputRead {
   readonly input: Input
@@ -39,6 +42,8 @@ export interface Access {
   readonly bounds: readonly Bound[]
   readonly joins: readonly Join[]
   readonly limit: WantedLimit | null
+  /** The columns of its order. */
+  readonly order: readonly ColumnSchema[]
 }
 
 export interface Bound {
@@ -144,7 +149,7 @@ function accessOf(
     ...(parseStored("SELECT * FROM t") as SelectStatement),
     table,
     selectors,
-    where,
+    where: [...where, ...guardOf(input, uses, context)],
     ...order,
     allowFiltering: true,
   }
@@ -154,12 +159,33 @@ function accessOf(
     hidesMasked: false,
     isStage: true,
   })
-  const access = { plan, bounds, joins, limit }
+  const access = {
+    plan,
+    bounds,
+    joins,
+    limit,
+    order: (limit?.orderBy ?? []).flatMap(
+      ({ expression }) => input.table.columnByName.get((expression as ColumnNode).name) ?? [],
+    ),
+  }
   const isRepeated = joins.length > 0 || bounds.some(({ isSingle }) => !isSingle)
   // An index may be incomplete, or match otherwise than the query compares.
   return plan.definition.where.usesIndex || plan.definition.sort !== null || (isRepeated && !isKeyed(access))
     ? null
     : access
+}
+
+/** A view raises the error of a row unless its reader excludes that row. So it gets a condition that all uses imply. */
+function guardOf(input: Input, uses: readonly Use[], { schema }: CompileContext): Relation[] {
+  const { source, table } = input
+  const parts =
+    source.view === null ? [] : [source, ...viewParts(source.view).map((part) => schema.tableById(part.table))]
+  if (!areBothSql(input) || !parts.some((part) => part?.view?.canFail === true)) return []
+  const isSafe = (node: Selectable): boolean =>
+    unlessRefused(() => filterOf(node, table) !== null && !canFail(node, table)) === true
+  const conditions = uses.filter((use) => use.input === input).map((use) => use.conditions.filter(isSafe))
+  if (conditions.some(({ length }) => length === 0)) return []
+  return [{ kind: "predicate", expression: conditions.map(allOf).reduce((a, b) => sqlNode("or", [a, b])) }]
 }
 
 /** Returns null if the source might order its values or nulls otherwise than the query. */

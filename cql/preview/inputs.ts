@@ -8,7 +8,7 @@ import { shownTable } from "../../data/shown-table.ts"
 import type { Selector } from "../language/ast-dml.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { columnNode, nodesIn } from "../terms/expression-tree.ts"
-import { isRowNumber } from "../views/stored/result-table.ts"
+import { isRowId } from "../views/stored/result-table.ts"
 import { addedTables } from "./private-schema.ts"
 import type { QueryView } from "./query-view.ts"
 
@@ -23,8 +23,10 @@ export interface Input {
   readonly regulars: readonly ColumnSchema[]
   /** The regular columns whose paths or times matter. */
   readonly withCells: readonly ColumnSchema[]
-  /** Whether its key is a row number. */
-  readonly isNumbered: boolean
+  /** Whether its key is an id in place of the source's. */
+  readonly hasRowIds: boolean
+  /** Whether several rows of the source can show the same key. */
+  readonly repeatsKeys: boolean
   /** The names by which conditions restrict the source's key. */
   readonly partitionKey: readonly string[]
   readonly clustering: readonly string[]
@@ -43,12 +45,13 @@ export function inputsOf({ schema, read, query, semantics }: QueryView, keyNames
         : added.find(({ descriptor }) => descriptor.stage?.source === source.id)
     if (table === undefined || table === null) return []
     const shown = shownTable(source)
-    const isNumbered = source.view !== null && table.partitionKey.some(isRowNumber)
-    const key = isNumbered ? [] : [...shown.partitionKey, ...shown.clustering]
-    // A join or a star can also select columns that the query does not name. A SELECT needs at least one.
+    const hasRowIds = source.view !== null && table.partitionKey.some(isRowId)
+    const key = [...shown.partitionKey, ...shown.clustering].filter(({ hidden }) => hidden === null)
+    const repeatsKeys = shown.clustering.some(({ hidden }) => hidden !== null)
+    // A join or a star can also select columns that the query does not name.
     const selected = added.flatMap(({ view }) => (view?.baseTable === table.id ? view.selected : []))
     const regulars = table.regulars.filter(
-      ({ id, name }, at) => (isNumbered && at === 0) || named.has(name) || selected.some(({ base }) => base === id),
+      ({ id, name }) => named.has(name) || selected.some(({ base }) => base === id),
     )
     const hasCells = source.view === null && !source.columns.some(({ type }) => isCounterType(type))
     const withCells = hasCells ? regulars.filter(({ type }) => hasCellAttributes || isMultiCell(type)) : []
@@ -63,7 +66,7 @@ export function inputsOf({ schema, read, query, semantics }: QueryView, keyNames
     const valueName = ({ name }: ColumnSchema): string =>
       shown.view?.wrappedColumns?.find((each) => each.key === name)?.column ?? name
     const [partitionKey, clustering] = [shown.partitionKey.map(valueName), shown.clustering.map(valueName)]
-    const layout = { selectors, keyLength: key.length, regulars, withCells, isNumbered }
+    const layout = { selectors, keyLength: key.length, regulars, withCells, hasRowIds, repeatsKeys }
     return { source, table: underSemantics(table, semantics), ...layout, partitionKey, clustering }
   })
 }

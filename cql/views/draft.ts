@@ -11,7 +11,7 @@ import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { evaluatorOf } from "../expressions/computation.ts"
 import { findTable, withTables } from "../catalog/edit.ts"
-import { inputTable, isRowNumber, needsResult, resultTable } from "./stored/result-table.ts"
+import { inputTable, isRowId, needsResult, resultTable } from "./stored/result-table.ts"
 import { checkStagedDefinition } from "./stored/stage-checks.ts"
 import { withInnerOptions, withoutUnusedStages } from "./stored/stage-changes.ts"
 import type { CompiledView } from "./emit/view.ts"
@@ -72,7 +72,7 @@ export class ViewDraft {
         newUuid(),
         preview.secretKeys.has(read.id),
       )
-      const source = preview.isSelect || input.columns.some(isRowNumber) ? withFields(named, { listed }) : named
+      const source = preview.isSelect || input.columns.some(isRowId) ? withFields(named, { listed }) : named
       this.stored = withTables(this.stored, input, source)
       this.#showResults()
     } else if (needsResult(read) || isOfRefresh) this.#addResult(this.stored, named, this.nextId)

@@ -18,6 +18,8 @@ export interface ComputingOptions {
   readonly schema: Schema
   /** Null except in a computed query. */
   readonly parameters: Parameters | null
+  /** The same on all nodes. It exists once any client may read only the result of a view. */
+  readonly secret: string | undefined
   readonly functions: FunctionContext
   readonly clock: Clock
   readonly client: Pick<ClientState, "acceptsResponses">

@@ -98,9 +98,15 @@ export class Dataflow {
   }
 
   #copy(table: TableSchema): Consumer {
+    const isOptional = this.#plan.reads.some(({ input }) => input.table.id === table.id && isAsStored(input))
+    let bytes = 0
     return this.#inMemory(table, (memory, input) => {
+      if (!this.holds(table)) return []
       const { key, row } = input.keyed()
-      return [this.#run.charge(memory.add(key as Buffer, row))]
+      const size = memory.add(key as Buffer, row)
+      bytes += size
+      const isDropped = isOptional && bytes > this.#run.sizes.lookupBytes && this.#copies.delete(table.id)
+      return [this.#run.charge(isDropped ? size - bytes : size)]
     })
   }
 

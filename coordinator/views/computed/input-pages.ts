@@ -12,12 +12,15 @@ import { partitionKeyOf } from "../../../data/partition-key.ts"
 import { decodeRow, encodeClustering } from "../../../data/row-format.ts"
 import type { ColumnId } from "../../../data/schema.ts"
 import { MIN_TOKEN } from "../../../data/token.ts"
-import { Buffer } from "../../../runtime/pure.ts"
+import { Buffer, md5 } from "../../../runtime/pure.ts"
 import { plainRow } from "../entries/plain-row.ts"
 import { resultValues } from "../stages/result-keys.ts"
 import type { InputRow } from "../totals/row-step.ts"
 import type { ComputingRequest } from "./computing-request.ts"
 import { MAX_WORKSPACE_BYTES } from "./workspaces.ts"
+
+/** The estimated memory of an entry in a Set or Map, besides its text. */
+export const ENTRY_BYTES = 64
 
 export interface InputPage {
   readonly rows: readonly InputRow[]
@@ -31,6 +34,8 @@ export class InputPages {
   readonly #plan: ReadPlan
   /** The index of each regular column's value, by its id. */
   readonly #slots: number[] = []
+  /** How often each visible key has occurred, if the source can repeat one. */
+  readonly #occurrences = new Map<string, number>()
   #pageRows: number
 
   constructor(run: ComputingRequest, input: Input, plan: ReadPlan) {
@@ -83,9 +88,20 @@ export class InputPages {
     return rows
   }
 
+  /** An id is the same on every node and page, but reveals nothing about the key. */
+  #idOf(key: readonly (Buffer | null)[]): Buffer {
+    const name = JSON.stringify(key.map((value) => value?.toString("base64")))
+    const count = this.#occurrences.get(name) ?? 0
+    if (this.#input.repeatsKeys) {
+      if (count === 0) this.#run.charge(ENTRY_BYTES + name.length)
+      this.#occurrences.set(name, count + 1)
+    }
+    return md5(`${name} ${count} ${this.#run.options.secret}`)
+  }
+
   #keyOf(values: readonly (Buffer | null)[]): Buffer[] {
-    const { source, table, keyLength, isNumbered } = this.#input
-    if (isNumbered) return []
+    const { source, table, keyLength, hasRowIds } = this.#input
+    if (hasRowIds) return [this.#idOf(values.slice(0, keyLength))]
     const { length } = table.partitionKey
     const partition = normalizePartitionKey(source.keyForms.partition, values.slice(0, length) as Buffer[])
     return partition.concat(resultValues(table, values.slice(length, keyLength)))

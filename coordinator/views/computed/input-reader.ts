@@ -14,11 +14,10 @@ import { groupName, groupValues } from "../totals/group-totals.ts"
 import type { InputRow } from "../totals/row-step.ts"
 import type { ComputingRequest } from "./computing-request.ts"
 import type { Dataflow } from "./dataflow.ts"
-import { type InputPage, InputPages } from "./input-pages.ts"
+import { ENTRY_BYTES, type InputPage, InputPages } from "./input-pages.ts"
+import { RowQuota, type ValueOf } from "./row-quota.ts"
 
 const CONCURRENT_READS = 16
-/** The estimated memory of an entry in a Set, besides its text. */
-const ENTRY_BYTES = 64
 const NO_ROWS: InputPage = { rows: [], bytes: 0, pagingState: null }
 
 /** Applies the guardrails to a read for which the query names this many keys. */
@@ -43,7 +42,6 @@ export class InputReader {
   readonly #keys: Map<Join, Set<string>>
   /** The primary keys that have been passed on, for the inputs with several reads. */
   readonly #passed = new Map<Input, Set<string>>()
-  #rowNumber = 0
 
   /** `run` reads the real schema. `resultRows` stands for the limit of the whole query. */
   constructor(
@@ -100,19 +98,18 @@ export class InputReader {
     // The reader of totals fetches all groups once it is asked for a second partition.
     const concurrency = isUnstored(read.input.source) ? 1 : CONCURRENT_READS
     while (tuples.length > 0 && maxRows > 0) {
-      const batch = tuples.splice(0, concurrency).map(boundValues)
-      for (const [at, first] of (await Promise.all(batch.map((values) => pageOf(values, null, maxRows)))).entries()) {
-        const quota = { left: maxRows }
-        for (
-          let page = first;
-          ;
-          page = await pageOf(batch[at] as BoundValues, page.pagingState, maxRows + 4 * page.rows.length)
-        ) {
+      const batch = tuples.splice(0, concurrency).map((tuple) => ({ ...run.options.parameters, ...boundValues(tuple) }))
+      for (const [at, first] of (
+        await Promise.all(batch.map((values) => pageOf(values, null, maxRows + 1)))
+      ).entries()) {
+        const quota = new RowQuota(maxRows, access.order)
+        for (let page = first; ;) {
           await run.drive(this.#take({ ...read, filters }, page.rows, joins, passes, quota))
           run.charge(-page.bytes)
-          if (page.pagingState === null || quota.left === 0) break
+          if (page.pagingState === null || quota.isFull) break
+          page = await pageOf(batch[at] as BoundValues, page.pagingState, maxRows + 4 * page.rows.length)
         }
-        this.mayLackRows ||= quota.left === 0 && limit?.isExact === false
+        this.mayLackRows ||= quota.isFull && limit?.isExact === false
       }
     }
   }
@@ -141,18 +138,17 @@ export class InputReader {
     rows: readonly InputRow[],
     joins: readonly Join[],
     passes: Passes,
-    quota: { left: number },
+    quota: RowQuota,
   ): Generator<void> {
     const passed: InputRow[] = []
     const { length } = input.table.partitionKey
     for (const row of rows) {
-      if (quota.left === 0) break
       const valueOf = ({ kind, position, id }: ColumnSchema): Buffer | null =>
         kind === "regular"
           ? row.cell(id)
           : (row.primaryKey[kind === "clustering" ? length + position : position] ?? null)
       const isWanted = meets(filters, valueOf)
-      if (isWanted) quota.left--
+      if (!quota.takes(valueOf, isWanted)) break
       if (isWanted) for (const join of joins) this.#addKey(join, join.origins.map(valueOf))
       if ((passes === "all" || (passes === "wanted" && isWanted)) && this.#isNew(input, row)) passed.push(row)
       if (filters.length > 0) yield
@@ -167,9 +163,7 @@ export class InputReader {
     else this.#add(names, values)
   }
 
-  /** Completes the key of a numbered row. */
   #isNew(input: Input, { primaryKey }: InputRow): boolean {
-    if (input.isNumbered) (primaryKey as Buffer[]).push(intBytes(this.#rowNumber++))
     const passed = this.#passed.get(input)
     return passed === undefined || this.#add(passed, primaryKey)
   }
@@ -187,7 +181,7 @@ export class InputReader {
 type Passes = "all" | "wanted" | "none"
 
 /** A row whose condition fails is wanted, so that the query can raise the error. */
-function meets(filters: InputRead["filters"], valueOf: (column: ColumnSchema) => Buffer | null): boolean {
+function meets(filters: InputRead["filters"], valueOf: ValueOf): boolean {
   return filters.every((filter) => {
     try {
       return isTrue(filter(valueOf))
@@ -210,12 +204,6 @@ function fitsKey(values: readonly Buffer[]): boolean {
 function noRowsForEmptyKey(error: unknown): InputPage {
   if (error instanceof EmptyKeyError) return NO_ROWS
   throw error
-}
-
-function intBytes(value: number): Buffer {
-  const bytes = Buffer.allocUnsafe(4)
-  bytes.writeInt32BE(value)
-  return bytes
 }
 
 function boundValues(values: readonly Buffer[]): BoundValues {

@@ -30,10 +30,10 @@ import { withCurrentRules } from "./rules.ts"
 import { FAILURE_COLUMN, clockCanFail } from "./failures.ts"
 import { nativeType } from "../../../data/types/type-name.ts"
 
-const ROW_NUMBER = {
+const ROW_ID = {
   id: 0,
   name: "input$row",
-  type: nativeType("int"),
+  type: nativeType("blob"),
   kind: "partition_key",
   position: 0,
   reversed: false,
@@ -63,7 +63,7 @@ export function resultTable(
 
 /**
  * Returns the table as which a computed query sees a view, and the columns of the view's `*`. It has no failed rows. If
- * the view's key is secret or does not identify its rows, they are numbered.
+ * the view's key is secret or does not identify its rows, they get ids.
  */
 export function inputTable(
   keyspace: KeyspaceDescriptor,
@@ -72,12 +72,12 @@ export function inputTable(
   uuid: string,
   hidesKey: boolean,
 ): { input: TableDescriptor; listed: readonly string[] } {
-  const isNumbered = hidesKey || keyObstacle(source) !== null
-  const nullable = isNumbered ? [] : nullableClustering(keyspace, source)
+  const hasRowIds = hidesKey || keyObstacle(source) !== null
+  const nullable = hasRowIds ? [] : nullableClustering(keyspace, source)
   const listed = source.view?.listed ?? shownTable(resolveTable(source)).columns.map(({ name }) => name)
   const shown = resultColumns(keyspace, source, nullable).filter(({ hidden }) => hidden === null)
   const name = `${source.name}$input`
-  if (!isNumbered) return { input: { ...tableOf(source, { id, uuid, columns: shown }, nullable), name }, listed }
+  if (!hasRowIds) return { input: { ...tableOf(source, { id, uuid, columns: shown }, nullable), name }, listed }
   const values = shown
     .filter((column) => listed.includes(column.name))
     .map(({ isApart: _apart, isKeyForm: _form, ...column }, at): ColumnDescriptor => ({
@@ -88,13 +88,13 @@ export function inputTable(
       reversed: false,
     }))
   return {
-    input: { ...tableOf({ ...source, bareKey: [] }, { id, uuid, columns: [ROW_NUMBER, ...values] }, []), name },
+    input: { ...tableOf({ ...source, bareKey: [] }, { id, uuid, columns: [ROW_ID, ...values] }, []), name },
     listed,
   }
 }
 
-export function isRowNumber({ name }: ColumnDescriptor): boolean {
-  return name === ROW_NUMBER.name
+export function isRowId({ name }: ColumnDescriptor): boolean {
+  return name === ROW_ID.name
 }
 
 function tableOf(
