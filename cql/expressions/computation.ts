@@ -7,7 +7,7 @@ import type { Revision } from "../../data/column-descriptor.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { ColumnId, ColumnSchema, Computation, Evaluator, TableSchema, ViewSemantics } from "../../data/schema.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { DETERMINISTIC_CONTEXT } from "../functions/context.ts"
 import { isNative, isNonDeterministic } from "../functions/registry.ts"
@@ -38,6 +38,7 @@ import { jsonFormOf } from "../values/json-type.ts"
 import { NO_MARKERS, allowsParameters, currentParameters } from "../terms/parameters.ts"
 import type { BoundValues } from "../request.ts"
 import { memoized } from "../../data/schema-changes.ts"
+import { copyOf } from "../../data/bytes.ts"
 
 /** The limit on an expression's length in characters. Each level of views on views can double the length. */
 const MAX_TEXT_LENGTH = 10_000
@@ -237,7 +238,7 @@ function newEvaluator(table: TableSchema, computation: Computation): Evaluator {
     const row = { value: (slot: number) => values[indexOfSlot[slot] as number] ?? null, cells: () => [] }
     try {
       const value = expression.evaluate({ row, terms: bound, aggregates: [], nowSeconds: 0 })
-      return value === null ? null : Buffer.from(value)
+      return value === null ? null : copyOf(value, 0, value.length)
     } catch (error) {
       // An error such as division by zero never fails a write, and under 'cql' it does not fail a read either.
       const isSql = computation.semantics === "sql"

@@ -12,6 +12,7 @@ import { compileDateFormat } from "./date-format.ts"
 import { type ScalarFunction, native } from "./function.ts"
 import { decodeDateMs, decodeMs, encodeMs, timeUuidMs } from "./time-functions.ts"
 import { type Call, INT, TEXT, type ViewFunction, checking, encodeInt, strict } from "./view-function-call.ts"
+import { compareBytes } from "../../data/types/operations.ts"
 
 interface TimeParameter {
   readonly type: CqlType
@@ -119,10 +120,10 @@ export function unitIn<T>(units: Readonly<Record<string, T>>, written: string, {
 
 /** A unit or format is nearly always a constant, so it is parsed again only when it changes. */
 export function cachingLast<T>(parse: (text: string) => T): (text: Buffer) => T {
-  let last: { readonly text: string; readonly parsed: T } | null = null
+  let last: { readonly bytes: Buffer; readonly parsed: T } | null = null
   return (bytes) => {
-    const text = bytes.toString()
-    if (last?.text !== text) last = { text, parsed: parse(text) }
+    if (last === null || compareBytes(last.bytes, 0, last.bytes.length, bytes, 0, bytes.length) !== 0)
+      last = { bytes: Buffer.from(bytes), parsed: parse(bytes.toString()) }
     return last.parsed
   }
 }

@@ -73,7 +73,9 @@ export function decodeDuration(bytes: Buffer): DurationValue {
 export function encodeMs(ms: bigint): Buffer {
   if (BigInt.asIntN(64, ms) !== ms) throw new InvalidRequestError(`${ms} ms since epoch is out of range`)
   const out = Buffer.allocUnsafe(8)
-  out.writeBigInt64BE(ms)
+  // writeBigInt64BE would check the range again.
+  out.writeInt32BE(Number(ms >> 32n))
+  out.writeUInt32BE(Number(BigInt.asUintN(32, ms)), 4)
   return out
 }
 export function decodeMs(bytes: Buffer): bigint {

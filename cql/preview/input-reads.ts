@@ -1,6 +1,6 @@
 // Compiles the SELECTs that fetch the wanted rows of each input (wanted-rows.ts).
 import type { CqlType } from "../../data/cql-type.ts"
-import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
+import type { ColumnSchema, Computation, TableSchema } from "../../data/schema.ts"
 import { keyFormOf } from "../../data/types/key-form.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { Buffer } from "../../runtime/pure.ts"
@@ -15,7 +15,7 @@ import { parseStored } from "../language/parse.ts"
 import type { SelectPlan } from "../select/run/select-plan.ts"
 import { compileSelect } from "../select/select.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
-import { columnsIn } from "../terms/expression-tree.ts"
+import { columnNode, columnsIn } from "../terms/expression-tree.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { jsonFormOf } from "../values/json-type.ts"
 import { comparisonsIn, compileOperands } from "./comparisons.ts"
@@ -51,6 +51,8 @@ export interface Bound {
   readonly operator: ComparisonOperator
   readonly values: () => readonly Buffer[]
   readonly isSingle: boolean
+  /** The comparison as a view stores it, if it has one value. */
+  readonly condition: Computation | null
 }
 
 /** The values that an earlier read finds in the columns `origins`. */
@@ -212,7 +214,10 @@ function boundsOf(condition: Selectable, input: Input): Bound[] {
     // Equal values with other bytes are other partitions of a table, and would read the same slice twice.
     if (!hasOneForm(type) && !(isSingle && (clustering.includes(column) || areBothSql(input)))) return []
     const values = unlessRefused(() => compileOperands(comparison, type, table))
-    return values === null ? [] : { column, operator, values, isSingle }
+    const stored = (): Computation => computationOf(sqlNode(operator, [columnNode(column), ...operands]), table)
+    return values === null
+      ? []
+      : { column, operator, values, isSingle, condition: isSingle ? unlessRefused(stored) : null }
   })
 }
 

@@ -16,6 +16,7 @@ import type { Input } from "../../../cql/preview/inputs.ts"
 
 /** Both methods yield wherever the work can pause. */
 interface Consumer {
+  readonly step?: RowStep
   take(rows: readonly InputRow[]): Iterable<void>
   finish(): Iterable<void>
 }
@@ -57,6 +58,12 @@ export class Dataflow {
   /** Leaves the input's rows to the joins, if they can read them. */
   avoidCopy(input: Input): void {
     if (isAsStored(input)) this.#copies.delete(input.table.id)
+  }
+
+  /** REQUIRES: all rows of the input come from this access. */
+  assume({ table }: Input, { bounds }: Access): void {
+    for (const { step } of this.#consumers.get(table.id) ?? [])
+      step?.assume(bounds.flatMap(({ condition }) => condition ?? []))
   }
 
   *push({ id }: TableSchema, rows: readonly InputRow[]): Generator<void> {
@@ -130,6 +137,7 @@ export class Dataflow {
   #groups(base: TableSchema, view: TableSchema): Consumer {
     const [{ step, groups }, { workspace }] = [new GroupCounter(this.#run, base, view), this.#run]
     return {
+      step,
       *take(rows) {
         const omitted = yield* step.runAll(rows)
         workspace.omittedRows += omitted
@@ -149,7 +157,11 @@ export class Dataflow {
       const row = step.resultRow(result)
       if (row !== null) rows.push(row)
     })
-    return { take: (inputs) => this.#project(step.runAll(inputs), result, rows), finish: () => this.finish(result) }
+    return {
+      step,
+      take: (inputs) => this.#project(step.runAll(inputs), result, rows),
+      finish: () => this.finish(result),
+    }
   }
 
   *#project(steps: Generator<void, number>, result: TableSchema, rows: InputRow[]): Generator<void> {

@@ -102,6 +102,9 @@ export class InputPages {
   #keyOf(values: readonly (Buffer | null)[]): Buffer[] {
     const { source, table, keyLength, hasRowIds } = this.#input
     if (hasRowIds) return [this.#idOf(values.slice(0, keyLength))]
+    const key = values.slice(0, keyLength)
+    if (source.keyForms.partition === null && table.descriptor.stage?.nullable === undefined && !key.includes(null))
+      return key as Buffer[]
     const { length } = table.partitionKey
     const partition = normalizePartitionKey(source.keyForms.partition, values.slice(0, length) as Buffer[])
     return partition.concat(resultValues(table, values.slice(length, keyLength)))

@@ -69,6 +69,7 @@ export class InputReader {
       const scan = others.length > 1 ? others.find(({ accesses }) => accesses.length === 1) : undefined
       const choice = this.#run.within(() => this.#choose(read))
       if (!isKeyed(choice.access)) this.#flow.avoidCopy(input)
+      if (others.length === 1) this.#flow.assume(input, choice.access)
       const feeds = this.#flow.wants(input.table) && (scan ?? read) === read
       const joins = [...this.#keys.keys()].filter((join) => join.read === at)
       if (others.length > 1 && scan === undefined && !this.#passed.has(input)) this.#passed.set(input, new Set())

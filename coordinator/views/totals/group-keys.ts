@@ -87,8 +87,8 @@ function hashOf(inputs: Inputs): number {
   return hash >> 2
 }
 
-/** The values are too short for a native comparison to pay. */
-function areEqual(a: Inputs, b: Inputs): boolean {
+/** Compares `a` with the start of `b`. The values are too short for a native comparison to pay. */
+export function areEqual(a: Inputs, b: Inputs): boolean {
   for (let index = 0; index < a.length; index++) {
     const x = a[index] as Buffer | null
     const y = b[index] as Buffer | null

@@ -7,19 +7,21 @@ import { normalizePartitionKey } from "../../../data/key-forms.ts"
 import type { KeyedRow } from "../../../data/local-store.ts"
 import { partitionKeyOf } from "../../../data/partition-key.ts"
 import { encodeClustering } from "../../../data/row-format.ts"
-import type { ColumnSchema, Schema, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
+import type { ColumnSchema, Computation, Schema, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
 import { MIN_TOKEN } from "../../../data/token.ts"
 import { RowElements, elementTable } from "../../../data/view-elements.ts"
 import { matchesFilters } from "../../../data/view-key.ts"
 import { type ViewShape, baseColumnOf, conditionColumn, isElement, viewShape } from "../../../data/view-shape.ts"
 import { type CellValue, keyValue } from "../../../data/view-values.ts"
-import type { Buffer } from "../../../runtime/pure.ts"
+import { Buffer } from "../../../runtime/pure.ts"
 import { holdsFailure, isOmitted } from "../entries/omission.ts"
 import { plainRow } from "../entries/plain-row.ts"
 import { GroupKeys } from "./group-keys.ts"
 import { tolerantSchema } from "../entries/tolerant-schema.ts"
 import { storedFailure } from "../../../cql/functions/failure-functions.ts"
 import { storesFailures } from "../../../cql/views/stored/failures.ts"
+
+const TRUE = Buffer.of(1)
 
 export interface InputRow {
   readonly primaryKey: readonly Buffer[]
@@ -37,7 +39,7 @@ export class RowStep {
   readonly #schema: Schema
   readonly #base: TableSchema
   readonly #view: TableSchema
-  readonly #shape: ViewShape
+  #shape: ViewShape
   readonly #condition: ColumnSchema | null
   readonly #emit: () => void
 
@@ -57,6 +59,17 @@ export class RowStep {
   /** The primary key of the current row. */
   get key(): readonly Buffer[] {
     return this.#key
+  }
+
+  /** Skips the filters that test these conditions. REQUIRES: every row meets them. */
+  assume(conditions: readonly Computation[]): void {
+    const { filters, computed } = this.#shape
+    const isAssumed = (own: Computation | undefined): boolean =>
+      conditions.some(({ text, sources }) => text === own?.text && sources.join() === own.sources.join())
+    this.#shape = {
+      ...this.#shape,
+      filters: filters.filter((each) => !isAssumed(computed.get(each.baseColumn)) || !each.accepts(TRUE)),
+    }
   }
 
   /** Returns true if the view omits the row. */
