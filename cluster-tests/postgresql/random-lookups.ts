@@ -33,7 +33,7 @@ export function randomLookup(random) {
     `SELECT t0.id FROM orders t0 ${named} WHERE ${on("t0.shop", "t1.rate")} ${first}`,
     `SELECT t0.id, t1.name FROM (SELECT t0.id, t0.customer FROM orders t0 WHERE ${shop} ${first}) t0 ${named} WHERE ${on("t0.id")}`,
     `SELECT t1.id, l.id AS o FROM customers t1 ${join} LATERAL (SELECT t0.id FROM orders t0 WHERE t0.shop = t1.id AND ${on("t0.quantity")} ${first}) l ON true`,
-    `SELECT t1.id, (SELECT t0.score FROM posts t0 WHERE t0.author = t1.id AND t0.id >= t1.rate ${first}) AS s FROM customers t1 WHERE ${on("t1.id")}`,
+    `SELECT t1.id, (SELECT t0.score FROM posts t0 WHERE t0.author = t1.id AND t0.id >= t1.rate ORDER BY t0.id${direction} LIMIT 1) AS s FROM customers t1 WHERE ${on("t1.id")}`,
     `SELECT t0.id, t1.id AS other FROM orders t0 ${join} orders t1 ON t1.shop = t0.product AND t1.id = t0.customer WHERE ${on("t0.shop", "t1.id")}`,
     `SELECT t0.shop, t0.id FROM orders t0 WHERE t0.shop ${pick(random, ["IN", "NOT IN"])} (SELECT t1.rate FROM customers t1 WHERE ${on("t1.id")})`,
     `SELECT t1.id, g.n FROM customers t1 ${join} (SELECT t0.shop, count(*) AS n FROM orders t0 GROUP BY 1) g ON g.shop = t1.id WHERE ${on("t1.id", "g.shop")}`,

@@ -63,7 +63,6 @@ function planOf(
   const limit = "branches" in query ? undefined : query.ranking.limit
   const reads = compileReads(usesOf(statement, view, (limit ?? clauses.limit ?? null) !== null), context)
   const tables = addedTables(schema)
-  const receiver = { keyspace: select.table.keyspace, table: select.table.name }
   return {
     kind: "preview",
     isSelect,
@@ -75,7 +74,7 @@ function planOf(
     reads,
     limit,
     types: parameters.types,
-    markers: declareMarkers(markers, query, parameters, receiver, context),
+    markers: declareMarkers(markers, query, parameters, [select.table, ...tables, ...sources], context),
     warnings: isSelect || markers.length > 0 ? [] : view.warnings,
     resultMetadata: isExplained ? EXPLAIN_METADATA : select.resultMetadata,
     dependsOnMasked: tables.some((table) => dependsOnMasked(table, schema)),

@@ -1,7 +1,8 @@
 // Turns the bind markers of a resolved query, and its uses of the clock, into parameters (terms/parameters.ts). The time
 // is the parameter after the last marker.
-import type { ViewSemantics } from "../../data/schema.ts"
-import { nativeType } from "../../data/types/type-name.ts"
+import type { TableSchema, ViewSemantics } from "../../data/schema.ts"
+import { shownTable } from "../../data/shown-table.ts"
+import type { CqlType } from "../../data/cql-type.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { BindMarker, Selectable, TypeNode } from "../language/ast-terms.ts"
 import { CURRENT_DATE, clockCall } from "../language/clock-calls.ts"
@@ -9,12 +10,12 @@ import { withoutParentheses } from "../language/conditions.ts"
 import { parameterNode } from "../language/parse-terms.ts"
 import { replaceSyntax } from "../language/query-tree.ts"
 import { withSpanOf } from "../language/source-spans.ts"
-import type { ColumnSpecification } from "../metadata.ts"
+import { resolveTypeNode } from "../terms/test-assignment.ts"
 import { compileTerm } from "../terms/compile-term.ts"
 import { nodesIn } from "../terms/expression-tree.ts"
 import { castTarget } from "../terms/operators.ts"
 import type { Parameters } from "../terms/parameters.ts"
-import type { CompileContext, CompiledTerm } from "../terms/term.ts"
+import { type CompileContext, type CompiledTerm, columnReceiver } from "../terms/term.ts"
 import { type Query, isReference } from "../views/query/query.ts"
 
 const native = (name: string): TypeNode => ({ kind: "native", name })
@@ -39,25 +40,37 @@ export function parameterized(query: Query, markerCount: number, semantics: View
   return replaced === query ? query : (replaceSyntax([replaced], withoutSpellings)[0] as Query)
 }
 
-/** Declares the markers as bind variables. Returns terms that validate their values, in the order of the markers. */
+/**
+ * Declares the markers as bind variables. Returns terms that validate their values, in the order of the markers.
+ * `tables` are the query's view, its stages and its sources. Throws InvalidRequestError.
+ */
 export function declareMarkers(
   markers: readonly BindMarker[],
   query: Query,
   { types }: Parameters,
-  table: Pick<ColumnSpecification, "keyspace" | "table">,
-  context: CompileContext,
+  tables: readonly TableSchema[],
+  given: CompileContext,
 ): CompiledTerm[] {
-  const names = new Map<number, string>()
+  const context = { ...given, table: null }
+  const [names, hints] = [new Map<number, string>(), new Map<number, CqlType>()]
   for (const node of nodesIn(query as unknown as Selectable)) {
-    const column = node.kind === "sql" ? node.operands.find(isReference) : undefined
-    if (node.kind !== "sql" || column === undefined) continue
-    for (const each of node.operands) if (each.kind === "marker") names.set(each.index, column.field)
+    if (node.kind === "typeHint" && node.operand.kind === "marker")
+      hints.set(node.operand.index, types[node.operand.index] ?? resolveTypeNode(node.type, context))
+    const operands = node.kind === "sql" ? node.operands : node.kind === "arithmetic" ? [node.left, node.right] : []
+    const column = operands.find(isReference)
+    for (const each of operands) if (each.kind === "marker" && column !== undefined) names.set(each.index, column.field)
   }
   return markers.map((marker) => {
     const { index } = marker
-    // Nothing depends on a marker without a type, as in a query of WITH that is never used.
-    const own = { ...table, name: names.get(index) ?? "[operand]", type: types[index] ?? nativeType("text") }
-    return compileTerm(marker, context.variables.specifications()[index] ?? own, { ...context, table: null })
+    const name = names.get(index) ?? "[operand]"
+    // The compiler never sees a marker on which nothing depends, as in the select list of EXISTS.
+    const beside = tables.flatMap((table) => shownTable(table).columnByName.get(name)?.type ?? []).at(-1)
+    const type = types[index] ?? hints.get(index) ?? beside
+    const receiver =
+      context.variables.specifications()[index] ?? (type && columnReceiver(tables[0] as TableSchema, { name, type }))
+    if (receiver === undefined)
+      throw new InvalidRequestError(`Bind marker ${index + 1} has no effect, and so no type: remove it`)
+    return compileTerm(marker, receiver, context)
   })
 }
 
