@@ -52,6 +52,24 @@ test.for(["sql", "cql"])("each execution of a read has its own time under '%s'",
   }
 })
 
+test.for(["sql", "cql"])("a date selects a slice of timestamps under '%s'", async (semantics) => {
+  const session = await start(semantics)
+  const { cluster } = session
+  const query = "SELECT id % 2 AS odd, date_trunc('minute', at) AS minute, count(*) FROM t GROUP BY odd, minute"
+  await cluster.wait(
+    session.run([`CREATE MATERIALIZED VIEW m AS ${query} WITH semantics = '${semantics}'`, "WAIT FOR VIEW m"]),
+  )
+  for (const [date, count] of [
+    ["current_date", 1],
+    ["current_date + 1d", 1],
+    ["now()::date + 2d", 0],
+  ] as const) {
+    const read = `SELECT * FROM m WHERE odd = 1 AND minute >= ${date}`
+    expect(await cluster.wait(session.rows(read))).toHaveLength(count)
+    expect((await cluster.wait(session.rows(`EXPLAIN ${read}`)))[0]?.["detail"]).toMatch("view range")
+  }
+})
+
 test("now() stays a timeuuid where that is valid, and tables keep CQL's rules", async () => {
   const session = await start("sql")
   const sizes = async (text: string): Promise<unknown> =>

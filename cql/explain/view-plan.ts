@@ -26,6 +26,7 @@ import { isUnstored } from "../../data/view-totals.ts"
 import { PlanWords } from "./plan-words.ts"
 import { isHidden } from "../../data/logical-schema.ts"
 import { viewQueryText } from "../describe/create-text-views.ts"
+import { boundsTexts, sideTables } from "../select/sources/joined-row.ts"
 
 /** `created` are the new tables and views of `schema`, each after those that it reads. */
 export function viewPlan(created: readonly TableSchema[], schema: Schema): ExplainRow[] {
@@ -104,6 +105,8 @@ function contentOf(stored: TableSchema, schema: Schema): string {
     parts.push(
       "the join has no equality, so all its rows are in one partition and every pair is tested; if the result is stored, a change of a later table rereads all of it",
     )
+  if (side !== undefined && partOf === undefined)
+    for (const text of boundsTexts(sideTables(stored, schema))) parts.push(`a read takes ${text}`)
   if (groups?.isSorted === true) parts.push(`sorted for ${sortedFor(groups.selectors)}`)
   else if (operators[0] instanceof Aggregate) parts.push("aggregated when reading")
   else if (operators[0] instanceof Window) parts.push("ranked when reading")

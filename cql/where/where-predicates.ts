@@ -2,7 +2,7 @@
 // they test each merged row.
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
-import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { nativeType, quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Scope } from "../expressions/select-expression.ts"
 import { columnNamed } from "../expressions/select-restriction.ts"
@@ -11,7 +11,7 @@ import { bindTerms } from "../expressions/selection.ts"
 import { isTrue } from "../expressions/sql-logic.ts"
 import { needsSqlOrder, needsSqlTyping } from "../expressions/sql-types.ts"
 import type { Relation } from "../language/ast-relations.ts"
-import type { Selectable } from "../language/ast-terms.ts"
+import type { Selectable, Term } from "../language/ast-terms.ts"
 import { allOf, conditionOf } from "../language/conditions.ts"
 import type { TermContext } from "../terms/term.ts"
 import type { FilterSource } from "./row-filter.ts"
@@ -43,11 +43,24 @@ export function withPredicates(table: TableSchema, relations: readonly Relation[
     for (const columns of bounds) columns.add(relation.column)
     return false
   }
-  return relations.map((relation) =>
-    needsSql(table, relation, context) || isRepeated(relation)
-      ? { kind: "predicate", expression: conditionOf(relation) }
-      : relation,
-  )
+  return relations
+    .map((relation) => withWidenedDate(table, relation, context))
+    .map((relation) =>
+      needsSql(table, relation, context) || isRepeated(relation)
+        ? { kind: "predicate", expression: conditionOf(relation) }
+        : relation,
+    )
+}
+
+/** Casts a date that is compared with a timestamp in the key, as in `at >= current_date`, so that it can select keys. */
+function withWidenedDate(table: TableSchema, relation: Relation, context: TermContext): Relation {
+  if (relation.kind !== "comparison") return relation
+  const { type, kind, name } = columnNamed(table, relation.column)
+  const isInKey = kind !== "regular" || table.view?.wrappedColumns?.some(({ column }) => column === name) === true
+  if (!isInKey || typeName(type) !== "timestamp" || !needsSqlTyping(relation.value, type, context)) return relation
+  if (needsSqlTyping(relation.value, nativeType("date"), context)) return relation
+  const value: Term = { kind: "cast", operand: relation.value, type: { kind: "native", name: "timestamp" } }
+  return needsSqlTyping(value, type, context) ? relation : { ...relation, value }
 }
 
 /** Compiles the conjunction of the conditions. Throws InvalidRequestError. */

@@ -4,7 +4,8 @@
 //
 // The coordinator first merges the replicas' responses for each side. Replicas cannot do the join, because one replica
 // may have only the left row and another only the right row. Each side is read in pages, which bounds the memory used.
-// A scan reads the right rows of many partitions at once (join-read-ahead.ts).
+// A scan reads the right rows of many partitions at once (join-read-ahead.ts), and a comparison between the sides can
+// limit one of them to slices (join-bounds.ts).
 import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { RowSink } from "../../../data/local-store.ts"
@@ -14,10 +15,11 @@ import type { TableSchema } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { RightReadAhead } from "./join-read-ahead.ts"
 import type { SidePage, SideRow } from "./join-sides.ts"
-import { type Slices, leftSlices, rightSlices, splitClustering } from "./join-slices.ts"
-import { type JoinTables, type SideTable, joinedRow } from "./joined-row.ts"
+import { type Slices, leftSlices, rightSlices, rowsWithin, slicesWithin, splitClustering } from "./join-slices.ts"
+import { type JoinTables, type SideTable, joinedRow, leftBounds } from "./joined-row.ts"
 import type { Reads, RowSource } from "../run/row-source.ts"
 import { LimitedOutput, type Partition, readPage } from "./source-pages.ts"
+import { EVERYTHING, type Slice, normalizeSlices } from "../../where/clustering-slices.ts"
 
 /** A coroutine that yields read commands on any side, and is resumed with their results. */
 type SideReads = Generator<ReadCommand, void, SidePage>
@@ -27,6 +29,14 @@ type SideReads = Generator<ReadCommand, void, SidePage>
  * lets other requests run, and this one time out.
  */
 const MISMATCHES_PER_READ = 4096
+/**
+ * A small partition is cheaper to read once than in a slice for each row of the other side. So after these numbers of
+ * slices, the next read tries to take all of it, with a limit that is in proportion to the work done so far.
+ */
+const SLICES_BEFORE_WHOLE = [2, 16, 128]
+const WHOLE_ROWS_PER_SLICE = 8
+
+const NO_ROWS: SidePage = { rows: [], hasMore: false }
 
 export class JoinedRows implements RowSource {
   readonly #tables: JoinTables
@@ -69,6 +79,8 @@ export class NestedLoop {
   readonly #rows: (SideRow | null)[] = []
   /** For each side, all its rows in the current partition, if they fit in one page. */
   #cached: (readonly SideRow[] | null)[] = []
+  /** For each side, the number of slices that have been read in the current partition. */
+  #slicesRead: number[] = []
   /** For each side after the first, the reader for the current page of left rows. */
   #ahead: readonly RightReadAhead[] = []
   #leftIndex = 0
@@ -84,7 +96,7 @@ export class NestedLoop {
   *run(): SideReads {
     const { left } = this.#tables
     const { target } = this.#command
-    const slices = leftSlices(left, this.#command.slices)
+    const slices = slicesWithin(left, leftSlices(left, this.#command.slices), yield* this.#leftBounds())
     let { after } = this.#command
     if (after !== null && after.clustering !== null) {
       const [ofLeft] = splitClustering(left, after.clustering)
@@ -103,7 +115,7 @@ export class NestedLoop {
       this.#output.wanted > 0;
       limit = Math.min(4 * limit, maxRows)
     ) {
-      if (target.kind === "partition" && after?.clustering === null) break
+      if (slices?.length === 0 || (target.kind === "partition" && after?.clustering === null)) break
       const { rows, hasMore } = yield {
         ...this.#command,
         table: left,
@@ -119,6 +131,21 @@ export class NestedLoop {
       after = { ...partition, clustering: isFinished ? null : row.clustering }
     }
     this.#output.end()
+  }
+
+  /** Returns the slices of the first side that can match any row of the second. */
+  *#leftBounds(): Generator<ReadCommand, Slice[], SidePage> {
+    const { target, slices: asked, nowSeconds } = this.#command
+    const bounds = leftBounds(this.#tables.sides)
+    // Several slices are a list of rows, from IN or from a stage, and gain nothing.
+    if (bounds === null || target.kind !== "partition" || (asked?.length ?? 0) > 1) return [EVERYTHING]
+    const partition = { token: target.token, key: Buffer.from(target.key) }
+    this.#enter(partition)
+    const { rows, hasMore } = yield* this.#fetch(partition, 1, null, null, this.#maxRows)
+    if (hasMore) return [EVERYTHING]
+    const { key } = partition
+    const slices = rows.flatMap((row) => bounds.sliceFor(key, this.#encode(key, [null, row]).buffer, nowSeconds) ?? [])
+    return normalizeSlices(this.#tables.left, slices)
   }
 
   *#joinPage(rows: readonly SideRow[]): SideReads {
@@ -206,7 +233,7 @@ export class NestedLoop {
     }
   }
 
-  /** Returns a page of a side after the first. */
+  /** Returns a page of a side after the first, within its bounds for the current rows of the earlier sides. */
   *#read(
     partition: Partition,
     side: number,
@@ -214,18 +241,50 @@ export class NestedLoop {
     clustering: Uint8Array | null,
     limit: number,
   ): Generator<ReadCommand, SidePage, SidePage> {
-    const { table } = this.#tables.sides[side] as SideTable
-    const isAll = slices === null && clustering === null
-    if (isAll && this.#mismatches < MISMATCHES_PER_READ) {
-      const ahead = this.#ahead[side - 1]
-      const rows = (this.#cached[side] ??= ahead === undefined ? null : yield* ahead.rowsFor(this.#leftIndex))
-      if (rows !== null) return { rows, hasMore: false }
+    const { table, bounds } = this.#tables.sides[side] as SideTable
+    const [{ key }, { nowSeconds, reversed }] = [partition, this.#command]
+    const within =
+      bounds === null
+        ? EVERYTHING
+        : bounds.sliceFor(key, this.#encode(key, this.#rows.slice(0, side)).buffer, nowSeconds)
+    // An empty slice costs as much as a pair that fails.
+    if (bounds !== null) this.#mismatches++
+    if (within === null) return NO_ROWS
+    if (slices === null && clustering === null && this.#mismatches < MISMATCHES_PER_READ) {
+      const rows = this.#cached[side] ?? (yield* this.#readWhole(partition, side))
+      if (rows !== null) return { rows: rowsWithin(table, rows, within, reversed), hasMore: false }
     }
+    const wanted = slicesWithin(table, slices, [within])
+    return wanted?.length === 0 ? NO_ROWS : yield* this.#fetch(partition, side, wanted, clustering, limit)
+  }
+
+  /** Caches and returns all rows of the side in the partition, or returns null if that is not known to be cheap. */
+  *#readWhole(partition: Partition, side: number): Generator<ReadCommand, readonly SideRow[] | null, SidePage> {
+    const ahead = this.#ahead[side - 1]
+    this.#cached[side] = ahead === undefined ? null : yield* ahead.rowsFor(this.#leftIndex)
+    if (this.#cached[side] === null && this.#tables.sides[side]?.bounds !== null) {
+      const count = this.#slicesRead[side] ?? 0
+      this.#slicesRead[side] = count + 1
+      if (SLICES_BEFORE_WHOLE.includes(count))
+        yield* this.#fetch(partition, side, null, null, Math.min(count * WHOLE_ROWS_PER_SLICE, this.#maxRows))
+    }
+    return this.#cached[side]
+  }
+
+  /** Sends one command to a side after the first, and caches a result that has the whole partition. */
+  *#fetch(
+    partition: Partition,
+    side: number,
+    slices: Slices,
+    clustering: Uint8Array | null,
+    limit: number,
+  ): Generator<ReadCommand, SidePage, SidePage> {
+    const { table } = this.#tables.sides[side] as SideTable
     this.#mismatches = 0
     const after = clustering === null ? null : { ...partition, clustering }
     const page = yield { ...this.#readOf(partition), table, slices, after, limit }
     const hasMore = page.hasMore && table.clustering.length > 0
-    if (isAll) this.#cached[side] = hasMore ? null : page.rows
+    if (slices === null && clustering === null) this.#cached[side] = hasMore ? null : page.rows
     return { rows: page.rows, hasMore }
   }
 
@@ -245,7 +304,9 @@ export class NestedLoop {
   }
 
   #enter(partition: Partition): void {
-    if (this.#output.enter(partition)) this.#cached = []
+    if (!this.#output.enter(partition)) return
+    this.#cached = []
+    this.#slicesRead = []
   }
 
   #emit({ key }: Partition): void {
@@ -253,9 +314,9 @@ export class NestedLoop {
     this.#output.row(buffer, length, this.#rows.find((each) => each?.supplied !== undefined)?.supplied)
   }
 
-  #encode(key: Buffer): ByteWriter {
+  #encode(key: Buffer, rows: readonly (SideRow | null)[] = this.#rows): ByteWriter {
     this.#out.reset()
-    encodeRow(joinedRow(this.#tables, key, this.#rows), this.#out)
+    encodeRow(joinedRow(this.#tables, key, rows), this.#out)
     return this.#out
   }
 }

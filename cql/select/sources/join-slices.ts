@@ -2,8 +2,11 @@
 // the left row's clustering followed by the right row's. With more tables, "right" stands for all later sides.
 import { partitionPoint } from "../../../data/arrays.ts"
 import { componentEnd } from "../../../data/comparator.ts"
-import type { ClusteringSlice } from "../../../data/read-command.ts"
+import { type ClusteringSlice, isInSlice } from "../../../data/read-command.ts"
 import type { TableSchema } from "../../../data/schema.ts"
+import { asBuffer } from "../../../data/bytes.ts"
+import { EVERYTHING, type Slice, intersectSlices, toClusteringSlice } from "../../where/clustering-slices.ts"
+import type { SideRow } from "./join-sides.ts"
 
 export type Slices = readonly ClusteringSlice[] | null
 
@@ -69,6 +72,35 @@ export function rightSlices(left: TableSchema, slices: Slices, clustering: Uint8
     })
   }
   return found
+}
+
+/** Returns the parts of a side's slices that lie within `bounds`. REQUIRES: those are sorted and disjoint. */
+export function slicesWithin(table: TableSchema, slices: Slices, bounds: readonly Slice[]): Slices {
+  if (bounds[0] === EVERYTHING) return slices
+  const given = slices?.map(({ start, startInclusive, end, endInclusive }): Slice => ({
+    from: { prefix: asBuffer(start), side: startInclusive || start.length === 0 ? -1 : 1 },
+    to: { prefix: asBuffer(end), side: endInclusive || end.length === 0 ? 1 : -1 },
+  }))
+  return (given === undefined ? bounds : intersectSlices(table, given, bounds)).map(toClusteringSlice)
+}
+
+/** REQUIRES: the rows are of one partition, in the order in which they were read. */
+export function rowsWithin(
+  table: TableSchema,
+  rows: readonly SideRow[],
+  bounds: Slice,
+  isReversed: boolean,
+): readonly SideRow[] {
+  if (bounds === EVERYTHING) return rows
+  const slice = toClusteringSlice(bounds)
+  const [fromStart, toEnd] = [
+    { ...slice, end: OPEN },
+    { ...slice, start: OPEN },
+  ]
+  return rows.slice(
+    partitionPoint(rows, ({ row }) => !isInSlice(table, row.clustering, isReversed ? toEnd : fromStart)),
+    partitionPoint(rows, ({ row }) => isInSlice(table, row.clustering, isReversed ? fromStart : toEnd)),
+  )
 }
 
 function order(table: TableSchema, a: Uint8Array, b: Uint8Array): number {

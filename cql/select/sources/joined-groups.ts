@@ -34,7 +34,7 @@ export function overGroups(tables: JoinTables, side: number): Pick<JoinedGroupsP
   const grouped = { ...stored, clustering: stored.clustering.slice(0, groupDepth(stored)) }
   const key = [...grouped.partitionKey, ...grouped.clustering]
   const values = tables.values.filter((each) => each.side !== side || key.some(({ id }) => id === each.stored.id))
-  const sides = tables.sides.with(side, { ...summarized, table: grouped })
+  const sides = tables.sides.with(side, { ...summarized, table: grouped, bounds: null })
   return { stored, grouped, tables: { ...tables, values, left: (sides[0] as SideTable).table, sides } }
 }
 

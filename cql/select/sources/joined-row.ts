@@ -4,7 +4,7 @@ import { writtenPartitionKey } from "../../../data/key-forms.ts"
 import { partitionKeyValues } from "../../../data/partition-key.ts"
 import { CELL_KIND, type Cell, type Row } from "../../../data/row.ts"
 import { MISSING_VALUE, decodeClustering, encodeClustering } from "../../../data/row-format.ts"
-import type { ColumnId, ColumnSchema, Schema, TableSchema, ViewJoin } from "../../../data/schema.ts"
+import type { ColumnId, ColumnSchema, Schema, TableSchema, ViewDescriptor, ViewJoin } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { SideRow } from "./join-sides.ts"
 import { splitClustering } from "./join-slices.ts"
@@ -17,6 +17,9 @@ import { operatorsIn } from "../../views/plan/operator.ts"
 import { nodesIn } from "../../terms/expression-tree.ts"
 import type { SourceQuery } from "../run/select-definition.ts"
 import { ReadCondition } from "../run/read-condition.ts"
+import { storesFailures } from "../../views/stored/failures.ts"
+import { JoinBounds } from "./join-bounds.ts"
+import { quoteIdentifier } from "../../../data/types/type-name.ts"
 
 /** A join definition and the tables that store its sides. */
 export interface JoinTables {
@@ -38,30 +41,15 @@ export interface SideTable {
   readonly isAnti: boolean
   /** Tests a row that is joined up to this side. Null if all rows of the partition match. */
   readonly match: ReadCondition | null
+  /** Limits the side by the rows of the earlier ones, or the first side by a row of the second. */
+  readonly bounds: JoinBounds | null
 }
 
 /** Returns the tables of a joined view, whose own table stores the left side. */
 export function joinTables(left: TableSchema, schema: Schema, query: SourceQuery): JoinTables {
   const join = left.view?.join as ViewJoin
-  const matchOf = (index: number): ReadCondition | null => {
-    const column = join.matches?.find(({ side }) => side === index)?.column
-    if (column === undefined) return null
-    const rows = resolveTable({
-      ...left.descriptor,
-      columns: join.columns,
-      nextColumnId: join.columns.length,
-      view: null,
-    })
-    return new ReadCondition(rows, rows.columnById[column] as ColumnSchema)
-  }
   const plan = decodeView(left.descriptor, lookupIn(schema))
-  const anti = antiJoinedSides(plan)
-  const sides = joinSides(left).map(({ table, isOuter }, index) => ({
-    table: index === 0 ? left : (schema.tableById(table) as TableSchema),
-    isOuter,
-    isAnti: anti.includes(index),
-    match: matchOf(index),
-  }))
+  const sides = sideTables(left, schema)
   const values = join.origins.flatMap(({ shown, side: name, stored }) => {
     const side = sideIndex(name)
     return join.columns[shown]?.kind === "regular"
@@ -72,6 +60,49 @@ export function joinTables(left: TableSchema, schema: Schema, query: SourceQuery
     .flatMap(({ expressions }) => expressions.flatMap(nodesIn))
     .some(({ kind }) => kind === "cellAttribute")
   return { values, left, sides, keepsTimes: readsCells || query.selection.needsCells || query.filterColumns.length > 0 }
+}
+
+export function sideTables(left: TableSchema, schema: Schema): SideTable[] {
+  const { columns, matches, origins } = (left.view as ViewDescriptor).join as ViewJoin
+  const rows = resolveTable({ ...left.descriptor, columns, nextColumnId: columns.length, view: null })
+  const anti = antiJoinedSides(decodeView(left.descriptor, lookupIn(schema)))
+  const stored = joinSides(left)
+  const where = rows.hidden.find(({ hidden }) => hidden === "condition")
+  // A row of an earlier stage raises its error even if a condition discards it.
+  const maySkipRows = !stored.some(({ base }) => storesFailures(schema.tableById(base) as TableSchema))
+  return stored.map(({ table: id, isOuter }, index) => {
+    const table = index === 0 ? left : (schema.tableById(id) as TableSchema)
+    const match = rows.columnById[matches?.find(({ side }) => side === index)?.column ?? -1] ?? undefined
+    const condition = isOuter ? match : where
+    const own = origins.filter(({ side }) => sideIndex(side) === index)
+    const known = origins.filter(({ side }) =>
+      index === 0 ? sideIndex(side) === 1 && stored[1]?.isOuter === false : sideIndex(side) < index,
+    )
+    const isKey = (column: ColumnId): boolean =>
+      own.some((each) => each.shown === column && each.stored === table.clustering[0]?.id)
+    const isKnown = (column: ColumnId): boolean => known.some(({ shown }) => shown === column)
+    return {
+      table,
+      isOuter,
+      isAnti: anti.includes(index),
+      match: match === undefined ? null : new ReadCondition(rows, match),
+      bounds: maySkipRows && condition !== undefined ? JoinBounds.of({ table, rows, condition, isKey, isKnown }) : null,
+    }
+  })
+}
+
+/** Describes the slices that a read takes of the sides, for EXPLAIN. */
+export function boundsTexts(sides: readonly SideTable[]): string[] {
+  return joinSides((sides[0] as SideTable).table).flatMap(({ alias }, at) =>
+    (at === 0 ? leftBounds(sides) : sides[at]?.bounds) === null
+      ? []
+      : `only the slices of ${quoteIdentifier(alias)} that the join's comparisons select${at === 0 ? ", if it names the partition" : ""}`,
+  )
+}
+
+/** Limiting the first side takes all rows of the second, so it is done only if the second has no limits itself. */
+export function leftBounds([left, right]: readonly SideTable[]): JoinBounds | null {
+  return right?.bounds === null ? (left as SideTable).bounds : null
 }
 
 const NO_TIMESTAMP = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expiresAt: 0 }
@@ -129,6 +160,6 @@ function joinedClustering({ left, sides }: JoinTables, rows: readonly (SideRow |
     const clustering = rows[side]?.row.clustering ?? encodeClustering(table.clustering.map(() => MISSING_VALUE))
     return isNormalized ? splitClustering(table, clustering)[0] : clustering
   })
-  if (isNormalized) parts.push(splitClustering(left, (rows[0] as SideRow).row.clustering)[1])
+  if (isNormalized && rows[0] !== null) parts.push(splitClustering(left, (rows[0] as SideRow).row.clustering)[1])
   return parts.reduce((all, part) => (all.length === 0 ? part : part.length === 0 ? all : Buffer.concat([all, part])))
 }

@@ -16,7 +16,7 @@ import { SortedResults } from "./sorted-results.ts"
 import { sortedParts } from "./sorted-plan.ts"
 import { JoinedRows } from "./join-read.ts"
 import { JoinedGroups, overGroups } from "./joined-groups.ts"
-import { joinTables } from "./joined-row.ts"
+import { boundsTexts, joinTables } from "./joined-row.ts"
 import { RankedRows } from "./ranked-rows.ts"
 import { rankingPlan } from "./ranking-plan.ts"
 import { type RowSource, STORED_ROWS, type SourcePlan } from "../run/row-source.ts"
@@ -69,7 +69,8 @@ function joined(left: TableSchema, inputOf: Inputs, query: SourceQuery, context:
   const tables = { ...joinTables(left, context.schema, query), sortsNulls: context.isStage === true }
   const inputs = tables.sides.map(({ table }, at) => inputOf(at, table))
   const step = "Reads each side of the join separately, and joins them on the coordinator"
-  return over(inputs, [step], () => new JoinedRows(tables, inputs.map(opened), query.sizes))
+  const slices = boundsTexts(tables.sides).map((text) => `Reads ${text}`)
+  return over(inputs, [step, ...slices], () => new JoinedRows(tables, inputs.map(opened), query.sizes))
 }
 
 function merged(tables: readonly TableSchema[], inputOf: Inputs, query: SourceQuery): SourcePlan {
