@@ -151,6 +151,7 @@ export const REFUSED: readonly (readonly [string, string])[] = [
   ["TABLESAMPLE", "SELECT * FROM orders TABLESAMPLE SYSTEM (50)"],
   ["MEDIAN", "SELECT customer, median(amount) FROM orders GROUP BY customer"],
   ["GROUP_CONCAT", "SELECT customer, group_concat(status) FROM orders GROUP BY customer"],
+  ["LAST", "SELECT customer, last(status, at) FROM orders GROUP BY customer"],
   ["APPROX_COUNT_DISTINCT", "SELECT approx_count_distinct(customer) FROM orders"],
   ["NVL", "SELECT id FROM orders WHERE nvl(quantity, 0) > 1"],
   ["DECODE", "SELECT id, decode(status, 'open', 1, 0) FROM orders"],

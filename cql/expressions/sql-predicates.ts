@@ -252,7 +252,12 @@ function isDuration({ type }: Typed): boolean {
 }
 
 function incomparable(left: Typed, right: Typed): InvalidRequestError {
-  return new InvalidRequestError(`Cannot compare ${described(left)} with ${described(right)}`)
+  const types = [left, right].map(({ type }) => typeName(type))
+  const cure =
+    types.includes("timeuuid") && types.some((name) => name === "timestamp" || name === "date")
+      ? ": put the time in min_timeuuid() or max_timeuuid(), or the timeuuid in to_timestamp()"
+      : ""
+  return new InvalidRequestError(`Cannot compare ${described(left)} with ${described(right)}${cure}`)
 }
 
 function matcherOf(

@@ -4,6 +4,7 @@ import { InvalidRequestError } from "../errors.ts"
 import type { ComparisonOperator, InValues, Relation } from "./ast-relations.ts"
 import type { Selectable, SqlNode, SqlOperator, Term } from "./ast-terms.ts"
 import { isCqlTerm } from "./term-nodes.ts"
+import { withSpanOf } from "./source-spans.ts"
 
 export { isCqlTerm }
 
@@ -49,7 +50,10 @@ export function allOf(conditions: readonly Selectable[]): Selectable {
 export function relationsOf(condition: Selectable): Relation[] {
   return conjunctsOf(condition).flatMap((expression): Relation[] => {
     const relations = expression.kind === "sql" ? cqlRelations(expression) : [null]
-    return relations.every((relation) => relation !== null) ? relations : [{ kind: "predicate", expression }]
+    if (!relations.every((relation) => relation !== null)) return [{ kind: "predicate", expression }]
+    // A relation has only the name of its column, and so stands at that column's position.
+    const subject = (expression as SqlNode).operands.map(withoutParentheses).find(({ kind }) => kind === "column")
+    return relations.map((relation) => withSpanOf(subject ?? expression, relation))
   })
 }
 
@@ -61,7 +65,7 @@ export function isNegation(relation: Relation): boolean {
 
 /** Returns a relation as a boolean expression. Throws InvalidRequestError for a custom index expression. */
 export function conditionOf(relation: Relation): Selectable {
-  return conditionOver(relation, (name) => ({ kind: "column", name }))
+  return conditionOver(relation, (name) => withSpanOf(relation, { kind: "column", name }))
 }
 
 /** Like `conditionOf`, with an expression in place of each column. */

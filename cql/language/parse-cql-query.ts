@@ -66,6 +66,6 @@ function parseJoinWhere(stream: TokenStream): Relation[] {
 }
 
 function parseColumn(stream: TokenStream): Selectable {
-  const operand: Selectable = { kind: "column", name: stream.identifier() }
+  const operand = spanned<Selectable>(stream, stream.at, { kind: "column", name: stream.identifier() })
   return stream.takeSymbol(".") ? { kind: "field", operand, field: stream.identifier() } : operand
 }

@@ -8,6 +8,7 @@ import type { TokenStream } from "./token-stream.ts"
 import { TOKEN, type Token } from "./tokens.ts"
 import { relationsOf, sqlNode } from "./conditions.ts"
 import { parseSelectable } from "./parse-selectables.ts"
+import { spanned } from "./source-spans.ts"
 
 /** One relation, or the two halves of a BETWEEN. */
 type Parsed = Relation | Relation[]
@@ -19,8 +20,9 @@ type Compared =
 /** Parses the relations after WHERE, which are joined by AND. */
 export function parseWhere(stream: TokenStream): Relation[] {
   if (stream.isSql) return relationsOf(parseSelectable(stream))
-  const relations = [parseRelation(stream, parseColumn)]
-  while (stream.takeWord("and")) relations.push(parseRelation(stream, parseColumn))
+  const relations: Parsed[] = []
+  do relations.push(spanned(stream, stream.at, parseRelation(stream, parseColumn)))
+  while (stream.takeWord("and"))
   return relations.flat()
 }
 

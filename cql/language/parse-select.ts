@@ -6,8 +6,9 @@ import { parseIntegerOrMarker, parseTerm } from "./parse-terms.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
-import { TRUE_NODE } from "./conditions.ts"
+import { TRUE_NODE, conjunctsOf } from "./conditions.ts"
 import { parseCqlOrSql } from "./sql-fallback.ts"
+import type { Selectable } from "./ast-terms.ts"
 
 /** Parses the rest of a statement after SELECT. If it `isNested`, a parenthesis may follow the table. */
 export function parseSelect(stream: TokenStream, isNested = false): SelectStatement {
@@ -91,7 +92,13 @@ function parseSqlConditions(stream: TokenStream): GroupCondition[] {
     if (alone.isSql) return general
     const conditions = parseGroupConditions(alone)
     alone.expectEnd()
-    return conditions
+    // The first parse has the positions in the statement.
+    const written = conjunctsOf(operand).map((each) => (each.kind === "sql" ? each.operands[0] : undefined))
+    return conditions.map((each, index) =>
+      JSON.stringify(written[index]) === JSON.stringify(each.operand)
+        ? { ...each, operand: written[index] as Selectable }
+        : each,
+    )
   })
 }
 

@@ -15,6 +15,11 @@ export const UNSUPPORTED_EXPRESSIONS: readonly Refusal[] = [
     example: "SELECT customer, string_agg(status, ', ' ORDER BY at) AS statuses FROM orders GROUP BY customer",
   },
   {
+    pattern: / (first|last|argmin|argmax|arg_min|arg_max) \(/,
+    advice: "use min_by or max_by",
+    example: "SELECT customer, max_by(status, at) AS latest FROM orders GROUP BY customer",
+  },
+  {
     pattern: / (approx_count_distinct) \(/,
     advice: "use count(DISTINCT)",
     example: "SELECT status, count(DISTINCT customer) AS n FROM orders GROUP BY status",

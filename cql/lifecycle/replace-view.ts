@@ -176,7 +176,9 @@ function carriedOver(view: TableDescriptor, what: string, create: () => SchemaDe
     return withWorkBudget(create)
   } catch (error) {
     if (!(error instanceof RequestError)) throw error
-    throw refusal(view, `${what} would be invalid (${problemOf(error)}): change or drop that first`)
+    // A position would refer to a text that the client did not send.
+    const problem = problemOf(error).replace(/ \(at line \d+:\d+\)/, "")
+    throw refusal(view, `${what} would be invalid (${problem}): change or drop that first`)
   }
 }
 

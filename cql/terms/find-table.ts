@@ -8,9 +8,11 @@ import type { CompileContext } from "./term.ts"
 export function undefinedColumn(
   name: string,
   table: { readonly keyspace: string; readonly name: string },
+  syntax?: object,
 ): InvalidRequestError {
   return new InvalidRequestError(
     `Undefined column name ${quoteIdentifier(name)} in table ${quoteIdentifier(table.keyspace)}.${quoteIdentifier(table.name)}`,
+    syntax,
   )
 }
 

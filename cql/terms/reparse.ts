@@ -26,6 +26,7 @@ export function copySpans(originals: readonly Selectable[], copies: readonly Sel
 }
 
 function operationOf(node: Selectable): string | null {
+  if (node.kind === "column") return `column ${node.name}`
   if (node.kind === "function") return `${node.name.name}()`
   return node.kind === "sql" ? node.operator : node.kind === "cast" ? node.kind : null
 }

@@ -73,6 +73,40 @@ test.each([
   expect(refusalOf(marked.replace("»", ""))).toContain(`(at line 2:${marked.indexOf("»")})`)
 })
 
+test.each([
+  "»x FROM t",
+  "»t.x FROM t",
+  "n FROM t WHERE »x = 1",
+  "n FROM t WHERE n > 0 AND 1 < »x",
+  "n FROM t WHERE n::text = 'x' AND »x IS NOT NULL",
+  "count(*) FROM t GROUP BY k, »x",
+  "count(*) FROM t WHERE »x = 1 GROUP BY k PRIMARY KEY (k)",
+  "sum(»x) FROM t GROUP BY k",
+  "sum(n) FROM t GROUP BY k HAVING »x > 0",
+  "n FROM t ORDER BY »x LIMIT 1",
+  "rank() OVER (ORDER BY »x) AS r FROM t",
+  "m FROM (SELECT k, n AS m FROM t) u WHERE »n = 1",
+  "m FROM t JOIN (SELECT n AS m FROM t) u ON n = »u.x",
+  "a.n FROM t a JOIN t b USING (k) WHERE »b.x = 1",
+  "n FROM t WHERE EXISTS (SELECT 1 FROM t u WHERE »x = t.n)",
+])("the unknown column in %s has its position", (marked) => {
+  expect(refusalOf(marked.replace("»", ""))).toMatch(
+    new RegExp(`^Undefined column .*\\(at line 2:${marked.indexOf("»")}\\)`),
+  )
+})
+
+test.each(["a.k = »b.x", "a.k = b.k WHERE »b.x = 1", "a.k = b.k GROUP BY a.k, »b.x"])(
+  "so has that of a join ON %s in CQL's grammar",
+  (marked) => {
+    const create = `CREATE MATERIALIZED VIEW v AS SELECT a.k FROM t a JOIN t b ON\n${marked.replace("»", "")} PRIMARY KEY (k)`
+    expect(() => sandbox.run(create)).toThrow(`(at line 2:${marked.indexOf("»")})`)
+  },
+)
+
+test("an unknown column keeps Cassandra's text in Cassandra's syntax", () => {
+  expect(refusalOf("x FROM t WHERE k IS NOT NULL PRIMARY KEY (k)")).toBe("Undefined column name x in table ks.t")
+})
+
 test("a position counts the lines of the statement", () => {
   expect(refusalOf("lower(s) AS x,\n lower(n) AS y FROM t")).toContain("(at line 3:1)")
 })

@@ -10,6 +10,8 @@ import { spanOf, withSpanOf } from "../language/source-spans.ts"
 import { tokenize } from "../language/lexer.ts"
 import { leavesOf, queriesIn } from "../language/query-tree.ts"
 import { isSetCall } from "./lower/set-calls.ts"
+import type { SelectQuery } from "../language/ast-view-query.ts"
+import { isGiven } from "./bind/key.ts"
 
 const UNDEFINED_KEYWORD = /^Undefined column name (rownum|sys\w+)\b/
 
@@ -28,14 +30,21 @@ export function explainingRefusals(
     // An unknown aggregate can first cause an error about grouping, so the refusal replaces the message.
     const refusal = refusalOf([...foreignCalls(nodes, keyspace), ...undefinedKeywords(error.message, source)], source)
     if (refusal !== undefined) throw new InvalidRequestError(refusal)
-    // An error about a column is also Cassandra's, and keeps its exact text.
     const node = error.syntax as Selectable | undefined
-    const span = node === undefined || node.kind === "column" ? undefined : spanOf(node)
+    const isExact = (node?.kind === "column" || node?.kind === "field") && hasCassandraSyntax(statement)
+    const span = node === undefined || isExact ? undefined : spanOf(node)
     const message = span === undefined ? error.message : `${error.message} (at ${position(span.source, span.start)})`
     const example = exampleFor(error.message)
     if (example === undefined && message === error.message) throw error
     throw new InvalidRequestError(example === undefined ? message : `${message}. ${example}`)
   }
+}
+
+/** An error about a column of such a statement is also Cassandra's, and keeps its exact text. */
+function hasCassandraSyntax(statement: CreateViewStatement): boolean {
+  if (statement.isSql === true || !isGiven(statement)) return false
+  const { from, groupBy } = statement.query as SelectQuery
+  return from?.form !== "join" && groupBy.length === 0
 }
 
 function callsInFrom({ query }: CreateViewStatement): Selectable[] {

@@ -28,19 +28,22 @@ export interface Bound {
 export function binderOver(input: Operator, lastSide = Infinity): Replace {
   const names = new Set(input.names)
   const bound = new Map<Selectable, Selectable>()
-  const idOf = (name: string): string => {
-    if (input instanceof Join) return input.find(name, lastSide).fullName
+  const idOf = (name: string, node: Selectable): string => {
+    if (input instanceof Join) return input.find(name, lastSide, node).fullName
     if (names.has(name)) return name
-    if (input instanceof Scan || input instanceof Unnest) throw undefinedColumn(name, input.table)
-    throw new InvalidRequestError(`Undefined column name ${quoteIdentifier(name)}: the subquery does not select it`)
+    if (input instanceof Scan || input instanceof Unnest) throw undefinedColumn(name, input.table, node)
+    throw new InvalidRequestError(
+      `Undefined column name ${quoteIdentifier(name)}: the subquery does not select it`,
+      node,
+    )
   }
   return (root) => {
     const result = replaceNodes(root, (node) => {
       if (bound.has(node)) return bound.get(node) as Selectable
       if (isReference(node))
-        return columnNode(idOf(input instanceof Join ? fullNameOf(node.operand.name, node.field) : node.field))
+        return columnNode(idOf(input instanceof Join ? fullNameOf(node.operand.name, node.field) : node.field, node))
       checkCall(node)
-      return node.kind === "column" ? columnNode(idOf(node.name)) : inPlaceOf(node, clockCall(node))
+      return node.kind === "column" ? columnNode(idOf(node.name, node)) : inPlaceOf(node, clockCall(node))
     })
     bound.set(root, result)
     return result

@@ -105,7 +105,7 @@ export class Join implements Operator {
    * Finds a column of the first tables by its id or, for an open name or one in PRIMARY KEY, by its own name. Throws
    * InvalidRequestError if it is unknown or ambiguous.
    */
-  find(written: string, lastSide = Infinity): JoinColumn {
+  find(written: string, lastSide = Infinity, syntax?: Selectable): JoinColumn {
     if (this.table.columnByName.has(written)) return this.named(written)
     const [found, other] = this.columns.filter(
       (each) => each.side <= lastSide && each.column.name === written && !this.isMerged(each),
@@ -117,6 +117,7 @@ export class Join implements Operator {
       other === undefined
         ? `Undefined column name ${text} in the join of ${tables.join(" and ")}`
         : `Column name ${text} is ambiguous: write ${found?.fullName} or ${other.fullName}`,
+      syntax,
     )
   }
 }

@@ -6,7 +6,7 @@ import { checkExpressionLength } from "../../expressions/computation.ts"
 import type { Selectable, SubqueryNode } from "../../language/ast-terms.ts"
 import type { ViewQuery } from "../../language/ast-view-query.ts"
 import { clockKeyword } from "../../language/clock-calls.ts"
-import { atPosition } from "../../language/source-spans.ts"
+import { atPosition, withSpanOf } from "../../language/source-spans.ts"
 import { checkTreeDepth } from "../../language/tree-depth.ts"
 import { arrayOfRows } from "../lower/inherited-order.ts"
 import { fullNameOf } from "../plan/join.ts"
@@ -101,19 +101,19 @@ function qualified(
     )
   if (range !== undefined && context.isDirect) {
     context.hasOpenNames = true
-    return reference(range.alias, node.field)
+    return withSpanOf(node.operand, reference(range.alias, node.field))
   }
   const mayBeOpen = context.isDirect && scope[0]?.aliases.length === 1
   if (range === undefined && (mayBeOpen || (columnIn(scope, name) ?? aliases.find(name)) !== undefined)) return null
-  throw new InvalidRequestError(`Undefined column name ${fullNameOf(name, node.field)}`)
+  throw new InvalidRequestError(`Undefined column name ${fullNameOf(name, node.field)}`, node.operand)
 }
 
 /** The name may be a key column that a subquery does not select. Only the binder knows those, once it has stored them. */
 function open(node: Extract<Selectable, { kind: "column" }>, scope: Scope, { context }: Resolver): Selectable {
-  if (!context.isDirect) throw new InvalidRequestError(`Undefined column name ${quoteIdentifier(node.name)}`)
+  if (!context.isDirect) throw new InvalidRequestError(`Undefined column name ${quoteIdentifier(node.name)}`, node)
   context.hasOpenNames = true
   const [only, other] = scope.flatMap(({ aliases }) => aliases)
-  return only !== undefined && other === undefined ? reference(only, node.name) : node
+  return only !== undefined && other === undefined ? withSpanOf(node, reference(only, node.name)) : node
 }
 
 function subqueryOf(
