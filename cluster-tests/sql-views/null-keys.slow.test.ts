@@ -9,6 +9,9 @@ import { Session } from "./harness/session.ts"
 import { Sqlite, readBase } from "./harness/sqlite.ts"
 import { type Table, createTable } from "./harness/tables.ts"
 
+/** These warnings are about the cost of reading a join, and not about its rows. */
+const READ_COSTS = /, from its join\. | is filtered when it is read, /
+
 function table(name: string, ...names: string[]): Table {
   const columns = names.map((each) => ({ name: each, type: each === "country" ? "text" : "int", values: [] }))
   return { name, key: columns.slice(0, 1), regulars: columns.slice(1) }
@@ -119,7 +122,7 @@ async function check(session: Session, query: string): Promise<void> {
 test.for(QUERIES)("%s", (query) =>
   withSession(async (session) => {
     const { warnings } = await session.send(`CREATE MATERIALIZED VIEW m AS ${query} WITH semantics = 'sql'`)
-    expect(warnings).toEqual([])
+    expect(warnings.filter((text) => !READ_COSTS.test(text))).toEqual([])
     // The view that is checked is the one that DESCRIBE prints.
     const [described] = await session.rows("DESCRIBE MATERIALIZED VIEW m")
     await session.run(["DROP MATERIALIZED VIEW m", described!["create_statement"] as string])
@@ -133,7 +136,7 @@ test.for([
 ])("a key that replaces nulls also works under CQL's semantics: %s", (query) =>
   withSession(async (session) => {
     const { warnings } = await session.send(`CREATE MATERIALIZED VIEW cql AS ${query}`)
-    expect(warnings).toEqual([])
+    expect(warnings.filter((text) => !READ_COSTS.test(text))).toEqual([])
     await session.send("WAIT FOR VIEW cql")
     using sqlite = new Sqlite(await readBase(TABLES, (text) => session.rows(text)), [])
     const expected = sqlite.rows(query)

@@ -156,6 +156,8 @@ function explainAccess({ deps, viewReads, options, out }: Request, plan: ReadPla
   out.addAll(access.rows)
   new ReplicaRows(deps.coordinator.clusterView, table, out).read(access, consistency)
   if (table.view !== null) out.check(table, (reply) => viewReads.begin(table, nowSeconds, reply))
+  const scan = viewReads.scans.textFor(plan)
+  if (scan !== null) out.add("advice", table, scan)
 }
 
 function explainWrite(request: Request, explained: WritePlan | BatchPlan | CasPlan): void {

@@ -145,6 +145,7 @@ export class ReadExecution {
           session,
         )
       nowSeconds = this.#viewReads.begin(table, nowSeconds, reply)
+      this.#viewReads.scans.warn(requestedPlan, reply)
     }
     const plan = this.#guardrails?.read(requestedPlan, reply) ?? requestedPlan
     const hasClauses = hasReadClauses(options)

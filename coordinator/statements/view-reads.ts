@@ -28,6 +28,7 @@ import { CurrentReads } from "./current-reads.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { whyNotAtomic } from "../../data/atomic-views.ts"
 import { lookupIn } from "../../data/stages.ts"
+import { ScanWarnings } from "./scan-warnings.ts"
 
 /**
  * How long reads wait for a view that is being built. A small build ends within this time, so that its first readers
@@ -44,6 +45,7 @@ interface Caveat {
 
 export class ViewReads {
   readonly current: CurrentReads
+  readonly scans: ScanWarnings
   readonly #metadata: ClusterMetadata
   readonly #clock: Clock
   readonly #omittedRows: OmittedRows
@@ -61,6 +63,7 @@ export class ViewReads {
 
   constructor(deps: ExecutorDeps) {
     this.current = new CurrentReads(deps)
+    this.scans = new ScanWarnings(deps)
     this.#stalls = deps.viewStalls
     this.#metadata = deps.metadata
     this.#clock = deps.clock

@@ -14,16 +14,22 @@ import { type FilteredQuery, trySchema } from "./try-schema.ts"
 import { changesEquality, restrictionsOf, viewCandidates, viewObstacle } from "./view-candidates.ts"
 import { isExtendedView } from "../select/sql-reads.ts"
 import { conditionColumn } from "../../data/view-shape.ts"
+import { needsResult } from "../views/stored/result-table.ts"
+import { keyAdvice } from "./serving-key.ts"
 
 /** Bounds the schema changes that one EXPLAIN tries. */
 const MAX_INDEXES = 10
 const INDEX_TARGETS = { contains: "VALUES", containsKey: "KEYS", element: "ENTRIES" } as const
 
 export function filteringRemedies(filtered: FilteredQuery): ExplainRow[] {
-  const { table } = filtered.definition
+  const { query, context, descriptor } = filtered
+  const { table, where, restrictedScan } = filtered.definition
   if (isBuiltInKeyspace(table.keyspace))
     return [explainRow("advice", table, "System tables cannot have views or indexes: use ALLOW FILTERING")]
-  if (filtered.definition.where.predicate !== null)
+  const isDerived = needsResult(table.descriptor)
+  // The rows for a scan already name the key that would serve it.
+  if (restrictedScan !== null && (isDerived || where.predicate !== null)) return []
+  if (where.predicate !== null)
     return [
       explainRow(
         "advice",
@@ -33,6 +39,7 @@ export function filteringRemedies(filtered: FilteredQuery): ExplainRow[] {
           : "No key or index serves a SQL condition: use ALLOW FILTERING, preferably within one partition",
       ),
     ]
+  if (isDerived) return [explainRow("advice", table, keyAdvice(query, table, { ...context, descriptor }))]
   const found = viewObstacle(filtered) ?? existingView(filtered) ?? newView(filtered)
   if (typeof found !== "string") return found
   return [explainRow("advice", table, `No view can serve this query as written: ${found}`), ...withoutView(filtered)]

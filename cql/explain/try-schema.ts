@@ -24,7 +24,7 @@ export interface FilteredQuery {
   readonly options: QueryOptions
 }
 
-const PLACEHOLDER_UUID = "00000000-0000-0000-0000-000000000000"
+export const PLACEHOLDER_UUID = "00000000-0000-0000-0000-000000000000"
 
 /** Returns the table or view `name` if it serves the query after `statements`, and otherwise the first error. */
 export function trySchema(

@@ -32,9 +32,6 @@ export function viewObstacle({
   definition: { table, where, selection, ann },
 }: FilteredQuery): string | null {
   const restrictions = restrictionsOf(where)
-  if (table.view?.groups !== undefined || table.view?.join !== undefined)
-    return "a view cannot select from aggregates or a join"
-  if (table.view?.ranking !== undefined) return "a view cannot select from a top-N view"
   if (where.conditions.length > 0 && context.functions.hasViewExtensions === true)
     return "a view with UNNEST can be keyed by the elements of a collection, but the query must then compare the element"
   if (where.conditions.length > 0) return "a view's key cannot hold the elements of a collection"

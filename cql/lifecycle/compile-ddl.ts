@@ -22,6 +22,7 @@ import { checkResult, checkStillAtomic } from "./result-checks.ts"
 import { switchedBack } from "./switch-back.ts"
 import { withPromptInvoker } from "./prompt-invoker.ts"
 import { withWorkBudget } from "../language/work-budget.ts"
+import { withReadCostWarnings } from "./read-cost-warnings.ts"
 
 type Transform = SchemaPlan["transform"]
 
@@ -48,7 +49,10 @@ export function compileDdl(
         return [...plan.needs(schema, descriptor), ...later]
       },
       // Other statements analyze only stored views, whose number must not make them fail.
-      transform: statement.kind === "createView" ? (...args) => withWorkBudget(() => whole(...args)) : whole,
+      transform:
+        statement.kind === "createView"
+          ? (...args) => withWorkBudget(() => withReadCostWarnings(statement, whole(...args)))
+          : whole,
       withoutProperties: (names) => extend(plan.withoutProperties(names)),
     }
   }

@@ -40,6 +40,8 @@ import { withSqlClock } from "./sql-clock.ts"
 import { compileFilters, compileLookup } from "./select-lookup.ts"
 import { equatesZeros, mayHaveTwoRuns } from "../where/equal-zeros.ts"
 import { falseIfNull } from "../where/null-comparisons.ts"
+import { isUnstored } from "../../data/view-totals.ts"
+import { shownKeyOf } from "../views/plan/shown-key.ts"
 
 /** The validated clauses from which the plan is built. */
 interface CompiledClauses extends Pick<
@@ -116,6 +118,7 @@ function planOf(select: SelectStatement, given: CompileContext): SelectPlan {
       perPartitionLimit,
       filters: filters.map(falseIfNull),
       filtersImplicitly,
+      restrictedScan: isOfView && isRestrictedScan(written, clauses, context) ? written : null,
       groupFilter: groupFilters.length === 0 ? null : { expressions: tested, filters: groupFilters.map(falseIfNull) },
       across: groups?.across ?? null,
       metadata: resultMetadata((groups?.across?.selection ?? selection).columns),
@@ -137,6 +140,17 @@ function planOf(select: SelectStatement, given: CompileContext): SelectPlan {
     },
     context.variables,
   )
+}
+
+function isRestrictedScan(query: SelectStatement, { table, where }: CompiledClauses, context: CompileContext): boolean {
+  const { view } = table
+  if (view === null || (where.keys ?? where.token) !== null || isUnstored(table)) return false
+  // A range of the first clustering column, such as a period for all shops, reads only the rows that it returns.
+  const first = shownKeyOf(table).clustering[0]
+  const isServed = query.where.every(
+    (each) => each.kind === "comparison" && each.column === first && /[<>]/.test(each.operator),
+  )
+  return !isServed && view.groups?.isWhole !== true && isExtendedView(findTable(query.table, context), context.schema)
 }
 
 function extensionsFor(written: SelectStatement, context: CompileContext): Extensions {

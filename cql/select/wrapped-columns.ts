@@ -80,7 +80,7 @@ function tokenOfKey(
   }
 }
 
-function testsNull(relation: Relation, column: string): boolean {
+export function testsNull(relation: Relation, column: string): boolean {
   const node = relation.kind === "predicate" ? relation.expression : null
   if (node?.kind !== "sql" || node.operator !== "isNull" || node.isNegated === true) return false
   return node.operands[0]?.kind === "column" && node.operands[0].name === column

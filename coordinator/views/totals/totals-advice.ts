@@ -10,7 +10,7 @@ import { rootsOf } from "../../../data/stages.ts"
 import type { TokenRange } from "../../../data/topology.ts"
 import { isUnstored } from "../../../data/view-totals.ts"
 import { reportIfBug } from "../../../runtime/bugs.ts"
-import { unwrapPlaced } from "../state/range-job.ts"
+import { estimatedRows } from "../state/estimated-rows.ts"
 import type { GroupName } from "./group-totals.ts"
 import { RowCounter } from "./row-counter.ts"
 import type { CountingDeps } from "./view-counting.ts"
@@ -105,17 +105,9 @@ export class TotalsAdvice {
     }
   }
 
-  /** Estimates the rows of the whole cluster. A row counts once for each SSTable that has it. */
-  #rowsOf({ id, keyspace }: TableSchema): number {
+  #rowsOf(table: TableSchema): number {
     const { self, metadata, store } = this.#deps
-    const { memtableRows, diskRows = 0 } = store().stats(id)
-    const owned = metadata
-      .current()
-      .ranges(keyspace)
-      .filter(({ placement }) => placement.read.includes(self))
-    return owned.length === 0 || store().rows === undefined
-      ? 0
-      : (memtableRows + diskRows) / ringFraction(owned.flatMap(unwrapPlaced))
+    return estimatedRows(table, self, metadata.current(), store())
   }
 }
 

@@ -15,6 +15,7 @@ import type { Selection } from "../../expressions/selection.ts"
 import type { CompiledTerm } from "../../terms/term.ts"
 import type { SortPlan } from "./sort-records.ts"
 import type { SourcePlan } from "./row-source.ts"
+import type { SelectStatement } from "../../language/ast-dml.ts"
 
 /**
  * The GROUP BY key: the partition key plus the first `clusteringColumns` clustering columns. If set, `last` is a
@@ -84,6 +85,8 @@ export interface SelectDefinition {
   readonly filterColumns: readonly ColumnSchema[]
   /** True if the query lacks an ALLOW FILTERING that it would need on a table. */
   readonly filtersImplicitly: boolean
+  /** The query, if it has conditions and still scans a view that permits this without ALLOW FILTERING. */
+  readonly restrictedScan: SelectStatement | null
   /** True if a partition that has only a static row produces a result row. */
   readonly showsStaticOnly: boolean
   readonly standIn: StandIn | undefined

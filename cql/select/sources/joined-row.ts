@@ -17,7 +17,6 @@ import { operatorsIn } from "../../views/plan/operator.ts"
 import { nodesIn } from "../../terms/expression-tree.ts"
 import type { SourceQuery } from "../run/select-definition.ts"
 import { ReadCondition } from "../run/read-condition.ts"
-import { storesFailures } from "../../views/stored/failures.ts"
 import { JoinBounds } from "./join-bounds.ts"
 import { quoteIdentifier } from "../../../data/types/type-name.ts"
 
@@ -69,7 +68,9 @@ export function sideTables(left: TableSchema, schema: Schema): SideTable[] {
   const stored = joinSides(left)
   const where = rows.hidden.find(({ hidden }) => hidden === "condition")
   // A row of an earlier stage raises its error even if a condition discards it.
-  const maySkipRows = !stored.some(({ base }) => storesFailures(schema.tableById(base) as TableSchema))
+  const maySkipRows = !stored.some(({ base }) =>
+    schema.tableById(base)?.hidden.some(({ hidden }) => hidden === "failure"),
+  )
   return stored.map(({ table: id, isOuter }, index) => {
     const table = index === 0 ? left : (schema.tableById(id) as TableSchema)
     const match = rows.columnById[matches?.find(({ side }) => side === index)?.column ?? -1] ?? undefined

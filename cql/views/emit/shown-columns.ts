@@ -16,7 +16,7 @@ import { columnNode, selectorName } from "../../terms/expression-tree.ts"
 import { isSameExpression } from "../bind/join-keys.ts"
 import type { Layout } from "../place/layout.ts"
 import { Join, fullNameOf } from "../plan/join.ts"
-import { keyValue, sortsNullsFirst, wrappedIn } from "../plan/nullable-keys.ts"
+import { keyNameOf, keyValue, sortsNullsFirst, wrappedIn } from "../plan/nullable-keys.ts"
 import type { Scan } from "../plan/scan.ts"
 import { scanOf } from "../plan/selection.ts"
 
@@ -48,7 +48,7 @@ export function listedColumnsOf(
 export function interfaceOf(keyspace: KeyspaceDescriptor, view: string): string {
   const table = shownTable(resolveTable(findTable(keyspace, view) as TableDescriptor))
   const { listed, order, isStaged, wrappedColumns = [] } = table.view as ViewDescriptor
-  const columns = table.columns.map(({ name, type, kind, position, reversed, mask }) => ({
+  const columns = withoutUnseenWrappers(table).map(({ name, type, kind, position, reversed, mask }) => ({
     name,
     type,
     kind,
@@ -63,6 +63,18 @@ export function interfaceOf(keyspace: KeyspaceDescriptor, view: string): string 
     order,
     isStaged,
     wrapped: wrappedColumns.map(canonicalJson).toSorted(),
+  })
+}
+
+/** A stage wraps the clustering columns of a LEFT JOIN's table. That changes no result unless the view selects them. */
+function withoutUnseenWrappers({ columns, regulars, view }: TableSchema): ColumnSchema[] {
+  const unseen = regulars.filter(({ name }) => view?.semantics === "sql" && view.listed?.includes(name) === false)
+  const holds = (key: ColumnSchema, value: ColumnSchema): boolean =>
+    key.kind === "clustering" && key.name === keyNameOf(value.name)
+  return columns.flatMap((column) => {
+    if (unseen.includes(column) && columns.some((key) => holds(key, column))) return []
+    const { name, type } = unseen.find((value) => holds(column, value)) ?? column
+    return { ...column, name, type }
   })
 }
 
