@@ -103,6 +103,18 @@ test.for([
   }
 })
 
+test("a bound with a bind marker has the value of each request", async () => {
+  const session = await ViewSession.start(10)
+  const text = `PREVIEW SELECT count(y.p)::int AS n FROM k.t x LEFT JOIN k.t y ON y.a = x.a AND y.p >= x.b + ?::int
+    WITH semantics = 'sql'`
+  for (const [offset, n] of [
+    [5, 5],
+    [0, 15],
+    [6, 0],
+  ] as const)
+    expect(await session.rows(text, { values: [Buffer.of(0, 0, 0, offset)] })).toEqual([{ n }])
+})
+
 async function batch(session: ViewSession, inserts: readonly string[]): Promise<void> {
   await session.run(`BEGIN UNLOGGED BATCH ${inserts.map((each) => `INSERT INTO k.${each};`).join(" ")} APPLY BATCH`)
 }

@@ -26,6 +26,7 @@ const NEEDS_SQL = new RegExp(
 const TABLE = /^(create|alter) table /
 const PREVIEW =
   "To run the query once, write PREVIEW SELECT ... WITH semantics = 'sql'. A materialized view keeps its result"
+const RECENT = "Write current_timestamp() - 15m, and beside a timeuuid max_timeuuid(current_timestamp() - 15m)"
 
 export const UNIQUE_CURE =
   "To keep a column unique, make it the primary key of another table and INSERT there IF NOT EXISTS, or test a view that is keyed by it in BEGIN TRANSACTION"
@@ -82,6 +83,31 @@ const CURES: readonly Cure[] = [
     cure: "Write current_date() instead",
   },
   {
+    statement: /^/,
+    message: /^the '[-+]' operation is not supported between (system\.)?now\(\) and /,
+    cure: `now() is a timeuuid. ${RECENT}`,
+  },
+  {
+    statement: /^(?:select|insert|update|delete) /,
+    message: /^Unknown function '?(date_trunc|date_bin|time_bucket)\b/,
+    cure: "Round a time with floor(time, 1h), in which the current time is current_timestamp()",
+  },
+  {
+    statement: /^select /,
+    message: /^Unknown function '(first|last)'/,
+    cure: "Write min_by(value, time) or max_by(value, time), in PREVIEW SELECT ... or in a materialized view",
+  },
+  {
+    statement: /^update .* (\w+) = (?:greatest|least) \( (?:\1 ,|[^()]* , \1 \))/,
+    message: SYNTAX,
+    cure: "SET cannot pass a column to a function. For greatest, write SET $1 = ? ... IF $1 < ?, and for least IF $1 > ?. A first value needs IF $1 = null",
+  },
+  {
+    statement: /^insert into [\w. ]+(?:\( [\w, ]+\) )?select /,
+    message: SYNTAX,
+    cure: "There is no INSERT ... SELECT: copy the rows once with COPY TO and COPY FROM, or let a materialized view follow the query",
+  },
+  {
     statement: /^(update|delete) /,
     message:
       /^Unsupported restriction|^Some partition key parts are missing|^Only EQ and IN .* partition key|'null' expecting K_NOT|'(<EOF>|;)' expecting K_WHERE/i,
@@ -91,6 +117,12 @@ const CURES: readonly Cure[] = [
     statement: /^select (?!.*\bfrom )/,
     message: /'(<EOF>|;)' expecting K_FROM/,
     cure: "A SELECT needs a table, and a constant needs a type: write SELECT (int) 1 FROM system.local",
+  },
+  {
+    statement: /^select .* now \( \) [-+] interval _ /,
+    message: SYNTAX,
+    cure: `A query on a table has no INTERVAL. ${RECENT}. ${PREVIEW}`,
+    isFor: isSqlQuery,
   },
   {
     statement: /^select /,
@@ -117,7 +149,7 @@ export function withCure(error: RequestError, text: string, dialect: Dialect): R
   if (words instanceof SyntaxError) return error
   const found = candidates.find(({ statement, isFor }) => statement.test(words) && isFor?.(text, dialect) !== false)
   if (found === undefined) return error
-  const cure = found.cure.replace("$1", found.statement.exec(words)?.[1] ?? "")
+  const cure = found.cure.replaceAll("$1", found.statement.exec(words)?.[1] ?? "")
   const message = `${error.message}${error.message.endsWith(".") ? "" : "."} ${cure}`
   return error instanceof SyntaxError ? new SyntaxError(message) : new InvalidRequestError(message)
 }
