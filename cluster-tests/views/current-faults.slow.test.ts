@@ -1,8 +1,7 @@
 // Reads of REFRESH ON COMMIT views at QUORUM, compared with a model, while one node after another is away. Concurrent
 // clients write single cells, and neither hints nor repairs bring those together. Backlogs overflow, and ranges move.
 //
-// Safety: every read equals the query on the acknowledged writes. That is more than docs/views/guarantees.md promises, so
-// about one fresh seed in 200 fails with an extra row from a replica outside the write's quorum.
+// Safety: every read equals the query on the acknowledged writes.
 // Availability: once the cluster has settled with one node away, no read fails, even if no scrub ever ends.
 import { expect, onTestFinished, vi } from "vitest"
 import { DirtyScrubs } from "../../coordinator/views/scrub/dirty-scrubs.ts"
@@ -47,15 +46,20 @@ const STAGED = [
   ],
 ]
 
-forSeeds("current reads are right and available with one node away", { all: 40, regressions: [7028, 7196] }, check, {
-  nodes: 4,
-  copies: 3,
-  dataCenters: 1,
-  linkDelayMs: 3,
-  repairEverySeconds: 0,
-  unansweredBytes: 32 << 20,
-  segmentBytes: 64 << 10,
-})
+forSeeds(
+  "current reads are right and available with one node away",
+  { all: 40, regressions: [22, 7028, 7196] },
+  check,
+  {
+    nodes: 4,
+    copies: 3,
+    dataCenters: 1,
+    linkDelayMs: 3,
+    repairEverySeconds: 0,
+    unansweredBytes: 32 << 20,
+    segmentBytes: 64 << 10,
+  },
+)
 
 async function check(seed, environment) {
   const configure = () => ({ hasViewExtensions: true, tokensPerNode: 1, autoRepair: false, storage })

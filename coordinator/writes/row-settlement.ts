@@ -18,12 +18,14 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import type { Completion, Coordinator, WriteOrigin } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { resultBy, runUntil } from "../requests/deadline.ts"
+import { resultBy, runUntil, timeLeftMs } from "../requests/deadline.ts"
 import { ViewTimeoutError } from "../requests/failure.ts"
 import { VERB } from "../requests/messages.ts"
-import type { WriteRecord } from "./write-record.ts"
+import { REPLICA, type WriteRecord } from "./write-record.ts"
 
 const ROWS_AT_ONCE = 32
+/** The most that a replica outside the quorum can delay a write. */
+const OTHERS_MS = 50
 const NO_SINK: RowSink = { partition() {}, rangeTombstone() {}, row: () => true, partitionEnd() {} }
 
 /** Reads from exactly these replicas, and repairs them. */
@@ -51,6 +53,22 @@ export class RowSettlement {
     this.#view = view
     this.#writes = writes
     this.#reconcile = reconcile
+  }
+
+  /**
+   * Whether a replica that counts has yet to respond. It may combine this write with outdated cells, and so add a row to
+   * the view that no quorum has had. `ended` is called when the write must go on without it.
+   */
+  awaitsOthers(
+    { nodes, states, consistency, requestId, received, completion }: WriteRecord,
+    ended: (requestId: number) => void,
+  ): boolean {
+    const { clock } = this.#deps
+    const isAwaited = (node: NodeId, at: number): boolean =>
+      states[at] === REPLICA.waiting && this.#view.counts(node, consistency)
+    if (received < 2 || !nodes.some(isAwaited)) return false
+    clock.after(Math.min(OTHERS_MS, timeLeftMs(clock, completion?.deadlineMs, Infinity) / 2), () => ended(requestId))
+    return true
   }
 
   /** Returns a completion that settles the rows first, if need be. REQUIRES: the write has reached its level. */

@@ -446,9 +446,22 @@ export class WritePath {
       const dataCenter = this.#view.dataCenterOf(node)
       missing.set(dataCenter, (missing.get(dataCenter) ?? 0) - 1)
     }
+    this.#succeedIfDue(record)
+  }
+
+  /** Responds if the level is reached. A write that settles its rows first gives the other replicas a moment. */
+  #succeedIfDue(record: WriteRecord, mayWait = true): void {
     if (record.completion === null || !isSatisfied(this.#view, record)) return
-    if (record.digests.length > 0) record.completion = this.#settlement.before(record.completion, record)
+    if (record.digests.length > 0) {
+      if (mayWait && this.#settlement.awaitsOthers(record, this.#waitEnded)) return
+      record.completion = this.#settlement.before(record.completion, record)
+    }
     this.#finish(record, null)
+  }
+
+  readonly #waitEnded = (requestId: number): void => {
+    const record = this.#requests.get(requestId)
+    if (record instanceof WriteRecord) this.#succeedIfDue(record, false)
   }
 
   #fail(record: WriteRecord, node: NodeId, code: number): void {
@@ -457,6 +470,7 @@ export class WritePath {
       storeHint(this.#deps, this.#view, record, node)
     if (!this.#view.counts(node, record.consistency)) return
     record.failures.push({ node, code })
+    if (record.digests.length > 0) this.#succeedIfDue(record)
     while (record.completion !== null && isHopeless(this.#view, record)) {
       const lastResort = takeLastResort(record)
       if (lastResort === null) return this.#finish(record, failure(this.#view, record))
@@ -487,6 +501,7 @@ export class WritePath {
       if (record.states[index] === REPLICA.waiting)
         storeHint(this.#deps, this.#view, record, record.nodes[index] as NodeId)
     }
+    if (record.digests.length > 0) this.#succeedIfDue(record, false)
     if (record.completion !== null) this.#finish(record, timeout(record))
     this.#records.release(record)
   }
