@@ -82,3 +82,12 @@ test.for([
   }
   expect(counts[1]).toBe(counts[0])
 })
+
+test("a restricted scan of a large view warns once, as EXPLAIN does", async () => {
+  const text = "SELECT count(DISTINCT n) FROM k.by_n WHERE device = ?"
+  await sessions[1].cluster.sleep(60_000)
+  const [warning] = (await run(sessions[1], text)).warnings
+  expect(warning).toContain("PRIMARY KEY (device, n)")
+  expect((await run(sessions[1], text)).warnings).toEqual([])
+  expect((await run(sessions[1], `EXPLAIN ${text}`)).rows.join()).toContain(warning)
+})

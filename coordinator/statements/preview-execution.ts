@@ -86,7 +86,11 @@ export class PreviewExecution {
     if (plan.isExplained) {
       const { metadata, count, rows } = encodedRows(
         EXPLAIN_METADATA,
-        explainReads(plan).map(({ item, target, detail }) => [item, target, detail]),
+        explainReads(plan, (read) => this.#viewReads.scans.textFor(read)).map(({ item, target, detail }) => [
+          item,
+          target,
+          detail,
+        ]),
       )
       return reply.rows(metadata, options.skipMetadata, false, null, count, rows)
     }
@@ -193,7 +197,10 @@ export class PreviewExecution {
   /** PREVIEW counts as filtering, and so is either refused or free to read anything. */
   #guardOf({ isSelect }: CompiledPreview, reply: Reply): GuardRead {
     const guardrails = isSelect ? this.#guardrails : null
-    return (access, namedKeys) => guardrails?.inputRead(access.plan, namedKeys, !isKeyed(access), reply) ?? access.plan
+    return (access, namedKeys) => {
+      this.#viewReads.scans.warn(access.plan, reply)
+      return guardrails?.inputRead(access.plan, namedKeys, !isKeyed(access), reply) ?? access.plan
+    }
   }
 
   #requestOf(

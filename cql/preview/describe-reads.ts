@@ -1,11 +1,14 @@
 // Describes the reads of a computed query, for EXPLAIN and for the errors about its limits.
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { explainRow, qualifiedName } from "../explain/explain-rows.ts"
-import type { ExplainRow } from "../plan.ts"
+import type { ExplainRow, ReadPlan } from "../plan.ts"
 import type { CompiledPreview } from "./compile-preview.ts"
 import { type Access, type InputRead, isKeyed } from "./input-reads.ts"
 
-export function explainReads({ reads, select }: CompiledPreview): ExplainRow[] {
+export function explainReads(
+  { reads, select }: CompiledPreview,
+  warningOf: (read: ReadPlan) => string | null,
+): ExplainRow[] {
   const rows = reads.map(({ input, accesses }) => {
     const access = accesses[0] as Access
     const parts = [
@@ -22,8 +25,13 @@ export function explainReads({ reads, select }: CompiledPreview): ExplainRow[] {
       `${isKeyed(access) ? "Reads by key" : "Scans all partitions"}${restrictions}${limit}`,
     )
   })
+  const warnings = reads.flatMap(({ input, accesses }) => {
+    const warning = warningOf((accesses[0] as Access).plan)
+    return warning === null ? [] : explainRow("warning", input.source, warning)
+  })
   return [
     ...rows,
+    ...warnings,
     explainRow("step", null, `Computes the query on the coordinator, with the semantics '${select.table.semantics}'`),
   ]
 }

@@ -12,8 +12,8 @@ import type { SelectStatement } from "../language/ast-dml.ts"
 import type { ComparisonOperator, Relation } from "../language/ast-relations.ts"
 import type { ColumnNode, Selectable } from "../language/ast-terms.ts"
 import { parseStored } from "../language/parse.ts"
-import type { SelectPlan } from "../select/run/select-plan.ts"
-import { compileSelect } from "../select/select.ts"
+import { SelectPlan } from "../select/run/select-plan.ts"
+import { compileSelect, isRestrictedScan } from "../select/select.ts"
 import { BindVariables } from "../terms/bind-variables.ts"
 import { columnNode, columnsIn } from "../terms/expression-tree.ts"
 import type { CompileContext } from "../terms/term.ts"
@@ -23,7 +23,7 @@ import type { Input } from "./inputs.ts"
 import type { JoinKey, Use, WantedLimit } from "./wanted-rows.ts"
 import { viewParts } from "../../data/view-parts.ts"
 import { canFail } from "../expressions/fallible-expressions.ts"
-import { allOf, sqlNode } from "../language/conditions.ts"
+import { allOf, relationsOf, sqlNode } from "../language/conditions.ts"
 
 export interface InputRead {
   readonly input: Input
@@ -76,7 +76,7 @@ export function compileReads(uses: readonly Use[], context: CompileContext): Inp
     const accesses = keys.flatMap((key, at) => {
       if (key.length === keys[at + 1]?.length && !key.some((part) => "origin" in part)) return []
       const limit = mayLimit && use.joins.every((join) => key.includes(join)) ? use.limit : undefined
-      const access = (wanted: WantedLimit | null): Access | null => accessOf(input, key, wanted, uses, context)
+      const access = (wanted: WantedLimit | null): Access | null => accessOf(use, key, wanted, uses, context)
       const limited = limit && unlessRefused(() => access(limit))
       return limited ?? (key.length === 0 ? access(null) : unlessRefused(() => access(null))) ?? []
     })
@@ -112,7 +112,7 @@ function keyOf(
 }
 
 function accessOf(
-  input: Input,
+  { input, conditions }: Use,
   key: readonly (Bound | JoinKey)[],
   limit: WantedLimit | null,
   uses: readonly Use[],
@@ -155,12 +155,13 @@ function accessOf(
     ...order,
     allowFiltering: true,
   }
-  const plan = compileSelect(statement, {
-    ...context,
-    variables: new BindVariables(),
-    hidesMasked: false,
-    isStage: true,
-  })
+  const variables = new BindVariables()
+  const { definition } = compileSelect(statement, { ...context, variables, hidesMasked: false, isStage: true })
+  const wanted = { ...statement, where: conditions.flatMap(relationsOf) }
+  const plan = new SelectPlan(
+    { ...definition, restrictedScan: isRestrictedScan(wanted, definition, context) ? wanted : null },
+    variables,
+  )
   const access = {
     plan,
     bounds,

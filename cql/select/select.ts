@@ -142,7 +142,11 @@ function planOf(select: SelectStatement, given: CompileContext): SelectPlan {
   )
 }
 
-function isRestrictedScan(query: SelectStatement, { table, where }: CompiledClauses, context: CompileContext): boolean {
+export function isRestrictedScan(
+  query: SelectStatement,
+  { table, where }: Pick<CompiledClauses, "table" | "where">,
+  context: CompileContext,
+): boolean {
   const { view } = table
   if (view === null || (where.keys ?? where.token) !== null || isUnstored(table)) return false
   // A range of the first clustering column, such as a period for all shops, reads only the rows that it returns.
