@@ -1,11 +1,11 @@
 // Runs one SELECT of a computed query, page by page, and returns its rows as those of the input (cql/preview/inputs.ts).
-import { ResultTooLargeError } from "../../../cql/errors.ts"
 import { WRAPPED_SUM, hasWrapWarning } from "../../../cql/functions/wrapped-sums.ts"
 import type { ReadPlan } from "../../../cql/plan.ts"
 import type { Input } from "../../../cql/preview/inputs.ts"
 import type { BoundValues } from "../../../cql/request.ts"
 import { INTERNAL_OPTIONS } from "../../../cql/select/stage-select.ts"
-import { ByteReader } from "../../../data/bytes.ts"
+import { ResponseTooLargeError } from "../../../cql/unexpected.ts"
+import { ByteReader, TooLargeError } from "../../../data/bytes.ts"
 import { normalizePartitionKey } from "../../../data/key-forms.ts"
 import type { KeyedRow } from "../../../data/local-store.ts"
 import { partitionKeyOf } from "../../../data/partition-key.ts"
@@ -66,7 +66,7 @@ export class InputPages {
         pagingState: page.pagingState && Buffer.from(page.pagingState),
       }
     } catch (error) {
-      if (!(error instanceof ResultTooLargeError) || pageSize === 1) throw error
+      if (!(error instanceof ResponseTooLargeError || error instanceof TooLargeError) || pageSize === 1) throw error
       this.#pageRows = Math.ceil(pageSize / 8)
       return this.read(values, pagingState, maxRows)
     }
