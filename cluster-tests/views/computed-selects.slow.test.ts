@@ -168,3 +168,19 @@ test("a join reads large rows of a table itself, instead of holding them", async
   expect(rows).toEqual(Array(10).fill({ n: 600 }))
   expect(added.mock.results.filter(({ value }) => value > 600)).toHaveLength(2)
 })
+
+test("large rows are read in smaller pages", async () => {
+  const { session } = await start(`AS SELECT p, repeat('x', 200000 + p) AS s FROM t ${SQL}`)
+  expect(await session.rows("SELECT count(DISTINCT length(s)) AS n FROM k.v")).toEqual([{ n: 10 }])
+})
+
+test("a marker has the type of a union, whatever the types of its branches", async () => {
+  const { session, prepare } = await start()
+  const text = "SELECT * FROM (SELECT a FROM k.v UNION ALL SELECT n::bigint FROM k.v) u WHERE a = ? OR a = ?"
+  expect((await prepare(text)).bindVariables.map(({ type }) => typeName(type))).toEqual(["bigint", "bigint"])
+  const values = [2, 7].map((value) => Buffer.concat([int(0), int(value)]))
+  expect((await session.rows(`${text} ORDER BY a`, { values })).map(({ a }) => Number(a))).toEqual([2, 7])
+  const list = Buffer.concat([int(2), ...values.flatMap((value) => [int(8), value])])
+  const countOf = async (test) => (await session.rows(text.replace(/a = .*/, test), { values: [list] })).length
+  expect([await countOf("a IN ?"), await countOf("a NOT IN ?"), await countOf("a = ANY (?)")]).toEqual([2, 8, 2])
+})

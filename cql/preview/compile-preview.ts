@@ -19,7 +19,7 @@ import { type InputRead, compileReads } from "./input-reads.ts"
 import { inputsOf } from "./inputs.ts"
 import { dependsOnMasked } from "./masked-uses.ts"
 import { addedTables, privateName } from "./private-schema.ts"
-import { declareMarkers, withWrittenParameters } from "./query-parameters.ts"
+import { declareMarkers, withCommonTypes, withWrittenParameters } from "./query-parameters.ts"
 import { type QueryView, compileQueryView } from "./query-view.ts"
 import { type Use, WantedRows } from "./wanted-rows.ts"
 import type { Selectable } from "../language/ast-terms.ts"
@@ -43,9 +43,18 @@ export function compilePreview(written: PreviewStatement, context: CompileContex
     throw new InvalidRequestError("PREVIEW needs materialized_view_extensions_enabled")
   checkDefinitionSize(written.definition)
   const { statement, sources } = withPrivateNames(written, context)
-  const parameters = newParameters([], [])
+  const compile = (each: PreviewStatement, parameters = newParameters([], [])): CompiledPreview =>
+    withParameters(parameters, () => planOf(each, sources, parameters, context))
   try {
-    return withParameters(parameters, () => planOf(statement, sources, parameters, context))
+    const first = newParameters([], [])
+    const plan = orRefusal(() => compile(statement, first))
+    if (!(plan instanceof RequestError)) return plan
+    if (first.conflicts.length === 0) throw plan
+    // The compiler copies conditions, as into the branches of a union, whose types may differ.
+    const trial: Parameters = { ...newParameters([], []), isTrial: true }
+    orRefusal(() => withParameters(trial, () => viewOf(statement, sources, context)))
+    const { definition } = statement
+    return compile({ ...statement, definition: { ...definition, query: withCommonTypes(definition.query, trial) } })
   } catch (error) {
     throw withWrittenParameters(error, written.markers.length)
   }

@@ -4,10 +4,14 @@ import type { TableSchema, ViewSemantics } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { commonType } from "../functions/common-type.ts"
+import { typeName } from "../../data/types/type-name.ts"
 import type { BindMarker, Selectable, TypeNode } from "../language/ast-terms.ts"
 import { CURRENT_DATE, clockCall } from "../language/clock-calls.ts"
 import { withoutParentheses } from "../language/conditions.ts"
 import { parameterNode } from "../language/parse-terms.ts"
+import { parseType } from "../language/parse-types.ts"
+import { TokenStream } from "../language/token-stream.ts"
 import { replaceSyntax } from "../language/query-tree.ts"
 import { withSpanOf } from "../language/source-spans.ts"
 import { resolveTypeNode } from "../terms/test-assignment.ts"
@@ -34,6 +38,9 @@ export function parameterized(query: Query, markerCount: number, semantics: View
       const operand = { kind: "typeHint", type, operand: withoutParentheses(node.operand) }
       return withSpanOf(node, { ...node, operand })
     }
+    // A list with a cast can be written only as `= ANY`.
+    if (node.kind === "sql" && node.operator === "inList" && node.operands[1]?.kind === "cast")
+      return { ...node, operator: "contains", operands: node.operands.toReversed() }
     const clock = clockCall(node) ?? (isConversionOf(node, now) ? now : null)
     return clock === null ? part : clock === CURRENT_DATE ? castOf(now, "date") : now
   })
@@ -71,6 +78,18 @@ export function declareMarkers(
     if (receiver === undefined)
       throw new InvalidRequestError(`Bind marker ${index + 1} has no effect, and so no type: remove it`)
     return compileTerm(marker, receiver, context)
+  })
+}
+
+/** Casts each marker that was used with several types to the one that holds them all. */
+export function withCommonTypes<Syntax>(query: Syntax, { types, conflicts }: Parameters): Syntax {
+  const common = new Map<number, CqlType>()
+  for (const { index, type } of conflicts)
+    common.set(index, commonType(common.get(index) ?? types[index] ?? type, type, { semantics: "sql" }) ?? type)
+  return replaceSyntax(query, (part) => {
+    const node = part as Selectable
+    const type = node.kind === "marker" ? common.get(node.index) : undefined
+    return type === undefined ? part : { kind: "cast", type: parseType(new TokenStream(typeName(type))), operand: node }
   })
 }
 

@@ -23,12 +23,15 @@ export interface Parameters extends BoundValues {
   readonly types: CqlType[]
   /** Empty during compilation. */
   readonly values: readonly (Buffer | null)[]
+  /** The uses with another type. They are refused except in a trial, whose plan must be discarded. */
+  readonly conflicts: { readonly index: number; readonly type: CqlType }[]
+  readonly isTrial?: true
 }
 
 let current: Parameters | null = null
 
 export function newParameters(types: CqlType[], values: Parameters["values"]): Parameters {
-  return { ...NO_VALUES, types, values }
+  return { ...NO_VALUES, types, values, conflicts: [] }
 }
 
 export function withParameters<Result>(parameters: Parameters | null, work: () => Result): Result {
@@ -54,8 +57,11 @@ export function allowsParameters(): boolean {
 export function compileParameter({ index }: BindMarker, receiver: ColumnSpecification): CompiledTerm {
   if (current === null) throw new InvalidRequestError(NO_MARKERS)
   const [first, own] = [(current.types[index] ??= receiver.type), receiver.type].map((type) => typeName(freeze(type)))
-  if (first !== own)
-    throw new InvalidRequestError(`Bind marker ${index + 1} is used as ${first} and as ${own}: cast it, as in ?::int`)
+  if (first !== own) {
+    current.conflicts.push({ index, type: receiver.type })
+    if (current.isTrial !== true)
+      throw new InvalidRequestError(`Bind marker ${index + 1} is used as ${first} and as ${own}: cast it, as in ?::int`)
+  }
   const value = (bound: BoundValues): Buffer | null => {
     const found = (bound as Partial<Parameters>).values?.[index]
     if (found !== undefined) return found
