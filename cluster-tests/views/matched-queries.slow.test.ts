@@ -186,7 +186,9 @@ test("a query of a refreshed view is not answered from that view's table", async
   await create(session, query)
   expect(await session.rows(query, ONE)).toHaveLength(9)
   await session.run("ALTER MATERIALIZED VIEW r REFRESH ON DEMAND")
-  await expect(session.run(query, ONE)).rejects.toThrow("SELECT cannot have a JOIN")
+  await session.run("INSERT INTO t (p, a) VALUES (-1, 1)")
+  await session.run("WAIT FOR VIEW v")
+  expect([(await session.rows("SELECT * FROM v")).length, (await session.rows(query, ONE)).length]).toEqual([10, 9])
 })
 
 test("a request gets only a view that is built and keeps its consistency level", async () => {

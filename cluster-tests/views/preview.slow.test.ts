@@ -70,9 +70,13 @@ test("memory is bounded, and failed or abandoned previews give it back", async (
     "PREVIEW SELECT DISTINCT repeat('x', 60000) || n || g FROM t, generate_series(1, 9) g WITH semantics = 'sql'"
   for (let round = 0; round < 3; round++)
     await expect(cluster.wait(session.send(large))).rejects.toThrow(/64 MiB.*restrict id of ks.t with/)
+  const { prepared } = await cluster.wait(cluster.client(1).prepare("PREVIEW SELECT n FROM ks.t WHERE id IN (1, 2)"))
   for (let round = 0; round < 2; round++) {
     const all = Array.from({ length: 520 }, () =>
-      session.send("PREVIEW SELECT n FROM t WHERE id IN (1, 2)", { pageSize: 1 }).then(() => "ok", String),
+      cluster
+        .client(1)
+        .execute(prepared.id, { pageSize: 1 })
+        .then(() => "ok", String),
     )
     const outcomes = await cluster.wait(Promise.all(all))
     expect(outcomes).toContain("ok")

@@ -1,7 +1,6 @@
 // What previews and other views see of a refreshed view, and when its schedule refreshes it.
 import { expect, onTestFinished, test, vi } from "vitest"
 import { MemoryTable } from "../../coordinator/views/computed/memory-table.ts"
-import { StageRows } from "../../coordinator/views/stages/stage-rows.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { timeOfDayText } from "../../data/refresh-times.ts"
 import { ViewSession } from "../simulated/view-session.ts"
@@ -37,12 +36,15 @@ test.each(["cql", "sql"])(
     const option = `WITH semantics = '${semantics}'`
     await session.run(`CREATE MATERIALIZED VIEW k.r REFRESH ON DEMAND AS SELECT p, b FROM t ${option}`)
     await session.run("WAIT FOR VIEW k.r")
-    const [held, pages] = [vi.spyOn(MemoryTable.prototype, "add"), vi.spyOn(StageRows.prototype, "computed")]
+    const [held, pages] = [
+      vi.spyOn(MemoryTable.prototype, "add"),
+      vi.spyOn(session.cluster.node(1).coordinator, "read"),
+    ]
     onTestFinished(() => void vi.restoreAllMocks())
     for (const column of ["b", "p"])
       expect(await session.rows(`PREVIEW SELECT p FROM k.r WHERE ${column} = 1 ${option}`)).toEqual([{ p: 1 }])
     expect(held.mock.calls.length).toBe(2)
-    expect(pages.mock.lastCall?.[0].extent.target.kind).toBe("partition")
+    expect(pages.mock.lastCall?.[0].target.kind).toBe("partition")
   },
 )
 
