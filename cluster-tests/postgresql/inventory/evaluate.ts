@@ -94,7 +94,7 @@ export function compileCase({ sql, types }: Case): Compiled | null {
         const values = compiler.fetched.map(({ id }) => COLUMNS.get(types[id]!)!.bytes.get(row[id]) ?? null)
         return {
           row: { value: (slot: number) => values[slot] ?? null, cells: () => [] },
-          terms,
+          terms: terms(),
           aggregates,
           nowSeconds: 0,
         }
