@@ -51,10 +51,10 @@ export function compilePreview(written: PreviewStatement, context: CompileContex
     if (!(plan instanceof RequestError)) return plan
     if (first.conflicts.length === 0) throw plan
     // The compiler copies conditions, as into the branches of a union, whose types may differ.
-    const trial: Parameters = { ...newParameters([], []), isTrial: true }
-    orRefusal(() => withParameters(trial, () => viewOf(statement, sources, context)))
+    const dryRun: Parameters = { ...newParameters([], []), isDryRun: true }
+    orRefusal(() => withParameters(dryRun, () => viewOf(statement, sources, context)))
     const { definition } = statement
-    return compile({ ...statement, definition: { ...definition, query: withCommonTypes(definition.query, trial) } })
+    return compile({ ...statement, definition: { ...definition, query: withCommonTypes(definition.query, dryRun) } })
   } catch (error) {
     throw withWrittenParameters(error, written.markers.length)
   }

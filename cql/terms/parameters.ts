@@ -23,9 +23,9 @@ export interface Parameters extends BoundValues {
   readonly types: CqlType[]
   /** Empty during compilation. */
   readonly values: readonly (Buffer | null)[]
-  /** The uses with another type. They are refused except in a trial, whose plan must be discarded. */
+  /** The uses with another type. They are refused except in a dry run, whose plan must be discarded. */
   readonly conflicts: { readonly index: number; readonly type: CqlType }[]
-  readonly isTrial?: true
+  readonly isDryRun?: true
 }
 
 let current: Parameters | null = null
@@ -59,7 +59,7 @@ export function compileParameter({ index }: BindMarker, receiver: ColumnSpecific
   const [first, own] = [(current.types[index] ??= receiver.type), receiver.type].map((type) => typeName(freeze(type)))
   if (first !== own) {
     current.conflicts.push({ index, type: receiver.type })
-    if (current.isTrial !== true)
+    if (current.isDryRun !== true)
       throw new InvalidRequestError(`Bind marker ${index + 1} is used as ${first} and as ${own}: cast it, as in ?::int`)
   }
   const value = (bound: BoundValues): Buffer | null => {
