@@ -91,3 +91,16 @@ test("a restricted scan of a large view warns once, as EXPLAIN does", async () =
   expect((await run(sessions[1], text)).warnings).toEqual([])
   expect((await run(sessions[1], `EXPLAIN ${text}`)).rows.join()).toContain(warning)
 })
+
+test.for(["n IN ?", "n = ANY (?)", "n = ANY (?::int[])"])("a bound list selects partitions: %s", async (condition) => {
+  const list = Buffer.of(0, 0, 0, 2, 0, 0, 0, 4, 0, 0, 0, 1, 0, 0, 0, 4, 0, 0, 0, 2)
+  const text = `SELECT sum(DISTINCT n)::int AS total FROM k.by_n WHERE ${condition} AND device < 5`
+  const counts = []
+  for (const session of sessions) {
+    const { store } = session.cluster.node(1)
+    const before = store.rowsMerged()
+    expect(await session.rows(text, { values: [list] })).toEqual([{ total: 3 }])
+    counts.push(store.rowsMerged() - before)
+  }
+  expect(counts[1]).toBe(counts[0])
+})

@@ -28,7 +28,9 @@ export function comparisonsIn(condition: Selectable): Comparison[] {
   if (node.kind !== "sql" || node.isNegated === true || node.operator === "!=") return []
   const { operator } = node
   if (operator === "or") return alternatives(node.operands.map(comparisonsIn))
-  const isMirrored = isComparison(operator) && columnsIn(node.operands[0] as Selectable).length === 0
+  // `column = ANY (?::int[])` is parsed as `?::int[] CONTAINS column`.
+  const isMirrored =
+    operator === "contains" || (isComparison(operator) && columnsIn(node.operands[0] as Selectable).length === 0)
   const [first, ...operands] = isMirrored ? node.operands.toReversed() : node.operands
   const subject = withoutParentheses(first as Selectable)
   if (subject.kind !== "column" || operands.flatMap(columnsIn).length > 0) return []
@@ -37,7 +39,7 @@ export function comparisonsIn(condition: Selectable): Comparison[] {
   if (operator === "between")
     return operands.map((each, at) => ({ column, operator: at === 0 ? ">=" : "<=", operands: [each] }))
   if (operator === "in") return [{ column, operator: "=", operands }]
-  return operator === "inList" || operator === "= any" ? [{ column, operator: "=", operands, isArray: true }] : []
+  return ["inList", "= any", "contains"].includes(operator) ? [{ column, operator: "=", operands, isArray: true }] : []
 }
 
 /**
