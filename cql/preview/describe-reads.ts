@@ -27,7 +27,7 @@ export function explainReads(
   })
   const warnings = reads.flatMap(({ input, accesses }) => {
     const warning = warningOf((accesses[0] as Access).plan)
-    return warning === null ? [] : explainRow("warning", input.source, warning)
+    return warning === null ? [] : explainRow("advice", input.source, warning)
   })
   return [
     ...rows,
