@@ -34,7 +34,7 @@ export interface Clock {
   atTurnEnd(fn: () => void): void
   /**
    * Whether work that has run since `begunMs`, a value of `monotonicMs`, must await `nextSlice`. This is never so in a
-   * simulation, where computing takes no time.
+   * deterministic simulation, where computing takes no time.
    */
   isSliceOver(begunMs: number): boolean
   /** Lets requests and other long work run (real/time-slices.ts). */

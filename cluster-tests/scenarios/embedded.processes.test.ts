@@ -100,3 +100,10 @@ test("viewSemantics is the default for the views of the schema", async () => {
     await other.stop()
   }
 })
+
+test("a query that would compute for hours ends at its time limit", async () => {
+  const rows = Array.from({ length: 2000 }, (_, k) => `INSERT INTO ks.t (k, v) VALUES (${k}, ${k});`)
+  while (rows.length > 0) await cluster.execute(`BEGIN UNLOGGED BATCH ${rows.splice(0, 50).join("")} APPLY BATCH`)
+  const query = cluster.execute("PREVIEW SELECT count(*) FROM ks.t a, t b, t c")
+  await expect(query).rejects.toThrow("cannot run for more than")
+})

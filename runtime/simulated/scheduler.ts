@@ -59,6 +59,11 @@ export class Scheduler {
   afterEvent: (() => void) | null = null
   /** The owner of the event that is running or has just run. Null if it cannot be attributed to one owner. */
   actor: Owner | null = null
+  /**
+   * Set where the simulation follows the real clock. It returns the time for which long work must pause, so that its
+   * timeout can pass and other requests can run, or 0 while it may continue.
+   */
+  pauseMs: (() => number) | null = null
   readonly #heap: ScheduledEvent[] = []
   readonly #trace: Trace | null
   #turnEnd: { readonly owner: Owner | null; readonly fn: () => void }[] = []

@@ -71,11 +71,12 @@ export class SimulatedClock implements Clock, Owner {
   }
 
   isSliceOver(): boolean {
-    return false
+    return (this.scheduler.pauseMs?.() ?? 0) > 0
   }
 
   nextSlice(): Promise<void> {
-    return turnEnd(this)
+    const pauseMs = this.scheduler.pauseMs?.() ?? 0
+    return pauseMs > 0 ? this.sleep(pauseMs) : turnEnd(this)
   }
 
   atTurnEnd(fn: () => void): void {

@@ -1,19 +1,25 @@
 // Runs a simulation's scheduler in step with the real clock, and injects real-world input into it as events.
 //
 // Apart from explicit jumps (`clock advance`), simulated time never runs ahead of real time. After a long computation
-// it catches up event by event, so a busy machine delays responses but causes no timeouts between nodes.
+// it catches up event by event, so a busy machine delays responses but causes no timeouts between nodes. Only work
+// that can pause takes simulated time, a slice for each real one.
 import type { Owner, Scheduler } from "../../runtime/simulated/scheduler.ts"
+
+const SLICE_MS = 50
 
 export class RealTimeRunner {
   readonly #scheduler: Scheduler
   readonly #skippedMs: () => number
   readonly #begunMs = performance.now()
+  /** The simulated time at which long work was last seen, and the real time at which it was first seen then. */
+  #slice = { simulatedMicros: -1, begunMs: 0 }
   #wake: () => void = () => undefined
 
   /** `skippedMs` returns the total time by which the scheduler has jumped forward. */
   constructor(scheduler: Scheduler, skippedMs: () => number) {
     this.#scheduler = scheduler
     this.#skippedMs = skippedMs
+    scheduler.pauseMs = () => this.#pauseMs()
   }
 
   /** Schedules `fn` as an event of `owner` at the current real time. Functions run in the order of these calls. */
@@ -36,6 +42,13 @@ export class RealTimeRunner {
       await promise
       clearTimeout(timer)
     }
+  }
+
+  #pauseMs(): number {
+    const { nowMicros } = this.#scheduler
+    if (this.#slice.simulatedMicros !== nowMicros)
+      this.#slice = { simulatedMicros: nowMicros, begunMs: performance.now() }
+    return performance.now() - this.#slice.begunMs < SLICE_MS ? 0 : SLICE_MS
   }
 
   #nowMicros(): number {
