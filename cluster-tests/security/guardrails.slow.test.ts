@@ -344,3 +344,16 @@ test("a computed SELECT is subject to the guardrails of its reads", async () => 
   expect(await outcome("k IN (1, 2, 3)")).toContain("partition keys")
   expect(await outcome("k = 1 GROUP BY w")).toContain("GROUP BY")
 })
+
+test("the tombstones that a computed SELECT looks up count, and clustering values are no partition keys", async () => {
+  const { ask } = await guarded("tombstone_failure_threshold=3 partition_keys_in_select_fail_threshold=2")
+  await ask("cassandra", "CREATE MATERIALIZED VIEW ks.sizes AS SELECT k, count(*) AS n FROM ks.t GROUP BY k")
+  await ask("cassandra", "CREATE TABLE ks.queue (k int, c int, PRIMARY KEY (k, c))")
+  await ask("cassandra", "INSERT INTO ks.t (k, c) VALUES (1, 1)")
+  await ask("cassandra", "DELETE FROM ks.queue WHERE k = 1 AND c IN (1, 2, 3, 4)")
+  await ask("cassandra", "WAIT FOR VIEW ks.sizes")
+  const outcome = (rest) => verdict(ask("u", `SELECT n FROM ks.sizes JOIN ${rest}`))
+  expect(await outcome("t USING (k) WHERE k IN (1, 2) AND c IN (1, 2)")).toBe("ok")
+  for (const slice of ["", "AND c > 0"])
+    expect(await outcome(`queue USING (k) WHERE k = 1 ${slice}`)).toContain("READ_TOO_MANY_TOMBSTONES")
+})

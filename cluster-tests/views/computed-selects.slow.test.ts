@@ -184,3 +184,81 @@ test("a marker has the type of a union, whatever the types of its branches", asy
   const countOf = async (test) => (await session.rows(text.replace(/a = .*/, test), { values: [list] })).length
   expect([await countOf("a IN ?"), await countOf("a NOT IN ?"), await countOf("a = ANY (?)")]).toEqual([2, 8, 2])
 })
+
+test.for([
+  ["sql", "cql", "SELECT a, avg(n) AS x FROM k.v GROUP BY a", []],
+  ["sql", "sql", "SELECT a, count(*) AS c, now() AS at FROM k.v GROUP BY a", []],
+  ["sql", "sql", "SELECT a, count(*) AS c FROM k.v WHERE a = ? GROUP BY a LIMIT ?", [int(1), int(5)]],
+  ["cql", "cql", "SELECT a, count(*) AS c FROM k.v WHERE a = ? GROUP BY a", [null]],
+])("a later '%s' view leaves a query on a '%s' view as it is: %s", async ([later, own, text, values]) => {
+  const { session, prepare } = await start(`AS SELECT p, a, b AS n FROM t WITH semantics = '${own}'`)
+  const columns = (all) => all.map(({ name, type }) => `${name} ${typeName(type)}`)
+  const describe = async () => {
+    const { bindVariables, resultMetadata } = await prepare(text)
+    const read = async (level) =>
+      (await session.rows(text, { values, consistency: CONSISTENCY[level] }))
+        .map((row) => `${row.a} ${row.x} ${row.c}`)
+        .sort()
+    return [columns(bindVariables), columns(resultMetadata.columns), await read("one"), await read("quorum")]
+  }
+  const before = await describe()
+  await session.run(`CREATE MATERIALIZED VIEW k.later ENABLE QUERY REWRITE AS
+    SELECT a AS g, count(*) AS c, avg(n) AS x FROM v GROUP BY a WITH semantics = '${later}'`)
+  await session.run("WAIT FOR VIEW k.later")
+  expect(await describe()).toEqual(before)
+})
+
+test("the markers of LIMIT and OFFSET have the names of an ordinary read", async () => {
+  const { prepare } = await start()
+  const { bindVariables } = await prepare("SELECT n FROM k.v JOIN t ON p = v.a LIMIT ? OFFSET ?")
+  expect(bindVariables.map(({ name }) => name)).toEqual(["[limit]", "[offset]"])
+})
+
+test.for([
+  "LEFT JOIN t ON t.p = x WHERE g = 0",
+  "JOIN t ON t.p = x WHERE g = 0",
+  "LEFT JOIN t ON t.p = x WHERE g IN (0, 1)",
+])("another node completes a LIMIT, although rows were added before its page: %s", async (rest) => {
+  const { session } = await start()
+  await session.run("CREATE TABLE k.m (g int, id int, who int, PRIMARY KEY (g, id))")
+  const add = (g, id) => session.run(`INSERT INTO k.m (g, id, who) VALUES (${g}, ${id}, 1)`)
+  for (let id = 0; id < 12; id++) await add(id < 3 ? 1 : 0, id)
+  await session.run(`CREATE MATERIALIZED VIEW k.h REFRESH ON COMMIT AS SELECT g, id, who AS x FROM m ${SQL}`)
+  await session.run("WAIT FOR VIEW k.h")
+  const text = `SELECT id FROM k.h ${rest} ORDER BY id DESC LIMIT 6`
+  const first = await session.run(text, { pageSize: 3 })
+  for (const id of [12, 13]) await add(0, id)
+  const second = await session.rows(text, { pageSize: 3, pagingState: first.pagingState }, 2)
+  expect([...valuesOf(first), ...second].map(({ id }) => id)).toEqual([11, 10, 9, 8, 7, 6])
+})
+
+test("named partitions of a 'full' table have the acknowledged transactions at any level", async () => {
+  const { session, cluster } = await start()
+  await session.run("CREATE TABLE k.w (id int PRIMARY KEY, balance int) WITH transactional_mode = 'full'")
+  for (const { parts } of cluster.running) parts.hints.isEnabled = false
+  for (const [balance, text] of [
+    "SELECT balance FROM k.v JOIN w ON id = a WHERE id = 1",
+    "PREVIEW SELECT balance FROM k.w WHERE id = 1",
+  ].entries()) {
+    cluster.partition([3], [1, 2])
+    await session.run(`UPDATE k.w SET balance = ${balance} WHERE id = 1`, { consistency: CONSISTENCY.quorum })
+    cluster.heal()
+    expect(await session.rows(text, { consistency: CONSISTENCY.localOne }, 3)).toMatchObject([{ balance }])
+  }
+})
+
+test("the write time of a counter is refused", async () => {
+  const { session } = await start()
+  await session.run("CREATE TABLE k.c (id int PRIMARY KEY, n counter)")
+  await expect(session.run("PREVIEW SELECT max(writetime(n)) FROM k.c")).rejects.toThrow(/counter/)
+})
+
+test("the error about limits names a key that the view does not select as such", async () => {
+  const { session } = await start(`AS SELECT b AS n FROM t ${SQL}`)
+  const { clock } = session.cluster.node(1).process
+  vi.spyOn(clock, "isSliceOver").mockReturnValue(true)
+  vi.spyOn(clock, "nextSlice").mockImplementation(() => clock.sleep(1000))
+  await expect(session.run("SELECT count(DISTINCT n) FROM k.v")).rejects.toThrow(
+    "add p to the select list of k.v and restrict p with = or IN",
+  )
+})

@@ -1,18 +1,21 @@
 // Guardrails on client requests. They are checked when a statement is executed rather than when it is compiled, because
 // all roles share the compiled plan. As in Cassandra, only the tombstone thresholds apply to superusers, or when
 // authentication is off.
-import { CONSISTENCY, ReadFailureError, consistencyName } from "../../cql/errors.ts"
+import { CONSISTENCY, type Consistency, ReadFailureError, consistencyName } from "../../cql/errors.ts"
 import type { Statement } from "../../cql/language/ast.ts"
 import { parseCounted } from "../../cql/language/parse.ts"
 import type { CasRequest, Plan, Prepared, PreviewPlan, ReadPlan } from "../../cql/plan.ts"
 import type { BoundValues, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
 import { coversAll } from "../../cql/where/select-index.ts"
+import type { NamedKeys } from "../../cql/preview/input-reads.ts"
 import { SelectPlan } from "../../cql/select/run/select-plan.ts"
 import type { KeyRestriction } from "../../cql/expressions/select-restriction.ts"
 import { orderValues } from "../../cql/terms/bind-variables.ts"
 import { ConditionalPlan } from "../../cql/writes/cas-plan.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
+import type { RowSink } from "../../data/local-store.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
 import { FIRST_USER_TABLE } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -24,7 +27,7 @@ import { Guard } from "./guard.ts"
 import { type GuardrailSettings, limitOf } from "./guardrail-settings.ts"
 import type { Feature } from "./guardrail-texts.ts"
 import { DISK_STATE } from "./storage-guardrails.ts"
-import { TombstoneGuard } from "./tombstone-guard.ts"
+import { TombstoneCounter, TombstoneGuard, type TombstoneLimits } from "./tombstone-guard.ts"
 import { VALUE_SETTINGS, guardValues } from "./value-guardrails.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import { ModificationPlan } from "../../cql/writes/write-plan.ts"
@@ -57,6 +60,8 @@ interface Usage {
  * InvalidRequestError before anything has been written. A read that meets too many tombstones fails later, with
  * ReadFailureError.
  */
+type StoredRead = (command: ReadCommand, sink: RowSink) => Promise<void>
+
 export class RequestGuardrails {
   readonly #settings: GuardrailSettings
   readonly #deps: GuardrailDeps
@@ -144,39 +149,50 @@ export class RequestGuardrails {
    * that can use the local fast path (`ReadPlan.direct`).
    */
   read(plan: ReadPlan, reply: Pick<Reply, "statement">): ReadPlan {
-    const warn = limitOf(this.#settings, "tombstone_warn_threshold") ?? Infinity
-    const fail = limitOf(this.#settings, "tombstone_failure_threshold") ?? Infinity
     const isOneRow =
       plan.direct !== null &&
       plan instanceof SelectPlan &&
       plan.definition.equalKey !== null &&
       plan.definition.where.fixed.size === plan.table.clustering.length
-    if (Math.min(warn, fail) === Infinity || isOneRow || isSystemRead(plan)) return plan
-    const query = String(reply.statement).slice(0, MAX_QUERY_TEXT)
-    const bind: ReadPlan["bind"] = (options, nowSeconds) => {
-      const { consistency } = options
-      return new TombstoneGuard(plan.bind(options, nowSeconds), {
-        warn,
-        fail,
-        query,
-        failure: () => this.#tooManyTombstonesError(consistency),
-      })
-    }
+    const limitsAt = isOneRow || isSystemRead(plan) ? null : this.#tombstoneLimits(reply)
+    if (limitsAt === null) return plan
+    const bind: ReadPlan["bind"] = (options, nowSeconds) =>
+      new TombstoneGuard(plan.bind(options, nowSeconds), limitsAt(options.consistency))
     return { ...plan, direct: null, bind }
   }
 
-  /** Like `read`, for one of a computed query. A scan counts as filtering. */
-  inputRead(plan: ReadPlan, namedKeys: number, isScan: boolean, reply: Reply): ReadPlan {
-    if (this.#deps.isGuarded(reply.client)) {
-      const guard = new Guard(this.#settings, reply)
-      if (isScan) guard.feature("allow_filtering_enabled")
-      guard.threshold("in_select_cartesian_product", "partition key", namedKeys)
-      guard.threshold("partition_keys_in_select", plan.table.name, namedKeys)
+  /** Like `read`, for each command of a computed query. That includes the lookups of its joins, which have no plan. */
+  storedReads(read: StoredRead, consistency: Consistency, reply: Reply): StoredRead {
+    const limits = this.#tombstoneLimits(reply)?.(consistency)
+    if (limits === undefined) return read
+    let hasWarned = false
+    return async (command, sink) => {
+      const counter = new TombstoneCounter(sink, limits)
+      await read(command, counter)
+      counter.check()
+      if (hasWarned || counter.warning === null) return
+      hasWarned = true
+      reply.warnings = [...(reply.warnings ?? []), counter.warning]
     }
-    return this.read(plan, reply)
   }
 
-  #tooManyTombstonesError(consistency: QueryOptions["consistency"]): Error {
+  /** Checks a read of a computed query, with the numbers of values that it names. A scan counts as filtering. */
+  inputRead(table: string, named: NamedKeys, isScan: boolean, reply: Reply): void {
+    if (!this.#deps.isGuarded(reply.client)) return
+    const guard = new Guard(this.#settings, reply)
+    if (isScan) guard.feature("allow_filtering_enabled")
+    guardKeys(guard, table, named)
+  }
+
+  #tombstoneLimits(reply: Pick<Reply, "statement">): ((consistency: Consistency) => TombstoneLimits) | null {
+    const warn = limitOf(this.#settings, "tombstone_warn_threshold") ?? Infinity
+    const fail = limitOf(this.#settings, "tombstone_failure_threshold") ?? Infinity
+    if (Math.min(warn, fail) === Infinity) return null
+    const query = String(reply.statement).slice(0, MAX_QUERY_TEXT)
+    return (consistency) => ({ warn, fail, query, failure: () => this.#tooManyTombstonesError(consistency) })
+  }
+
+  #tooManyTombstonesError(consistency: Consistency): Error {
     const { listenAddress: address = "0.0.0.0", listenPort = 0 } =
       this.#deps.metadata.current().nodes.get(this.#deps.self) ?? {}
     const error = new ReadFailureError(consistency, 0, 1, [{ address, code: READ_TOO_MANY_TOMBSTONES }], false)
@@ -199,10 +215,16 @@ function guardComputed(guard: Guard, { filters, hasGroupBy, select }: PreviewPla
 function guardIn(guard: Guard, { table, definition: { where } }: SelectPlan, values: BoundValues): void {
   const combinations = (restrictions: readonly KeyRestriction[]): number =>
     restrictions.reduce((product, each) => product * (each.kind === "in" ? each.tuples(values).length : 1), 1)
-  const keys = combinations(where.keys ?? [])
-  guard.threshold("in_select_cartesian_product", "partition key", keys)
-  guard.threshold("partition_keys_in_select", table.name, keys)
-  guard.threshold("in_select_cartesian_product", "clustering key", combinations(where.clustering))
+  guardKeys(guard, table.name, {
+    partitions: combinations(where.keys ?? []),
+    clusterings: combinations(where.clustering),
+  })
+}
+
+function guardKeys(guard: Guard, table: string, { partitions, clusterings }: NamedKeys): void {
+  guard.threshold("in_select_cartesian_product", "partition key", partitions)
+  guard.threshold("partition_keys_in_select", table, partitions)
+  guard.threshold("in_select_cartesian_product", "clustering key", clusterings)
 }
 
 /** Whether the query filters on more than one non-key column, and indexes do not cover all of its restrictions. */

@@ -19,19 +19,12 @@ import { refreshedAt } from "../views/state/view-state.ts"
 const BASE_BYTES = 16 << 10
 const ADVICE = "use ALTER MATERIALIZED VIEW with aggregation = 'entries'"
 
-type OwnOptions = Pick<
-  ComputingOptions,
-  "schema" | "parameters" | "client" | "consistency" | "trace" | "deadlineMs" | "timeoutError"
->
+type OwnOptions = Omit<ComputingOptions, "clock" | "functions" | "totalsCalls" | "memory" | "secret" | "refreshedAt">
 
 export function computingOptions(
-  { coordinator, clock, functions, totalsCalls, workspaces, metadata }: ExecutorDeps,
+  { clock, functions, totalsCalls, workspaces, metadata }: ExecutorDeps,
   own: OwnOptions,
 ): ComputingOptions {
-  const readStored: ComputingOptions["readStored"] = (command, sink) =>
-    completed((done) =>
-      coordinator.tracing.run(own.trace, () => coordinator.read(command, own.consistency, sink, { done })),
-    )
   return {
     ...own,
     clock,
@@ -39,9 +32,20 @@ export function computingOptions(
     totalsCalls,
     memory: workspaces,
     secret: metadata.current().roles.pagingKey?.secret,
-    readStored,
     refreshedAt: (view) => refreshedAt(metadata.current(), view),
   }
+}
+
+export function readStored(
+  { coordinator }: ExecutorDeps,
+  trace: OwnOptions["trace"],
+  command: ReadCommand,
+  consistency: Consistency,
+  sink: RowSink,
+): Promise<void> {
+  return completed((done) =>
+    coordinator.tracing.run(trace, () => coordinator.read(command, consistency, sink, { done })),
+  )
 }
 
 /** Reads one page of a view with totals. It needs every range, so it has the timeout of a scan. */
@@ -70,14 +74,14 @@ export class TotalsReader implements ViewReader {
       deadlineMs: deadlineMs ?? clock.monotonicMs() + coordinator.timeouts.rangeMs,
       timeoutError: (delay) =>
         new ReadTimeoutError(consistency, 0, required, false, `Timed out reading ${this.#name}: ${delay}`),
+      // A row must not be counted on a replica that is halfway through TRUNCATE.
+      readStored: (command, sink) =>
+        readStored(deps, requester.trace, isSerial ? { ...command, isSerial } : command, consistency, sink),
     })
-    // A row must not be counted on a replica that is halfway through TRUNCATE.
-    const readStored: ComputingOptions["readStored"] = (command, sink) =>
-      options.readStored(isSerial ? { ...command, isSerial } : command, sink)
     const nowMs = Math.floor(clock.nowMicros() / 1000)
     const use = { what: `A read of ${this.#name}`, advice: ADVICE, baseBytes: BASE_BYTES }
     this.#reader = new ComputedReader(
-      { ...options, readStored },
+      options,
       workspaces.open(use, Math.floor(nowMs / 1000) === nowSeconds ? nowMs : 1000 * nowSeconds),
     )
   }

@@ -7,7 +7,7 @@
 //
 // The first 16 bytes name the workspace. Before 0.7.0, all of them were random. Masks need no sealing, because a client
 // that is subject to them cannot run a query that has masked values in a key.
-import { InvalidRequestError, consistencyName, orRefusal } from "../../cql/errors.ts"
+import { CONSISTENCY, type Consistency, InvalidRequestError, consistencyName, orRefusal } from "../../cql/errors.ts"
 import { EXPLAIN_METADATA } from "../../cql/explain/explain-rows.ts"
 import { bindTerms } from "../../cql/expressions/selection.ts"
 import { WRAPPED_SUM, hasWrapWarning } from "../../cql/functions/wrapped-sums.ts"
@@ -15,11 +15,12 @@ import type { Matches, Prepared, ReadPlan } from "../../cql/plan.ts"
 import type { CompiledPreview } from "../../cql/preview/compile-preview.ts"
 import { explainReads, limitAdvice } from "../../cql/preview/describe-reads.ts"
 import { isKeyed } from "../../cql/preview/input-reads.ts"
-import type { ClientState, QueryOptions, Reply } from "../../cql/request.ts"
+import type { BoundValues, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
 import { unauthorized } from "../../cql/roles/role-changes.ts"
 import { orderValues } from "../../cql/terms/bind-variables.ts"
 import { type Parameters, newParameters } from "../../cql/terms/parameters.ts"
 import { encodedRows } from "../../cql/terms/result-metadata.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
 import { rootsOf } from "../../data/stages.ts"
 import { Buffer, md5 } from "../../runtime/pure.ts"
 import { isSerial, validateForRead } from "../cluster/consistency.ts"
@@ -29,7 +30,7 @@ import type { GuardRead } from "../views/computed/input-reader.ts"
 import { QueryRun } from "../views/computed/query-run.ts"
 import type { WorkspaceUse } from "../views/computed/workspaces.ts"
 import type { Access } from "./access.ts"
-import { computingOptions } from "./computed-reads.ts"
+import { computingOptions, readStored } from "./computed-reads.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { MaskedPaging } from "./masked-paging.ts"
 import { copyOptions } from "./prior-reads.ts"
@@ -64,7 +65,9 @@ export class PreviewExecution {
   rewritten(statement: CachedStatement, options: QueryOptions, client: ClientState): CachedStatement {
     const { plan } = statement.prepared
     if (plan.kind !== "preview" || plan.matched === undefined) return statement
-    return this.#canUse(plan.matched, options, client) ? { ...statement, prepared: plan.matched } : statement
+    const canUse =
+      acceptsValues(plan.matched, statement.prepared, options.values) && this.#canUse(plan.matched, options, client)
+    return canUse ? { ...statement, prepared: plan.matched } : statement
   }
 
   /** All pages have one source. */
@@ -119,7 +122,7 @@ export class PreviewExecution {
     now.writeUIntBE(id.readUInt16BE() === MAGIC ? id.readUIntBE(2, 6) : nowMs, 2, 6)
     const parameters = newParameters(plan.types, [...values, now])
     const use = { what: plan.isSelect ? "This query" : "PREVIEW", advice: limitAdvice(plan), baseBytes: BASE_BYTES }
-    const request = this.#requestOf(use, parameters, options, reply.client)
+    const request = this.#requestOf(plan, use, parameters, options, reply)
     await this.#admitViews(plan, options, nowMs, reply)
     // No other statement, values, role or level may continue with these rows.
     const nameOf = (): string =>
@@ -197,28 +200,50 @@ export class PreviewExecution {
   /** PREVIEW counts as filtering, and so is either refused or free to read anything. */
   #guardOf({ isSelect }: CompiledPreview, reply: Reply): GuardRead {
     const guardrails = isSelect ? this.#guardrails : null
-    return (access, namedKeys) => {
+    return (access, named) => {
       this.#viewReads.scans.warn(access.plan, reply)
-      return guardrails?.inputRead(access.plan, namedKeys, !isKeyed(access), reply) ?? access.plan
+      guardrails?.inputRead(access.plan.table.name, named, !isKeyed(access), reply)
     }
   }
 
   #requestOf(
+    { isSelect }: CompiledPreview,
     { what, advice }: WorkspaceUse,
     parameters: Parameters,
     options: QueryOptions,
-    client: ClientState,
+    reply: Reply,
   ): ComputingOptions {
     const { coordinator, clock, metadata } = this.#deps
     const time = options.deadlineMs === undefined ? `${MAX_SECONDS} seconds` : "its USING TIMEOUT"
+    const { consistency } = options
+    const { trace } = coordinator.tracing
+    const read: ComputingOptions["readStored"] = (command, sink) =>
+      readStored(this.#deps, trace, command, levelOf(command, consistency), sink)
     return computingOptions(this.#deps, {
       schema: metadata.current().schema,
       parameters,
-      client,
-      consistency: options.consistency,
-      trace: coordinator.tracing.trace,
+      client: reply.client,
+      consistency,
+      trace,
+      readStored: (isSelect ? this.#guardrails?.storedReads(read, consistency, reply) : null) ?? read,
       deadlineMs: options.deadlineMs ?? clock.monotonicMs() + MAX_SECONDS * 1000,
       timeoutError: () => new InvalidRequestError(`${what} cannot run for more than ${time}: ${advice}`),
     })
   }
+}
+
+/** A view may have other names for the markers. Under 'cql', its read also refuses nulls. */
+function acceptsValues(
+  matched: Prepared,
+  { bindVariables }: Prepared,
+  { names, lengths, count }: BoundValues,
+): boolean {
+  if (names !== null && bindVariables.some(({ name }, at) => name !== matched.bindVariables[at]?.name)) return false
+  return (matched.plan as ReadPlan).table.semantics !== "cql" || lengths.subarray(0, count).every((size) => size >= 0)
+}
+
+/** Under transactional_mode = 'full', a read of named partitions sees every acknowledged transaction. */
+function levelOf({ table, target }: ReadCommand, requested: Consistency): Consistency {
+  const needsQuorum = table.descriptor.transactionalMode === "full" && target.kind === "partition"
+  return needsQuorum && requested !== CONSISTENCY.all ? CONSISTENCY.quorum : requested
 }

@@ -34,7 +34,10 @@ export function compileComputed(
   if (!named.some((table) => isExtendedView(table, schema))) return matched
   if (parsed instanceof RequestError) throw parsed
   const match = matched && ((matched.plan.kind === "explain" ? matched.plan.explained : matched.plan) as SelectPlan)
-  const semantics = [...named, match?.table].some((table) => table?.semantics === "sql") ? "sql" : "cql"
+  // A view that got the option in an earlier release has always decided what the query means.
+  const isReleased = match !== null && rewriteOrderOf(match.table) === 0
+  const deciding = isReleased ? [...named, match.table] : named
+  const semantics = deciding.some((table) => table.semantics === "sql") ? "sql" : "cql"
   const { properties } = parseStored(
     `CREATE MATERIALIZED VIEW v AS SELECT * FROM t WITH semantics = '${semantics}'`,
   ) as CreateViewStatement
@@ -46,10 +49,12 @@ export function compileComputed(
   if (matched === null || match === null) return compile()
   const computed = orRefusal(compile)
   if (computed instanceof RequestError) return matched
-  // A view that got the option in an earlier release has always decided what the query means.
-  if (match.table.semantics !== semantics) return rewriteOrderOf(match.table) === 0 ? matched : computed
-  if (parsed.isExplained || typesOf(matched) !== typesOf(computed)) return matched
-  return { ...matched, needs: computed.needs, plan: { ...(computed.plan as PreviewPlan), matched } }
+  const isAlike = match.table.semantics === semantics && typesOf(matched) === typesOf(computed)
+  if (!isAlike) return isReleased ? matched : computed
+  if (parsed.isExplained) return matched
+  const { bindVariables, resultMetadata, partitionKeyIndexes } = isReleased ? matched : computed
+  const declared = { bindVariables, resultMetadata, partitionKeyIndexes }
+  return { ...matched, ...declared, needs: computed.needs, plan: { ...(computed.plan as PreviewPlan), matched } }
 }
 
 function typesOf({ bindVariables, resultMetadata }: Prepared): string {

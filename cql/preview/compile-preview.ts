@@ -83,7 +83,7 @@ function planOf(
     reads,
     limit,
     types: parameters.types,
-    markers: declareMarkers(markers, query, parameters, [select.table, ...tables, ...sources], context),
+    markers: declareMarkers(statement, query, parameters, [select.table, ...tables, ...sources], context),
     warnings: isSelect || markers.length > 0 ? [] : view.warnings,
     resultMetadata: isExplained ? EXPLAIN_METADATA : select.resultMetadata,
     dependsOnMasked: tables.some((table) => dependsOnMasked(table, schema)),

@@ -1,7 +1,9 @@
 // Describes the reads of a computed query, for EXPLAIN and for the errors about its limits.
+import { shownTable } from "../../data/shown-table.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { explainRow, qualifiedName } from "../explain/explain-rows.ts"
 import type { ExplainRow, ReadPlan } from "../plan.ts"
+import { isUnselected } from "../roles/definer-reads.ts"
 import type { CompiledPreview } from "./compile-preview.ts"
 import { type Access, type InputRead, isKeyed } from "./input-reads.ts"
 
@@ -40,8 +42,13 @@ export function explainReads(
 export function limitAdvice({ reads }: CompiledPreview): string {
   const scans = reads.filter(({ accesses }) => !accesses.some(isKeyed))
   const cures = (scans.length > 0 ? scans : reads).flatMap(({ input: { source, partitionKey, clustering } }) => {
-    if (scans.length > 0) return `restrict ${listOf(partitionKey)} of ${qualifiedName(source)} with = or IN, or `
-    return clustering.length === 0 ? [] : `narrow ${listOf(clustering.slice(0, 1))} of ${qualifiedName(source)}, or `
+    const [verb, columns, how] =
+      scans.length > 0 ? ["restrict", partitionKey, " with = or IN"] : ["narrow", clustering.slice(0, 1), ""]
+    if (columns.length === 0) return []
+    const missing = columns.filter((name) => isUnselected(name, shownTable(source)))
+    return missing.length === 0
+      ? `${verb} ${listOf(columns)} of ${qualifiedName(source)}${how}, or `
+      : `add ${listOf(missing)} to the select list of ${qualifiedName(source)} and ${verb} ${listOf(columns)}${how}, or `
   })
   return `${[...new Set(cures)].join("")}store its result with CREATE MATERIALIZED VIEW ... AS this query, without the conditions that vary`
 }

@@ -63,6 +63,12 @@ export interface Join {
   readonly columns: readonly string[]
 }
 
+/** The combinations of values that a read names for each part of the primary key. */
+export interface NamedKeys {
+  readonly partitions: number
+  readonly clusterings: number
+}
+
 /** Throws RequestError. */
 export function compileReads(uses: readonly Use[], context: CompileContext): InputRead[] {
   return uses.map((use) => {

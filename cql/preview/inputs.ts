@@ -5,6 +5,7 @@ import { isMultiCell } from "../../data/cql-type.ts"
 import { underSemantics } from "../../data/resolve-schema.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
+import { InvalidRequestError } from "../errors.ts"
 import type { Selector } from "../language/ast-dml.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { columnNode, nodesIn } from "../terms/expression-tree.ts"
@@ -32,11 +33,11 @@ export interface Input {
   readonly clustering: readonly string[]
 }
 
-/** `keyNames` are those of a written PRIMARY KEY. */
+/** `keyNames` are those of a written PRIMARY KEY. Throws InvalidRequestError. */
 export function inputsOf({ schema, read, query, semantics }: QueryView, keyNames: readonly string[]): Input[] {
   const nodes = nodesIn(query as unknown as Selectable)
   const named = new Set([...keyNames, ...namesIn(nodes)])
-  const hasCellAttributes = nodes.some(({ kind }) => kind === "cellAttribute")
+  const timed = namesIn(nodes.filter(({ kind }) => kind === "cellAttribute").flatMap(nodesIn))
   const added = addedTables(schema)
   return read.flatMap((source) => {
     const table =
@@ -53,8 +54,11 @@ export function inputsOf({ schema, read, query, semantics }: QueryView, keyNames
     const regulars = table.regulars.filter(
       ({ id, name }) => named.has(name) || selected.some(({ base }) => base === id),
     )
+    const counter = source.columns.find(({ name, type }) => isCounterType(type) && timed.includes(name))
+    if (counter !== undefined)
+      throw new InvalidRequestError(`This query cannot use the write time or TTL of the counter ${counter.name}`)
     const hasCells = source.view === null && !source.columns.some(({ type }) => isCounterType(type))
-    const withCells = hasCells ? regulars.filter(({ type }) => hasCellAttributes || isMultiCell(type)) : []
+    const withCells = hasCells ? regulars.filter(({ type }) => timed.length > 0 || isMultiCell(type)) : []
     const selectors = [
       ...[...key, ...regulars].map(({ name }) => columnNode(name)),
       ...withCells.map(({ name }): Selectable => ({

@@ -6,7 +6,8 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { commonType } from "../functions/common-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import type { BindMarker, Selectable, TypeNode } from "../language/ast-terms.ts"
+import type { PreviewStatement } from "../language/ast.ts"
+import type { Selectable, TypeNode } from "../language/ast-terms.ts"
 import { CURRENT_DATE, clockCall } from "../language/clock-calls.ts"
 import { withoutParentheses } from "../language/conditions.ts"
 import { parameterNode } from "../language/parse-terms.ts"
@@ -52,7 +53,7 @@ export function parameterized(query: Query, markerCount: number, semantics: View
  * `tables` are the query's view, its stages and its sources. Throws InvalidRequestError.
  */
 export function declareMarkers(
-  markers: readonly BindMarker[],
+  { markers, clauses }: Pick<PreviewStatement, "markers" | "clauses">,
   query: Query,
   { types }: Parameters,
   tables: readonly TableSchema[],
@@ -67,6 +68,8 @@ export function declareMarkers(
     const column = operands.find(isReference)
     for (const each of operands) if (each.kind === "marker" && column !== undefined) names.set(each.index, column.field)
   }
+  for (const clause of ["limit", "offset"] as const)
+    if (clauses[clause]?.kind === "marker") names.set(clauses[clause].index, `[${clause}]`)
   return markers.map((marker) => {
     const { index } = marker
     const name = names.get(index) ?? "[operand]"

@@ -32,7 +32,8 @@ export function hasSecretKey(view: TableSchema): boolean {
   return isDefiner(view) && [...shown.partitionKey, ...shown.clustering].some(({ name }) => isUnselected(name, shown))
 }
 
-function isUnselected(name: string, { view, columnByName }: TableSchema): boolean {
+/** Whether the view has the column only for its key. `*` does not show it. */
+export function isUnselected(name: string, { view, columnByName }: TableSchema): boolean {
   const column = columnByName.get(name)
   if (column === undefined || view?.listed === undefined) return false
   if (column.kind === "partition_key" && (view.groups ?? view.ranking)?.isWhole === true) return false

@@ -2,8 +2,7 @@
 import { EmptyKeyError } from "../../../cql/errors.ts"
 import { isEvaluationFailure } from "../../../cql/expressions/failing-expressions.ts"
 import { isTrue } from "../../../cql/expressions/sql-logic.ts"
-import type { ReadPlan } from "../../../cql/plan.ts"
-import { type Access, type InputRead, type Join, isKeyed } from "../../../cql/preview/input-reads.ts"
+import { type Access, type InputRead, type Join, type NamedKeys, isKeyed } from "../../../cql/preview/input-reads.ts"
 import type { Input } from "../../../cql/preview/inputs.ts"
 import type { BoundValues } from "../../../cql/request.ts"
 import { MAX_KEY_SIZE } from "../../../data/partition-key.ts"
@@ -20,14 +19,21 @@ import { RowQuota, type ValueOf } from "./row-quota.ts"
 const CONCURRENT_READS = 16
 const NO_ROWS: InputPage = { rows: [], bytes: 0, pagingState: null }
 
-/** Applies the guardrails to a read for which the query names this many keys. */
-export type GuardRead = (access: Access, namedKeys: number) => ReadPlan
+/** Applies the guardrails to a read. Throws RequestError. */
+export type GuardRead = (access: Access, named: NamedKeys) => void
+
+/** Stands for the limit of the whole query. */
+export interface ResultRows {
+  readonly count: number
+  /** A later page may lie beyond that many rows, because rows can be added before it. */
+  readonly isResumed: boolean
+}
 
 interface Choice {
   readonly access: Access
   /** The values for each run of its SELECT. */
   readonly tuples: Buffer[][]
-  readonly namedKeys: number
+  readonly named: NamedKeys
 }
 
 export class InputReader {
@@ -37,19 +43,19 @@ export class InputReader {
   readonly #reads: readonly InputRead[]
   readonly #flow: Dataflow
   readonly #guard: GuardRead
-  readonly #resultRows: number
+  readonly #resultRows: ResultRows
   /** The distinct values of each join, as names. A join is removed once it has too many. */
   readonly #keys: Map<Join, Set<string>>
   /** The primary keys that have been passed on, for the inputs with several reads. */
   readonly #passed = new Map<Input, Set<string>>()
 
-  /** `run` reads the real schema. `resultRows` stands for the limit of the whole query. */
+  /** `run` reads the real schema. */
   constructor(
     run: ComputingRequest,
     reads: readonly InputRead[],
     flow: Dataflow,
     guard: GuardRead,
-    resultRows: number,
+    resultRows: ResultRows,
   ) {
     this.#run = run
     this.#reads = reads
@@ -80,17 +86,19 @@ export class InputReader {
 
   async #read(
     read: InputRead,
-    { access, tuples, namedKeys }: Choice,
+    { access, tuples, named }: Choice,
     joins: readonly Join[],
     passes: Passes,
   ): Promise<void> {
     const run = this.#run
     const { limit } = access
+    const isExact = limit?.isExact === true && (limit.count !== null || !this.#resultRows.isResumed)
     // Of several partitions in one order, a full result would not prove that each has been read far enough.
-    const isLimited = limit !== null && (limit.isExact || limit.orderBy.length === 0 || tuples.length === 1)
-    const maxRows = isLimited ? (limit.count ?? this.#resultRows) : Infinity
+    const isLimited = limit !== null && (isExact || limit.orderBy.length === 0 || tuples.length === 1)
+    const maxRows = isLimited ? (limit.count ?? this.#resultRows.count) : Infinity
     const filters = isLimited || joins.length > 0 || this.#flow.holds(read.input.table) ? read.filters : []
-    const pages = new InputPages(run, read.input, this.#guard(access, namedKeys))
+    this.#guard(access, named)
+    const pages = new InputPages(run, read.input, access.plan)
     const pageOf = async (values: BoundValues, pagingState: Buffer | null, rows: number): Promise<InputPage> => {
       const page = await pages.read(values, pagingState, rows).catch(noRowsForEmptyKey)
       run.charge(page.bytes)
@@ -110,13 +118,13 @@ export class InputReader {
           if (page.pagingState === null || quota.isFull) break
           page = await pageOf(batch[at] as BoundValues, page.pagingState, maxRows + 4 * page.rows.length)
         }
-        this.mayLackRows ||= quota.isFull && limit?.isExact === false
+        this.mayLackRows ||= quota.isFull && !isExact
       }
     }
   }
 
   /** Returns the narrowest access whose values are few and can be those of keys, and their combinations. */
-  #choose({ accesses }: InputRead): Choice {
+  #choose({ input, accesses }: InputRead): Choice {
     for (const access of accesses.slice(0, -1)) {
       const named = access.bounds.map(({ values }) => [
         ...new Map(values().map((value) => [value.toString("latin1"), [value]])).values(),
@@ -129,9 +137,16 @@ export class InputReader {
         countOf(sets) === 0
           ? []
           : sets.reduce((heads, tails) => heads.flatMap((head) => tails.map((tail) => head.concat(tail))), [[]])
-      if (tuples.every(fitsKey)) return { access, tuples, namedKeys: countOf(named) }
+      if (!tuples.every(fitsKey)) continue
+      const countIn = (columns: readonly string[]): number =>
+        countOf(named.filter((_, at) => columns.includes(access.bounds[at]?.column as string)))
+      return {
+        access,
+        tuples,
+        named: { partitions: countIn(input.partitionKey), clusterings: countIn(input.clustering) },
+      }
     }
-    return { access: accesses.at(-1) as Access, tuples: [[]], namedKeys: 0 }
+    return { access: accesses.at(-1) as Access, tuples: [[]], named: { partitions: 0, clusterings: 0 } }
   }
 
   *#take(

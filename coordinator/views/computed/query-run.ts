@@ -2,6 +2,7 @@
 import type { Select } from "../../../cql/plan.ts"
 import type { CompiledPreview } from "../../../cql/preview/compile-preview.ts"
 import type { QueryOptions } from "../../../cql/request.ts"
+import { limitOfPagingState } from "../../../cql/select/run/paging-state.ts"
 import { boundLimit, boundOffset } from "../../../cql/select/run/select-limit.ts"
 import type { AggregatesSink } from "../../../cql/select/run/view-aggregates.ts"
 import type { KeyedRow, RowSink } from "../../../data/local-store.ts"
@@ -75,10 +76,16 @@ export class QueryRun extends ComputingRequest {
       count: boundLimit(definition.limit, "limit", options.values, definition.minLimit),
       offset: boundOffset(definition.offset, options.values),
     }
+    // Unless its reader has the limit, the result is a ranking, whose pages show the first rows as they are now.
+    const resumed = definition.limit === null ? null : options.pagingState
+    const wanted = resumed === null ? count : limitOfPagingState(plan.select.table.id, resumed)
     for (let rows = offset + count; ; rows *= GROWTH) {
       this.options.memory.clear(this.workspace)
       const flow = this.within(() => new Dataflow(this, plan, holdsRows))
-      const inputs = new InputReader(this.#sources, plan.reads, flow, this.#guard, rows)
+      const inputs = new InputReader(this.#sources, plan.reads, flow, this.#guard, {
+        count: rows,
+        isResumed: resumed !== null,
+      })
       await inputs.readAll()
       for (const { input } of plan.reads) await this.drive(flow.finish(input.table))
       for (const table of plan.tables)
@@ -87,7 +94,7 @@ export class QueryRun extends ComputingRequest {
           flow,
         )
       if (!inputs.mayLackRows) return
-      if ((await this.#select({ ...options, pageSize: 0, pagingState: null })).count >= count) return
+      if ((await this.#select({ ...options, pageSize: 0, pagingState: resumed })).count >= wanted) return
     }
   }
 

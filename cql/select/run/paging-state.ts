@@ -93,6 +93,11 @@ export function decodeSortedPagingState(table: TableId, bytes: Uint8Array): Sort
   }))
 }
 
+/** Returns the rows that LIMIT still allows, from a state of either version. Throws like `decodePagingState`. */
+export function limitOfPagingState(table: TableId, bytes: Uint8Array): number {
+  return (bytes[0] === SORTED_VERSION ? decodeSortedPagingState : decodePagingState)(table, bytes).limit
+}
+
 function decode<State>(version: number, table: TableId, bytes: Uint8Array, read: (reader: ByteReader) => State): State {
   const reader = new ByteReader(Buffer.from(bytes))
   try {
