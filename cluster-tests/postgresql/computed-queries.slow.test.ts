@@ -1,6 +1,7 @@
 // Prepared queries over views equal PostgreSQL's. Each view has the rows of a table, in some form and under some key.
 // POSTGRESQL_QUERIES sets the number of queries, and POSTGRESQL_SEED the first seed.
 import { afterAll, beforeAll, expect, test } from "vitest"
+import { infinityOf } from "../../cql/functions/time/infinity.ts"
 import { encodeConstant } from "../../cql/values/literals.ts"
 import { parseExpression } from "../../cql/terms/expression-tree.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -49,6 +50,11 @@ function viewOf(table, random) {
   return `CREATE MATERIALIZED VIEW v_${name} ${pick(random, forms)} WITH semantics = 'sql'`
 }
 
+function encoded(constant, type) {
+  if (constant === "null") return null
+  return constant === "'infinity'" ? infinityOf(type, 1) : encodeConstant(parseExpression(constant), type)
+}
+
 /** An expression that occurs twice may have to match one in GROUP BY, which two markers would not. */
 async function prepared(query, cluster, random) {
   const constants = []
@@ -67,9 +73,7 @@ async function prepared(query, cluster, random) {
   const {
     prepared: { bindVariables },
   } = await cluster.wait(cluster.client(1).prepare(text)).catch((error) => expect.fail(`${text}: ${error}`))
-  const values = bindVariables.map(({ type }, at) =>
-    constants[at] === "null" ? null : encodeConstant(parseExpression(constants[at]), type),
-  )
+  const values = bindVariables.map(({ type }, at) => encoded(constants[at], type))
   const casts = bindVariables.map(({ type }, at) => `(${constants[at]})::${postgresType(typeName(type))}`)
   return { text, values, plain: marked.replaceAll("§", () => casts.shift()) }
 }

@@ -262,3 +262,10 @@ test("the error about limits names a key that the view does not select as such",
     "add p to the select list of k.v and restrict p with = or IN",
   )
 })
+
+test("the refusal of a marker without a type names a cast, which works", async () => {
+  const { prepare } = await start()
+  const text = "SELECT a FROM k.v WHERE EXISTS (SELECT count(*) FROM t, unnest(ARRAY['x']) u (s) WHERE s = ?)"
+  await expect(prepare(text)).rejects.toThrow("cast it, as in ?::text")
+  expect((await prepare(text.replace("?", "?::text"))).bindVariables).toHaveLength(1)
+})

@@ -79,7 +79,9 @@ export function declareMarkers(
     const receiver =
       context.variables.specifications()[index] ?? (type && columnReceiver(tables[0] as TableSchema, { name, type }))
     if (receiver === undefined)
-      throw new InvalidRequestError(`Bind marker ${index + 1} has no effect, and so no type: remove it`)
+      throw new InvalidRequestError(
+        `Bind marker ${index + 1} has no effect, and so no type: cast it, as in ?::text, or remove it`,
+      )
     return compileTerm(marker, receiver, context)
   })
 }
