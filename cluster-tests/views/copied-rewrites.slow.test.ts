@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest"
 import { restoreBackup } from "../../cli/backup/restore-backup.ts"
 import { takeBackup } from "../../cli/backup/take-backup.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
+import { rewriteOrderOf } from "../../data/rewrite-order.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { filesIn, writeFiles } from "../recovery/generated/file-faults.ts"
@@ -19,6 +20,13 @@ async function meanType(session: ViewSession, keyspace: string, from: string): P
     consistency: CONSISTENCY.one,
   })
   return typeName(metadata!.columns[1]!.type)
+}
+
+/** A query on the view s is computed, and keeps the semantics of s. There, only the recorded order shows which is first. */
+async function expectZFirst(session: ViewSession, keyspace: string, from: string): Promise<void> {
+  expect(await meanType(session, keyspace, from)).toBe(from === "t" ? "decimal" : "int")
+  const orderOf = (name: string): number => rewriteOrderOf(session.cluster.table(keyspace, name))
+  if (from === "s") expect(orderOf("z")).toBeLessThan(orderOf("a"))
 }
 
 function operatorOf({ cluster }: ViewSession) {
@@ -39,7 +47,7 @@ describe.each([
     await create(source, `${means(from)} WITH semantics = 'cql'`, "", "a")
     await source.run("ALTER MATERIALIZED VIEW s ENABLE QUERY REWRITE")
     if (!isRecorded) await forgetOrder(source)
-    expect(await meanType(source, "k", from)).toBe("decimal")
+    await expectZFirst(source, "k", from)
     const described = await source.rows("DESCRIBE KEYSPACE k")
     const old = operatorOf(source)
     await source.cluster.wait(takeBackup([old.target], "b", old.ports))
@@ -54,6 +62,6 @@ describe.each([
       writeFiles(disk, "b", filesIn(old.disk, "b"))
       await copy.cluster.wait(restoreBackup(target, "b", null, [target], part, { ports }))
     }
-    expect(await meanType(copy, toKeyspace, from)).toBe("decimal")
+    await expectZFirst(copy, toKeyspace, from)
   })
 })
