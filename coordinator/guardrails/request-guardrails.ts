@@ -55,13 +55,13 @@ interface Usage {
   readonly filtersSeveral: boolean
 }
 
+type StoredRead = (command: ReadCommand, sink: RowSink) => Promise<void>
+
 /**
  * Applies the guardrails to statements, mutations and reads. The methods add warnings to the reply, or throw
  * InvalidRequestError before anything has been written. A read that meets too many tombstones fails later, with
  * ReadFailureError.
  */
-type StoredRead = (command: ReadCommand, sink: RowSink) => Promise<void>
-
 export class RequestGuardrails {
   readonly #settings: GuardrailSettings
   readonly #deps: GuardrailDeps
