@@ -15,6 +15,10 @@ export const MACHINE_ENV: NodeJS.ProcessEnv = {
     Object.entries(process.env).filter(([name]) => !name.startsWith("npm_") && name !== "INIT_CWD"),
   ),
   PATH: MACHINE_PATH,
+  // By default, npm waits five minutes for a stalled download before it retries, which leaves a test no time.
+  npm_config_fetch_timeout: "60000",
+  npm_config_fetch_retries: "4",
+  npm_config_fetch_retry_maxtimeout: "10000",
 }
 
 /** Runs a program that is installed on the machine, and resolves with its standard output. */

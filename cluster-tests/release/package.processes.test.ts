@@ -14,6 +14,7 @@ const folder = mkdtempSync(join(tmpdir(), "belvedere-package-"))
 const data = join(folder, "data")
 const processes: ChildProcess[] = []
 let packedFiles: readonly string[]
+let tarball: string
 
 /** Runs the installed command as npx and npm scripts do, with the folder's node_modules/.bin first on the path. */
 function belvedere(...args: readonly string[]): ChildProcess {
@@ -32,7 +33,11 @@ beforeAll(async () => {
   // The report is an array up to npm 11, and an object keyed by package name in later versions.
   const [packed] = Object.values(report as Record<string, { filename: string; files: { path: string }[] }>)
   packedFiles = packed!.files.map((file) => file.path)
-  await npm(folder, "install", "--prefer-offline", "--no-audit", "--no-fund", join(folder, packed!.filename))
+  tarball = join(folder, packed!.filename)
+})
+
+beforeAll(async () => {
+  await npm(folder, "install", "--prefer-offline", "--no-audit", "--no-fund", tarball)
 })
 
 afterAll(async () => {
