@@ -59,12 +59,17 @@ export async function importEverywhere(
   intact: readonly Machine[],
 ): Promise<boolean> {
   const parameters: Record<string, string> = { keyspace: "ks", table, snapshot: tag }
-  for (const machine of shuffled(
+  const order = shuffled(
     site.random,
     site.fleet.machines.filter((each) => files.has(each)),
-  )) {
+  )
+  for (const machine of order) {
+    let isAnswerLost = false
     const attempt = () =>
       site.nodetool(machine, "import", parameters).catch((error: unknown) => {
+        // The last part ends the load, which opens a transactional table. The caller then checks that it has every row.
+        if (isAnswerLost && machine === order.at(-1) && String(error).includes("must be empty")) return
+        isAnswerLost ||= String(error).includes("does not respond")
         if (files.size - intact.length > 1 && String(error).includes("--accept-loss")) parameters["accept-loss"] = ""
         if (intact.includes(machine) || !String(error).includes("does not exist")) throw error
       })
