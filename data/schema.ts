@@ -9,6 +9,7 @@ import type { Cassandra6Options } from "./cassandra-6-options.ts"
 import type { ScyllaOptions } from "./scylla-options.ts"
 import type { Buffer } from "../runtime/pure.ts"
 import type { CqlType } from "./cql-type.ts"
+import type { FillRecord } from "./fill-descriptors.ts"
 import type { SasiIndex } from "./sasi-index.ts"
 import type { Row } from "./row.ts"
 import type { KeyForm } from "./types/key-form.ts"
@@ -114,6 +115,10 @@ export interface TableDescriptor {
    * "totals" from the replicas of a user's table, and computes the others (docs/internals/totals.md).
    */
   readonly unstored?: "totals" | "computed"
+  /** Set on a view that has no entries, and derives them from its table. `bucket` is a computed key column of it. */
+  readonly readsTable?: { readonly bucket: ColumnId }
+  /** Only in a backup: the record of a table that a view fills or has filled. */
+  readonly filled?: FillRecord
   /** Set on a view whose reads fail until it has caught up, because no earlier version can serve them (cql/lifecycle). */
   readonly isFilling?: true
   /** The first type of each column that a replacement of this view has retyped or removed. */
@@ -343,7 +348,7 @@ export interface TableSchema {
   readonly semantics: ViewSemantics
   /** The views of this table that store entries, sorted by name. */
   readonly views: readonly TableSchema[]
-  /** The same, with those that keep totals instead. */
+  /** The same, with those that keep totals or read the table instead. */
   readonly definedViews: readonly TableSchema[]
   /** The views that every write updates. The others are updated only by a refresh. */
   readonly immediateViews: readonly TableSchema[]

@@ -15,9 +15,9 @@ export interface PartitionWrite {
   key(): Buffer
   /**
    * Returns the encoded clusterings of the written rows. Returns null if other rows may be affected too, by a partition
-   * deletion, a range deletion or a static cell.
+   * deletion, a range deletion or a static cell. A caller that reads no static columns can have those left out.
    */
-  clusterings(): Buffer[] | null
+  clusterings(statics?: "withoutStatics"): Buffer[] | null
   /** Returns the timestamp of a write of single rows, if it has only one. */
   timestamp(): number | null
 }

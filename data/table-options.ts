@@ -26,3 +26,7 @@ export const DEFAULT_TABLE_OPTIONS: TableOptions = Object.freeze({
   incrementalBackups: true,
   extensions: Object.freeze({}),
 })
+
+export function hasTimeWindows({ compaction }: TableOptions): boolean {
+  return compaction["class"]?.endsWith(".TimeWindowCompactionStrategy") === true
+}

@@ -5,6 +5,7 @@
 // without their values). A key form is the one encoding shared by equal values such as 1.5 and 1.50. See
 // docs/reference/glossary.md and docs/internals/views.md.
 import type { ColumnDescriptor, Computation, ComputedColumn, Revision } from "./column-descriptor.ts"
+import type { ViewFills } from "./fill-descriptors.ts"
 import type { ColumnId, TableId } from "./schema-ids.ts"
 
 /** See refresh-times.ts. */
@@ -179,6 +180,8 @@ export interface ViewDescriptor extends Revision {
   readonly unnest?: ViewUnnest
   /** Set on an inner view whose stage reads the clock. Only the result table shows its effect. */
   readonly clock?: ViewClock
+  /** Set on the root of a view that writes its rows to a user's table. */
+  readonly fills?: ViewFills
 }
 
 /**

@@ -1,4 +1,5 @@
-// Accessors for views with aggregation = 'totals' (docs/internals/totals.md).
+// Accessors for views without entries: those with aggregation = 'totals' (docs/internals/totals.md), and those that read
+// their table.
 import type { Schema, TableSchema } from "./schema.ts"
 
 export type Aggregation = "entries" | "totals"
@@ -6,6 +7,16 @@ export type Aggregation = "entries" | "totals"
 /** Whether the table belongs to a view with totals, and so is computed for each read. */
 export function isUnstored({ descriptor }: Pick<TableSchema, "descriptor">): boolean {
   return descriptor.unstored !== undefined
+}
+
+/** Whether the view derives its entries from its table for each read (cql/select/sources/table-order.ts). */
+export function readsTable({ descriptor }: Pick<TableSchema, "descriptor">): boolean {
+  return descriptor.readsTable !== undefined
+}
+
+/** Whether replicas store the rows of the table or view. */
+export function isStored(table: Pick<TableSchema, "descriptor">): boolean {
+  return !isUnstored(table) && !readsTable(table)
 }
 
 /** Whether replicas keep totals for the groups of this very table. */

@@ -126,12 +126,14 @@ function checkOneCluster(parts: readonly NodeBackup[], isPartial: boolean): void
     throw new Error("The schema was being changed: try again")
 }
 
-/** A refresh changes views although clients are paused. A restore builds them again, so any node's version will do. */
+/** Refreshes change views, and buckets close, although clients are paused. For both, any node's version will do. */
 function withoutViews({ keyspaces }: NodeBackup["schema"]): string {
   return canonicalJson(
     keyspaces.map((keyspace) => ({
       ...keyspace,
-      tables: keyspace.tables.flatMap((table) => ((table.stage ?? table.view) === null ? { ...table, epoch: 0 } : [])),
+      tables: keyspace.tables.flatMap((table) =>
+        (table.stage ?? table.view) === null ? { ...table, epoch: 0, filled: null } : [],
+      ),
     })),
   )
 }

@@ -41,7 +41,7 @@ export interface RestoreResult {
   /** Includes the damage that the restore has found. */
   readonly manifest: BackupManifest
   /** The restored views that every write updates. */
-  readonly views: readonly Pick<TableDescriptor, "keyspace" | "name" | "unstored">[]
+  readonly views: readonly Pick<TableDescriptor, "keyspace" | "name" | "unstored" | "readsTable">[]
   /** Whether the restore found damage in files that the backup lists as intact. */
   readonly hasFoundDamage: boolean
 }
@@ -173,7 +173,7 @@ function immediateViews({ schema }: BackupManifest): TableDescriptor[] {
  * its base table.
  */
 export async function* verifyViews(target: Target, views: RestoreResult["views"]): AsyncGenerator<string> {
-  for (const { keyspace, name, unstored } of views) {
+  for (const { keyspace, name, unstored, readsTable } of views) {
     while (
       (
         await askNode(target, "viewbuildstatus", [
@@ -183,7 +183,7 @@ export async function* verifyViews(target: Target, views: RestoreResult["views"]
       )["isBuilt"] !== true
     )
       await setTimeout(POLL_MS)
-    if (unstored !== undefined) continue
+    if ((unstored ?? readsTable) !== undefined) continue
     const view = `${keyspace}.${name}`
     const id = String((await askNode(target, "viewverify", [["view", view]]))["job"])
     let job: JobStatus

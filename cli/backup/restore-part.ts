@@ -49,5 +49,5 @@ export function omittedViewsWarning({ schema }: BackupManifest, part: Part, ids:
   const statements = views
     .flatMap((view) => tableElements(keyspace, view))
     .map((each) => each.text(false, undefined, "sql"))
-  return `warning: these views are not restored, because their names are taken or they read other tables or renamed fields:\n${statements.join("\n")}\n`
+  return `warning: these views are not restored, because their names are taken, or they read or fill other tables or read renamed fields:\n${statements.join("\n")}\n`
 }

@@ -3,7 +3,7 @@ import { expect } from "vitest"
 import type { FoundKey } from "../../cli/local/console/find-replicas.ts"
 import type { ReplicasResponse, SchemaResponse, StatementResponse } from "../../cli/local/console/query-responses.ts"
 import type { ViewsResponse } from "../../cli/local/console/view-types.ts"
-import { KEYSPACE, KINDS, type Kind, TABLES, VIEWS, hasTotals, ofEach } from "./kinds.ts"
+import { KEYSPACE, KINDS, type Kind, TABLES, VIEWS, storesNoRows, ofEach } from "./kinds.ts"
 import { INTERNAL_NAME, type Tool, hasRows } from "./tool.ts"
 
 const CONSOLE = "/cluster/console"
@@ -43,8 +43,8 @@ export const CONSOLE_TOOLS: readonly Tool[] = [
         for (const source of sourcesOf(kind)) {
           expect(JSON.stringify(found[source])).not.toMatch(INTERNAL_NAME)
           const copy = found[source]!.find(({ table }) => table === `${KEYSPACE}.${kind.name}`)!
-          expect(copy === undefined, source).toBe(hasTotals(kind))
-          if (hasTotals(kind)) continue
+          expect(copy === undefined, source).toBe(storesNoRows(kind))
+          if (storesNoRows(kind)) continue
           // The key that is shown can be typed, here and in nodetool.
           expect((await find(copy.table, copy.key))[0]).toEqual(copy)
           const query = new URLSearchParams({ keyspace: KEYSPACE, table: kind.name, key: copy.key })
@@ -71,7 +71,7 @@ export const CONSOLE_TOOLS: readonly Tool[] = [
           expect(JSON.stringify(shown)).not.toMatch(INTERNAL_NAME)
           expect(values.filter(({ isStale }) => isStale)).toEqual([])
           // The join reads this table itself, and totals store no rows.
-          if ((["joined", "with_index"].includes(kind.name) && source === "shops") || hasTotals(kind))
+          if ((["joined", "with_index"].includes(kind.name) && source === "shops") || storesNoRows(kind))
             expect(notes.join()).toContain(kind.name)
           else
             expect(

@@ -92,7 +92,8 @@ export async function succeed(...args: readonly string[]): Promise<string> {
 
 /** Reads every kind in the form of `Kind.csv`. */
 export function readAll(client: Client, kinds?: readonly Kind[]): Promise<Record<string, string[]>> {
-  const text = (value: unknown): string => (Array.isArray(value) ? `{${value.join()}}` : String(value ?? ""))
+  const text = (value: unknown): string =>
+    Array.isArray(value) ? `{${value.join()}}` : value instanceof Date ? value.toISOString() : String(value ?? "")
   return ofEach(async ({ name }) => {
     const options = { consistency: types.consistencies.quorum }
     const { columns, rows } = await client.execute(`SELECT * FROM ${KEYSPACE}.${name}`, [], options)

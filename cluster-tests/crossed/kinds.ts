@@ -17,6 +17,9 @@ const CLASSIC = "SELECT id, shop FROM sales WHERE shop IS NOT NULL AND id IS NOT
 const JOINED = "SELECT s.id, h.region FROM sales s JOIN shops h ON s.shop = h.id"
 const CQL = "WITH semantics = 'cql'"
 const TOTALS = "WITH aggregation = 'totals'"
+const HOURLY = "SELECT id, date_trunc('hour', at) AS hour, max(v) AS v FROM timed GROUP BY 1, 2"
+/** Stands for its midnight, which each tool prints in another way. */
+export const DAY = "2024-01-01"
 
 /** Each follows those that it selects from. The cluster's default semantics is 'sql'. */
 export const KINDS: readonly Kind[] = [
@@ -46,6 +49,11 @@ export const KINDS: readonly Kind[] = [
   table("converted", "(id int PRIMARY KEY, g int)", "id,g 1,8", [
     "ALTER TABLE converted WITH transactional_mode = 'full'",
   ]),
+  table("timed", "(id int, at timestamp, v int, PRIMARY KEY (id, at))", `id,at,v 1,${DAY},5`),
+  ...["history", "copied_history"].map((name) => ({
+    ...table(name, "(id int, hour timestamp, v int, PRIMARY KEY (id, hour))", `id,hour,v 1,${DAY},5`),
+    fill: [],
+  })),
 
   view("classic", CLASSIC, "shop,id 1,1 1,2 2,3"),
   view("filtered", `SELECT id FROM sales WHERE amount > 5 PRIMARY KEY (id) ${CQL}`, "id 1 2 3"),
@@ -114,6 +122,12 @@ export const KINDS: readonly Kind[] = [
     ...view("versioned", `${JOINED} WITH refresh = 'on_demand'`, "id,region 1,7 2,7 3,7"),
     fill: ["REFRESH MATERIALIZED VIEW versioned"],
   },
+  view("filling", `${HOURLY} WITH fills = {'table': 'history', 'until': '36500d'}`, `id,hour,v 1,${DAY},5`),
+  view(
+    "filling_entries",
+    `${HOURLY} WITH fills = {'table': 'copied_history', 'until': '36500d'} AND aggregation = 'entries'`,
+    `id,hour,v 1,${DAY},5`,
+  ),
   view("on_masked", "SELECT v, id FROM masked WITH security = 'definer'", "v,id 2,1"),
   view(
     "atomic",
@@ -131,8 +145,8 @@ export const TABLES = KINDS.filter(({ type }) => type === "TABLE")
 export const VIEWS = KINDS.filter(({ type }) => type !== "TABLE")
 
 /** Such a view stores no copy of its tables' rows. */
-export function hasTotals({ create }: Kind): boolean {
-  return create.some((statement) => statement.endsWith(TOTALS))
+export function storesNoRows({ name, create }: Kind): boolean {
+  return name === "filling" || create.some((statement) => statement.endsWith(TOTALS))
 }
 
 export function script(statements: readonly string[]): string {
@@ -155,7 +169,8 @@ export async function ofEach<T>(read: (kind: Kind) => Promise<T> | T, kinds = KI
 
 function table(name: string, definition: string, lines: string, indexes: readonly string[] = []): Kind {
   const csv = lines.split(" ")
-  const fill = csv.slice(1).map((row) => `INSERT INTO ${name} (${csv[0]}) VALUES (${row.replace(",,", ",null,")})`)
+  const values = (row: string): string => row.replace(",,", ",null,").replace(DAY, `'${DAY}T00:00Z'`)
+  const fill = csv.slice(1).map((row) => `INSERT INTO ${name} (${csv[0]}) VALUES (${values(row)})`)
   return { name, type: "TABLE", create: [`CREATE TABLE ${name} ${definition}`, ...indexes], fill, from: [], csv }
 }
 

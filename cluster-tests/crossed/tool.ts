@@ -1,7 +1,7 @@
 // A column of the crossed test. A tool runs once, on the whole schema, and then each kind gets its own test.
 import { beforeAll, describe, expect, test } from "vitest"
 import type { CrossedCluster } from "./crossed-cluster.ts"
-import { KINDS, type Kind } from "./kinds.ts"
+import { DAY, KINDS, type Kind } from "./kinds.ts"
 
 export type Check = (kind: Kind) => void | Promise<void>
 
@@ -15,6 +15,8 @@ export interface Tool<Cluster = CrossedCluster> {
 
 /** Matches the names of hidden tables, columns and functions, also in JSON. */
 export const INTERNAL_NAME = /\$|\0|\\u0000/
+
+const MIDNIGHT = new RegExp(`${DAY}[ T]?00:00:00(\\.0+)?(Z|\\+0000)?`)
 
 export function cross<Cluster>(tools: readonly Tool<Cluster>[], cluster: () => Cluster): void {
   for (const tool of tools) {
@@ -30,7 +32,7 @@ export function cross<Cluster>(tools: readonly Tool<Cluster>[], cluster: () => C
 export function hasRows(found: Readonly<Record<string, readonly string[]>>): Check {
   return ({ name, csv }) => {
     const [header, ...rows] = found[name] ?? []
-    expect([header, ...rows.sort()]).toEqual(csv)
+    expect([header, ...rows.map((row) => row.replace(MIDNIGHT, DAY)).sort()]).toEqual(csv)
   }
 }
 

@@ -67,6 +67,20 @@ test("advancing the clock expires a TTL, and a later write wins over a condition
   expect(await ask("SELECT v FROM ks.t")).toMatchObject([{ v: 3 }])
 })
 
+test("now() follows advance, which fills the buckets that close on its way", async () => {
+  await cluster.execute(`
+    CREATE TABLE ks.r (d int, ts timestamp, v int, PRIMARY KEY (d, ts)) WITH default_time_to_live = 172800;
+    CREATE TABLE ks.h (d int, hour timestamp, v int, PRIMARY KEY (d, hour));
+    CREATE MATERIALIZED VIEW ks.open AS SELECT d, date_trunc('hour', ts) AS hour, max(v) AS v FROM ks.r GROUP BY 1, 2
+      WITH semantics = 'sql' AND fills = {'table': 'h'}`)
+  const before = await cluster.now()
+  await client.execute("INSERT INTO ks.r (d, ts, v) VALUES (1, ?, 7)", [before], { prepare: true })
+  await cluster.advance("30d")
+  expect(Math.floor((Number(await cluster.now()) - Number(before)) / 86_400_000)).toBe(30)
+  expect([await ask("SELECT v FROM ks.r"), await ask("SELECT v FROM ks.h")]).toMatchObject([[], [{ v: 7 }]])
+  expect(await ask("SELECT cause FROM system_views.listed_intervals")).toMatchObject([{ cause: "unverified" }])
+})
+
 test("reset empties tables and views regardless of active faults", async () => {
   await ask(INSERT, [1, 1])
   await cluster.partition("node2")

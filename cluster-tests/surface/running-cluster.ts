@@ -18,6 +18,10 @@ const STATEMENTS = [
   "INSERT INTO ks.t (k, c, v) VALUES (1, 1, 1) USING TTL 100000",
   "DELETE FROM ks.t WHERE k = 1 AND c = 2",
   "DELETE FROM ks.t WHERE k = 1 AND c > 2",
+  "CREATE TABLE ks.readings (k int, at timestamp, PRIMARY KEY (k, at)) WITH default_time_to_live = 172800",
+  "CREATE TABLE ks.hours (k int, hour timestamp, n bigint, PRIMARY KEY (k, hour))",
+  `CREATE MATERIALIZED VIEW ks.open_hours AS SELECT k, date_trunc('hour', at) AS hour, count(*) AS n FROM ks.readings
+     GROUP BY 1, 2 WITH semantics = 'sql' AND fills = {'table': 'hours'}`,
   "WAIT FOR VIEW ks.by_v",
   "SELECT * FROM ks.t WHERE k = 1",
 ]

@@ -6,6 +6,7 @@ import type { RolesDescriptor, RolesPatch } from "../../data/roles.ts"
 import type { Epoch, Schema, SchemaDescriptor } from "../../data/schema.ts"
 import type { NodeDescriptor, Placement } from "../../data/topology.ts"
 import type { ClusterDamage, DamageChange } from "./cluster-damage.ts"
+import type { FillChange, FillRecords } from "./fill-records.ts"
 import type { Move, MoveChange } from "./move.ts"
 import type { Replication, ReplicationOptions } from "./replication.ts"
 import type { SchemaPatch } from "./schema-patch.ts"
@@ -38,6 +39,7 @@ export type Change =
   | { readonly kind: "remove"; readonly node: number }
   | MoveChange
   | DamageChange
+  | FillChange
   /** Truncates a table and its views: all data written at an earlier epoch is discarded. */
   | { readonly kind: "truncate"; readonly table: number }
   /** Changes roles. Rejected with StaleSchemaError if `Snapshot.rolesEpoch` is no longer `expected`. */
@@ -78,6 +80,7 @@ export interface Snapshot {
   /** The build status on each node, by the table id of the view or index and then by node id. */
   readonly viewBuilds: ReadonlyMap<number, ReadonlyMap<number, "STARTED" | "SUCCESS">>
   readonly viewJobs: ViewJobsState
+  readonly fills: FillRecords
   /** Epoch of the last change of token ownership anywhere in the cluster. */
   readonly ringEpoch: Epoch
   /** Like `ringEpoch`, but the fence of a refill does not count, since it changes no owner. */

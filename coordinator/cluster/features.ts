@@ -82,6 +82,8 @@ export const FEATURE_LEVEL = {
   compactBlocks: 11,
   /** Replicas name the errors in their totals, and count their rows again for a job or a read at ALL. */
   totalsChecks: 11,
+  /** Views with the option `fills`, and the records of their tables. */
+  fills: 11,
 } as const
 
 export type Feature = keyof typeof FEATURE_LEVEL

@@ -73,6 +73,7 @@ function levelOfOptions(table: TableDescriptor): number {
     isDefiner === true ? FEATURE_LEVEL.definerViews : FEATURE_LEVEL.none,
     (table.isFilling ?? table.view?.rebuild?.drops) === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.pendingVersions,
     hasConversionMarks(table) ? FEATURE_LEVEL.tableConversions : FEATURE_LEVEL.none,
+    (table.view?.fills ?? table.filled) === undefined ? FEATURE_LEVEL.none : FEATURE_LEVEL.fills,
     hasTimes ? FEATURE_LEVEL.refreshTimes : FEATURE_LEVEL.none,
   )
 }

@@ -60,6 +60,15 @@ export function partsWithin(range: TokenRange, buckets: Buckets): TokenRange[] {
   return parts.reverse()
 }
 
+/** Splits the range at borders of buckets, into at most `count` parts. REQUIRES: it does not wrap around. */
+export function splitAtBuckets(range: TokenRange, count: number): TokenRange[] {
+  const indexes = bucketIndexes(bucketsTouching(range))
+  const size = Math.ceil(indexes.length / count)
+  return indexes
+    .filter((_, at) => at % size === 0)
+    .flatMap((index) => commonRange(range, bucketRange(index, Math.min(index + size, BUCKET_COUNT) - 1)) ?? [])
+}
+
 function tokenBefore(index: number): Token {
   return index === 0 ? MIN_TOKEN : { high: (index - BUCKET_COUNT / 2) * 2 ** SHIFT - 1, low: 0xffffffff }
 }

@@ -31,6 +31,7 @@ import {
   viewsOf,
 } from "./view-jobs.ts"
 import { withEmptiedViewsMarked } from "./emptied-views.ts"
+import { type FillRecords, NO_FILLS, recordsWithin, withFillRecord } from "./fill-records.ts"
 import { withEpochs } from "./table-epochs.ts"
 
 /**
@@ -61,6 +62,8 @@ export interface MetadataState extends Ownership {
   readonly viewBuilds: readonly ViewBuild[]
   /** The cluster-wide operations on views (view-jobs.ts). Absent if the cluster has never had any such state. */
   readonly viewJobs?: ViewJobsState
+  /** Absent if no view has ever filled a table. */
+  readonly fills?: FillRecords
   /** Truncation epochs of tables that are not in the schema descriptor, such as those of system_traces, by table id. */
   readonly systemTruncations: Readonly<Record<string, Epoch>>
   /** The Raft term of the log entry at `epoch`. `voters` are the nodes that vote on the following entries. */
@@ -189,6 +192,11 @@ function applyDirectEffects(state: MetadataState, change: Change): MetadataState
       return { ...state, epoch, roles: patchRoles(state.roles ?? NO_ROLES, change.patch), rolesEpoch: epoch }
     case "viewJob":
       return applyViewJob(state, change, epoch)
+    case "fill": {
+      const fills = withFillRecord(state.fills ?? NO_FILLS, change, { schema: state.schema, epoch })
+      if (fills === null) throw new StaleSchemaError("the record of the filled table has changed")
+      return { ...state, epoch, fills }
+    }
     case "viewBuild": {
       const others = state.viewBuilds.filter(({ view, node }) => view !== change.view || node !== change.node)
       return {
@@ -290,6 +298,7 @@ function applySchema(state: MetadataState, expected: Epoch, schema: SchemaDescri
     readReplications: readReplications(state, schema),
     ...(isMove ? { ringEpoch: epoch, move: atCopyStart({ kind: "replication", node: 0, replaced: 0 }, epoch) } : {}),
     viewBuilds: buildsWithin(state.viewBuilds, schema),
+    ...(state.fills && { fills: recordsWithin(state.fills, schema) }),
   }
 }
 
@@ -484,6 +493,9 @@ class StateSnapshot implements Snapshot {
   }
   get viewJobs(): ViewJobsState {
     return this.state.viewJobs ?? NO_VIEW_JOBS
+  }
+  get fills(): FillRecords {
+    return this.state.fills ?? NO_FILLS
   }
   get move(): Move | null {
     return this.state.move

@@ -20,12 +20,16 @@ import { inputDepths } from "../views/stages/stage-inputs.ts"
 import { reachOf } from "../views/stages/window-reach.ts"
 import { DETERMINISTIC_CONTEXT } from "../../cql/functions/context.ts"
 import { totalsCosts } from "../../cql/explain/totals-costs.ts"
-import { isUnstored } from "../../data/view-totals.ts"
+import { secondsText } from "../../cql/views/stored/refresh-option.ts"
+import { type FillingView, filledTableOf, isFillingView } from "../../data/fills.ts"
+import { isUnstored, readsTable } from "../../data/view-totals.ts"
 
 /** Returns the rows in the order in which a change passes the tables. They include stages that other views share. */
 export function viewCosts(view: TableSchema, schema: Schema): ExplainRow[] {
   if (isUnstored(view)) return totalsCosts(view, schema)
   const tableOf = (id: TableId): TableSchema => schema.tableById(id) as TableSchema
+  const filling = isFillingView(view) ? [explainRow("write", filledTableOf(schema, view), fillWork(view))] : []
+  if (readsTable(view)) return [explainRow("write", tableOf(view.view?.baseTable ?? 0), directRead(view)), ...filling]
   const chain = upstreamOf(view.descriptor, lookupIn(schema)).map(({ id }) => tableOf(id))
   const costs = chain.flatMap((reader) => {
     if (reader.view === null) return []
@@ -44,10 +48,17 @@ export function viewCosts(view: TableSchema, schema: Schema): ExplainRow[] {
   return costs
     .sort(({ written: a }, { written: b }) => isResult(a) - isResult(b) || a.id - b.id)
     .map(({ written, detail }) => explainRow("write", written, detail))
+    .concat(filling)
 }
 
-function directRead(join: TableSchema): string {
-  return `View ${qualifiedName(join)}: Not updated, because it reads this table itself`
+function fillWork(view: FillingView): string {
+  const { afterSeconds, untilSeconds } = view.view.fills
+  const first = afterSeconds === undefined ? "when its bucket ends" : `at the age of ${secondsText(afterSeconds)}`
+  return `Filled by ${qualifiedName(view)}: each row is written ${first}, and again after changes until the age of ${secondsText(untilSeconds)}`
+}
+
+function directRead(view: TableSchema): string {
+  return `View ${qualifiedName(view)}: Not updated, because it reads this table itself`
 }
 
 function update(stored: TableSchema, base: TableSchema): string {

@@ -4,7 +4,7 @@
 import { CONSISTENCY, type Consistency, ReadFailureError, consistencyName } from "../../cql/errors.ts"
 import type { Statement } from "../../cql/language/ast.ts"
 import { parseCounted } from "../../cql/language/parse.ts"
-import type { CasRequest, Plan, Prepared, PreviewPlan, ReadPlan } from "../../cql/plan.ts"
+import type { Plan, Prepared, PreviewPlan, ReadPlan } from "../../cql/plan.ts"
 import type { BoundValues, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
 import { coversAll } from "../../cql/where/select-index.ts"
 import type { NamedKeys } from "../../cql/preview/input-reads.ts"
@@ -123,24 +123,6 @@ export class RequestGuardrails {
         const state = this.#deps.tightDisks.get(node)
         if (state !== undefined) guard.replicaDiskUsage(state === DISK_STATE.full)
       }
-    }
-  }
-
-  /** Wraps a conditional update so that its mutation is checked before it is proposed. */
-  conditional(request: CasRequest, reply: Reply): CasRequest {
-    return {
-      table: request.table,
-      key: request.key,
-      read: () => request.read(),
-      newestMicros: () => request.newestMicros(),
-      applies: () => request.applies(),
-      result: (...outcome) => request.result(...outcome),
-      encode: (context) => {
-        const from = context.writer.out.length
-        const count = request.encode(context)
-        this.mutations(context.writer.out.view(from), reply)
-        return count
-      },
     }
   }
 

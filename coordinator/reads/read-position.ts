@@ -27,18 +27,29 @@ export function boundAfterRow(clustering: Uint8Array, reversed: boolean): Bound 
 /** A command for the rest of the position's partition, with the limits of `whole`, or null if nothing of it remains. */
 export function restOfPartition(whole: ReadCommand, { token, key, bound }: ReadPosition): ReadCommand | null {
   if (bound === null) return null
-  const compare = whole.table.compareClustering
+  const slices = slicesBeyond(whole.table, whole.slices, bound, whole.reversed)
+  return slices.length === 0 ? null : { ...whole, target: { kind: "partition", token, key }, slices, after: null }
+}
+
+/** Returns the parts of the slices that follow the bound in reading order. */
+export function slicesBeyond(
+  table: ReadCommand["table"],
+  all: ReadCommand["slices"],
+  bound: Bound,
+  reversed: boolean,
+): ClusteringSlice[] {
+  const compare = table.compareClustering
   const slices: ClusteringSlice[] = []
-  for (const slice of whole.slices ?? [WHOLE_PARTITION]) {
+  for (const slice of all ?? [WHOLE_PARTITION]) {
     const startsBefore = compareBounds(sliceStart(slice), bound, compare) < 0
     const endsAfter = compareBounds(sliceEnd(slice), bound, compare) > 0
-    if (whole.reversed) {
+    if (reversed) {
       if (startsBefore) slices.push(endsAfter ? { ...slice, end: bound.prefix, endInclusive: bound.side > 0 } : slice)
     } else if (endsAfter) {
       slices.push(startsBefore ? { ...slice, start: bound.prefix, startInclusive: bound.side < 0 } : slice)
     }
   }
-  return slices.length === 0 ? null : { ...whole, target: { kind: "partition", token, key }, slices, after: null }
+  return slices
 }
 
 /** A command for the partitions after the position, with the limits of `whole`, or null for a single-partition read. */

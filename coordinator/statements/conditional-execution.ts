@@ -51,11 +51,14 @@ export class ConditionalExecution {
     const { serialConsistency, consistency, observer, deadlineMs } = options
     const nowSeconds = this.#requestClock.nowSeconds(options)
     reply.markConsensus?.()
-    const { clock, coordinator } = this.#deps
+    const { clock, coordinator, lateWrites } = this.#deps
     const delayMs = this.#deps.viewPressure.admit([request])
     if (delayMs > 0) await clock.sleep(Math.min(delayMs, timeLeftMs(clock, deadlineMs, Infinity)))
     const begunMs = clock.monotonicMs()
-    const guarded = this.#guardrails?.conditional(request, reply) ?? request
+    const guarded = withCheck(request, (mutations) => {
+      this.#guardrails?.mutations(mutations, reply)
+      if (lateWrites.isOn) lateWrites.check(mutations, reply)
+    })
     const observed = observer?.conditional(guarded) ?? guarded
     const applied = await coordinator.conditionalUpdate(
       observed,
@@ -68,5 +71,23 @@ export class ConditionalExecution {
     const { metadata, count, rows } = request.result(applied, hidesMasked)
     if (applied) reply.markCommitted?.()
     reply.rows(metadata, false, false, null, count, rows)
+  }
+}
+
+/** Wraps a conditional update so that its mutation is checked before it is proposed. */
+function withCheck(request: CasRequest, check: (mutations: Buffer) => void): CasRequest {
+  return {
+    table: request.table,
+    key: request.key,
+    read: () => request.read(),
+    newestMicros: () => request.newestMicros(),
+    applies: () => request.applies(),
+    result: (...outcome) => request.result(...outcome),
+    encode: (context) => {
+      const from = context.writer.out.length
+      const count = request.encode(context)
+      check(context.writer.out.view(from))
+      return count
+    },
   }
 }

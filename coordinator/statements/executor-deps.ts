@@ -15,6 +15,8 @@ import type { Transactions } from "../transactions/transactions.ts"
 import type { ViewJobs } from "../views/jobs/view-jobs.ts"
 import type { OmittedRows } from "../views/omissions/omitted-rows.ts"
 import type { ViewPressure } from "../views/outbox/pressure.ts"
+import type { BucketCloser } from "../views/fills/bucket-closer.ts"
+import type { LateWrites } from "../views/fills/late-writes.ts"
 import type { AccessDeps } from "./access.ts"
 import type { RoleExecutionDeps } from "./role-execution.ts"
 import type { FunctionContext } from "../../cql/functions/context.ts"
@@ -39,6 +41,8 @@ export interface ExecutorDeps {
   readonly viewJobs: ViewJobs
   readonly viewStalls: ViewStalls
   readonly viewPressure: ViewPressure
+  readonly bucketCloser: BucketCloser
+  readonly lateWrites: LateWrites
   readonly totalsCalls: TotalsCalls
   /** Only for estimates. Statements read through the coordinator. */
   readonly store: LocalStore

@@ -65,7 +65,7 @@ export async function explainView(
     if (access?.seesRows(reply.client, rootsOf(view, schema)) !== false) {
       const nowSeconds = Math.floor(deps.clock.nowMicros() / 1e6)
       out.addAll(await viewEstimate({ ...deps, snapshot, nowSeconds }, view, created, schema))
-      if (advice !== null) out.add("warning", null, advice)
+      if (advice !== null && !warnings.includes(advice)) out.add("warning", null, advice)
     }
   }
   for (const warning of warnings) out.add("warning", null, warning)

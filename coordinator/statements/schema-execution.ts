@@ -33,6 +33,7 @@ import type { TotalsAdvice } from "../views/totals/totals-advice.ts"
 import { findKeyspace } from "../../cql/catalog/edit.ts"
 import { rootsOf } from "../../data/stages.ts"
 import { definerNeeds } from "../../cql/schema/definer-needs.ts"
+import { fillNeeds } from "../../cql/fills/fill-needs.ts"
 import { checkEarlySwitch } from "./early-switch.ts"
 import { Conversion, type ConversionParts } from "../conversions/conversion.ts"
 import { type LevelDeps, localLevelWarnings } from "./transaction-levels.ts"
@@ -125,7 +126,7 @@ export async function executeSchema(
     event.change === "CREATED" && event.target === "TABLE"
       ? adviceFor(deps, reply, event.keyspace, event.name ?? "")
       : null
-  if (advice !== null) addWarning(reply, advice)
+  if (advice !== null && reply.warnings?.includes(advice) !== true) addWarning(reply, advice)
   reply.schemaChange(event)
 }
 
@@ -195,6 +196,7 @@ export function evaluateSchema(
   access?.checkSchema(client, () => plan.needs(snapshot.schema, snapshot.schemaDescriptor))
   const outcome = transformSchema(transform, snapshot, nowMicros, random, isNewest)
   access?.checkSchema(client, () => definerNeeds(snapshot.schemaDescriptor, outcome.next))
+  access?.checkSchema(client, () => fillNeeds(snapshot.schemaDescriptor, outcome.next))
   for (const successor of outcome.first?.switched ?? []) checkEarlySwitch(snapshot, successor, access, client)
   checkUpgraded(metadata, snapshot, outcome)
   if ((access?.ownerFor(client) ?? null) !== null) checkReadersKept(snapshot, outcome)

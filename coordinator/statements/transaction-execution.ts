@@ -186,6 +186,7 @@ export class TransactionExecution {
         guardrails?.mutations(context.writer.out.view(), reply)
         if (batch !== undefined) limits.checkBatch("LOGGED", batch, context.writer.out.view(), count, reply)
         limits.checkSizes(context.writer.out.view(), count)
+        if (deps.lateWrites.isOn) deps.lateWrites.check(context.writer.out.view(), reply)
         return count
       },
     }

@@ -6,6 +6,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { hasPlainEntries, isAtomicView } from "../../data/atomic-views.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import { waitWithRepair } from "./repairing-wait.ts"
+import { throwAsRequestError } from "./schema-execution.ts"
 import { untilDrain } from "./until-drain.ts"
 
 const CONCURRENT_VIEWS = 16
@@ -37,6 +38,7 @@ async function waitFor(
   const { viewJobs, transactions, metadata, clock } = deps
   if (repairsBase) await waitWithRepair(deps, view, isQuorum, deadlineMs)
   else await viewJobs.waitFor(view, deadlineMs - clock.monotonicMs(), isQuorum)
+  await deps.bucketCloser.waitFor(viewJobs.currentVersion(view), deadlineMs, isQuorum).catch(throwAsRequestError)
   // Preparing a view for transactions needs every node, so a wait at QUORUM skips it. Views with plain entries are the
   // exception: clients of earlier releases rely on reading them in a transaction after such a wait.
   if (isQuorum && !hasPlainEntries(view.descriptor)) return

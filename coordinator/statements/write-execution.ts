@@ -108,10 +108,11 @@ export class WriteExecution {
       reply.void()
       return
     }
-    const { coordinator } = this.#deps
+    const { coordinator, lateWrites } = this.#deps
     const { out } = this.#writer
     this.#guardrails?.mutations(out.view(), reply)
     if (out.length >= this.#minCheckedBytes) this.checkSizes(out.view(), count)
+    if (lateWrites.isOn) lateWrites.check(out.view(), reply)
     options.observer?.writing(out.view())
     if (isCounterTable(plan.table)) {
       coordinator.writeCounters(
@@ -138,7 +139,7 @@ export class WriteExecution {
     session: TraceSession | null,
     readEpoch?: Epoch,
   ): void {
-    const { metadata } = this.#deps
+    const { metadata, lateWrites } = this.#deps
     const counter = plans.find(({ table }) => isCounterTable(table))
     if (counter !== undefined) validateForCounters(options.consistency, counter.table.name)
     const mutations = this.#writer.out.view()
@@ -146,6 +147,7 @@ export class WriteExecution {
     this.#guardrails?.mutations(mutations, reply)
     this.checkBatch(type, plans, mutations, count, reply)
     if (mutations.length >= this.#minCheckedBytes) this.checkSizes(mutations, count)
+    if (lateWrites.isOn) lateWrites.check(mutations, reply)
     if (counter === undefined)
       this.#checkDeadline(plans[0], options, type === "LOGGED" ? "BATCH_LOG" : "UNLOGGED_BATCH")
     const run = withLimits(this.#writeRun(plans, options, reply, session), options)

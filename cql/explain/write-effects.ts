@@ -14,6 +14,7 @@ import type { ModificationStatement } from "../language/ast-dml.ts"
 import type { ExplainRow } from "../plan.ts"
 import { counted, explainRow } from "./explain-rows.ts"
 import { TOTALS_WRITE, countedTables } from "./totals-costs.ts"
+import { isFillingView } from "../../data/fills.ts"
 import { isUnstored } from "../../data/view-totals.ts"
 
 export function distinctKeys(updates: readonly PartitionUpdate[]): Buffer[] {
@@ -82,6 +83,11 @@ function viewEffects(table: TableSchema, schema: Schema): ExplainRow[] {
     ...table.views.map((view) => explainRow("view", ownerOf(view.descriptor, byId), viewEffect(view))),
     ...counting.map((view) => explainRow("view", view, TOTALS_WRITE)),
     ...staged.map((view) => explainRow("view", view, "Updated in stages, if a result that it reads changes")),
+    ...fed
+      .filter(isFillingView)
+      .map((view) =>
+        explainRow("view", view, `Fills table ${view.view.fills.table} in the background, until the bucket closes`),
+      ),
   ]
 }
 

@@ -1,7 +1,7 @@
 // Statements that are written with SQL's habits keep Cassandra's refusal and its text. This file appends what to write
 // instead. view-advice.ts does the same for the definitions of views.
 import type { Dialect } from "../../data/dialect.ts"
-import { InvalidRequestError, RequestError, SyntaxError } from "../errors.ts"
+import { ConfigurationError, InvalidRequestError, RequestError, SyntaxError } from "../errors.ts"
 import { TOKEN } from "./tokens.ts"
 import { TokenStream } from "./token-stream.ts"
 import { attempt } from "./sql-fallback.ts"
@@ -30,6 +30,10 @@ const RECENT = "Write current_timestamp() - 15m, and beside a timeuuid max_timeu
 
 export const UNIQUE_CURE =
   "To keep a column unique, make it the primary key of another table and INSERT there IF NOT EXISTS, or test a view that is keyed by it in BEGIN TRANSACTION"
+
+export const FILLS_CURE =
+  "To keep history, group by a time bucket in a materialized view WITH fills = {'table': 'name'}, which writes its rows to a table with its own TTL"
+const AGGREGATE_VIEW = /^create (?:or replace )?materialized view .* (?:group by|sum \(|count \() /
 
 /** The first match wins. */
 const CURES: readonly Cure[] = [
@@ -103,6 +107,27 @@ const CURES: readonly Cure[] = [
     cure: "SET cannot pass a column to a function. For greatest, write SET $1 = ? ... IF $1 < ?, and for least IF $1 > ?. A first value needs IF $1 = null",
   },
   {
+    statement: /^insert into [\w. ]+(?:\( [\w, ]+\) )?select .* group by /,
+    message: SYNTAX,
+    cure: `There is no INSERT ... SELECT. ${FILLS_CURE}`,
+  },
+  { statement: AGGREGATE_VIEW, message: /^Cannot set default_time_to_live for a materialized view/, cure: FILLS_CURE },
+  {
+    statement: /^(?:create (?:or replace )?|alter )materialized view /,
+    message: /^Unknown property '(retention|ttl)\w*'/,
+    cure: FILLS_CURE,
+  },
+  {
+    statement: /^create (?:or replace )?materialized view (?:if not exists )?\w+ (?:\. \w+ )?to /,
+    message: /'to'/i,
+    cure: FILLS_CURE,
+  },
+  {
+    statement: AGGREGATE_VIEW,
+    message: /^Materialized views are not supported on counter tables/,
+    cure: `Write each event as a row of a table with a TTL instead. ${FILLS_CURE}`,
+  },
+  {
     statement: /^insert into [\w. ]+(?:\( [\w, ]+\) )?select /,
     message: SYNTAX,
     cure: "There is no INSERT ... SELECT: copy the rows once with COPY TO and COPY FROM, or let a materialized view follow the query",
@@ -151,6 +176,7 @@ export function withCure(error: RequestError, text: string, dialect: Dialect): R
   if (found === undefined) return error
   const cure = found.cure.replaceAll("$1", found.statement.exec(words)?.[1] ?? "")
   const message = `${error.message}${error.message.endsWith(".") ? "" : "."} ${cure}`
+  if (error instanceof ConfigurationError) return new ConfigurationError(message)
   return error instanceof SyntaxError ? new SyntaxError(message) : new InvalidRequestError(message)
 }
 

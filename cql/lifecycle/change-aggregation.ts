@@ -44,7 +44,7 @@ export function changeAggregation(
       withFields(tableWithId(stamped, head), { rebuild: { kind: "replace", head } }),
       ...stamped.tables.filter(({ id }) => id > head),
     ]
-    const notice = `Materialized view ${view.keyspace}.${view.name} keeps its ${aggregationOf(view)} until its ${form} are built: WAIT FOR VIEW waits for the switch`
+    const notice = `Materialized view ${view.keyspace}.${view.name} keeps ${aggregationOf(view) === "table" ? "reading its table" : `its ${aggregationOf(view)}`} until its ${form} are built: WAIT FOR VIEW waits for the switch`
     const stored = withKeyspace(copied, withReplaced(keyspace, [], successors))
     return changed(stored, "UPDATED", "TABLE", keyspace.name, view.name, [
       ...outcome.warnings,

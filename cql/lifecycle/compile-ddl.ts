@@ -4,6 +4,7 @@ import type { KeyspaceDescriptor, Schema, SchemaDescriptor } from "../../data/sc
 import { isImmediate } from "../../data/view-maintenance.ts"
 import { findKeyspace, withKeyspace } from "../catalog/edit.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { checkFills } from "./fill-checks.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { SchemaStatement } from "../language/ast-schema.ts"
 import type { SchemaOutcome, SchemaPlan } from "../plan.ts"
@@ -83,6 +84,7 @@ function onAllVersions(
       if (heads.length > 0) {
         next = switchedBack(stored, next, name, { schema: resolved(stored), nowMicros, newUuid, functions })
         checkCommitSources(keyspaceIn(next))
+        checkFills(before, keyspaceIn(next))
       }
       return { ...outcome, next: withValidRefreshes(before, next, nowMicros) }
     }

@@ -189,7 +189,7 @@ function isUnfilled(keyspace: KeyspaceDescriptor, view: TableDescriptor): boolea
 /** The statement means what it would mean without the old view, so it inherits no option. */
 function lostOptions({ properties }: CreateViewStatement, old: TableDescriptor, created: TableDescriptor): string[] {
   const optionsOf = (table: TableDescriptor): string[] => [
-    ...maintenanceTexts(table).filter((text) => !text.startsWith("build")),
+    ...maintenanceTexts(table).filter((text) => !text.startsWith("build") && text !== "aggregation = 'entries'"),
     `semantics = '${semanticsOf(table.view)}'`,
   ]
   const lost = optionsOf(old).filter(

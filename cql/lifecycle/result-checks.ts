@@ -5,6 +5,7 @@ import type { KeyspaceDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { rootTables } from "../../data/stages.ts"
 import { isSynchronous } from "../../data/view-maintenance.ts"
 import { InvalidRequestError } from "../errors.ts"
+import { checkFills } from "./fill-checks.ts"
 import { checkTotals } from "../schema/view-aggregation.ts"
 import { lookupOf } from "../views/stored/dependencies.ts"
 import { checkCommitSources } from "../views/stored/stage-checks.ts"
@@ -12,6 +13,7 @@ import { successorOf } from "../views/stored/versions.ts"
 
 /** Throws InvalidRequestError. */
 export function checkResult(before: KeyspaceDescriptor, after: KeyspaceDescriptor): void {
+  checkFills(before, after)
   checkTotals(after)
   checkCommitSources(after)
   checkStillAtomic(before, after)

@@ -23,6 +23,7 @@ import { listedNames, lookupOf, readersOf, storedParts, withDependents } from ".
 import { checkAlteredRules } from "../views/stored/rules.ts"
 import { withoutVersions } from "../views/stored/versions.ts"
 import { requireExtensions } from "./ddl-context.ts"
+import { withGivenFills } from "../fills/fills-option.ts"
 import { withRenamedView } from "./rename-view.ts"
 
 export function alterView(
@@ -66,7 +67,8 @@ export function alterView(
     )
     const view = parts[0] as TableDescriptor
     const warnings = checkAlteredRules(found.keyspace, found.view, view)
-    const next = withKeyspace(descriptor, withInnerOptions(withTables(found.keyspace, parts), view))
+    const altered = withInnerOptions(withTables(found.keyspace, parts), view)
+    const next = withKeyspace(descriptor, withGivenFills(altered, view.name, statement.properties))
     return changed(next, "UPDATED", "TABLE", keyspaceName, found.view.name, warnings)
   }
 }

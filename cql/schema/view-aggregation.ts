@@ -3,13 +3,14 @@ import { ownerOf } from "../../data/logical-schema.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { KeyspaceDescriptor, TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { sourceIdsOf } from "../../data/stages.ts"
-import { isImmediate } from "../../data/view-maintenance.ts"
+import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
 import type { Aggregation } from "../../data/view-totals.ts"
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"
 import { evaluatorOf } from "../expressions/computation.ts"
 import { findTable, withTables } from "../catalog/edit.ts"
 import type { CreateViewStatement, Property } from "../language/ast-schema.ts"
-import { lookupOf, versionOf } from "../views/stored/dependencies.ts"
+import { inTableOrder } from "../select/sources/table-order.ts"
+import { lookupOf, tableWithId, versionOf } from "../views/stored/dependencies.ts"
 import { TotalsPlan } from "../views/stored/totals-plan.ts"
 
 interface Formed {
@@ -25,13 +26,14 @@ export function givenAggregation(properties: readonly Property[]): Aggregation |
   throw new ConfigurationError("Invalid value for aggregation: expected 'entries' or 'totals'")
 }
 
-export function aggregationOf({ unstored }: TableDescriptor): Aggregation {
-  return unstored === undefined ? "entries" : "totals"
+/** Only a filling view gets the form "table", and no statement names it. */
+export function aggregationOf({ unstored, readsTable }: TableDescriptor): Aggregation | "table" {
+  return unstored !== undefined ? "totals" : readsTable !== undefined ? "table" : "entries"
 }
 
 /** Gives all tables of a visible view the form. Throws InvalidRequestError if the view needs entries. */
 export function withAggregation(keyspace: KeyspaceDescriptor, view: TableDescriptor, form: Aggregation): Formed {
-  const tables = versionOf(keyspace, view).map(({ unstored: _, ...table }) => table)
+  const tables = versionOf(keyspace, view).map(({ unstored: _unstored, readsTable: _reads, ...table }) => table)
   if (form === "entries") return { keyspace: withTables(keyspace, tables), warnings: [] }
   const schema = resolveSchema({ keyspaces: [keyspace], nextTableId: 0 }, [], evaluatorOf)
   const { counted, read, obstacle } = new TotalsPlan(schema.tableById(view.id) as TableSchema, schema)
@@ -45,24 +47,31 @@ export function withAggregation(keyspace: KeyspaceDescriptor, view: TableDescrip
     ({ name }) => `A read of ${view.name} may read all of ${name}, which must therefore stay small`,
   )
   for (const { name, options } of new Set(counted.values()))
-    if (options.defaultTimeToLive > 0)
-      warnings.push(
-        `The rows of ${name} expire, so the totals of ${view.name} need frequent recounts of the table: if it is large, use aggregation = 'entries'`,
-      )
+    if (options.defaultTimeToLive > 0) warnings.push(expiringTotalsText(name, view.name))
   return { keyspace: withTables(keyspace, unstored), warnings }
+}
+
+export function expiringTotalsText(table: string, view: string): string {
+  return `The rows of ${table} expire, so the totals of ${view} need frequent recounts of the table: if it is large, use aggregation = 'entries'`
 }
 
 /** Like `withAggregation`, for a view that the statement has just added with entries. */
 export function withGivenAggregation(keyspace: KeyspaceDescriptor, { view, properties }: CreateViewStatement): Formed {
-  if (givenAggregation(properties) !== "totals") return { keyspace, warnings: [] }
-  return withAggregation(keyspace, findTable(keyspace, view.name) as TableDescriptor, "totals")
+  const [form, added] = [givenAggregation(properties), findTable(keyspace, view.name) as TableDescriptor]
+  if (form === "totals") return withAggregation(keyspace, added, form)
+  const direct =
+    form === undefined && added.view?.fills !== undefined && whyNotDirect(keyspace, added) === null
+      ? inTableOrder(added, tableWithId(keyspace, added.view.baseTable))
+      : null
+  return { keyspace: withTables(keyspace, direct ?? []), warnings: [] }
 }
 
 /** Checks the result of any schema statement. Throws InvalidRequestError if it uses entries that a view lacks. */
 export function checkTotals(keyspace: KeyspaceDescriptor): void {
   for (const table of keyspace.tables) {
-    if (table.unstored === undefined) continue
-    const reason = useOfEntries(keyspace, table)
+    const form = aggregationOf(table)
+    if (form === "entries") continue
+    const reason = form === "table" ? whyNotDirect(keyspace, table) : useOfEntries(keyspace, table)
     if (reason !== null) throw needsEntries(ownerOf(table, lookupOf(keyspace)), reason)
   }
 }
@@ -83,6 +92,14 @@ export function useOfEntries(keyspace: KeyspaceDescriptor, view: TableDescriptor
       ownerOf(each, byId).id !== ownerOf(view, byId).id,
   )
   return reader === undefined ? null : `the view ${ownerOf(reader, byId).name} selects from it`
+}
+
+/** Names what keeps a view from reading its table, apart from its query. */
+function whyNotDirect(keyspace: KeyspaceDescriptor, table: TableDescriptor): string | null {
+  if (table.view === null || table.view.copy === "predecessor") return null
+  if (maintenanceOf(table).rewritesQueries === true) return "it has query_rewrite"
+  const { name, transactionalMode, fence } = tableWithId(keyspace, table.view.baseTable)
+  return (transactionalMode ?? fence) === undefined ? useOfEntries(keyspace, table) : `${name} is transactional`
 }
 
 function needsEntries({ keyspace, name }: TableDescriptor, reason: string): InvalidRequestError {

@@ -26,6 +26,9 @@ import { givenSemantics, withoutSemantics } from "../views/stored/semantics.ts"
 import { type GivenOptions, newOptions, refuseCdcOfView } from "./options.ts"
 import { withStamps } from "../views/stored/stamps.ts"
 import { withGivenAggregation } from "./view-aggregation.ts"
+import { withLifetime } from "./view-lifetime.ts"
+import { expiryWarnings } from "../fills/expiry-warnings.ts"
+import { withGivenFills } from "../fills/fills-option.ts"
 import { refreshedSourceWarnings } from "./refreshed-sources.ts"
 import type { PreviewRules } from "../views/query/query.ts"
 
@@ -79,16 +82,10 @@ export function createView(
       const { options, uuid } = viewOptions(withoutMaintenance(each, functions))
       return { options, uuid: uuid ?? newUuid() }
     }
-    const isSqlDefault = defaultSemantics(descriptor) === "sql"
-    // DESCRIBE prints the option under that default, even on a node without the extensions.
-    const hasOption =
-      functions.hasViewExtensions === true || (isSqlDefault && givenSemantics(statement.properties) === "cql")
-    const semantics =
-      (hasOption ? givenSemantics(statement.properties) : undefined) ??
-      (isSqlDefault && !cassandraAccepts(statement, keyspaceName, functions, schema, descriptor) ? "sql" : "cql")
+    const accepts = (each: CreateViewStatement): boolean =>
+      cassandraAccepts(each, keyspaceName, functions, schema, descriptor)
     const request = {
-      statement: hasOption ? withoutSemantics(statement) : statement,
-      semantics,
+      ...chooseSemantics(statement, defaultSemantics(descriptor) === "sql", functions, accepts),
       isSynchronous: functions.hasViewExtensions === true && asksForSynchrony(statement.properties),
       isRefreshed: asksForRefreshes(statement.properties),
     }
@@ -97,19 +94,35 @@ export function createView(
       { ...request, nowMicros, functions, storageOf },
     )
     const isExtended =
-      functions.hasViewExtensions === true &&
-      (semantics === "sql" || !cassandraAccepts(request.statement, keyspaceName, functions, schema, descriptor))
-    const formed = withGivenAggregation(draft.stored, statement)
+      functions.hasViewExtensions === true && (request.semantics === "sql" || !accepts(request.statement))
+    const planned = preview ? draft.stored : withLifetime(draft.stored, statement, isExtended)
+    const formed = withGivenAggregation(withGivenFills(planned, name, statement.properties), statement)
     const stored = isExtended ? withStamps(formed.keyspace, firstId, functions) : formed.keyspace
     const next = { ...withKeyspace(descriptor, stored), nextTableId: draft.nextId }
     const warnings = [
       ...new Set(draft.warnings),
       ...formed.warnings,
-      ...(preview ? [] : refreshedSourceWarnings(stored, statement)),
+      ...(preview ? [] : [...refreshedSourceWarnings(stored, statement), ...expiryWarnings(stored, statement)]),
     ]
     const outcome = { ...changed(next, "CREATED", "TABLE", keyspaceName, name, warnings), advice: draft.advice }
     const hasNewRules = draft.stored.tables.some(({ id, view }) => id >= firstId && view?.rules !== undefined)
     return hasNewRules ? { ...outcome, needs: { feature: "viewRules", what: NEW_RULES } } : outcome
+  }
+}
+
+/** Returns the statement without the option. `accepts` tells whether Cassandra would accept a definition. */
+function chooseSemantics(
+  statement: CreateViewStatement,
+  isSqlDefault: boolean,
+  { hasViewExtensions }: FunctionContext,
+  accepts: (statement: CreateViewStatement) => boolean,
+): { readonly statement: CreateViewStatement; readonly semantics: "sql" | "cql" } {
+  // DESCRIBE prints the option under that default, even on a node without the extensions.
+  const hasOption = hasViewExtensions === true || (isSqlDefault && givenSemantics(statement.properties) === "cql")
+  const given = hasOption ? givenSemantics(statement.properties) : undefined
+  return {
+    statement: hasOption ? withoutSemantics(statement) : statement,
+    semantics: given ?? (isSqlDefault && !accepts(statement) ? "sql" : "cql"),
   }
 }
 

@@ -22,6 +22,7 @@ import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Controls, storageOf, wholeNumber, requiringAdminToken } from "./control.ts"
 import { withDefaultSemantics } from "../../data/view-semantics.ts"
 import { hasConversionMarks, withoutConversionMarks } from "../../data/write-fence.ts"
+import { withFillRecords } from "./restored-fills.ts"
 import { withEditedTables } from "../../data/schema-changes.ts"
 
 /**
@@ -64,8 +65,8 @@ export const BACKUP_CONTROLS: Controls = requiringAdminToken({
     checkNoMovement(node, parameters)
     const ring = parameters.has("partial") || parameters.has("records") ? backupRing(node.metadata.current()) : null
     const tag = parameters.get("tag") ?? ""
-    const { schemaDescriptor, roles, nodes } = node.metadata.current()
-    const schema = portable(schemaDescriptor)
+    const { schemaDescriptor, roles, nodes, fills } = node.metadata.current()
+    const schema = withFillRecords(portable(schemaDescriptor), fills)
     const stored = schema.keyspaces
       .flatMap(({ tables }) => tables)
       .filter((table) => table.view === null && !isHidden(table))

@@ -28,7 +28,8 @@ import { type Controls, wholeNumber, requiringAdminToken } from "./control.ts"
 import { defaultSemantics, withDefaultSemantics } from "../../data/view-semantics.ts"
 import { LOAD_CONTROLS, loadState, loadableTable, loadedTables } from "./load-controls.ts"
 import { type KeyspaceBytes, TableLoads } from "./table-loads.ts"
-import { type RestoredNames, RestoredPart, readdedWarnings } from "./restored-part.ts"
+import { type RestoredNames, RestoredPart, readdedWarnings, restoredTables } from "./restored-part.ts"
+import { restoreFillRecord } from "./restored-fills.ts"
 import { LOADING_GRACE_SECONDS, withLoad } from "../../data/table-loads.ts"
 import { withEditedTables } from "../../data/schema-changes.ts"
 import { isHidden } from "../../data/logical-schema.ts"
@@ -60,6 +61,8 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
       await new TableLoads(node).checkSpace(bytesOf(body), loading)
       await proposeAndWait(node, { kind: "schema", expected: now.schemaEpoch, schema: loading })
     }
+    const { keyspaces } = (JSON.parse(body.toString()) as RestoreRequest).schema
+    for (const table of keyspaces.flatMap(({ tables }) => tables)) await restoreFillRecord(node, table, table, false)
     return loadState(node, id)
   },
   restorepart: async (node, parameters, body) => {
@@ -81,6 +84,11 @@ export const RESTORE_CONTROLS: Controls = requiringAdminToken({
     await loads.change(({ schemaDescriptor }) => part.withTables(schemaDescriptor, id, replicated))
     // A client may have created a table meanwhile.
     await markExisting()
+    const { schema: backup, names } = JSON.parse(body.toString()) as RestoreRequest & { names: RestoredNames }
+    for (const table of restoredTables(backup, names)) {
+      const to = { keyspace: names.toKeyspace, name: names.toTable ?? table.name }
+      await restoreFillRecord(node, table, to, parameters.has("merge"))
+    }
     const state = loadState(node, id)
     const warnings = part.tables.flatMap((then) =>
       readdedWarnings(then, state.tables.find(({ name }) => name === then.name) ?? then),
@@ -179,7 +187,7 @@ function checkedSchema({ metadata, config }: NodeParts, schema: SchemaDescriptor
   if (conflict !== null) throw new OperationError(`The backup ${conflict}`)
   const all = schema.keyspaces.flatMap(({ tables }) => tables)
   return withViewRules(
-    withEditedTables(schema, all, (table) => withLoad(table, null)),
+    withEditedTables(schema, all, ({ filled: _, ...table }) => withLoad(table, null)),
     metadata,
   )
 }

@@ -8,6 +8,7 @@ import {
   withKeyspace,
   withTables,
 } from "../../cql/catalog/edit.ts"
+import { whyNotFilling } from "../../cql/lifecycle/fill-checks.ts"
 import { freeIndexName, indexNamesOf, withIndex } from "../../cql/schema/indexes.ts"
 import { withRenamedSource } from "../../cql/schema/rename-view.ts"
 import { withStateTables } from "../../cql/schema/transactional-tables.ts"
@@ -134,13 +135,19 @@ export class RestoredPart {
         findTable(keyspace, view.name) !== null ||
         indexNamesOf(view).some((name) => freeIndexName(keyspace, name) !== name)
       const fits = !isTaken && [...sources].every((each) => ids.has(each.id) && !this.#hasRenamedFields(each))
-      ;(fits ? added : omitted).push(view.id)
-      if (!fits) continue
+      const own = new Map([...ids, ...version.map(({ id }, at) => [id, nextTableId + at] as const)])
+      const copyOf = (each: TableDescriptor): TableDescriptor => ({
+        ...renumbered(this.#withNewTexts(each, [...sources]), own),
+        uuid: this.#newUuid(),
+      })
+      const next = fits ? withTables(keyspace, version.map(copyOf)) : null
+      if (next === null || (view.view?.fills && whyNotFilling(next, findTable(next, view.name) as TableDescriptor))) {
+        omitted.push(view.id)
+        continue
+      }
+      added.push(view.id)
       for (const { id } of version) ids.set(id, nextTableId++)
-      keyspace = withTables(
-        keyspace,
-        version.map((each) => ({ ...renumbered(this.#withNewTexts(each, [...sources]), ids), uuid: this.#newUuid() })),
-      )
+      keyspace = next
     }
     return { schema: { ...withKeyspace(schema, withoutUnusedStages(keyspace)), nextTableId }, added, omitted }
   }

@@ -5,7 +5,10 @@
 // such as a verification or refresh; a task is one node's part of it. See docs/reference/glossary.md.
 import { chainOf } from "../../coordinator/cluster/view-chain.ts"
 import { MISMATCHES } from "../../coordinator/cluster/view-jobs.ts"
-import type { ViewReport } from "../../coordinator/views/jobs/node-reports.ts"
+import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
+import { listedIntervals } from "../../coordinator/views/fills/fill-listing.ts"
+import { filledTableOf, fillingViews } from "../../data/fills.ts"
+import type { NodeReport, ViewReport } from "../../coordinator/views/jobs/node-reports.ts"
 import type { ViewPressure } from "../../coordinator/views/outbox/pressure.ts"
 import type { StageReport } from "../../coordinator/views/stages/stages.ts"
 import { allDefinedViews, allViews, refreshedAt } from "../../coordinator/views/state/view-state.ts"
@@ -18,7 +21,7 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
   if (system.views === undefined) return []
   const snapshot = system.snapshot()
   const { viewJobs, viewPressure } = system.views()
-  const { views, stages = {}, totals = {}, shares: tasks } = viewJobs.ownReport()
+  const { views, stages = {}, totals = {}, lateWrites = {}, shares: tasks } = viewJobs.ownReport()
   const all = allViews(snapshot).map((view) => ({
     view,
     report: views[view.id] as ViewReport,
@@ -39,9 +42,6 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
     )
   const mismatches = allDefinedViews(snapshot).flatMap((view) =>
     mismatchSamples(view, (views[view.id] ?? totals[view.id])?.mismatches),
-  )
-  const running = Object.entries(tasks).filter(
-    ([id]) => !snapshot.viewJobs.jobs.some((job) => job.id === id && job.state !== "running"),
   )
   return [
     ofEach("backlog_bytes", "Size of this node's pending updates for the view.", ({ bytes }) => bytes),
@@ -76,12 +76,62 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
       "Rows that this node left out of the view because an expression in its key or WHERE clause failed.",
       ({ failedRows = 0 }) => failedRows,
     ),
-    family(
-      "job_progress_ratio",
-      "Completed fraction of this node's part of a view job.",
-      running.map(([id, { fraction }]) => ({ labels: { job_id: id }, value: fraction })),
-    ),
+    jobProgressFamily(snapshot, tasks),
+    ...fillFamilies(snapshot, lateWrites, stages),
     ...pressureFamilies(viewPressure),
+  ]
+}
+
+function jobProgressFamily({ viewJobs }: Snapshot, tasks: NodeReport["shares"]): Family {
+  const running = Object.entries(tasks).filter(
+    ([id]) => !viewJobs.jobs.some((job) => job.id === id && job.state !== "running"),
+  )
+  return family(
+    "job_progress_ratio",
+    "Completed fraction of this node's part of a view job.",
+    running.map(([id, { fraction }]) => ({ labels: { job_id: id }, value: fraction })),
+  )
+}
+
+function fillFamilies(
+  snapshot: Snapshot,
+  counts: NonNullable<NodeReport["lateWrites"]>,
+  stages: NonNullable<NodeReport["stages"]>,
+): Family[] {
+  const ofEach = (name: string, help: string, of: (view: TableSchema, filled: TableSchema) => number): Family =>
+    family(
+      name,
+      help,
+      fillingViews(snapshot.schema).map((view) => ({
+        labels: { keyspace: view.keyspace, view: view.name },
+        value: of(view, filledTableOf(snapshot.schema, view)),
+      })),
+    )
+  return [
+    ofEach(
+      "late_writes_total",
+      "Rows written through this node whose bucket in the filled table had closed.",
+      ({ id }) => counts[id]?.late ?? 0,
+    ),
+    ofEach(
+      "expiring_writes_total",
+      "Rows written through this node that expire while their bucket in the filled table is open.",
+      ({ id }) => counts[id]?.expiring ?? 0,
+    ),
+    ofEach(
+      "listed_behind_seconds",
+      "The length of the filled table's intervals that closed while the view was behind.",
+      (_, table) =>
+        listedIntervals(snapshot, table, null).reduce(
+          (sum, { fromMs, toMs, cause }) => sum + (cause === "behind" ? (toMs - fromMs) / 1000 : 0),
+          0,
+        ),
+    ),
+    ofEach(
+      "fill_failing_seconds",
+      "How long this node has been failing to update the filled table, or 0.",
+      (_, { id }) => (stages[id]?.failure?.ageMs ?? 0) / 1000,
+    ),
   ]
 }
 

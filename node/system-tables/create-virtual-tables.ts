@@ -121,6 +121,7 @@ const NODE_ROWS: Readonly<Record<string, NodeRows>> = {
 const CLUSTER_ROWS: Readonly<Record<string, (source: SystemSource) => Promise<SystemRow[] | undefined> | undefined>> = {
   "system_views.view_status": ({ views }) => views?.().viewJobs.viewStatuses(),
   "system_views.view_jobs": async ({ views }) => (await views?.().viewJobs.jobStatuses())?.map((job) => ({ ...job })),
+  "system_views.listed_intervals": ({ views }) => views?.().viewJobs.listedIntervals(),
   "system_views.operations": ({ operations }) => operations?.(),
 }
 

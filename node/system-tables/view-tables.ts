@@ -1,5 +1,5 @@
-// Definitions of system_views.view_status and system_views.view_jobs. Unlike the other tables of system_views, they
-// report on the whole cluster.
+// Definitions of system_views.view_status, view_jobs and listed_intervals. Unlike the other tables of system_views,
+// they report on the whole cluster.
 //
 // A view job is a cluster-wide operation on a view, such as a verification or refresh. An obligation is a pending view
 // update, an entry is a stored view row, and a scrub compares a view with its base table. docs/views/monitoring.md
@@ -21,11 +21,16 @@ export const VIEW_TABLES: readonly SystemTableDefinition[] = [
       backlog_rows: BIGINT,
       backlog_rows_in_log: BIGINT,
       base_table_name: TEXT,
+      closed_before: TIMESTAMP,
       dirty_ranges: INT,
+      expiring_writes: BIGINT,
+      filled_table: TEXT,
       guarantee: TEXT,
       held_entries: BIGINT,
       last_full_scrub: TIMESTAMP,
       last_refresh: TIMESTAMP,
+      late_writes: BIGINT,
+      listed_intervals: INT,
       mismatches_ghost: BIGINT,
       mismatches_hiding: BIGINT,
       mismatches_missing: BIGINT,
@@ -68,5 +73,13 @@ export const VIEW_TABLES: readonly SystemTableDefinition[] = [
       unsettled: BIGINT,
       waits_for: TEXT,
     },
+  },
+  {
+    id: 475,
+    name: "listed_intervals",
+    options: { comment: "the time buckets in which a table that a view fills may be wrong or lack rows" },
+    partitionKey: { keyspace_name: TEXT },
+    clustering: { table_name: TEXT, starts_at: TIMESTAMP },
+    regular: { cause: TEXT, ends_at: TIMESTAMP },
   },
 ]

@@ -83,6 +83,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
   parts.conversions.fences.start()
   parts.viewPressure.start()
   parts.viewStalls.start()
+  parts.bucketCloser.start()
   parts.repairSchedule?.start()
   const asked = Promise.race([asking, ports.clock.sleep(PEERS_WAIT_MS)])
   const announcing = keepAddressesKnown(parts, watch)

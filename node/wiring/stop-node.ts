@@ -72,6 +72,7 @@ export async function stopNode(parts: NodeParts): Promise<void> {
   parts.damage?.stop()
   parts.scrubber.stop()
   parts.dirtyWork.stop()
+  parts.bucketCloser.stop()
   parts.stages.stop()
   parts.viewJobs.stop()
   parts.viewPressure.stop()

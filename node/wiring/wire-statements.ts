@@ -98,6 +98,8 @@ export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorP
     workspaces: new Workspaces(clock),
     viewStalls: viewParts.viewStalls,
     viewPressure: viewParts.viewPressure,
+    bucketCloser: viewParts.bucketCloser,
+    lateWrites: viewParts.lateWrites,
     markActive: heartbeats.quiescence.markActive,
     tightDisks: heartbeats.tightDisks,
     maxSubscriptionsPerClient: security.maxSubscriptionsPerClient,

@@ -3,7 +3,7 @@
 // - view scrubs, which compare views with their base tables and repair the differences;
 // - the repair of dirty ranges, the token ranges in which a view may be wrong although no update is pending;
 // - view jobs, which are cluster-wide operations such as a verification or refresh;
-// - stages, which store the results of views that other views read;
+// - stages, which store the results of views that other views read, and fill users' tables;
 // - back-pressure, which throttles writes while views are behind.
 import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { ScrubMessages } from "../../coordinator/requests/scrub-messages.ts"
@@ -26,6 +26,9 @@ import type { StorageParts } from "./wire-storage.ts"
 import { CacheWarmer } from "../../coordinator/views/aggregates/cache-warmer.ts"
 import { RestartCheckpoint, type RestartDeps } from "../../coordinator/views/restart-checkpoint.ts"
 import { ownVersion } from "../support/own-version.ts"
+import { BucketCloser } from "../../coordinator/views/fills/bucket-closer.ts"
+import { ClusterTime } from "../../coordinator/views/state/cluster-time.ts"
+import { LateWrites } from "../../coordinator/views/fills/late-writes.ts"
 import { ViewStalls } from "../../coordinator/views/jobs/view-stalls.ts"
 
 /** The parts that maintain views in the background. */
@@ -40,6 +43,8 @@ export interface ViewWorkParts {
   readonly viewStalls: ViewStalls
   readonly viewJobs: ViewJobs
   readonly viewPressure: ViewPressure
+  readonly bucketCloser: BucketCloser
+  readonly lateWrites: LateWrites
 }
 
 export function wireViewWork(
@@ -49,28 +54,10 @@ export function wireViewWork(
   coordinator: NodeCoordinator,
   functions: FunctionContext,
 ): ViewWorkParts {
-  const { self, router, metadata, truncationBarrier, heartbeats } = cluster
-  const {
-    ports: { clock, disk, random },
-    config,
-    identity: { incarnation },
-    bugs,
-  } = base
-  const messages = new ScrubMessages({ router, clock, random, reportBug: bugs.report }, () => metadata.current().epoch)
-  const fileOf = (name: StateFileName): StateFile => stateFile(disk, config.dataDirectory, name)
-  const shared = {
-    messages,
-    self,
-    incarnation,
-    metadata,
-    liveness: heartbeats,
-    clock,
-    views,
-    totals,
-    omissions: views.failedRows.omissions,
-    log: (line: string) => base.log.info(line),
-    reportBug: bugs.report,
-  }
+  const { truncationBarrier } = cluster
+  const { config, ports } = base
+  const fileOf = (name: StateFileName): StateFile => stateFile(ports.disk, config.dataDirectory, name)
+  const shared = { ...sharedDeps(base, cluster), views, totals, omissions: views.failedRows.omissions }
   const scrubber = new Scrubber({
     ...shared,
     truncationBarrier,
@@ -91,22 +78,43 @@ export function wireViewWork(
     coordinator,
     claimsFile: fileOf("stage-claims"),
     backlog: () => views.liveBacklog,
-    warn: (line) => base.log.warn(line),
   })
   const files = { bucketsFile: fileOf("omitted-buckets"), reportsFile: fileOf("omitted-rows") }
   const omittedRows = new OmittedRows({ ...shared, ...files, store: local })
-  const jobDeps = { ...shared, store: local, scrubber, refresh, stages, omittedRows, cache: coordinator.aggregateCache }
+  const lateWrites = new LateWrites(shared)
+  const cache = coordinator.aggregateCache
+  const jobDeps = { ...shared, store: local, scrubber, refresh, stages, omittedRows, lateWrites, cache }
+  const viewJobs = new ViewJobs({ ...jobDeps, file: fileOf("view-jobs") })
   return {
-    scrubMessages: messages,
+    scrubMessages: shared.messages,
     omittedRows,
     scrubber,
     stages,
-    viewCheckpoint: wireCheckpoint({ ...shared, store: local, stages, cache: coordinator.aggregateCache }, base),
+    viewCheckpoint: wireCheckpoint({ ...shared, store: local, stages, cache }, base),
     cacheWarmer: new CacheWarmer(jobDeps),
     dirtyWork: new DirtyRangeRepair({ ...shared, scrubs: scrubber.dirty }),
     viewStalls: new ViewStalls(jobDeps),
-    viewJobs: new ViewJobs({ ...jobDeps, file: fileOf("view-jobs"), isLeader: () => metadata.isLeader }),
+    viewJobs,
+    lateWrites,
+    bucketCloser: new BucketCloser({ ...shared, waits: viewJobs.waits }),
     viewPressure: new ViewPressure({ ...shared, pending: () => views.liveBacklog, maxPending, stages }),
+  }
+}
+
+function sharedDeps({ ports, identity, bugs, log }: Base, { self, router, metadata, ...cluster }: ClusterParts) {
+  const { clock, random } = ports
+  return {
+    time: new ClusterTime({ clock, metadata, skewMs: (node) => cluster.clockSkew.skewMs(node) }),
+    messages: new ScrubMessages({ router, clock, random, reportBug: bugs.report }, () => metadata.current().epoch),
+    self,
+    incarnation: identity.incarnation,
+    metadata,
+    liveness: cluster.heartbeats,
+    clock,
+    log: (line: string) => log.info(line),
+    warn: (line: string) => log.warn(line),
+    isLeader: () => metadata.isLeader,
+    reportBug: bugs.report,
   }
 }
 

@@ -9,7 +9,10 @@ import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
 import { userTables } from "../../data/logical-schema.ts"
 import { type DialectName, dialectNamed } from "../../data/dialect.ts"
-import { splitArgs } from "../../node/faults/fault-parser.ts"
+import { minOf } from "../../data/arrays.ts"
+import { fillingViews } from "../../data/fills.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
+import { parseDuration, splitArgs } from "../../node/faults/fault-parser.ts"
 import { canBind } from "../../node/local/local-cluster.ts"
 import { splitStatements } from "../../cql/language/split-statements.ts"
 import { systemKeyspaces } from "../../node/system-tables/system-keyspaces.ts"
@@ -30,6 +33,8 @@ export interface Endpoint {
 /** The simulated latency of links and disks. */
 const LATENCY_MS = 0.01
 const PORT_ATTEMPTS = 50
+const FILL_TIMEOUT_MS = 10_000
+const MIN_STEP_MS = 1000
 
 /**
  * Finds a free endpoint for each node. Nodes get separate loopback addresses and one common port, because some drivers
@@ -58,6 +63,7 @@ export class EmbeddedNodes {
   readonly #dialect: DialectName
   readonly #bed: SimulatedTestbed
   readonly #endpoints: readonly Endpoint[]
+  readonly #skewMicros = Date.now() * 1000 - SIMULATION_START_MICROS
 
   constructor(
     endpoints: readonly Endpoint[],
@@ -67,7 +73,6 @@ export class EmbeddedNodes {
   ) {
     this.#endpoints = endpoints
     this.#dialect = dialect
-    const skewMicros = Date.now() * 1000 - SIMULATION_START_MICROS
     this.#bed = new SimulatedTestbed({
       seed: randomInt(2 ** 47),
       nodes: endpoints.length,
@@ -91,7 +96,7 @@ export class EmbeddedNodes {
         }
       },
       ports: (ports, { clock, disk }) => {
-        clock.skewMicros = skewMicros
+        clock.skewMicros = this.#skewMicros
         disk.readLatencyMs = disk.syncLatencyMs = [LATENCY_MS, LATENCY_MS]
         const listener = new BridgedListener((fn) => this.runner.inject(fn, clock))
         clock.onKill = () => void listener.stop()
@@ -118,6 +123,21 @@ export class EmbeddedNodes {
 
   async fault(args: string): Promise<void> {
     await this.#bed.faults.add(splitArgs(args))
+  }
+
+  /** A jump past the closing of a bucket would lose its rows, so the clocks stop wherever one with rows opens. */
+  async advance(time: string): Promise<void> {
+    for (let leftMs = parseDuration(time); ;) {
+      const untilOpeningMs = await this.#fillTables()
+      if (leftMs === 0) return
+      const stepMs = Math.min(leftMs, Math.max(Math.ceil(untilOpeningMs), MIN_STEP_MS))
+      await this.fault(`clock advance ${stepMs}ms`)
+      leftMs -= stepMs
+    }
+  }
+
+  async nowMs(): Promise<number> {
+    return Math.floor((this.#bed.cluster.simulation.clock.nowMicros() + this.#skewMicros) / 1000)
   }
 
   async command(verb: NodeVerb, name: string): Promise<void> {
@@ -168,6 +188,17 @@ export class EmbeddedNodes {
       .flatMap(({ executor }) => executor.activity.entries((node) => `node${node}`))
       .map((entry) => ({ ...entry, hinted: entry.hinted.map(nameAt) }))
       .toSorted((a, b) => a.startedAtMicros - b.startedAtMicros)
+  }
+
+  /** Waits for the filling views as far as faults allow. Resolves with the time until the next bucket with rows opens. */
+  async #fillTables(): Promise<number> {
+    const nodes = this.#bed.cluster.running.filter(({ process }) => !process.clock.isPaused).map(({ parts }) => parts)
+    for (const { metadata, bucketCloser, ports } of nodes.slice(0, 1))
+      for (const view of fillingViews(metadata.current().schema))
+        await bucketCloser.waitFor(view, ports.clock.monotonicMs() + FILL_TIMEOUT_MS, true).catch((error: unknown) => {
+          if (kindOfError(error) !== "expected") throw error
+        })
+    return minOf(nodes.map(({ stages }) => stages.untilOpeningMs()))
   }
 
   async #untilStableIfFaultFree(): Promise<void> {

@@ -80,9 +80,11 @@ export interface EmbeddedCluster extends AsyncDisposable {
   resume(node: NodeName): Promise<void>
   /**
    * Moves the clocks of all nodes forward instantly, by a number of milliseconds or by a duration such as "90s", "1h"
-   * or "2d". Time never moves back, not even on `reset`.
+   * or "2d". Time never moves back, not even on `reset`. Views that fill tables write the buckets that open on the way.
    */
   advance(time: number | string): Promise<void>
+  /** Returns the time of the nodes, which is ahead of the caller's after `advance`. */
+  now(): Promise<Date>
   /**
    * Clears all faults, restarts killed nodes, truncates all user tables and clears the activity log. With `dropSchema`,
    * it drops the user keyspaces instead of truncating their tables.
@@ -136,7 +138,8 @@ export async function startCluster({
       start: command("start"),
       pause: command("pause"),
       resume: command("resume"),
-      advance: (time) => call("fault", `clock advance ${typeof time === "number" ? `${time}ms` : time}`),
+      advance: (time) => call("advance", typeof time === "number" ? `${time}ms` : time),
+      now: async () => new Date(await call<number>("nowMs")),
       reset: (options) => call("reset", options?.dropSchema === true),
       activity: () =>
         activity

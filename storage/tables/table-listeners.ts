@@ -43,13 +43,15 @@ export class TableListeners implements PartitionWrite {
     return this.#bytes.subarray(this.#mutation + MUTATION_KEY_AT, keyEnd(this.#bytes, this.#mutation))
   }
 
-  clusterings(): Buffer[] | null {
+  clusterings(statics?: "withoutStatics"): Buffer[] | null {
     const bytes = this.#bytes
     if (hasPartitionDeletion(bytes, this.#update)) return null
     const items = itemsAt(bytes, this.#update)
     const clusterings: Buffer[] = []
     for (let left = readUint32(bytes, items), item = items + 4; left > 0; left--, item += itemSize(bytes, item)) {
-      if ((itemFlags(bytes, item) & (FLAG.range | FLAG.static)) !== 0) return null
+      const kind = itemFlags(bytes, item) & (FLAG.range | FLAG.static)
+      if (kind === FLAG.static && statics !== undefined) continue
+      if (kind !== 0) return null
       clusterings.push(bytes.subarray(clusteringStart(item), clusteringEnd(bytes, item)))
     }
     return clusterings

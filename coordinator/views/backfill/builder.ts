@@ -39,7 +39,7 @@ import type { Outbox } from "../outbox/outbox.ts"
 import { walkRows } from "../entries/row-walk.ts"
 import type { BackfillSender } from "./backfill-sender.ts"
 import { allDefinedViews, baseTableOf, isUnchanged } from "../state/view-state.ts"
-import { isUnstored } from "../../../data/view-totals.ts"
+import { isUnstored, readsTable } from "../../../data/view-totals.ts"
 import type { NodeTotals } from "../totals/node-totals.ts"
 
 /**
@@ -152,6 +152,7 @@ export class ViewBuilder {
     const view = snapshot.schema.tableById(viewId)
     const base = view === null ? null : baseTableOf(snapshot, view)
     if (view === null || base === null) return false
+    if (readsTable(view)) return true
     if (isUnstored(view)) return this.#options.totals.counted(viewId, throttle).then(() => this.#isWanted(viewId))
     const id = jobId("build", viewId)
     const saved = this.#checkpoints.get(id)

@@ -17,6 +17,8 @@ export function whyNotCancellable(snapshot: Snapshot, job: JobStatus): string | 
   if (built.view.copy !== undefined) return whySuccessorStays(snapshot, built.id)
   if (built.isFilling === true) return "The view has no earlier version to return to: replace or drop it"
   if (built.unstored !== undefined) return "A view with totals cannot be deferred: pause its build, or drop the view"
+  if (built.view.fills !== undefined)
+    return "A view that fills a table cannot be deferred: pause its build, or drop the view"
   const owner = snapshot.schema.tableById(built.view.partOf ?? 0)?.view ?? built.view
   if (hasParts(owner))
     return `A view with ${featureWithParts(owner)} cannot be deferred: pause its build, or drop the view`

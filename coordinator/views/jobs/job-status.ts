@@ -13,7 +13,7 @@ import { SCRUB_ROWS_PER_SECOND } from "../scrub/scrubber.ts"
 import { allDefinedViews, buildState } from "../state/view-state.ts"
 import type { TaskReport } from "./job-task.ts"
 import { successorTables } from "./view-versions.ts"
-import { isUnstored } from "../../../data/view-totals.ts"
+import { isStored } from "../../../data/view-totals.ts"
 import type { Responses } from "../state/broadcast.ts"
 import type { NodeReport } from "./node-reports.ts"
 import { nodeName } from "../../cluster/node-names.ts"
@@ -111,7 +111,7 @@ export function jobStatuses(snapshot: Snapshot, reports: Responses<NodeReport>, 
 
   return allDefinedViews(snapshot).flatMap((view) => [
     build(view),
-    ...(isImmediate(view) && !isUnstored(view) ? [scrub(view)] : []),
+    ...(isImmediate(view) && isStored(view) ? [scrub(view)] : []),
     ...snapshot.viewJobs.jobs.filter((job) => job.view === view.id).map((job) => startedJob(view, job)),
   ])
 }

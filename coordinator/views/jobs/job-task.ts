@@ -26,7 +26,8 @@ import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { ALL_BUCKETS, type Buckets, bucketsTouching } from "../../cluster/ring-buckets.ts"
-import { chainOf, isResult } from "../../cluster/view-chain.ts"
+import { filledTableOf, isFillingView } from "../../../data/fills.ts"
+import { chainOf } from "../../cluster/view-chain.ts"
 import { type JobCounts, NO_JOB_COUNTS, type ViewJob, type WriteMarks, sumCounts } from "../../cluster/view-jobs.ts"
 import type { ScrubMessages } from "../../requests/scrub-messages.ts"
 import type { OmittedRows } from "../omissions/omitted-rows.ts"
@@ -47,7 +48,7 @@ import { baseTableOf, isUnchanged, storedChain, storedViews, withIndexViews } fr
 import type { AggregateCache } from "../aggregates/aggregate-cache.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 import { nodeName } from "../../cluster/node-names.ts"
-import { hasTotals, isUnstored } from "../../../data/view-totals.ts"
+import { hasTotals, isUnstored, readsTable } from "../../../data/view-totals.ts"
 import type { NodeTotals } from "../totals/node-totals.ts"
 import { recountStep } from "./recount-step.ts"
 
@@ -246,7 +247,7 @@ export class JobTask {
   #compare({ views, within, shouldContinue }: TaskPlan): Promise<Map<TableId, Differences>> {
     const compared =
       this.#job.scope === undefined && within === ALL_BUCKETS
-        ? views.filter((view) => !isResult(view) && !hasTotals(view))
+        ? views.filter((view) => view.view !== null && !hasTotals(view))
         : []
     return this.#deps.scrubber.digests.obtain(this.#job.id, compared, shouldContinue, this.#throttle.compared)
   }
@@ -301,7 +302,7 @@ export class JobTask {
       const [counting, replica] = [totals.of(view.id), nodeName(metadata.current().nodes, self)]
       return counting !== null && recountStep(counting, { start: step.start, end: step.end }, replica, params)
     }
-    if (isResult(view)) {
+    if (view.view === null) {
       const stage = this.#deps.stages.of(view.id)
       return stage !== undefined && checkStage(stage, range, withKind)
     }
@@ -396,7 +397,12 @@ export class JobTask {
   }
 }
 
-function viewsOf({ scope, isDryRun }: ViewJob, snapshot: Snapshot, view: TableSchema): TableSchema[] {
+function viewsOf(job: ViewJob, snapshot: Snapshot, view: TableSchema): TableSchema[] {
+  const table = isFillingView(view) && job.scope === undefined ? filledTableOf(snapshot.schema, view) : null
+  return [...(readsTable(view) ? [] : storedViewsOf(job, snapshot, view)), ...(table === null ? [] : [table])]
+}
+
+function storedViewsOf({ scope, isDryRun }: ViewJob, snapshot: Snapshot, view: TableSchema): TableSchema[] {
   if (isUnstored(view)) return chainOf(snapshot.schema, view).filter(hasTotals)
   // A repair would refresh a view that is not immediate, so only its own jobs may change it.
   if (!isImmediate(view) && !isDryRun) return [view]
@@ -421,7 +427,8 @@ function beginning(ringEpoch: Epoch, steps: readonly Step[]): TaskPosition {
 function stepsOf(job: ViewJob, self: number, snapshot: Snapshot, view: TableSchema, within: Buckets): Step[] {
   const { kind, scope, isByRow } = job
   const { keyspace } = view
-  const base = isResult(view) ? view : baseTableOf(snapshot, view)
+  // A result table or a filled table is compared by its stage.
+  const base = view.view === null ? view : baseTableOf(snapshot, view)
   if (within === 0n || base === null) return []
   const steps = (of: Step["of"], ranges: readonly TokenRange[]): Step[] => {
     const wanted =
@@ -433,6 +440,6 @@ function stepsOf(job: ViewJob, self: number, snapshot: Snapshot, view: TableSche
     return ordered.map((range) => ({ ...range, of, view, base }))
   }
   const ofView = isByRow === true ? [] : steps("view", replicatedRanges(snapshot, keyspace, self))
-  if (isResult(view) || hasTotals(view) || (kind === "prune" && isByRow !== true)) return ofView
+  if (view.view === null || hasTotals(view) || (kind === "prune" && isByRow !== true)) return ofView
   return [...ofView, ...steps("base", primaryRanges(snapshot, keyspace, self, within))]
 }

@@ -1,6 +1,9 @@
 // The view state that only each node knows about itself: its undelivered view updates, the results of its view scrubs
 // (comparisons of views with their base tables), and the progress of its tasks (its parts of cluster-wide view jobs).
 import type { TableId } from "../../../data/schema.ts"
+import { fillingViews } from "../../../data/fills.ts"
+import type { ClusterTime } from "../state/cluster-time.ts"
+import type { LateCounts, LateWrites } from "../fills/late-writes.ts"
 import type { Mismatch } from "../../cluster/view-jobs.ts"
 import type { ViewBacklog } from "../outbox/backlog.ts"
 import type { StageReport } from "../stages/stages.ts"
@@ -37,6 +40,8 @@ export interface NodeReport extends BacklogReport {
   readonly totals?: Readonly<Record<TableId, TotalsReport>>
   /** By the id of the user's view. Older releases omit it. */
   readonly sizes?: Readonly<Record<TableId, StoredSize>>
+  /** By the id of the filling view. Older releases omit it. */
+  readonly lateWrites?: Readonly<Record<TableId, LateCounts>>
   /** The progress of the node's task in each job, by job id. */
   readonly shares: Readonly<Record<string, TaskReport>>
 }
@@ -44,10 +49,12 @@ export interface NodeReport extends BacklogReport {
 export interface ReportDeps extends TaskDeps {
   readonly incarnation: number
   readonly views: ViewManager
+  readonly lateWrites: LateWrites
+  readonly time: ClusterTime
 }
 
 export function ownReport(
-  { incarnation, metadata, views, scrubber, stages, totals, omittedRows, store }: ReportDeps,
+  { incarnation, metadata, views, scrubber, stages, totals, omittedRows, store, lateWrites }: ReportDeps,
   tasks: NodeReport["shares"],
   hasLostFiles: (view: TableId) => boolean = () => false,
 ): NodeReport {
@@ -66,6 +73,9 @@ export function ownReport(
     totals: totals.reports(),
     sizes: viewSizes(metadata.current().schema, store),
     omissions: omittedRows.progress,
+    lateWrites: Object.fromEntries(
+      fillingViews(metadata.current().schema).map((view) => [view.id, lateWrites.of(view)]),
+    ),
     shares: { ...stages.progress(), ...views.buildProgress(), ...scrubber.progress(), ...tasks },
   }
 }

@@ -24,12 +24,13 @@ import { type JobStatus, isOpen, jobStatuses } from "./job-status.ts"
 import { RefreshMarks } from "./refresh-marks.ts"
 import { RefreshSchedule } from "./refresh-schedule.ts"
 import { ViewRebuilds } from "./view-rebuilds.ts"
-import { aggregationStatus, viewStatus } from "./view-status.ts"
+import { listedRows } from "../fills/fill-listing.ts"
+import { aggregationStatus, fillStatus, viewStatus } from "./view-status.ts"
 import { deferredError, waitTimeoutError } from "../waits/wait-errors.ts"
 import { isAtomicView } from "../../../data/atomic-views.ts"
 import { ViewSwitches } from "./view-switches.ts"
 import { ViewVersions, successorIn, successorTables } from "./view-versions.ts"
-import { isUnstored } from "../../../data/view-totals.ts"
+import { isStored, isUnstored, readsTable } from "../../../data/view-totals.ts"
 import { type Responses, Broadcast } from "../state/broadcast.ts"
 import { type NodeReport, type ReportDeps, ownReport } from "./node-reports.ts"
 import { type BacklogReport, backlogReport } from "../waits/backlog-step.ts"
@@ -136,6 +137,10 @@ export class ViewJobs {
         )
       requireFeature(metadata, "totalsChecks", "Checking totals", InvalidRequestError)
     }
+    if (readsTable(view) && request.scope !== undefined)
+      throw new InvalidRequestError(
+        `Materialized view ${shownFullName(view)} stores no rows, and its filled table is checked as a whole: omit WHERE`,
+      )
     if (isDeferred && (request.kind !== "refresh" || request.isDryRun)) throw deferredError(view)
     if (refresh !== "immediate" && hasHiddenTables(view) && !request.isDryRun)
       throw new InvalidRequestError(`Only REFRESH MATERIALIZED VIEW changes the rows of ${shownFullName(view)}`)
@@ -278,8 +283,15 @@ export class ViewJobs {
       .map((view) => ({
         ...viewStatus(snapshot, view, reports, this.#nowMs(), supports(this.#deps.metadata, "serialReads")),
         ...aggregationStatus(snapshot, view, reports, this.#deps.totals.advice),
-        omitted_rows: isUnstored(view) ? null : this.#deps.omittedRows.of(view),
+        ...fillStatus(snapshot, view, reports, this.#deps.time.nowMs()),
+        omitted_rows: isStored(view) ? this.#deps.omittedRows.of(view) : null,
       }))
+  }
+
+  async listedIntervals(): Promise<ReturnType<typeof listedRows>> {
+    const { metadata, time } = this.#deps
+    await metadata.catchUpToLatest()
+    return listedRows(metadata.current(), time.nowMs())
   }
 
   ownReport(): NodeReport {

@@ -18,7 +18,10 @@ import {
 import { chainOf, isResult } from "../../cluster/view-chain.ts"
 import { semanticsOf } from "../../../data/view-semantics.ts"
 import { guaranteeOf } from "../../../data/view-guarantee.ts"
-import { isUnstored } from "../../../data/view-totals.ts"
+import { aggregationOf } from "../../../cql/schema/view-aggregation.ts"
+import { filledTableOf, isFillingView } from "../../../data/fills.ts"
+import { listedIntervals, shownFloorMs } from "../fills/fill-listing.ts"
+import { isStored, isUnstored } from "../../../data/view-totals.ts"
 import { findKeyspace } from "../../../cql/catalog/edit.ts"
 import { TOO_MANY_GROUPS } from "../totals/view-counting.ts"
 import type { TotalsAdvice } from "../totals/totals-advice.ts"
@@ -42,7 +45,8 @@ export function viewStatus(
 ): Record<string, string | number | null> {
   const chain = storedChain(snapshot, view)
   const stored = chain.filter((each) => !isResult(each))
-  const stages = [...answers.values()].flatMap((answer) => chain.flatMap(({ id }) => answer?.stages?.[id] ?? []))
+  const results = isFillingView(view) ? [...chain, filledTableOf(snapshot.schema, view)] : chain
+  const stages = [...answers.values()].flatMap((answer) => results.flatMap(({ id }) => answer?.stages?.[id] ?? []))
   const reports = [...answers.values()].flatMap((answer) => stored.flatMap(({ id }) => answer?.views[id] ?? []))
   const sum = (name: "rows" | "bytes" | "inLog" | "held" | "dirtyBuckets"): number =>
     reports.reduce((all, report) => all + report[name], 0)
@@ -51,7 +55,7 @@ export function viewStatus(
   const { missing, ghost, stale, hiding } = mismatchesOf(stored, answers)
   const { refresh } = maintenanceOf(view)
   const state = buildState(snapshot, view)
-  const unreachableNodes = isUnstored(view)
+  const unreachableNodes = !isStored(view)
     ? [...answers.values()].filter((answer) => answer === null).length
     : answers.size - reports.length / stored.length
   const ages = [...reports, ...stages].map(({ oldestAgeMs }) => oldestAgeMs)
@@ -61,7 +65,7 @@ export function viewStatus(
   // The age of the oldest pending update bounds the staleness only if the view cannot be wrong for any other reason.
   const isBounded =
     state === "built" &&
-    (unreachableNodes === 0 || isUnstored(view)) &&
+    (unreachableNodes === 0 || !isStored(view)) &&
     sum("held") + dirtyRanges === rangesAwaitingRefresh(stored, answers) &&
     // An update does not record how long it has spent in the earlier steps of a chain.
     (stages.length === 0 || rows === 0) &&
@@ -72,10 +76,8 @@ export function viewStatus(
   const isAsRefreshed =
     hasSourceRows && !isCatchingUp(snapshot, view) && !reports.some(({ hasLostFiles }) => hasLostFiles === true)
   const sinceRefreshMs = refreshed !== null && isAsRefreshed ? Math.max(0, nowMs - refreshed * 1000) : null
-  const scrubbedMs =
-    unreachableNodes > 0 || isUnstored(view)
-      ? 0
-      : Math.floor(minOf(reports.map(({ scrubbedAtMicros }) => scrubbedAtMicros)) / 1000)
+  const scrubTimes = reports.map(({ scrubbedAtMicros }) => Math.floor(scrubbedAtMicros / 1000))
+  const scrubbedMs = unreachableNodes > 0 || !isStored(view) ? 0 : minOf(scrubTimes)
   const rebuild = successorIn(snapshot, view)?.view?.rebuild
   return {
     keyspace_name: view.keyspace,
@@ -98,7 +100,7 @@ export function viewStatus(
     guarantee: guaranteeOf(view, snapshot.schema, hasSerialReads),
     semantics: semanticsOf(view.view),
     replacement_job: rebuild?.kind === "replace" ? jobId("build", rebuild.head) : null,
-    stage_error: stageError(snapshot, chain, answers),
+    stage_error: stageError(snapshot, results, answers),
     staleness_bound_ms: refreshed !== null ? sinceRefreshMs : isBounded ? oldestMs : null,
     unreachable_nodes: unreachableNodes,
   }
@@ -127,7 +129,7 @@ export function aggregationStatus(
   const size = sizes.length === answers.size ? totalSize(sizes) : null
   const stuck = `The new version of ${shownFullName(view)} has too many groups for the memory of totals: cancel job build-${successor?.id}`
   return {
-    aggregation: isUnstored(view) ? "totals" : "entries",
+    aggregation: aggregationOf(view.descriptor),
     stored_rows: size?.rows ?? null,
     stored_bytes: size?.bytes ?? null,
     totals_bytes: isUnstored(view) ? maxOf(bytes, 0) : null,
@@ -136,6 +138,24 @@ export function aggregationStatus(
       : overflows(view)
         ? `Materialized view ${shownFullName(view)} ${TOO_MANY_GROUPS}`
         : advice.of(view, schema, keyspace),
+  }
+}
+
+/** Returns the columns of the same row that concern a filled table. They are null for other views. */
+export function fillStatus(
+  snapshot: Snapshot,
+  view: TableSchema,
+  answers: Responses<NodeReport>,
+  nowMs: number,
+): Record<string, string | number | null> {
+  const table = isFillingView(view) ? filledTableOf(snapshot.schema, view) : null
+  const counts = [...answers.values()].flatMap((answer) => answer?.lateWrites?.[view.id] ?? [])
+  return {
+    filled_table: table?.name ?? null,
+    closed_before: table && shownFloorMs(snapshot, table),
+    listed_intervals: table && listedIntervals(snapshot, table, nowMs).length,
+    late_writes: table && counts.reduce((sum, { late }) => sum + late, 0),
+    expiring_writes: table && counts.reduce((sum, { expiring }) => sum + expiring, 0),
   }
 }
 

@@ -40,8 +40,10 @@ export interface PassParams
 /** Returns the reason why the views cannot be scrubbed at the moment, or null if they can. */
 export function scrubObstacle(snapshot: Snapshot, views: readonly TableSchema[]): string | null {
   if (snapshot.move !== null) return "ranges are moving between nodes"
-  for (const { id, keyspace, name } of views) {
+  for (const { id, keyspace, name, view, descriptor } of views) {
     if (snapshot.replication(keyspace).readers !== null) return `the replication of ${keyspace} is being changed`
+    // A filled table has no build.
+    if (view === null && descriptor.stage === undefined) continue
     const builds = snapshot.viewBuilds.get(id)
     if ([...snapshot.nodes.values()].some(({ node, tokens }) => tokens.length > 0 && builds?.get(node) !== "SUCCESS"))
       return `${shownFullName({ keyspace, name })} is being built`

@@ -12,7 +12,6 @@ import { EVALUATIONS_PER_TURN, Evaluation, runEvaluations } from "./evaluation.t
 import { type GroupId, partitionOf } from "./group-id.ts"
 import { type RowClaim, rowId } from "./row-claims.ts"
 import type { Difference } from "./row-differences.ts"
-import { msOf, secondsOf } from "./stage-deps.ts"
 import type { UpdateReplicas } from "./stage-pages.ts"
 import { type StageParts, differingGroups } from "./stage-parts.ts"
 import type { StageReplicas } from "./stage-replicas.ts"
@@ -55,7 +54,8 @@ export class AgreedUpdate {
       await this.#evaluate(queue, hasVoters)
       const isTooSlow = hasVoters && deps.clock.monotonicMs() - startMs > MAX_VOTE_MS
       const rows = new Set(this.#members.flatMap(differencesOf).map(({ position }) => rowId(position)))
-      if (rows.size > 0 && !isTooSlow) await this.#update(rows, await pages.replicasAt(token, this.#replicas))
+      const hasWork = this.#members.some(({ evaluation, isDone }) => !isDone && evaluation.comparison !== null)
+      if (hasWork && !isTooSlow) await this.#update(rows, await pages.replicasAt(token, this.#replicas))
     } catch (error) {
       // The reads that remain are updated one by one, which isolates the cause.
       pages.failed(error)
@@ -68,7 +68,8 @@ export class AgreedUpdate {
   }
 
   async #evaluate(queue: Read[], needsFingerprints: boolean): Promise<void> {
-    const { clock, sizes } = this.#parts.deps
+    const { deps, pages } = this.#parts
+    const { clock, sizes } = deps
     const untilMs = clock.monotonicMs() + MAX_EVALUATION_MS
     const partitions = new Set<GroupId>()
     for (let bytes = 0; bytes <= sizes.stagePageBytes && clock.monotonicMs() < untilMs; await clock.nextSlice()) {
@@ -85,7 +86,8 @@ export class AgreedUpdate {
       pushAll(this.#members, some)
       await Promise.all(some.map(({ evaluation }) => evaluation.run(needsFingerprints)))
       for (const member of some) {
-        member.isDone = member.evaluation.comparison?.differences.length === 0
+        // This replica may lack inputs, and a filled row cannot wait for them.
+        member.isDone = member.evaluation.comparison?.differences.length === 0 && !(needsFingerprints && pages.fill)
         bytes += member.evaluation.bytes
       }
       if (some.length < EVALUATIONS_PER_TURN) return
@@ -105,10 +107,9 @@ export class AgreedUpdate {
     try {
       const agreed = await this.#propose(members, claim, replicas)
       const differences = [...agreed].flatMap(differencesOf).filter(isClaimed)
-      const time = { timestamp: claim.timestamp, nowSeconds: secondsOf(msOf(replicas.nowMicros())), epoch: this.#epoch }
-      const write = pages.writer(differences, time)
+      const write = pages.writer(differences, { timestamp: claim.timestamp, epoch: this.#epoch }, replicas)
       isOutcomeKnown = false
-      const isEverywhere = differences.length === 0 || (await write(replicas.quorum))
+      const isEverywhere = differences.length === 0 || (await write())
       isOutcomeKnown = true
       for (const [index, member] of members.entries()) {
         const { comparison } = member.evaluation

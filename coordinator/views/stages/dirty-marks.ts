@@ -4,9 +4,17 @@ import { minOf } from "../../../data/arrays.ts"
 import { rangeContains, tokenOf } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import type { Clock } from "../../../runtime/clock.ts"
-import { type Buckets, bucketIndex, bucketOf, bucketsAt } from "../../cluster/ring-buckets.ts"
-import { ENTRY_BYTES, type GroupId, keyIn, rangeIn } from "./group-id.ts"
+import {
+  type Buckets,
+  bucketIndex,
+  bucketOf,
+  bucketsAt,
+  bucketsTouching,
+  splitAtBuckets,
+} from "../../cluster/ring-buckets.ts"
+import { ENTRY_BYTES, type GroupId, keyIn, prefixIn, rangeId, rangeIn } from "./group-id.ts"
 import { type Failure, nextFailure, retryAtMs } from "./stage-failures.ts"
+import { MarkQueue } from "./mark-queue.ts"
 import { PartitionWatches } from "./partition-watches.ts"
 
 /** The delay of the first live replica. Each later one waits three times this much longer. */
@@ -19,6 +27,7 @@ const MAX_RESTART_MS = 2000
 const MAX_PAUSE_MS = 10_000
 /** An idle stage runs this many batches without a delay, and regains one in every DELAY_MS. */
 const PROMPT_BATCHES = 3
+const DEFERRED_PARTS = 16
 /** A group that changes constantly rests several times as long as its comparison and update take. */
 const REST_MS_PER_INPUT_ROW = 0.02
 
@@ -49,9 +58,12 @@ export interface MarkedBuckets {
 export interface MarksOptions {
   readonly clock: Clock
   readonly maxBytes: number
+  /** Queued groups get marks while there are fewer than this. */
+  readonly maxReleased: number
   rankAt(token: Token): number
   onGroupDue(atMs: number): void
   onBuckets(): void
+  onCleared(id: GroupId): void
 }
 
 const NO_BUCKETS: MarkedBuckets = { buckets: 0n, number: Infinity }
@@ -62,6 +74,7 @@ export class DirtyMarks {
   readonly #options: MarksOptions
   readonly #waiting = new Map<GroupId, Mark>()
   readonly #taken = new Map<GroupId, Mark>()
+  readonly #queue = new MarkQueue()
   /** The back-off of groups that have differed since their inputs last changed. It outlasts their marks. */
   readonly #pauses = new Map<GroupId, number>()
   /** The marked groups whose last attempt failed, oldest failure first. */
@@ -81,10 +94,10 @@ export class DirtyMarks {
   }
 
   get groups(): number {
-    return this.#waiting.size + this.#taken.size
+    return this.#waiting.size + this.#taken.size + this.#queue.size
   }
   get ids(): GroupId[] {
-    return this.#all().map(({ id }) => id)
+    return [...this.#all().map(({ id }) => id), ...this.#queue.ids]
   }
   get buckets(): Buckets {
     return this.#waitingBuckets.buckets | this.#takenBuckets.buckets
@@ -116,7 +129,12 @@ export class DirtyMarks {
   }
 
   has(id: GroupId, token: Token): boolean {
-    return this.#waiting.has(id) || this.#taken.has(id) || (this.buckets & bucketOf(token.high)) !== 0n
+    return (
+      this.#waiting.has(id) ||
+      this.#taken.has(id) ||
+      this.#queue.has(id) ||
+      (this.buckets & bucketOf(token.high)) !== 0n
+    )
   }
 
   hasGroupAt({ high, low }: Token): boolean {
@@ -158,6 +176,12 @@ export class DirtyMarks {
     })
   }
 
+  /** Like `inputChanged` for any number of groups, whose set it takes over. REQUIRES: their watches were touched. */
+  enqueue(ids: Set<GroupId>): void {
+    this.#queue.add(ids, ++this.lastNumber)
+    this.#release()
+  }
+
   /** Another replica is probably at work, so all but the first restart their delay. */
   resultChanged(id: GroupId, timestamp: number | null = null): void {
     this.watches.touch(id, timestamp)
@@ -173,6 +197,8 @@ export class DirtyMarks {
 
   /** Ends the group's waiting mark if its number is higher than `above`. REQUIRES: its result equals its inputs. */
   clear(id: GroupId, above: number): void {
+    this.#queue.delete(id, above)
+    this.#options.onCleared(id)
     if ((this.#waiting.get(id)?.number ?? 0) <= above) return
     this.#waiting.delete(id)
     this.#waitingBytes -= ENTRY_BYTES + id.length
@@ -221,6 +247,7 @@ export class DirtyMarks {
     if (due.some(({ isPrompt }) => isPrompt))
       this.#promptMs = Math.min(Math.max(this.#promptMs, nowMs - (PROMPT_BATCHES - 1) * DELAY_MS), nowMs) + DELAY_MS
     this.#options.onGroupDue(nextMs)
+    this.#release()
     return due
   }
 
@@ -246,6 +273,14 @@ export class DirtyMarks {
     })
   }
 
+  /** Leaves a taken mark that is too large for a batch to a scan. A range over several buckets is divided instead. */
+  defer({ id, token, range, number }: Mark): void {
+    const parts = range === null ? [] : splitAtBuckets(range, DEFERRED_PARTS)
+    if (parts.length <= 1) return this.markBuckets(bucketOf(token.high), number)
+    this.#queue.add(new Set(parts.map((part) => rangeId(part, prefixIn(id)))), number)
+    this.#release()
+  }
+
   /** REQUIRES: the buckets that were taken before are finished. */
   takeBuckets(): MarkedBuckets {
     this.#takenBuckets = this.#waitingBuckets
@@ -260,7 +295,7 @@ export class DirtyMarks {
   haveEnded(upTo: number): boolean {
     for (const marks of [[this.#waitingBuckets, this.#takenBuckets], this.#taken.values(), this.#waiting.values()])
       for (const { number } of marks) if (number <= upTo) return false
-    return true
+    return this.#queue.lowestNumber > upTo
   }
 
   /** Whether such a mark is on a group of which this is the first live replica, and has not failed. */
@@ -333,11 +368,28 @@ export class DirtyMarks {
     this.#options.onGroupDue(this.#dueMs(mark))
   }
 
+  /** Failing marks take no place, so that they cannot hold up the queue. */
+  #release(): void {
+    const { maxReleased, maxBytes } = this.#options
+    const hasRoom = (): boolean => this.#waiting.size < maxReleased && this.#waitingBytes < maxBytes / 2
+    while (hasRoom() || this.#waiting.size <= this.#failures.size) {
+      const next = this.#queue.take()
+      if (next === null) return
+      this.#mark(next.id, (mark) => {
+        mark.number = Math.min(mark.number, next.number)
+        mark.isPrompt = mark.rank === 0
+      })
+    }
+  }
+
   /** Leaves all waiting groups to a scan, which is cheaper for each, and lets new changes overtake them. */
   #overflow(): void {
     const marks = [...this.#waiting.values()]
     this.markBuckets(
-      bucketsAt(new Set(marks.map(({ token }) => bucketIndex(token.high)))),
+      marks.reduce(
+        (all, { range }) => (range === null ? all : all | bucketsTouching(range)),
+        bucketsAt(new Set(marks.map(({ token }) => bucketIndex(token.high)))),
+      ),
       minOf(marks.map(({ number }) => number)),
     )
     for (const { id } of marks) this.#failures.delete(id)

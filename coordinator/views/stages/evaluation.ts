@@ -75,6 +75,7 @@ export class Evaluation {
     this.#inputsHash = ""
     this.comparison = null
     const input = (text: string): void => void (this.#inputsHash = md5Text(this.#inputsHash + text))
+    if (pages.fill?.hasUnopened(this.groups) === true) return
     try {
       const extent = await pages.rows.affected(extentOf(pages.result, this.groups))
       // A batch must not retain the rows that do not differ.

@@ -2,7 +2,6 @@
 // replicas agree are updated together (agreed-update.ts), and the others read by read, from merged inputs.
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { pushAll } from "../../../data/arrays.ts"
-import { bucketOf } from "../../cluster/ring-buckets.ts"
 import type { Mark } from "./dirty-marks.ts"
 import { type GroupId, groupId, partitionOf } from "./group-id.ts"
 import type { BatchOutcome } from "./stage-pressure.ts"
@@ -98,7 +97,7 @@ async function settleGroups(
   let inputRows = 0
   for (let left = groups.length + EXTRA_PAGES; left > 0 && extents.length > 0; left--) {
     const extent = extents.pop() as Extent
-    const local = await pages.compare(extent)
+    const local = await pages.find(extent, replicas)
     const updated = await pages.update(extent, local, replicas)
     for (const id of differingGroups(updated, depth)) if (!differing.has(id)) marks.differed(id)
     // Only the last group can continue on the next page.
@@ -108,6 +107,6 @@ async function settleGroups(
     pushAll(extents, pages.rest(extent, updated.end))
     await deps.clock.nextSlice()
   }
-  if (extents.length > 0) for (const { token, number } of groups) marks.markBuckets(bucketOf(token.high), number)
+  if (extents.length > 0) for (const mark of groups) marks.defer(mark)
   return inputRows
 }

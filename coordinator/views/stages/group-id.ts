@@ -32,15 +32,16 @@ export function keyIn(id: GroupId): Buffer {
 }
 
 export function prefixIn(id: GroupId): Buffer {
-  return Buffer.from(id.slice(partitionOf(id).length), "latin1")
+  const text = id.startsWith(RANGE_MARK) ? (id.split(RANGE_MARK)[2] ?? "") : id.slice(partitionOf(id).length)
+  return Buffer.from(text, "latin1")
 }
 
-/** REQUIRES: the range lies within one ring bucket, and has one set of replicas. */
-export function rangeId(range: TokenRange): GroupId {
-  return RANGE_MARK + JSON.stringify(range)
+/** With a prefix, it covers only those rows of each partition. REQUIRES: the range has one set of replicas. */
+export function rangeId(range: TokenRange, prefix?: Buffer): GroupId {
+  return RANGE_MARK + JSON.stringify(range) + (prefix === undefined ? "" : RANGE_MARK + prefix.toString("latin1"))
 }
 
 /** Returns null for the id of a single group. */
 export function rangeIn(id: GroupId): TokenRange | null {
-  return id.startsWith(RANGE_MARK) ? (JSON.parse(id.slice(1)) as TokenRange) : null
+  return id.startsWith(RANGE_MARK) ? (JSON.parse(id.split(RANGE_MARK)[1] as string) as TokenRange) : null
 }

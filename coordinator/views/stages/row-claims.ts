@@ -13,6 +13,7 @@
 // It only loses the rewrite of unchanged values, so a late write can show until its own mark corrects it.
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { compareBounds, sliceEnd, sliceStart } from "../../../data/range-tombstones.ts"
+import type { ClusteringSlice } from "../../../data/read-command.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { rangeContains, tokenOf } from "../../../data/token.ts"
 import { Buffer } from "../../../runtime/pure.ts"
@@ -137,18 +138,12 @@ function bytesOf(id: GroupId): number {
 }
 
 function isWithin(table: TableSchema, { target, slices, after }: Extent, row: GroupPosition): boolean {
-  if (target.kind === "range") {
-    if (!rangeContains(target.range, row.token.high, row.token.low)) return false
-    if (after === null) return true
-    return comparePositions(table, row, { ...after, key: Buffer.from(after.key), prefix: NO_PREFIX, side: 1 }) > 0
-  }
   const compare = table.compareClustering
-  return (
-    row.key.equals(target.key) &&
-    (slices?.some(
-      (slice) =>
-        compareBounds(sliceStart(slice), row, compare) < 0 && compareBounds(row, sliceEnd(slice), compare) <= 0,
-    ) ??
-      true)
-  )
+  const isInSlice = (slice: ClusteringSlice): boolean =>
+    compareBounds(sliceStart(slice), row, compare) < 0 && compareBounds(row, sliceEnd(slice), compare) <= 0
+  if (slices?.some(isInSlice) === false) return false
+  if (target.kind === "partition") return row.key.equals(target.key)
+  if (!rangeContains(target.range, row.token.high, row.token.low)) return false
+  if (after === null) return true
+  return comparePositions(table, row, { ...after, key: Buffer.from(after.key), prefix: NO_PREFIX, side: 1 }) > 0
 }

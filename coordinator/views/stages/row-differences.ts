@@ -5,7 +5,8 @@ import type { TableSchema } from "../../../data/schema.ts"
 import { highOf, lowOf } from "../../../data/timestamp.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { type GroupPosition, comparePositions } from "../aggregates/group-position.ts"
-import type { PageEnd, ResultRow, RowPage, StageRows } from "./stage-rows.ts"
+import type { RowPage, StageRows } from "./stage-rows.ts"
+import type { PageEnd, ResultRow } from "./stored-page.ts"
 
 export interface Difference {
   readonly position: GroupPosition
@@ -90,16 +91,24 @@ export function mutationsOf(
   return { bytes: writer.out.view(), count }
 }
 
-function rowOf({ columns }: StageRows, { position: { prefix: clustering }, wanted }: Difference, time: Deletion): Row {
+function rowOf(
+  { columns, result }: StageRows,
+  { position: { prefix: clustering }, wanted }: Difference,
+  time: Deletion,
+): Row {
   if (wanted === null)
     return { isStatic: false, clustering, marker: null, deletion: time, complexDeletions: [], cells: [] }
   const { timestampHigh, timestampLow, localDeletionTime } = time
+  // Only a filled table has a default TTL.
+  const ttlSeconds = result.options.defaultTimeToLive
+  const marker = { timestampHigh, timestampLow, ttlSeconds, expiresAt: ttlSeconds && localDeletionTime + ttlSeconds }
+  const live = { ...marker, kind: ttlSeconds === 0 ? CELL_KIND.plain : CELL_KIND.expiring }
+  const dead = { ...marker, kind: CELL_KIND.tombstone, ttlSeconds: 0, expiresAt: localDeletionTime }
   const cells = columns.map(({ id: column }, at): Cell => {
     const value = wanted.values[at] ?? null
-    const [kind, expiresAt] = value === null ? [CELL_KIND.tombstone, localDeletionTime] : [CELL_KIND.plain, 0]
-    return { column, path: null, kind, timestampHigh, timestampLow, ttlSeconds: 0, expiresAt, value }
+    const { kind, ttlSeconds: ttl, expiresAt } = value === null ? dead : live
+    return { column, path: null, kind, timestampHigh, timestampLow, ttlSeconds: ttl, expiresAt, value }
   })
-  const marker = { timestampHigh, timestampLow, ttlSeconds: 0, expiresAt: 0 }
   return { isStatic: false, clustering, marker, deletion: null, complexDeletions: [], cells }
 }
 

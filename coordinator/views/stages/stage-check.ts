@@ -11,7 +11,8 @@ import type { Mismatch } from "../../cluster/view-jobs.ts"
 import type { WalkParams } from "../scrub/scrub-walk.ts"
 import { groupId } from "./group-id.ts"
 import type { Comparison, Difference } from "./row-differences.ts"
-import type { ResultRow } from "./stage-rows.ts"
+import { StageReplicas } from "./stage-replicas.ts"
+import type { ResultRow } from "./stored-page.ts"
 import { extentOfRange } from "./stage-scan.ts"
 import type { Stage } from "./stage.ts"
 
@@ -38,13 +39,14 @@ export async function checkStage(stage: Stage, range: TokenRange, params: WalkPa
   if (stage.phase !== "running" || !(await settle())) return false
   const extents = [extentOfRange(range)]
   for (let extent = extents.pop(); extent !== undefined; extent = extents.pop()) {
-    const first = await pages.compare(extent)
+    const replicas = new StageReplicas(deps, pages.result.id)
+    const first = await pages.find(extent, replicas)
     const suspects = new Set(unmarked(first).map(groupOf))
     // A copy of the extent has no bookmarks, which may be stale (window-bookmarks.ts).
     const wrong =
       suspects.size === 0
         ? []
-        : unmarked(await pages.compare({ ...extent })).filter((each) => suspects.has(groupOf(each)))
+        : unmarked(await pages.find({ ...extent }, replicas)).filter((each) => suspects.has(groupOf(each)))
     counts.checked += first.rows
     counts.unsure += first.differences.filter((each) => marks.keepsDiffering(groupOf(each))).length
     for (const difference of wrong) {

@@ -10,6 +10,7 @@ import type { StateFile } from "../../../runtime/state-file.ts"
 import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
 import type { Coordinator } from "../../requests/coordinator.ts"
 import type { ScrubMessages } from "../../requests/scrub-messages.ts"
+import type { ClusterTime } from "../state/cluster-time.ts"
 import type { MaybePromise } from "../../../runtime/pure.ts"
 
 export interface StageDeps {
@@ -18,6 +19,7 @@ export interface StageDeps {
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
   readonly clock: Clock
+  readonly time: ClusterTime
   readonly store: LocalStore
   readonly sizes: InternalSizes
   readonly functions: FunctionContext

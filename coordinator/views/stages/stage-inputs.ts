@@ -1,12 +1,16 @@
 // Determines which result rows a change of a stored row can affect.
+import { fillingViewOf } from "../../../data/fills.ts"
 import { joinSides, sideIndex } from "../../../data/join-sides.ts"
 import type { Schema, TableId, TableSchema, ViewDescriptor, ViewJoin } from "../../../data/schema.ts"
 import { rowsTable, shownTable } from "../../../data/shown-table.ts"
 import { viewParts } from "../../../data/view-parts.ts"
+import { readsTable } from "../../../data/view-totals.ts"
 import { reachOf } from "./window-reach.ts"
 
-export function sourceOf(schema: Schema, { descriptor }: TableSchema): TableSchema | null {
-  return descriptor.stage === undefined ? null : schema.tableById(descriptor.stage.source)
+/** Returns the view whose rows a stage writes to the table, which may be a user's. */
+export function sourceOf(schema: Schema, table: TableSchema): TableSchema | null {
+  const { stage } = table.descriptor
+  return stage === undefined ? fillingViewOf(schema, table) : schema.tableById(stage.source)
 }
 
 /**
@@ -15,6 +19,9 @@ export function sourceOf(schema: Schema, { descriptor }: TableSchema): TableSche
  */
 export function inputDepths(schema: Schema, source: TableSchema): Map<TableId, number> {
   const view = source.view as ViewDescriptor
+  // The bucket takes the place of the time, and any later column of a group would be the time itself.
+  if (readsTable(source) && view.fills !== undefined)
+    return new Map([[view.baseTable, view.fills.bucket.position - source.partitionKey.length + 1]])
   // Any row can change the ranks of all later ones.
   const maxDepth = view.ranking === undefined || reachOf(source) !== null ? shownTable(source).clustering.length : 0
   const depths = new Map([source.id, ...viewParts(view).map(({ table }) => table)].map((id) => [id, maxDepth]))

@@ -22,7 +22,9 @@ import type { StageClaims } from "./stage-claims.ts"
 import { type StageDeps, isLive, msOf, secondsOf } from "./stage-deps.ts"
 import { type StageQuorum, quorumAmong } from "./stage-quorum.ts"
 import type { Participants, StageReplicas } from "./stage-replicas.ts"
-import { type ChangeTracker, type PageEnd, type RowPage, StageRows } from "./stage-rows.ts"
+import { type ChangeTracker, type RowPage, StageRows } from "./stage-rows.ts"
+import type { PageEnd, RowOwner } from "./stored-page.ts"
+import type { Fill } from "./fill.ts"
 import { refreshedAt } from "../state/view-state.ts"
 import { WrappedExtents } from "./wrapped-extents.ts"
 
@@ -50,8 +52,20 @@ export interface UpdateReplicas extends Participants {
   readonly quorum: StageQuorum
 }
 
+const NOTHING_COMPARED: LocalComparison = {
+  differences: [],
+  rows: 0,
+  end: null,
+  inputRows: 0,
+  maxTimestamp: 0,
+  source: { rows: [], end: null },
+  inputChanges: null,
+}
+
 export class StagePages {
   readonly result: TableSchema
+  /** Set if the result is a user's table. */
+  readonly fill: Fill | null
   readonly wrapped = new WrappedExtents()
   isStopped = false
   /** The number of updates that have written rows. */
@@ -75,7 +89,9 @@ export class StagePages {
     result: TableSchema,
     coversPending: boolean,
     expiries: ChangeTracker,
+    fill: Fill | null,
   ) {
+    this.fill = fill
     this.#coversPending = coversPending
     this.#deps = deps
     this.#cluster = new ClusterView(deps.self, deps.metadata, deps.liveness)
@@ -145,14 +161,34 @@ export class StagePages {
       await clock.sleep(YIELD_POLL_MS)
   }
 
-  async compare(extent: Extent, input?: ChangeTracker["input"]): Promise<LocalComparison> {
-    const { self, clock } = this.#deps
-    const request = { extent, nodes: [self], nowMs: msOf(clock.nowMicros()) }
-    this.latestSeconds = Math.max(this.latestSeconds, secondsOf(request.nowMs))
-    const stored = await this.rows.stored(request)
+  /** Returns the time by which this replica compares, and its timers fire. */
+  nowMs(): number {
+    return this.fill === null ? msOf(this.#deps.clock.nowMicros()) : this.#deps.time.nowMs()
+  }
+
+  /**
+   * Compares the extent before an update from merged inputs. A filled table is compared on a quorum, because a bucket can
+   * close before this replica has all its inputs. Throws UnavailableError without one.
+   */
+  async find(extent: Extent, replicas: StageReplicas): Promise<LocalComparison> {
+    if (this.fill === null || this.isPendingAt(tokenIn(extent))) return this.compare(extent)
+    return this.compare(extent, undefined, (await this.replicasAt(tokenIn(extent), replicas)).nodes)
+  }
+
+  async compare(
+    whole: Extent,
+    input?: ChangeTracker["input"],
+    nodes: readonly number[] = [this.#deps.self],
+  ): Promise<LocalComparison> {
+    const nowMs = this.nowMs()
+    const extent = this.fill === null ? whole : this.fill.open.openPart(whole, nowMs)
+    if (extent === null) return NOTHING_COMPARED
+    const request = { extent, nodes, nowMs }
+    this.latestSeconds = Math.max(this.latestSeconds, secondsOf(nowMs))
+    const stored = await this.rows.stored(request, this.#ownerAt(nowMs))
     const { bookmarks } = this.rows
     // A bookmark may come from older inputs.
-    const inputChanges = bookmarks === null ? this.inputChanges : null
+    const inputChanges = bookmarks === null && nodes.length === 1 ? this.inputChanges : null
     // A shortened extent could end before the page is full, which leaves no bookmark.
     const part =
       bookmarks !== null && extent.target.kind === "partition"
@@ -161,7 +197,8 @@ export class StagePages {
     const wraps = (): void => this.wrapped.add(extent)
     const computed = await this.rows.computed({ ...request, ...part }, { ...this.#expiries, input, wraps })
     const abandoned = this.#claims.of(this.result.id).abandonedIn(this.result, extent)
-    const { differences, rows, end } = comparePages(this.result, stored, computed, abandoned)
+    const { differences: all, rows, end } = comparePages(this.result, stored, computed, abandoned)
+    const differences = this.fill?.owned(all, computed.inputRows, nowMs) ?? all
     const { maxTimestamp } = stored
     return { differences, rows, end, inputRows: computed.inputRows, maxTimestamp, source: computed, inputChanges }
   }
@@ -184,7 +221,7 @@ export class StagePages {
       const end = yields() ? "yielded" : await this.#tryUpdate(whole, local, replicas, yields)
       if (end !== "yielded") return { ...local, end, hasYielded: local !== first }
       await this.yieldWhile(yields)
-      const again = await this.compare(this.#upTo(whole, local.end))
+      const again = await this.find(this.#upTo(whole, local.end), replicas)
       const differences = differencesAt(result, again.differences, local.differences)
       local = { ...local, differences, end: earlierEnd(result, local.end, again.end) }
       before = rows.size
@@ -204,32 +241,36 @@ export class StagePages {
   /** Encodes the rows, and returns a function that writes them and resolves with whether all replicas have them. */
   writer(
     differences: readonly Difference[],
-    { epoch, ...time }: { timestamp: number; nowSeconds: number; epoch: number },
-  ): (quorum: StageQuorum) => Promise<boolean> {
+    { epoch, timestamp }: { timestamp: number; epoch: number },
+    { quorum, nowMicros, latestMicros }: UpdateReplicas,
+  ): () => Promise<boolean> {
     const { coordinator } = this.#deps
+    const nowMs = msOf(this.fill === null ? nowMicros() : latestMicros())
+    this.fill?.open.checkOpen(differences, nowMs)
     const maxBytes = Math.min(MUTATION_BYTES, coordinator.maxMutationBytes / 4)
-    const { bytes, count } = mutationsOf(this.rows, differences, { ...time, maxBytes })
+    const { bytes, count } = mutationsOf(this.rows, differences, { timestamp, nowSeconds: secondsOf(nowMs), maxBytes })
     const write = (level: Consistency): Promise<void> =>
       new Promise((resolve, reject) => {
         const done = (error: Error | null): void => (error === null ? resolve() : reject(error))
         coordinator.write(this.result.keyspace, bytes, count, level, "SIMPLE", { done }, epoch)
       })
-    return async ({ level }) => {
+    return async () => {
       // ALL makes a fast replica wait for the others. Without it, their own marks make up for a lost write.
       const isEverywhere = await write(CONSISTENCY.all).then(
         () => true,
         () => false,
       )
-      if (!isEverywhere) await write(level)
+      if (!isEverywhere) await write(quorum.level)
       this.writes++
       return isEverywhere
     }
   }
 
   /** Each member uses one residue class, because two rows with equal timestamps would be merged cell by cell. */
-  timestampAbove(storedUpTo: number, { usedUpTo, quorum, nowMicros }: UpdateReplicas): number {
+  timestampAbove(storedUpTo: number, { usedUpTo, quorum, nowMicros, latestMicros }: UpdateReplicas): number {
+    const least = this.fill?.open.minTimestamp(storedUpTo, latestMicros()) ?? storedUpTo
     // A data centre that is on its own leaves out the clock, and so loses to the results that it has not seen.
-    const floor = Math.max(storedUpTo, usedUpTo, quorum.isLocal ? 0 : nowMicros())
+    const floor = Math.max(least, usedUpTo, quorum.isLocal ? 0 : nowMicros())
     const members = [...this.#deps.metadata.current().nodes.keys()]
     const residue = members.filter((node) => node < this.#deps.self).length
     const above = Math.max(floor, this.#claims.of(this.result.id).highest)
@@ -250,10 +291,12 @@ export class StagePages {
     const { result } = this
     const { self, metadata } = this.#deps
     const { epoch } = metadata.current()
-    const extent = this.#upTo(whole, local.end)
+    const part = this.#upTo(whole, local.end)
+    const extent = this.fill === null ? part : this.fill.open.openPart(part, this.nowMs())
+    if (extent === null) return local.end
     const participants = await this.replicasAt(tokenIn(extent), replicas)
     const { nodes, quorum, nowMicros } = participants
-    const stored = await this.rows.stored({ extent, nodes, nowMs: msOf(nowMicros()) })
+    const stored = await this.rows.stored({ extent, nodes, nowMs: msOf(nowMicros()) }, this.#ownerAt(this.nowMs()))
     const timestamp = this.timestampAbove(stored.maxTimestamp, participants)
     if (yields(timestamp)) return "yielded"
     const claim = { node: self, timestamp, rows: local.differences.map(({ position }) => rowId(position)) }
@@ -272,9 +315,9 @@ export class StagePages {
       const merged = comparePages(result, stored, computed, abandonedAmong(local.differences))
       const differences = differencesAt(result, merged.differences, local.differences)
       if (differences.length > 0) {
-        const write = this.writer(differences, { timestamp, nowSeconds: secondsOf(nowMs), epoch })
+        const write = this.writer(differences, { timestamp, epoch }, participants)
         isOutcomeKnown = false
-        await write(quorum)
+        await write()
         isOutcomeKnown = true
         claims.rewritten(result, abandonedAmong(differences), timestamp)
       }
@@ -282,6 +325,18 @@ export class StagePages {
     } finally {
       if (isOutcomeKnown) this.#claims.release(result.id, claim, nodes)
       else claims.abandon(timestamp)
+    }
+  }
+
+  /** A user may have given a row of a filled table a short TTL. */
+  #ownerAt(nowMs: number): RowOwner | undefined {
+    const { fill } = this
+    if (fill === null) return undefined
+    return (row, writtenMicros, expiresAt) => {
+      const isOwn = fill.open.owns(row, writtenMicros, nowMs)
+      if (isOwn && fill.open.owns(row, writtenMicros, 1000 * expiresAt) && 1000 * expiresAt > nowMs)
+        this.#expiries.changes?.(row, 1000 * expiresAt)
+      return isOwn
     }
   }
 

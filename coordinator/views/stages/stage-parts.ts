@@ -29,8 +29,6 @@ export function differingGroups({ differences }: Comparison, depth: number): Set
 
 /** Returns sorted, disjoint slices. One group may contain others, or equal them although its bytes differ. */
 export function extentOf({ compareClustering }: TableSchema, groups: readonly GroupId[]): Extent {
-  const range = rangeIn(groups[0] as GroupId)
-  if (range !== null) return { target: { kind: "range", range }, slices: null, after: null }
   const starts = groups.map((id) => ({ prefix: prefixIn(id), side: -1 as const }))
   const prefixes: Buffer[] = []
   for (const { prefix } of starts.sort((a, b) => compareBounds(a, b, compareClustering))) {
@@ -39,10 +37,12 @@ export function extentOf({ compareClustering }: TableSchema, groups: readonly Gr
       prefixes.push(prefix)
   }
   const slices = prefixes.map((prefix) => ({ start: prefix, startInclusive: true, end: prefix, endInclusive: true }))
-  const key = keyIn(groups[0] as GroupId)
-  return {
-    target: { kind: "partition", token: tokenOf(key), key },
-    slices: prefixes[0]?.length === 0 ? null : slices,
-    after: null,
-  }
+  return { target: targetOf(groups[0] as GroupId), slices: prefixes[0]?.length === 0 ? null : slices, after: null }
+}
+
+function targetOf(group: GroupId): Extent["target"] {
+  const range = rangeIn(group)
+  if (range !== null) return { kind: "range", range }
+  const key = keyIn(group)
+  return { kind: "partition", token: tokenOf(key), key }
 }

@@ -28,6 +28,8 @@ export interface Participants {
   readonly usedUpTo: number
   /** Returns the median of their clocks, or the earlier of the two in the middle. */
   nowMicros(): number
+  /** The same with the later of the two, which no single slow clock lowers. */
+  latestMicros(): number
 }
 
 interface Response extends ReplicaState {
@@ -60,6 +62,7 @@ export class StageReplicas {
       nodes: responses.filter(({ node, isComplete }) => isComplete || node === self).map(({ node }) => node),
       usedUpTo: maxOf(responses.map(({ purgedUpTo, claimedUpTo = 0 }) => Math.max(purgedUpTo, claimedUpTo))),
       nowMicros: () => Math.round(1000 * clock.monotonicMs() + median),
+      latestMicros: () => Math.round(1000 * clock.monotonicMs() + (offsets[offsets.length >> 1] as number)),
     }
   }
 

@@ -1,25 +1,23 @@
 // Reads one page of a stage's result table or of its source view from given replicas, as rows of the same form.
 import type { Select } from "../../../cql/plan.ts"
 import { type Extent, StageSelect } from "../../../cql/select/stage-select.ts"
-import { ByteReader, asBuffer } from "../../../data/bytes.ts"
+import { ByteReader } from "../../../data/bytes.ts"
 import { normalizePartitionKey } from "../../../data/key-forms.ts"
 import type { RowSink } from "../../../data/local-store.ts"
 import { partitionKeyOf } from "../../../data/partition-key.ts"
-import type { Bound } from "../../../data/range-tombstones.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
-import { decodeRow } from "../../../data/row-format.ts"
-import { visitTimes } from "../../../data/row-times.ts"
 import type { ColumnSchema, Schema, TableSchema } from "../../../data/schema.ts"
-import { toNumber } from "../../../data/timestamp.ts"
-import { MIN_TOKEN, tokenOf } from "../../../data/token.ts"
-import type { Token } from "../../../data/topology.ts"
-import type { ScanPosition } from "../../../data/view-groups.ts"
+import { tokenOf } from "../../../data/token.ts"
 import { Buffer, type MaybePromise, assert } from "../../../runtime/pure.ts"
 import { type ReadTracker, TrackedSelect } from "../../reads/tracked-select.ts"
-import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
+import type { GroupPosition } from "../aggregates/group-position.ts"
 import { ClockColumns, type TimedRow } from "./clock-columns.ts"
 import { resultClustering, sourceExtent } from "./result-keys.ts"
 import { type StageDeps, msOf, secondsOf } from "./stage-deps.ts"
+import { type PageEnd, type ResultRow, type RowOwner, StoredPage } from "./stored-page.ts"
+import { filledColumns } from "../../../cql/fills/filled-tables.ts"
+import { isFillingView } from "../../../data/fills.ts"
+import { FillKeys } from "./fill-keys.ts"
 import { sourceOf } from "./stage-inputs.ts"
 import { storedFailure } from "../../../cql/functions/failure-functions.ts"
 import { storesFailures } from "../../../cql/views/stored/failures.ts"
@@ -37,11 +35,6 @@ import { memoized } from "../../../data/schema-changes.ts"
 const FIRST_PAGE_ROWS = 16
 const INPUT_ROWS_PER_TURN = 1000
 
-/** A live row. Its `prefix` is its whole clustering, and its values are those of `StageRows.columns`. */
-export interface ResultRow extends GroupPosition {
-  readonly values: readonly (Uint8Array | null)[]
-}
-
 /** A row with all values that the source's SELECT returns. */
 type SourceRow = GroupPosition & TimedRow
 
@@ -50,8 +43,6 @@ interface SourcePage extends Pick<RowPage, "end"> {
   readonly bytes: number
   readonly inputRows: number
 }
-
-export type PageEnd = ScanPosition & { readonly key: Buffer }
 
 export interface RowPage {
   readonly rows: readonly ResultRow[]
@@ -93,6 +84,7 @@ export class StageRows {
   readonly #deps: StageDeps
   readonly #refreshedAt: RefreshedAt
   readonly #source: TableSchema
+  readonly #fillKeys: FillKeys | null
   readonly #select: StageSelect
   readonly #clock: ClockColumns
   readonly #selectIndexes: readonly number[]
@@ -111,11 +103,17 @@ export class StageRows {
     this.#refreshedAt = refreshedAt
     this.schema = schema
     this.result = result
-    const regulars = result.regulars.toSorted((a, b) => a.id - b.id)
+    const source = sourceOf(schema, result) as TableSchema
+    const isFill = result.descriptor.stage === undefined && isFillingView(source)
+    this.#fillKeys = isFill ? new FillKeys(source, result) : null
+    // A filled table may have further columns.
+    const regulars = result.regulars
+      .filter(({ name }) => !isFill || filledColumns(source).some((each) => each.name === name))
+      .sort((a, b) => a.id - b.id)
     this.columns = [...regulars, ...result.hidden]
     this.#storesFailures = storesFailures(result)
     this.#deps = deps
-    this.#source = sourceOf(schema, result) as TableSchema
+    this.#source = source
     const ranking = this.#source.view?.ranking
     this.reach = reachOf(this.#source)
     this.bookmarks =
@@ -144,9 +142,12 @@ export class StageRows {
   }
 
   /** Reads the result table, and repairs those of the replicas that lack rows. */
-  async stored({ extent, nodes, nowMs }: PageRequest): Promise<RowPage & { readonly maxTimestamp: number }> {
+  async stored(
+    { extent, nodes, nowMs }: PageRequest,
+    owns?: RowOwner,
+  ): Promise<RowPage & { readonly maxTimestamp: number }> {
     const command = this.commandFor(extent, secondsOf(nowMs))
-    const page = new StoredPage(this.columns, command.pageBytes)
+    const page = new StoredPage(this.columns, command.pageBytes, owns)
     await this.#readFrom(command, nodes, page)
     if (page.rows.length >= command.limit) page.end = page.rows.at(-1) ?? null
     return page
@@ -236,7 +237,7 @@ export class StageRows {
     const nowSeconds = refreshedSeconds ?? secondsOf(nowMs)
     const bound = withParameters(this.#parameters, () =>
       source.bind(
-        sourceExtent(this.result, extent),
+        this.#fillKeys?.viewExtent(extent) ?? sourceExtent(this.result, extent),
         this.#pageRows,
         nowSeconds,
         bookmarks?.before(extent),
@@ -289,59 +290,13 @@ export class StageRows {
     while (rows.length < page.count) {
       const all = this.#select.names.map(readValue)
       const key = partitionKeyOf(
-        this.result,
+        this.#fillKeys === null ? this.result : this.#source,
         normalizePartitionKey(this.#source.keyForms.partition, all.slice(0, partitionKey.length) as Buffer[]),
       )
-      const prefix = resultClustering(
-        this.result,
-        all.slice(partitionKey.length, partitionKey.length + clustering.length),
-      )
+      const values = all.slice(partitionKey.length, partitionKey.length + clustering.length)
+      const prefix = this.#fillKeys?.tableClustering(values as Buffer[]) ?? resultClustering(this.result, values)
       rows.push({ token: tokenOf(key), key, prefix, side: 1, all })
     }
     return rows
-  }
-}
-
-/** A stage deletes only single rows, so there are no other tombstones. */
-class StoredPage implements RowSink {
-  readonly rows: ResultRow[] = []
-  end: PageEnd | null = null
-  /** Includes the timestamps of deleted rows. */
-  maxTimestamp = 0
-  readonly maxBytes: number | undefined
-  readonly #columns: readonly ColumnSchema[]
-  #token: Token = MIN_TOKEN
-  #key: Buffer = NO_PREFIX
-
-  constructor(columns: readonly ColumnSchema[], maxBytes: number | undefined) {
-    this.maxBytes = maxBytes
-    this.#columns = columns
-  }
-
-  partition({ high, low }: Token, key: Uint8Array): void {
-    this.#token = { high, low }
-    this.#key = Buffer.from(key)
-  }
-  row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
-    visitTimes(asBuffer(bytes), from, this.#noteTimestamp)
-    if (!live) return true
-    const { clustering, cells } = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
-    const values = this.#columns.map(({ id }) => cells.find(({ column }) => column === id)?.value ?? null)
-    this.rows.push({ token: this.#token, key: this.#key, prefix: asBuffer(clustering), side: 1, values })
-    return true
-  }
-  cut(bound: Bound | null): void {
-    this.end = {
-      token: this.#token,
-      key: this.#key,
-      prefix: Buffer.from(bound?.prefix ?? NO_PREFIX),
-      side: bound === null || bound.side > 0 ? 1 : -1,
-    }
-  }
-  rangeTombstone(): void {}
-  partitionEnd(): void {}
-
-  readonly #noteTimestamp = (high: number, low: number): void => {
-    this.maxTimestamp = Math.max(this.maxTimestamp, toNumber(high, low))
   }
 }

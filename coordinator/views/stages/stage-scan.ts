@@ -134,19 +134,17 @@ export class StageScan {
 
   /** The replicas often scan at the same time. The later ones stay behind the first, instead of repeating its writes. */
   async #compare(extent: Extent): Promise<LocalComparison> {
-    const {
-      deps: { clock },
-      pages,
-      marks,
-    } = this.#parts
-    const first = await pages.compare(extent)
+    const { deps, pages, marks } = this.#parts
+    const { clock } = deps
+    const replicas = new StageReplicas(deps, pages.result.id)
+    const first = await pages.find(extent, replicas)
     const rank = pages.rankAt(tokenIn(extent))
     if (first.differences.length === 0 || rank <= 0 || clock.monotonicMs() < this.#soloUntilMs) return first
     // A wait that begins meanwhile shortens the delay.
     const startMs = clock.monotonicMs()
     const leftMs = (): number => Math.round(startMs + marks.delayMs(rank, this.#options.number) - clock.monotonicMs())
     while (leftMs() > 0) await clock.sleep(Math.min(leftMs(), POLL_MS))
-    const second = await pages.compare(extent)
+    const second = await pages.find(extent, replicas)
     if (second.differences.length > 0) this.#soloUntilMs = clock.monotonicMs() + SOLO_MS
     return second
   }

@@ -26,6 +26,7 @@ import { type StageDeps, isLive, msOf, secondsOf } from "./stage-deps.ts"
 import { type Failure, FailureLog, RETRY_MS } from "./stage-failures.ts"
 import { inputDepths } from "./stage-inputs.ts"
 import { StagePages } from "./stage-pages.ts"
+import type { ChangeTracker } from "./stage-rows.ts"
 import { StagePressure } from "./stage-pressure.ts"
 import { StageScan, extentOfRange } from "./stage-scan.ts"
 import { reachOf } from "./window-reach.ts"
@@ -33,6 +34,8 @@ import type { StageParts } from "./stage-parts.ts"
 import { StageVoter } from "./stage-voter.ts"
 import type { PartitionWrite } from "../../../data/table-changes.ts"
 import { resultWithin } from "../../../runtime/clock.ts"
+import { isFillingView } from "../../../data/fills.ts"
+import { Fill, type SavedFill } from "./fill.ts"
 import { differenceOf, intersectionOf, unionOf } from "../../../data/range-set.ts"
 
 /** Batches begin at multiples of this, so that a steady stream of marks is not taken one at a time. */
@@ -41,6 +44,8 @@ const BATCH_INTERVAL_MS = 10
 const DELIVERY_MS = 500
 const MAX_REST_MS = 10_000
 const ON_TIME_MS = 600_000
+/** Most marks wait for another replica, so a batch needs several times as many. */
+const RELEASED_BATCHES = 4
 
 /** All that a running stage has yet to compare. Serialized as JSON in the restart checkpoint. */
 export interface PendingWork {
@@ -52,6 +57,7 @@ export interface PendingWork {
   readonly nextFullScanMs: number
   readonly refreshedSeconds: number | null
   readonly hasWrappedSum?: true
+  readonly fill?: SavedFill
 }
 
 export class Stage implements StageParts {
@@ -67,7 +73,7 @@ export class Stage implements StageParts {
    * of which it is the first live replica.
    */
   phase: "waiting" | "building" | "running" = "waiting"
-  readonly #ranges: readonly TokenRange[]
+  readonly ranges: readonly TokenRange[]
   /** The buckets of the pending ranges that no scan has covered yet. Waits need them only once reads have switched. */
   #unscanned: Buckets
   readonly #pending: readonly TokenRange[]
@@ -101,7 +107,7 @@ export class Stage implements StageParts {
     this.deps = deps
     this.claims = claims
     this.source = source
-    this.#ranges = [...ranges, ...pending].sort((a, b) => compareTokens(a.start, b.start))
+    this.ranges = [...ranges, ...pending].sort((a, b) => compareTokens(a.start, b.start))
     this.#pending = pending
     this.#unscanned = bucketsIn(pending)
     this.#failureLog = new FailureLog(deps, shownFullName(source))
@@ -110,22 +116,30 @@ export class Stage implements StageParts {
     this.depth = maxOf(this.#depths.values())
     this.#pressure = new StagePressure(sizes)
     this.#expiries = new ExpiryTimers(sizes.stageMarkBytes)
-    this.pages = new StagePages(deps, claims, result, pending.length > 0, {
-      expires: (table, key, clustering, seconds) =>
-        this.#expiries.set(groupId(key, clustering, this.#depths.get(table) ?? 0), 1000 * seconds),
+    const isFill = result.descriptor.stage === undefined && isFillingView(source)
+    const fill = isFill ? new Fill(deps, source, result, this) : null
+    const tracker: ChangeTracker = {
+      expires: (table, key, clustering, seconds) => {
+        const [depth, atMs] = [this.#depths.get(table) ?? 0, 1000 * seconds]
+        const id = fill === null ? groupId(key, clustering, depth) : fill.expiringGroup(key, clustering, depth, atMs)
+        if (id !== null) this.#expiries.set(id, atMs)
+      },
       changes: ({ key, prefix }, atMs) => this.#expiries.set(groupId(key, prefix, this.depth), atMs),
-    })
+    }
+    this.pages = new StagePages(deps, claims, result, pending.length > 0, tracker, fill)
     this.#batches = new ScheduledTask(clock, () => this.#runBatch())
     this.#scans = new ScheduledTask(clock, () => this.#runScan())
     this.marks = new DirtyMarks({
       clock,
       maxBytes: sizes.stageMarkBytes,
+      maxReleased: RELEASED_BATCHES * sizes.stageBatchGroups,
       rankAt: (token) => this.pages.rankAt(token),
       onGroupDue: (atMs) =>
         this.#batches.runAt(
           atMs <= clock.monotonicMs() ? atMs : Math.ceil(atMs / BATCH_INTERVAL_MS) * BATCH_INTERVAL_MS,
         ),
       onBuckets: () => this.#scans.runAt(0),
+      onCleared: (id) => fill?.cleared(id),
     })
     // The first full scan, or `#resume`, finds the rows that are abandoned before the stage is running.
     const own = claims.of(result.id)
@@ -165,6 +179,7 @@ export class Stage implements StageParts {
       nextFullScanMs: this.#nextFullScanMs,
       refreshedSeconds: this.#refreshedSeconds,
       ...(this.pages.hasWrappedSum && { hasWrappedSum: true }),
+      ...(this.pages.fill && { fill: this.pages.fill.saved }),
     }
   }
 
@@ -181,7 +196,7 @@ export class Stage implements StageParts {
   /** Returns the work of a successor with other token ranges. A marked range may have been split. */
   workWithin(ranges: readonly TokenRange[]): PendingWork {
     const { ids, buckets, changedBuckets } = this.marks
-    const gained = bucketsIn(differenceOf(ranges, this.#ranges)) | this.#unscanned
+    const gained = bucketsIn(differenceOf(ranges, this.ranges)) | this.#unscanned
     return {
       ...this.pendingWork,
       // An interrupted daily scan is repeated later.
@@ -193,41 +208,54 @@ export class Stage implements StageParts {
 
   /** Follows the builds and the clock. The first call may pass the work that was pending with the same stored rows. */
   tick(resumed?: PendingWork): void {
-    const {
-      pages,
-      marks,
-      deps: { clock },
-    } = this
-    if (this.phase === "waiting" && this.#isBuilt(this.source)) {
+    const { pages, marks } = this
+    const { fill } = pages
+    if (this.phase === "waiting" && this.#isBuilt(this.source) && fill?.isReady !== false) {
       this.phase = "building"
       for (const [table, depth] of this.#depths)
-        this.#listen(table, depth, (id) => {
+        this.#listen(table, (write) => {
           pages.inputChanges++
-          marks.inputWritten(id)
+          if (fill !== null) return fill.inputWritten(write, depth)
+          for (const id of groupsOf(write, depth)) marks.inputWritten(id)
         })
       this.#scans.runAt(0)
     }
-    if (this.phase === "building" && this.#isBuilt(pages.result)) {
+    // The first scan builds a filled table.
+    if (this.phase === "building" && (fill !== null || this.#isBuilt(pages.result))) {
       this.phase = "running"
-      this.#listen(pages.result.id, this.depth, (id, write) => marks.resultChanged(id, write.timestamp()))
-      if (resumed === undefined) this.#markEverything()
+      this.#listen(pages.result.id, (write) => {
+        if (fill !== null) return fill.tableWritten(write)
+        for (const id of groupsOf(write, this.depth)) marks.resultChanged(id, write.timestamp())
+      })
+      if (resumed === undefined) this.markEverything()
       else this.#resume(resumed)
     }
     if (this.phase === "running" && this.#refreshedSeconds !== refreshedAt(this.deps.metadata.current(), this.source))
-      this.#markEverything()
+      this.markEverything()
     this.#failureLog.follow(this.failure)
-    const nowMs = msOf(clock.nowMicros())
+    fill?.tick(false)
+    const nowMs = pages.nowMs()
     const due = this.#expiries.takeDue(nowMs)
     // A clock that steps back makes expired cells live again, and returns rows to their windows.
-    if (due === "all" || secondsOf(nowMs) < pages.latestSeconds) this.#markEverything()
+    if (due === "all" || secondsOf(nowMs) < pages.latestSeconds) this.markEverything()
     // A daily scan that is on time stands for no change, so no wait covers it.
     if (nowMs >= this.#nextFullScanMs)
-      this.#markEverything(marks.buckets === 0n && nowMs < this.#nextFullScanMs + ON_TIME_MS ? Infinity : undefined)
+      this.markEverything(marks.buckets === 0n && nowMs < this.#nextFullScanMs + ON_TIME_MS ? Infinity : undefined)
     if (due === "all") return
     pages.inputChanges += due.groups.length + due.ranges.length
     for (const id of due.groups) marks.inputChanged(id)
     for (const range of due.ranges)
-      for (const part of this.#ranges.flatMap((own) => commonRange(own, range) ?? [])) marks.inputChanged(rangeId(part))
+      for (const part of this.ranges.flatMap((own) => commonRange(own, range) ?? [])) marks.inputChanged(rangeId(part))
+  }
+
+  markEverything(number?: number): void {
+    this.pages.inputChanges++
+    this.pages.latestSeconds = 0
+    this.#refreshedSeconds = refreshedAt(this.deps.metadata.current(), this.source)
+    // No filling view reads the clock, and a daily scan would read each of its rows once more.
+    this.#nextFullScanMs = this.pages.fill === null ? msOf(this.deps.clock.nowMicros()) + DAY_MS : Number.MAX_VALUE
+    this.marks.watches.touchAll()
+    this.marks.markBuckets(ALL_BUCKETS, number)
   }
 
   isMarked({ token, key, prefix }: GroupPosition): boolean {
@@ -263,17 +291,13 @@ export class Stage implements StageParts {
     for (const remove of this.#listeners) remove?.()
   }
 
-  #listen(table: TableId, depth: number, mark: (id: GroupId, write: PartitionWrite) => void): void {
+  #listen(table: TableId, written: (write: PartitionWrite) => void): void {
     const remove = this.deps.store.listen?.(table, {
-      written: (write) => {
-        const key = write.key()
-        for (const clustering of (depth === 0 ? null : write.clusterings()) ?? [NO_PREFIX])
-          mark(groupId(key, clustering, depth), write)
-      },
+      written,
       anythingChanged: (within, isAffected = () => true) =>
         within === undefined
-          ? this.#markEverything()
-          : this.#markRanges(intersectionOf(within, this.#ranges).filter(isAffected)),
+          ? this.markEverything()
+          : this.#markRanges(intersectionOf(within, this.ranges).filter(isAffected)),
     })
     this.#listeners.push(remove)
   }
@@ -286,6 +310,7 @@ export class Stage implements StageParts {
     nextFullScanMs,
     refreshedSeconds,
     hasWrappedSum,
+    fill,
   }: PendingWork): void {
     const { pages, marks, claims, depth } = this
     pages.latestSeconds = latestSeconds
@@ -294,7 +319,9 @@ export class Stage implements StageParts {
     this.#expiries.restore(timers)
     if (hasWrappedSum === true) pages.wrapped.addEverything()
     if (buckets !== "0") marks.markBuckets(BigInt(`0x${buckets}`))
-    for (const id of groups) marks.inputChanged(id)
+    if (fill === undefined) for (const id of groups) marks.inputChanged(id)
+    else marks.enqueue(new Set(groups))
+    if (fill !== undefined) pages.fill?.restore(fill)
     for (const { key, prefix } of claims.of(pages.result.id).abandonedIn(pages.result, extentOfRange(FULL_RANGE)))
       marks.resultChanged(groupId(key, prefix, depth))
   }
@@ -304,15 +331,6 @@ export class Stage implements StageParts {
     this.marks.watches.touchAll()
     const buckets = bucketsIn(ranges)
     if (buckets !== 0n) this.marks.markBuckets(buckets)
-  }
-
-  #markEverything(number?: number): void {
-    this.pages.inputChanges++
-    this.pages.latestSeconds = 0
-    this.#refreshedSeconds = refreshedAt(this.deps.metadata.current(), this.source)
-    this.#nextFullScanMs = msOf(this.deps.clock.nowMicros()) + DAY_MS
-    this.marks.watches.touchAll()
-    this.marks.markBuckets(ALL_BUCKETS, number)
   }
 
   #isBuilt(table: TableSchema): boolean {
@@ -337,13 +355,14 @@ export class Stage implements StageParts {
       marks,
       deps: { self, clock, metadata },
     } = this
-    if (buildStatus(metadata.current(), this.pages.result, self) !== "SUCCESS") await this.#runBuild()
+    if (this.pages.fill === null && buildStatus(metadata.current(), this.pages.result, self) !== "SUCCESS")
+      await this.#runBuild()
     const startMs = clock.monotonicMs()
     if (this.phase !== "running" || marks.buckets === 0n) return
     if (startMs < this.#nextScanMs && !marks.areBucketsAwaited) return this.#scans.runAt(this.#nextScanMs)
     const { buckets, number } = marks.takeBuckets()
     this.#scan = new StageScan(this, { number, build: null, isComplete: () => this.isComplete }, this.#scan?.failure)
-    const failed = await this.#scan.run(this.#ranges.flatMap((range) => partsWithin(range, buckets)))
+    const failed = await this.#scan.run(this.ranges.flatMap((range) => partsWithin(range, buckets)))
     if (this.pages.isStopped) return
     marks.finishBuckets()
     if (failed !== 0n) return marks.markBuckets(failed, number)
@@ -373,7 +392,7 @@ export class Stage implements StageParts {
       build: this.#build.throttle,
       isComplete: () => this.isComplete,
     })
-    const ranges = this.#ranges.filter(({ end }) => pages.rankAt(end) === 0)
+    const ranges = this.ranges.filter(({ end }) => pages.rankAt(end) === 0)
     for (let left = ALL_BUCKETS; left !== 0n && !pages.isStopped;)
       left = await this.#scan.run(ranges.flatMap((range) => partsWithin(range, left)))
     for (let ms = 0; ms < DELIVERY_MS && !pages.isStopped && backlog() > 0; ms += BATCH_INTERVAL_MS)
@@ -385,6 +404,11 @@ export class Stage implements StageParts {
       })
     }
   }
+}
+
+function groupsOf(write: PartitionWrite, depth: number): GroupId[] {
+  const key = write.key()
+  return ((depth === 0 ? null : write.clusterings()) ?? [NO_PREFIX]).map((prefix) => groupId(key, prefix, depth))
 }
 
 function bucketsIn(ranges: readonly TokenRange[]): Buckets {

@@ -5,6 +5,7 @@
 // its claims (stage-claims.ts) outlast it. When this node's token ranges change, it passes its work to its successor.
 // After a clean restart, it resumes from a checkpoint (../restart-checkpoint.ts).
 import type { TableDescriptor, TableId, TableSchema } from "../../../data/schema.ts"
+import { minOf } from "../../../data/arrays.ts"
 import { collectFromTables, memoized } from "../../../data/schema-changes.ts"
 import { rootsOf } from "../../../data/stages.ts"
 import { CLOCK_TICK_MS, type Timer } from "../../../runtime/clock.ts"
@@ -20,6 +21,9 @@ import { inputDepths, sourceOf } from "./stage-inputs.ts"
 import type { ReplicaState } from "./stage-replicas.ts"
 import { type PendingWork, Stage } from "./stage.ts"
 import { canonicalJson } from "../../../data/canonical-json.ts"
+import { fillVersion, filledTableOf, fillingViews, isFillingView } from "../../../data/fills.ts"
+import type { ListedInterval } from "../../../data/listed-intervals.ts"
+import { isPaused } from "./fill.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 
 /** Names the marks and claims that a node had at some time. This and the next three types are serialized as JSON. */
@@ -47,6 +51,8 @@ export interface WaitResponse {
   readonly obstacle: string | null
   /** Whether some of them are on groups that this node updates first. */
   readonly hasOwnWork?: boolean
+  /** Once they have ended: the buckets of a filled table that closed with work left on this node. */
+  readonly missed?: readonly ListedInterval[]
 }
 
 export interface StageReport {
@@ -111,8 +117,10 @@ export class Stages {
   saved(fits: (state: SavedStage) => boolean): Map<TableId, SavedStage> {
     const saved = new Map<TableId, SavedStage>()
     for (const { stage, signature } of this.#halted) {
+      if (stage.phase !== "running" || this.#deps.metadata.current().schema.tableById(stage.pages.result.id) === null)
+        continue
       const state = { signature, ...stage.pendingWork }
-      if (stage.phase === "running" && fits(state)) saved.set(stage.pages.result.id, state)
+      if (fits(state)) saved.set(stage.pages.result.id, state)
     }
     return saved
   }
@@ -135,6 +143,12 @@ export class Stages {
     return this.#running.get(result)?.stage
   }
 
+  /** Returns the time until the next bucket opens for which this node has changes, or Infinity. */
+  untilOpeningMs(): number {
+    const fills = [...this.#running.values()].flatMap(({ stage }) => stage.pages.fill ?? [])
+    return minOf(fills.map(({ nextOpeningMs }) => nextOpeningMs)) - this.#deps.time.nowMs()
+  }
+
   reports(): Record<TableId, StageReport> {
     const nowMs = this.#deps.clock.monotonicMs()
     const reportOf = ({ failure, marks: { groups, buckets, oldestAgeMs } }: Stage): StageReport => ({
@@ -151,7 +165,7 @@ export class Stages {
     const { schema } = this.#deps.metadata.current()
     const levels = new Map<TableId, number>()
     for (const [result, { stage }] of this.#running) {
-      const table = stage.pressure > 0 ? schema.tableById(result) : null
+      const table = stage.pressure > 0 ? schema.tableById(stage.pages.fill === null ? result : stage.source.id) : null
       if (table === null) continue
       for (const { id } of rootsOf(table, schema)) levels.set(id, Math.max(stage.pressure, levels.get(id) ?? 0))
     }
@@ -189,9 +203,12 @@ export class Stages {
       instance,
     } = running
     const known = tickets[this.#deps.self]
+    const { fill } = running.stage.pages
+    if (known?.instance !== instance) fill?.tick(true)
     const { highest } = this.#claims.of(result)
     const ticket = known?.instance === instance ? known : { instance, number: marks.lastNumber, claimedUpTo: highest }
-    if (marks.hurry(ticket.number, isOwnOnly) && !this.#isClaimed(result, ticket)) return { ticket, obstacle: null }
+    if (marks.hurry(ticket.number, isOwnOnly) && !this.#isClaimed(result, ticket))
+      return { ticket, obstacle: null, ...(fill && { missed: fill.open.missed }) }
     const hasOwnWork = marks.hasOwn(ticket.number) && running.stage.isComplete
     const pending = marks.buckets === 0n ? "has pending updates" : "has pending updates while it scans a stage"
     return { ticket, obstacle: failing ?? pending, hasOwnWork }
@@ -203,7 +220,9 @@ export class Stages {
 
   #state(result: TableId): ReplicaState {
     const { clock, store, backlog } = this.#deps
-    const purgedUpTo = Number(store.scrub?.purgedUpTo(result) ?? 0)
+    // A user's table may have purged any timestamp. A replica that still has such a tombstone marks its group.
+    const isFilled = this.#deps.metadata.current().fills[result] !== undefined
+    const purgedUpTo = isFilled ? 0 : Number(store.scrub?.purgedUpTo(result) ?? 0)
     return {
       nowMicros: clock.nowMicros(),
       purgedUpTo,
@@ -214,7 +233,7 @@ export class Stages {
   }
 
   #follow(snapshot: Snapshot, saved?: ReadonlyMap<TableId, SavedStage>): void {
-    const results = resultsOf(snapshot.schema)
+    const results = [...resultsOf(snapshot.schema), ...filledTables(snapshot)]
     this.#keepOnly(results)
     for (const result of results) this.#startStage(snapshot, result, saved?.get(result.id))
     if (results.length > 0)
@@ -232,10 +251,11 @@ export class Stages {
     const ranges = rangesOf(snapshot, result.keyspace, (owners) => owners.includes(self))
     const hasStreamed = snapshot.move?.since === this.#streamedSince
     const ahead = hasStreamed ? rangesOf(snapshot, result.keyspace, (_, pending) => pending.includes(self)) : []
-    const tables = [result.id, ...inputDepths(schema, source).keys()].map((id) => [
+    const tables = [...new Set([result.id, source.id, ...inputDepths(schema, source).keys()])].map((id) => [
       definitionDigest((schema.tableById(id) as TableSchema).descriptor),
       snapshot.truncationEpoch(id),
     ])
+    if (!isResult(result) && isFillingView(source) && isPaused(schema, source)) tables.push(["paused"])
     const signature = md5(canonicalJson([ranges, ahead, tables, sizes.stageMarkBytes])).toString("hex")
     const before = this.#running.get(result.id)
     if (before?.signature === signature) return
@@ -269,6 +289,14 @@ export class Stages {
 }
 
 const resultsOf = collectFromTables((table) => (isResult(table) ? [table] : []))
+
+/** A view writes to its table only under a record that was made for it. */
+function filledTables({ schema, fills }: Snapshot): TableSchema[] {
+  return fillingViews(schema).flatMap((view) => {
+    const table = filledTableOf(schema, view)
+    return fills[table.id]?.version === fillVersion(view) ? table : []
+  })
+}
 
 /** Cached, because every metadata change needs it for each stage that the table feeds. */
 const definitionDigest = memoized(({ id, columns, droppedColumns, view }: TableDescriptor) =>

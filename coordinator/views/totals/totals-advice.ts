@@ -1,6 +1,6 @@
-// Recommends totals for a view with entries whose groups are large. It estimates their number from a sample of this
-// node's rows, so it also serves a view that does not exist yet.
-import { useOfEntries } from "../../../cql/schema/view-aggregation.ts"
+// Recommends totals for a view with entries whose groups are large, and advises against totals of rows that expire. It
+// judges by a sample of this node's rows, so it also serves a view that does not exist yet.
+import { expiringTotalsText, useOfEntries } from "../../../cql/schema/view-aggregation.ts"
 import { TotalsPlan } from "../../../cql/views/stored/totals-plan.ts"
 import { shownFullName } from "../../../data/logical-schema.ts"
 import { WHOLE_RING, ringFraction } from "../../../data/range-set.ts"
@@ -8,7 +8,7 @@ import type { ObservableRows, RowPosition } from "../../../data/row-observer.ts"
 import type { KeyspaceDescriptor, Schema, TableSchema } from "../../../data/schema.ts"
 import { rootsOf } from "../../../data/stages.ts"
 import type { TokenRange } from "../../../data/topology.ts"
-import { isUnstored } from "../../../data/view-totals.ts"
+import { isUnstored, readsTable } from "../../../data/view-totals.ts"
 import { reportIfBug } from "../../../runtime/bugs.ts"
 import { estimatedRows } from "../state/estimated-rows.ts"
 import type { GroupName } from "./group-totals.ts"
@@ -40,11 +40,11 @@ export class TotalsAdvice {
   of(view: TableSchema, schema: Schema, keyspace: KeyspaceDescriptor): string | null {
     const [known, nowMs] = [this.#known.get(view), this.#deps.clock.monotonicMs()]
     if (known !== undefined && nowMs < known.untilMs) return known.text
-    if (view.view === null || isUnstored(view) || (view.view.groups ?? view.view.isStaged) === undefined) return null
+    if (view.view === null || view.view.fills !== undefined || readsTable(view)) return null
+    if ((view.view.groups ?? view.view.isStaged) === undefined) return null
     try {
-      if (rootsOf(view, schema).every((table) => this.#rowsOf(table) < MIN_ROWS)) return null
-      const text = useOfEntries(keyspace, view.descriptor) === null ? this.#advise(view, schema) : null
-      this.#known.set(view, { untilMs: nowMs + KEPT_MS, text })
+      const text = isUnstored(view) ? this.#against(view, schema) : this.#advise(view, schema, keyspace)
+      if (this.#isLarge(view, schema)) this.#known.set(view, { untilMs: nowMs + KEPT_MS, text })
       return text
     } catch (error) {
       reportIfBug(error, this.#deps.reportBug, "estimating the groups of a view")
@@ -52,7 +52,22 @@ export class TotalsAdvice {
     }
   }
 
-  #advise(view: TableSchema, schema: Schema): string | null {
+  #against(view: TableSchema, schema: Schema): string | null {
+    for (const [each, base] of new TotalsPlan(view, schema).counted) {
+      const expires =
+        base.options.defaultTimeToLive > 0 ||
+        (this.#rowsOf(base) >= MIN_ROWS && this.#sample(RowCounter.of(each, schema)).hasExpiries)
+      if (expires) return expiringTotalsText(base.name, view.name)
+    }
+    return null
+  }
+
+  #isLarge(view: TableSchema, schema: Schema): boolean {
+    return rootsOf(view, schema).some((table) => this.#rowsOf(table) >= MIN_ROWS)
+  }
+
+  #advise(view: TableSchema, schema: Schema, keyspace: KeyspaceDescriptor): string | null {
+    if (!this.#isLarge(view, schema) || useOfEntries(keyspace, view.descriptor) !== null) return null
     const { counted, read, obstacle } = new TotalsPlan(view, schema)
     if (obstacle !== null || [...read].some((table) => this.#rowsOf(table) > MAX_GROUPS)) return null
     let [rows, groups] = [0, 0]

@@ -2,6 +2,7 @@
 //
 // Each node first hurries only the groups of which it is the first live replica. Its updates end most marks of the
 // others, which would otherwise repeat them. The remaining marks are hurried once all nodes have done their own.
+import type { ListedInterval } from "../../../data/listed-intervals.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { type Clock, resultWithin } from "../../../runtime/clock.ts"
 import type { Ticket, WaitRequest, WaitResponse } from "../stages/stages.ts"
@@ -13,6 +14,7 @@ export function stageStep(
   requests: Broadcast<WaitRequest, WaitResponse>,
   result: TableSchema,
   nodes: readonly number[],
+  onMissed?: (missed: readonly ListedInterval[]) => void,
 ): Step {
   const tickets = new Map<number, Ticket>()
   const working = new Set(nodes)
@@ -20,6 +22,7 @@ export function stageStep(
   const send = async (node: number, holdMs: number): Promise<WaitResponse | null> => {
     const request = { result: result.id, tickets: { [node]: tickets.get(node) ?? null }, holdMs }
     const response = await requests.askInSameRing(node, { ...request, isOwnOnly: working.size > 0 })
+    if (response?.missed !== undefined) onMissed?.(response.missed)
     if (response?.ticket) tickets.set(node, response.ticket)
     if (response?.hasOwnWork !== true && working.delete(node) && working.size === 0) ownDone.resolve()
     return response

@@ -3,7 +3,10 @@
 import { CONSISTENCY, type Consistency, InvalidRequestError, UnavailableError } from "../../../cql/errors.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
-import { isUnstored } from "../../../data/view-totals.ts"
+import { pushAll } from "../../../data/arrays.ts"
+import type { FillingView } from "../../../data/fills.ts"
+import type { ListedInterval } from "../../../data/listed-intervals.ts"
+import { isStored } from "../../../data/view-totals.ts"
 import { ClusterView } from "../../cluster/cluster-view.ts"
 import { requireFeature, supports } from "../../cluster/features.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
@@ -20,7 +23,7 @@ import { stageStep } from "./stage-step.ts"
 import type { WaitDeps } from "./step.ts"
 import { deferredError, droppedError, notCurrentError, waitTimeoutError } from "./wait-errors.ts"
 import type { ViewJob } from "../../cluster/view-jobs.ts"
-import { isHidden } from "../../../data/logical-schema.ts"
+import { isHidden, shownFullName } from "../../../data/logical-schema.ts"
 import type { ViewHandover } from "../../cluster/move.ts"
 import { handOver } from "./handover.ts"
 
@@ -38,6 +41,7 @@ export class ViewWaits {
   readonly #deliveries: Broadcast<DeliveryRequest, DeliveryResponse>
   readonly #askBacklog: AskBacklog
   #stopped: UnavailableError | null = null
+  #fillWaits = 0
 
   /** Registers request handlers, so it must run before the router starts. */
   constructor(deps: WaitDeps, askBacklog: AskBacklog) {
@@ -70,7 +74,7 @@ export class ViewWaits {
     const { metadata, clock } = this.#deps
     const deferred = deferredIn(metadata.current(), table)
     if (deferred !== null) throw deferredError(deferred)
-    const kind = isQuorum && !isUnstored(table) ? "quorum" : "complete"
+    const kind = isQuorum && isStored(table) ? "quorum" : "complete"
     const level = this.#levelOf(table, kind)
     if (kind === "quorum") {
       requireFeature(metadata, "purgeProof", "WAIT FOR VIEW at QUORUM", InvalidRequestError)
@@ -81,6 +85,29 @@ export class ViewWaits {
     }
     const cause = await this.#wait(table, kind, clock.monotonicMs() + Math.max(timeoutMs, MIN_TIMEOUT_MS))
     if (cause !== null) throw waitTimeoutError(table, level, cause)
+  }
+
+  /** Also waits for the view's table. Resolves with the buckets that replicas have missed. Rejects like `caughtUp`. */
+  async filled(view: FillingView, deadlineMs: number, isQuorum: boolean): Promise<ListedInterval[]> {
+    const { metadata, clock } = this.#deps
+    if (this.#stopped !== null) throw this.#stopped
+    const [kind, missed] = [isQuorum ? "quorum" : "all", [] as ListedInterval[]] as const
+    const level = this.#levelOf(view, kind)
+    const create = (): ChainWait => {
+      const refusal = isQuorum ? unavailable(this.#cluster, view.keyspace, level) : null
+      if (refusal !== null) throw refusal
+      return new ChainWait(clock, this.#cluster, view, level, (current) => {
+        const table = metadata.current().schema.table(view.keyspace, view.view.fills.table)
+        if (table === null || current.view?.fills?.table !== table.name || current.view.copy !== undefined)
+          throw new InvalidRequestError(`Materialized view ${shownFullName(view)} changed during the wait`)
+        return [...this.#linksOf(current, kind), this.#stageLink(table, (some) => pushAll(missed, some))]
+      })
+    }
+    // A shared wait would report to only one of its callers.
+    const key = `filled ${++this.#fillWaits}`
+    const cause = await this.#shared.join(key, create, Math.max(deadlineMs, clock.monotonicMs() + MIN_TIMEOUT_MS))
+    if (cause !== null) throw waitTimeoutError(view, level, cause)
+    return missed
   }
 
   /** REQUIRES: a range movement is in its switch step, which the live nodes have applied. */
@@ -104,7 +131,8 @@ export class ViewWaits {
   /** A data centre can update a stage on its own, so each needs a quorum that has the write. */
   #levelOf({ keyspace, view }: TableSchema, kind: WaitKind): Consistency {
     if (kind !== "quorum") return CONSISTENCY.all
-    const isSpread = view?.isStaged === true && this.#cluster.snapshot().replication(keyspace).dataCenters.size > 1
+    const hasStages = (view?.isStaged ?? view?.fills) !== undefined
+    const isSpread = hasStages && this.#cluster.snapshot().replication(keyspace).dataCenters.size > 1
     return isSpread ? CONSISTENCY.eachQuorum : CONSISTENCY.quorum
   }
 
@@ -118,20 +146,23 @@ export class ViewWaits {
   }
 
   #linksOf(view: TableSchema, kind: WaitKind): Link[] {
-    const { metadata, clock } = this.#deps
-    // Totals are as current as their table once they are built.
-    if (isUnstored(view)) return [{ unready: () => this.#building([view]), steps: () => [] }]
-    const stageLink = (result: TableSchema): Link => ({
-      unready: () => null,
-      // The updates that end in the first step mark the other replicas.
-      steps: (nodes) => [1, 2].map(() => stageStep(clock, this.#stages, result, nodes)),
-    })
+    const { metadata } = this.#deps
+    // Without entries, a view is as current as its table once it is built.
+    if (!isStored(view)) return [{ unready: () => this.#building([view]), steps: () => [] }]
     return layersOf(storedChain(metadata.current(), view)).flatMap((layer) => {
       const views = layer.filter((each) => !isResult(each))
       const last =
         views.length === 0 ? [] : [kind === "complete" ? this.#backlogLink(views) : this.#deliveryLink(views, kind)]
-      return [...layer.filter(isResult).map(stageLink), ...last]
+      return [...layer.filter(isResult).map((result) => this.#stageLink(result)), ...last]
     })
+  }
+
+  #stageLink(result: TableSchema, onMissed?: (missed: readonly ListedInterval[]) => void): Link {
+    return {
+      unready: () => null,
+      // The updates that end in the first step mark the other replicas.
+      steps: (nodes) => [1, 2].map(() => stageStep(this.#deps.clock, this.#stages, result, nodes, onMissed)),
+    }
   }
 
   #deliveryLink(views: readonly TableSchema[], kind: WaitKind): Link {

@@ -24,7 +24,9 @@ import type { SourceQuery } from "../run/select-definition.ts"
 import { UnionBranch, branchTables } from "./union-branch.ts"
 import { UnionRows } from "./union-rows.ts"
 import { aggregateIndexes, sideAggregateIndexes } from "../run/view-aggregates.ts"
-import { hasTotals } from "../../../data/view-totals.ts"
+import { hasTotals, readsTable } from "../../../data/view-totals.ts"
+import { TableOrder } from "./table-order.ts"
+import { TableRows } from "./table-rows.ts"
 
 /** Plans the source of a SELECT on `stored`, which may be a table. */
 export function planSource(stored: TableSchema, query: SourceQuery, context: CompileContext): SourcePlan {
@@ -35,7 +37,9 @@ export function planSource(stored: TableSchema, query: SourceQuery, context: Com
 /** `stored` is the view that stores the rows of the operator's first Scan. */
 function sourceOf(operator: Operator, stored: TableSchema, query: SourceQuery, context: CompileContext): SourcePlan {
   const input = (at: number, table = stored): SourcePlan =>
-    operator instanceof Scan ? storedRows(table) : sourceOf(operator.inputs[at] as Operator, table, query, context)
+    operator instanceof Scan
+      ? scanned(table, query, context)
+      : sourceOf(operator.inputs[at] as Operator, table, query, context)
   if (operator instanceof Aggregate)
     return withSortedResults(aggregated(input(0), stored, query, context), query, context.schema)
   if (operator instanceof Window) return ranked(input(0), query, context)
@@ -48,6 +52,12 @@ function sourceOf(operator: Operator, stored: TableSchema, query: SourceQuery, c
 }
 
 type Inputs = (at: number, stored: TableSchema) => SourcePlan
+
+function scanned(table: TableSchema, { sizes }: SourceQuery, { schema }: CompileContext): SourcePlan {
+  if (!readsTable(table)) return storedRows(table)
+  const order = new TableOrder(table, schema.tableById(table.view?.baseTable ?? 0) as TableSchema)
+  return over([storedRows(order.base)], [`Reads the rows of ${order.base.name}`], () => new TableRows(order, sizes))
+}
 
 function storedRows(table: TableSchema): SourcePlan {
   return { open: null, steps: [], tables: [table] }

@@ -1,6 +1,7 @@
 // The view options that Cassandra lacks. `synchronous_updates`, `refresh`, `max_staleness` and `build` control when a
 // view is updated, `query_rewrite` whether it may serve queries on its base table, and `security` who may read it.
-// `aggregation` applies to the finished plan (cql/schema/view-aggregation.ts).
+// `aggregation` and `fills` apply to the finished plan (cql/schema/view-aggregation.ts, cql/fills).
+import type { ViewFills } from "../../../data/fill-descriptors.ts"
 import type { TableDescriptor, ViewMaintenance } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import { ConfigurationError } from "../../errors.ts"
@@ -17,6 +18,7 @@ export const MAINTENANCE_OPTIONS: ReadonlySet<string> = new Set([
   "query_rewrite",
   "aggregation",
   "security",
+  "fills",
 ])
 
 /**
@@ -39,7 +41,8 @@ export function withMaintenance(
 ): TableDescriptor {
   const maintenanceProperties = properties.filter(({ name }) => MAINTENANCE_OPTIONS.has(name))
   const given = new Properties(maintenanceProperties, MAINTENANCE_OPTIONS)
-  if (maintenanceProperties.every(({ name }) => name === "aggregation") || table.view === null) return table
+  if (maintenanceProperties.every(({ name }) => name === "aggregation" || name === "fills") || table.view === null)
+    return table
   const before = maintenanceOf(table)
   const refresh =
     refreshOption(
@@ -96,7 +99,11 @@ export function asksForRefreshes(properties: readonly Property[]): boolean {
 export function maintenanceTexts(table: TableDescriptor): string[] {
   const { refresh, isSynchronous, isDeferred, maxStalenessSeconds, rewritesQueries, isDefiner } = maintenanceOf(table)
   const texts = table.unstored === undefined ? [] : ["aggregation = 'totals'"]
+  const { fills } = table.view ?? {}
+  // Without the option, the view might be created again without entries, which other views could not select from.
+  if (fills !== undefined && table.readsTable === undefined) texts.push("aggregation = 'entries'")
   if (isDeferred) texts.push("build = 'deferred'")
+  if (fills !== undefined) texts.push(fillsText(fills))
   if (maxStalenessSeconds > 0) texts.push(`max_staleness = '${secondsText(maxStalenessSeconds)}'`)
   if (rewritesQueries === true) texts.push("query_rewrite = true")
   if (refresh === "on_demand") texts.push("refresh = 'on_demand'")
@@ -107,6 +114,11 @@ export function maintenanceTexts(table: TableDescriptor): string[] {
   if (isDefiner === true) texts.push("security = 'definer'")
   if (isSynchronous) texts.push("synchronous_updates = true")
   return texts
+}
+
+function fillsText({ table, afterSeconds, untilSeconds }: ViewFills): string {
+  const after = afterSeconds === undefined ? "" : `, 'after': '${secondsText(afterSeconds)}'`
+  return `fills = {'table': '${table}'${after}, 'until': '${secondsText(untilSeconds)}'}`
 }
 
 function choosesSecond(given: Properties, name: string, first: string, second: string): boolean | undefined {

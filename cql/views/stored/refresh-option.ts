@@ -55,7 +55,7 @@ export function scheduleEntries({ everySeconds, weekday, atSeconds, startSeconds
 
 /** Formats a number of seconds in the largest unit that divides it, such as `2h`. */
 export function secondsText(total: number): string {
-  const [unit, size] = UNITS.find(([, each]) => total % each === 0) ?? ["s", 1]
+  const [unit, size] = UNITS.find(([, each]) => total > 0 && total % each === 0) ?? ["s", 1]
   return `${total / size}${unit}`
 }
 

@@ -10,9 +10,11 @@ import type {
   MaskDescriptor,
   TableDescriptor,
   TableId,
+  TableOptions,
 } from "../../../data/schema.ts"
 import { rowsTable, shownTable } from "../../../data/shown-table.ts"
-import { DEFAULT_TABLE_OPTIONS } from "../../../data/table-options.ts"
+import { MIN_DELAY_SECONDS } from "../../../data/purge-mark.ts"
+import { DEFAULT_TABLE_OPTIONS, hasTimeWindows } from "../../../data/table-options.ts"
 import { UnstorableResultError } from "../../errors.ts"
 import { wrappedType } from "../../functions/key-functions.ts"
 import { columnsIn, parseExpression } from "../../terms/expression-tree.ts"
@@ -93,6 +95,21 @@ export function inputTable(
   }
 }
 
+/**
+ * Returns the options of a result whose view has these. Its rows are rewritten and deleted, which time windows do not suit.
+ * With a grace of 0 it would accept a write however late.
+ */
+export function resultOptions(ofView: TableOptions): TableOptions {
+  return {
+    ...DEFAULT_TABLE_OPTIONS,
+    gcGraceSeconds: Math.max(ofView.gcGraceSeconds, MIN_DELAY_SECONDS),
+    compaction: (hasTimeWindows(ofView) ? DEFAULT_TABLE_OPTIONS : ofView).compaction,
+    compression: ofView.compression,
+    allowAutoSnapshot: false,
+    incrementalBackups: false,
+  }
+}
+
 export function isRowId({ name }: ColumnDescriptor): boolean {
   return name === ROW_ID.name
 }
@@ -110,7 +127,7 @@ function tableOf(
     columns,
     nextColumnId: columns.length,
     droppedColumns: [],
-    options: { ...DEFAULT_TABLE_OPTIONS, allowAutoSnapshot: false, incrementalBackups: false },
+    options: resultOptions(source.options),
     view: null,
     stage: { source: source.id, ...(nullable.length === 0 ? {} : { nullable }) },
     ...(source.bareKey?.length ? { bareKey: source.bareKey } : {}),

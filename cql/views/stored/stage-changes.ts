@@ -11,7 +11,7 @@ import type {
 import { inDependencyOrder, resultsFedBy, upstreamOf } from "../../../data/stages.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import { viewsOf, withTables } from "../../catalog/edit.ts"
-import { resultColumns } from "./result-table.ts"
+import { resultColumns, resultOptions } from "./result-table.ts"
 import { checkNoAlias, lookupOf, storedParts, tableWithId, versionOf, viewsWithTexts } from "./dependencies.ts"
 import { withJoinMasks, withMasksOf } from "./masks.ts"
 import { withRenamedColumn } from "./renames.ts"
@@ -46,12 +46,13 @@ export function checkInnerRenames(before: KeyspaceDescriptor, after: KeyspaceDes
   }
 }
 
-/** Gives the inner views and indexes of `owner` its storage options, and has them updated when it is. */
+/** Gives the inner views, results and indexes of `owner` its storage options, and has them updated when it is. */
 export function withInnerOptions(keyspace: KeyspaceDescriptor, owner: TableDescriptor): KeyspaceDescriptor {
   const parts = new Set(storedParts(keyspace, owner).map(({ id }) => id))
   const { refresh, isDeferred, sinceSeconds } = maintenanceOf(owner)
   const inner = versionOf(keyspace, owner).flatMap((table) => {
-    if (table.view === null || parts.has(table.id)) return []
+    if (parts.has(table.id)) return []
+    if (table.view === null) return { ...table, options: resultOptions(owner.options) }
     const { maintenance: _, ...view } = table.view
     const isSynchronous =
       maintenanceOf(owner).isSynchronous && (owner.view?.isStaged === true || canBeSynchronous(view, owner))

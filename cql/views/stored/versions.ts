@@ -28,6 +28,8 @@ import { baseTablesOf } from "../../../data/view-shape.ts"
 export type Version = readonly TableDescriptor[]
 
 export const COPY_SUFFIXES: Readonly<Record<ViewCopy, string>> = { successor: "$new", predecessor: "$old" }
+/** Ends the names of a version while its replacement is compiled. */
+export const FREED_SUFFIX = "$current"
 
 /** Returns the root of the view's successor, if a statement or a schedule has started one. */
 export function successorOf({ tables }: KeyspaceDescriptor, { id }: TableDescriptor): TableDescriptor | undefined {
@@ -196,7 +198,7 @@ export function withNamesFreed(keyspace: KeyspaceDescriptor, views: Version): Ke
   return withReplaced(
     keyspace,
     tables,
-    tables.map((table) => ({ ...table, name: `${table.name}$current` })),
+    tables.map((table) => ({ ...table, name: table.name + FREED_SUFFIX })),
   )
 }
 
@@ -205,7 +207,7 @@ export function renumbered(table: TableDescriptor, ids: ReadonlyMap<TableId, Tab
   const to = (id: TableId): TableId => ids.get(id) ?? id
   const { id, view, stage } = table
   if (view === null) return { ...table, id: to(id), ...(stage && { stage: { ...stage, source: to(stage.source) } }) }
-  const { baseTable, partOf, innerOf, join, parts, written, indexes } = view
+  const { baseTable, partOf, innerOf, join, parts, written, indexes, fills } = view
   const references = {
     baseTable: to(baseTable),
     ...(partOf !== undefined && { partOf: to(partOf) }),
@@ -213,6 +215,7 @@ export function renumbered(table: TableDescriptor, ids: ReadonlyMap<TableId, Tab
     ...(join && { join: { ...join, right: to(join.right), rightTable: to(join.rightTable) } }),
     ...(parts && { parts: parts.map((part) => ({ table: to(part.table), base: to(part.base) })) }),
     ...(written && { written: { ...written, from: to(written.from) } }),
+    ...(fills && { fills: { ...fills, bucket: { ...fills.bucket, source: to(fills.bucket.source) } } }),
     ...(indexes && {
       indexes: indexes.map((each) => (each.table === undefined ? each : { ...each, table: to(each.table) })),
     }),

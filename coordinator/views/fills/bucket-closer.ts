@@ -1,0 +1,215 @@
+// Advances the records of filled tables (docs/internals/fills.md). Shortly before a bucket closes, the leader of the
+// metadata log waits for the view and its table, and then raises the floor past it. WAIT FOR VIEW takes the same steps,
+// on any node. They follow from the metadata alone, so a new leader continues.
+//
+// INVARIANT: a bucket below the floor has every change that a quorum had before the wait began, or it is listed.
+import { CONSISTENCY, RequestError } from "../../../cql/errors.ts"
+import type { FillRecord } from "../../../data/fill-descriptors.ts"
+import {
+  type FillingView,
+  fillVersion,
+  filledTableOf,
+  fillingViewOf,
+  fillingViews,
+  isFillingView,
+} from "../../../data/fills.ts"
+import { type ListedInterval, mergedIntervals } from "../../../data/listed-intervals.ts"
+import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { rootsOf } from "../../../data/stages.ts"
+import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
+import type { Clock } from "../../../runtime/clock.ts"
+import { ScheduledTask } from "../../../runtime/scheduled-task.ts"
+import {
+  type ClusterMetadata,
+  MetadataUnavailableError,
+  type Snapshot,
+  type Unsubscribe,
+} from "../../cluster/cluster-metadata.ts"
+import { proposeDerived } from "../../cluster/propose-derived.ts"
+import type { ViewWaits } from "../waits/view-waits.ts"
+import { waitTimeoutError } from "../waits/wait-errors.ts"
+import type { ClusterTime } from "../state/cluster-time.ts"
+import { inheritedIntervals } from "./fill-listing.ts"
+import { attachedRecord, closedRecord, dueFloorMs } from "./next-records.ts"
+
+const POLL_MS = 500
+/** Short buckets share an entry of the log. */
+const MIN_INTERVAL_MS = 10_000
+/** If no wait has succeeded by then, the buckets are listed, so that the floor does not fall far behind. */
+const TIMEOUT_MS = 300_000
+
+export interface BucketCloserDeps {
+  readonly metadata: ClusterMetadata
+  readonly clock: Clock
+  readonly time: ClusterTime
+  readonly waits: ViewWaits
+  readonly isLeader: () => boolean
+  readonly warn: (line: string) => void
+  readonly reportBug: ReportBug
+}
+
+export class BucketCloser {
+  readonly #deps: BucketCloserDeps
+  readonly #task: ScheduledTask
+  /** By view id. It is Infinity while a step runs. */
+  readonly #notBeforeMs = new Map<TableId, number>()
+  #unsubscribe: Unsubscribe | null = null
+
+  constructor(deps: BucketCloserDeps) {
+    this.#deps = deps
+    this.#task = new ScheduledTask(deps.clock, async () => this.#poll())
+  }
+
+  start(): void {
+    const { metadata } = this.#deps
+    const follow = ({ schema }: Snapshot): void => {
+      if (fillingViews(schema).length > 0) this.#task.runAfter(0)
+    }
+    this.#unsubscribe = metadata.subscribe(follow)
+    follow(metadata.current())
+  }
+
+  stop(): void {
+    this.#unsubscribe?.()
+    this.#task.stop()
+  }
+
+  /** Waits until the table has the rows of the view, and its record is current. Rejects with a RequestError. */
+  async waitFor(view: TableSchema, deadlineMs: number, isQuorum: boolean): Promise<void> {
+    const { metadata, clock } = this.#deps
+    const current = this.#current(view)
+    if (current === null) return
+    for (const below of this.#viewsBelow(current)) await this.waitFor(below, deadlineMs, isQuorum)
+    const before = metadata.current().fills
+    // Without a leader the table is filled all the same, and its closed buckets are listed until they are decided.
+    await this.#close(current, () => this.#filled(current, deadlineMs, isQuorum), deadlineMs).catch(
+      (error: unknown) => {
+        if (!(error instanceof MetadataUnavailableError) || !this.#isAttached(current)) throw error
+      },
+    )
+    // The client's next statement may go to any node.
+    if (metadata.current().fills !== before && !isQuorum)
+      await metadata.waitForAll(metadata.current().epoch, Math.min(deadlineMs, clock.monotonicMs() + MIN_INTERVAL_MS))
+  }
+
+  #poll(): void {
+    const { metadata, clock, time, isLeader, reportBug } = this.#deps
+    const views = fillingViews(metadata.current().schema)
+    for (const id of this.#notBeforeMs.keys()) if (!views.some((view) => view.id === id)) this.#notBeforeMs.delete(id)
+    for (const view of isLeader() ? views : []) {
+      const nowMs = time.agreedMs()
+      if (nowMs === null || clock.monotonicMs() < (this.#notBeforeMs.get(view.id) ?? 0)) continue
+      if (this.#isAttached(view) && !this.#isDue(view, dueFloorMs(view, nowMs))) continue
+      const startMs = clock.monotonicMs()
+      this.#notBeforeMs.set(view.id, Infinity)
+      void this.#close(view, () => this.#filledWithRetries(view, startMs + TIMEOUT_MS), startMs + TIMEOUT_MS)
+        .catch((error: unknown) => reportIfBug(error, reportBug, "closing the buckets of a filled table"))
+        .then(() => this.#notBeforeMs.set(view.id, startMs + MIN_INTERVAL_MS))
+    }
+    if (views.length > 0) this.#task.runAfter(POLL_MS)
+  }
+
+  /** `wait` resolves with what the replicas have missed, or with null if it has failed. */
+  async #close(view: FillingView, wait: () => Promise<ListedInterval[] | null>, deadlineMs: number): Promise<void> {
+    const { time, warn } = this.#deps
+    await this.#attach(view, deadlineMs)
+    const floorMs = dueFloorMs(view, time.agreedMs() ?? -Infinity)
+    const missed = await wait()
+    let before: FillRecord | undefined
+    let after: FillRecord | undefined
+    await this.#propose(view, (record, snapshot) => {
+      after = undefined
+      if (record === undefined || !this.#isAttached(view) || !this.#isDue(view, floorMs)) return null
+      if (floorMs === -Infinity || (missed === null && record.isBuilding === true)) return null
+      const closed = closedRecord(record, floorMs, missed)
+      const listed = mergedIntervals([...closed.listed, ...inheritedIntervals(snapshot, view, null)])
+      ;[before, after] = [record, closed]
+      return { ...closed, listed, untilSeconds: view.view.fills.untilSeconds }
+    })
+    if (after !== undefined && JSON.stringify(after.listed) !== JSON.stringify(before?.listed))
+      warn(
+        `Buckets of ${view.keyspace}.${view.view.fills.table} have closed while materialized view ${view.name} was behind: see system_views.listed_intervals`,
+      )
+  }
+
+  async #attach(view: FillingView, deadlineMs: number): Promise<void> {
+    const { clock, time } = this.#deps
+    while (this.#current(view) !== null && !this.#isAttached(view) && !this.#task.isStopped) {
+      const nowMs = time.agreedMs()
+      if (nowMs !== null)
+        return this.#propose(view, (record, { schema }) =>
+          this.#isAttached(view) ? null : attachedRecord(record, view, schema, nowMs),
+        )
+      if (clock.monotonicMs() >= deadlineMs)
+        throw waitTimeoutError(view, CONSISTENCY.quorum, "the clocks of too few nodes are known")
+      await clock.sleep(POLL_MS)
+    }
+  }
+
+  /** Waits for the filled tables that the view reads, and then for its own. Rejects with a RequestError. */
+  async #filled(view: FillingView, deadlineMs: number, isQuorum: boolean): Promise<ListedInterval[]> {
+    for (const below of this.#viewsBelow(view)) {
+      await this.#attach(below, deadlineMs)
+      await this.#filled(below, deadlineMs, isQuorum)
+    }
+    return this.#deps.waits.filled(view, deadlineMs, isQuorum)
+  }
+
+  /** Returns the views that fill its sources. */
+  #viewsBelow(view: FillingView): FillingView[] {
+    const { schema } = this.#deps.metadata.current()
+    return this.#current(view) === null
+      ? []
+      : rootsOf(view, schema).flatMap((each) => fillingViewOf(schema, each) ?? [])
+  }
+
+  async #filledWithRetries(view: FillingView, deadlineMs: number): Promise<ListedInterval[] | null> {
+    const { clock } = this.#deps
+    while (clock.monotonicMs() < deadlineMs && this.#isAttached(view) && !this.#task.isStopped) {
+      try {
+        return await this.#filled(view, deadlineMs, true)
+      } catch (error) {
+        if (!(error instanceof RequestError)) throw error
+      }
+      await clock.sleep(POLL_MS)
+    }
+    return null
+  }
+
+  /** `next` returns null if the record needs no change. */
+  async #propose(
+    view: FillingView,
+    next: (record: FillRecord | undefined, snapshot: Snapshot) => FillRecord | null,
+  ): Promise<void> {
+    await proposeDerived(this.#deps, (snapshot) => {
+      if (this.#current(view) === null || this.#task.isStopped) return null
+      const { id } = filledTableOf(snapshot.schema, view)
+      const record = next(snapshot.fills[id], snapshot)
+      return record && { kind: "fill", table: id, expected: snapshot.fills[id]?.epoch ?? 0, record }
+    })
+  }
+
+  #isDue(view: FillingView, floorMs: number): boolean {
+    const record = this.#recordOf(view)
+    if (record === undefined) return false
+    return (
+      record.isBuilding === true || record.untilSeconds !== view.view.fills.untilSeconds || floorMs > record.floorMs
+    )
+  }
+
+  #isAttached(view: FillingView): boolean {
+    return this.#recordOf(view)?.version === fillVersion(view)
+  }
+
+  #recordOf(view: FillingView): FillRecord | undefined {
+    const { schema, fills } = this.#deps.metadata.current()
+    return this.#current(view) === null ? undefined : fills[filledTableOf(schema, view).id]
+  }
+
+  /** Returns null unless the view still fills its table in the same way. */
+  #current(view: TableSchema): FillingView | null {
+    const current = this.#deps.metadata.current().schema.tableById(view.id)
+    const isSame = JSON.stringify(current?.view?.fills) === JSON.stringify(view.view?.fills)
+    return current !== null && isFillingView(current) && isSame ? current : null
+  }
+}

@@ -1,0 +1,49 @@
+// Lists the intervals in which the history of a filled table may be wrong.
+import { bucketsOf } from "../../../cql/fills/time-buckets.ts"
+import { type FillingView, fillingViewOf } from "../../../data/fills.ts"
+import { type ListedInterval, clippedIntervals, mergedIntervals } from "../../../data/listed-intervals.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { rootsOf } from "../../../data/stages.ts"
+import type { Snapshot } from "../../cluster/cluster-metadata.ts"
+import { closedBeforeMs } from "../stages/open-buckets.ts"
+
+/** The year 1, which every driver can represent. */
+const EARLIEST_MS = -62_135_596_800_000
+
+/** With `nowMs`, it also lists the buckets that have closed but are not decided yet. */
+export function listedIntervals(snapshot: Snapshot, table: TableSchema, nowMs: number | null): ListedInterval[] {
+  const [record, view] = [snapshot.fills[table.id], fillingViewOf(snapshot.schema, table)]
+  if (record === undefined || view === null) return [...(record?.listed ?? [])]
+  const toMs = nowMs === null ? -Infinity : closedBeforeMs(bucketsOf(view), record.untilSeconds, nowMs)
+  const fromMs = Math.max(record.floorMs, record.isBuilding === true ? record.kept.beforeMs : -Infinity)
+  const undecided = clippedIntervals([{ fromMs, toMs, cause: "behind" }], -Infinity, Infinity)
+  return mergedIntervals([...record.listed, ...undecided, ...inheritedIntervals(snapshot, view, nowMs)])
+}
+
+/** Returns the buckets of the view that contain a listed interval of one of its tables. */
+export function inheritedIntervals(snapshot: Snapshot, view: FillingView, nowMs: number | null): ListedInterval[] {
+  const buckets = bucketsOf(view)
+  return rootsOf(view, snapshot.schema)
+    .flatMap((source) => listedIntervals(snapshot, source, nowMs))
+    .map(({ fromMs, toMs, cause }) => ({ fromMs: buckets.startOf(fromMs), toMs: buckets.endOf(toMs - 1), cause }))
+}
+
+/** Returns the rows of system_views.listed_intervals. */
+export function listedRows(snapshot: Snapshot, nowMs: number): Record<string, string | number>[] {
+  return Object.keys(snapshot.fills)
+    .flatMap((id) => snapshot.schema.tableById(Number(id)) ?? [])
+    .flatMap((table) =>
+      clippedIntervals(listedIntervals(snapshot, table, nowMs), EARLIEST_MS, Infinity).map((interval) => ({
+        keyspace_name: table.keyspace,
+        table_name: table.name,
+        starts_at: interval.fromMs,
+        ends_at: interval.toMs,
+        cause: interval.cause,
+      })),
+    )
+}
+
+export function shownFloorMs({ fills }: Snapshot, table: TableSchema): number | null {
+  const floorMs = fills[table.id]?.floorMs ?? -Infinity
+  return floorMs < EARLIEST_MS ? null : floorMs
+}

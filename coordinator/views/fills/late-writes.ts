@@ -1,0 +1,164 @@
+// Finds the writes that a filled table will not reflect, on the coordinator: those whose bucket has closed, and those that
+// expire while it is open. It counts them, and warns the client.
+import { bucketsOf } from "../../../cql/fills/time-buckets.ts"
+import type { Reply } from "../../../cql/request.ts"
+import { secondsText } from "../../../cql/views/stored/refresh-option.ts"
+import { ByteReader, asBuffer } from "../../../data/bytes.ts"
+import { CLOSING_LEAD_MS, type FillingView, filledTableOf, fillingViewOf, fillingViews } from "../../../data/fills.ts"
+import { mutationKey, visitMutation } from "../../../data/mutation.ts"
+import { splitPartitionKey } from "../../../data/partition-key.ts"
+import { CELL_KIND, type Row } from "../../../data/row.ts"
+import { FLAG, clusteringEnd, clusteringStart, decodeRow, itemFlags } from "../../../data/row-format.ts"
+import { hasDead } from "../../../data/row-times.ts"
+import { componentEnd } from "../../../data/comparator.ts"
+import type { ColumnSchema, Schema, TableId, TableSchema } from "../../../data/schema.ts"
+import { memoized } from "../../../data/schema-changes.ts"
+import type { Clock } from "../../../runtime/clock.ts"
+import type { Buffer } from "../../../runtime/pure.ts"
+import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
+import type { ClusterTime } from "../state/cluster-time.ts"
+import { timeIn } from "../../../cql/fills/time-values.ts"
+
+const WARNING_INTERVAL_MS = 60_000
+/** The wait before a closing misses the writes that are still in flight when it begins. */
+const LATE_LEAD_MS = 2 * CLOSING_LEAD_MS
+
+/** A node's counts for one view since it started. Serialized as JSON; property names are part of the format. */
+export interface LateCounts {
+  late: number
+  expiring: number
+}
+
+interface Watcher {
+  readonly view: FillingView
+  readonly filled: TableId
+  /** The table that is written, and its column with the time. */
+  readonly table: TableSchema
+  readonly column: ColumnSchema
+}
+
+export interface LateWritesDeps {
+  readonly metadata: ClusterMetadata
+  readonly clock: Clock
+  readonly time: ClusterTime
+}
+
+export class LateWrites {
+  readonly #deps: LateWritesDeps
+  /** By the UUID of the view, which all its versions share. */
+  readonly #counts = new Map<string, LateCounts>()
+  readonly #nextWarningMs = new Map<string, number>()
+  #schema: Schema | null = null
+  #watchers: ReadonlyMap<TableId, readonly Watcher[]> = new Map()
+
+  constructor(deps: LateWritesDeps) {
+    this.#deps = deps
+  }
+
+  /** Whether any view fills a table. */
+  get isOn(): boolean {
+    const { schema } = this.#deps.metadata.current()
+    if (schema !== this.#schema) this.#follow(schema)
+    return this.#watchers.size > 0
+  }
+
+  of({ descriptor }: TableSchema): LateCounts {
+    return this.#counts.get(descriptor.uuid) ?? { late: 0, expiring: 0 }
+  }
+
+  /** REQUIRES: `isOn` has just been true. */
+  check(mutations: Buffer, reply: Pick<Reply, "warnings">): void {
+    for (const reader = new ByteReader(mutations); reader.at < mutations.length;) {
+      const start = reader.at
+      let watchers: readonly Watcher[] = []
+      visitMutation(reader, {
+        update: (table) => void (watchers = this.#watchers.get(table) ?? []),
+        item: (bytes, from) => {
+          if ((itemFlags(bytes, from) & (FLAG.range | FLAG.static)) !== 0) return
+          for (const watcher of watchers)
+            this.#checkRow(watcher, timeOf(watcher, bytes, start, from), bytes, from, reply)
+        },
+      })
+    }
+  }
+
+  #checkRow(watcher: Watcher, timeMs: number, bytes: Buffer, at: number, reply: Pick<Reply, "warnings">): void {
+    if (Number.isNaN(timeMs)) return
+    const { view, table, filled } = watcher
+    const { metadata, time } = this.#deps
+    const { untilSeconds, bucket } = view.view.fills
+    const startMs = bucketsOf(view).startOf(timeMs)
+    const closesMs = startMs + 1000 * untilSeconds
+    const floorMs = metadata.current().fills[filled]?.floorMs ?? -Infinity
+    const isLate = time.nowMs() >= closesMs - LATE_LEAD_MS || startMs < floorMs
+    const closesSeconds = Math.ceil(closesMs / 1000)
+    // The views above a filled table never see the expiry.
+    const expires = (): boolean =>
+      bucket.source === table.id && hasDead(bytes, at, closesSeconds) && expiresBefore(rowAt(bytes, at), closesSeconds)
+    if (!isLate && !expires()) return
+    const [cause, counts] = [isLate ? "late" : "expiring", this.of(view)] as const
+    counts[cause]++
+    this.#counts.set(view.descriptor.uuid, counts)
+    const [key, nowMs] = [`${view.descriptor.uuid} ${cause}`, this.#deps.clock.monotonicMs()]
+    if (nowMs < (this.#nextWarningMs.get(key) ?? -Infinity)) return
+    this.#nextWarningMs.set(key, nowMs + WARNING_INTERVAL_MS)
+    reply.warnings = [...(reply.warnings ?? []), warningText(watcher, isLate)]
+  }
+
+  #follow(schema: Schema): void {
+    this.#schema = schema
+    this.#watchers = watchersOf(schema)
+    const uuids = new Set(fillingViews(schema).map(({ descriptor }) => descriptor.uuid))
+    for (const map of [this.#counts, this.#nextWarningMs])
+      for (const key of map.keys()) if (!uuids.has(key.split(" ")[0] as string)) map.delete(key)
+  }
+}
+
+/** A view also watches the tables from which its own source is filled, because it may close before that does. */
+const watchersOf = memoized((schema: Schema): ReadonlyMap<TableId, readonly Watcher[]> => {
+  const watchers = fillingViews(schema).flatMap((view) => {
+    const found: Watcher[] = []
+    for (let below: FillingView | null = view; below !== null;) {
+      const { source, column } = below.view.fills.bucket
+      const table = schema.tableById(source) as TableSchema
+      const filled = filledTableOf(schema, view).id
+      found.push({ view, filled, table, column: table.columnById[column] as ColumnSchema })
+      below = fillingViewOf(schema, table)
+    }
+    return found
+  })
+  return Map.groupBy(watchers, ({ table }) => table.id)
+})
+
+/** Returns NaN if the write lacks the time. `mutation` and `at` are the offsets of the mutation and of the row. */
+function timeOf({ table, column }: Watcher, bytes: Buffer, mutation: number, at: number): number {
+  if (column.kind === "partition_key") {
+    const values = splitPartitionKey(table.partitionKey.length, mutationKey(bytes.subarray(mutation)))
+    return timeIn(values[column.position] as Buffer)
+  }
+  if (column.kind !== "clustering") {
+    const value = rowAt(bytes, at).cells.find((cell) => cell.column === column.id)?.value
+    return value ? timeIn(asBuffer(value)) : Number.NaN
+  }
+  const end = clusteringEnd(bytes, at)
+  let from = clusteringStart(at)
+  for (let left = column.position; left > 0 && from < end; left--) from = componentEnd(bytes, from)
+  return from < end ? timeIn(bytes, from + 4, componentEnd(bytes, from)) : Number.NaN
+}
+
+function rowAt(bytes: Buffer, at: number): Row {
+  return decodeRow(new ByteReader(bytes, at))
+}
+
+function expiresBefore({ marker, cells }: Row, seconds: number): boolean {
+  if (marker !== null && marker.expiresAt > 0 && marker.expiresAt < seconds) return true
+  return cells.some(({ kind, expiresAt }) => kind === CELL_KIND.expiring && expiresAt < seconds)
+}
+
+function warningText({ view, table }: Watcher, isLate: boolean): string {
+  const { table: filled, untilSeconds } = view.view.fills
+  const closing = `materialized view ${view.name} closes a bucket ${secondsText(untilSeconds)} after its start`
+  return isLate
+    ? `A write to ${table.keyspace}.${table.name} is too late for table ${filled}, because ${closing}: correct ${filled} with UPDATE`
+    : `A row of ${table.keyspace}.${table.name} will expire and be removed from table ${filled}, because ${closing}: use a longer TTL, or check the row's time`
+}

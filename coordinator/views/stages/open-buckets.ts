@@ -1,0 +1,124 @@
+// Decides, on one replica, which rows of a filled table the stage may write. It also remembers the buckets that closed
+// while they still had work here, until the floor has passed them.
+//
+//   floor         the clock closes          the clock opens
+//     |  closed, undecided  |        open        |  not yet open       time of the bucket's start ->
+//
+// INVARIANT: work for an undecided bucket is never dropped without an entry in `missed`.
+import { CONSISTENCY, OverloadedError, UnavailableError } from "../../../cql/errors.ts"
+import { type TimeBuckets, bucketsOf } from "../../../cql/fills/time-buckets.ts"
+import type { Extent } from "../../../cql/select/stage-select.ts"
+import { asBuffer } from "../../../data/bytes.ts"
+import type { FillRecord } from "../../../data/fill-descriptors.ts"
+import { CLOSING_LEAD_MS, type FillingView } from "../../../data/fills.ts"
+import { type ListedInterval, clippedIntervals, mergedIntervals } from "../../../data/listed-intervals.ts"
+import { shownFullName } from "../../../data/logical-schema.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
+import type { Difference } from "./row-differences.ts"
+import type { StageDeps } from "./stage-deps.ts"
+import { FillKeys } from "./fill-keys.ts"
+
+export class OpenBuckets {
+  readonly keys: FillKeys
+  readonly #deps: Pick<StageDeps, "metadata" | "time">
+  readonly #view: FillingView
+  readonly #table: TableSchema
+  readonly #buckets: TimeBuckets
+  #missed: readonly ListedInterval[] = []
+
+  constructor(deps: Pick<StageDeps, "metadata" | "time">, view: FillingView, table: TableSchema) {
+    this.keys = new FillKeys(view, table)
+    this.#deps = deps
+    this.#view = view
+    this.#table = table
+    this.#buckets = bucketsOf(view)
+  }
+
+  /** Throws once the table is dropped, which ends the work in flight. */
+  get record(): FillRecord {
+    const record = this.#deps.metadata.current().fills[this.#table.id]
+    if (record === undefined) throw new UnavailableError(CONSISTENCY.one, 1, 0)
+    return record
+  }
+
+  get missed(): readonly ListedInterval[] {
+    return (this.#missed = clippedIntervals(this.#missed, this.record.floorMs, Infinity))
+  }
+
+  miss(fromMs: number, toMs: number = this.#buckets.endOf(fromMs)): void {
+    if (this.#missed.some((each) => each.fromMs <= fromMs && toMs <= each.toMs)) return
+    this.#missed = mergedIntervals([...this.missed, { fromMs, toMs, cause: "behind" }])
+  }
+
+  /** Whether the floor has passed the bucket, or its start is no time. */
+  isDecided(startMs: number): boolean {
+    return !(startMs >= this.record.floorMs && this.#buckets.isRegular(startMs))
+  }
+
+  opensAtMs(startMs: number): number {
+    const { afterSeconds } = this.#view.view.fills
+    return afterSeconds === undefined ? this.#buckets.endOf(startMs) : startMs + 1000 * afterSeconds
+  }
+
+  isClosed(startMs: number, nowMs: number): boolean {
+    return this.isDecided(startMs) || nowMs >= startMs + 1000 * (this.record.untilSeconds ?? Infinity)
+  }
+
+  /**
+   * Returns the part of the extent that need be compared, or null if there is none. The rest counts as missed. Throws after
+   * a start, until this node's own clock no longer decides the time.
+   */
+  openPart(extent: Extent, nowMs: number): Extent | null {
+    if (this.#deps.time.agreedMs() === null) throw new OverloadedError("The clocks of too few nodes are known")
+    const { floorMs, untilSeconds } = this.record
+    const openFromMs = Math.max(floorMs, closedBeforeMs(this.#buckets, untilSeconds, nowMs))
+    for (const startMs of openFromMs > floorMs ? this.#bucketsIn(extent) : [])
+      if (startMs === null) this.miss(floorMs, openFromMs)
+      else if (floorMs <= startMs && startMs < openFromMs) this.miss(startMs)
+    return this.keys.from(extent, openFromMs)
+  }
+
+  /** Whether the stage keeps a stored row equal to the view's. `writtenMicros` is the timestamp of its oldest live part. */
+  owns({ key, prefix }: GroupPosition, writtenMicros: number, nowMs: number): boolean {
+    const startMs = this.keys.bucketOf(key, prefix) as number
+    const { beforeMs, sinceMicros } = this.record.kept
+    const isKept = startMs < beforeMs && writtenMicros < sinceMicros
+    return !isKept && !this.isClosed(startMs, nowMs) && this.opensAtMs(startMs) <= nowMs
+  }
+
+  /** Throws if a row has closed by `nowMs` or by the floor. Its group is then compared again. */
+  checkOpen(differences: readonly Difference[], nowMs: number): void {
+    if (
+      differences.some(({ position: { key, prefix } }) =>
+        this.isClosed(this.keys.bucketOf(key, prefix) as number, nowMs),
+      )
+    )
+      throw new OverloadedError(`A bucket of ${shownFullName(this.#table)} has closed by the clock of a replica`)
+  }
+
+  /**
+   * Returns the timestamp that a write must exceed. Throws if that is in the future: all later writes of the stage would
+   * exceed it too, and hide the users' changes of closed rows.
+   */
+  minTimestamp(storedUpTo: number, nowMicros: number): number {
+    if (storedUpTo > nowMicros + 1000 * CLOSING_LEAD_MS)
+      throw new OverloadedError(`An open bucket of ${shownFullName(this.#table)} has a timestamp in the future`)
+    return Math.max(storedUpTo, this.record.kept.sinceMicros)
+  }
+
+  /** Null stands for any bucket. */
+  #bucketsIn({ target, slices }: Extent): (number | null)[] {
+    const bucketOf = (prefix: Uint8Array): number | null =>
+      target.kind === "partition" ? this.keys.bucketOf(target.key, asBuffer(prefix)) : this.keys.firstBucketOf(prefix)
+    return (slices ?? [{ start: NO_PREFIX, end: NO_PREFIX }]).map(({ start, end }) =>
+      bucketOf(Buffer.compare(start, end) === 0 ? start : NO_PREFIX),
+    )
+  }
+}
+
+/** Returns the start of the first bucket whose age is below `untilSeconds`. */
+export function closedBeforeMs(buckets: TimeBuckets, untilSeconds: number | null, nowMs: number): number {
+  return untilSeconds === null ? -Infinity : buckets.endOf(nowMs - 1000 * untilSeconds)
+}

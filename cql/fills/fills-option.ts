@@ -1,0 +1,72 @@
+// Reads the view option `fills`. fill-checks.ts checks the result of every statement.
+import type { ViewFills } from "../../data/fill-descriptors.ts"
+import { safeAgeSeconds } from "../../data/fills.ts"
+import type { KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
+import { rootTables } from "../../data/stages.ts"
+import { findTable, withTables } from "../catalog/edit.ts"
+import { ConfigurationError, InvalidRequestError } from "../errors.ts"
+import type { Property } from "../language/ast-schema.ts"
+import { lookupOf, tableWithId } from "../views/stored/dependencies.ts"
+import { secondsOption } from "../views/stored/refresh-option.ts"
+import { fillsOfTable } from "./filled-tables.ts"
+import { findBucket } from "./find-bucket.ts"
+
+const DAY_SECONDS = 86_400
+const MAX_AGE_SECONDS = 36_500 * DAY_SECONDS
+const KEYS: ReadonlySet<string> = new Set(["table", "after", "until"])
+
+/** Applies the option, if the properties have it, to a view of the keyspace. Throws RequestError. */
+export function withGivenFills(
+  keyspace: KeyspaceDescriptor,
+  name: string,
+  properties: readonly Property[],
+): KeyspaceDescriptor {
+  const value = properties.find((each) => each.name === "fills")?.value
+  if (value === undefined) return keyspace
+  const given = new Map(value.kind === "map" ? value.entries.map((entry) => [entry.key, entry.value]) : [["", ""]])
+  const table = findTable(keyspace, name) as TableDescriptor
+  const { fills: _, ...view } = table.view as ViewDescriptor
+  if (given.size === 0) return withTables(keyspace, { ...table, view })
+  if (!given.has("table") || [...given.keys()].some((key) => !KEYS.has(key)))
+    throw new ConfigurationError(
+      "Invalid value for fills: expected {'table': 'hours'}, with optional ages such as 'after': '1h' and 'until': '2d'",
+    )
+  return withTables(keyspace, { ...table, view: { ...view, fills: fillsOf(keyspace, table, given) } })
+}
+
+function fillsOf(keyspace: KeyspaceDescriptor, view: TableDescriptor, given: ReadonlyMap<string, string>): ViewFills {
+  const name = given.get("table") as string
+  // An unquoted name is stored in lower case.
+  const table = findTable(keyspace, name) ?? findTable(keyspace, name.toLowerCase())
+  const [afterSeconds, untilSeconds] = [ageOf(given, "after"), ageOf(given, "until")]
+  const bucket = findBucket(keyspace, view)
+  if (bucket === null)
+    throw new InvalidRequestError(
+      `Materialized view ${view.name} cannot fill a table, because its key has no time bucket of a second or more: ` +
+        "group by date_trunc, date_bin, floor or the date of a time in one table",
+    )
+  const fills = { table: table?.name ?? name, ...(afterSeconds !== undefined && { afterSeconds }), bucket }
+  const earlier = view.view?.fills
+  if (untilSeconds !== undefined || earlier?.table === fills.table)
+    return { ...fills, untilSeconds: untilSeconds ?? (earlier as ViewFills).untilSeconds }
+  const source = tableWithId(keyspace, bucket.source)
+  const below = fillsOfTable(keyspace, source)
+  if (below === undefined && source.options.defaultTimeToLive === 0)
+    throw new InvalidRequestError(
+      `Materialized view ${view.name} needs 'until' in fills, because table ${source.name} has no default_time_to_live: ` +
+        "give the age at which a bucket closes, which must be less than the TTL of its rows",
+    )
+  const limits = [...rootTables(view, lookupOf(keyspace)), ...(table === null ? [] : [table])].map(({ options }) =>
+    safeAgeSeconds(options.defaultTimeToLive),
+  )
+  const wanted = bucket.lengthSeconds + DAY_SECONDS + (below?.untilSeconds ?? 0)
+  return { ...fills, untilSeconds: limits.reduce((a, b) => Math.min(a, b), wanted) }
+}
+
+function ageOf(given: ReadonlyMap<string, string>, key: string): number | undefined {
+  const text = given.get(key)
+  const seconds = text === undefined ? undefined : secondsOption(key, text, 0)
+  if (seconds !== undefined && seconds > MAX_AGE_SECONDS)
+    throw new ConfigurationError(`Invalid value '${text}' for ${key}: expected at most 100 years`)
+  return seconds
+}

@@ -1,0 +1,47 @@
+// The stored forms of a filling view and of its table (fills.ts). They are serialized as JSON; property names are part of
+// the format.
+import type { Computation } from "./column-descriptor.ts"
+import type { ListedInterval } from "./listed-intervals.ts"
+import type { ColumnId, TableId } from "./schema-ids.ts"
+
+/** Ages count from the start of a bucket. */
+export interface ViewFills {
+  /** The name of the filled table, which is in the view's keyspace. */
+  readonly table: string
+  /** The age at which a bucket is first written. If absent, that happens when it ends. */
+  readonly afterSeconds?: number
+  /** The age at which it closes. */
+  readonly untilSeconds: number
+  readonly bucket: FillBucket
+}
+
+export interface FillBucket {
+  /** The index of the bucket among the columns of the view's primary key. */
+  readonly position: number
+  /** The length of the longest bucket. */
+  readonly lengthSeconds: number
+  /** Computes the start of a time's bucket. Its one source and its result are timestamps. */
+  readonly start: Computation
+  /** The user's table and the column that hold the times. */
+  readonly source: TableId
+  readonly column: ColumnId
+}
+
+/** What the cluster metadata keeps for a filled table, for as long as the table exists. Times are those of buckets' starts. */
+export interface FillRecord {
+  /** The `fillVersion` that may write to the table. It is empty in a backup. */
+  readonly version: string
+  /** The text of `FillBucket.start` under that version. */
+  readonly bucket: string
+  /** Earlier buckets are never written again, and each is complete or listed. It never falls. */
+  readonly floorMs: number
+  /**
+   * The age at which a bucket closes, even if the floor has not reached it. During the first build it is longer, or null
+   * if no source has a TTL.
+   */
+  readonly untilSeconds: number | null
+  readonly isBuilding?: true
+  /** In the buckets before `beforeMs`, the rows that were written before `sinceMicros` are not the view's. */
+  readonly kept: { readonly beforeMs: number; readonly sinceMicros: number }
+  readonly listed: readonly ListedInterval[]
+}

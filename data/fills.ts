@@ -1,0 +1,45 @@
+// A view with the option `fills` writes its rows to a user's table, each until its time bucket closes
+// (docs/internals/fills.md).
+import type { ViewFills } from "./fill-descriptors.ts"
+import { collectFromTables, memoized } from "./schema-changes.ts"
+import type { KeyspaceSchema, Schema, TableSchema } from "./schema.ts"
+
+/** The floor of a table whose source has no TTL, during its first build. */
+export const NO_FLOOR_MS = Number.MIN_SAFE_INTEGER
+/** The floor passes a bucket this long before its age reaches `until`, so that later writes are not taken for a delay. */
+export const CLOSING_LEAD_MS = 5000
+
+export type FillingView = TableSchema & { readonly view: { readonly fills: ViewFills } }
+
+export function isFillingView(table: TableSchema): table is FillingView {
+  return table.view?.fills !== undefined && table.view.copy === undefined
+}
+
+export const fillingViews: (schema: Schema) => readonly FillingView[] = collectFromTables((table) =>
+  isFillingView(table) ? [table] : [],
+)
+
+const viewsByFilled = memoized(
+  ({ tables }: KeyspaceSchema) =>
+    new Map([...tables.values()].filter(isFillingView).map((view) => [view.view.fills.table, view])),
+)
+
+/** Returns the view that fills the table, or null. */
+export function fillingViewOf(schema: Schema, { keyspace, name }: TableSchema): FillingView | null {
+  const found = schema.keyspaces.get(keyspace)
+  return (found && viewsByFilled(found).get(name)) ?? null
+}
+
+export function filledTableOf(schema: Schema, { keyspace, view }: FillingView): TableSchema {
+  return schema.table(keyspace, view.fills.table) as TableSchema
+}
+
+/** Changes whenever the record of the table must be revised before the view writes to it. */
+export function fillVersion({ id, view: { fills } }: FillingView): string {
+  return `${id} ${fills.untilSeconds}`
+}
+
+/** Returns the greatest age at which a bucket may close, if its rows or those of its source have this TTL. */
+export function safeAgeSeconds(ttlSeconds: number): number {
+  return ttlSeconds === 0 ? Infinity : ttlSeconds - Math.min(Math.ceil(ttlSeconds / 10), 86_400)
+}

@@ -1,0 +1,32 @@
+// Carries the records of filled tables (data/fills.ts) through backups, in which they are part of the schema.
+import type { FillRecords } from "../../coordinator/cluster/fill-records.ts"
+import { proposeDerived } from "../../coordinator/cluster/propose-derived.ts"
+import { restoredRecord } from "../../coordinator/views/fills/next-records.ts"
+import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
+import { withEditedTables } from "../../data/schema-changes.ts"
+import type { NodeParts } from "../wiring/wire-node.ts"
+
+/** No view may write under such a record. It first gets its own, which closes the buckets of the time in between. */
+export function withFillRecords(schema: SchemaDescriptor, records: FillRecords): SchemaDescriptor {
+  const filled = schema.keyspaces.flatMap(({ tables }) => tables.filter(({ id }) => id in records))
+  return withEditedTables(schema, filled, (table) => {
+    const { epoch: _, ...record } = records[table.id] as FillRecords[number]
+    return { ...table, filled: { ...record, version: "" } }
+  })
+}
+
+/** Gives the table `to` the record of a backup's table, if that has one. It is safe to repeat. */
+export async function restoreFillRecord(
+  { metadata, ports: { clock } }: NodeParts,
+  { filled }: TableDescriptor,
+  to: Pick<TableDescriptor, "keyspace" | "name">,
+  isMerge: boolean,
+): Promise<void> {
+  if (filled === undefined) return
+  await proposeDerived({ metadata, clock }, ({ schema, fills }) => {
+    const table = schema.table(to.keyspace, to.name)
+    if (table === null) return null
+    const own = fills[table.id]
+    return { kind: "fill", table: table.id, expected: own?.epoch ?? 0, record: restoredRecord(own, filled, isMerge) }
+  })
+}
