@@ -66,3 +66,15 @@ export async function replaceCluster(site: Site, size = 3): Promise<void> {
   for (let left = size; left > 0; left--) fleet.add("dc1")
   await fleet.formCluster()
 }
+
+/** Adds a fourth node, or decommissions it. */
+export async function resize(site: Site): Promise<void> {
+  const { fleet } = site
+  const isJoin = fleet.machines.length === 3
+  const machine = isJoin ? fleet.add("dc1") : site.anyNode()
+  site.note(`${isJoin ? "add" : "decommission"} ${machine.name}`)
+  await (isJoin ? start(site, machine) : site.persist("decommission", () => site.nodetool(machine, "decommission")))
+  const isDone = (): boolean => fleet.snapshot.move === null && fleet.snapshot.nodes.size === (isJoin ? 4 : 3)
+  if (!(await site.until(isDone))) site.fail("a movement does not end")
+  if (!isJoin) fleet.retire(machine)
+}

@@ -4,7 +4,7 @@
 import { type Backup, backUp, harmBackup, restoreIntoNewCluster, restoreTable } from "./backups.ts"
 import { checkDerived, checkTables, write } from "./clients.ts"
 import { NodeFaults } from "./node-faults.ts"
-import { restart, start } from "./processes.ts"
+import { resize, restart } from "./processes.ts"
 import { Site } from "./site.ts"
 import { type Snapshot, importTable, takeSnapshot } from "./snapshots.ts"
 import { anyStatement, createSchema } from "./statements.ts"
@@ -73,16 +73,4 @@ export async function recover(site: Site): Promise<void> {
   await site.pick([restoreTable, restoreIntoNewCluster])(site, backup)
   await check()
   if (site.oneIn(2)) await importIntoNewCluster(site).then(check)
-}
-
-/** Adds a fourth node, or decommissions it. */
-async function resize(site: Site): Promise<void> {
-  const { fleet } = site
-  const isJoin = fleet.machines.length === 3
-  const machine = isJoin ? fleet.add("dc1") : site.anyNode()
-  site.note(`${isJoin ? "add" : "decommission"} ${machine.name}`)
-  await (isJoin ? start(site, machine) : site.persist("decommission", () => site.nodetool(machine, "decommission")))
-  const isDone = (): boolean => fleet.snapshot.move === null && fleet.snapshot.nodes.size === (isJoin ? 4 : 3)
-  if (!(await site.until(isDone))) site.fail("a movement does not end")
-  if (!isJoin) fleet.retire(machine)
 }

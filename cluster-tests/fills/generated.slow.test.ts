@@ -1,0 +1,6 @@
+// Runs the time series workload (generated/run.ts).
+import { inSite } from "../recovery/generated/run.ts"
+import { forSeeds } from "../simulated/seeds.ts"
+import { keepHistory } from "./generated/run.ts"
+
+forSeeds("filled tables", { all: 50, sample: [1, 2, 3] }, (seed) => inSite(seed, keepHistory))

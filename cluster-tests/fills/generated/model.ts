@@ -1,0 +1,115 @@
+// What the filled tables of the time series workload (run.ts) must hold. It knows only the manual's rules: a bucket has the
+// changes that were acknowledged before the warnings begin, and none that were sent after it closed.
+import { DAYS_UNTIL_HOURS } from "./schemas.ts"
+
+export const HOUR_MS = 3_600_000
+export const DAY_MS = 24 * HOUR_MS
+/** A change this close to the closing may or may not count. */
+export const DOUBT_MS = 10_000
+
+/** By "device time". */
+export type Totals = Map<string, number>
+export type Interval = readonly [fromMs: number, toMs: number]
+
+export function startOf(timeMs: number, lengthMs: number): number {
+  return timeMs - (timeMs % lengthMs)
+}
+
+export function timeIn(key: string): number {
+  return Number(key.split(" ")[1])
+}
+
+export function summed(values: Totals, lengthMs: number): Totals {
+  const totals: Totals = new Map()
+  for (const [key, value] of values) {
+    const group = `${key.split(" ")[0]} ${startOf(timeIn(key), lengthMs)}`
+    totals.set(group, (totals.get(group) ?? 0) + value)
+  }
+  return totals
+}
+
+export function isCovered(timeMs: number, intervals: readonly Interval[]): boolean {
+  return intervals.some(([fromMs, toMs]) => fromMs <= timeMs && timeMs < toMs)
+}
+
+/** The part of the model that a backup keeps. */
+export interface Stored {
+  /** It never forgets a reading, because only open buckets are computed from it. */
+  readings: Totals
+  hours: Totals
+  /** The total that an hour had before a change that may not count. */
+  doubts: Map<string, number | undefined>
+  /** The days before `checkedDaysMs`. */
+  days: Totals
+  /** Earlier buckets were seen closed. Even a listed one must stay as it was then. */
+  checkedHoursMs: number
+  checkedDaysMs: number
+}
+
+export class Model {
+  stored: Stored = {
+    readings: new Map(),
+    hours: new Map(),
+    doubts: new Map(),
+    days: new Map(),
+    checkedHoursMs: 0,
+    checkedDaysMs: 0,
+  }
+  /** The buckets that a fault allows to be listed. */
+  readonly excused = { hours: [] as Interval[], days: [] as Interval[] }
+  untilHours: number
+  /** The hours before it closed under an earlier `until`. */
+  #floorMs = 0
+  readonly #written = new Set<number>()
+
+  constructor(untilHours: number) {
+    this.untilHours = untilHours
+  }
+
+  closesAtMs(timeMs: number): number {
+    return timeMs < this.#floorMs ? 0 : startOf(timeMs, HOUR_MS) + this.untilHours * HOUR_MS
+  }
+
+  hoursClosedBeforeMs(nowMs: number): number {
+    return Math.max(this.#floorMs, startOf(nowMs, HOUR_MS) - (this.untilHours - 1) * HOUR_MS)
+  }
+
+  daysClosedBeforeMs(nowMs: number): number {
+    return startOf(nowMs - DAYS_UNTIL_HOURS * HOUR_MS, DAY_MS) + DAY_MS
+  }
+
+  setUntil(hours: number, nowMs: number): void {
+    this.#floorMs = this.hoursClosedBeforeMs(nowMs)
+    this.untilHours = hours
+  }
+
+  /** Takes a change of the readings that happened between two times. */
+  change(edit: (readings: Totals) => void, sentMs: number, acknowledgedMs: number): void {
+    const { readings, hours, doubts } = this.stored
+    edit(readings)
+    const totals = summed(readings, HOUR_MS)
+    for (const key of new Set([...totals.keys(), ...hours.keys()])) {
+      const [closesMs, total] = [this.closesAtMs(timeIn(key)), totals.get(key)]
+      this.#written.add(timeIn(key))
+      if (closesMs <= sentMs || total === hours.get(key)) continue
+      if (closesMs - DOUBT_MS <= acknowledgedMs) doubts.set(key, hours.get(key))
+      if (total === undefined) hours.delete(key)
+      else hours.set(key, total)
+    }
+  }
+
+  /** Allows the listing of the buckets that closed between two times. */
+  excuse(fromMs: number, toMs: number): void {
+    this.excused.hours.push([this.hoursClosedBeforeMs(fromMs), this.hoursClosedBeforeMs(toMs)])
+    this.excused.days.push([this.daysClosedBeforeMs(fromMs), this.daysClosedBeforeMs(toMs)])
+  }
+
+  /** Returns the next time at which a bucket that has ever had a reading opens or closes. */
+  nextEventMs(nowMs: number): number {
+    const times = [...this.#written].flatMap((hourMs) => {
+      const dayMs = startOf(hourMs, DAY_MS)
+      return [hourMs + HOUR_MS, this.closesAtMs(hourMs), dayMs + DAY_MS, dayMs + DAYS_UNTIL_HOURS * HOUR_MS]
+    })
+    return Math.min(...times.filter((timeMs) => timeMs > nowMs))
+  }
+}
