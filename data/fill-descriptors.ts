@@ -35,13 +35,13 @@ export interface FillRecord {
   readonly bucket: string
   /** Earlier buckets are never written again, and each is complete or listed. It never falls. */
   readonly floorMs: number
-  /**
-   * The age at which a bucket closes, even if the floor has not reached it. During the first build it is longer, or null
-   * if no source has a TTL.
-   */
-  readonly untilSeconds: number | null
-  readonly isBuilding?: true
-  /** In the buckets before `beforeMs`, the rows that were written before `sinceMicros` are not the view's. */
+  /** The age at which a bucket closes, even if the floor has not reached it. */
+  readonly untilSeconds: number
+  /** A longer age applies only to later buckets, because the rows of earlier ones may have a shorter TTL. */
+  readonly longer?: { readonly fromMs: number; readonly untilSeconds: number }
+  /** Set during the first build, in which the buckets before `kept.beforeMs` close at this age. Null means never. */
+  readonly build?: { readonly reachSeconds: number | null }
+  /** In the buckets before `beforeMs`, the rows that were written before `sinceMicros` are not the view's, and it deletes none. */
   readonly kept: { readonly beforeMs: number; readonly sinceMicros: number }
   readonly listed: readonly ListedInterval[]
 }

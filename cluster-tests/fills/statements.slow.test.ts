@@ -24,8 +24,8 @@ test("'until' defaults to a day more than the bucket and the level below, within
   expect(await fills("d")).toBe("{'table': 'days', 'until': '73h'}")
 
   await session.run("ALTER TABLE k.readings WITH default_time_to_live = 864000")
-  await session.run("ALTER MATERIALIZED VIEW k.v WITH fills = {'table': 'hours', 'after': '10m'}")
-  expect(await fills("v")).toBe("{'table': 'hours', 'after': '10m', 'until': '25h'}")
+  await session.run("ALTER MATERIALIZED VIEW k.v WITH fills = {'table': 'hours', 'after': '90m'}")
+  expect(await fills("v")).toBe("{'table': 'hours', 'after': '90m', 'until': '25h'}")
   const text = await described(session, "v")
   await session.run("DROP MATERIALIZED VIEW k.v")
   await session.run(text)
@@ -43,7 +43,7 @@ test("a view that cannot fill its table is refused with the reason", async () =>
   const fill = "fills = {'table': 'hours'}"
   for (const [text, reason] of [
     [view("fills = 'hours'"), "Invalid value for fills"],
-    [view("fills = {'table': 'hours', 'when': '1h'}"), "Invalid value for fills"],
+    [view("fills = {'table': 'hours', 'when': '1h'}"), "unknown key 'when'"],
     [view("fills = {'table': 'hours', 'until': 'soon'}"), "Invalid value 'soon' for until"],
     [view("fills = {'table': 'hours', 'until': '1h'}"), "'until' is 1h, and must be at least"],
     [view("fills = {'table': 'hours', 'after': '5h', 'until': '5h'}"), "needs a margin above 'after'"],
@@ -67,9 +67,9 @@ test("a view that cannot fill its table is refused with the reason", async () =>
   ] as const)
     expect(await session.refusal(text), text).toContain(reason)
 
-  await session.run(view(fill))
+  await session.run(view("fills = {'table': 'k.hours'}"))
   for (const [text, reason] of [
-    [view(fill, HOURLY, "second"), "v fills that table too"],
+    [view(fill, HOURLY, "second"), "k.second cannot fill table hours, because v already fills that table"],
     ["ALTER TABLE k.readings WITH default_time_to_live = 90000", "rows could expire in an open bucket"],
     ["ALTER TABLE k.hours WITH default_time_to_live = 90000", "rows could expire in an open bucket"],
     ["ALTER TABLE k.hours DROP total", "could no longer fill table hours"],
@@ -77,6 +77,7 @@ test("a view that cannot fill its table is refused with the reason", async () =>
     ["ALTER TABLE k.hours WITH transactional_mode = 'full'", "that table is transactional"],
     ["DROP TABLE k.hours", "could no longer fill table hours"],
     ["ALTER MATERIALIZED VIEW k.v WITH fills = {'table': 'hours', 'until': '2d'}", "allows at most"],
+    ["ALTER MATERIALIZED VIEW k.v WITH fills = {'table': 'hours', 'after': '0s'}", "needs aggregation = 'entries'"],
     ["CREATE INDEX ON k.v (total)", "needs aggregation = 'entries'"],
   ] as const)
     expect(await session.refusal(text), text).toContain(reason)
@@ -85,6 +86,34 @@ test("a view that cannot fill its table is refused with the reason", async () =>
   await session.cluster.sleep(2000)
   expect(session.cluster.node(1).parts.bugs.count).toBe(0)
   expect(session.cluster.node(1).metadata.current().fills).toEqual({})
+})
+
+test("a bucket must stay open until the last one beneath it has ended", async () => {
+  const session = await FillSession.open({ nodes: 1 })
+  await session.fillHours()
+  await session.run("CREATE TABLE k.days (device text, day timestamp, total bigint, PRIMARY KEY (device, day))")
+  const daysIn = (zone: string): string =>
+    view(
+      "fills = {'table': 'days', 'until': '1455m'}",
+      `SELECT device, date_trunc('day', hour, '${zone}') AS day, max(total) AS total FROM k.hours GROUP BY 1, 2`,
+    )
+  expect(await session.refusal(daysIn("Asia/Kolkata"))).toContain("must be at least 90030s")
+  expect(await session.refusal(daysIn("Europe/Paris").replace("1455m", "1515m"))).toBe("accepted")
+})
+
+test("DESCRIBE KEYSPACE prints a filling view after its table, and after the view that gives it its bucket", async () => {
+  const session = await FillSession.open({ nodes: 1 })
+  await session.fillHours()
+  await session.run("CREATE TABLE k.fleet (hour timestamp PRIMARY KEY, total bigint)")
+  await session.run(view("fills = {'table': 'fleet'}", "SELECT hour, max(total) AS total FROM k.hours GROUP BY 1", "a"))
+  await session.run(HOURS.replace("k.hours", "k.z"))
+  await session.run(view("fills = {'table': 'z'}"))
+  const statements = async () =>
+    (await session.rows("DESCRIBE KEYSPACE k")).map((row) => String(row["create_statement"]))
+  const before = await statements()
+  await session.run("DROP KEYSPACE k")
+  for (const text of before) await session.run(text)
+  expect(await statements()).toEqual(before)
 })
 
 test("each of the usual attempts to keep history names the option", async () => {

@@ -38,30 +38,15 @@ export const STAGE_BUGS: readonly PlantedBug[] = [
     name: "deletion-reopens-bucket",
     description: "A deletion of a whole partition makes the stage compare, and delete, the rows of closed buckets.",
     file: "coordinator/views/stages/open-buckets.ts",
-    right: "return this.keys.from(extent, openFromMs)",
+    right: "return this.keys.from(extent, Math.max(record.floorMs, openMs))",
     wrong: "return extent",
     more: [
       {
         file: "coordinator/views/stages/open-buckets.ts",
-        right: "return this.isDecided(startMs) || nowMs >= startMs + 1000 * (this.record.untilSeconds ?? Infinity)",
+        right: "return this.isDecided(startMs) || nowMs >= closesAtMs(this.record, startMs)",
         wrong: "return !this.#buckets.isRegular(startMs)",
       },
     ],
     test: ["cluster-tests/fills/generated.slow.test.ts", "filled tables"],
-  },
-  {
-    name: "longer-until-reopens-bucket",
-    description: "Only the age closes a bucket, so a longer `until` opens it again.",
-    file: "coordinator/views/stages/open-buckets.ts",
-    right: "return !(startMs >= this.record.floorMs && this.#buckets.isRegular(startMs))",
-    wrong: "return !this.#buckets.isRegular(startMs)",
-    more: [
-      {
-        file: "coordinator/views/stages/open-buckets.ts",
-        right: "Math.max(floorMs, closedBeforeMs(this.#buckets, untilSeconds, nowMs))",
-        wrong: "closedBeforeMs(this.#buckets, untilSeconds, nowMs)",
-      },
-    ],
-    test: ["cluster-tests/fills/life-cycle.slow.test.ts", "a longer 'until'"],
   },
 ]

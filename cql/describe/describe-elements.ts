@@ -21,6 +21,7 @@ import { referencesUserType } from "../values/types.ts"
 import { hasParts, hiddenPartIds } from "../../data/view-parts.ts"
 import type { ViewSemantics } from "../../data/view-descriptor.ts"
 import { rewriteOrderOf } from "../../data/rewrite-order.ts"
+import { isFillingView } from "../../data/fills.ts"
 import { isSimpleView } from "../../data/simple-views.ts"
 import { memoized } from "../../data/schema-changes.ts"
 import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
@@ -176,7 +177,7 @@ export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
     .flatMap((view) => [view, ...viewsOn(view, all)])
     .filter((view) => !staged.includes(view))
     .concat(staged)
-  return inRewriteOrder(keyspace, [
+  const elements = [
     keyspaceElement(keyspace),
     ...typesInOrder(keyspace).map((type) => typeElement(keyspace, type)),
     ...byName(keyspace.functions).map((each) => functionElement(keyspace, each)),
@@ -189,7 +190,30 @@ export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
       ),
     ),
     ...last.flatMap((view) => tableElements(keyspace, view)),
-  ])
+  ]
+  return withFilledFirst(keyspace, inRewriteOrder(keyspace, elements))
+}
+
+/** Moves the table of a filling view before it, and also the views that fill its sources, from which it takes its bucket. */
+function withFilledFirst(keyspace: KeyspaceSchema, elements: SchemaElement[]): SchemaElement[] {
+  const filling = userViews(keyspace).filter(isFillingView)
+  if (filling.length === 0) return elements
+  const stored = elements.filter(({ type }) => type === "table" || type === "materialized_view")
+  const [named, byId] = [new Map(stored.map((each) => [each.name, each])), lookupInKeyspace(keyspace)]
+  const needsOf = (view: TableDescriptor): string[] => {
+    const [roots, table] = [rootTables(view, byId).map(({ name }) => name), view.view?.fills?.table]
+    const below = filling.filter((each) => table !== undefined && roots.includes(each.view.fills.table))
+    return [...roots, ...[...upstreamOf(view, byId), ...below].map(({ name }) => name), table ?? ""]
+  }
+  const [seen, ordered] = [new Set<SchemaElement>(), [] as SchemaElement[]]
+  const add = (element: SchemaElement | undefined): void => {
+    if (element === undefined || seen.size === seen.add(element).size) return
+    if (element.type === "materialized_view")
+      for (const name of needsOf(element.table as TableDescriptor)) add(named.get(quoteIdentifier(name)))
+    ordered.push(element)
+  }
+  for (const element of elements) add(element)
+  return ordered
 }
 
 /** Moves views to the end, each with those that depend on it, so that running the statements gives queries the same meaning. */

@@ -27,15 +27,18 @@ export function withGivenFills(
   const table = findTable(keyspace, name) as TableDescriptor
   const { fills: _, ...view } = table.view as ViewDescriptor
   if (given.size === 0) return withTables(keyspace, { ...table, view })
-  if (!given.has("table") || [...given.keys()].some((key) => !KEYS.has(key)))
+  const unknown = [...given.keys()].find((key) => !KEYS.has(key))
+  if (unknown !== undefined || !given.has("table"))
     throw new ConfigurationError(
-      "Invalid value for fills: expected {'table': 'hours'}, with optional ages such as 'after': '1h' and 'until': '2d'",
+      `Invalid value for fills: ${unknown ? `unknown key '${unknown}'` : "'table' is missing"}. ` +
+        "Write {'table': 'hours'}, with optional ages such as 'after': '1h' and 'until': '2d'",
     )
   return withTables(keyspace, { ...table, view: { ...view, fills: fillsOf(keyspace, table, given) } })
 }
 
 function fillsOf(keyspace: KeyspaceDescriptor, view: TableDescriptor, given: ReadonlyMap<string, string>): ViewFills {
-  const name = given.get("table") as string
+  const written = given.get("table") as string
+  const name = written.startsWith(`${keyspace.name}.`) ? written.slice(keyspace.name.length + 1) : written
   // An unquoted name is stored in lower case.
   const table = findTable(keyspace, name) ?? findTable(keyspace, name.toLowerCase())
   const [afterSeconds, untilSeconds] = [ageOf(given, "after"), ageOf(given, "until")]

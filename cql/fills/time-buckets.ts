@@ -73,6 +73,16 @@ export class TimeBuckets {
     return longestMs / 1000
   }
 
+  /** Whether each of these buckets starts where one of the others does. */
+  isMadeOf(others: TimeBuckets): boolean {
+    for (let timeMs = SAMPLE_YEAR_MS; timeMs < SAMPLE_YEAR_MS + 366 * DAY_MS;) {
+      const endMs = this.endOf(timeMs)
+      if (others.startOf(endMs) !== endMs) return false
+      timeMs = Math.max(endMs, timeMs + DAY_MS - 3_599_000)
+    }
+    return true
+  }
+
   #computeStart(timeMs: number): number {
     if (!this.isRegular(timeMs)) return timeMs
     const start = this.#evaluate([timeValue(timeMs, false)])

@@ -1,6 +1,6 @@
 // The rules for filling views (data/fills.ts) that the result of every schema statement must meet.
 import { canonicalJson } from "../../data/canonical-json.ts"
-import type { ViewFills } from "../../data/fill-descriptors.ts"
+import type { FillBucket, ViewFills } from "../../data/fill-descriptors.ts"
 import { safeAgeSeconds } from "../../data/fills.ts"
 import { unwrappedType } from "../../data/logical-columns.ts"
 import { isHidden, shownName } from "../../data/logical-schema.ts"
@@ -22,44 +22,47 @@ import { InvalidRequestError } from "../errors.ts"
 import { lookupOf } from "../views/stored/dependencies.ts"
 import { secondsText } from "../views/stored/refresh-option.ts"
 import { filledColumns, fillerOf } from "../fills/filled-tables.ts"
+import { TimeBuckets } from "../fills/time-buckets.ts"
 
 /** The least time for which a bucket is both written and open. */
 const MIN_MARGIN_SECONDS = 30
 
 /** Throws InvalidRequestError. */
 export function checkFills(before: KeyspaceDescriptor, after: KeyspaceDescriptor): void {
-  for (const view of after.tables) {
-    const fills = view.view?.copy === "predecessor" ? undefined : view.view?.fills
-    const reason = fills === undefined ? null : whyNotFilling(after, view)
-    if (fills === undefined || reason === null) continue
-    const name = `${view.keyspace}.${shownName(view)}`
-    const wasFilling = before.tables.some(
-      (each) => each.id === view.id && canonicalJson(each.view?.fills ?? null) === canonicalJson(fills),
+  const filling = after.tables.filter(({ view }) => view?.fills !== undefined && view.copy !== "predecessor")
+  const wasFilling = ({ id, view }: TableDescriptor): boolean =>
+    before.tables.some(
+      (each) => each.id === id && canonicalJson(each.view?.fills ?? null) === canonicalJson(view?.fills),
     )
+  // The statement's own view comes first, so that a conflict is reported for that one.
+  for (const view of filling.toSorted((a, b) => Number(wasFilling(a)) - Number(wasFilling(b)))) {
+    const reason = whyNotFilling(after, view, !wasFilling(view))
+    if (reason === null) continue
+    const [name, table] = [`${view.keyspace}.${shownName(view)}`, view.view?.fills?.table]
     throw new InvalidRequestError(
-      wasFilling
-        ? `Materialized view ${name} could no longer fill table ${fills.table}: alter it WITH fills = {} or drop it first. After this statement, ${reason}`
-        : `Materialized view ${name} cannot fill table ${fills.table}, because ${reason}`,
+      wasFilling(view)
+        ? `Materialized view ${name} could no longer fill table ${table}: alter it WITH fills = {} or drop it first. After this statement, ${reason}`
+        : `Materialized view ${name} cannot fill table ${table}, because ${reason}`,
     )
   }
 }
 
 /** Returns null if a view with the option can fill its table. */
-export function whyNotFilling(keyspace: KeyspaceDescriptor, descriptor: TableDescriptor): string | null {
+function whyNotFilling(keyspace: KeyspaceDescriptor, descriptor: TableDescriptor, isNew: boolean): string | null {
   const fills = descriptor.view?.fills as ViewFills
   const [view, table] = [resolveTable(descriptor), findTable(keyspace, fills.table)]
   const obstacle = chainObstacle(keyspace, descriptor) ?? keyObstacle(view, fills)
   if (obstacle !== null) return obstacle
-  const needed = `It needs ${createTableText(view, fills)}`
-  if (table === null || isHidden(table)) return `that table does not exist. ${needed}`
-  const misfit = misfitOf(view, resolveTable(table))
-  if (misfit !== null) return `${misfit}. ${needed}`
+  const needed = isNew ? `. It needs ${createTableText(view, fills)}` : ""
+  if (table === null || isHidden(table)) return `that table does not exist${needed}`
   if (tablesBelow(keyspace, descriptor).has(table)) return "its own rows derive from that table"
+  const misfit = misfitOf(view, resolveTable(table))
+  if (misfit !== null) return misfit + needed
   const other = keyspace.tables.find(
     ({ uuid, view: each }) =>
       each?.fills?.table === table.name && each.copy !== "predecessor" && uuid !== descriptor.uuid,
   )
-  return other === undefined ? ageObstacle(keyspace, descriptor, table) : `${shownName(other)} fills that table too`
+  return other === undefined ? ageObstacle(keyspace, descriptor, table) : `${shownName(other)} already fills that table`
 }
 
 function chainObstacle(keyspace: KeyspaceDescriptor, view: TableDescriptor): string | null {
@@ -126,10 +129,15 @@ function tablesBelow(keyspace: KeyspaceDescriptor, view: TableDescriptor): Set<T
 function ageObstacle(keyspace: KeyspaceDescriptor, view: TableDescriptor, table: TableDescriptor): string | null {
   const { afterSeconds = 0, untilSeconds, bucket } = (view.view as ViewDescriptor).fills as ViewFills
   const sources = rootTables(view, lookupOf(keyspace))
-  // The last row of a filled source arrives when its own bucket opens.
+  // The last row of a filled source arrives when its own bucket opens, and that bucket may end after this one.
+  const bucketsBy = ({ start }: FillBucket): TimeBuckets => new TimeBuckets(resolveTable(view), start)
   const delays = sources.map((source) => {
     const below = fillerOf(keyspace, source)?.view?.fills
-    return below === undefined ? 0 : (below.afterSeconds ?? 0) - below.bucket.lengthSeconds
+    if (below === undefined) return 0
+    const { lengthSeconds } = below.bucket
+    return (
+      (below.afterSeconds ?? lengthSeconds) - (bucketsBy(bucket).isMadeOf(bucketsBy(below.bucket)) ? lengthSeconds : 0)
+    )
   })
   const completeSeconds = bucket.lengthSeconds + delays.reduce((a, b) => Math.max(a, b), 0)
   const minSeconds = Math.max(afterSeconds, completeSeconds) + MIN_MARGIN_SECONDS

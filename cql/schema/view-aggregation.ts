@@ -98,6 +98,10 @@ export function useOfEntries(keyspace: KeyspaceDescriptor, view: TableDescriptor
 function whyNotDirect(keyspace: KeyspaceDescriptor, table: TableDescriptor): string | null {
   if (table.view === null || table.view.copy === "predecessor") return null
   if (maintenanceOf(table).rewritesQueries === true) return "it has query_rewrite"
+  // Without entries, nothing caches the aggregates of the bucket that is still being written.
+  const { fills } = table.view
+  if (fills?.afterSeconds !== undefined && fills.afterSeconds < fills.bucket.lengthSeconds)
+    return "'after' is less than the length of a bucket"
   const { name, transactionalMode, fence } = tableWithId(keyspace, table.view.baseTable)
   return (transactionalMode ?? fence) === undefined ? useOfEntries(keyspace, table) : `${name} is transactional`
 }

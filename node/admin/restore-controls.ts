@@ -6,7 +6,12 @@ import { dialectConflict } from "../../data/dialect-conflict.ts"
 import { dialectNamed } from "../../data/dialect.ts"
 import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { clusterShape } from "../../coordinator/cluster/cluster-shape.ts"
-import { FEATURE_LEVEL, OWN_FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
+import {
+  FEATURE_LEVEL,
+  OWN_FEATURE_LEVEL,
+  outdatedMessage,
+  requireFeature,
+} from "../../coordinator/cluster/features.ts"
 import { requiredRelease, causeOf } from "../../coordinator/cluster/required-release.ts"
 import { RequestError } from "../../cql/errors.ts"
 import { withoutLongKeys } from "../../cql/schema/upgraded-tables.ts"
@@ -186,6 +191,8 @@ function checkedSchema({ metadata, config }: NodeParts, schema: SchemaDescriptor
   const conflict = dialectConflict(schema, dialectNamed(config.dialect))
   if (conflict !== null) throw new OperationError(`The backup ${conflict}`)
   const all = schema.keyspaces.flatMap(({ tables }) => tables)
+  if (all.some(({ filled }) => filled !== undefined))
+    requireFeature(metadata, "fills", "Restoring a backup with a filled table", OperationError)
   return withViewRules(
     withEditedTables(schema, all, ({ filled: _, ...table }) => withLoad(table, null)),
     metadata,

@@ -18,7 +18,7 @@ export function withFillRecords(schema: SchemaDescriptor, records: FillRecords):
 /** Gives the table `to` the record of a backup's table, if that has one. It is safe to repeat. */
 export async function restoreFillRecord(
   { metadata, ports: { clock } }: NodeParts,
-  { filled }: TableDescriptor,
+  { filled, truncationEpoch }: TableDescriptor,
   to: Pick<TableDescriptor, "keyspace" | "name">,
   isMerge: boolean,
 ): Promise<void> {
@@ -27,6 +27,8 @@ export async function restoreFillRecord(
     const table = schema.table(to.keyspace, to.name)
     if (table === null) return null
     const own = fills[table.id]
-    return { kind: "fill", table: table.id, expected: own?.epoch ?? 0, record: restoredRecord(own, filled, isMerge) }
+    // A view refills the open buckets of a truncated table at once, so even that restore is a merge.
+    const record = restoredRecord(own, filled, isMerge && table.descriptor.truncationEpoch === truncationEpoch)
+    return { kind: "fill", table: table.id, expected: own?.epoch ?? 0, record }
   })
 }

@@ -8,7 +8,6 @@ import {
   withKeyspace,
   withTables,
 } from "../../cql/catalog/edit.ts"
-import { whyNotFilling } from "../../cql/lifecycle/fill-checks.ts"
 import { freeIndexName, indexNamesOf, withIndex } from "../../cql/schema/indexes.ts"
 import { withRenamedSource } from "../../cql/schema/rename-view.ts"
 import { withStateTables } from "../../cql/schema/transactional-tables.ts"
@@ -134,20 +133,17 @@ export class RestoredPart {
       const isTaken =
         findTable(keyspace, view.name) !== null ||
         indexNamesOf(view).some((name) => freeIndexName(keyspace, name) !== name)
-      const fits = !isTaken && [...sources].every((each) => ids.has(each.id) && !this.#hasRenamedFields(each))
-      const own = new Map([...ids, ...version.map(({ id }, at) => [id, nextTableId + at] as const)])
-      const copyOf = (each: TableDescriptor): TableDescriptor => ({
-        ...renumbered(this.#withNewTexts(each, [...sources]), own),
-        uuid: this.#newUuid(),
-      })
-      const next = fits ? withTables(keyspace, version.map(copyOf)) : null
-      if (next === null || (view.view?.fills && whyNotFilling(next, findTable(next, view.name) as TableDescriptor))) {
-        omitted.push(view.id)
-        continue
-      }
-      added.push(view.id)
+      // Restored rows must not change the open buckets of a table that was there before.
+      const filled = findTable(source, view.view?.fills?.table ?? "") ?? []
+      const fits =
+        !isTaken && [...sources].concat(filled).every((each) => ids.has(each.id) && !this.#hasRenamedFields(each))
+      ;(fits ? added : omitted).push(view.id)
+      if (!fits) continue
       for (const { id } of version) ids.set(id, nextTableId++)
-      keyspace = next
+      keyspace = withTables(
+        keyspace,
+        version.map((each) => ({ ...renumbered(this.#withNewTexts(each, [...sources]), ids), uuid: this.#newUuid() })),
+      )
     }
     return { schema: { ...withKeyspace(schema, withoutUnusedStages(keyspace)), nextTableId }, added, omitted }
   }

@@ -77,7 +77,7 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
       ({ failedRows = 0 }) => failedRows,
     ),
     jobProgressFamily(snapshot, tasks),
-    ...fillFamilies(snapshot, lateWrites, stages),
+    ...fillFamilies(snapshot, lateWrites, stages, viewJobs.clusterTimeMs),
     ...pressureFamilies(viewPressure),
   ]
 }
@@ -97,6 +97,7 @@ function fillFamilies(
   snapshot: Snapshot,
   counts: NonNullable<NodeReport["lateWrites"]>,
   stages: NonNullable<NodeReport["stages"]>,
+  nowMs: number,
 ): Family[] {
   const ofEach = (name: string, help: string, of: (view: TableSchema, filled: TableSchema) => number): Family =>
     family(
@@ -122,7 +123,7 @@ function fillFamilies(
       "listed_behind_seconds",
       "The length of the filled table's intervals that closed while the view was behind.",
       (_, table) =>
-        listedIntervals(snapshot, table, null).reduce(
+        listedIntervals(snapshot, table, nowMs).reduce(
           (sum, { fromMs, toMs, cause }) => sum + (cause === "behind" ? (toMs - fromMs) / 1000 : 0),
           0,
         ),

@@ -109,7 +109,8 @@ async function restore(series: Series): Promise<void> {
   const table = site.pick(["readings", "hours", null])
   site.note(`  ${table ?? "into a new cluster"}`)
   await (table === null ? replaceCluster(site) : series.cql(`TRUNCATE ks.${table}`))
-  const part = table === null ? null : { keyspace: "ks", table, toKeyspace: "ks", toTable: table, isMerge: false }
+  const part =
+    table === null ? null : { keyspace: "ks", table, toKeyspace: "ks", toTable: table, isMerge: table === "hours" }
   const options = { ports: site.ports, acceptsLoss: false }
   await site.persist("a restore", () => restoreBackup(site.pick(targets()), directory, null, targets(), part, options))
   if (table === null) model.stored = kept

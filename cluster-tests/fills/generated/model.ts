@@ -58,20 +58,28 @@ export class Model {
   /** The buckets that a fault allows to be listed. */
   readonly excused = { hours: [] as Interval[], days: [] as Interval[] }
   untilHours: number
-  /** The hours before it closed under an earlier `until`. */
-  #floorMs = 0
+  /** Each change of `until`. */
+  readonly #changes: { readonly atMs: number; readonly hours: number }[]
   readonly #written = new Set<number>()
 
   constructor(untilHours: number) {
     this.untilHours = untilHours
+    this.#changes = [{ atMs: 0, hours: untilHours }]
   }
 
+  /** A shorter `until` applies to all open buckets, and a longer one to those that start later. */
   closesAtMs(timeMs: number): number {
-    return timeMs < this.#floorMs ? 0 : startOf(timeMs, HOUR_MS) + this.untilHours * HOUR_MS
+    const startMs = startOf(timeMs, HOUR_MS)
+    return this.#changes.reduce((closesMs, { atMs, hours }) => {
+      const wantedMs = Math.max(atMs, startMs + hours * HOUR_MS)
+      return atMs < startMs ? wantedMs : Math.min(closesMs, wantedMs)
+    }, Infinity)
   }
 
   hoursClosedBeforeMs(nowMs: number): number {
-    return Math.max(this.#floorMs, startOf(nowMs, HOUR_MS) - (this.untilHours - 1) * HOUR_MS)
+    let startMs = startOf(nowMs, HOUR_MS)
+    while (this.closesAtMs(startMs - HOUR_MS) > nowMs) startMs -= HOUR_MS
+    return startMs
   }
 
   daysClosedBeforeMs(nowMs: number): number {
@@ -79,7 +87,7 @@ export class Model {
   }
 
   setUntil(hours: number, nowMs: number): void {
-    this.#floorMs = this.hoursClosedBeforeMs(nowMs)
+    this.#changes.push({ atMs: nowMs, hours })
     this.untilHours = hours
   }
 

@@ -1,6 +1,7 @@
 // The clients of the time series workload (run.ts): they write readings, let time pass, and compare with the model.
 import { dueFloorMs } from "../../../coordinator/views/fills/next-records.ts"
 import { filledTableOf, fillingViews } from "../../../data/fills.ts"
+import type { NodeParts } from "../../../node/wiring/wire-node.ts"
 import type { Machine } from "../../../simulation/operator/fleet.ts"
 import { timeText } from "../../../simulation/operator/world.ts"
 import type { Site } from "../../recovery/generated/site.ts"
@@ -83,9 +84,14 @@ export class Series {
     const hasClosed = (): boolean =>
       fillingViews(fleet.snapshot.schema).every((view) => {
         const record = fleet.snapshot.fills[filledTableOf(fleet.snapshot.schema, view).id]
-        return record !== undefined && record.floorMs >= dueFloorMs(view, this.nowMs)
+        return record !== undefined && record.floorMs >= dueFloorMs(view, record, this.nowMs)
       })
+    const reachable = fleet.serving.filter(({ isCutOff }) => !isCutOff).map((machine) => fleet.partsOf(machine))
+    const knowsWhoIsDown = ({ self, heartbeats }: NodeParts): boolean =>
+      [...fleet.snapshot.nodes.keys()].filter((node) => node !== self && heartbeats.isAlive(node)).length <
+      reachable.length
     await clock.sleep(100)
+    await this.site.until(() => reachable.every(knowsWhoIsDown), 30_000)
     // A jump would time out a closing that is in progress.
     await this.site.until(hasClosed, 2 * fleet.serving.length > fleet.machines.length ? 30_000 : 0)
     if (timeMs <= this.nowMs) return

@@ -30,7 +30,7 @@ import type { ViewWaits } from "../waits/view-waits.ts"
 import { waitTimeoutError } from "../waits/wait-errors.ts"
 import type { ClusterTime } from "../state/cluster-time.ts"
 import { inheritedIntervals } from "./fill-listing.ts"
-import { attachedRecord, closedRecord, dueFloorMs } from "./next-records.ts"
+import { attachedRecord, closedRecord, dueFloorMs, withUntilOf } from "./next-records.ts"
 
 const POLL_MS = 500
 /** Short buckets share an entry of the log. */
@@ -97,10 +97,10 @@ export class BucketCloser {
     const views = fillingViews(metadata.current().schema)
     for (const id of this.#notBeforeMs.keys()) if (!views.some((view) => view.id === id)) this.#notBeforeMs.delete(id)
     for (const view of isLeader() ? views : []) {
-      const nowMs = time.agreedMs()
-      if (nowMs === null || clock.monotonicMs() < (this.#notBeforeMs.get(view.id) ?? 0)) continue
-      if (this.#isAttached(view) && !this.#isDue(view, dueFloorMs(view, nowMs))) continue
-      const startMs = clock.monotonicMs()
+      const [startMs, notBeforeMs] = [clock.monotonicMs(), this.#notBeforeMs.get(view.id) ?? 0]
+      if (time.agreedMs() === null || notBeforeMs === Infinity) continue
+      // The stage of a new version waits for its record.
+      if (this.#isAttached(view) && (startMs < notBeforeMs || !this.#isDue(view, this.#dueFloorMs(view)))) continue
       this.#notBeforeMs.set(view.id, Infinity)
       void this.#close(view, () => this.#filledWithRetries(view, startMs + TIMEOUT_MS), startMs + TIMEOUT_MS)
         .catch((error: unknown) => reportIfBug(error, reportBug, "closing the buckets of a filled table"))
@@ -113,18 +113,18 @@ export class BucketCloser {
   async #close(view: FillingView, wait: () => Promise<ListedInterval[] | null>, deadlineMs: number): Promise<void> {
     const { time, warn } = this.#deps
     await this.#attach(view, deadlineMs)
-    const floorMs = dueFloorMs(view, time.agreedMs() ?? -Infinity)
+    const floorMs = this.#dueFloorMs(view)
     const missed = await wait()
     let before: FillRecord | undefined
     let after: FillRecord | undefined
     await this.#propose(view, (record, snapshot) => {
       after = undefined
       if (record === undefined || !this.#isAttached(view) || !this.#isDue(view, floorMs)) return null
-      if (floorMs === -Infinity || (missed === null && record.isBuilding === true)) return null
-      const closed = closedRecord(record, floorMs, missed)
-      const listed = mergedIntervals([...closed.listed, ...inheritedIntervals(snapshot, view, null)])
+      if (floorMs === -Infinity || (missed === null && record.build !== undefined)) return null
+      const closed = closedRecord(withUntilOf(view, record), floorMs, missed)
+      const listed = mergedIntervals([...closed.listed, ...inheritedIntervals(snapshot, view, time.nowMs(), true)])
       ;[before, after] = [record, closed]
-      return { ...closed, listed, untilSeconds: view.view.fills.untilSeconds }
+      return { ...closed, listed }
     })
     if (after !== undefined && JSON.stringify(after.listed) !== JSON.stringify(before?.listed))
       warn(
@@ -189,12 +189,16 @@ export class BucketCloser {
     })
   }
 
+  /** Returns -Infinity while the time is in doubt. */
+  #dueFloorMs(view: FillingView): number {
+    const [record, nowMs] = [this.#recordOf(view), this.#deps.time.agreedMs()]
+    return record === undefined || nowMs === null ? -Infinity : dueFloorMs(view, record, nowMs)
+  }
+
   #isDue(view: FillingView, floorMs: number): boolean {
     const record = this.#recordOf(view)
     if (record === undefined) return false
-    return (
-      record.isBuilding === true || record.untilSeconds !== view.view.fills.untilSeconds || floorMs > record.floorMs
-    )
+    return record.build !== undefined || record.untilSeconds > view.view.fills.untilSeconds || floorMs > record.floorMs
   }
 
   #isAttached(view: FillingView): boolean {

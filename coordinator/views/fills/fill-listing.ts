@@ -5,26 +5,39 @@ import { type ListedInterval, clippedIntervals, mergedIntervals } from "../../..
 import type { TableSchema } from "../../../data/schema.ts"
 import { rootsOf } from "../../../data/stages.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
-import { closedBeforeMs } from "../stages/open-buckets.ts"
+import { closedBeforeMs, undecidedFromMs } from "../stages/closing-times.ts"
 
 /** The year 1, which every driver can represent. */
 const EARLIEST_MS = -62_135_596_800_000
 
-/** With `nowMs`, it also lists the buckets that have closed but are not decided yet. */
-export function listedIntervals(snapshot: Snapshot, table: TableSchema, nowMs: number | null): ListedInterval[] {
+/** The buckets that the clock has closed are listed until they are decided. Without a view, nothing will fill them. */
+export function listedIntervals(
+  snapshot: Snapshot,
+  table: TableSchema,
+  nowMs: number,
+  isFinalOnly = false,
+): ListedInterval[] {
   const [record, view] = [snapshot.fills[table.id], fillingViewOf(snapshot.schema, table)]
-  if (record === undefined || view === null) return [...(record?.listed ?? [])]
-  const toMs = nowMs === null ? -Infinity : closedBeforeMs(bucketsOf(view), record.untilSeconds, nowMs)
-  const fromMs = Math.max(record.floorMs, record.isBuilding === true ? record.kept.beforeMs : -Infinity)
-  const undecided = clippedIntervals([{ fromMs, toMs, cause: "behind" }], -Infinity, Infinity)
-  return mergedIntervals([...record.listed, ...undecided, ...inheritedIntervals(snapshot, view, nowMs)])
+  if (record === undefined) return []
+  const withBehind = (toMs: number, more: readonly ListedInterval[]): ListedInterval[] => {
+    const behind = clippedIntervals([{ fromMs: undecidedFromMs(record), toMs, cause: "behind" }], -Infinity, Infinity)
+    return mergedIntervals([...record.listed, ...behind, ...more])
+  }
+  if (view === null) return withBehind(nowMs - 1000 * record.untilSeconds, [])
+  const closedMs = isFinalOnly ? -Infinity : closedBeforeMs(bucketsOf(view), record, nowMs)
+  return withBehind(closedMs, inheritedIntervals(snapshot, view, nowMs, isFinalOnly))
 }
 
 /** Returns the buckets of the view that contain a listed interval of one of its tables. */
-export function inheritedIntervals(snapshot: Snapshot, view: FillingView, nowMs: number | null): ListedInterval[] {
+export function inheritedIntervals(
+  snapshot: Snapshot,
+  view: FillingView,
+  nowMs: number,
+  isFinalOnly: boolean,
+): ListedInterval[] {
   const buckets = bucketsOf(view)
   return rootsOf(view, snapshot.schema)
-    .flatMap((source) => listedIntervals(snapshot, source, nowMs))
+    .flatMap((source) => listedIntervals(snapshot, source, nowMs, isFinalOnly))
     .map(({ fromMs, toMs, cause }) => ({ fromMs: buckets.startOf(fromMs), toMs: buckets.endOf(toMs - 1), cause }))
 }
 

@@ -17,6 +17,7 @@ import type { Clock } from "../../../runtime/clock.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import type { ClusterTime } from "../state/cluster-time.ts"
+import { closesAtMs } from "../stages/closing-times.ts"
 import { timeIn } from "../../../cql/fills/time-values.ts"
 
 const WARNING_INTERVAL_MS = 60_000
@@ -32,6 +33,8 @@ export interface LateCounts {
 interface Watcher {
   readonly view: FillingView
   readonly filled: TableId
+  /** The view, and those beneath it whose buckets the time passes. */
+  readonly through: readonly FillingView[]
   /** The table that is written, and its column with the time. */
   readonly table: TableSchema
   readonly column: ColumnSchema
@@ -84,14 +87,14 @@ export class LateWrites {
 
   #checkRow(watcher: Watcher, timeMs: number, bytes: Buffer, at: number, reply: Pick<Reply, "warnings">): void {
     if (Number.isNaN(timeMs)) return
-    const { view, table, filled } = watcher
+    const { view, table, filled, through } = watcher
     const { metadata, time } = this.#deps
     const { untilSeconds, bucket } = view.view.fills
-    const startMs = bucketsOf(view).startOf(timeMs)
-    const closesMs = startMs + 1000 * untilSeconds
-    const floorMs = metadata.current().fills[filled]?.floorMs ?? -Infinity
-    const isLate = time.nowMs() >= closesMs - LATE_LEAD_MS || startMs < floorMs
-    const closesSeconds = Math.ceil(closesMs / 1000)
+    const startMs = through.reduceRight((ms, each) => bucketsOf(each).startOf(ms), timeMs)
+    const record = metadata.current().fills[filled]
+    const closesMs = record === undefined ? startMs + 1000 * untilSeconds : closesAtMs(record, startMs)
+    const isLate = time.nowMs() >= closesMs - LATE_LEAD_MS || startMs < (record?.floorMs ?? -Infinity)
+    const closesSeconds = Math.ceil(startMs / 1000) + untilSeconds
     // The views above a filled table never see the expiry.
     const expires = (): boolean =>
       bucket.source === table.id && hasDead(bytes, at, closesSeconds) && expiresBefore(rowAt(bytes, at), closesSeconds)
@@ -122,7 +125,13 @@ const watchersOf = memoized((schema: Schema): ReadonlyMap<TableId, readonly Watc
       const { source, column } = below.view.fills.bucket
       const table = schema.tableById(source) as TableSchema
       const filled = filledTableOf(schema, view).id
-      found.push({ view, filled, table, column: table.columnById[column] as ColumnSchema })
+      found.push({
+        view,
+        filled,
+        through: [...(found.at(-1)?.through ?? []), below],
+        table,
+        column: table.columnById[column] as ColumnSchema,
+      })
       below = fillingViewOf(schema, table)
     }
     return found

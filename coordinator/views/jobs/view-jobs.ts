@@ -294,6 +294,10 @@ export class ViewJobs {
     return listedRows(metadata.current(), time.nowMs())
   }
 
+  get clusterTimeMs(): number {
+    return this.#deps.time.nowMs()
+  }
+
   ownReport(): NodeReport {
     const tasks = Object.fromEntries([...this.#tasks].map(([id, task]) => [id, task.report]))
     return ownReport(this.#deps, tasks, (view) => this.marks.hasLostFiles(view))

@@ -61,8 +61,8 @@ export class Evaluation {
   /** Covers the inputs as well as the differences, because different inputs with equal results may merge to another. */
   get fingerprint(): string | null {
     if (this.comparison === null) return null
-    const rows = this.comparison.differences.map(({ position, wanted }) => [
-      rowId(position),
+    const rows = this.comparison.differences.map(({ position, stored, wanted }) => [
+      rowId(position) + (stored?.hasOtherCells === true ? "+" : ""),
       wanted?.values.map((value) => value && Buffer.from(value).toString("base64")),
     ])
     return md5(this.#inputsHash + JSON.stringify(rows)).toString("base64")

@@ -152,9 +152,11 @@ export class Fill {
   /** Returns the differences in the rows that the stage owns, and lets those of later buckets wait. */
   owned(differences: readonly Difference[], inputRows: number, nowMs: number): Difference[] {
     this.#rowsSinceLate += inputRows
-    return differences.filter(({ position: { key, prefix }, stored }) => {
+    return differences.filter(({ position: { key, prefix }, stored, wanted }) => {
       const startMs = this.open.keys.bucketOf(key, prefix) as number
       if (this.open.isClosed(startMs, nowMs)) return false
+      // A row of such a bucket may have been imported again.
+      if (wanted === null && startMs < this.open.record.kept.beforeMs) return false
       if (this.open.opensAtMs(startMs) <= nowMs) return stored?.isForeign !== true
       this.#unopened.add(startMs, groupId(key, prefix, this.#stage.depth))
       return false

@@ -18,6 +18,7 @@ import { Buffer } from "../../../runtime/pure.ts"
 import { type GroupPosition, NO_PREFIX } from "../aggregates/group-position.ts"
 import type { Difference } from "./row-differences.ts"
 import type { StageDeps } from "./stage-deps.ts"
+import { closedBeforeMs, closesAtMs, firstYoungerMs, undecidedFromMs } from "./closing-times.ts"
 import { FillKeys } from "./fill-keys.ts"
 
 export class OpenBuckets {
@@ -63,7 +64,7 @@ export class OpenBuckets {
   }
 
   isClosed(startMs: number, nowMs: number): boolean {
-    return this.isDecided(startMs) || nowMs >= startMs + 1000 * (this.record.untilSeconds ?? Infinity)
+    return this.isDecided(startMs) || nowMs >= closesAtMs(this.record, startMs)
   }
 
   /**
@@ -72,12 +73,13 @@ export class OpenBuckets {
    */
   openPart(extent: Extent, nowMs: number): Extent | null {
     if (this.#deps.time.agreedMs() === null) throw new OverloadedError("The clocks of too few nodes are known")
-    const { floorMs, untilSeconds } = this.record
-    const openFromMs = Math.max(floorMs, closedBeforeMs(this.#buckets, untilSeconds, nowMs))
-    for (const startMs of openFromMs > floorMs ? this.#bucketsIn(extent) : [])
-      if (startMs === null) this.miss(floorMs, openFromMs)
-      else if (floorMs <= startMs && startMs < openFromMs) this.miss(startMs)
-    return this.keys.from(extent, openFromMs)
+    const { record } = this
+    const [fromMs, toMs] = [undecidedFromMs(record), closedBeforeMs(this.#buckets, record, nowMs)]
+    for (const startMs of toMs > fromMs ? this.#bucketsIn(extent) : [])
+      if (startMs === null) this.miss(fromMs, toMs)
+      else if (fromMs <= startMs && startMs < toMs) this.miss(startMs)
+    const openMs = record.build === undefined ? toMs : firstYoungerMs(this.#buckets, record.build.reachSeconds, nowMs)
+    return this.keys.from(extent, Math.max(record.floorMs, openMs))
   }
 
   /** Whether the stage keeps a stored row equal to the view's. `writtenMicros` is the timestamp of its oldest live part. */
@@ -116,9 +118,4 @@ export class OpenBuckets {
       bucketOf(Buffer.compare(start, end) === 0 ? start : NO_PREFIX),
     )
   }
-}
-
-/** Returns the start of the first bucket whose age is below `untilSeconds`. */
-export function closedBeforeMs(buckets: TimeBuckets, untilSeconds: number | null, nowMs: number): number {
-  return untilSeconds === null ? -Infinity : buckets.endOf(nowMs - 1000 * untilSeconds)
 }

@@ -45,8 +45,7 @@ export function comparePages(
     const isAbandoned = isHere(abandoned[abandonedAt])
     while (isHere(abandoned[abandonedAt])) abandonedAt++
     if (isAbandoned) differences.push({ position, stored, wanted, isAbandoned })
-    else if (stored === null || wanted === null || !haveEqualValues(stored, wanted))
-      differences.push({ position, stored, wanted })
+    else if (!isAsWanted(stored, wanted)) differences.push({ position, stored, wanted })
   }
 }
 
@@ -93,10 +92,10 @@ export function mutationsOf(
 
 function rowOf(
   { columns, result }: StageRows,
-  { position: { prefix: clustering }, wanted }: Difference,
+  { position: { prefix: clustering }, stored, wanted }: Difference,
   time: Deletion,
 ): Row {
-  if (wanted === null)
+  if (wanted === null && stored?.hasOtherCells !== true)
     return { isStatic: false, clustering, marker: null, deletion: time, complexDeletions: [], cells: [] }
   const { timestampHigh, timestampLow, localDeletionTime } = time
   // Only a filled table has a default TTL.
@@ -105,14 +104,16 @@ function rowOf(
   const live = { ...marker, kind: ttlSeconds === 0 ? CELL_KIND.plain : CELL_KIND.expiring }
   const dead = { ...marker, kind: CELL_KIND.tombstone, ttlSeconds: 0, expiresAt: localDeletionTime }
   const cells = columns.map(({ id: column }, at): Cell => {
-    const value = wanted.values[at] ?? null
+    const value = wanted?.values[at] ?? null
     const { kind, ttlSeconds: ttl, expiresAt } = value === null ? dead : live
     return { column, path: null, kind, timestampHigh, timestampLow, ttlSeconds: ttl, expiresAt, value }
   })
-  return { isStatic: false, clustering, marker, deletion: null, complexDeletions: [], cells }
+  return { isStatic: false, clustering, marker: wanted && marker, deletion: null, complexDeletions: [], cells }
 }
 
-function haveEqualValues(a: ResultRow, b: ResultRow): boolean {
+/** A row with a user's own cells stays, and loses only the view's. */
+function isAsWanted(a: ResultRow | null, b: ResultRow | null): boolean {
+  if (a === null || b === null) return a?.hasOtherCells === true && a.values.every((value) => value === null)
   return a.values.every((value, at) => {
     const other = b.values[at] ?? null
     return value === null || other === null ? value === other : Buffer.compare(value, other) === 0

@@ -19,6 +19,8 @@ export interface ResultRow extends GroupPosition {
   readonly values: readonly (Uint8Array | null)[]
   /** Set on a stored row that the stage must leave alone. */
   readonly isForeign?: true
+  /** Set on a stored row with values in columns that the stage does not write. */
+  readonly hasOtherCells?: true
 }
 
 export type PageEnd = ScanPosition & { readonly key: Buffer }
@@ -64,7 +66,10 @@ export class StoredPage implements RowSink {
     const writtenMicros = minOf(parts.map((part) => toNumber(part.timestampHigh, part.timestampLow)))
     const isOwn = owns(row, writtenMicros, minOf(parts.map(({ expiresAt }) => expiresAt || Infinity)))
     if (isOwn) visitTimes(asBuffer(bytes), from, this.#noteTimestamp)
-    if (live) this.rows.push(isOwn ? row : { ...row, isForeign: true })
+    const hasOtherCells = cells.some(
+      ({ kind, column }) => kind !== CELL_KIND.tombstone && this.#columns.every(({ id }) => id !== column),
+    )
+    if (live) this.rows.push({ ...row, ...(!isOwn && { isForeign: true }), ...(hasOtherCells && { hasOtherCells }) })
     return true
   }
 

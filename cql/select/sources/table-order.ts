@@ -21,10 +21,9 @@ type Bound = readonly [prefix: Uint8Array, isInclusive: boolean]
 export function inTableOrder(table: TableDescriptor, baseTable: TableDescriptor): TableDescriptor | null {
   const view = table.view as ViewDescriptor
   const [stored, base] = [resolveTable(table), resolveTable(baseTable)]
-  const { afterSeconds = Infinity, bucket } = view.fills as ViewFills
+  const { bucket } = view.fills as ViewFills
   const { groups, join, union, unnest, parts, absentColumns, equalForms } = view
-  // Without entries, nothing caches the aggregates of the bucket that is still being written.
-  if (groups === undefined || afterSeconds < bucket.lengthSeconds || baseTable.stage !== undefined) return null
+  if (groups === undefined || baseTable.stage !== undefined) return null
   if ((join ?? union ?? unnest ?? parts ?? absentColumns ?? equalForms) !== undefined) return null
   if (view.newKeyColumns.length > 0 || stored.partitionKey.length !== base.partitionKey.length) return null
   const at = bucket.position - base.partitionKey.length
