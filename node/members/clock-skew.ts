@@ -38,6 +38,7 @@ export class ClockSkew {
   readonly unmeasured = new Set<number>()
   readonly #options: ClockSkewOptions
   readonly #measurements = new Map<number, Measurement>()
+  readonly #precise = new Map<number, Measurement>()
   readonly #askedAtMs = new Map<number, number>()
   readonly #warned = new Set<number>()
 
@@ -48,9 +49,17 @@ export class ClockSkew {
 
   /** Returns the peer's clock minus this node's, or null if it has not been measured. */
   skewMs(node: number): number | null {
+    return this.#skewMs(node, this.#measurements.get(node))
+  }
+
+  /** Like `skewMs`, from the last measurement that no pause has distorted. */
+  preciseSkewMs(node: number): number | null {
+    return this.#skewMs(node, this.#precise.get(node))
+  }
+
+  #skewMs(node: number, measurement: Measurement | undefined): number | null {
     const { clock, router } = this.#options
     if (node === router.self) return 0
-    const measurement = this.#measurements.get(node)
     return measurement === undefined
       ? null
       : Math.round(measurement.offsetMs + clock.monotonicMs() - clock.nowMicros() / 1000)
@@ -68,7 +77,8 @@ export class ClockSkew {
     const { clock, router } = this.#options
     const nowMs = clock.monotonicMs()
     const measurement = this.#measurements.get(node)
-    if (measurement !== undefined && Math.abs(wallMicros / 1000 - nowMs - measurement.offsetMs) < TOLERANCE_MS) {
+    const isPrecise = measurement !== undefined && measurement === this.#precise.get(node)
+    if (isPrecise && Math.abs(wallMicros / 1000 - nowMs - measurement.offsetMs) < TOLERANCE_MS) {
       this.unmeasured.delete(node)
       return
     }
@@ -88,7 +98,7 @@ export class ClockSkew {
     for (const node of this.#measurements.keys()) {
       const endpoint = endpointOf(node)
       const skewMs = this.skewMs(node) ?? 0
-      if (endpoint === null) this.#measurements.delete(node)
+      if (endpoint === null) for (const map of [this.#measurements, this.#precise]) map.delete(node)
       else if (this.isSkewed(node) && !this.#warned.has(node)) {
         this.#warned.add(node)
         log.warn(
@@ -114,8 +124,10 @@ export class ClockSkew {
     }
     const errorMs = (clock.monotonicMs() - askedMicros / 1000) / 2
     if (errorMs < 0) return
+    const measurement = { offsetMs: (readMicros(reader) - askedMicros) / 1000 - errorMs, errorMs }
     this.unmeasured.delete(from)
-    this.#measurements.set(from, { offsetMs: (readMicros(reader) - askedMicros) / 1000 - errorMs, errorMs })
+    this.#measurements.set(from, measurement)
+    if (errorMs < SKEW_WARNING_MS) this.#precise.set(from, measurement)
   }
 }
 

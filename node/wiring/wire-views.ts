@@ -104,7 +104,7 @@ export function wireViewWork(
 function sharedDeps({ ports, identity, bugs, log }: Base, { self, router, metadata, ...cluster }: ClusterParts) {
   const { clock, random } = ports
   return {
-    time: new ClusterTime({ clock, metadata, skewMs: (node) => cluster.clockSkew.skewMs(node) }),
+    time: new ClusterTime({ clock, metadata, skewMs: (node) => cluster.clockSkew.preciseSkewMs(node) }),
     messages: new ScrubMessages({ router, clock, random, reportBug: bugs.report }, () => metadata.current().epoch),
     self,
     incarnation: identity.incarnation,

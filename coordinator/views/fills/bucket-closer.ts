@@ -33,8 +33,9 @@ import { inheritedIntervals } from "./fill-listing.ts"
 import { attachedRecord, closedRecord, dueFloorMs, withUntilOf } from "./next-records.ts"
 
 const POLL_MS = 500
-/** Short buckets share an entry of the log. */
-const MIN_INTERVAL_MS = 10_000
+/** Short buckets share an entry of the log. It must leave a closing most of its lead. */
+const MIN_INTERVAL_MS = 2000
+const PROPAGATION_MS = 10_000
 /** If no wait has succeeded by then, the buckets are listed, so that the floor does not fall far behind. */
 const TIMEOUT_MS = 300_000
 
@@ -89,7 +90,7 @@ export class BucketCloser {
     )
     // The client's next statement may go to any node.
     if (metadata.current().fills !== before && !isQuorum)
-      await metadata.waitForAll(metadata.current().epoch, Math.min(deadlineMs, clock.monotonicMs() + MIN_INTERVAL_MS))
+      await metadata.waitForAll(metadata.current().epoch, Math.min(deadlineMs, clock.monotonicMs() + PROPAGATION_MS))
   }
 
   #poll(): void {
