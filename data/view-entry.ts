@@ -234,6 +234,20 @@ function projectRow(
     key !== null &&
     equalKeys(normalizeViewKey(view, key), normalizedKey) &&
     matchesFilters(base, shape, primaryKey, (column) => keyValue(source, source.deletion, column))
+  return matches
+    ? entryOf(shape, source, writtenClustering(view, key), true)
+    : entryOf(shape, source, encodeClustering(normalizedKey.slice(view.partitionKey.length)), false)
+}
+
+/** Like `projectEntry` without computing the key again. REQUIRES: it is the row's own, and has no null or element. */
+export function projectOwnEntry(base: TableSchema, view: TableSchema, row: KeyedRow, viewKey: readonly Buffer[]): Row {
+  const [shape, source] = [viewShape(view), mergeRows([row.row], null) ?? row.row]
+  const valueOf = (column: ColumnId): Buffer | null => keyValue(source, source.deletion, column)
+  const matches = shape.filters.length === 0 || matchesFilters(base, shape, baseKeyValues(base, row), valueOf)
+  return entryOf(shape, source, writtenClustering(view, viewKey), matches)
+}
+
+function entryOf(shape: ViewShape, source: Row, clustering: Row["clustering"], matches: boolean): Row {
   const marker = matches && shape.newKeys.length === 0 ? source.marker : null
   const cells = hasNoCellPaths(source)
     ? projectPathlessCells(shape, source, matches)
@@ -241,9 +255,7 @@ function projectRow(
   if (matches) insertCell(cells, witnessCell(shape, cells, marker))
   return {
     isStatic: false,
-    clustering: matches
-      ? writtenClustering(view, key)
-      : encodeClustering(normalizedKey.slice(view.partitionKey.length)),
+    clustering,
     marker,
     deletion: source.deletion,
     complexDeletions: matches ? projectComplexDeletions(shape, source.complexDeletions) : [],

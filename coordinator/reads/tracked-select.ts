@@ -2,10 +2,11 @@
 // expiry in that data. Replicas do not notify of expiry, since nothing is written.
 import type { Select } from "../../cql/plan.ts"
 import type { AggregatesSink, Group, GroupAggregates } from "../../cql/select/run/view-aggregates.ts"
-import { ByteReader, asBuffer } from "../../data/bytes.ts"
+import { asBuffer } from "../../data/bytes.ts"
 import type { ReadCommand, ReadOmissions } from "../../data/read-command.ts"
-import { CELL_KIND, type Deletion, type RangeTombstone } from "../../data/row.ts"
-import { FLAG, decodeRow, itemFlags } from "../../data/row-format.ts"
+import type { Deletion, RangeTombstone } from "../../data/row.ts"
+import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-format.ts"
+import { visitTimes } from "../../data/row-times.ts"
 import type { Token } from "../../data/topology.ts"
 import type { TableId } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -75,9 +76,9 @@ export class TrackedSelect implements Select, AggregatesSink {
       this.#watch.input?.(`${this.#command?.table.id} ${bytes.toString("latin1", from, to)}`)
     // An entry that is not visible may become so when a cell expires.
     if ((itemFlags(bytes, from) & FLAG.simple) === 0) {
-      const { clustering, marker, cells } = decodeRow(new ByteReader(bytes, from, to))
-      if (marker !== null) this.#note(marker.expiresAt, clustering)
-      for (const cell of cells) if (cell.kind === CELL_KIND.expiring) this.#note(cell.expiresAt, clustering)
+      const clustering = bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from))
+      let noted = 0
+      visitTimes(bytes, from, (_high, _low, seconds) => seconds !== noted && this.#note((noted = seconds), clustering))
     }
     return this.#select.row(source, from, to, live)
   }

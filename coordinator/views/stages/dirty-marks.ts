@@ -14,7 +14,7 @@ import {
 } from "../../cluster/ring-buckets.ts"
 import { ENTRY_BYTES, type GroupId, keyIn, prefixIn, rangeId, rangeIn } from "./group-id.ts"
 import { type Failure, nextFailure, retryAtMs } from "./stage-failures.ts"
-import { MarkQueue } from "./mark-queue.ts"
+import { MarkQueue, type Queued } from "./mark-queue.ts"
 import { PartitionWatches } from "./partition-watches.ts"
 
 /** The delay of the first live replica. Each later one waits three times this much longer. */
@@ -261,6 +261,7 @@ export class DirtyMarks {
       next.notBeforeMs = this.#options.clock.monotonicMs() + (REST_MS_PER_INPUT_ROW * inputRows) / marks.length
       if (hadFailed) this.#options.onGroupDue(this.#dueMs(next))
     }
+    if (this.#taken.size === 0) this.#release()
   }
 
   /** Puts a taken mark back after an error. It keeps its number and its age. */
@@ -372,14 +373,24 @@ export class DirtyMarks {
   #release(): void {
     const { maxReleased, maxBytes } = this.#options
     const hasRoom = (): boolean => this.#waiting.size < maxReleased && this.#waitingBytes < maxBytes / 2
-    while (hasRoom() || this.#waiting.size <= this.#failures.size) {
-      const next = this.#queue.take()
-      if (next === null) return
-      this.#mark(next.id, (mark) => {
-        mark.number = Math.min(mark.number, next.number)
-        mark.isPrompt = mark.rank === 0
-      })
+    const isOwn = (id: GroupId): boolean => this.#options.rankAt(rangeIn(id)?.end ?? tokenOf(keyIn(id))) === 0
+    const markAll = (take: () => Queued | null): void => {
+      while (hasRoom() || this.#waiting.size <= this.#failures.size) {
+        const next = take()
+        if (next === null) return
+        this.#mark(next.id, (mark) => {
+          mark.number = Math.min(mark.number, next.number)
+          mark.isPrompt = mark.rank === 0
+        })
+      }
     }
+    if (this.#queue.size === 0) return
+    markAll(() => this.#queue.takeOwn(isOwn))
+    const { lowestNumber } = this.#queue
+    if (this.hasOwn(lowestNumber)) return
+    markAll(() => this.#queue.takeOthers(lowestNumber))
+    // The oldest batch may have ended without a mark, which would leave nothing to call this again.
+    if (this.#queue.lowestNumber > lowestNumber) this.#release()
   }
 
   /** Leaves all waiting groups to a scan, which is cheaper for each, and lets new changes overtake them. */

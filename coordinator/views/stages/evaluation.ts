@@ -2,6 +2,7 @@
 //
 // INVARIANT: while it is not touched, writing its differences makes the groups' result equal to this replica's inputs.
 import { Buffer, md5, md5Text } from "../../../runtime/pure.ts"
+import { supports } from "../../cluster/features.ts"
 import type { GroupId } from "./group-id.ts"
 import type { Watch } from "./partition-watches.ts"
 import { rowId } from "./row-claims.ts"
@@ -11,6 +12,8 @@ import type { StageDeps } from "./stage-deps.ts"
 
 /** The evaluations that run side by side, in one turn of the event loop unless they wait for the disk. */
 export const EVALUATIONS_PER_TURN = 16
+/** A call of the hash function costs more than a row does. */
+const UNHASHED_LENGTH = 2048
 
 /** Runs the evaluations until their differences fill a page. The others are left without a comparison. */
 export async function runEvaluations(
@@ -69,12 +72,17 @@ export class Evaluation {
   }
 
   async run(needsFingerprint: boolean): Promise<void> {
-    const { pages, marks } = this.#parts
+    const { deps, pages, marks } = this.#parts
     this.#watch.isTouched = false
     this.#number = ++marks.lastNumber
     this.#inputsHash = ""
     this.comparison = null
-    const input = (text: string): void => void (this.#inputsHash = md5Text(this.#inputsHash + text))
+    // Nodes before feature level 11 hash after every row.
+    const maxLength = supports(deps.metadata, "fills") ? UNHASHED_LENGTH : 0
+    const input = (text: string): void => {
+      this.#inputsHash += text
+      if (this.#inputsHash.length >= maxLength) this.#inputsHash = md5Text(this.#inputsHash)
+    }
     if (pages.fill?.hasUnopened(this.groups) === true) return
     try {
       const extent = await pages.rows.affected(extentOf(pages.result, this.groups))

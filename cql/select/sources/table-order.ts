@@ -57,6 +57,8 @@ export class TableOrder {
   readonly #evaluate: Evaluator
   /** Nearly all reads of a stage have the same few bounds. */
   readonly #firstTimes = new Map<bigint, bigint>()
+  /** Most rows lie in the same bucket as the one before. */
+  #last: { readonly bucket: Buffer; readonly from: bigint; readonly to: bigint } | null = null
 
   constructor(view: TableSchema, base: TableSchema) {
     const { computed = [], keyColumns } = view.view as ViewDescriptor
@@ -73,7 +75,7 @@ export class TableOrder {
     const values = decodeClustering(clustering)
     const time = values[this.#at]
     if (time === undefined) return values
-    const bucket = this.#evaluate([time])
+    const bucket = this.#bucketOf(time)
     return bucket && values.toSpliced(this.#at, 0, bucket)
   }
 
@@ -93,6 +95,16 @@ export class TableOrder {
       return isEmpty ? [] : { start, startInclusive, end, endInclusive }
     })
     return this.isFlipped ? mapped.reverse() : mapped
+  }
+
+  #bucketOf(time: Buffer): Buffer | null {
+    const ms = time.length === 8 ? time.readBigInt64BE() : null
+    if (ms !== null && this.#last !== null && this.#last.from <= ms && ms < this.#last.to) return this.#last.bucket
+    const bucket = this.#evaluate([time])
+    if (ms === null || bucket === null) return bucket
+    const start = bucket.readBigInt64BE()
+    this.#last = { bucket, from: this.#firstTimeFrom(start), to: this.#firstTimeFrom(start + 1n) }
+    return bucket
   }
 
   #bound(prefix: Uint8Array, isInclusive: boolean, isStart: boolean): Bound {

@@ -5,7 +5,7 @@ import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import { partitionKeyValues } from "../../../data/partition-key.ts"
 import { NO_LIMIT } from "../../../data/read-command.ts"
 import { decodeRow, encodeRow } from "../../../data/row-format.ts"
-import { entryVisible, projectEntry } from "../../../data/view-entry.ts"
+import { entryVisible, projectOwnEntry } from "../../../data/view-entry.ts"
 import type { TableOrder } from "./table-order.ts"
 import { type Reads, type RowSource, STORED_ROWS, type SourceCommand, type SourceSink } from "../run/row-source.ts"
 import { LimitedOutput, type SourceRow, clusteringOf, readPage } from "./source-pages.ts"
@@ -51,7 +51,7 @@ export class TableRows implements RowSource {
     const clustering = this.#order.viewValues(row.clustering)
     if (clustering === null) return
     const viewKey = [...partitionKeyValues(base, partition.key), ...clustering]
-    const entry = projectEntry(base, view, { ...partition, row }, viewKey)
+    const entry = projectOwnEntry(base, view, { ...partition, row }, viewKey)
     if (!entryVisible(view, entry, viewKey, nowSeconds)) return
     output.enter(partition)
     if (output.room === 0) return
