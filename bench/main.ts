@@ -32,6 +32,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   security: async (args) => (await import("./security.ts")).benchSecurity(args),
   restart: async (args) => (await import("./restart.ts")).benchRestart(args),
   restore: async (args) => (await import("./restore.ts")).benchRestore(args),
+  rollups: async (args) => (await import("./rollups.ts")).benchRollups(args),
   scale: async (args) => (await import("./scale.ts")).benchScale(args),
   scrub: async (args) => (await import("./scrub.ts")).benchScrub(args),
   simulator: async () => (await import("./simulator.ts")).benchSimulator(),

@@ -15,7 +15,7 @@ import type { Change, Rows } from "../view-costs/workload.ts"
 import { type Shop, TABLES } from "./shop.ts"
 
 const NETWORK = "127.64.10"
-const OPTIONS = `--seeds ${NETWORK}.1:7000 --view-semantics sql --no-auto-snapshot --read-timeout 60000 --range-timeout 60000 --write-timeout 60000`
+const OPTIONS = `--seeds ${NETWORK}.1:7000 --testing --view-semantics sql --no-auto-snapshot --read-timeout 60000 --range-timeout 60000 --write-timeout 60000`
 /** Longer than the delays after which nodes begin background work. */
 const QUIET_MS = 1500
 const IDLE_FRACTION_OF_CORE = 0.04
@@ -44,6 +44,7 @@ export class ShopNodes {
   readonly #profile: string | null
   readonly #members = new Map<number, Member>()
   #lastMicros = 0
+  #advancedMs = 0
 
   /** Runs `work` with three nodes. They form a new cluster unless the directory exists. */
   static async use(
@@ -124,6 +125,12 @@ export class ShopNodes {
     await this.#askAll("operations/flush?keyspace=bench", "POST")
   }
 
+  /** Sets the wall clocks of all nodes forward. */
+  async advanceTo(timeMs: number): Promise<void> {
+    this.#advancedMs = Math.max(this.#advancedMs, timeMs - Date.now())
+    await this.#askAll("faults", "PUT", JSON.stringify({ clock: { wallMs: this.#advancedMs } }))
+  }
+
   pauseScrubs(): Promise<void> {
     return pauseScrubs(this.#member(1).server.address)
   }
@@ -168,7 +175,7 @@ export class ShopNodes {
   async send({ text, values }: Request, node: number, consistency: Consistency = CONSISTENCY.quorum): Promise<unknown> {
     const { connection, prepared } = this.#member(node)
     // A batch may change a row twice, through different coordinators.
-    const micros = (this.#lastMicros = Math.max(this.#lastMicros + 1, 1000 * Date.now()))
+    const micros = (this.#lastMicros = Math.max(this.#lastMicros + 1, 1000 * (Date.now() + this.#advancedMs)))
     const statement = prepared.get(text) ?? connection.prepare(text)
     prepared.set(text, statement)
     return connection.execute(await statement, {
@@ -178,11 +185,12 @@ export class ShopNodes {
     })
   }
 
-  #askAll(path: string, method: string): Promise<string[]> {
+  #askAll(path: string, method: string, body?: string): Promise<string[]> {
     return Promise.all(
       [...this.#members.values()].map(async ({ server }) => {
         const response = await fetch(`http://${server.address}:7199/${path}`, {
           method,
+          ...(body !== undefined && { body }),
           headers: { connection: "close" },
         })
         if (!response.ok) throw new Error(`${path}: ${await response.text()}`)
