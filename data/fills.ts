@@ -3,6 +3,7 @@
 import type { ViewFills } from "./fill-descriptors.ts"
 import { collectFromTables, memoized } from "./schema-changes.ts"
 import type { KeyspaceSchema, Schema, TableSchema } from "./schema.ts"
+import { rootsOf } from "./stages.ts"
 
 /** The floor of a table whose source has no TTL, during its first build. */
 export const NO_FLOOR_MS = Number.MIN_SAFE_INTEGER
@@ -32,6 +33,12 @@ export function fillingViewOf(schema: Schema, { keyspace, name }: TableSchema): 
 
 export function filledTableOf(schema: Schema, { keyspace, view }: FillingView): TableSchema {
   return schema.table(keyspace, view.fills.table) as TableSchema
+}
+
+/** Returns the length of the longest chain of filling views that ends in the table. */
+export function fillDepthOf(schema: Schema, table: TableSchema): number {
+  const view = fillingViewOf(schema, table)
+  return view === null ? 0 : 1 + Math.max(...rootsOf(view, schema).map((source) => fillDepthOf(schema, source)))
 }
 
 /** Changes whenever the record of the table must be revised before the view writes to it. */

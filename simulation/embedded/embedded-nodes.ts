@@ -10,7 +10,7 @@ import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
 import { userTables } from "../../data/logical-schema.ts"
 import { type DialectName, dialectNamed } from "../../data/dialect.ts"
 import { minOf } from "../../data/arrays.ts"
-import { fillingViews } from "../../data/fills.ts"
+import { fillDepthOf, fillingViews } from "../../data/fills.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import { parseDuration, splitArgs } from "../../node/faults/fault-parser.ts"
 import { canBind } from "../../node/local/local-cluster.ts"
@@ -163,10 +163,13 @@ export class EmbeddedNodes {
     await bed.heal()
     await bed.begin()
     const system = new Set(systemKeyspaces(dialectNamed(this.#dialect)).map(({ name }) => name))
-    for (const keyspace of bed.partsOf("node1").metadata.current().schema.keyspaces.values()) {
+    const { schema } = bed.partsOf("node1").metadata.current()
+    for (const keyspace of schema.keyspaces.values()) {
       const { name } = keyspace
       if (system.has(name)) continue
-      const truncations = userTables(keyspace).map((table) => `TRUNCATE "${name}"."${table.name}"`)
+      // A view would fill its table again from a source that still has rows.
+      const tables = userTables(keyspace).toSorted((a, b) => fillDepthOf(schema, a) - fillDepthOf(schema, b))
+      const truncations = tables.map((table) => `TRUNCATE "${name}"."${table.name}"`)
       await this.execute(dropsSchema ? `DROP KEYSPACE "${name}"` : truncations.join(";"))
     }
     for (const {
