@@ -67,7 +67,7 @@ export async function openStore(parts: StoreParts): Promise<Store> {
     const readPolicy = new BlockingReadPolicy(clock, options.alwaysWaitForDisk)
     const tombstoneSpace = new TombstoneSpace(options.rangeTombstoneCacheBytes)
     const stored = options.tables.filter((table) => table.kind !== "virtual")
-    const tables = new Map(stored.map((table) => [table.id, new TableStore(table, space, tombstoneSpace)]))
+    const tables = new Map(stored.map((table) => [table.id, new TableStore(table, space, tombstoneSpace, clock)]))
     const wasDropped = droppedTables(options, manifest)
     const opening = { disk, clock, events, options, directory, manifest, tables, cache, readPolicy, witness }
     const { scanned, expected } = await accountForFiles(opening, ownerTagOf(parts.hostId), wasDropped)

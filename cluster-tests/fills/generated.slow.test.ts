@@ -3,4 +3,6 @@ import { inSite } from "../recovery/generated/run.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { keepHistory } from "./generated/run.ts"
 
-forSeeds("filled tables", { all: 50, sample: [1, 2, 3] }, (seed) => inSite(seed, keepHistory))
+forSeeds("filled tables", { all: 50, sample: [1, 2, 3], regressions: [21001, 21181] }, (seed) =>
+  inSite(seed, keepHistory),
+)

@@ -256,10 +256,24 @@ describe("F6: late writes", () => {
     expect(marked.map(({ end }) => end)).toContainEqual(token)
     for (const range of marked) rig.store.scrub.forgetLate(1000, range)
     expect(rig.store.scrub.lateRanges(1000)).toEqual([])
-    rig.write(itemMutation("late", 3, TOMBSTONE))
+    rig.write(itemMutation("late", 3, VALUE))
     expect(rig.store.scrub.lateRanges(1000).length).toBe(1)
     await rig.settle(rig.store.truncate(1000))
     expect(rig.store.scrub.lateRanges(1000)).toEqual([])
+  })
+
+  test("dead data is never late, so a read repair of purged data does not hold up waits for a quorum", async () => {
+    const rig = await rigOf(() => [])
+    rig.write(itemMutation("k", 50, TOMBSTONE))
+    await rig.flush()
+    expect(await compacted(rig)).toEqual([])
+    rig.write(itemMutation("row", 40, TOMBSTONE))
+    rig.write(itemMutation("partition", 40, { kind: "partition", second: 1 }))
+    rig.write(itemMutation("range", 40, { kind: "range", from: 1, to: 2, second: 1 }))
+    rig.write(itemMutation("expired", 40, { ...VALUE, kind: "expiring", second: rig.nowSeconds }))
+    expect(rig.store.scrub.lateRanges(1000)).toEqual([])
+    rig.write(itemMutation("live", 40, { ...VALUE, kind: "expiring", second: rig.nowSeconds + 1 }))
+    expect(rig.store.scrub.lateRanges(1000)).toMatchObject([{ end: tokenOf(Buffer.from("live")) }])
   })
 
   test("late writes are not tracked for a table without views", async () => {

@@ -3,13 +3,15 @@
 // tombstone hides it. Late writes are accepted, and their tokens are remembered until the view scrub (the background
 // repair of views) has compared base table and views there (docs/internals/purging.md).
 //
-// Only tables with views are tracked. In other tables, a late write is an ordinary write.
+// Only live rows of tables with views are tracked. Dead data is hidden in both, and read repair often writes it back to a
+// replica that has purged it first.
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
-import { FLAG } from "../../data/row-format.ts"
+import { FLAG, itemFlags } from "../../data/row-format.ts"
 import { compareInt64, highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
 import { LowestTimestamp } from "../memtable/lowest-timestamp.ts"
-import { MUTATION_TOKEN_AT, hasPartitionDeletion, itemsAt } from "../merge/mutation-layout.ts"
+import { MUTATION_TOKEN_AT, itemsAt } from "../merge/mutation-layout.ts"
+import { isLiveRow } from "../merge/row-merge.ts"
 
 /** Beyond this many ranges, the two closest are joined, which makes the view scrub check a little more data. */
 const MAX_RANGES = 256
@@ -45,17 +47,13 @@ export class LateWrites {
     this.#low = lowOfBigInt(horizon)
   }
 
-  /**
-   * Records the partition's token if this update of the mutation contains a late write. REQUIRES: the horizon is set.
-   */
-  check(bytes: Buffer, mutation: number, update: number): void {
+  /** Records the partition's token if this update of the mutation has a late row. REQUIRES: the horizon is set. */
+  check(bytes: Buffer, mutation: number, update: number, nowSeconds: number): void {
     const lowest = new LowestTimestamp()
     const items = itemsAt(bytes, update)
-    if (hasPartitionDeletion(bytes, update)) lowest.add(readInt32(bytes, items - 12), readUint32(bytes, items - 8))
     let item = items + 4
     for (let left = readUint32(bytes, items); left > 0; left--) {
-      if (((bytes[item + 4] as number) & FLAG.range) === 0) lowest.row(bytes, item)
-      else lowest.rangeTombstone(bytes, item)
+      if ((itemFlags(bytes, item) & FLAG.range) === 0 && isLiveRow(bytes, item, nowSeconds)) lowest.row(bytes, item)
       item += readUint32(bytes, item)
     }
     if (compareInt64(lowest.high, lowest.low, this.#high, this.#low) > 0) return
