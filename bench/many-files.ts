@@ -129,7 +129,7 @@ function digestProbe(store: Store, rows: number): Probe {
   const repeats = Math.ceil(SHARDED_ROWS / rows)
   return probeOf(rows * repeats, async () => {
     for (let left = repeats; left > 0; left--) {
-      const cursor = store.cursor(TABLE.id, range, null)
+      const cursor = store.cursor(TABLE.id, range)
       const leaves = await digestRange(cursor, TABLE, { range, leaves: [range], cut: 0 }, async () => true)
       strictEqual(leaves?.[0]?.rows, rows)
     }

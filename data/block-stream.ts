@@ -48,8 +48,11 @@ export interface IncomingSegment {
   add(blocks: readonly Buffer[]): Promise<void>
   /** Resolves with the lowest timestamp that was kept of the slice, or with null if nothing was. */
   endSlice(): Promise<bigint | null>
-  /** Adds all slices to the table durably and at once, unless it was truncated or dropped since `receive`. */
-  install(): Promise<void>
+  /**
+   * Adds all slices to the table durably and at once, unless it was truncated or dropped since `receive`, or `isValid` is
+   * false when the manifest changes.
+   */
+  install(isValid?: () => boolean): Promise<void>
   close(): void
 }
 

@@ -20,10 +20,10 @@ export const DEFAULT_SIZES = {
    * size.
    */
   deletedRowsPerChunk: 200,
-  /**
-   * The limits of one cursor step, in view builds, index sweeps, view scrubs and digests. Callers may request fewer
-   * rows.
-   */
+  /** The limits of one step of a scan that builds, counts or filters. */
+  scanStepRows: 500,
+  scanStepBytes: 256 << 10,
+  /** The limits of one cursor step, in index sweeps, view scrubs and digests. Callers may request fewer rows. */
   cursorStepRows: 1_000_000,
   cursorStepBytes: 4 << 20,
   /** The maximum size of an SSTable block, regardless of the table's chunk length. */
@@ -152,8 +152,11 @@ export const DEFAULT_SIZES = {
   viewEntriesPerTurn: 500,
   /** The limit on unacknowledged view entries for one view replica. */
   viewWindowBytes: 8 << 20,
-  /** The limit on unacknowledged bytes of a view build. It can be exceeded by one cursor step. */
-  viewBuildBytes: 8 << 20,
+  /** The entries that all builds of a node collect before they sort them. Each can exceed its share by one step. */
+  buildRunBytes: 64 << 20,
+  /** The rows in a leaf by which builders compare their base rows, and the leaves in one request. */
+  buildLeafRows: 16,
+  buildPieceLeaves: 4096,
   /** For a row of at least this size, views receive only the cells that a write adds, not the whole row. */
   largeRowBytes: 2048,
   /**

@@ -5,6 +5,7 @@
 // the base write. A view scrub is the background comparison of a view with its base table. docs/reference/glossary.md
 // defines these terms, and section 7 of docs/internals/views.md has the rules F2, F3 and F6.
 import type { Buffer, MaybePromise } from "../runtime/pure.ts"
+import type { BuildStore } from "./built-files.ts"
 import type { ByteWriter } from "./bytes.ts"
 import type { DamageStore } from "./damage.ts"
 import type { DirectRead, DirectSearch, DirectSink } from "./direct-read.ts"
@@ -12,6 +13,7 @@ import type { FlatRow } from "./flat-row.ts"
 import type { MutationWriter } from "./mutation.ts"
 import type { ReadCommand, ReadOmissions } from "./read-command.ts"
 import type { Bound } from "./range-tombstones.ts"
+import type { Scanner } from "./row-batch.ts"
 import type { Deletion, RangeTombstone, Row } from "./row.ts"
 import type { TableId, TableSchema } from "./schema.ts"
 import type { TableListener } from "./table-changes.ts"
@@ -185,8 +187,7 @@ export interface NearestRows {
 }
 
 /**
- * A long-running scan of a token range, for repair, streaming and view builds. It uses bounded memory and sees a
- * consistent set of tables.
+ * A long-running scan of a token range, for repair and scrubs (row-cursor.ts). Each step reads the data as it is then.
  */
 export interface RowCursor {
   /**
@@ -194,12 +195,6 @@ export interface RowCursor {
    */
   next(rows: number, sink: RowSink): Promise<boolean>
   close(): void
-}
-
-export interface CursorPosition {
-  readonly token: Token
-  /** The scan starts after this partition. If null, it starts at the token. */
-  readonly key: Uint8Array | null
 }
 
 /** Callbacks through which the store reports events to the node, and asks it what compaction may purge. */
@@ -328,7 +323,7 @@ export interface ScrubStore {
 }
 
 /** The storage engine of one node: its commit log, memtables and SSTables. */
-export interface LocalStore {
+export interface LocalStore extends Scanner {
   /**
    * Applies the mutation atomically: appends one commit log record and updates the memtables, so that the next read
    * sees it. When this returns (or the promise resolves), the record is in the log's buffer. The caller must call
@@ -378,8 +373,9 @@ export interface LocalStore {
    * call for a table is slow.
    */
   nearest?(table: TableId, nearest: Nearest): Promise<NearestRows | null>
-  /** For `writtenFrom`, see ReadCommand. */
-  cursor(table: TableId, range: TokenRange, from: CursorPosition | null, writtenFrom?: bigint): RowCursor
+  /** For `writtenFrom`, see ScanStep. */
+  cursor(table: TableId, range: TokenRange, writtenFrom?: bigint): RowCursor
+  readonly builds: BuildStore
   /**
    * Calls `done` once the commit log is synced past `position`. While any caller is waiting, the log syncs
    * continuously, with a pause of 2 ms between syncs unless a caller is urgent.

@@ -105,8 +105,6 @@ export interface ReadCommand extends ReadClauses {
   readonly pageBytes?: number
   /** Marks a read that streams data to another node. Client requests take priority over it. */
   readonly isBulk?: true
-  /** Lets a local range read skip the SSTables whose timestamps are all below this one. It is not encoded. */
-  readonly writtenFrom?: bigint | undefined
   /** Lets a local read return what is left of a marked range (damage.ts). It is not encoded. */
   readonly ignoresMarks?: true
   /** Marks the read of a Paxos round. A replica that is truncating the table rejects it. */

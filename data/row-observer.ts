@@ -1,6 +1,6 @@
 // Lets a node keep a summary of a table's rows, such as the totals of its views (docs/internals/totals.md). Storage reports
 // every row before and after a write, and stores the summary with each flush.
-import type { Buffer, MaybePromise } from "../runtime/pure.ts"
+import type { Buffer } from "../runtime/pure.ts"
 import type { TableId } from "./schema-ids.ts"
 import type { Token, TokenRange } from "./topology.ts"
 
@@ -35,21 +35,6 @@ export interface RowObserver {
 export interface ObservableRows {
   /** Replaces the table's observer. Null also removes the stored summary. */
   observe(table: TableId, observer: RowObserver | null): void
-  /** While the disk is slow, loads what a scan from this token will read. */
-  prefetch(table: TableId, from: Token, rows: number): MaybePromise<void>
-  /**
-   * Examines up to `limit` rows in one turn of the event loop. Returns the position to continue after, or null at the end
-   * of the range, which must not wrap around. It also stops once it has visited `maxBytes`.
-   * Throws CorruptFileError or DiskError.
-   */
-  scan(
-    table: TableId,
-    range: TokenRange,
-    after: RowPosition | null,
-    limit: number,
-    visit: (row: StoredRow) => void,
-    maxBytes?: number,
-  ): RowPosition | null
   /** A large deletion may be acknowledged before it is reported. If there are any, resolves once the present ones are. */
   unreported(table: TableId): Promise<void> | null
   /** Whether a restart would find a summary. */

@@ -66,3 +66,34 @@ export function visitTimes(
     to = skipPath(bytes, to, kindByte)
   }
 }
+
+/** Whether the row has a live marker or a live cell at `nowSeconds`. Reads the bytes in place. */
+export function isLiveRow(bytes: Buffer, at: number, nowSeconds: number): boolean {
+  const flags = itemFlags(bytes, at)
+  // A simple row has a marker or a plain cell, and neither expires.
+  if ((flags & FLAG.simple) !== 0) return true
+  let to = clusteringEnd(bytes, at)
+  if ((flags & FLAG.marker) !== 0) {
+    const expiresAt = readUint32(bytes, to + 12)
+    if (expiresAt === 0 || expiresAt > nowSeconds) return true
+    to += 16
+  }
+  if ((flags & FLAG.deletion) !== 0) to += 12
+  to += 2 + 14 * readUint16(bytes, to)
+  const cells = readUint32(bytes, to)
+  to += 4
+  for (let left = cells; left > 0; left--) {
+    const kindByte = bytes[to + 2] as number
+    const kind = cellKindOf(kindByte)
+    to += 11
+    if (kind === CELL_KIND.plain) return true
+    if (kind === CELL_KIND.expiring) {
+      if (readUint32(bytes, to + 4) > nowSeconds) return true
+      to += 8
+    } else {
+      to += 4
+    }
+    to = skipPath(bytes, to, kindByte)
+  }
+  return false
+}

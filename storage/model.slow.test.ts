@@ -295,11 +295,10 @@ class Subject {
   }
 
   async walk(): Promise<string[]> {
-    const cursor = this.store.cursor(
-      this.#table.id,
-      { start: tokenOf(Buffer.from("zz")), end: tokenOf(Buffer.from("zz")) },
-      null,
-    )
+    const cursor = this.store.cursor(this.#table.id, {
+      start: tokenOf(Buffer.from("zz")),
+      end: tokenOf(Buffer.from("zz")),
+    })
     const seen = new Map<string, Set<string>>()
     for (let more = true; more;) {
       const sink = new ModelSink(Number.POSITIVE_INFINITY)

@@ -121,7 +121,7 @@ test("a cursor that starts at the minimum token sees every row", async () => {
   const store = await machine.open()
   for (let number = 0; number < 20; number++) store.apply(simplePut(`k${number}`, 1, 1, "v"), "client", null)
   const sink = new TextSink()
-  const cursor = store.cursor(TABLE.id, FULL_RANGE, { token: MIN_TOKEN, key: null })
+  const cursor = store.cursor(TABLE.id, { start: MIN_TOKEN, end: MIN_TOKEN })
   while (await machine.settle(cursor.next(100, sink)));
   expect(sink.lines.filter((line) => line.includes("=")).length).toBe(20)
 })
@@ -138,7 +138,7 @@ test("a cursor that continues after the store is closed fails with an expected e
   const store = await machine.open()
   await machine.settle(Promise.resolve(store.apply(simplePut("k", 1, 1, "v"), "replica", null)))
   await machine.settle(store.flush())
-  const cursor = store.cursor(TABLE.id, FULL_RANGE, null)
+  const cursor = store.cursor(TABLE.id, FULL_RANGE)
   await machine.settle(store.close())
   await expect(machine.settle(cursor.next(10, new TextSink()))).rejects.toThrow(StoreClosedError)
 })

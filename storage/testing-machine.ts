@@ -7,6 +7,7 @@ import { SEGMENT_HEADER_BYTES, chunkEnd } from "./log/commit-log-format.ts"
 import { run as compact } from "./jobs/compact.ts"
 import { run as flush } from "./jobs/flush.ts"
 import { run as ingest } from "./jobs/ingest.ts"
+import { run as sort } from "./jobs/sort.ts"
 import { openStore } from "./open-store.ts"
 import type { StoreOptions } from "./tables/store-options.ts"
 import type { Store } from "./store.ts"
@@ -23,7 +24,7 @@ export class Machine {
   #hanging: Promise<void> = Promise.resolve()
 
   constructor(seed = 1) {
-    this.simulation = createSimulation(seed, { bodies: { flush, ingest, compact, verify } })
+    this.simulation = createSimulation(seed, { bodies: { flush, ingest, sort, compact, verify } })
   }
 
   get disk(): SimulatedDisk {

@@ -12,6 +12,7 @@ import { run as compact } from "./jobs/compact.ts"
 import { run as digest } from "./read/digest-job.ts"
 import { run as flush } from "./jobs/flush.ts"
 import { run as ingest } from "./jobs/ingest.ts"
+import { run as sort } from "./jobs/sort.ts"
 import { openStore } from "./open-store.ts"
 import type { StoreOptions } from "./tables/store-options.ts"
 import type { Store } from "./store.ts"
@@ -51,7 +52,7 @@ export class StoreRig {
       options = {},
     }: { seed?: number; events?: Partial<StoreEvents>; options?: Partial<StoreOptions> } = {},
   ) {
-    this.simulation = createSimulation(seed, { bodies: { flush, ingest, compact, digest, verify } })
+    this.simulation = createSimulation(seed, { bodies: { flush, ingest, sort, compact, digest, verify } })
     this.process = this.simulation.start(1)
     this.tables = tables
     this.#events = events

@@ -43,7 +43,7 @@ const PARTS: Readonly<Record<string, string>> = {
   simulation: "operator scenario embedded workloads checkers testbeds cluster client public-types.ts",
   node: "kubernetes process admin local wiring operations metrics members ports.ts metadata raft system-tables cdc security recording faults settings support launcher",
   coordinator:
-    "statements explain guardrails damage conversions transactions moves purging repair node-coordinator.ts subscriptions batchlog paxos views indexes replica.ts reads counters hints writes requests cluster",
+    "statements explain guardrails damage conversions transactions moves purging repair node-coordinator.ts subscriptions batchlog paxos views indexes builds replica.ts scans reads counters hints writes requests cluster",
   "coordinator/views":
     "restart-checkpoint.ts computed jobs fills waits stages view-manager.ts refresh scrub omissions backfill outbox totals aggregates entries state",
   cql: "compile.ts matching preview transactions explain subscribe lifecycle describe roles rewrite schema fills views catalog writes constraints select select/sources select/run where expressions views/plan terms functions scripts java values protocol plan.ts copy-bound-values.ts forwarding-reply.ts request.ts audit-subject.ts request-observer.ts unexpected.ts virtual-table.ts permissions language metadata.ts errors.ts",

@@ -107,7 +107,7 @@ test("an index finds the rows of a range that the node lost, swept and regained"
   const { store, metadata, process } = cluster.node(1)
   const table = metadata.current().schema.keyspaces.get("ks").tables.get("u")
   const storedRows = async ({ id }) => {
-    const [cursor, sink] = [store.cursor(id, FULL_RANGE, null), new RowCollector()]
+    const [cursor, sink] = [store.cursor(id, FULL_RANGE), new RowCollector()]
     await cluster.wait(Promise.resolve(cursor.next(1000, sink)))
     cursor.close()
     return sink.take().length

@@ -139,9 +139,9 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
   {
     name: "build-misses-rows",
     description: "The backfill misses rows that were written before the view was known.",
-    file: "coordinator/views/backfill/build-agreement.ts",
-    right: "return answer.equals(",
-    wrong: "return true || answer.equals(",
+    file: "coordinator/views/backfill/leaf-comparison.ts",
+    right: "if (own[at] === other[at] &&",
+    wrong: "if (true || own[at] === other[at] &&",
     test: ["cluster-tests/views/view-losses.slow.test.ts", "only some replicas"],
   },
   {

@@ -1,7 +1,7 @@
 // Tests that work on large rows yields to the event loop by bytes, not only by row count. Otherwise a few large rows
 // would block the node as long as thousands of small ones.
 import { beforeAll, expect, test, vi } from "vitest"
-import { digestRows } from "../../coordinator/views/entries/row-walk.ts"
+import { digestRange } from "../../data/range-digest.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { itemSize } from "../../data/row-format.ts"
 import { FULL_RANGE } from "../../data/token.ts"
@@ -76,5 +76,7 @@ test.each([
 })
 
 test("a digest yields", async () => {
-  await inSeveralTurns(() => cluster.wait(digestRows(cluster.node(1).store, cluster.table("ks", "narrow"), FULL_RANGE)))
+  const [table, spec] = [cluster.table("ks", "narrow"), { range: FULL_RANGE, leaves: [FULL_RANGE], cut: 0 }]
+  const cursor = cluster.node(1).store.cursor(table.id, FULL_RANGE)
+  await inSeveralTurns(() => cluster.wait(digestRange(cursor, table, spec, async () => true)))
 })

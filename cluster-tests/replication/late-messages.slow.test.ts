@@ -37,7 +37,6 @@ test("after a restart, an acknowledgement for the previous process does not coun
 
 /** Names the requests whose responses are matched by the id in the envelope. */
 function requestName(bytes: Buffer): string | undefined {
-  if (bytes[0] === VERB.buildDigest) return "buildDigest"
   if (bytes[0] === VERB.scrub) return "scrub"
   const kind = bytes[0] === VERB.metadata ? decodeControl(bytes.subarray(ENVELOPE_SIZE))?.[0] : undefined
   return kind === "leading?" || kind === "newest?" ? kind : undefined
@@ -68,7 +67,7 @@ test("a restarted node uses none of the request ids of its previous process", as
   const before = await idsOfProcess("first", 2 ** 16 + 1)
   const after = await idsOfProcess("second", 1)
   const reused = [...after].map(([name, used]) => [name, [...used].some((id) => before.get(name)?.has(id) !== false)])
-  expect(Object.fromEntries(reused)).toEqual({ buildDigest: false, scrub: false, "leading?": false, "newest?": false })
+  expect(Object.fromEntries(reused)).toEqual({ scrub: false, "leading?": false, "newest?": false })
 })
 
 test("a counter update that reaches its leader twice is applied once", async () => {

@@ -2,7 +2,6 @@
 // computes for its own archive. A new way of hashing needs a feature level, not new values here.
 import { expect, test } from "vitest"
 import { ResponseWriter, digestResponse } from "../../coordinator/reads/read-response.ts"
-import { digestRows } from "../../coordinator/views/entries/row-walk.ts"
 import { digestRange } from "../../data/range-digest.ts"
 import { schemaVersion } from "../../data/resolve-schema.ts"
 import type { RowHashing } from "../../data/row-hashes.ts"
@@ -11,14 +10,14 @@ import { install } from "./open-archive.ts"
 
 const RANGE = { start: MIN_TOKEN, end: MAX_TOKEN }
 
-test("the digests of reads, repairs, view builds and the schema are those of release 0.4.0", async () => {
+test("the digests of reads, repairs and the schema are those of release 0.4.0", async () => {
   const cluster = install("2a2e6b22", 60_000)
   await cluster.wait(cluster.startNode(1))
   await cluster.sleep(1000)
   const { store } = cluster.node(1)
   const digestsOf = async (name: string): Promise<Record<string, string>> => {
     const table = cluster.table("ks", name)
-    const open = () => store.cursor(table.id, RANGE, null)
+    const open = () => store.cursor(table.id, RANGE)
     const repair = async (hashing?: RowHashing): Promise<string> => {
       const spec = { range: RANGE, leaves: [RANGE], cut: 0, hashing }
       return Buffer.from((await digestRange(open(), table, spec, async () => true))![0]!.digest).toString("hex")
@@ -31,7 +30,6 @@ test("the digests of reads, repairs, view builds and the schema are those of rel
       read: digestResponse(response.out.take(), table).toString("hex"),
       repair: await repair(),
       repairByRow: await repair({ seed: 7, writtenFrom: undefined, maxBytes: 1 << 20 }),
-      viewBuild: (await digestRows(store, table, RANGE)).toString("hex"),
     }
   }
   // ks.t has a TTL and deletions of a partition, a range and a row.
@@ -39,19 +37,16 @@ test("the digests of reads, repairs, view builds and the schema are those of rel
     read: "e3901c243de0d4b74d4635073dfbcf10",
     repair: "9f022647920966636a1a55ae330fc87a",
     repairByRow: "6f3c85201b7fda070000000800000000",
-    viewBuild: "d97cc7570b0be129e6f00705cae38d2d",
   })
   expect(await cluster.wait(digestsOf("by_v"))).toEqual({
     read: "eaaa644047ec22e5af2167316d7ebae6",
     repair: "a2503217d4615c1d4eb2808b6442eb1d",
     repairByRow: "f0ead724be0bb3310000000c00000000",
-    viewBuild: "9e0e45fdc21fdc7d94a4264a08afd4e1",
   })
   expect(await cluster.wait(digestsOf("counts"))).toEqual({
     read: "29f35bcaad161ccf610e2f09dbecedbd",
     repair: "3930755d6b30f806198f37b194cbb208",
     repairByRow: "377bfc4a020b37930000000100000000",
-    viewBuild: "3801da0ba74c73e1d305bb79f6f8f591",
   })
   expect(schemaVersion(cluster.state.schema)).toEqual("b738275a-cde4-339f-aef7-ee1785ca6c92")
 })

@@ -58,11 +58,11 @@ test.each(SIZES)("builds, changes, crashes and a new node, with %i rows", async 
       .filter(({ high, low }) => ranges.some((range) => rangeContains(range, high, low))).length
   const oldEnds = rangesOf(1).map(({ end }) => JSON.stringify(end))
   const counted = [1, 2, 3].map((node) => {
-    const observable = cluster.node(node).store.rows!
-    const [scan, ranges] = [observable.scan.bind(observable), [] as string[]]
-    observable.scan = (table, range, after, ...rest) => {
-      if (after === null) ranges.push(JSON.stringify(range.end))
-      return scan(table, range, after, ...rest)
+    const { store } = cluster.node(node)
+    const [scan, ranges] = [store.scan.bind(store), [] as string[]]
+    store.scan = (step, into) => {
+      if (step.isAsObserved === true && step.after === null) ranges.push(JSON.stringify(step.range.end))
+      return scan(step, into)
     }
     return ranges
   })

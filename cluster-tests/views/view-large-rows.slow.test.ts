@@ -1,5 +1,6 @@
 // Tests views of large rows. The cost of an append depends only on what it adds, and the memory for view entries in
 // flight is bounded in bytes.
+import { createHash } from "node:crypto"
 import { afterEach, expect, test, vi } from "vitest"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { JobThrottle } from "../../coordinator/views/state/job-throttle.ts"
@@ -22,7 +23,8 @@ function watchMessages(session: ViewSession, isLost = false): { bytes: number } 
   const { network } = session.cluster.node(1).parts
   const send = network.send.bind(network)
   network.send = (to, lane, bytes) => {
-    if (bytes[0] !== VERB.view) return send(to, lane, bytes)
+    // A build sends its files as large requests of the scrub's verb.
+    if (bytes[0] !== VERB.view && (bytes[0] !== VERB.scrub || bytes.length < 1000)) return send(to, lane, bytes)
     sent.bytes += bytes.length
     return isLost || send(to, lane, bytes)
   }
@@ -166,11 +168,11 @@ forSeeds("views follow appends that are sent as partial entries", 3, async (seed
 })
 
 const BLOB_BYTES = 20_000
-const SMALL_BUFFERS = { ...DEFAULT_SIZES, viewWindowBytes: 100_000, viewBuildBytes: 100_000, cursorStepBytes: 50_000 }
+const SMALL_BUFFERS = { ...DEFAULT_SIZES, viewWindowBytes: 100_000, streamBlockPageBytes: 100_000 }
 
 async function insertBlobs(session: ViewSession): Promise<void> {
-  const blob = `0x${"ab".repeat(BLOB_BYTES)}`
-  const insert = (p: number) => session.send(`INSERT INTO k.t (p, a, c) VALUES (${p}, ${p}, ${blob})`)
+  const blob = (p: number) => createHash("shake128", { outputLength: BLOB_BYTES }).update(String(p)).digest("hex")
+  const insert = (p: number) => session.send(`INSERT INTO k.t (p, a, c) VALUES (${p}, ${p}, 0x${blob(p)})`)
   await session.cluster.wait(Promise.all(Array.from({ length: 100 }, (_, p) => insert(p))))
 }
 

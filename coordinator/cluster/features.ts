@@ -84,6 +84,10 @@ export const FEATURE_LEVEL = {
   totalsChecks: 11,
   /** Views with the option `fills`, and the records of their tables. */
   fills: 11,
+  /** Builds send their entries as files, and compare their base rows by leaves. */
+  builtFiles: 11,
+  /** Replicas filter and aggregate the rows of a scan. */
+  reducedScans: 11,
 } as const
 
 export type Feature = keyof typeof FEATURE_LEVEL

@@ -36,7 +36,7 @@ export async function refuseFutureTimestamps({ store, clock }: ConversionDeps, t
     },
     partitionEnd() {},
   }
-  const cursor = store.cursor(table, FULL_RANGE, null, limit())
+  const cursor = store.cursor(table, FULL_RANGE, limit())
   try {
     while ((await cursor.next(PAGE_ROWS, sink)) && newest < limit());
   } finally {

@@ -88,11 +88,10 @@ async function sampleSteps(
   owned: number,
 ): Promise<Map<TableId, ViewSample | null>> {
   const samples = new Map<TableId, ViewSample | null>()
-  if (store.rows === undefined) return samples
   const turn = new TurnBudget(clock, ROWS_PER_TURN)
   for (const step of steps) {
     try {
-      samples.set(step.id, await sampleView(store.rows, step, schema, owned, nowSeconds, turn))
+      samples.set(step.id, await sampleView(store, step, schema, owned, nowSeconds, turn))
     } catch (error) {
       // A damaged file, or a table that is dropped meanwhile, costs only precision.
       reportIfBug(error, reportBug, "sampling the rows of a view")

@@ -1,7 +1,8 @@
 // Derives a view's entries from a sample of this node's rows of its table. The view need not exist.
 import { RowReader } from "../../cql/select/run/select-row-reader.ts"
 import { WHOLE_RING, ringFraction } from "../../data/range-set.ts"
-import type { ObservableRows, RowPosition, StoredRow } from "../../data/row-observer.ts"
+import { RowBatch, type Scanner, samplePartition } from "../../data/row-batch.ts"
+import type { RowPosition, StoredRow } from "../../data/row-observer.ts"
 import type { Schema, TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { groupDepth } from "../../data/view-groups.ts"
@@ -32,7 +33,7 @@ const RING = WHOLE_RING[0] as TokenRange
 
 /** `owned` is this node's share of the ring. Returns null if no row could be evaluated. */
 export async function sampleView(
-  stored: ObservableRows,
+  stored: Scanner,
   view: TableSchema,
   schema: Schema,
   owned: number,
@@ -69,11 +70,13 @@ export async function sampleView(
       // The error of an expression is for the view's readers.
     }
   }
+  const batch = new RowBatch()
   let after: RowPosition | null = null
   do {
-    await stored.prefetch(base.id, after ?? RING.start, SAMPLE_ROWS)
+    await stored.prefetch({ table: base.id, range: RING, after, maxRows: SAMPLE_ROWS })
     const bytesBefore = readBytes + bytes
-    after = stored.scan(base.id, RING, after && { ...after, clustering: null }, SAMPLE_ROWS, visit, SAMPLE_BYTES)
+    after = samplePartition(stored, base.id, after, { maxRows: SAMPLE_ROWS, maxBytes: SAMPLE_BYTES }, batch)
+    batch.forEachRow(visit)
     await turn.spend(SAMPLE_ROWS, readBytes + bytes - bytesBefore)
   } while (after !== null && --left > 0 && Math.max(readBytes, bytes) < MAX_BYTES && entries < MAX_ENTRIES)
   if (rows === 0) return null

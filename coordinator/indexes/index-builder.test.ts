@@ -2,11 +2,13 @@
 // If the build itself fails, it is repeated.
 import { expect, test } from "vitest"
 import { createSimulation } from "../../runtime/simulated/simulation.ts"
-import type { LocalStore, RowCursor } from "../../data/local-store.ts"
+import type { LocalStore } from "../../data/local-store.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../../data/table-options.ts"
 import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
-import { encodeClustering, rowBytes } from "../../data/row-format.ts"
-import { tokenOf } from "../../data/token.ts"
+import { encodeClustering } from "../../data/row-format.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
+import { MutationWriter } from "../../data/mutation.ts"
+import { MemoryStore } from "../../simulation/cluster/memory-store.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Change, ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { applyChange, buildSnapshot, emptyState } from "../cluster/snapshot.ts"
@@ -64,47 +66,39 @@ function parts(
       return proposed.length <= refusals ? Promise.reject(new Error("nobody orders the log")) : Promise.resolve(9)
     },
   }
-  const cursor: RowCursor = {
-    next: (_, sink) => {
-      walks++
-      if (walks <= failures) return Promise.reject(new Error("the disk is slow today"))
-      const key = Buffer.from([0, 0, 0, 7])
-      const bytes = rowBytes({
-        isStatic: false,
-        clustering: encodeClustering([]),
-        marker: null,
-        deletion: null,
-        complexDeletions: [],
-        cells: [
-          {
-            column: 1,
-            path: null,
-            kind: 0,
-            timestampHigh: 0,
-            timestampLow: 5,
-            ttlSeconds: 0,
-            expiresAt: 0,
-            value: key,
-          },
-        ],
-      })
-      sink.partition(tokenOf(key), key, null)
-      sink.row(bytes, 0, bytes.length, true)
-      sink.partitionEnd()
-      return Promise.resolve(false)
-    },
-    close: () => undefined,
+  const memory = new MemoryStore({ obligation: () => undefined }, [])
+  const table = snapshot.schema.tableById(TABLE.id)!
+  const index = table.indexes[0]!.table
+  // The row is written before the store knows the index.
+  memory.setTables([{ ...table, indexes: [] }, index])
+  const [key, writer] = [Buffer.from([0, 0, 0, 7]), new MutationWriter()]
+  const cell = {
+    column: 1,
+    path: null,
+    kind: 0,
+    timestampHigh: 0,
+    timestampLow: 5,
+    ttlSeconds: 0,
+    expiresAt: 0,
+  } as const
+  const row = { isStatic: false, clustering: encodeClustering([]), marker: null, deletion: null, complexDeletions: [] }
+  writer.begin(key, 0, key.length)
+  writer.beginUpdate(TABLE.id)
+  writer.row({ ...row, cells: [{ ...cell, value: key }] })
+  writer.endUpdate()
+  void memory.apply(writer.end(), "client", null)
+  const scan = memory.scan.bind(memory)
+  memory.scan = (step, into) => {
+    if (++walks <= failures) throw new Error("the disk is slow today")
+    return scan(step, into)
   }
-  const store: Partial<LocalStore> = {
-    cursor: () => cursor,
-    apply: (mutation) => {
-      written.push(Buffer.from(mutation))
-      return { segment: 1, offset: 0 }
-    },
-    lastPosition: () => ({ segment: 1, offset: 0 }),
-    onDurable: (_, done) => done(),
+  const store: LocalStore = memory
+  const apply = memory.apply.bind(memory)
+  memory.apply = (mutation, ...rest) => {
+    written.push(Buffer.from(mutation))
+    return apply(mutation, ...rest)
   }
-  return { metadata: metadata as ClusterMetadata, store: store as LocalStore, proposed, walks: () => walks, written }
+  return { metadata: metadata as ClusterMetadata, store, proposed, walks: () => walks, written }
 }
 
 async function build(refusals: number, failures: number): Promise<ReturnType<typeof parts> & { bugs: string[] }> {
@@ -119,6 +113,7 @@ async function build(refusals: number, failures: number): Promise<ReturnType<typ
     store: () => made.store,
     metadata: made.metadata,
     clock,
+    sizes: DEFAULT_SIZES,
     log: () => undefined,
     reportBug: (error) => void bugs.push(String(error)),
   })

@@ -2,41 +2,39 @@
 // stored in a hidden table, which CQL cannot name. Concurrent writes add their own entries, because the store knows the
 // index before the scan begins.
 //
-// 1. Every node scans all of its local rows and writes their entries to the index's hidden table, through the commit
-//    log.
-// 2. Once the last entry is durable, the node records the finished build in the metadata log. Until then, queries scan
-//    the base table instead of using the index.
+// 1. Every node scans all of its local rows, sorts their entries, and adds them to the hidden table as SSTables
+//    (docs/internals/builds.md).
+// 2. The node records the finished build in the metadata log. Until then, queries scan the base table instead of using
+//    the index.
 //
 // After a restart or a failure, a build resumes at the partition that it last saved (build-positions.ts).
-import { type LocalStore, allDurable } from "../../data/local-store.ts"
-import { MutationWriter } from "../../data/mutation.ts"
+import { type IncomingFile, type SortedBlocks, headOf } from "../../data/built-files.ts"
+import { allDurable } from "../../data/local-store.ts"
+import { WHOLE_RING } from "../../data/range-set.ts"
 import type { IndexSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { collectFromTables } from "../../data/schema-changes.ts"
-import { FULL_RANGE, MIN_TOKEN, equalTokens, fractionWalked, rangeFromToken } from "../../data/token.ts"
+import {
+  FULL_RANGE,
+  MAX_TOKEN,
+  MIN_TOKEN,
+  equalTokens,
+  fractionWalked,
+  rangeFromToken,
+  unwrap,
+} from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
-import type { Clock } from "../../runtime/clock.ts"
-import { TurnBudget } from "../../runtime/turn-budget.ts"
+import { EntryScan, type EntryScanDeps, MAX_RUN_MS } from "../builds/entry-scan.ts"
 import { BuildWatch } from "../cluster/build-watch.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
-import { RowCollector, type StoredRow, entriesOf } from "./row-entries.ts"
 import { Run } from "../cluster/runs.ts"
-import { WHOLE_RING } from "../../data/range-set.ts"
 import { BuildPositions, type PositionOptions } from "./build-positions.ts"
+import { IndexEntries } from "./index-entries.ts"
 
-const ROWS_PER_STEP = 250
-/** SASI indexes split text into terms, so one row can produce hundreds of entries. */
-const SASI_ROWS_PER_STEP = 10
-/** The build yields to the event loop after writing this many entries. */
-const ENTRIES_PER_TURN = 1000
-const ROWS_PER_REPORT = 100_000
-/** The pause between two steps, which lets client requests run. */
 const PAUSE_MS = 1
-const CHECKPOINT_MS = 5000
+const POLL_MS = 200
 
-export interface IndexBuilderOptions extends PositionOptions {
-  readonly store: () => LocalStore
-  readonly clock: Clock
+export interface IndexBuilderOptions extends PositionOptions, EntryScanDeps {
   readonly reportBug: ReportBug
 }
 
@@ -44,10 +42,12 @@ export interface IndexBuilderOptions extends PositionOptions {
 export interface BuildScope {
   readonly range: TokenRange
   isWanted(): boolean
-  /** Called with the size of each mutation before it is applied. It may throw. */
+  /** Called with the size of each file before it is written. It may throw. */
   claim?(bytes: number): void
-  /** Called when the entries of all rows before the token have been applied. */
-  reached?(token: Token): Promise<void> | void
+  /** Reports the progress of the scan. */
+  reached?(token: Token): void
+  /** Called when the entries of all rows before the token are durable. */
+  installed?(token: Token): Promise<void>
   /** Whether to log the end of the build. */
   readonly isLogged?: boolean
 }
@@ -98,7 +98,7 @@ export class IndexBuilder {
   }
 
   async #resume(id: TableId): Promise<boolean> {
-    const { clock, store } = this.#options
+    const { clock } = this.#options
     const { from, save } = this.#positions.open(id)
     const run = new Run(clock, "index_build", null)
     run.resumedAt = fractionWalked(WHOLE_RING, 0, from)
@@ -107,16 +107,11 @@ export class IndexBuilder {
     const rest = equalTokens(from, MIN_TOKEN) ? null : rangeFromToken(WHOLE_RING[0] as TokenRange, from)
     // The next process trusts only what this one has saved.
     if (rest !== null) await save(from)
-    let savedMs = clock.monotonicMs()
-    const reached = async (token: Token): Promise<void> => {
-      run.measure = () => fractionWalked(WHOLE_RING, 0, token)
-      if (clock.monotonicMs() - savedMs < CHECKPOINT_MS) return
-      await allDurable(store())
-      if (!this.#watch.isStopped) await save(token)
-      savedMs = clock.monotonicMs()
-    }
+    const reached = (token: Token): void => void (run.measure = () => fractionWalked(WHOLE_RING, 0, token))
+    const installed = (token: Token): Promise<void> => (this.#watch.isStopped ? Promise.resolve() : save(token))
     try {
-      return await this.build(id, { range: rest ?? FULL_RANGE, isWanted: () => true, reached, isLogged: true })
+      const range = rest ?? FULL_RANGE
+      return await this.build(id, { range, isWanted: () => true, reached, installed, isLogged: true })
     } catch (error) {
       run.waitsFor = `another attempt after ${(error as Error).name}`
       throw error
@@ -138,63 +133,66 @@ export class IndexBuilder {
 
   /** Indexes the local rows. Resolves false if the index is dropped or the builder is stopped before it finishes. */
   async build(id: TableId, scope: BuildScope): Promise<boolean> {
-    const { clock, log } = this.#options
+    const { clock, store, log } = this.#options
     // Yield first, so that the store learns of the index and the CREATE INDEX request can proceed.
     await clock.sleep(PAUSE_MS)
-    const begun = this.#find(id)
-    if (begun === null) return false
-    const store = this.#options.store()
-    const sink = new RowCollector()
-    const cursor = store.cursor(begun.table.id, scope.range, null)
-    const rowsPerStep = begun.index.sasi === null ? ROWS_PER_STEP : SASI_ROWS_PER_STEP
-    let loggedCount = 0
+    const isWanted = (): boolean => !this.#watch.isStopped && scope.isWanted() && this.#find(id) !== null
+    if (!isWanted()) return false
+    const { table, index } = this.#find(id) as IndexedTable
+    const scan = new EntryScan(this.#options, table.id, id, unwrap(scope.range))
     let count = 0
     try {
-      for (let isMore = true; isMore;) {
-        if (this.#watch.isStopped || !scope.isWanted() || this.#find(id) === null) return false
-        isMore = await cursor.next(rowsPerStep, sink)
-        const rows = sink.take()
-        count += rows.length
-        await this.#write(store, begun, rows, scope)
-        const last = rows.at(-1)
-        if (isMore && last !== undefined) await scope.reached?.(last.token)
-        if (count - loggedCount >= ROWS_PER_REPORT) {
-          loggedCount = count
-          log(`Index ${begun.table.keyspace}.${begun.index.name}: ${loggedCount} rows so far`)
+      while (isWanted() && !scan.rows.isDone) {
+        const file = store().builds.receive(id)
+        try {
+          count += await this.#fill(scan, id, { ...scope, isWanted })
+          if (!(await this.#install(scan, file, { ...scope, isWanted }))) return false
+        } finally {
+          file.close()
         }
-        if (isMore) await clock.sleep(PAUSE_MS)
+        if (scan.rows.isDone) break
+        await scope.installed?.(scan.rows.token)
+        log(`Index ${table.keyspace}.${index.name}: ${count} rows so far`)
       }
     } finally {
-      cursor.close()
+      scan.close()
     }
-    await allDurable(store)
-    if (scope.isLogged === true) log(`Index ${begun.table.keyspace}.${begun.index.name} is built: ${count} rows`)
+    if (!scan.rows.isDone) return false
+    if (scope.isLogged === true) log(`Index ${table.keyspace}.${index.name} is built: ${count} rows`)
     return true
   }
 
-  async #write(
-    store: LocalStore,
-    { table, index }: IndexedTable,
-    rows: readonly StoredRow[],
-    scope: BuildScope,
-  ): Promise<void> {
-    const budget = new TurnBudget(this.#options.clock, ENTRIES_PER_TURN)
-    const writer = new MutationWriter()
-    for (const stored of rows) {
-      for (const entries of entriesOf(table, { index, position: store.lastPosition() }, stored)) {
-        for (const { shardToken, shardKey, row } of entries) {
-          writer.out.reset()
-          writer.beginWithToken(shardKey, 0, shardKey.length, shardToken.high, shardToken.low)
-          writer.beginUpdate(index.table.id)
-          writer.row(row)
-          writer.endUpdate()
-          writer.end()
-          scope.claim?.(writer.out.length)
-          await store.apply(writer.out.view(), "stream", null)
-          await budget.spend(1, row.clustering.length)
-        }
-      }
+  /** Collects one run, and resolves with the number of its rows. */
+  async #fill(scan: EntryScan, id: TableId, scope: BuildScope): Promise<number> {
+    const { clock, store } = this.#options
+    const endMs = clock.monotonicMs() + MAX_RUN_MS
+    const sourceNow = (): IndexEntries | null => {
+      const found = this.#find(id)
+      return found && new IndexEntries(found.table, found.index, store().lastPosition())
     }
+    for (let count = 0; ; await clock.nextSlice()) {
+      count += await scan.step(sourceNow)
+      if (scan.rows.isDone) return count
+      scope.reached?.(scan.rows.token)
+      if (scan.sorter.isFull || clock.monotonicMs() >= endMs || !scope.isWanted()) return count
+    }
+  }
+
+  /** Resolves with false if the build is no longer wanted. */
+  async #install({ sorter }: EntryScan, file: IncomingFile, scope: BuildScope): Promise<boolean> {
+    const { clock, store } = this.#options
+    // A power loss could undo a row that was read, and bring back a version that has no entry.
+    await allDurable(store())
+    if (sorter.isEmpty || !scope.isWanted()) return scope.isWanted()
+    const sorted = (await sorter.sort([MAX_TOKEN]))[0] as SortedBlocks
+    while (scope.isWanted() && file.mustWait) await clock.sleep(POLL_MS)
+    if (!scope.isWanted()) return false
+    const head = headOf(sorted)
+    scope.claim?.(head.bytes)
+    await file.begin(head)
+    await file.add(sorted.blocks)
+    await file.install()
+    return true
   }
 }
 

@@ -115,7 +115,7 @@ export class IndexSweeper {
 
   async #sweepIndex(table: TableSchema, index: IndexSchema): Promise<number> {
     const { clock, sizes = DEFAULT_SIZES } = this.#options
-    const cursor = this.#options.store().cursor(index.table.id, FULL_RANGE, null)
+    const cursor = this.#options.store().cursor(index.table.id, FULL_RANGE)
     const sink = new RowCollector()
     const sweep: Sweep = { table, index, collected: new Map(), collectedBytes: 0, work: 0, deleted: 0 }
     let shardKey: StoredRow["key"] | null = null

@@ -1,8 +1,8 @@
 // Derives the secondary index entries of a stored base row. An entry maps one indexed value to the row. Index builds
-// (index-builder.ts) and the deletion of stale entries (index-sweeper.ts) use this.
+// (index-entries.ts) and the deletion of stale entries (index-sweeper.ts) use this.
 import { ByteReader } from "../../data/bytes.ts"
 import { type EntrySource, type IndexEntry, indexEntries } from "../../data/index-terms.ts"
-import type { RowSink } from "../../data/local-store.ts"
+import type { KeyedRow, RowSink } from "../../data/local-store.ts"
 import type { Row } from "../../data/row.ts"
 import { decodeRow } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -47,8 +47,11 @@ export class RowCollector implements RowSink {
  * Yields the row's index entries in batches, so that the caller can pause within a large collection. An entry may
  * appear in several batches.
  */
-export function* entriesOf(table: TableSchema, source: EntrySource, stored: StoredRow): Generator<IndexEntry[], void> {
-  const { token, key, row } = stored
+export function* entriesOf(
+  table: TableSchema,
+  source: EntrySource,
+  { token, key, row }: KeyedRow,
+): Generator<IndexEntry[], void> {
   for (let from = 0; from === 0 || from < row.cells.length; from += CELLS_PER_PART) {
     const entries: IndexEntry[] = []
     const part = { ...row, cells: row.cells.slice(from, from + CELLS_PER_PART) }

@@ -27,16 +27,15 @@ export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: ()
     }
     budgetBytes -= bytes
   }
-  // A mutation is written twice: to the commit log, and to an SSTable when it is flushed.
-  const claimMutation = (bytes: number): void => claim(2 * bytes)
   const guarded: Pick<CopierDeps, "files" | "openSession" | "buildIndex"> = {
-    buildIndex: (index, scope) => deps.buildIndex(index, { ...scope, claim: claimMutation }),
+    buildIndex: (index, scope) => deps.buildIndex(index, { ...scope, claim }),
     openSession: () => {
       const session = deps.openSession()
       return {
         isTruncatedOrDropped: (table) => session.isTruncatedOrDropped(table),
         apply: (mutation) => {
-          claimMutation(mutation.length)
+          // A mutation is written twice: to the commit log, and to an SSTable when it is flushed.
+          claim(2 * mutation.length)
           return session.apply(mutation)
         },
       }

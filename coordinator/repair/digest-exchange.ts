@@ -289,7 +289,7 @@ export class DigestExchange {
     }
     const digests = files === null ? "declined" : await files.digestFiles(table.id, spec, timeoutMs)
     if (digests === "declined")
-      return digestRange(store.cursor(table.id, spec.range, null, spec.hashing?.writtenFrom), table, spec, pause)
+      return digestRange(store.cursor(table.id, spec.range, spec.hashing?.writtenFrom), table, spec, pause)
     await pause()
     return digests
   }

@@ -1,4 +1,4 @@
-// A small request/response protocol between nodes, used by view scrubs (comparisons of views with their base tables),
+// A small request/response protocol between nodes, used by view builds, view scrubs (comparisons with base tables),
 // view jobs such as verify and refresh, and back pressure. The messages are big-endian and use the envelope of
 // messages.ts. The file names below are in coordinator/views/.
 //
@@ -29,6 +29,8 @@
 //   omittedRows JSON (omission-reports.ts; feature level 9) empty
 //   stalls      JSON (jobs/view-stalls.ts; feature level 9) null as JSON
 //   operations  JSON (node/operations; feature level 10)    JSON; so is cancelOperation
+//   transfer    see backfill/transfer-messages.ts
+//   buildLeaves see backfill/leaf-comparison.ts
 //   digest...   see scrub/digest-protocol.ts
 //
 // The envelope of a response carries the responder's metadata epoch. A request that fails on the receiver gets no
@@ -38,7 +40,7 @@
 //
 // Drawback: the infrequent requests use JSON.
 import { reportIfBug } from "../../runtime/bugs.ts"
-import type { NodeId } from "../../runtime/network.ts"
+import { LANE, type Lane, type NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { type CallDeps, Calls } from "./calls.ts"
 import { type Message, VERB } from "./messages.ts"
@@ -68,6 +70,8 @@ export const SCRUB_REQUEST = {
   stalls: 26,
   operations: 27,
   cancelOperation: 28,
+  transfer: 29,
+  buildLeaves: 30,
 } as const
 export type ScrubRequestKind = (typeof SCRUB_REQUEST)[keyof typeof SCRUB_REQUEST]
 
@@ -111,7 +115,13 @@ export class ScrubMessages {
    * as after a restart. The request may still take effect. A request to this node calls the handler directly:
    * it has no timeout, and rejects if the handler does.
    */
-  ask(node: NodeId, kind: ScrubRequestKind, payload: Buffer, timeoutMs: number): Promise<ScrubResponse | null> {
+  ask(
+    node: NodeId,
+    kind: ScrubRequestKind,
+    payload: Buffer,
+    timeoutMs: number,
+    lane: Lane = LANE.data,
+  ): Promise<ScrubResponse | null> {
     const { router } = this.#deps
     if (node === router.self) return this.#askSelf(kind, payload)
     const write = (requestId: number): void => {
@@ -120,7 +130,8 @@ export class ScrubMessages {
       out.bytes(payload)
     }
     const connection = this.#connections.get(node)
-    return this.#calls.call(node, timeoutMs, write, { isHopeless: () => this.#connections.get(node) !== connection })
+    const isHopeless = (): boolean => this.#connections.get(node) !== connection
+    return this.#calls.call(node, timeoutMs, write, { lane, isHopeless })
   }
 
   async #askSelf(kind: ScrubRequestKind, payload: Buffer): Promise<ScrubResponse | null> {

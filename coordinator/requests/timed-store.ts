@@ -8,7 +8,6 @@
 import type { DirectRead, DirectSearch, DirectSink } from "../../data/direct-read.ts"
 import type {
   ApplySource,
-  CursorPosition,
   Derive,
   LocalStore,
   LogPosition,
@@ -24,6 +23,8 @@ import { mutationTokenHigh } from "../../data/mutation.ts"
 import type { Bound } from "../../data/range-tombstones.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
+import type { RowBatch, ScanStep } from "../../data/row-batch.ts"
+import type { RowPosition } from "../../data/row-observer.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { mutationKey } from "../../data/mutation.ts"
@@ -256,8 +257,20 @@ export class TimedStore implements LocalStore {
   nearest(table: TableId, nearest: Nearest): Promise<NearestRows | null> {
     return this.#store.nearest?.(table, nearest) ?? Promise.resolve(null)
   }
-  cursor(table: TableId, range: TokenRange, from: CursorPosition | null, writtenFrom?: bigint): RowCursor {
-    return this.#store.cursor(table, range, from, writtenFrom)
+  prefetch(step: ScanStep): MaybePromise<void> {
+    return this.#store.prefetch(step)
+  }
+  scan(step: ScanStep, into: RowBatch): RowPosition | null {
+    const begunMs = this.#clock.monotonicMs()
+    const reached = this.#store.scan(step, into)
+    if (step.isClientRead === true) this.#timed(this.#of(step.table).latencies[OPERATION.scan], begunMs, undefined)
+    return reached
+  }
+  cursor(table: TableId, range: TokenRange, writtenFrom?: bigint): RowCursor {
+    return this.#store.cursor(table, range, writtenFrom)
+  }
+  get builds(): LocalStore["builds"] {
+    return this.#store.builds
   }
   onDurable(position: LogPosition, done: () => void, urgency?: "urgent"): void {
     this.#store.onDurable(position, done, urgency)

@@ -4,10 +4,9 @@ import { scanWarning } from "../../cql/explain/serving-key.ts"
 import type { ReadPlan } from "../../cql/plan.ts"
 import type { Reply } from "../../cql/request.ts"
 import { SelectPlan } from "../../cql/select/run/select-plan.ts"
+import { RowBatch, samplePartition } from "../../data/row-batch.ts"
 import type { RowPosition } from "../../data/row-observer.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { WHOLE_RING } from "../../data/range-set.ts"
-import type { TokenRange } from "../../data/topology.ts"
 import { reportIfBug } from "../../runtime/bugs.ts"
 import { estimatedRows } from "../views/state/estimated-rows.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
@@ -59,12 +58,11 @@ export class ScanWarnings {
   }
 
   #hasManyPartitions({ id }: TableSchema): boolean {
+    const batch = new RowBatch()
     let after: RowPosition | null = null
     for (let count = 0; count < LARGE_PARTITIONS; count++) {
-      const found: RowPosition | null =
-        this.#deps.store.rows?.scan(id, WHOLE_RING[0] as TokenRange, after, 1, () => undefined) ?? null
-      if (found === null) return false
-      after = { ...found, clustering: null }
+      after = samplePartition(this.#deps.store, id, after, { maxRows: 1 }, batch)
+      if (after === null) return false
     }
     return true
   }

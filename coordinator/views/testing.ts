@@ -232,7 +232,14 @@ export class FakeStore implements LocalStore {
     for (const bytes of this.obligationsBySegment.get(segment) ?? []) visit(Buffer.from(bytes))
   }
   writeOut(): void {}
+  prefetch(): void {}
+  scan(): never {
+    throw new Error("not here")
+  }
   cursor(): never {
+    throw new Error("not here")
+  }
+  get builds(): never {
     throw new Error("not here")
   }
   setTables(): void {}

@@ -20,9 +20,9 @@ import type { TruncationBarrier } from "../cluster/truncation-barrier.ts"
 import type { RateLimiter } from "../requests/backlog-rate-limiter.ts"
 import type { WaitingRequests } from "../requests/waiting-requests.ts"
 import type { MessageRouter } from "../requests/messages.ts"
+import { ScrubMessages } from "../requests/scrub-messages.ts"
 import { IndexBuilder } from "../indexes/index-builder.ts"
 import { IndexSweeper } from "../indexes/index-sweeper.ts"
-import { BuildAgreement } from "./backfill/build-agreement.ts"
 import { ViewBuilder, type WaitForStage } from "./backfill/builder.ts"
 import { ViewMessenger } from "./outbox/delivery.ts"
 import { ObligationCounter, createDerive } from "./entries/derive.ts"
@@ -34,7 +34,8 @@ import { nodesLacking, sending } from "./outbox/undelivered.ts"
 import { NO_BACKLOG, type ViewBacklog, backlogByView } from "./outbox/backlog.ts"
 import type { JobProgress } from "./state/job-throttle.ts"
 import { KnownGaps } from "./scrub/known-gaps.ts"
-import { BackfillSender } from "./backfill/backfill-sender.ts"
+import { answerOlderBuilders } from "./backfill/mixed-releases.ts"
+import { TransferReceiver } from "./backfill/transfer-receiver.ts"
 import { SynchronousViews } from "./outbox/synchronous-views.ts"
 import { ViewQuorums } from "./outbox/view-quorums.ts"
 import type { NodeTotals } from "./totals/node-totals.ts"
@@ -84,9 +85,11 @@ export class ViewManager {
   readonly gaps: KnownGaps
   readonly failedRows = new FailedRows()
   readonly synchronous: SynchronousViews
+  readonly messages: ScrubMessages
   readonly #outbox: Outbox
   readonly #messenger: ViewMessenger
   readonly #builder: ViewBuilder
+  readonly #transfers: TransferReceiver
   readonly indexBuilder: IndexBuilder
   readonly #indexSweeper: IndexSweeper
   readonly #options: ViewManagerOptions
@@ -114,7 +117,6 @@ export class ViewManager {
       ...options,
       onAck: (target, batch, refused) => {
         this.#outbox.handleAck(target, batch, refused)
-        batchSender.handleAck(target, batch, refused)
         this.synchronous.checkWaiters()
       },
     })
@@ -137,26 +139,13 @@ export class ViewManager {
       reportBug: options.reportBug,
       maxOpen: this.#maxOpen,
     })
-    const batchSender = new BackfillSender({
-      self,
-      store,
-      current,
-      liveness,
-      clock,
-      delivery: messenger,
-      nextNumber: (target) => this.#outbox.nextNumber(target),
-    })
-    this.#builder = new ViewBuilder({
-      ...options,
-      outbox: this.#outbox,
-      batchSender,
-      agreement: new BuildAgreement(options),
-      file: options.buildFile,
-      maxOpenBytes: sizes.viewBuildBytes,
-      failedRows: this.failedRows,
-    })
+    const messages = (this.messages = new ScrubMessages(options, () => current().epoch))
+    const building = { ...options, sizes, messages, outbox: this.#outbox, failedRows: this.failedRows }
+    this.#builder = new ViewBuilder({ ...building, file: options.buildFile })
+    this.#transfers = new TransferReceiver(building)
+    answerOlderBuilders(options.router)
     this.synchronous = new SynchronousViews({ ...options, cluster, outbox: this.#outbox, dirty: this.dirty, quorums })
-    this.indexBuilder = new IndexBuilder(options)
+    this.indexBuilder = new IndexBuilder({ ...options, sizes })
     this.#indexSweeper = new IndexSweeper({ ...options, sizes })
   }
 
@@ -278,14 +267,14 @@ export class ViewManager {
     })
     this.synchronous.follow(metadata.current())
     this.#outbox.start()
+    this.#transfers.start()
     this.#builder.start(waitForStage)
     this.indexBuilder.start()
     this.#indexSweeper.start()
   }
 
   /**
-   * Sends the view updates for all local base rows in these token buckets again. Resolves with true once all are
-   * acknowledged.
+   * Sends the entries of all local base rows in these token buckets again. Resolves with true once all are delivered.
    */
   resend(view: TableSchema, buckets: Buckets, shouldContinue: () => boolean): Promise<boolean> {
     return this.#builder.resend(view, buckets, this.#options.rateLimiter, shouldContinue)
@@ -308,6 +297,7 @@ export class ViewManager {
   stop(): void {
     this.#unsubscribe?.()
     this.#builder.stop()
+    this.#transfers.stop()
     this.indexBuilder.stop()
     this.#indexSweeper.stop()
     this.#outbox.stop()

@@ -170,6 +170,7 @@ function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): No
       modules: {
         flush: job("flush"),
         ingest: job("ingest"),
+        sort: job("sort"),
         compact: job("compact"),
         verify: job("verify"),
         digest: moduleUrl("../../storage/read/digest-job.ts", import.meta.url),

@@ -6,7 +6,7 @@
 // - stages, which store the results of views that other views read, and fill users' tables;
 // - back-pressure, which throttles writes while views are behind.
 import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
-import { ScrubMessages } from "../../coordinator/requests/scrub-messages.ts"
+import type { ScrubMessages } from "../../coordinator/requests/scrub-messages.ts"
 import type { FailedRows } from "../../coordinator/views/entries/failed-rows.ts"
 import { DirtyRangeRepair } from "../../coordinator/views/jobs/dirty-range-repair.ts"
 import { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
@@ -57,7 +57,8 @@ export function wireViewWork(
   const { truncationBarrier } = cluster
   const { config, ports } = base
   const fileOf = (name: StateFileName): StateFile => stateFile(ports.disk, config.dataDirectory, name)
-  const shared = { ...sharedDeps(base, cluster), views, totals, omissions: views.failedRows.omissions }
+  const { messages, failedRows } = views
+  const shared = { ...sharedDeps(base, cluster), messages, views, totals, omissions: failedRows.omissions }
   const scrubber = new Scrubber({
     ...shared,
     truncationBarrier,
@@ -68,7 +69,7 @@ export function wireViewWork(
     hasPendingUpdates: () => views.pending > 0,
     sizes: base.sizes,
   })
-  const refresh = wireRefresh({ ...shared, store: () => local }, scrubber, base, views.failedRows)
+  const refresh = wireRefresh({ ...shared, store: () => local }, scrubber, base, failedRows)
   const maxPending = config.storage.maxPendingViewUpdates
   const stages = new Stages({
     ...shared,
@@ -101,11 +102,10 @@ export function wireViewWork(
   }
 }
 
-function sharedDeps({ ports, identity, bugs, log }: Base, { self, router, metadata, ...cluster }: ClusterParts) {
-  const { clock, random } = ports
+function sharedDeps({ ports, identity, bugs, log }: Base, { self, metadata, ...cluster }: ClusterParts) {
+  const { clock } = ports
   return {
     time: new ClusterTime({ clock, metadata, skewMs: (node) => cluster.clockSkew.preciseSkewMs(node) }),
-    messages: new ScrubMessages({ router, clock, random, reportBug: bugs.report }, () => metadata.current().epoch),
     self,
     incarnation: identity.incarnation,
     metadata,

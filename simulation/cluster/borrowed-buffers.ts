@@ -127,8 +127,8 @@ export function lendToStore<Store extends LocalStore>(store: Store): Store {
   lendTo(local, "readDirect", (_, parameters) => void (parameters[1] = borrowingSink(parameters[1])))
   lendTo(local, "nearest", (loan, parameters) => void (parameters[1] = loan.deep(parameters[1])))
   const openCursor = local.cursor.bind(local)
-  local.cursor = (table, range, from, writtenFrom) => {
-    const cursor = lending((loan) => openCursor(table, range, loan.deep(from), writtenFrom))
+  local.cursor = (...parameters) => {
+    const cursor = openCursor(...parameters)
     lendTo(cursor, "next", (_, parameters) => void (parameters[1] = borrowingSink(parameters[1])))
     return cursor
   }

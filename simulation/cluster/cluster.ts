@@ -25,6 +25,7 @@ import type { NodeConfig } from "../../node/settings/config.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { run as ingest } from "../../storage/jobs/ingest.ts"
+import { run as sort } from "../../storage/jobs/sort.ts"
 import { run as verify } from "../../storage/jobs/verify.ts"
 import { run as digest } from "../../storage/read/digest-job.ts"
 import type { StoreOptions } from "../../storage/tables/store-options.ts"
@@ -88,7 +89,7 @@ export class SimulatedCluster {
 
   constructor(options: ClusterOptions) {
     this.#options = options
-    const bodies = { flush, ingest, compact, digest, verify, ...options.simulation?.bodies }
+    const bodies = { flush, ingest, sort, compact, digest, verify, ...options.simulation?.bodies }
     this.simulation = createSimulation(options.seed, { ...options.simulation, bodies })
     // Check the outbox invariants after events. A check examines every pending obligation, so the next one is postponed
     // in proportion to their number; otherwise a long backlog would take minutes. An event of one node cannot change

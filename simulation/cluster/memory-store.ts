@@ -4,10 +4,11 @@
 // Nothing is ever flushed or lost. A node that restarts keeps the same object and calls `reopen`, which reports all
 // obligations (pending view updates) again, as commit log replay would. The store has no files, never purges tombstones
 // and never waits for a disk.
+import type { BuildStore } from "../../data/built-files.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { indexEntries } from "../../data/index-terms.ts"
 import type {
   ApplySource,
-  CursorPosition,
   Derive,
   LocalStore,
   LogPosition,
@@ -22,6 +23,9 @@ import { type DecodedUpdate, decodeUpdates } from "../../data/mutation-parts.ts"
 import { mutationKey, mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { disjointRangeTombstones, strongerDeletion, coveringDeletion } from "../../data/range-tombstones.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
+import type { BatchPartition, RowBatch, ScanStep } from "../../data/row-batch.ts"
+import { BatchCursor } from "../../data/row-cursor.ts"
+import type { RowPosition } from "../../data/row-observer.ts"
 import type { Row } from "../../data/row.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { compareTokens, rangeContains } from "../../data/token.ts"
@@ -141,32 +145,82 @@ export class MemoryStore implements LocalStore {
     return undefined
   }
 
-  cursor(table: TableId, range: TokenRange, from: CursorPosition | null): RowCursor {
-    const { schema, partitions } = this.#table(table)
-    const waiting = sorted(partitions.values()).filter(({ token, key }) => {
-      if (!rangeContains(range, token.high, token.low)) return false
-      const order =
-        from === null ? 1 : compareTokens(token, from.token) || (from.key === null ? 0 : Buffer.compare(key, from.key))
-      return order > 0 || (order === 0 && from?.key === null)
-    })
+  prefetch(): void {}
+
+  /** Takes whole partitions. */
+  scan({ table, range, after, slices = null, maxRows }: ScanStep, into: RowBatch): RowPosition | null {
     const command: ReadCommand = {
-      table: schema,
+      table: this.#table(table).schema,
       nowSeconds: 0,
       target: { kind: "range", range },
-      slices: null,
+      slices,
       reversed: false,
       limit: NO_LIMIT,
       perPartitionLimit: NO_LIMIT,
-      after: null,
+      after: after && { token: after, key: after.key, clustering: after.clustering },
     }
-    return {
-      next: (rows, sink) => {
-        for (let left = rows; left > 0 && waiting.length > 0; left--)
-          waiting.shift()?.read(command, null, NO_LIMIT, sink)
-        return Promise.resolve(waiting.length > 0)
+    let reached: RowPosition | null = null
+    let open: BatchPartition
+    into.clear()
+    void this.read(command, {
+      partition: ({ high, low }, key, deletion) => {
+        open = into.beginPartition(high, low, Buffer.from(key), 0, key.length)
+        open.deletion = deletion
       },
-      close: () => undefined,
-    }
+      rangeTombstone: (tombstone) => void (open.tombstones = [...open.tombstones, tombstone]),
+      row: (bytes, from, to) => {
+        if (reached === null) into.addCopy(Buffer.from(bytes), from, to)
+        return reached === null
+      },
+      partitionEnd: () => {
+        if (reached !== null) return
+        into.endPartition()
+        if ((into.examinedRows = into.rowCount) >= maxRows) reached = open.position()
+      },
+    })
+    return reached
+  }
+
+  cursor(table: TableId, range: TokenRange): RowCursor {
+    return new BatchCursor(this, this.#table(table).schema, range, { sizes: DEFAULT_SIZES })
+  }
+
+  /** The blocks of its files are mutations. */
+  readonly builds: BuildStore = {
+    sorter: () => {
+      const run: Buffer[] = []
+      return {
+        get isEmpty() {
+          return run.length === 0
+        },
+        isFull: false,
+        add: (mutations) => {
+          for (let at = 0; at < mutations.length;)
+            run.push(Buffer.from(mutations.subarray(at, (at += mutations.readUInt32BE(at)))))
+        },
+        sort: async (ends) => {
+          const parts = ends.map(() => ({ dictionary: Buffer.alloc(0), blocks: [] as Buffer[] }))
+          for (const mutation of run.splice(0)) {
+            const token = { high: mutationTokenHigh(mutation), low: mutationTokenLow(mutation) }
+            parts[ends.findIndex((end) => compareTokens(token, end) <= 0)]?.blocks.push(mutation)
+          }
+          return parts
+        },
+        close: () => undefined,
+      }
+    },
+    receive: () => {
+      const received: Buffer[] = []
+      return {
+        mustWait: false,
+        begin: () => Promise.resolve(),
+        add: async (blocks) => blocks.forEach((block) => received.push(Buffer.from(block))),
+        install: async (isValid) => {
+          if (isValid?.() !== false) for (const mutation of received) void this.apply(mutation, "view", null)
+        },
+        close: () => undefined,
+      }
+    },
   }
 
   writeOut(): void {}

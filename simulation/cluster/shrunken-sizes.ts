@@ -23,6 +23,8 @@ const COSTLY_SIZES: readonly (keyof InternalSizes)[] = [
   "manifestListedTables",
   "backupPieceBytes",
   "loadProgressBytes",
+  "buildRunBytes",
+  "buildPieceLeaves",
 ]
 
 /** With these, a few flushes fill several shards and levels, and a merge takes several steps. */

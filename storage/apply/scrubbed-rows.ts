@@ -73,8 +73,11 @@ export class ScrubbedRows implements ScrubStore {
     let replaced: readonly RowReplacement[] = []
     await this.#files.removeRows(table, () => {
       // Replace nothing while an old view update could still reach the row. An update that arrived in time but is
-      // waiting for memtable space counts as still in flight.
-      const isFenced = this.#files.longestWaitMs < VIEW_MESSAGE_MAX_AGE_MS && !this.#state.space.isOverfull
+      // waiting for memtable space counts as still in flight, and so does the file of a build.
+      const isFenced =
+        this.#files.longestWaitMs < VIEW_MESSAGE_MAX_AGE_MS &&
+        !this.#state.space.isOverfull &&
+        table.activeStreams === 0
       replaced = isFenced ? rows.filter(({ watch }) => watch.isUntouched) : []
       const applied = replaced
         .map(({ mutation }) => (mutation === null ? null : this.#apply(mutation)))

@@ -6,11 +6,8 @@ import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, type ByteWriter, readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
 import { mergeRows } from "../../data/reconcile.ts"
 import type { Deletion, Row } from "../../data/row.ts"
-import { CELL_KIND } from "../../data/row.ts"
 import {
   FLAG,
-  skipPath,
-  cellKindOf,
   clusteringEnd,
   decodeRow,
   encodeRow,
@@ -187,35 +184,4 @@ export function mayShadowItself(bytes: Buffer, at: number): boolean {
   if ((flags & FLAG.deletion) === 0 && complexDeletions === 0)
     return (flags & FLAG.marker) === 0 && readUint32(bytes, to + 2) === 0
   return complexDeletions > 0 || (flags & FLAG.marker) !== 0 || readUint32(bytes, to + 2) > 0
-}
-
-/** Whether the row has a live marker or a live cell at `nowSeconds`. Reads the bytes in place. */
-export function isLiveRow(bytes: Buffer, at: number, nowSeconds: number): boolean {
-  const flags = itemFlags(bytes, at)
-  // A simple row has a marker or a plain cell, and neither expires.
-  if ((flags & FLAG.simple) !== 0) return true
-  let to = clusteringEnd(bytes, at)
-  if ((flags & FLAG.marker) !== 0) {
-    const expiresAt = readUint32(bytes, to + 12)
-    if (expiresAt === 0 || expiresAt > nowSeconds) return true
-    to += 16
-  }
-  if ((flags & FLAG.deletion) !== 0) to += 12
-  to += 2 + 14 * readUint16(bytes, to)
-  const cells = readUint32(bytes, to)
-  to += 4
-  for (let left = cells; left > 0; left--) {
-    const kindByte = bytes[to + 2] as number
-    const kind = cellKindOf(kindByte)
-    to += 11
-    if (kind === CELL_KIND.plain) return true
-    if (kind === CELL_KIND.expiring) {
-      if (readUint32(bytes, to + 4) > nowSeconds) return true
-      to += 8
-    } else {
-      to += 4
-    }
-    to = skipPath(bytes, to, kindByte)
-  }
-  return false
 }

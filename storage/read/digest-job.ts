@@ -1,15 +1,17 @@
 // The worker job that computes repair digests (Merkle tree leaves) for a token range of some SSTables. It uses the
-// store's normal read path, so that its digests equal those computed on the main thread.
+// store's scan kernel, so that its digests equal those computed on the main thread.
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { type RangeDigestSpec, type LeafDigest, digestRange } from "../../data/range-digest.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
+import type { Scanner } from "../../data/row-batch.ts"
+import { BatchCursor } from "../../data/row-cursor.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { MemorySpace } from "../memtable/memory-space.ts"
 import { putMutations } from "../memtable/put-update.ts"
 import { TombstoneSpace } from "../merge/range-tombstone-cache.ts"
-import { ReadRun } from "./read-run.ts"
-import { StoreCursor } from "./store-cursor.ts"
+import { ScanKernel } from "./scan-kernel.ts"
 import { BlockCache } from "../sstable/block-cache.ts"
 import { SSTable } from "../sstable/sstable.ts"
 import { TableStore } from "../tables/table-store.ts"
@@ -50,11 +52,9 @@ export async function run(
   if (unflushed !== null) putMutations(store.active, unflushed)
   // A cursor holds no block between its steps, so the cache may reuse its memory.
   const cache = new BlockCache(CACHE_BYTES, clock)
-  const read = new ReadRun(Infinity)
-  const cursor = new StoreCursor(store.schema, order.range, null, (command, sink, isEnough) => {
-    read.begin(command, sink, isEnough)
-    read.run(store)
-  })
+  const kernel = new ScanKernel(DEFAULT_SIZES.rowsPerChunk)
+  const scanner: Scanner = { prefetch: () => undefined, scan: (step, into) => kernel.scan(store, step, into) }
+  const cursor = new BatchCursor(scanner, store.schema, order.range, { sizes: DEFAULT_SIZES })
   const begunMs = clock.monotonicMs()
   let turnMs = begunMs
   const opened: SSTable[] = []

@@ -31,9 +31,7 @@ async function filled(): Promise<StoreRig> {
 
 test("the job's digests cover SSTables and the memtable", async () => {
   const rig = await filled()
-  const walked = await rig.settle(
-    digestRange(rig.store.cursor(TABLE.id, ORDER.range, null), TABLE, ORDER, async () => true),
-  )
+  const walked = await rig.settle(digestRange(rig.store.cursor(TABLE.id, ORDER.range), TABLE, ORDER, async () => true))
   expect(walked).toHaveLength(2)
   const made = await rig.settle(rig.store.operations.digestFiles(TABLE.id, ORDER, 1000))
   expect(structuredClone(made)).toEqual(structuredClone(walked))
@@ -52,7 +50,7 @@ test.each([
   rig.write(
     mutationOf({ key: "k3", rows: [{ clustering: null, timestamp: 1, cells: [{ column: COLUMN.fixed, value }] }] }),
   )
-  const cursor = rig.store.cursor(TABLE.id, ORDER.range, null)
+  const cursor = rig.store.cursor(TABLE.id, ORDER.range)
   const walked = await rig.settle(digestRange(cursor, TABLE, ORDER, async () => true))
   const made = await rig.settle(rig.store.operations.digestFiles(TABLE.id, ORDER, 1000))
   expect(structuredClone(made)).toEqual(structuredClone(walked))

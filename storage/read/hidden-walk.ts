@@ -13,7 +13,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { viewShape } from "../../data/view-shape.ts"
 import { ViewVisibility } from "../../data/view-visibility.ts"
 import { type PartitionMerge, STEP, type Step } from "../merge/partition-merge.ts"
-import { isLiveRow } from "../merge/row-merge.ts"
+import { isLiveRow } from "../../data/row-times.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import { type HiddenRange, type HiddenRangeSpace, HiddenRanges, NO_RANGES, prefixAt } from "../merge/hidden-ranges.ts"
 

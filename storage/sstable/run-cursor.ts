@@ -25,6 +25,10 @@ export class RunCursor implements PartitionCursor {
     this.#last = last
   }
 
+  /** The cursor of the file that has the current partition. */
+  get file(): SSTableCursor {
+    return this.#cursor as SSTableCursor
+  }
   get key(): Buffer {
     return (this.#cursor as SSTableCursor).key
   }

@@ -109,7 +109,7 @@ const specFrom = (writtenFrom?: bigint) => ({
   hashing: { seed: 1, writtenFrom, maxBytes: 1e6 },
 })
 async function hashed(rig: StoreRig, from?: bigint) {
-  const cursor = rig.store.cursor(TABLE.id, RING, null, from)
+  const cursor = rig.store.cursor(TABLE.id, RING, from)
   return structuredClone(await rig.settle(digestRange(cursor, TABLE, specFrom(from), async () => true)))
 }
 
@@ -155,7 +155,7 @@ test("an incremental scan skips older SSTables", async () => {
   const rig = await repaired()
   for (const from of [100n, 101n]) {
     const sink = new TextSink()
-    await rig.settle(rig.store.cursor(TABLE.id, RING, null, from).next(100, sink))
+    await rig.settle(rig.store.cursor(TABLE.id, RING, from).next(100, sink))
     expect(sink.lines.length > 0).toBe(from === 100n)
   }
 })
@@ -166,7 +166,7 @@ test("digests cover the rows that follow a static row of more than a step", asyn
   rig.write(mutationOf({ key: "k", rows: [{ clustering: null, timestamp: 1, cells }] }))
   rig.write(itemMutation("k", 1, VALUE))
   for (const spec of [specFrom(), { ...specFrom(), hashing: undefined }]) {
-    const digests = await rig.settle(digestRange(rig.store.cursor(TABLE.id, RING, null), TABLE, spec, async () => true))
+    const digests = await rig.settle(digestRange(rig.store.cursor(TABLE.id, RING), TABLE, spec, async () => true))
     expect(digests?.[0]?.rows).toBe(2)
   }
 })

@@ -25,7 +25,7 @@ export interface SegmentTarget {
   readonly table: TableStore
   claim(bytes: number): void
   /** Makes the SSTables live, or else removes them. */
-  install(numbers: readonly number[]): Promise<void>
+  install(numbers: readonly number[], isValid?: () => boolean): Promise<void>
 }
 
 export class SegmentWriter implements IncomingSegment {
@@ -85,9 +85,9 @@ export class SegmentWriter implements IncomingSegment {
     return BigInt(written.statistics.minTimestamp)
   }
 
-  async install(): Promise<void> {
+  async install(isValid?: () => boolean): Promise<void> {
     assert(this.#copier === null, "every slice has ended")
-    if (this.#numbers.length > 0) await this.#target.install(this.#numbers.splice(0))
+    if (this.#numbers.length > 0) await this.#target.install(this.#numbers.splice(0), isValid)
   }
 
   close(): void {

@@ -9,7 +9,7 @@ import { sstablePath } from "../directory/data-directory.ts"
 import type { ManifestSSTable } from "../directory/manifest.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 import type { Background } from "./background.ts"
-import type { SSTableFiles } from "./sstable-files.ts"
+import type { SSTableFiles, TableChange } from "./sstable-files.ts"
 import { type StoreState, maxVersionOf } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 
@@ -65,7 +65,7 @@ export class Ingests {
     if (mutations.length === 0) return
     const number = this.#files.reserve(1)
     if (isRefill) table.damage.streamed([number])
-    await this.install(table, generation, [number], async () => {
+    const write = async (): Promise<boolean> => {
       const path = sstablePath(await this.#files.directory(table), number)
       const { partitionLimits } = this.#state.options
       const spec = {
@@ -80,25 +80,26 @@ export class Ingests {
       this.#spare = [...spare]
       for (const large of written?.largePartitions ?? []) this.#state.events.largePartition?.(table.schema, path, large)
       return written !== null
-    })
+    }
+    await this.install(table, generation, [number], { write })
   }
 
   /**
-   * Makes new SSTables live, after `write` has resolved with true. Removes them if that fails, or if the table has left
-   * the generation.
+   * Makes new SSTables live, after `write` has resolved with true. Removes them if that fails, if the table has left
+   * the generation, or if `isValid` is false when the manifest changes.
    */
   async install(
     table: TableStore,
     generation: number,
     numbers: readonly number[],
-    write = async (): Promise<boolean> => true,
+    { write, isValid }: { write?: () => Promise<boolean>; isValid?: (() => boolean) | undefined } = {},
   ): Promise<void> {
     const sstables: SSTable[] = []
     let isLive = false
     try {
-      if (!(await write()) || table.generation !== generation) return
+      if ((await write?.()) === false || table.generation !== generation) return
       for (const number of numbers) sstables.push(this.#files.open(table, number))
-      isLive = await this.#commit(table, generation, sstables)
+      isLive = await this.#commit(table, generation, sstables, isValid)
     } finally {
       if (!isLive) {
         for (const sstable of sstables) sstable.retire()
@@ -118,7 +119,12 @@ export class Ingests {
     this.#background.signal.throwIfAborted()
   }
 
-  async #commit(table: TableStore, generation: number, sstables: readonly SSTable[]): Promise<boolean> {
+  async #commit(
+    table: TableStore,
+    generation: number,
+    sstables: readonly SSTable[],
+    isValid?: () => boolean,
+  ): Promise<boolean> {
     await this.truncationSaved(table)
     const arrivedBy = Math.ceil(this.#state.clock.nowMicros() / 1e6)
     const entries = sstables.map((sstable): ManifestSSTable => ({
@@ -129,8 +135,8 @@ export class Ingests {
       createdAt: arrivedBy,
     }))
     // The point of no return: nothing after it may fail.
-    if (!(await this.#files.commit(table, generation, { sstables: (old) => [...entries, ...old], arrived: sstables })))
-      return false
+    const change: TableChange = { sstables: (old) => [...entries, ...old], arrived: sstables }
+    if (!(await this.#files.commit(table, generation, change, isValid))) return false
     for (const entry of entries) table.manifestEntries.set(entry.number, entry)
     table.sstables = [...sstables, ...table.sstables]
     table.dataChanged(

@@ -8,10 +8,10 @@
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { FLAG, itemFlags } from "../../data/row-format.ts"
+import { isLiveRow } from "../../data/row-times.ts"
 import { compareInt64, highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
 import { LowestTimestamp } from "../memtable/lowest-timestamp.ts"
 import { MUTATION_TOKEN_AT, itemsAt } from "../merge/mutation-layout.ts"
-import { isLiveRow } from "../merge/row-merge.ts"
 
 /** Beyond this many ranges, the two closest are joined, which makes the view scrub check a little more data. */
 const MAX_RANGES = 256

@@ -82,11 +82,15 @@ export class SSTableFiles {
 
   /**
    * Changes the table's manifest entry. Returns false if the table was truncated or dropped since the caller read
-   * `generation` from it.
+   * `generation` from it, or if `isValid` was false at the moment of the change.
    */
-  async commit(table: TableStore, generation: number, change: TableChange): Promise<boolean> {
-    await this.#commit(table, () => (table.generation === generation ? change : null))
-    return table.generation === generation
+  async commit(table: TableStore, generation: number, change: TableChange, isValid?: () => boolean): Promise<boolean> {
+    let isMade = false
+    await this.#commit(table, () => {
+      isMade = table.generation === generation && isValid?.() !== false
+      return isMade ? change : null
+    })
+    return isMade && table.generation === generation
   }
 
   /** Records a truncation in the manifest. REQUIRES: the commit log is durable up to the truncation's `position`. */

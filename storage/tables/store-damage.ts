@@ -230,7 +230,7 @@ export class StoreDamage implements DamageStore {
           (await copyRanges(this.#parts, table, { from, number, ranges })) && table.damage.marks === marks
         // The copy is as old as the other suspect files.
         table.damage.suspect(number)
-        await ingests.install(table, table.generation, [number], copy)
+        await ingests.install(table, table.generation, [number], { write: copy })
         if (table.damage.marks !== marks) return
         table.damage.fileRestored(from)
         table.damage.suspect(number)

@@ -18,6 +18,7 @@ type StoreSizes = Pick<
   | "cursorStepRows"
   | "cursorStepBytes"
   | "maxBlockBytes"
+  | "buildRunBytes"
   | "sstableTargetBytes"
   | "purgedPartitions"
   | "largeRowBytes"
@@ -125,6 +126,7 @@ export function storeSizes(sizes: InternalSizes): StoreSizes {
     cursorStepBytes,
     maxBlockBytes,
     largeRowBytes,
+    buildRunBytes: sizes.buildRunBytes,
     sstableTargetBytes: sizes.sstableTargetBytes,
     purgedPartitions: sizes.purgedPartitions,
     hiddenRunEntries: sizes.hiddenRunEntries,

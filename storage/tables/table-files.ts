@@ -1,19 +1,23 @@
 // The entry point for everything that changes a store's SSTables: flushes (flushes.ts), compactions (compactor.ts),
-// streamed data (ingests.ts), truncations and dropped tables. sstable-files.ts describes the order of steps that they
+// streamed and built files (ingests.ts), truncations and dropped tables. sstable-files.ts describes the order of steps that they
 // all follow.
 import { complementOf, WHOLE_RING } from "../../data/range-set.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import type { BlockStreams, IncomingSegment, OutgoingSegment } from "../../data/block-stream.ts"
+import type { IncomingFile } from "../../data/built-files.ts"
 import type { LogPosition, RunningCompaction } from "../../data/local-store.ts"
+import { FULL_RANGE } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { MaybePromise } from "../../runtime/pure.ts"
 import { Background } from "./background.ts"
 import { BaselineSteps } from "./baseline-steps.ts"
 import { Compactor } from "./compactor.ts"
+import { EntrySorters } from "./entry-sorters.ts"
 import { Flushes, RETRY_MS, durableBefore } from "./flushes.ts"
 import type { ManifestState } from "../directory/manifest.ts"
 import { type CopiedRows, Ingests } from "./ingests.ts"
 import { isResourceExhausted, StoreClosedError } from "../directory/errors.ts"
+import { IncomingFiles } from "./incoming-files.ts"
 import { SegmentWriter } from "./incoming-segment.ts"
 import { openSegment } from "./outgoing-segment.ts"
 import { SSTableFiles } from "./sstable-files.ts"
@@ -27,6 +31,7 @@ export class TableFiles {
   readonly throttle: WriteThrottle
   readonly baselines: BaselineSteps
   readonly damage: StoreDamage
+  readonly sorters: EntrySorters
   readonly #state: StoreState
   readonly #background: Background
   readonly #files: SSTableFiles
@@ -34,6 +39,7 @@ export class TableFiles {
   readonly #compactor: Compactor
   readonly #rewrites: Rewrites
   readonly #ingests: Ingests
+  readonly #incoming: IncomingFiles
 
   constructor(state: StoreState) {
     this.#state = state
@@ -45,6 +51,8 @@ export class TableFiles {
     this.#rewrites = new Rewrites(state, this.#compactor)
     this.baselines = new BaselineSteps(state, this.#files, this.#flushes)
     this.#ingests = new Ingests(state, this.#files, this.#background)
+    this.#incoming = new IncomingFiles(state, this.#compactor)
+    this.sorters = new EntrySorters(state, this.#background.signal)
     this.damage = new StoreDamage({
       state,
       files: this.#files,
@@ -127,12 +135,16 @@ export class TableFiles {
     isRefill: boolean,
   ): IncomingSegment {
     const { generation } = table
-    const install = async (numbers: readonly number[]): Promise<void> => {
+    const install = async (numbers: readonly number[], isValid?: () => boolean): Promise<void> => {
       if (isRefill) table.damage.streamed(numbers)
-      await this.#ingests.install(table, generation, numbers)
+      await this.#ingests.install(table, generation, numbers, { isValid })
       this.#compactor.check(table)
     }
     return new SegmentWriter({ state: this.#state, files: this.#files, table, claim, install }, range, comparedRows)
+  }
+  receiveFile(table: TableStore): IncomingFile {
+    const segment = this.receive(table, FULL_RANGE, 0, () => undefined, false)
+    return this.#incoming.open({ table, segment, resumePurging: this.suspendPurging(table) })
   }
   async ingest(table: TableStore, rows: readonly CopiedRows[], isRefill: boolean): Promise<void> {
     await this.#ingests.ingest(table, rows, isRefill)

@@ -46,6 +46,8 @@ export class Site {
       manifestListedTables: [1, 3, 8],
       backupPieceBytes: [300, 1000],
       loadProgressBytes: [500, 2000],
+      buildRunBytes: [300, 1000, 3000],
+      buildPieceLeaves: [2, 8],
     })
     const plan = { ...drawPlan(seed, { allowsDamage: false }), racks: 1, hasViewExtensions: true }
     this.fleet = new Fleet(

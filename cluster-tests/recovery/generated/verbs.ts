@@ -90,7 +90,7 @@ export async function age(site: Site): Promise<void> {
   await jump(1000)
 }
 
-async function repair(site: Site, machine: Machine, parameters: Record<string, string>): Promise<void> {
+export async function repair(site: Site, machine: Machine, parameters: Record<string, string>): Promise<void> {
   const command = String((await site.nodetool(machine, "repair", parameters))["command"])
   for (let polls = 0; polls < 100; polls++) {
     const { state } = await site.nodetool(machine, "repairprogress", { command })

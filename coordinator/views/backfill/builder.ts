@@ -1,88 +1,49 @@
-// Backfills a new view from the rows that its base table already holds. For every local row it creates the obligation
-// that a write of the row would create. Concurrent writes create their own obligations, because the view is in the
-// schema before the scan begins.
-//
-// 1. The node scans the token ranges for which it is the primary replica. A range is built once all of its obligations
-//    are complete, which means that the view replicas have acknowledged them.
-// 2. For each other range that it replicates (base-replicas.ts), it asks the primary replica whether that has built the
-//    range from identical rows (build-agreement.ts). If not, this node scans the range too.
-// 3. The node records in the metadata log that it has built the view.
+// Backfills a new view from the rows that its base table already holds (view-build.ts), and records in the metadata log
+// that this node has built it. Concurrent writes create their own obligations, because the view is in the schema before
+// the scan begins.
 //
 // A view whose refresh mode is not `immediate` receives no updates from writes. If its table was written during the
 // build, or the base replicas differ, a row may end up at two view keys or at none. A cluster-wide repair (a view job,
 // called the catch-up) therefore follows, and the view counts as building until that job ends.
 //
-// Every few seconds the scan waits until all of its obligations are complete and writes a checkpoint. After a restart
-// it resumes from there, unless the view or range ownership has changed. Operators can pause and throttle the build as
-// the job `build-ID` (job-throttle.ts).
-import type { LocalStore } from "../../../data/local-store.ts"
+// After a restart, a build resumes from its checkpoint, unless the view or range ownership has changed. Operators can
+// pause and throttle it as the job `build-ID` (job-throttle.ts).
 import type { TableId, TableSchema } from "../../../data/schema.ts"
-import type { Token, TokenRange } from "../../../data/topology.ts"
 import { isRefreshed, maintenanceOf } from "../../../data/view-maintenance.ts"
-import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
-import type { Clock } from "../../../runtime/clock.ts"
+import { isUnstored, readsTable } from "../../../data/view-totals.ts"
+import { reportIfBug } from "../../../runtime/bugs.ts"
 import type { StateFile } from "../../../runtime/state-file.ts"
 import { BuildWatch } from "../../cluster/build-watch.ts"
-import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
+import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { supports } from "../../cluster/features.ts"
 import { type Buckets, partsWithin } from "../../cluster/ring-buckets.ts"
 import { type JobOrder, jobId } from "../../cluster/view-jobs.ts"
 import type { RateLimiter } from "../../requests/backlog-rate-limiter.ts"
 import { allReplicasSendUpdates } from "../entries/base-replicas.ts"
-import { RangeJob, unwrapPlaced } from "../state/range-job.ts"
-import type { BuildAgreement } from "./build-agreement.ts"
 import { Checkpoints } from "../state/checkpoints.ts"
-import type { FailedRows } from "../entries/failed-rows.ts"
 import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
-import { InFlightUpdates } from "./in-flight-updates.ts"
-import type { Outbox } from "../outbox/outbox.ts"
-import { walkRows } from "../entries/row-walk.ts"
-import type { BackfillSender } from "./backfill-sender.ts"
+import { unwrapPlaced } from "../state/range-job.ts"
 import { allDefinedViews, baseTableOf, isUnchanged } from "../state/view-state.ts"
-import { isUnstored, readsTable } from "../../../data/view-totals.ts"
 import type { NodeTotals } from "../totals/node-totals.ts"
+import { LeafComparison, type LeafComparisonDeps } from "./leaf-comparison.ts"
+import { type BuildPosition, type OwnedRange, ViewBuild, type ViewBuildDeps, sendEntries } from "./view-build.ts"
 
-/**
- * The scan waits while more obligations than this are pending. The limit is low enough that the outbox, which delivers
- * them, can serve all view replicas from one read of each row.
- */
-const MAX_OPEN = 2000
 const STAGE_RETRY_MS = 500
 
-export interface ViewBuilderOptions {
-  readonly self: number
-  readonly store: () => LocalStore
-  readonly metadata: ClusterMetadata
-  readonly outbox: Outbox
+export interface ViewBuilderOptions extends ViewBuildDeps, LeafComparisonDeps {
   readonly totals: Pick<NodeTotals, "counted">
-  readonly batchSender: BackfillSender
-  readonly failedRows: FailedRows
-  readonly agreement: BuildAgreement
-  readonly clock: Clock
   readonly file: StateFile
-  /** The limit on the size of pending updates. See `InFlightUpdatesOptions.maxOpenBytes`. */
-  readonly maxOpenBytes: number
-  readonly log: (line: string) => void
-  readonly reportBug: ReportBug
 }
 
 /** Resolves once a result table is built and current. Rejects with a RequestError. */
 export type WaitForStage = (result: TableSchema) => Promise<void>
 
-interface OwnedRange extends TokenRange {
-  /** The range's primary replica, which builds it first. */
-  readonly primary: number
-}
-
 /**
  * The position from which a build resumes after a restart. Serialized as JSON; property names are part of the format.
  */
-interface BuildCheckpoint {
+interface BuildCheckpoint extends BuildPosition {
   /** The epoch of the metadata from which the ranges were computed. */
   readonly epoch: number
-  /** The index of the current range, in build order. */
-  readonly index: number
-  readonly token: Token
 }
 
 export class ViewBuilder {
@@ -91,10 +52,13 @@ export class ViewBuilder {
   readonly #throttles = new Map<string, JobThrottle>()
   readonly #options: ViewBuilderOptions
   readonly #watch: BuildWatch
+  readonly #comparison: LeafComparison
   #waitForStage: WaitForStage | undefined
 
+  /** REQUIRES: the router has not started. */
   constructor(options: ViewBuilderOptions) {
     this.#options = options
+    this.#comparison = new LeafComparison(options)
     this.#checkpoints = new Checkpoints(options.file, options.log)
     this.#watch = new BuildWatch({ ...options, doing: "View build", builds: viewsOf, run: (id) => this.#run(id) })
   }
@@ -106,7 +70,6 @@ export class ViewBuilder {
 
   stop(): void {
     this.#watch.stop()
-    this.#options.batchSender.stop()
   }
 
   /** Returns the progress of the running builds, by job id. */
@@ -123,7 +86,7 @@ export class ViewBuilder {
       if (await this.#build(view, throttle)) await this.#report(view, "SUCCESS")
     this.#throttles.delete(id)
     if (!this.#watch.isStopped) this.#checkpoints.keepOnly((job) => job !== id)
-    this.#options.agreement.forget(view)
+    this.#comparison.forget(view)
     this.#watch.forget(view)
   }
 
@@ -141,7 +104,7 @@ export class ViewBuilder {
    * until a REFRESH) meanwhile, or if this node stops. REQUIRES: `#isWanted` holds for the view.
    */
   async #build(viewId: number, throttle: JobThrottle): Promise<boolean> {
-    const { self, metadata, agreement, clock, log } = this.#options
+    const { metadata, log } = this.#options
     // A non-immediate view shows its table as of the last refresh. This one has been refreshed before, so this node
     // joined after it was built. The node's base rows are newer than that refresh, so it does not build from them. It
     // receives the view's rows by streaming instead.
@@ -158,44 +121,26 @@ export class ViewBuilder {
     const saved = this.#checkpoints.get(id)
     const from = saved !== undefined && isUnchanged(snapshot, [view], saved.epoch) ? saved : null
     log(`${from === null ? "Starting new" : "Resuming"} view build of ${view.keyspace}.${view.name}`)
-    const ranges = this.#ownedRanges(base)
-    let work: InFlightUpdates | null = null
-    const job = new RangeJob({
-      clock,
-      ranges,
-      position: { left: [...ranges.keys()].slice(from?.index), token: from?.token ?? null },
+    const isWanted = untilFalse(() => this.#isWanted(viewId))
+    const build = new ViewBuild(this.#options, {
+      base,
+      view,
+      ranges: this.#ownedRanges(base),
       throttle,
-      shouldContinue: () => this.#isWanted(viewId),
-      checkpoint: async (index, token) => {
-        await work?.waitUntilAtMost(0)
-        await this.#checkpoints.set(id, { epoch: snapshot.epoch, index, token })
-      },
+      comparison: this.#comparison,
+      isWanted,
+      // When the ring changes, nodes may disagree on who is primary, and two of them could wait for each other forever.
+      mayWait: () => isWanted() && metadata.current().ringEpoch === snapshot.ringEpoch,
+      checkpoint: ({ index, token: { high, low } }) =>
+        this.#checkpoints.set(id, { epoch: snapshot.epoch, index, token: { high, low } }),
     })
-    for (const range of ranges.slice(0, from?.index ?? 0)) if (range.primary === self) agreement.built(viewId, range)
-    // Stop waiting for primary replicas when the ring changes. Nodes may then disagree on who is primary, and two of
-    // them could wait for each other forever.
-    const mayWait = (): boolean => job.shouldContinue() && metadata.current().ringEpoch === snapshot.ringEpoch
     const changes = (): number | undefined => this.#options.store().scrub?.changes(base.id)
     const changesBefore = changes()
-    let mayDiffer = saved !== undefined
-    let rows = 0
-    const isDone = await job.run(async (range, rest) => {
-      const { primary } = range
-      if (!(await job.wait())) return false
-      const isBuilt = primary !== self && (await agreement.hasBuilt(primary, viewId, base, range, mayWait))
-      mayDiffer ||= primary !== self && !isBuilt
-      if (!isBuilt && job.shouldContinue()) {
-        work = new InFlightUpdates(base, view, this.#options)
-        await this.#scan(base, work, rest, job)
-        rows += work.sink.rows
-      }
-      if (primary === self && job.shouldContinue()) agreement.built(viewId, range)
-      return job.shouldContinue()
-    })
-    if (!isDone) return false
+    if (!(await build.run(from))) return false
+    const mayDiffer = saved !== undefined || build.hasDiffered
     const hasRingChanged = metadata.current().ringEpoch > view.descriptor.epoch
     if (hasRingChanged || mayDiffer || changes() !== changesBefore) await this.#startCatchUp(viewId, hasRingChanged)
-    log(`Completed view build of ${view.keyspace}.${view.name}: ${rows} rows built here`)
+    log(`Completed view build of ${view.keyspace}.${view.name}: ${build.rows} rows built here`)
     return true
   }
 
@@ -237,8 +182,8 @@ export class ViewBuilder {
   }
 
   /**
-   * Sends the view updates for all local base rows in these token buckets (equal slices of the ring) again. Resolves
-   * with true once all of them are acknowledged, and with false if it was stopped.
+   * Sends the entries of all local base rows in these token buckets (equal slices of the ring) again. Resolves with true
+   * once all are delivered, and with false if it was stopped.
    */
   async resend(
     view: TableSchema,
@@ -248,31 +193,14 @@ export class ViewBuilder {
   ): Promise<boolean> {
     const base = this.#options.metadata.current().schema.tableById(view.view?.baseTable ?? 0)
     if (base === null) return false
-    const options = { ...this.#options, batchSender: null }
-    const ranges = this.#ownedRanges(base).flatMap((range) => partsWithin(range, buckets))
-    const throttle = { wait: (rows: number) => rateLimiter.take(rows) }
-    const job = new RangeJob({ clock: options.clock, ranges, throttle, shouldContinue })
-    return job.run((range) => this.#scan(base, new InFlightUpdates(base, view, options), range, job))
-  }
-
-  /** Resolves with true once all obligations of the range are complete, and with false if the job was interrupted. */
-  async #scan(
-    base: TableSchema,
-    work: InFlightUpdates,
-    range: TokenRange,
-    job: RangeJob<TokenRange>,
-  ): Promise<boolean> {
-    let rowsReported = 0
-    const pause = async (): Promise<boolean> => {
-      await work.waitUntilAtMost(MAX_OPEN)
-      work.followSchema()
-      const rows = work.sink.rows - rowsReported
-      rowsReported = work.sink.rows
-      return job.pageDone(work.sink.token ?? range.start, rows)
-    }
-    if (!(await walkRows(this.#options.store(), base, range, work.sink, pause))) return false
-    await work.waitUntilAtMost(0)
-    return true
+    const rows = await sendEntries(this.#options, base, {
+      view,
+      ranges: this.#ownedRanges(base).flatMap((range) => partsWithin(range, buckets)),
+      isWanted: untilFalse(shouldContinue),
+      wait: (count) => rateLimiter.take(count),
+      delivered: () => Promise.resolve(),
+    })
+    return rows !== null
   }
 
   /**
@@ -289,6 +217,12 @@ export class ViewBuilder {
       .flatMap((range) => unwrapPlaced(range).map((part) => ({ ...part, primary: range.placement.read[0] ?? self })))
     return [...owned.filter(({ primary }) => primary === self), ...owned.filter(({ primary }) => primary !== self)]
   }
+}
+
+/** Once false, the result stays false, because a scan may have given up in the middle of its range. */
+function untilFalse(test: () => boolean): () => boolean {
+  let holds = true
+  return () => (holds &&= test())
 }
 
 function viewsOf(snapshot: Snapshot): TableId[] {

@@ -1,21 +1,15 @@
-// Paged scans over this node's rows of a table in a token range. The view builder uses one scan to produce view
-// updates, and another to compute a digest that it compares with another replica's.
-import { ByteReader, ByteWriter, copyOf } from "../../../data/bytes.ts"
+// Paged scans over this node's rows of a table in a token range, for work that needs them decoded.
+import { ByteReader } from "../../../data/bytes.ts"
 import type { LocalStore, RowSink, KeyedRow } from "../../../data/local-store.ts"
 import { copyTombstone } from "../../../data/range-tombstones.ts"
 import { coveringDeletion, mergeRows } from "../../../data/reconcile.ts"
 import type { Deletion, RangeTombstone } from "../../../data/row.ts"
-import { FLAG, decodeRow, encodeRangeTombstone, itemFlags } from "../../../data/row-format.ts"
+import { decodeRow } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
-import { Buffer, md5 } from "../../../runtime/pure.ts"
+import { Buffer } from "../../../runtime/pure.ts"
 
 const ROWS_PER_STEP = 500
-/**
- * The digest hashes its input in chunks of about this size. Chunk boundaries depend only on the rows, so that equal
- * rows give equal digests on every node.
- */
-const HASHED_AT_ONCE = 64 * 1024
 
 /**
  * Passes the rows of the range to the sink, and awaits `pause` after each page. Returns false if `pause` stopped the
@@ -28,7 +22,7 @@ export async function walkRows(
   sink: RowSink,
   pause: () => Promise<boolean>,
 ): Promise<boolean> {
-  const cursor = store.cursor(table.id, range, null)
+  const cursor = store.cursor(table.id, range)
   try {
     for (;;) {
       const isMore = await cursor.next(ROWS_PER_STEP, sink)
@@ -72,56 +66,4 @@ export class KeyedRowSink implements RowSink {
     return true
   }
   partitionEnd(): void {}
-}
-
-/**
- * Returns a digest of 16 bytes, which is equal on two replicas if they hold the same rows and deletions in the range.
- * Static rows are ignored.
- */
-export async function digestRows(store: LocalStore, table: TableSchema, range: TokenRange): Promise<Buffer> {
-  const sink = new DigestSink()
-  const cursor = store.cursor(table.id, range, null)
-  try {
-    while (await cursor.next(ROWS_PER_STEP, sink));
-  } finally {
-    cursor.close()
-  }
-  return sink.result()
-}
-
-class DigestSink implements RowSink {
-  readonly #out = new ByteWriter()
-  #digest: Buffer = Buffer.alloc(16)
-  #key: Buffer = Buffer.alloc(0)
-  #tokenLow = 0
-
-  partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
-    // The cursor announces a partition again when it continues on the next page. Hash its key only once.
-    if (token.low === this.#tokenLow && this.#key.equals(key)) return
-    this.#tokenLow = token.low
-    this.#key = copyOf(key, 0, key.length)
-    this.#out.uint16(key.length)
-    this.#out.bytes(key)
-    if (deletion !== null) this.#out.timestamp(deletion.timestampHigh, deletion.timestampLow)
-  }
-  rangeTombstone(tombstone: RangeTombstone): void {
-    encodeRangeTombstone(tombstone, this.#out)
-  }
-  row(bytes: Uint8Array, from: number, to: number): boolean {
-    const source = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-    if ((itemFlags(source, from) & FLAG.static) !== 0) return true
-    this.#out.copy(source, from, to)
-    if (this.#out.length >= HASHED_AT_ONCE) this.#fold()
-    return true
-  }
-  partitionEnd(): void {}
-
-  result(): Buffer {
-    this.#fold()
-    return this.#digest
-  }
-  #fold(): void {
-    this.#digest = md5(this.#digest, this.#out.view())
-    this.#out.reset()
-  }
 }

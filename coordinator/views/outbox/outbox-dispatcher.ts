@@ -85,10 +85,6 @@ export class OutboxDispatcher {
     for (const target of obligation.waitsFor) this.#queues.get(target)?.noteEnded()
   }
 
-  nextNumber(target: number): number {
-    return this.#queue(target).nextNumber()
-  }
-
   handleAck(target: number, number: number, refused: readonly number[]): void {
     const queue = this.#queues.get(target)
     const batch = queue?.acknowledged(number) ?? null

@@ -312,11 +312,6 @@ export class Outbox {
     this.#dispatcher.handleAck(target, number, refused)
   }
 
-  /** Allocates a batch number for a backfill batch, which bypasses the outbox. The outbox ignores its ack. */
-  nextNumber(target: number): number {
-    return this.#dispatcher.nextNumber(target)
-  }
-
   /** Resumes sending when a node comes up. */
   nodeUp(_target: number): void {
     this.#dispatcher.pumpSoon()

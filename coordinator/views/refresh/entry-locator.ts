@@ -166,7 +166,7 @@ export class EntryLocator {
     const version = `${view.id} ${snapshot.ringEpoch} ${entries.heldOf(view.id)} ${store().scrub?.changes(view.id)}`
     if (this.#latestKeys?.mayJoin(version) === true) return this.#latestKeys
     const ranges = replicatedRanges(snapshot, view.keyspace, self)
-    const cursors = ranges.map((range) => store().cursor(view.id, range, null))
+    const cursors = ranges.map((range) => store().cursor(view.id, range))
     return (this.#latestKeys = new EntryKeyScan({ base, view, version, cursors, stepEntries, isHeld }))
   }
 

@@ -134,7 +134,7 @@ export class DigestTask {
     job: RangeJob<TokenRange>,
   ): Promise<boolean> {
     const { store, sizes } = this.#deps
-    const cursor = store().cursor(table.id, range, null)
+    const cursor = store().cursor(table.id, range)
     try {
       for (let isMore = true; isMore;) {
         sink.work = 0

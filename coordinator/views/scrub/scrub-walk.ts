@@ -184,7 +184,7 @@ export class ScrubWalk {
       return params.onPageDone(range.end, 0)
     }
     const limit = Math.max(sizes.scrubPageRows, params.concurrency ?? 0)
-    const cursor = store().cursor(view.id, range, null)
+    const cursor = store().cursor(view.id, range)
     try {
       for (;;) {
         const page = new UnsettledPage(view, differences, limit)

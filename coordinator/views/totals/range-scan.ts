@@ -1,9 +1,11 @@
 // A scan of token ranges that runs beside writes. Its owner applies the writes to rows that the scan has passed, and
 // ignores the others, which the scan will find as they are then. Each row thus counts exactly once.
-import type { ObservableRows, RowPosition, StoredRow } from "../../../data/row-observer.ts"
+import { RowBatch, type ScanStep, type Scanner } from "../../../data/row-batch.ts"
+import type { RowPosition, StoredRow } from "../../../data/row-observer.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { compareTokens, rangeContains } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
+import type { MaybePromise } from "../../../runtime/pure.ts"
 import { clusteringOf } from "./live-row.ts"
 
 /** Returns the index of the range that has the token, or -1. REQUIRES: the ranges ascend, and none wraps around. */
@@ -21,6 +23,7 @@ export function indexOfRange(ranges: readonly TokenRange[], token: Token): numbe
 export class RangeScan {
   readonly #table: TableSchema
   readonly #ranges: readonly TokenRange[]
+  readonly #batch = new RowBatch()
   #index = 0
   #after: RowPosition | null = null
 
@@ -34,10 +37,21 @@ export class RangeScan {
     return this.#after ?? this.#ranges[this.#index]?.start ?? null
   }
 
-  /** Throws the errors of `ObservableRows.scan`, after which the scan is useless. REQUIRES: it has not ended. */
-  step(rows: ObservableRows, limit: number, visit: (row: StoredRow) => void): void {
-    this.#after = rows.scan(this.#table.id, this.#ranges[this.#index] as TokenRange, this.#after, limit, visit)
+  /** REQUIRES, like `step`: the scan has not ended. */
+  prefetch(scanner: Scanner, maxRows: number): MaybePromise<void> {
+    return scanner.prefetch(this.#step(maxRows))
+  }
+
+  /** Throws the errors of `Scanner.scan`, after which the scan is useless. */
+  step(scanner: Scanner, maxRows: number): RowBatch {
+    this.#after = scanner.scan(this.#step(maxRows), this.#batch)
     if (this.#after === null) this.#index++
+    return this.#batch
+  }
+
+  #step(maxRows: number): ScanStep {
+    const range = this.#ranges[this.#index] as TokenRange
+    return { table: this.#table.id, range, after: this.#after, maxRows, isAsObserved: true }
   }
 
   hasPassed(row: StoredRow): boolean {

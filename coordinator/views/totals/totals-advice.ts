@@ -4,7 +4,8 @@ import { expiringTotalsText, useOfEntries } from "../../../cql/schema/view-aggre
 import { TotalsPlan } from "../../../cql/views/stored/totals-plan.ts"
 import { shownFullName } from "../../../data/logical-schema.ts"
 import { WHOLE_RING, ringFraction } from "../../../data/range-set.ts"
-import type { ObservableRows, RowPosition } from "../../../data/row-observer.ts"
+import { RowBatch, samplePartition } from "../../../data/row-batch.ts"
+import type { RowPosition } from "../../../data/row-observer.ts"
 import type { KeyspaceDescriptor, Schema, TableSchema } from "../../../data/schema.ts"
 import { rootsOf } from "../../../data/stages.ts"
 import type { TokenRange } from "../../../data/topology.ts"
@@ -90,20 +91,16 @@ export class TotalsAdvice {
     const samplesOf = new Map<GroupName, number>()
     let [rows, entries, left] = [0, 0, SAMPLES]
     let hasExpiries = false
+    const batch = new RowBatch()
     let after: RowPosition | null = null
     do {
       const totals = counter.empty()
-      after = (store().rows as ObservableRows).scan(
-        counter.base.id,
-        RING,
-        after && { ...after, clustering: null },
-        SAMPLE_ROWS,
-        (row) => {
-          rows++
-          hasExpiries ||= expiriesOf(row).length > 0
-          counter.count(totals, row, nowSeconds, 1)
-        },
-      )
+      after = samplePartition(store(), counter.base.id, after, { maxRows: SAMPLE_ROWS }, batch)
+      batch.forEachRow((row) => {
+        rows++
+        hasExpiries ||= expiriesOf(row).length > 0
+        counter.count(totals, row, nowSeconds, 1)
+      })
       for (const [name, total] of totals.groups) {
         samplesOf.set(name, (samplesOf.get(name) ?? 0) + 1)
         entries += total.rows

@@ -1,6 +1,5 @@
 // A replica's side of a read of totals (totals-messages.ts).
 import { minOf } from "../../../data/arrays.ts"
-import type { ObservableRows } from "../../../data/row-observer.ts"
 import { groupDepth } from "../../../data/view-groups.ts"
 import { MAX_MESSAGE_SIZE } from "../../../runtime/network.ts"
 import { Buffer } from "../../../runtime/pure.ts"
@@ -107,7 +106,6 @@ async function sum(deps: ServerDeps, view: ViewCounting, request: TotalsRequest 
   const { counter, listeners, changes } = view.ranges
   // The listener below must get every write to the rows that it has counted.
   if (changes.since(request.positions[0] as number) === null) return refusal(request, "later")
-  const rows = deps.store().rows as ObservableRows
   const partsNow = (): RangeTotals[] => request.sections.flatMap(({ range }) => view.ranges.tiling(range) ?? [])
   const unmatched = new UnmatchedCount(
     counter,
@@ -120,9 +118,9 @@ async function sum(deps: ServerDeps, view: ViewCounting, request: TotalsRequest 
   const deadlineMs = startMs + request.timeoutMs
   listeners.add(listener)
   try {
-    for (let from = scan.token; from !== null; from = scan.token) {
-      await rows.prefetch(counter.base.id, from, sizes.totalsLeafRows)
-      scan.step(rows, sizes.totalsStepRows, add)
+    while (scan.token !== null) {
+      await scan.prefetch(deps.store(), sizes.totalsLeafRows)
+      scan.step(deps.store(), sizes.totalsStepRows).forEachRow(add)
       if (!clock.isSliceOver(startMs)) continue
       await clock.nextSlice()
       if ((startMs = clock.monotonicMs()) > deadlineMs) return refusal(request, "later")

@@ -184,24 +184,20 @@ export class ViewCounting {
     this.#isHurried ? this.#afterBuildStep(...step) : this.#deps.clock.sleep(RENEWAL_PAUSE_MS)
 
   async #count(range: TokenRange, afterStep: AfterStep, isDryRun = false): Promise<Difference[] | null> {
-    const { sizes } = this.#deps
+    const { sizes, store } = this.#deps
     if (this.#task.isStopped || this.hasOverflowed) return null
     const counting = new RangeTotals(this.ranges, range, this.#nowSeconds)
     const scan = counting.scan as RangeScan
     const isWanted = (): boolean => this.ranges.all.has(counting)
     this.ranges.add(counting)
     try {
-      for (let from = scan.token; from !== null && isWanted(); from = scan.token) {
-        await this.#rows.prefetch(this.ranges.counter.base.id, from, sizes.totalsStepRows)
+      while (scan.token !== null && isWanted()) {
+        await scan.prefetch(store(), sizes.totalsStepRows)
         this.advance()
-        let rows = 0
-        if (isWanted())
-          scan.step(this.#rows, sizes.totalsStepRows, (row) => {
-            rows++
-            counting.add(row)
-          })
+        const batch = isWanted() ? scan.step(store(), sizes.totalsStepRows) : null
+        batch?.forEachRow(counting.add)
         this.#checkMemory()
-        if ((await afterStep(rows, scan.token ?? range.end, isWanted)) === false) return null
+        if ((await afterStep(batch?.rowCount ?? 0, scan.token ?? range.end, isWanted)) === false) return null
       }
       const found = isWanted() ? await this.check.compare(counting, isDryRun) : null
       if (!isWanted()) return null
