@@ -46,6 +46,10 @@ import { PaxosProposer } from "./paxos/paxos-proposer.ts"
 import { PaxosReplica } from "./paxos/paxos-replica.ts"
 import { ReadPath } from "./reads/read-path.ts"
 import { ReadReconciler } from "./reads/read-reconciler.ts"
+import type { ReducibleSink } from "../cql/select/run/reduction.ts"
+import { validateForRead } from "./cluster/consistency.ts"
+import { ReducedScan, type ScanParts } from "./scans/reduced-scan.ts"
+import { ScanReplicas } from "./scans/scan-replicas.ts"
 import { Replica } from "./replica.ts"
 import { ReplicaLatency } from "./reads/replica-latency.ts"
 import { VERB } from "./requests/messages.ts"
@@ -93,6 +97,7 @@ export class NodeCoordinator implements Coordinator {
   /** The running statements that read before they write, which `isWriting` cannot see yet. Serial reads are among them. */
   readonly readingWriters = new PendingWork()
   readonly #groupReads: GroupReadParts
+  readonly #scanParts: ScanParts
   readonly clock: Clock
   /** The keys that statements have read ahead and not used yet (statements/key-read-ahead.ts). */
   earlyReads = 0
@@ -158,6 +163,8 @@ export class NodeCoordinator implements Coordinator {
       this.read(command, consistency, sink, completion),
     )
     this.#groupReads = { deps, view, exchanges, latency, reads: this.#reads }
+    const scans = { admission: exchanges.admission, replicas: new ScanReplicas(deps), random: random.child("scans") }
+    this.#scanParts = { ...this.#groupReads, ...scans }
     this.#replica = new Replica(deps, readLocally, () => acceptor.settled().then(deps.writesSettled), this.#local)
     this.#batches = new BatchLog(deps, view, this.#writes, this, batchTracker)
     this.#counters = new CounterWrites(deps, view, this.#requests, this.#writes)
@@ -223,7 +230,23 @@ export class NodeCoordinator implements Coordinator {
       this.#nearestReads.read(command, nearest, consistency, sink, completion)
     else if (isSerial(consistency) && command.target.kind === "partition" && command.table.kind === "table")
       this.#readSerially(command, consistency, sink, completion)
-    else this.#reads.read(command, consistency, sink, completion)
+    else if (!this.#scanReduced(command, consistency, sink, completion))
+      this.#reads.read(command, consistency, sink, completion)
+  }
+
+  /** Returns false, and does nothing, unless the replicas can filter or aggregate the rows of this command. */
+  #scanReduced(command: ReadCommand, level: Consistency, rows: RowSink, completion: Completion): boolean {
+    const { target } = command
+    if (target.kind !== "range" || command.reversed || command.acceptsIncomplete === true) return false
+    const sink = rows as ReducibleSink
+    const reduction = "reduction" in rows ? sink.reduction() : null
+    if (reduction === null || !supports(this.#metadata, "reducedScans")) return false
+    validateForRead(level)
+    new ReducedScan(this.#scanParts, command, level, sink, completion).run(target.range, reduction).then(
+      () => completion.done(null),
+      (error: unknown) => completion.done(clientErrorOf(error)),
+    )
+    return true
   }
 
   /**

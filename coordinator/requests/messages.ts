@@ -76,6 +76,8 @@ export const VERB = {
   totalsAnswer: 39,
   scrub: 40,
   scrubAnswer: 41,
+  scan: 42,
+  scanAnswer: 43,
   heartbeat: 64,
   metadata: 65,
   hello: 66,

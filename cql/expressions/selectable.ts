@@ -99,6 +99,7 @@ export class SelectableCompiler {
   column(column: ColumnSchema): Expression {
     const slot = this.slotOf(column)
     const expression: Expression = { type: column.type, name: column.name, evaluate: (scope) => scope.row.value(slot) }
+    PLAIN_COLUMNS.set(expression, column)
     return this.#context.hidesMasked === true && column.mask !== undefined
       ? this.#masked(column.mask, expression)
       : expression
@@ -532,4 +533,11 @@ function scalarEvaluator(
       operands.map((operand) => operand.evaluate(scope)),
       context.functions,
     )
+}
+
+const PLAIN_COLUMNS = new WeakMap<Expression, ColumnSchema>()
+
+/** Returns the column whose stored value the expression is, without a mask or a cast. */
+export function plainColumnOf(expression: Expression): ColumnSchema | undefined {
+  return PLAIN_COLUMNS.get(expression)
 }

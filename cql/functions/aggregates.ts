@@ -1,66 +1,62 @@
 // The native aggregate functions: COUNT, MIN, MAX, SUM and AVG. They skip nulls, and an average has the type of its
 // argument. Their running states are in accumulators.ts.
 import type { CqlType } from "../../data/cql-type.ts"
-import type { ValueComparator } from "../../data/types/operations.ts"
-import { Count, DecimalSum, Extreme, FloatingSum, IntegerSum } from "./accumulators.ts"
-import { type AggregateFunction, type AggregateState, type Overload, native } from "./function.ts"
+import { compareValues } from "../../data/types/type-operations.ts"
+import { type Accumulator, Count, DecimalSum, Extreme, FloatingSum, IntegerSum } from "./accumulators.ts"
+import { type AggregateFunction, type Overload, native } from "./function.ts"
 import { NUMERIC_TYPES, type NumericName } from "../values/numbers.ts"
 
-function numericState(name: NumericName, average: boolean): AggregateState {
-  if (name === "decimal") return new DecimalSum(average)
-  if (name === "float" || name === "double") return new FloatingSum(name, average)
-  return new IntegerSum(name, average)
+/** Identifies one of these functions to another node. Serialized as JSON; property names are part of the format. */
+export interface NativeAggregate {
+  readonly name: "count" | "min" | "max" | "sum" | "avg"
+  /** The type of the argument, or null for COUNT(*). */
+  readonly type: CqlType | null
 }
+
+const NATIVE = new WeakMap<AggregateFunction, NativeAggregate>()
 
 /** COUNT(*), which the parser turns into a call without arguments. */
-export const COUNT_ROWS: AggregateFunction = {
-  kind: "aggregate",
-  name: "count",
-  argumentTypes: [],
-  returnType: native("bigint"),
-  newState: () => new Count(true),
+export const COUNT_ROWS = nativeAggregate({ name: "count", type: null })
+
+export const AGGREGATE_FUNCTIONS: readonly [string, readonly Overload[]][] = [
+  ...(["count", "min", "max"] as const).map((name): [string, Overload[]] => [name, [ofAnyType(name)]]),
+  ...(["sum", "avg"] as const).map((name): [string, Overload[]] => [
+    name,
+    NUMERIC_TYPES.map((type) => nativeAggregate({ name, type: native(type) })),
+  ]),
+]
+
+export function nativeAggregateOf(aggregate: AggregateFunction): NativeAggregate | undefined {
+  return NATIVE.get(aggregate)
 }
 
-function count(type: CqlType): AggregateFunction {
-  return {
+export function accumulatorsOf({ name, type }: NativeAggregate): () => Accumulator {
+  if (name === "count" || type === null) return () => new Count(type === null)
+  if (name === "min" || name === "max") {
+    const compare = compareValues(type)
+    return () => new Extreme(name, compare)
+  }
+  const [numeric, isAverage] = [(type as { readonly name: NumericName }).name, name === "avg"]
+  if (numeric === "decimal") return () => new DecimalSum(isAverage)
+  if (numeric === "float" || numeric === "double") return () => new FloatingSum(numeric, isAverage)
+  return () => new IntegerSum(numeric, isAverage)
+}
+
+function nativeAggregate({ name, type }: NativeAggregate): AggregateFunction {
+  const aggregate: AggregateFunction = {
     kind: "aggregate",
-    name: "count",
-    argumentTypes: [type],
-    returnType: native("bigint"),
-    newState: () => new Count(false),
+    name,
+    argumentTypes: type === null ? [] : [type],
+    returnType: name === "count" || type === null ? native("bigint") : type,
+    newState: accumulatorsOf({ name, type }),
   }
+  NATIVE.set(aggregate, { name, type })
+  return aggregate
 }
 
-export function aggregateFunctions(comparatorOf: (type: CqlType) => ValueComparator): [string, readonly Overload[]][] {
-  const extreme = (name: "min" | "max", type: CqlType): AggregateFunction => {
-    const compare = comparatorOf(type)
-    return {
-      kind: "aggregate",
-      name,
-      argumentTypes: [type],
-      returnType: type,
-      newState: () => new Extreme(name, compare),
-    }
+function ofAnyType(name: NativeAggregate["name"]): Overload {
+  return (args) => {
+    const type = args.length === 1 ? args[0]?.type : null
+    return type === null || type === undefined ? null : nativeAggregate({ name, type })
   }
-  const ofAnyType =
-    (make: (type: CqlType) => AggregateFunction): Overload =>
-    (args) => {
-      const type = args.length === 1 ? args[0]?.type : null
-      return type === null || type === undefined ? null : make(type)
-    }
-  const numeric = (name: "sum" | "avg"): Overload[] =>
-    NUMERIC_TYPES.map((type) => ({
-      kind: "aggregate" as const,
-      name,
-      argumentTypes: [native(type)],
-      returnType: native(type),
-      newState: () => numericState(type, name === "avg"),
-    }))
-  return [
-    ["count", [ofAnyType(count)]],
-    ["min", [ofAnyType((type) => extreme("min", type))]],
-    ["max", [ofAnyType((type) => extreme("max", type))]],
-    ["sum", numeric("sum")],
-    ["avg", numeric("avg")],
-  ]
 }

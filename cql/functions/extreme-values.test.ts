@@ -4,9 +4,9 @@ import { Buffer } from "node:buffer"
 import { expect, test } from "vitest"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { compareValues, validate } from "../../data/types/type-operations.ts"
+import { validate } from "../../data/types/type-operations.ts"
 import { RequestError } from "../errors.ts"
-import { aggregateFunctions } from "./aggregates.ts"
+import { AGGREGATE_FUNCTIONS } from "./aggregates.ts"
 import { type ArithmeticOperator, arithmeticType, calculate, negate } from "./arithmetic.ts"
 import { blobFunctions } from "./blob-functions.ts"
 import { castFunction } from "./cast.ts"
@@ -137,7 +137,7 @@ test.each<[string, [string, readonly Overload[]][]]>([
   ["times", timeFunctions()],
   ["mathematics", mathFunctions()],
   ["blobs", blobFunctions((type, bytes) => validate(native(type), bytes) === null)],
-  ["aggregates", aggregateFunctions(compareValues)],
+  ["aggregates", AGGREGATE_FUNCTIONS],
 ])("functions: %s", (_name, overloads) => {
   const all = named(overloads)
   expect(all.length).toBeGreaterThan(5)

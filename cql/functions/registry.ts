@@ -5,10 +5,10 @@
 import { pushAll } from "../../data/arrays.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { compareValues, validate } from "../../data/types/type-operations.ts"
+import { validate } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { ADDED_OVERLOADS, CORRECTED_OVERLOADS } from "./added-overloads.ts"
-import { aggregateFunctions } from "./aggregates.ts"
+import { AGGREGATE_FUNCTIONS } from "./aggregates.ts"
 import { blobFunctions } from "./blob-functions.ts"
 import { collectionFunctions } from "./collection-functions.ts"
 import { durationAggregate } from "./duration-aggregates.ts"
@@ -63,7 +63,7 @@ const BASIC: ReadonlyMap<string, readonly Overload[]> = new Map<string, readonly
   ...vectorFunctions(),
   ...mathFunctions(),
   ...blobFunctions((type, bytes) => validate(native(type), bytes) === null),
-  ...aggregateFunctions(compareValues),
+  ...AGGREGATE_FUNCTIONS,
 ])
 
 /**

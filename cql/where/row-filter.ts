@@ -1,13 +1,19 @@
-// The row filters of ALLOW FILTERING. They are evaluated after the replicas' responses have been merged. A null value
-// satisfies no condition.
+// The row filters of ALLOW FILTERING. They are evaluated on rows on which the replicas agree, or which have been merged. A
+// null value satisfies no condition.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { analyze } from "../../data/index-analyzer.ts"
-import type { ColumnSchema, IndexSchema } from "../../data/schema.ts"
+import type { ColumnSchema, IndexSchema, TableSchema } from "../../data/schema.ts"
 import { unpackCollection } from "../../data/types/collections.ts"
 import type { ValueComparator } from "../../data/types/operations.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import type { BoundValues } from "../request.ts"
-import type { CollectionCondition, Limit, Restriction, Tuple } from "../expressions/select-restriction.ts"
+import type {
+  CollectionCondition,
+  KeyRestriction,
+  Limit,
+  Restriction,
+  Tuple,
+} from "../expressions/select-restriction.ts"
 import { includesBound } from "./null-comparisons.ts"
 import { likeTest } from "./select-like.ts"
 import { SortedTuples } from "./sorted-tuples.ts"
@@ -22,8 +28,19 @@ export interface SlotValues {
   source(slot: number): Uint8Array
 }
 
-/** A condition with its values bound. */
-export type RowPredicate = (row: SlotValues) => boolean
+/** A condition with its values bound. If it has a `condition`, another node can evaluate it too. */
+export type RowPredicate = ((row: SlotValues) => boolean) & { condition?: BoundCondition }
+
+/** A comparison of columns with values. Serialized as JSON; property names are part of the format. */
+export interface BoundCondition {
+  /** Column ids. */
+  readonly columns: readonly number[]
+  /** The values of `=` or IN. If there are any, the other properties are absent. */
+  readonly among?: readonly Tuple[]
+  readonly lower?: BoundLimit | null
+  readonly upper?: BoundLimit | null
+  readonly excluded?: readonly Tuple[] | undefined
+}
 
 /** A compiled condition. It is called once per request to bind its values. */
 export type FilterSource = (values: BoundValues) => RowPredicate
@@ -59,34 +76,56 @@ export function compileFilter(
     slot: slotOf(column),
     compare: orderOf(column.type),
   }))
-  switch (restriction.kind) {
-    case "eq":
-      return (values) => {
-        const tuple = copyTuple(restriction.tuple(values, true))
-        return (row) => compareRow(row, operands, tuple) === 0
-      }
-    case "in":
-      return (values) => {
-        const comparators = operands.map(({ compare }) => compare)
-        const tuples = new SortedTuples(restriction.tuples(values, true).map(copyTuple), comparators)
-        return (row) => tuples.search((tuple) => compareRow(row, operands, tuple)) >= 0
-      }
-    case "slice":
-      return (values) => {
-        const lower = bindLimit(restriction.lower, values)
-        const upper = bindLimit(restriction.upper, values)
-        const isWithin: RowPredicate = (row) =>
-          withinLimit(row, operands, lower, 1) && withinLimit(row, operands, upper, -1)
-        if (restriction.excluded === undefined) return isWithin
-        const differs = differsFromAll(operands, restriction.excluded(values, true))
-        return (row) => isWithin(row) && differs(row)
-      }
+  const columns = restriction.columns.map(({ id }) => id)
+  return (values) => {
+    const condition = bindCondition(restriction, columns, values)
+    const test = testOf(condition, operands)
+    if (orderOf === compareValues) test.condition = condition
+    return test
   }
+}
+
+export function conditionTest(
+  condition: BoundCondition,
+  table: TableSchema,
+  slotOf: (id: number) => number,
+): RowPredicate {
+  const typeOf = (id: number): ColumnSchema["type"] => (table.columnById[id] as ColumnSchema).type
+  return testOf(
+    condition,
+    condition.columns.map((id) => ({ slot: slotOf(id), compare: compareValues(typeOf(id)) })),
+  )
+}
+
+function bindCondition(restriction: KeyRestriction, columns: readonly number[], values: BoundValues): BoundCondition {
+  if (restriction.kind === "eq") return { columns, among: [copyTuple(restriction.tuple(values, true))] }
+  if (restriction.kind === "in") return { columns, among: restriction.tuples(values, true).map(copyTuple) }
+  const [lower, upper] = [bindLimit(restriction.lower, values), bindLimit(restriction.upper, values)]
+  return { columns, lower, upper, excluded: restriction.excluded?.(values, true).map(copyTuple) }
+}
+
+function testOf(
+  { among, lower = null, upper = null, excluded }: BoundCondition,
+  operands: readonly Operand[],
+): RowPredicate {
+  const only = among?.length === 1 ? among[0] : undefined
+  if (only !== undefined) return (row) => compareRow(row, operands, only) === 0
+  if (among !== undefined) {
+    const tuples = new SortedTuples(
+      among,
+      operands.map(({ compare }) => compare),
+    )
+    return (row) => tuples.search((tuple) => compareRow(row, operands, tuple)) >= 0
+  }
+  const isWithin: RowPredicate = (row) => withinLimit(row, operands, lower, 1) && withinLimit(row, operands, upper, -1)
+  if (excluded === undefined) return isWithin
+  const differs = differsFromAll(operands, excluded)
+  return (row) => isWithin(row) && differs(row)
 }
 
 function differsFromAll(operands: readonly Operand[], excluded: readonly Tuple[]): RowPredicate {
   const comparators = operands.map(({ compare }) => compare)
-  const byLength = Map.groupBy(excluded.map(copyTuple), ({ length }) => length)
+  const byLength = Map.groupBy(excluded, ({ length }) => length)
   const lists = [...byLength.values()].map((tuples) => new SortedTuples(tuples, comparators))
   return (row) =>
     operands.every(({ slot }) => row.length(slot) >= 0) &&
@@ -137,7 +176,8 @@ function withinLimit(row: SlotValues, operands: readonly Operand[], limit: Bound
 
 /** Compares the row's values with the tuple, column by column. Returns null if it reaches a null value. */
 function compareRow(row: SlotValues, operands: readonly Operand[], tuple: readonly Buffer[]): number | null {
-  for (const [index, wanted] of tuple.entries()) {
+  for (let index = 0; index < tuple.length; index++) {
+    const wanted = tuple[index] as Buffer
     const { slot, compare } = operands[index] as Operand
     const length = row.length(slot)
     if (length < 0) return null

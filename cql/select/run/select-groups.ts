@@ -5,7 +5,8 @@
 // equal keys can differ in bytes (1.5 and 1.50), this is the first row in clustering order even in a reversed read, so
 // that a group shows the same key in both directions.
 import { Buffer } from "../../../runtime/pure.ts"
-import { asBuffer, copyOf } from "../../../data/bytes.ts"
+import type { Accumulator } from "../../functions/accumulators.ts"
+import { type ByteReader, asBuffer, copyOf } from "../../../data/bytes.ts"
 import { componentEnd } from "../../../data/comparator.ts"
 import type { Cell } from "../../../data/row.ts"
 import { clusteringEnd, clusteringStart } from "../../../data/row-format.ts"
@@ -181,6 +182,15 @@ export class Groups {
       this.#reset()
     } else this.#add(supplied)
     return true
+  }
+
+  /** Adds the states of rows that a replica has folded (reduction.ts) to the current group. */
+  merge(states: ByteReader): void {
+    for (const [index, call] of this.#selection.aggregates.entries()) {
+      const other = call.function.newState() as Accumulator
+      other.read(states)
+      ;(this.#states[index] as Accumulator).merge(other, 1)
+    }
   }
 
   /** Like `row`, for a partition that has only a static row. */

@@ -1,6 +1,7 @@
 // Builds one result page: applies filters, limits and projection or aggregation, and sorts the rows if they are not
 // read in result order.
-import { ByteWriter, MAX_RESPONSE_BYTES } from "../../../data/bytes.ts"
+import { type Reduction, reductionOf } from "./reduction.ts"
+import { type ByteReader, ByteWriter, MAX_RESPONSE_BYTES } from "../../../data/bytes.ts"
 import { NO_LIMIT } from "../../../data/read-command.ts"
 import { clusteringStart, encodeRow, itemSize } from "../../../data/row-format.ts"
 import type { Nearest } from "../../../data/vector-similarity.ts"
@@ -227,6 +228,15 @@ export class Page {
     this.#output.row(bytes, from, this.#out)
     this.#added(start, prefixOf(bytes, clusteringStart(from), this.#definition.sortColumns))
     return true
+  }
+
+  /** Returns what replicas can do of the work for this page. */
+  reduction(): Reduction | null {
+    return reductionOf(this.#definition, this.#predicates, this.#perPartitionLimit !== NO_LIMIT)
+  }
+
+  folded(states: ByteReader): void {
+    ;(this.#groups as Groups).merge(states)
   }
 
   /** Like `row`. Filters and selectors read the group's key from a row that has nothing else. */

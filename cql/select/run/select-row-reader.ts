@@ -1,27 +1,20 @@
 // Extracts the columns that a SELECT needs from the merged rows of a read.
 //
 // Each requested column has a slot. For each row, the reader records the location of the slot's value (buffer, start,
-// length). For a SIMPLE row (plain cells with one timestamp, see data/row-format.ts) it copies nothing and allocates
-// nothing per cell, unless the caller needs the cells themselves. Other rows are decoded: cells that are dead at
-// `nowSeconds` become null, and a collection's cells are assembled into its serialized form.
+// length). Cells that are dead at `nowSeconds` become null. It copies nothing and allocates nothing per cell, unless the
+// caller needs the cells themselves, or a collection or a counter must be assembled from them.
 //
 // The partition key and the static row are passed in separate calls and stay valid for the rows that follow. The static
 // row is copied.
 import { Buffer } from "../../../runtime/pure.ts"
 import { ByteReader, type ByteWriter } from "../../../data/bytes.ts"
+import { CellCursor } from "../../../data/cell-cursor.ts"
 import { isCounterType, sumOfShards } from "../../../data/counters.ts"
 import { isMultiCell } from "../../../data/cql-type.ts"
 import { writtenPartitionKey } from "../../../data/key-forms.ts"
 import { hasBareKey, partitionKeyValues } from "../../../data/partition-key.ts"
 import { CELL_KIND, type Cell, type Row } from "../../../data/row.ts"
-import {
-  FLAG,
-  clusteringEnd,
-  clusteringStart,
-  decodeRow,
-  itemFlags,
-  simpleColumnsAt,
-} from "../../../data/row-format.ts"
+import { FLAG, clusteringEnd, clusteringStart, decodeRow, itemFlags } from "../../../data/row-format.ts"
 import type { ColumnSchema, Evaluator, TableSchema } from "../../../data/schema.ts"
 import { evaluatorOf } from "../../expressions/computation.ts"
 import type { RowValues } from "../../expressions/select-expression.ts"
@@ -55,6 +48,8 @@ export class RowReader implements RowValues {
   readonly #normalizedKeyTable: TableSchema | null
   #key: Uint8Array = NO_BYTES
   readonly #needsCells: boolean
+  readonly #assembles: boolean
+  readonly #cursor = new CellCursor()
 
   readonly #sources: Buffer[]
   readonly #starts: Int32Array
@@ -95,6 +90,7 @@ export class RowReader implements RowValues {
     this.#isKeyValue = table.partitionKey.length === 1 && !hasBareKey(table)
     this.#normalizedKeyTable = this.#keySlots.length > 0 && table.keyForms.partition !== null ? table : null
     this.#needsCells = needsCells
+    this.#assembles = columns.some(({ type }) => isMultiCell(type) || isCounterType(type))
     this.#sources = columns.map(() => NO_BYTES)
     this.#starts = new Int32Array(columns.length)
     this.#lengths = new Int32Array(columns.length).fill(-1)
@@ -234,21 +230,13 @@ export class RowReader implements RowValues {
   }
 
   #load(bytes: Buffer, from: number, nowSeconds: number): void {
-    if ((itemFlags(bytes, from) & FLAG.simple) === 0 || this.#needsCells)
-      this.#loadDecoded(decodeRow(new ByteReader(bytes, from)), nowSeconds)
-    else this.#loadSimple(bytes, from)
-  }
-
-  #loadSimple(bytes: Buffer, from: number): void {
-    let idAt = simpleColumnsAt(bytes, from)
-    const count = bytes.readUInt16BE(idAt)
-    idAt += 2
-    let at = idAt + 2 * count
-    for (let index = 0; index < count; index++, idAt += 2) {
-      const length = bytes.readInt32BE(at)
-      const slot = this.#slotById[bytes.readUInt16BE(idAt)] ?? -1
-      if (slot >= 0) this.#set(slot, bytes, at + 4, length)
-      at += 4 + length
+    // A SIMPLE row has only plain cells of single values.
+    if (this.#needsCells || (this.#assembles && (itemFlags(bytes, from) & FLAG.simple) === 0))
+      return this.#loadDecoded(decodeRow(new ByteReader(bytes, from)), nowSeconds)
+    const cells = this.#cursor
+    for (cells.open(bytes, from); cells.next();) {
+      const slot = this.#slotById[cells.column] ?? -1
+      if (slot >= 0 && cells.isLive(nowSeconds)) this.#set(slot, bytes, cells.valueAt, cells.valueLength)
     }
   }
 

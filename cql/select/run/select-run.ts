@@ -16,7 +16,7 @@
 // The run tracks the position of the last row taken, where the next command or page resumes. The position is copied,
 // because rows are valid only during the call that delivers them.
 import { Buffer } from "../../../runtime/pure.ts"
-import { copyOf } from "../../../data/bytes.ts"
+import { type ByteReader, copyOf } from "../../../data/bytes.ts"
 import { componentCount } from "../../../data/comparator.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../../data/row-format.ts"
 import {
@@ -46,6 +46,7 @@ import type { SelectDefinition } from "./select-definition.ts"
 import { boundLimit, boundOffset } from "./select-limit.ts"
 import { omissionsOf } from "./select-omissions.ts"
 import { boundKeys, boundSlices, boundTokenRange } from "../../where/select-targets.ts"
+import type { ReducibleSink, Reduction } from "./reduction.ts"
 import { ReadCondition } from "./read-condition.ts"
 import type { SortPlan } from "./sort-records.ts"
 import { SortedPage } from "./sorted-page.ts"
@@ -74,7 +75,7 @@ export interface FixedTarget {
   readonly slices: readonly ClusteringSlice[] | null
 }
 
-export class SelectRun implements SourceReader, SourceSink {
+export class SelectRun implements SourceReader, SourceSink, ReducibleSink {
   /** Range tombstones are not needed, because the merge has already removed the rows that they cover. */
   readonly ignoresRangeTombstones = true
   omissions: ReadOmissions | undefined = undefined
@@ -386,6 +387,20 @@ export class SelectRun implements SourceReader, SourceSink {
     else this.#moveTo(bytes, clusteringStart(from), clusteringEnd(bytes, from))
     this.#stopIfDue()
     return !this.#stopped
+  }
+
+  reduction(): Reduction | null {
+    return this.#page.reduction()
+  }
+
+  folded(states: ByteReader, last: Buffer): void {
+    if (this.#stopped) return
+    this.#page.folded(states)
+    if (this.#definition.grouping !== null) this.#moveTo(last, 0, last.length)
+  }
+
+  exhausted(): void {
+    this.#counted = 0
   }
 
   wholeGroup(group: WholeGroup): boolean {

@@ -8,7 +8,7 @@ import type { Scope } from "../../expressions/select-expression.ts"
 import type { GroupOutput, Groups } from "./select-groups.ts"
 import { RowReader } from "./select-row-reader.ts"
 
-export type Grouper = Pick<Groups, keyof Groups>
+export type Grouper = Omit<Groups, "merge">
 
 export class SingleRows implements Grouper {
   readonly hasWrappedSum = false
