@@ -3,6 +3,7 @@
 // memory of another.
 const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<unknown>>> = {
   beside: async (args) => (await import("./beside.ts")).benchBeside(args),
+  bulk: async (args) => (await import("./bulk.ts")).benchBulk(args),
   cluster: async (args) => (await import("./cluster.ts")).benchCluster(args),
   copy: async (args) => (await import("./copy.ts")).benchCopy(args),
   deletion: async (args) => (await import("./deletion.ts")).benchDeletion(args),

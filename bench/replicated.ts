@@ -20,6 +20,7 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { parseArgs } from "node:util"
+import { chosen } from "./chosen-names.ts"
 import { postgresRefreshSeconds } from "./replicated/postgres.ts"
 import { ShopNodes } from "./replicated/shop-nodes.ts"
 import { Shop, VIEWS, definitionOf } from "./replicated/shop.ts"
@@ -69,13 +70,6 @@ export async function benchReplicated(args: readonly string[]): Promise<void> {
       print(rows, columns)
     }
   }
-}
-
-/** Returns the names in a list that is separated by commas, in the order of `known`. */
-function chosen<T extends string>(list: string, known: readonly T[]): T[] {
-  const names = list.split(",").filter((name) => name !== "")
-  for (const name of names) if (!known.includes(name as T)) throw new Error(`unknown ${name}: choose among ${known}`)
-  return known.filter((name) => names.includes(name))
 }
 
 function print(rows: number, columns: ReadonlyMap<string, Stats>): void {

@@ -2,7 +2,7 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
-import { join } from "node:path"
+import { join, resolve as resolvePath } from "node:path"
 import { fileURLToPath } from "node:url"
 import { promisify } from "node:util"
 import { connectTo } from "./cql-connection.ts"
@@ -25,18 +25,19 @@ export interface ServerProcess {
 /**
  * Starts one node and resolves when it is ready. `profile` is a directory for its CPU profile, and `more` holds
  * additional command-line arguments. `kept` is a data directory that outlives the node; if it is null, the node gets a
- * temporary directory that `stop()` removes.
+ * temporary directory that `stop()` removes. `checkout` is the root of another version to run instead of this one.
  */
 export async function startNode(
   address: string,
   profile: string | null,
   more: readonly string[] = ["--begin"],
   kept: string | null = null,
+  checkout: string | null = null,
 ): Promise<ServerProcess> {
   const directory = kept ?? mkdtempSync(join(tmpdir(), "belvedere-bench-"))
   const args = [
     ...profiling(profile),
-    LAUNCHER,
+    launcherOf(checkout),
     "node",
     "--data",
     directory,
@@ -57,6 +58,11 @@ export async function startNode(
     () => lastLines,
   )
   return serverAt(address, 9042, child.pid as number, directory, () => stop(child, kept === null ? directory : null))
+}
+
+/** Returns the launcher of another checkout, or of this one for null. */
+export function launcherOf(checkout: string | null): string {
+  return checkout === null ? LAUNCHER : resolvePath(checkout, "node/launch.mjs")
 }
 
 /** Starts the bare protocol server (protocol-canned.ts) on a free port. */
