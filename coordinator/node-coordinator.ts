@@ -238,6 +238,8 @@ export class NodeCoordinator implements Coordinator {
   #scanReduced(command: ReadCommand, level: Consistency, rows: RowSink, completion: Completion): boolean {
     const { target } = command
     if (target.kind !== "range" || command.reversed || command.acceptsIncomplete === true) return false
+    // A transaction checks its deadline between commands, and holds locks until then.
+    if (command.isSerial === true) return false
     const sink = rows as ReducibleSink
     const reduction = "reduction" in rows ? sink.reduction() : null
     if (reduction === null || !supports(this.#metadata, "reducedScans")) return false

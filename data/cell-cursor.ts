@@ -30,6 +30,7 @@ export class CellCursor {
     const flags = itemFlags(bytes, at)
     let to = clusteringEnd(bytes, at)
     this.#bytes = bytes
+    this.column = -1
     this.#isSimple = (flags & FLAG.simple) !== 0
     if (this.#isSimple) {
       this.kind = CELL_KIND.plain

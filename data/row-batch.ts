@@ -88,6 +88,7 @@ export class RowBatch {
   partitionCount = 0
   /** The rows that the step has examined, which include those that a deletion covers. */
   examinedRows = 0
+  byteCount = 0
   /** Row `n` is encoded at `at[n]` in `bytes[n]`. The arrays never shrink, because that is slow. */
   readonly bytes: Buffer[] = []
   readonly at: number[] = []

@@ -16,8 +16,8 @@ import { ViewVisibility } from "./view-visibility.ts"
 export interface CursorOptions {
   readonly sizes: Pick<InternalSizes, "cursorStepRows" | "cursorStepBytes">
   readonly writtenFrom?: bigint | undefined
-  /** Called before each step but the first, with the rows that the last one examined. */
-  readonly pause?: (rows: number) => MaybePromise<void>
+  /** Called before each step but the first, with the work of the last one. */
+  readonly pause?: (rows: number, bytes: number) => MaybePromise<void>
 }
 
 export class BatchCursor implements RowCursor {
@@ -44,7 +44,7 @@ export class BatchCursor implements RowCursor {
     for (let [range] = this.#ranges; range !== undefined; [range] = this.#ranges) {
       const step: ScanStep = { ...limits, table: this.#table.id, range, after: this.#after, writtenFrom }
       // Yield before the step and not after it, so that the caller gets its rows without delay.
-      if (this.#after !== null) await pause?.(batch.examinedRows)
+      if (this.#after !== null) await pause?.(batch.examinedRows, batch.byteCount)
       await this.#scanner.prefetch(step)
       const reached = this.#scanner.scan(step, batch)
       this.#after = this.#replay(sink) ?? reached

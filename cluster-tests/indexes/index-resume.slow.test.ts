@@ -56,6 +56,6 @@ test("no position is saved before its entries are durable", async () => {
   slowScans(cluster, 1)
   await session.run("CREATE INDEX i ON k.t (a)")
   vi.spyOn(cluster.node(1).parts.store, "onDurable").mockReturnValue()
-  await cluster.sleep(9000)
+  await cluster.sleep(19_000)
   expect(cluster.simulation.disk(1).exists("node1/index-builds")).toBe(false)
 })

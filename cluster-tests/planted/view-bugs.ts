@@ -145,6 +145,14 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
     test: ["cluster-tests/views/view-losses.slow.test.ts", "only some replicas"],
   },
   {
+    name: "build-without-fence",
+    description: "A view purges a retraction while a build's file is on its way, and the file restores the entry.",
+    file: "storage/tables/table-files.ts",
+    right: "resumePurging: this.suspendPurging(table)",
+    wrong: "resumePurging: () => undefined",
+    test: ["cluster-tests/builds/generated.slow.test.ts"],
+  },
+  {
     name: "schema-race",
     description: "An update reaches a replica that does not have the view's schema yet.",
     file: "coordinator/views/outbox/delivery.ts",

@@ -4,7 +4,7 @@ import { beforeAll, expect, test, vi } from "vitest"
 import { digestRange } from "../../data/range-digest.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { itemSize } from "../../data/row-format.ts"
-import { FULL_RANGE } from "../../data/token.ts"
+import { WHOLE_RING } from "../../data/range-set.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { SSTableSource } from "../../storage/sstable/sstable-source.ts"
 import { run } from "../simulated/members.ts"
@@ -76,7 +76,7 @@ test.each([
 })
 
 test("a digest yields", async () => {
-  const [table, spec] = [cluster.table("ks", "narrow"), { range: FULL_RANGE, leaves: [FULL_RANGE], cut: 0 }]
-  const cursor = cluster.node(1).store.cursor(table.id, FULL_RANGE)
+  const [table, spec] = [cluster.table("ks", "narrow"), { range: WHOLE_RING[0]!, leaves: WHOLE_RING, cut: 0 }]
+  const cursor = cluster.node(1).store.cursor(table.id, spec.range)
   await inSeveralTurns(() => cluster.wait(digestRange(cursor, table, spec, async () => true)))
 })

@@ -132,11 +132,30 @@ test("a changed row costs its leaf, and is repaired", async () => {
 })
 
 test("the ordinary read takes over from a replica that does not respond", async () => {
-  const session = await ViewSession.start(100, { sizes: SIZES })
+  const session = await ViewSession.start(100, { sizes: SIZES, configure: () => ({ dialect: "scylla" }) })
   const { network } = session.cluster.node(1).parts
   const send = network.send.bind(network)
   network.send = (to, lane, bytes) => bytes[0] === VERB.scan || send(to, lane, bytes)
-  expect(await session.rows("SELECT count(*) AS n FROM k.t", { consistency: CONSISTENCY.quorum })).toEqual([{ n: 100 }])
+  for (const using of ["", "USING TIMEOUT 200ms"])
+    expect(await session.rows(`SELECT count(*) AS n FROM k.t ${using}`, { consistency: CONSISTENCY.quorum })).toEqual([
+      { n: 100 },
+    ])
+})
+
+test("a static value that changes within a wide partition moves no row into another group", async () => {
+  const session = await ViewSession.start(0, { nodes: 1, sizes: { ...SIZES, rowsPerChunk: 20 } }, 1)
+  await session.run("CREATE TABLE k.r (p int, c int, d int, s int STATIC, PRIMARY KEY (p, c, d))")
+  // Partition 1 precedes partition 2 in the ring.
+  await session.run("INSERT INTO k.r (p, c, d, s) VALUES (1, 0, 0, 1)")
+  for (let d = 0; d < 200; d++) await session.run(`INSERT INTO k.r (p, c, d, s) VALUES (2, ${d >> 3}, ${d}, 0)`)
+  const { store } = session.cluster.node(1)
+  let steps = 0
+  store.prefetch = () => (++steps === 3 ? session.send("UPDATE k.r SET s = 1 WHERE p = 2").then(() => {}) : undefined)
+  const groups = await session.rows("SELECT p, c, count(*) AS n FROM k.r WHERE s = 1 GROUP BY p, c ALLOW FILTERING")
+  expect([groups[0], groups.at(-1)]).toEqual([
+    { p: 1, c: 0, n: 1 },
+    { p: 2, c: 24, n: 8 },
+  ])
 })
 
 test("a scan without enough replicas is unavailable", async () => {

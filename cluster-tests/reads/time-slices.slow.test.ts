@@ -3,6 +3,8 @@ import { afterEach, expect, test, vi } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import { IndexReads } from "../../coordinator/indexes/index-reads.ts"
 import { ReadReconciler } from "../../coordinator/reads/read-reconciler.ts"
+import { LeafReducer } from "../../coordinator/scans/leaf-reducer.ts"
+import { SelectRun } from "../../cql/select/run/select-run.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -57,7 +59,20 @@ test.each([
   ["n = 1100 LIMIT 1 ALLOW FILTERING", 1],
 ])("an index read or a scan does not pause inside a partition (%#)", async (where, rows) => {
   const read = await start(1, 1200, () => 0)
+  vi.spyOn(SelectRun.prototype, "reduction").mockReturnValue(null)
   expect(await read(`SELECT c FROM ks.sliced WHERE ${where}`)).toEqual({ rows, pauses: 0 })
+})
+
+test("a reduced scan takes a partition in one step", async () => {
+  const read = await start(1, 1200, () => 0)
+  const sizes: number[] = []
+  const { reduce } = LeafReducer.prototype
+  vi.spyOn(LeafReducer.prototype, "reduce").mockImplementation(function (this: LeafReducer, batch) {
+    if (batch.rowCount > 0) sizes.push(batch.rowCount)
+    return reduce.call(this, batch)
+  })
+  expect((await read("SELECT c FROM ks.sliced WHERE n = 1100 LIMIT 1 ALLOW FILTERING")).rows).toBe(1)
+  expect(sizes).toEqual([1200, 1200])
 })
 
 test.each<[string, number, number]>([

@@ -171,8 +171,7 @@ test("EXPLAIN samples few wide rows, and survives a DROP between them", async ()
   for (let id = 0; id < 16; id++)
     await session.run(`INSERT INTO k.sales (shop, id, note) VALUES (${id}, 0, '${"x".repeat(512 * 1024)}')`)
   const explain = `EXPLAIN CREATE MATERIALIZED VIEW k.v AS ${BY_STATUS} WITH semantics = 'sql'`
-  const rows = cluster.running[0]!.store.rows!
-  const prefetch = vi.spyOn(rows, "prefetch")
+  const prefetch = vi.spyOn(cluster.running[0]!.store, "prefetch")
   expect(await sales.examined(() => session.rows(explain))).toEqual([8])
   expect(prefetch).toHaveBeenCalledTimes(8)
 
@@ -201,7 +200,7 @@ test("a slowed build does not hold up a range movement", async () => {
   const sales = await Sales.start(600, { nodes: 4, sizes: { ...DEFAULT_SIZES, totalsStepRows: 1 } })
   await sales.create()
   // Otherwise the build would end before its rate is set.
-  for (const { store } of sales.cluster.running) store.rows!.prefetch = () => sales.cluster.simulation.clock.sleep(2)
+  for (const { store } of sales.cluster.running) store.prefetch = () => sales.cluster.simulation.clock.sleep(2)
   await sales.session.run("REFRESH MATERIALIZED VIEW CONCURRENTLY k.v USING RATE 1 AND TIMEOUT 1s")
   void startOperation(sales.cluster, 4, "decommission")
   await untilMembers(sales.cluster, 3)
@@ -233,7 +232,7 @@ test("the advice, which counts groups, goes only to a role that sees the rows", 
 test("the limit of memory holds while a count is stuck", async () => {
   const sales = await Sales.start(0, { nodes: 1, configure: () => ({ tuning: { maxTotalsBytes: 3000 } }) })
   let ranges = 0
-  sales.cluster.node(1).store.rows!.prefetch = () => (++ranges > 2 ? new Promise(() => {}) : undefined)
+  sales.cluster.node(1).store.prefetch = () => (++ranges > 2 ? new Promise(() => {}) : undefined)
   await sales.session.run(
     `CREATE MATERIALIZED VIEW k.v AS SELECT amount, count(*) FROM sales GROUP BY amount ${TOTALS}`,
   )

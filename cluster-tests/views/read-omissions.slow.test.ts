@@ -293,7 +293,7 @@ function isolateWrites({ cluster }: ViewSession, node: number): () => void {
 
 /** A queue in the view partition a = 0. Jobs 0, 5, …, 485 are done, and 490 and 495 are waiting. */
 async function workedQueue(): Promise<ViewSession> {
-  const session = await ViewSession.start(500, { sizes: { ...DEFAULT_SIZES, rowsPerChunk: 40 } })
+  const session = await ViewSession.start(500, { sizes: { ...DEFAULT_SIZES, rowsPerChunk: 200 } })
   await session.createView()
   for (let p = 0; p < 490; p += 5) await session.run(`UPDATE k.t SET a = 9 WHERE p = ${p}`)
   await session.run("WAIT FOR VIEW k.v")

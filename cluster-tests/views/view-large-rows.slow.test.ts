@@ -187,3 +187,23 @@ test.each(["writes", "a build"])("unacknowledged entries from %s are bounded in 
   expect(sent.bytes).toBeGreaterThan(BLOB_BYTES)
   expect(sent.bytes).toBeLessThan(10 * BLOB_BYTES)
 })
+
+test("the entries of one row that exceed a run do not enter it", async () => {
+  const session = await ViewSession.start(0, { sizes: { ...DEFAULT_SIZES, buildRunBytes: 50_000 } })
+  await session.run("ALTER TABLE k.t ADD (c blob, s set<int>)")
+  const elements = Array.from({ length: 50 }, (_, n) => n)
+  await session.run(`INSERT INTO k.t (p, c, s) VALUES (1, 0x${"ab".repeat(BLOB_BYTES)}, {${elements.join()}})`)
+  let runBytes = 0
+  for (const { builds } of session.cluster.running.map(({ store }) => store)) {
+    const { sorter } = builds
+    builds.sorter = (table) => {
+      const opened = sorter(table)
+      const { add } = opened
+      return Object.assign(opened, { add: (mutations: Buffer) => add(((runBytes += mutations.length), mutations)) })
+    }
+  }
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT e, p, c FROM k.t, UNNEST(s) AS x(e) PRIMARY KEY (e, p)")
+  await session.run(WAIT)
+  expect(await session.rows("SELECT e FROM k.v")).toHaveLength(elements.length)
+  expect(runBytes).toBeLessThan(4 * BLOB_BYTES)
+})

@@ -134,7 +134,7 @@ test.each(["", "WHERE a = 1"])(
     let isDamaged = false
     vi.spyOn(ReadRun.prototype, "run").mockImplementation(function (this: ReadRun, table) {
       const file = table.schema.name === "v" ? table.sstables[0] : undefined
-      if (file === undefined) return run.call(this, table)
+      if (file?.path.startsWith("node1/") !== true) return run.call(this, table)
       if (isDamaged) throw new CorruptFileError(file.path, 0, "bad checksum")
       const isDone = run.call(this, table)
       isDamaged = true

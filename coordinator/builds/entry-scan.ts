@@ -13,7 +13,7 @@ import type { Deletion, Row } from "../../data/row.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { Clock } from "../../runtime/clock.ts"
-import type { Buffer } from "../../runtime/pure.ts"
+import type { Buffer, MaybePromise } from "../../runtime/pure.ts"
 import { TurnBudget } from "../../runtime/turn-budget.ts"
 
 /** A run ends after this long, so that a slow build still has checkpoints, and holds no fence for long. */
@@ -25,8 +25,8 @@ export interface EntrySource {
   readonly base: TableSchema
   /** The fast path. Returns false, with nothing written, if the row must be decoded. */
   writeInPlace(partition: BatchPartition, bytes: Buffer, at: number, out: MutationWriter): boolean
-  /** Yields after each entry, because a row may have very many. */
-  write(row: KeyedRow, out: MutationWriter): Iterable<void>
+  /** Yields after each entry, because a row may have very many. The caller empties `out`, and awaits what is yielded. */
+  write(row: KeyedRow, out: MutationWriter): Iterable<MaybePromise<unknown>>
 }
 
 export interface EntryScanDeps {
@@ -70,8 +70,9 @@ export class EntryScan {
     const copies = this.#writeInPlace(source, batch)
     const budget = new TurnBudget(this.#clock, ENTRIES_PER_TURN)
     for (const copy of copies) {
-      for (const _ of source.write(decoded(copy), this.#writer)) {
+      for (const wait of source.write(decoded(copy), this.#writer)) {
         const pause = budget.spend(1, this.#flush())
+        if (wait !== undefined) await wait
         if (pause !== undefined) await pause
       }
       // Few rows may have many entries. The next run repeats the rest of the step.

@@ -48,8 +48,6 @@ export class LeafHashes {
       const partition = batch.partition(index)
       let order = this.#compareToBound(partition)
       for (; order > 0; order = this.#compareToBound(partition)) this.#passBound()
-      hash.compute(this.#seed, 0, partition.keyBytes, partition.keyStart, partition.keyEnd)
-      const { high, low } = hash
       let row = partition.firstRow
       const isStatic =
         row < partition.endRow && (itemFlags(batch.bytes[row] as Buffer, batch.at[row] as number) & FLAG.static) !== 0
@@ -60,7 +58,7 @@ export class LeafHashes {
         const bytes = batch.bytes[row] as Buffer
         const at = batch.at[row] as number
         for (; order === 0 && this.#isBeyondBound(bytes, at); order = this.#compareToBound(partition)) this.#passBound()
-        hash.compute(high, low, bytes, at, at + itemSize(bytes, at))
+        hash.compute(partition.high ^ this.#seed, partition.low, bytes, at, at + itemSize(bytes, at))
         this.#high = (this.#high + hash.high) | 0
         this.#low = (this.#low + hash.low) | 0
       }
@@ -97,14 +95,13 @@ export class LeafHashes {
     return this.#table.compareClustering(bytes, from, to, clustering, 0, clustering.length) > 0
   }
 
-  /** REQUIRES: the last hash was that of the partition's key. */
   #addHead({ high, low, deletion, tombstones }: BatchPartition, statics: Buffer | null, at: number): void {
     const [hash, out] = [this.#hash, this.#deletions]
     out.reset()
     if (deletion !== null) out.timestamp(deletion.timestampHigh, deletion.timestampLow)
     for (const tombstone of tombstones) encodeRangeTombstone(tombstone, out)
     if (statics !== null) out.copy(statics, at, at + itemSize(statics, at))
-    hash.compute(hash.low, hash.high, out.buffer, 0, out.length)
+    hash.compute(low, high ^ this.#seed, out.buffer, 0, out.length)
     this.#head = { token: { high, low }, high: hash.high, low: hash.low }
     this.#high = (this.#high + hash.high) | 0
     this.#low = (this.#low + hash.low) | 0

@@ -1,5 +1,6 @@
 // Joins the leaves of a reduced scan into one read for the SELECT. A leaf arrives either as its items, or as the rows of
-// ordinary reads, which are cut at its bound. A partition that spans several leaves is passed on once.
+// ordinary reads, which are cut at its bound. A partition that spans several leaves begins again in each,
+// with its static row as it is then, but ends only once.
 import { readSized } from "../../cql/functions/accumulators.ts"
 import type { ReducibleSink } from "../../cql/select/run/reduction.ts"
 import { ByteReader, asBuffer, copyOf } from "../../data/bytes.ts"
@@ -28,7 +29,6 @@ export class LeafSink implements RowSink {
   #bound: Bound = null
   /** The partition whose end the SELECT has not been told of. */
   #open: Omit<RowPosition, "clustering"> | null = null
-  #isRepeated = false
   #isAtBound = false
   #hasOnlyStatic = false
 
@@ -72,9 +72,8 @@ export class LeafSink implements RowSink {
     this.isBeyond ||= order > 0
     this.#isAtBound = order === 0
     this.#hasOnlyStatic = false
-    this.#isRepeated = this.#open?.key.equals(key) === true
-    if (this.isBeyond || this.isStopped || this.#isRepeated) return
-    this.end()
+    if (this.isBeyond || this.isStopped) return
+    if (this.#open?.key.equals(key) === false) this.end()
     this.#open = { high: token.high, low: token.low, key: copyOf(key, 0, key.length) }
     this.#sink.partition(token, key, null)
   }
@@ -104,7 +103,6 @@ export class LeafSink implements RowSink {
   }
 
   #pass(bytes: Buffer, from: number, to: number, live: boolean): boolean {
-    if (this.#isRepeated && (itemFlags(bytes, from) & FLAG.static) !== 0) return true
     this.isStopped = !this.#sink.row(bytes, from, to, live)
     return !this.isStopped
   }

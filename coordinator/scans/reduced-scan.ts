@@ -23,6 +23,7 @@ import { chooseReplicas } from "../reads/read-replicas.ts"
 import type { ReplicaLatency } from "../reads/replica-latency.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import { timeLeftMs } from "../requests/deadline.ts"
 import type { Trace } from "../requests/trace.ts"
 import { LeafSink } from "./leaf-sink.ts"
 import type { Bound, Leaf, ScanRequest } from "./scan-messages.ts"
@@ -31,6 +32,8 @@ import type { ScanReplicas } from "./scan-replicas.ts"
 /** The first piece is small, because a LIMIT may need few rows. Each is twice the last. */
 const FIRST_PIECE_LEAVES = 2
 const MAX_PIECE_LEAVES = 64
+/** There is no speculative retry. After this part of the time that is left, the ordinary read takes over, which has one. */
+const TIMEOUT_FRACTION = 1 / 10
 
 export interface ScanParts {
   readonly deps: CoordinatorDeps
@@ -139,11 +142,12 @@ export class ReducedScan {
   }
 
   #request(range: TokenRange, after: RowPosition | null, reduction: Reduction, isCompared: boolean): ScanRequest {
-    const { table, slices, bypassesCache = false, nowSeconds, limit } = this.#command
-    const { view, random } = this.#parts
+    const { table, slices, bypassesCache = false, nowSeconds, limit, deadlineMs } = this.#command
+    const { deps, view, random } = this.#parts
     const scope = { epoch: view.snapshot().epoch, table: table.id, range, after, slices, bypassesCache, nowSeconds }
     const seed = isCompared ? random.uint32() : null
-    return { ...scope, seed, reduction, bounds: [], maxLeaves: this.#pieceLeaves, maxRows: limit }
+    const timeoutMs = Math.ceil(TIMEOUT_FRACTION * timeLeftMs(deps.clock, deadlineMs, deps.timeouts.rangeMs))
+    return { ...scope, timeoutMs, seed, reduction, bounds: [], maxLeaves: this.#pieceLeaves, maxRows: limit }
   }
 
   /** Reads up to the bound, or about `maxRows` live rows, in the ordinary way. Resolves with the position reached. */

@@ -38,6 +38,8 @@ interface ScanHead {
   /** A response ends after this many leaves, or with the leaf in which it has this many rows. */
   readonly maxLeaves: number
   readonly maxRows: number
+  /** It also ends after half of this time. */
+  readonly timeoutMs: number
 }
 
 export interface ScanRequest extends ScanHead {

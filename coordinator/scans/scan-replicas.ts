@@ -4,6 +4,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { reportIfBug } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
+import { TurnBudget } from "../../runtime/turn-budget.ts"
 import { Calls } from "../requests/calls.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { VERB } from "../requests/messages.ts"
@@ -11,8 +12,6 @@ import { LeafHashes } from "./leaf-hashes.ts"
 import { LeafReducer } from "./leaf-reducer.ts"
 import { type Leaf, type ScanRequest, readLeaves, readRequest, writeLeaves, writeRequest } from "./scan-messages.ts"
 
-/** There is no speculative retry. After this long, the ordinary read takes over, which has one. */
-const TIMEOUT_MS = 1000
 /** A digest request ends after this many times its leaves' worth of steps, because the replicas differ widely. */
 const MAX_STEPS_PER_LEAF = 2
 
@@ -37,8 +36,8 @@ export class ScanReplicas {
   async ask(node: NodeId, request: ScanRequest): Promise<Leaf[]> {
     const { self, router } = this.#deps
     if (node === self) return this.#serve(request)
-    const write = (id: number): void => writeRequest(request, router.begin(VERB.scan, 0, id, TIMEOUT_MS))
-    return (await this.#calls.call(node, TIMEOUT_MS, write)) ?? []
+    const write = (id: number): void => writeRequest(request, router.begin(VERB.scan, 0, id, request.timeoutMs))
+    return (await this.#calls.call(node, request.timeoutMs, write)) ?? []
   }
 
   async #serve(request: ScanRequest): Promise<Leaf[]> {
@@ -67,9 +66,10 @@ export class ScanReplicas {
     const reducer = reduction && new LeafReducer(table, reduction, request.nowSeconds)
     const items: Buffer[] = []
     const maxSteps = reducer === null ? MAX_STEPS_PER_LEAF * (bounds.length + 1) : maxLeaves
-    const endMs = clock.monotonicMs() + TIMEOUT_MS / 2
+    const budget = new TurnBudget(clock, sizes.rowsPerChunk)
+    const endMs = clock.monotonicMs() + request.timeoutMs / 2
     scan.position = { index: 0, after: request.after }
-    for (let [steps, bytes, startMs] = [0, 0, clock.monotonicMs()]; steps < maxSteps && !scan.isDone; steps++) {
+    for (let [steps, bytes] = [0, 0]; steps < maxSteps && !scan.isDone; steps++) {
       const resumed = steps > 0 && scan.position.after?.clustering !== null ? scan.position.after?.key : null
       await scan.prefetch()
       const batch = scan.next()
@@ -79,9 +79,8 @@ export class ScanReplicas {
         bytes += (items[steps] = reducer.reduce(batch)).length
         if (reducer.sentRows >= maxRows || bytes >= sizes.scanStepBytes) break
       } else if (hashes.leaves.length === bounds.length) break
-      if (!clock.isSliceOver(startMs)) continue
-      await clock.nextSlice()
-      if ((startMs = clock.monotonicMs()) > endMs) break
+      await budget.spend(batch.examinedRows, batch.byteCount)
+      if (clock.monotonicMs() > endMs) break
     }
     if (scan.isDone) hashes.finish()
     return hashes.leaves.map((leaf, index) => ({ ...leaf, items: items[index] ?? leaf.items }))

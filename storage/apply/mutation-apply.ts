@@ -147,7 +147,7 @@ export function putInMemtable(
   if (!table.watches.isEmpty) table.watches.reached(table.schema, bytes, mutation, update)
   // A transaction repeats the unchanged cells of a row with their old timestamps, but never adds an old one.
   if (table.late.horizon !== null && table.schema.views.length > 0 && !isTransactional(table.schema))
-    table.late.check(bytes, mutation, update, table.nowSeconds())
+    table.late.check(table.schema, bytes, mutation, update, table.nowSeconds())
 }
 
 function hasDeletions(bytes: Buffer, update: number): boolean {

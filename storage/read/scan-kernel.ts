@@ -25,7 +25,8 @@ export class ScanKernel {
   readonly #rowsPerChunk: number
   readonly #merge = new PartitionMerge()
   #maxRows = 0
-  #bytesLeft = 0
+  #maxBytes = 0
+  #bytes = 0
 
   constructor(rowsPerChunk: number) {
     this.#rowsPerChunk = rowsPerChunk
@@ -37,17 +38,19 @@ export class ScanKernel {
     batch.clear()
     this.#merge.work = 0
     this.#maxRows = step.maxRows
-    this.#bytesLeft = step.maxBytes ?? Infinity
+    this.#maxBytes = step.maxBytes ?? Infinity
+    this.#bytes = 0
     try {
       return this.#restOfPartition(table, step, batch) ?? this.#laterPartitions(table, step, batch)
     } finally {
       this.#merge.close()
       batch.examinedRows = table.rowsMerged - rowsMerged
+      batch.byteCount = this.#bytes
     }
   }
 
   get #isFull(): boolean {
-    return this.#merge.work >= this.#maxRows || this.#bytesLeft <= 0
+    return this.#merge.work >= this.#maxRows || this.#bytes >= this.#maxBytes
   }
 
   /** The rest of a wide partition may need only one of the files in which a walk would seek. */
@@ -111,7 +114,7 @@ export class ScanKernel {
     batch.endPartition()
     table.rowsMerged += rows
     this.#merge.work += rows
-    this.#bytesLeft -= to - first
+    this.#bytes += to - first
     return true
   }
 
@@ -142,7 +145,7 @@ export class ScanKernel {
     }
     batch.endPartition()
     merge.work = Math.max(merge.work, workBefore + 1) + merge.tombstones.length
-    this.#bytesLeft -= key.length
+    this.#bytes += key.length
     merge.close()
     return reached ?? (this.#isFull ? partition.position() : null)
   }
@@ -150,7 +153,7 @@ export class ScanKernel {
   #addRow(batch: RowBatch): void {
     const merge = this.#merge
     const { bytes, at, end } = merge
-    this.#bytesLeft -= end - at
+    this.#bytes += end - at
     if (merge.isInPlace) batch.addRow(bytes, at)
     else batch.addCopy(bytes, at, end)
   }

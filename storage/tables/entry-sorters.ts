@@ -30,7 +30,8 @@ export class EntrySorters {
   }
 
   open(table: TableStore): EntrySorter {
-    const shareBytes = (): number => this.#state.options.buildRunBytes / this.#open
+    const { buildRunBytes, memtableSpaceBytes } = this.#state.options
+    const shareBytes = (): number => Math.min(buildRunBytes, memtableSpaceBytes) / this.#open
     let memory = Buffer.from(this.#spare)
     let length = 0
     this.#spare = NO_MEMORY

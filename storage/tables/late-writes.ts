@@ -3,15 +3,17 @@
 // tombstone hides it. Late writes are accepted, and their tokens are remembered until the view scrub (the background
 // repair of views) has compared base table and views there (docs/internals/purging.md).
 //
-// Only live rows of tables with views are tracked. Dead data is hidden in both, and read repair often writes it back to a
-// replica that has purged it first.
+// Only tables with views are tracked. Dead data is left out where it is hidden in table and view alike, because read repair
+// often writes it back to a replica that has purged it first.
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { FLAG, itemFlags } from "../../data/row-format.ts"
 import { isLiveRow } from "../../data/row-times.ts"
+import type { TableSchema } from "../../data/schema.ts"
+import { hasNullEntries } from "../../data/view-shape.ts"
 import { compareInt64, highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
 import { LowestTimestamp } from "../memtable/lowest-timestamp.ts"
-import { MUTATION_TOKEN_AT, itemsAt } from "../merge/mutation-layout.ts"
+import { MUTATION_TOKEN_AT, hasPartitionDeletion, itemsAt } from "../merge/mutation-layout.ts"
 
 /** Beyond this many ranges, the two closest are joined, which makes the view scrub check a little more data. */
 const MAX_RANGES = 256
@@ -47,14 +49,18 @@ export class LateWrites {
     this.#low = lowOfBigInt(horizon)
   }
 
-  /** Records the partition's token if this update of the mutation has a late row. REQUIRES: the horizon is set. */
-  check(bytes: Buffer, mutation: number, update: number, nowSeconds: number): void {
+  /** Records the partition's token if this update of the mutation has a late write. REQUIRES: the horizon is set. */
+  check(table: TableSchema, bytes: Buffer, mutation: number, update: number, nowSeconds: number): void {
     const lowest = new LowestTimestamp()
     const items = itemsAt(bytes, update)
-    let item = items + 4
-    for (let left = readUint32(bytes, items); left > 0; left--) {
-      if ((itemFlags(bytes, item) & FLAG.range) === 0 && isLiveRow(bytes, item, nowSeconds)) lowest.row(bytes, item)
-      item += readUint32(bytes, item)
+    // A null entry is replaced only by a newer version of its row, so it could miss a late deletion (data/row-order.ts).
+    const countsDead = table.views.some(({ view }) => view !== null && hasNullEntries(view))
+    if (countsDead && hasPartitionDeletion(bytes, update))
+      lowest.add(readInt32(bytes, items - 12), readUint32(bytes, items - 8))
+    for (let [item, left] = [items + 4, readUint32(bytes, items)]; left > 0; left--, item += readUint32(bytes, item)) {
+      const isRow = (itemFlags(bytes, item) & FLAG.range) === 0
+      if (isRow && (countsDead || isLiveRow(bytes, item, nowSeconds))) lowest.row(bytes, item)
+      else if (countsDead) lowest.rangeTombstone(bytes, item)
     }
     if (compareInt64(lowest.high, lowest.low, this.#high, this.#low) > 0) return
     this.add(

@@ -25,12 +25,13 @@ import { JobThrottle, type JobProgress } from "../state/job-throttle.ts"
 import { unwrapPlaced } from "../state/range-job.ts"
 import { allDefinedViews, baseTableOf, isUnchanged } from "../state/view-state.ts"
 import type { NodeTotals } from "../totals/node-totals.ts"
+import type { FileSenderDeps } from "./file-sender.ts"
 import { LeafComparison, type LeafComparisonDeps } from "./leaf-comparison.ts"
-import { type BuildPosition, type OwnedRange, ViewBuild, type ViewBuildDeps, sendEntries } from "./view-build.ts"
+import { type BuildPosition, type OwnedRange, ViewBuild, sendEntries } from "./view-build.ts"
 
 const STAGE_RETRY_MS = 500
 
-export interface ViewBuilderOptions extends ViewBuildDeps, LeafComparisonDeps {
+export interface ViewBuilderOptions extends FileSenderDeps, LeafComparisonDeps {
   readonly totals: Pick<NodeTotals, "counted">
   readonly file: StateFile
 }

@@ -22,19 +22,17 @@ import { backoffMs } from "../../../runtime/scheduled-task.ts"
 import { EntryScan, type EntryScanDeps, MAX_RUN_MS } from "../../builds/entry-scan.ts"
 import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
-import type { FailedRows } from "../entries/failed-rows.ts"
 import { unwrapPlaced } from "../state/range-job.ts"
 import { baseTableOf } from "../state/view-state.ts"
 import { OutgoingTransfer, type TransferDeps } from "./outgoing-transfer.ts"
-import { ViewEntries } from "./view-entries.ts"
+import { ViewEntries, type ViewEntriesDeps } from "./view-entries.ts"
 
 const FIRST_RETRY_MS = 100
 const MAX_RETRY_MS = 10_000
 const POLL_MS = 200
 
-export interface FileSenderDeps extends EntryScanDeps, TransferDeps {
+export interface FileSenderDeps extends EntryScanDeps, TransferDeps, ViewEntriesDeps {
   readonly metadata: ClusterMetadata
-  readonly failedRows: FailedRows
   readonly log: (line: string) => void
 }
 
@@ -105,7 +103,7 @@ export class FileSender {
     const base = view && baseTableOf(snapshot, view)
     if (view === null || base === null) return null
     if (this.#source?.view !== view || this.#source.base !== base)
-      this.#source = new ViewEntries(base, view, this.#deps.failedRows)
+      this.#source = new ViewEntries(base, view, this.#deps)
     return this.#source
   }
 

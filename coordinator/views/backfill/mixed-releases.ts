@@ -1,30 +1,17 @@
 // Builds views while a member runs a release before 0.7.0, which neither installs files nor compares leaves. Every base
 // replica then sends all its rows as ordinary view updates.
 import { pushAll } from "../../../data/arrays.ts"
-import { ByteWriter } from "../../../data/bytes.ts"
 import type { KeyedRow, LocalStore } from "../../../data/local-store.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import { tokenOf } from "../../../data/token.ts"
 import type { TokenRange } from "../../../data/topology.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import { type MessageRouter, VERB } from "../../requests/messages.ts"
-import { viewPartitionKey } from "../entries/entry-mutation.ts"
-import type { FailedRows } from "../entries/failed-rows.ts"
-import { encodeObligation } from "../entries/obligation.ts"
 import { KeyedRowSink, walkRows } from "../entries/row-walk.ts"
-import type { Outbox } from "../outbox/outbox.ts"
 import type { SendJob } from "./file-sender.ts"
+import { MAX_OPEN, type ViewEntriesDeps, sendAsUpdate } from "./view-entries.ts"
 
-/** With UNNEST, one page of rows can have many more obligations than this. */
-const MAX_OPEN = 2000
 /** The state "built", and 16 bytes that no replica computes as its digest. */
 const UNEQUAL_DIGEST = Buffer.concat([Buffer.of(1), Buffer.alloc(16)])
-
-export interface UpdateDeps {
-  readonly store: () => LocalStore
-  readonly outbox: Outbox
-  readonly failedRows: FailedRows
-}
 
 /** An older node skips a range if the primary replica has the same digest. This makes it build the range at once. */
 export function answerOlderBuilders(router: MessageRouter): void {
@@ -36,7 +23,7 @@ export function answerOlderBuilders(router: MessageRouter): void {
 
 /** Resolves with the number of rows in the job's range `index` once all are delivered, or with null if it was stopped. */
 export async function sendAsUpdates(
-  { store, outbox, failedRows }: UpdateDeps,
+  { store, outbox, failedRows }: ViewEntriesDeps & { readonly store: () => LocalStore },
   base: TableSchema,
   job: SendJob,
   index: number,
@@ -46,13 +33,9 @@ export async function sendAsUpdates(
   const page: KeyedRow[] = []
   let rows = 0
   const deliver = (state: KeyedRow): Promise<void>[] =>
-    failedRows.keysToNotify(base, view, null, state, state).map((viewKey) => {
-      const out = new ByteWriter()
-      const place = { base: base.id, view: view.id, key: state.key, clustering: state.row.clustering, viewKey }
-      const token = tokenOf(viewPartitionKey(view, viewKey))
-      encodeObligation({ ...place, token, selfWritten: false, incarnation: 0, counter: 0 }, out)
-      return new Promise((resolve) => outbox.addBuilt(out.take(), resolve))
-    })
+    failedRows
+      .keysToNotify(base, view, null, state, state)
+      .map((key) => sendAsUpdate(outbox, { base, view }, state, key))
   const isDone = await walkRows(store(), base, range, new KeyedRowSink(base, (row) => page.push(row)), async () => {
     const [count, token] = [page.length, page.at(-1)?.token]
     const open: Promise<void>[] = []

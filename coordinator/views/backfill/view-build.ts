@@ -8,13 +8,11 @@ import { supports } from "../../cluster/features.ts"
 import type { JobThrottle } from "../state/job-throttle.ts"
 import { FileSender, type FileSenderDeps, type SendJob } from "./file-sender.ts"
 import type { LeafComparison } from "./leaf-comparison.ts"
-import { type UpdateDeps, sendAsUpdates } from "./mixed-releases.ts"
+import { sendAsUpdates } from "./mixed-releases.ts"
 
 const CHECKPOINT_MS = 5000
 /** Differing leaves are collected, so that many share a run. */
 const MAX_PARTS = 50_000
-
-export interface ViewBuildDeps extends FileSenderDeps, Omit<UpdateDeps, "store"> {}
 
 export interface OwnedRange extends TokenRange {
   /** The range's primary replica, which builds it first. */
@@ -48,13 +46,13 @@ export class ViewBuild {
   rows = 0
   /** Whether it has sent entries for a range of another primary replica. */
   hasDiffered = false
-  readonly #deps: ViewBuildDeps
+  readonly #deps: FileSenderDeps
   readonly #order: BuildOrder
   #savedMs: number
   #announced = 0
   #fraction = 0
 
-  constructor(deps: ViewBuildDeps, order: BuildOrder) {
+  constructor(deps: FileSenderDeps, order: BuildOrder) {
     this.#deps = deps
     this.#order = order
     this.#savedMs = deps.clock.monotonicMs()
@@ -139,7 +137,7 @@ export class ViewBuild {
 }
 
 /** Resolves with the number of rows once all their entries are delivered, or with null if the job is no longer wanted. */
-export async function sendEntries(deps: ViewBuildDeps, base: TableSchema, job: SendJob): Promise<number | null> {
+export async function sendEntries(deps: FileSenderDeps, base: TableSchema, job: SendJob): Promise<number | null> {
   let rows = 0
   for (let index = 0; index < job.ranges.length; index++) {
     if (!job.isWanted()) return null

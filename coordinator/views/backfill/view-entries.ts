@@ -1,4 +1,5 @@
 // Derives the entries that a write of a stored base row would send to one view.
+import { ByteWriter } from "../../../data/bytes.ts"
 import {
   FlatEntryWriter,
   type FlatView,
@@ -9,20 +10,35 @@ import {
 } from "../../../data/flat-entry.ts"
 import { readFlatRow } from "../../../data/flat-row-format.ts"
 import { FlatRow } from "../../../data/flat-row.ts"
+import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { KeyedRow } from "../../../data/local-store.ts"
 import type { MutationWriter } from "../../../data/mutation.ts"
 import type { BatchPartition } from "../../../data/row-batch.ts"
 import { FLAG, itemFlags } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
-import type { Buffer } from "../../../runtime/pure.ts"
+import { tokenOf } from "../../../data/token.ts"
+import type { Buffer, MaybePromise } from "../../../runtime/pure.ts"
 import type { EntrySource } from "../../builds/entry-scan.ts"
-import { writeEntry } from "../entries/entry-mutation.ts"
+import { viewPartitionKey, writeEntry } from "../entries/entry-mutation.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
+import { encodeObligation } from "../entries/obligation.ts"
+import type { Outbox } from "../outbox/outbox.ts"
+
+/** The most obligations that a build has pending. */
+export const MAX_OPEN = 2000
+
+type ViewKey = ReturnType<FailedRows["keysToNotify"]>[number]
+
+export interface ViewEntriesDeps {
+  readonly failedRows: FailedRows
+  readonly outbox: Outbox
+  readonly sizes: InternalSizes
+}
 
 export class ViewEntries implements EntrySource {
   readonly base: TableSchema
   readonly view: TableSchema
-  readonly #failedRows: FailedRows
+  readonly #deps: ViewEntriesDeps
   /** Null if rows must be decoded into objects. The rows of a compact table may lack clustering values. */
   readonly #flat: FlatView | null
   readonly #row = new FlatRow()
@@ -30,10 +46,10 @@ export class ViewEntries implements EntrySource {
   readonly #keys = new KeysToNotify()
   readonly #entries = new FlatEntryWriter()
 
-  constructor(base: TableSchema, view: TableSchema, failedRows: FailedRows) {
+  constructor(base: TableSchema, view: TableSchema, deps: ViewEntriesDeps) {
     this.base = base
     this.view = view
-    this.#failedRows = failedRows
+    this.#deps = deps
     this.#flat = base.descriptor.compact === true ? null : flatViewOf(base, view)
   }
 
@@ -48,7 +64,7 @@ export class ViewEntries implements EntrySource {
     if (!readFlatRow(row, bytes, at) || reachesNullKey(view, row)) return false
     this.#parts.set(this.base, partition.keyBytes, partition.keyStart, partition.keyEnd, row)
     keys.find(view, this.#parts, null, row, row)
-    if (keys.isSuspect) this.#failedRows.omissions.markRow(this.view, partition)
+    if (keys.isSuspect) this.#deps.failedRows.omissions.markRow(this.view, partition)
     // A single state of a row maps to at most one view key.
     if (keys.count === 0) return true
     const keyRow = keys.rows[0] as FlatRow
@@ -58,10 +74,31 @@ export class ViewEntries implements EntrySource {
     return true
   }
 
-  *write(row: KeyedRow, out: MutationWriter): Generator<void> {
-    for (const viewKey of this.#failedRows.keysToNotify(this.base, this.view, null, row, row)) {
-      writeEntry(out, this.base, this.view, row, viewKey)
+  /** Each entry of a row can repeat its large values, so those that exceed a run go through the outbox. */
+  *write(row: KeyedRow, out: MutationWriter): Generator<MaybePromise<unknown>> {
+    const { failedRows, outbox, sizes } = this.#deps
+    const keys = failedRows.keysToNotify(this.base, this.view, null, row, row)
+    let at = 0
+    for (let bytes = 0; at < keys.length && bytes < sizes.buildRunBytes; at++) {
+      writeEntry(out, this.base, this.view, row, keys[at] as ViewKey)
+      bytes += out.out.length
       yield
     }
+    for (; at < keys.length; at += MAX_OPEN)
+      yield Promise.all(keys.slice(at, at + MAX_OPEN).map((key) => sendAsUpdate(outbox, this, row, key)))
   }
+}
+
+/** Sends the entry as a write would. Resolves once all view replicas have it. */
+export function sendAsUpdate(
+  outbox: Outbox,
+  { base, view }: Pick<ViewEntries, "base" | "view">,
+  { key, row }: KeyedRow,
+  viewKey: ViewKey,
+): Promise<void> {
+  const out = new ByteWriter()
+  const place = { base: base.id, view: view.id, key, clustering: row.clustering, viewKey }
+  const token = tokenOf(viewPartitionKey(view, viewKey))
+  encodeObligation({ ...place, token, selfWritten: false, incarnation: 0, counter: 0 }, out)
+  return new Promise((resolve) => outbox.addBuilt(out.take(), resolve))
 }

@@ -30,15 +30,11 @@ export interface ReducibleSink extends RowSink {
   exhausted(): void
 }
 
-/** `hasPartitionLimit` is true under PER PARTITION LIMIT. */
-export function reductionOf(
-  definition: SelectDefinition,
-  predicates: readonly RowPredicate[],
-  hasPartitionLimit: boolean,
-): Reduction | null {
-  if (definition.table.kind !== "table" || definition.distinct || definition.slowRows !== null) return null
+export function reductionOf(definition: SelectDefinition, predicates: readonly RowPredicate[]): Reduction | null {
+  const { table, distinct, perPartitionLimit, slowRows } = definition
+  if (table.kind !== "table" || distinct || perPartitionLimit !== null || slowRows !== null) return null
   const conditions = predicates.flatMap(({ condition }) => condition ?? [])
-  const folding = conditions.length < predicates.length || hasPartitionLimit ? null : foldingOf(definition)
+  const folding = conditions.length < predicates.length ? null : foldingOf(definition)
   return conditions.length === 0 && folding === null ? null : { conditions, folding }
 }
 

@@ -232,7 +232,7 @@ export class Page {
 
   /** Returns what replicas can do of the work for this page. */
   reduction(): Reduction | null {
-    return reductionOf(this.#definition, this.#predicates, this.#perPartitionLimit !== NO_LIMIT)
+    return reductionOf(this.#definition, this.#predicates)
   }
 
   folded(states: ByteReader): void {

@@ -49,6 +49,7 @@ export class RowReader implements RowValues {
   #key: Uint8Array = NO_BYTES
   readonly #needsCells: boolean
   readonly #assembles: boolean
+  readonly #lastColumn: number
   readonly #cursor = new CellCursor()
 
   readonly #sources: Buffer[]
@@ -86,6 +87,7 @@ export class RowReader implements RowValues {
     this.#slotById = new Int32Array(table.columnById.length).fill(-1)
     for (const slot of [...this.#staticSlots, ...this.#regularSlots])
       this.#slotById[(columns[slot] as ColumnSchema).id] = slot
+    this.#lastColumn = this.#slotById.findLastIndex((slot) => slot >= 0)
     this.#table = table
     this.#isKeyValue = table.partitionKey.length === 1 && !hasBareKey(table)
     this.#normalizedKeyTable = this.#keySlots.length > 0 && table.keyForms.partition !== null ? table : null
@@ -234,7 +236,7 @@ export class RowReader implements RowValues {
     if (this.#needsCells || (this.#assembles && (itemFlags(bytes, from) & FLAG.simple) === 0))
       return this.#loadDecoded(decodeRow(new ByteReader(bytes, from)), nowSeconds)
     const cells = this.#cursor
-    for (cells.open(bytes, from); cells.next();) {
+    for (cells.open(bytes, from); cells.next() && cells.column <= this.#lastColumn;) {
       const slot = this.#slotById[cells.column] ?? -1
       if (slot >= 0 && cells.isLive(nowSeconds)) this.#set(slot, bytes, cells.valueAt, cells.valueLength)
     }
