@@ -4,22 +4,23 @@
 //
 //   npm run bench -- start [--idle-minutes 1]
 //   npm run bench -- start --sample      measures one start with the sample data set instead (start-sample.ts)
+//
+// With --checkout DIRECTORY, another version is started instead of this one.
 import { spawn } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import { fileURLToPath } from "node:url"
 import { parseArgs } from "node:util"
 import { connectTo } from "./cql-connection.ts"
 import { cpuTime, descendants, proportionalKiB } from "./process-cpu.ts"
+import { launcherOf } from "./server-process.ts"
 import { type SamplePhase, startWithSample } from "./start-sample.ts"
 import { printTable } from "./report.ts"
 
 const FIRST_ADDRESS = "127.0.84.1"
 const RUNS = 3
 const MINUTE_MS = 60_000
-const LAUNCHER = fileURLToPath(new URL("../node/launch.mjs", import.meta.url))
 
 export interface StartMeasurement {
   readonly firstAnswerSeconds: number
@@ -31,16 +32,21 @@ export interface StartMeasurement {
 export async function benchStart(args: readonly string[]): Promise<StartMeasurement[] | SamplePhase[]> {
   const { values } = parseArgs({
     args: [...args],
-    options: { "idle-minutes": { type: "string", default: "1" }, sample: { type: "boolean" } },
+    options: {
+      "idle-minutes": { type: "string", default: "1" },
+      sample: { type: "boolean" },
+      checkout: { type: "string" },
+    },
   })
+  const launcher = launcherOf(values.checkout ?? null)
   if (values.sample === true) {
-    const phases = await startWithSample(LAUNCHER, FIRST_ADDRESS)
+    const phases = await startWithSample(launcher, FIRST_ADDRESS)
     printTable(phases.map((phase) => ({ ...phase })))
     return phases
   }
   const measurements: StartMeasurement[] = []
   for (let run = 0; run <= RUNS; run++) {
-    const result = await startOnce(run === RUNS ? Number(values["idle-minutes"]) : 0)
+    const result = await startOnce(launcher, run === RUNS ? Number(values["idle-minutes"]) : 0)
     console.log(
       `${run === 0 ? "first" : `run ${run}`}: first response after ${result.firstAnswerSeconds.toFixed(2)} s, ${result.memoryMiB.toFixed(0)} MiB in ${result.processes} processes`,
     )
@@ -61,12 +67,12 @@ async function reportIdle(nodes: readonly number[], minute: number): Promise<voi
   }
 }
 
-async function startOnce(idleMinutes: number): Promise<StartMeasurement> {
+async function startOnce(launcher: string, idleMinutes: number): Promise<StartMeasurement> {
   const directory = mkdtempSync(join(tmpdir(), "belvedere-bench-"))
   const startedMs = performance.now()
   const child = spawn(
     process.execPath,
-    [LAUNCHER, "start", "--empty", "--json", "--nodes", "3", "--data", directory, "--first-address", FIRST_ADDRESS],
+    [launcher, "start", "--empty", "--json", "--nodes", "3", "--data", directory, "--first-address", FIRST_ADDRESS],
     { stdio: ["ignore", "pipe", "inherit"] },
   )
   try {
