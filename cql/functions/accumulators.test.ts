@@ -2,7 +2,16 @@ import fc from "fast-check"
 import { expect, test } from "vitest"
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
-import { type Accumulator, Count, DecimalSum, Extreme, FloatingSum, IntegerSum } from "./accumulators.ts"
+import {
+  type Accumulator,
+  Count,
+  DecimalSum,
+  Extreme,
+  FloatingSum,
+  IntegerSum,
+  writeCount,
+  writeSized,
+} from "./accumulators.ts"
 import { native } from "./function.ts"
 import { decodeFloating, encodeDecimal, encodeFloating, encodeInteger } from "../values/numbers.ts"
 
@@ -42,6 +51,30 @@ test.each(CASES)(
     )
   },
 )
+
+test("a sum of integers is exact and has one encoding, however large its parts are", () => {
+  const near = fc
+    .tuple(fc.constantFrom(0n, 7n, 31n, 47n, 51n, 52n, 53n, 62n), fc.constantFrom(1n, -1n), fc.bigInt(-2n, 2n))
+    .map(([bits, sign, offset]) => sign * 2n ** bits + offset)
+  fc.assert(
+    fc.property(fc.array(near, { maxLength: 40, size: "max" }), (values) => {
+      const [sum, expected, found] = [new IntegerSum("varint", false), new ByteWriter(), new ByteWriter()]
+      for (const value of values) sum.add([encodeInteger("bigint", value)])
+      const exact = encodeInteger(
+        "varint",
+        values.reduce((a, b) => a + b, 0n),
+      )
+      writeCount(values.length, expected)
+      writeSized(exact, expected)
+      sum.write(found)
+      expect(found.view()).toEqual(expected.view())
+      const loaded = new IntegerSum("varint", false)
+      loaded.read(new ByteReader(found.view()))
+      expect(loaded.compute()).toEqual(exact)
+    }),
+    { numRuns: 1000 },
+  )
+})
 
 test("a sum of doubles is rounded once, as the processor rounds a sum of two", () => {
   const near = fc.double({ min: 1, max: 2 ** 70 })

@@ -177,26 +177,47 @@ abstract class Sum implements Accumulator {
   }
 }
 
+/** The sum of two numbers below this is still exact. */
+const SMALL_LIMIT = 2 ** 52
+/** The most bytes that `Buffer.readIntBE` and `writeIntBE` take. */
+const SMALL_BYTES = 6
+
 /**
  * SUM or AVG of an integer type. The result wraps to the type's range only at the end, which gives the same sum as
  * Cassandra's wrapping at each step.
  */
 export class IntegerSum extends Sum {
   readonly #name: IntegerName
-  #sum = 0n
+  /** The sum is that of these two. Most sums need only the number, whose arithmetic allocates nothing. */
+  #small = 0
+  #large = 0n
 
   constructor(name: IntegerName, isAverage: boolean) {
     super(isAverage)
     this.#name = name
   }
+  get #sum(): bigint {
+    return this.#large + BigInt(this.#small)
+  }
   protected addValue(value: Uint8Array): void {
-    // Fast path for int and bigint: `decodeInteger` converts large values through a hexadecimal string.
-    if (value.length === 4) this.#sum += BigInt(readInt32(value, 0))
-    else if (value.length === 8) this.#sum += (BigInt(readInt32(value, 0)) << 32n) + BigInt(readInt32(value, 4) >>> 0)
-    else this.#sum += decodeInteger(value)
+    if (value.length === 4) return this.#addSmall(readInt32(value, 0))
+    if (value.length !== 8) return void (this.#large += decodeInteger(value))
+    const high = readInt32(value, 0)
+    const low = readInt32(value, 4) >>> 0
+    const rounded = high * 2 ** 32 + low
+    if (Math.abs(rounded) < SMALL_LIMIT) this.#addSmall(rounded)
+    else this.#large += (BigInt(high) << 32n) + BigInt(low)
+  }
+  /** REQUIRES: the magnitude is below SMALL_LIMIT. */
+  #addSmall(value: number): void {
+    this.#small += value
+    if (Math.abs(this.#small) < SMALL_LIMIT) return
+    this.#large = this.#sum
+    this.#small = 0
   }
   override merge(other: this, sign: Sign): boolean {
-    this.#sum += signed(other.#sum, sign)
+    if (other.#large !== 0n) this.#large += signed(other.#large, sign)
+    this.#addSmall(sign > 0 ? other.#small : 0 - other.#small)
     return super.merge(other, sign)
   }
   compute(): Uint8Array {
@@ -207,15 +228,25 @@ export class IntegerSum extends Sum {
   }
   override reset(): void {
     super.reset()
-    this.#sum = 0n
+    this.#small = 0
+    this.#large = 0n
   }
+  /** The sum is a varint after its size. */
   override write(out: ByteWriter): void {
     super.write(out)
-    writeSized(encodeVarint(this.#sum), out)
+    const small = this.#small
+    let size = 1
+    for (let bound = 0x80; small >= bound || small < -bound; bound *= 0x100) size++
+    if (size > SMALL_BYTES || this.#large !== 0n) return writeSized(encodeVarint(this.#sum), out)
+    out.uint32(size)
+    const at = out.grow(size)
+    out.buffer.writeIntBE(small, at, size)
   }
   override read(reader: ByteReader): void {
     super.read(reader)
-    this.#sum = decodeVarint(readSized(reader))
+    const sum = readSized(reader)
+    if (sum.length > 0 && sum.length <= SMALL_BYTES) this.#small = sum.readIntBE(0, sum.length)
+    else this.#large = decodeVarint(sum)
   }
 }
 

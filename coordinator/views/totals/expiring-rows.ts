@@ -3,6 +3,7 @@
 //
 // INVARIANT: every counted row with an expiry strictly between `fromSeconds` and `untilSeconds` has a copy.
 import { minOf } from "../../../data/arrays.ts"
+import { clusteringEnd, clusteringStart } from "../../../data/row-format.ts"
 import type { StoredRow } from "../../../data/row-observer.ts"
 import type { KeyForms } from "../../../data/schema.ts"
 import { type RowCopy, bytesOfCopy, clusteringOf, copyOfRow, expiriesOf, rowOfCopy } from "./live-row.ts"
@@ -58,8 +59,9 @@ export class ExpiringRows {
     const expiries = expiriesOf(row)
     if (expiries.length === 0) return
     if (!this.#isNeeded(expiries)) return this.#exclude(expiries)
-    const copy = { ...copyOfRow(row), expiries }
-    this.#copies.set(this.#nameOf(row), copy)
+    const { high, low, key, bytes } = copyOfRow(row)
+    const copy = { high, low, key, bytes, expiries }
+    this.#copies.set(this.#nameOf(row, key), copy)
     this.bytes += bytesOfCopy(copy)
     this.#note(expiries)
     this.#firstSeconds = Math.min(this.#firstSeconds, this.#nextSeconds)
@@ -138,8 +140,10 @@ export class ExpiringRows {
     this.bytes -= bytesOfCopy(copy)
   }
 
-  #nameOf(row: StoredRow): string {
+  #nameOf(row: StoredRow, key = row.key.toString("latin1")): string {
+    // Without clustering columns the partition key names the row, and a copy can share the string.
+    if (clusteringEnd(row.bytes, row.at) === clusteringStart(row.at)) return key
     const clustering = this.#keyForm?.(clusteringOf(row)) ?? clusteringOf(row)
-    return `${row.key.length} ${row.key.toString("latin1")}${clustering.toString("latin1")}`
+    return `${key.length} ${key}${clustering.toString("latin1")}`
   }
 }

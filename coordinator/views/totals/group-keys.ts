@@ -29,6 +29,7 @@ export class GroupKeys {
   readonly #columns: number
   readonly #sources: readonly ColumnId[]
   readonly #inputs: (Buffer | null)[] = []
+  readonly #key: Buffer[] = []
   readonly #byHash = new Map<number, KnownGroup>()
 
   /** The first `columns` of the key identify a group. */
@@ -38,7 +39,7 @@ export class GroupKeys {
     this.#sources = shape.keyColumns.slice(0, columns).flatMap((id) => shape.computed.get(id)?.sources ?? id)
   }
 
-  /** Has the result and the effects of `keyOf`. */
+  /** Has the result and the effects of `keyOf`. The result is valid until the next call. */
   of(base: TableSchema, primaryKey: readonly Buffer[], cell: CellValue): Buffer[] | null {
     const shape = this.#shape
     const inputs = this.#inputs
@@ -48,8 +49,8 @@ export class GroupKeys {
     const known = this.#byHash.get(hash)
     if (known === undefined || !areEqual(known.inputs, inputs)) return this.#compute(hash, base, primaryKey, cell)
     this.name = known.name
-    const key = new Array<Buffer>(shape.keyColumns.length)
-    for (let at = 0; at < key.length; at++) {
+    const key = this.#key
+    for (let at = 0; at < shape.keyColumns.length; at++) {
       const value =
         at < this.#columns
           ? (known.key[at] as Buffer)
@@ -79,10 +80,12 @@ export class GroupKeys {
 /** FNV-1a, shortened to a small integer. */
 function hashOf(inputs: Inputs): number {
   let hash = 0
-  for (const value of inputs) {
-    hash = Math.imul(hash ^ (value?.length ?? -1), 0x01000193)
-    if (value !== null && value.length <= MAX_BYTES)
-      for (let at = 0; at < value.length; at++) hash = Math.imul(hash ^ (value[at] as number), 0x01000193)
+  for (let index = 0; index < inputs.length; index++) {
+    const value = inputs[index] as Buffer | null
+    const length = value === null ? -1 : value.length
+    hash = Math.imul(hash ^ length, 0x01000193)
+    if (value !== null && length <= MAX_BYTES)
+      for (let at = 0; at < length; at++) hash = Math.imul(hash ^ (value[at] as number), 0x01000193)
   }
   return hash >> 2
 }
@@ -91,9 +94,14 @@ function hashOf(inputs: Inputs): number {
 export function areEqual(a: Inputs, b: Inputs): boolean {
   for (let index = 0; index < a.length; index++) {
     const x = a[index] as Buffer | null
-    const y = b[index] as Buffer | null
-    if (x?.length !== y?.length) return false
-    if (x !== null && y !== null) for (let at = 0; at < x.length; at++) if (x[at] !== y[at]) return false
+    const y = b[index] ?? null
+    if (x === null || y === null) {
+      if (x !== y) return false
+      continue
+    }
+    const { length } = x
+    if (length !== y.length) return false
+    for (let at = 0; at < length; at++) if (x[at] !== y[at]) return false
   }
   return true
 }

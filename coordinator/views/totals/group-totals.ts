@@ -67,12 +67,10 @@ export class GroupTotals {
   /** REQUIRES: rows are subtracted only after they were added. */
   add(name: GroupName, part: Omit<Total, "bytes">, sign: Sign): void {
     let total = this.groups.get(name)
-    for (const before of this.#snapshots) if (!before.has(name)) before.set(name, this.recordOf(name))
+    if (this.#snapshots.length > 0) this.#preserve(name)
     if (total === undefined) {
-      const bytes = part.states.reduce(
-        (all, { extraBytes = 0 }) => all + STATE_BYTES + extraBytes,
-        TOTAL_BYTES + name.length,
-      )
+      let bytes = TOTAL_BYTES + name.length
+      for (const state of part.states) bytes += STATE_BYTES + (state.extraBytes ?? 0)
       total = { rows: 0, failures: null, states: this.#newStates(), bytes }
       this.groups.set(name, total)
       this.bytes += bytes
@@ -86,6 +84,10 @@ export class GroupTotals {
       this.bytes -= total.bytes
     }
     for (const sum of this.sums) sum.add(name, part, sign)
+  }
+
+  #preserve(name: GroupName): void {
+    for (const before of this.#snapshots) if (!before.has(name)) before.set(name, this.recordOf(name))
   }
 
   addUngrouped(omitted: number, failures: number): void {
@@ -158,7 +160,8 @@ export class GroupTotals {
 function writeTotal(name: GroupName, { rows, failures, states }: Total, out: ByteWriter, hasCauses = true): ByteWriter {
   out.uint32(name.length)
   const at = out.grow(name.length)
-  out.buffer.write(name, at, "latin1")
+  // Most names are too short for a native call to pay.
+  for (let index = 0; index < name.length; index++) out.buffer[at + index] = name.charCodeAt(index)
   writeCount(rows, out)
   writeFailures(failures, hasCauses, out)
   for (const state of states) state.write(out)

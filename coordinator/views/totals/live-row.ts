@@ -1,15 +1,27 @@
 // The live part of a row, which is all that totals and their hashes depend on. It is the same before and after a purge,
 // and versions of a row with the same live part merge to that part.
-import { ByteReader } from "../../../data/bytes.ts"
+import { ByteReader, readUint16, readUint32 } from "../../../data/bytes.ts"
+import { CellCursor } from "../../../data/cell-cursor.ts"
 import { isLiveCell, isLiveMarker } from "../../../data/reconcile.ts"
-import { clusteringEnd, clusteringStart, decodeRow, itemSize, rowBytes } from "../../../data/row-format.ts"
+import {
+  FLAG,
+  clusteringEnd,
+  clusteringStart,
+  decodeRow,
+  itemFlags,
+  itemSize,
+  rowBytes,
+} from "../../../data/row-format.ts"
 import type { StoredRow } from "../../../data/row-observer.ts"
-import { hasDead } from "../../../data/row-times.ts"
 import { CELL_KIND, type Row } from "../../../data/row.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 
 const NO_EXPIRIES: readonly number[] = []
+/** In a row that is not SIMPLE (data/row-format.ts). The marker ends with its expiry. */
+const MARKER_BYTES = 16
+
+const cursor = new CellCursor()
 
 /** A row that owns its bytes. Strings take a third of the memory of small buffers. */
 export interface RowCopy extends Pick<StoredRow, "high" | "low"> {
@@ -19,7 +31,7 @@ export interface RowCopy extends Pick<StoredRow, "high" | "low"> {
 
 /** Returns the live part, with its clustering in key form, or null if nothing is live. */
 export function livePart({ keyForms }: TableSchema, row: StoredRow, nowSeconds: number): StoredRow | null {
-  if (keyForms.clustering === null && !hasDead(row.bytes, row.at, Infinity)) return row
+  if (keyForms.clustering === null && isAllLive(row, nowSeconds)) return row
   const stored = decoded(row)
   const cells = stored.cells.filter((cell) => isLiveCell(cell, nowSeconds))
   const marker = isLiveMarker(stored.marker, nowSeconds) ? stored.marker : null
@@ -32,14 +44,30 @@ export function livePart({ keyForms }: TableSchema, row: StoredRow, nowSeconds: 
   }
 }
 
+/** Whether the row is its own live part. The encoding is canonical, so encoding it again would give the same bytes. */
+function isAllLive({ bytes, at }: StoredRow, nowSeconds: number): boolean {
+  const flags = itemFlags(bytes, at)
+  if ((flags & FLAG.simple) !== 0) return true
+  if ((flags & FLAG.deletion) !== 0) return false
+  const complexDeletionsAt = clusteringEnd(bytes, at) + ((flags & FLAG.marker) === 0 ? 0 : MARKER_BYTES)
+  if (readUint16(bytes, complexDeletionsAt) > 0 || (markerExpiry(bytes, at) || Infinity) <= nowSeconds) return false
+  for (cursor.open(bytes, at); cursor.next();) if (!cursor.isLive(nowSeconds)) return false
+  return true
+}
+
 /** Returns the seconds at which the live part changes. */
-export function expiriesOf(row: StoredRow): readonly number[] {
-  if (!hasDead(row.bytes, row.at, Infinity)) return NO_EXPIRIES
-  const { marker, cells } = decoded(row)
-  const seconds = marker === null || marker.expiresAt === 0 ? [] : [marker.expiresAt]
-  for (const { kind, expiresAt } of cells)
-    if (kind === CELL_KIND.expiring && expiresAt !== seconds.at(-1)) seconds.push(expiresAt)
+export function expiriesOf({ bytes, at }: StoredRow): readonly number[] {
+  if ((itemFlags(bytes, at) & FLAG.simple) !== 0) return NO_EXPIRIES
+  let last = markerExpiry(bytes, at)
+  const seconds = last === 0 ? [] : [last]
+  for (cursor.open(bytes, at); cursor.next();)
+    if (cursor.kind === CELL_KIND.expiring && cursor.expiresAt !== last) seconds.push((last = cursor.expiresAt))
   return seconds
+}
+
+/** Returns 0 unless the row has a marker with a TTL. REQUIRES: the row is not SIMPLE. */
+function markerExpiry(bytes: Buffer, at: number): number {
+  return (itemFlags(bytes, at) & FLAG.marker) === 0 ? 0 : readUint32(bytes, clusteringEnd(bytes, at) + MARKER_BYTES - 4)
 }
 
 export function decoded({ bytes, at }: StoredRow): Row {

@@ -2,25 +2,23 @@
 //
 // INVARIANT: the effect depends only on the row's live part, so subtracting a row undoes adding it.
 import type { Sign } from "../../../cql/functions/accumulators.ts"
-import { RowReader } from "../../../cql/select/run/select-row-reader.ts"
 import type { StoredRow } from "../../../data/row-observer.ts"
 import type { ColumnSchema, Schema, TableSchema, ViewDescriptor } from "../../../data/schema.ts"
 import { groupDepth } from "../../../data/view-groups.ts"
-import type { CellValue } from "../../../data/view-values.ts"
 import { rowPathOf } from "../../../data/view-totals.ts"
-import { AssertionError, type Buffer } from "../../../runtime/pure.ts"
+import { AssertionError } from "../../../runtime/pure.ts"
 import { GroupTotals } from "./group-totals.ts"
-import { decoded, livePart } from "./live-row.ts"
+import { livePart } from "./live-row.ts"
 import { type InputRow, RowStep } from "./row-step.ts"
 import { RowTotal } from "./row-total.ts"
+import { StoredInput } from "./stored-input.ts"
 
 const counters = new WeakMap<TableSchema, RowCounter>()
 
 export class RowCounter {
   readonly view: TableSchema
   readonly base: TableSchema
-  readonly #reader: RowReader
-  readonly #cell: CellValue
+  readonly #input: StoredInput
   readonly #first: RowStep
   readonly #last: RowStep
   readonly #row: RowTotal
@@ -48,10 +46,7 @@ export class RowCounter {
       })
       this.#first = step
     }
-    const columns = inputColumns(this.base, at(1).view as ViewDescriptor)
-    const slots = this.base.columnById.map((column) => columns.indexOf(column as ColumnSchema))
-    this.#reader = new RowReader(this.base, columns, false)
-    this.#cell = (id) => ((slots[id] ?? -1) < 0 ? null : this.#reader.value(slots[id] as number))
+    this.#input = new StoredInput(this.base, inputColumns(this.base, at(1).view as ViewDescriptor))
     this.#row = new RowTotal(this.view, schema, this.#last)
     this.#totals = this.empty()
   }
@@ -64,21 +59,12 @@ export class RowCounter {
   count(totals: GroupTotals, stored: StoredRow, nowSeconds: number, sign: Sign): StoredRow | null {
     const row = livePart(this.base, stored, nowSeconds)
     if (row === null) return null
-    const reader = this.#reader
     const idle = this.#totals
     this.#totals = totals
     this.#sign = sign
     try {
-      reader.partition(row.key)
-      reader.row(row.bytes, row.at, 0)
-      const primaryKey: Buffer[] = []
-      for (let left = this.base.partitionKey.length + this.base.clustering.length; left > 0; left--)
-        primaryKey.push(reader.value(primaryKey.length) as Buffer)
-      this.#run(this.#first, {
-        primaryKey,
-        cell: this.#cell,
-        keyed: () => ({ token: row, key: row.key, row: decoded(row) }),
-      })
+      this.#input.load(row)
+      this.#run(this.#first, this.#input)
     } catch (error) {
       if (error instanceof AssertionError) throw error
       // An expression must not fail a write. Reads find the count, and raise the error from the row itself.
