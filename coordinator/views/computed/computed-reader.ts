@@ -13,6 +13,7 @@ import { ComputingRequest } from "./computing-request.ts"
 import { filledTable } from "./fill-tables.ts"
 import { GroupTable } from "./group-table.ts"
 import { readTotals } from "./read-totals.ts"
+import { topGroups, topGroupsOf } from "./top-groups.ts"
 
 export class ComputedReader extends ComputingRequest {
   readonly #groups = new Map<TableId, { readonly prefix: GroupName; readonly table: GroupTable }>()
@@ -43,7 +44,11 @@ export class ComputedReader extends ComputingRequest {
     const totals = await readTotals(this, RowCounter.of(view, this.options.schema), prefix)
     if (known === undefined) this.workspace.omittedRows += totals.omitted
     const table = new GroupTable(view)
-    await this.drive(table.fill(totals))
+    const top = prefix === "" ? topGroupsOf(view, this.options.schema) : null
+    function* fill(): Generator<void> {
+      yield* table.fill(top === null ? totals : yield* topGroups(top, totals))
+    }
+    await this.drive(fill())
     this.#groups.set(view.id, { prefix, table })
     return table
   }
