@@ -3,7 +3,7 @@
 // The records share one buffer, because an object for each would take several times the memory:
 //
 //   int32 token.high, uint32 token.low, uint32 key size, key, row (data/row-format.ts)
-import { ByteWriter } from "../../../data/bytes.ts"
+import { ByteWriter, readInt32, readUint32 } from "../../../data/bytes.ts"
 import type { RowSink } from "../../../data/local-store.ts"
 import type { ReadCommand } from "../../../data/read-command.ts"
 import type { Row } from "../../../data/row.ts"
@@ -140,31 +140,32 @@ export class MemoryTable {
   }
 
   #compare(a: number, b: number): number {
+    const order = this.#comparePartitions(a, b)
+    if (order !== 0) return order
     const { buffer } = this.#out
-    const [x, y] = [this.#rowAt(a), this.#rowAt(b)]
-    return (
-      this.#comparePartitions(a, b) ||
-      this.#table.compareClustering(
-        buffer,
-        clusteringStart(x),
-        clusteringEnd(buffer, x),
-        buffer,
-        clusteringStart(y),
-        clusteringEnd(buffer, y),
-      )
+    const x = this.#rowAt(a)
+    const y = this.#rowAt(b)
+    return this.#table.compareClustering(
+      buffer,
+      clusteringStart(x),
+      clusteringEnd(buffer, x),
+      buffer,
+      clusteringStart(y),
+      clusteringEnd(buffer, y),
     )
   }
 
   #comparePartitions(a: number, b: number): number {
     const { buffer } = this.#out
     return (
-      compareTokens(this.#token(a), this.#token(b)) ||
+      readInt32(buffer, a) - readInt32(buffer, b) ||
+      readUint32(buffer, a + 4) - readUint32(buffer, b + 4) ||
       compareBytes(buffer, a + KEY_AT, this.#rowAt(a), buffer, b + KEY_AT, this.#rowAt(b))
     )
   }
 
   #token(record: number): Token {
-    return { high: this.#out.buffer.readInt32BE(record), low: this.#out.buffer.readUInt32BE(record + 4) }
+    return { high: readInt32(this.#out.buffer, record), low: readUint32(this.#out.buffer, record + 4) }
   }
 
   #key(record: number): Buffer {
@@ -172,6 +173,6 @@ export class MemoryTable {
   }
 
   #rowAt(record: number): number {
-    return record + KEY_AT + this.#out.buffer.readUInt32BE(record + KEY_SIZE_AT)
+    return record + KEY_AT + readUint32(this.#out.buffer, record + KEY_SIZE_AT)
   }
 }
