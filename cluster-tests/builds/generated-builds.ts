@@ -63,14 +63,13 @@ export async function buildUnderFaults(site: Site): Promise<void> {
     if (site.oneIn(3)) await restart(site, site.anyNode(), "kill", () => rows.write(5))
     const [[query, columns, expected], name] = [site.pick(VIEWS), site.pick(Object.keys(EVENTS))]
     const sorts = new SlowSorts(site, name === "a purge")
-    await rows.cql(`CREATE MATERIALIZED VIEW IF NOT EXISTS ks.v AS ${query}`)
+    await rows.cql(`CREATE MATERIALIZED VIEW IF NOT EXISTS ks.v AS ${query} WITH gc_grace_seconds = 60`)
     await rows.cql(`CREATE INDEX IF NOT EXISTS i ON ks.t (${site.pick(["a", "a", "s"])})`)
     await site.clock.sleep(site.random.below(site.pick([5, 50, 500])))
     site.note(name.toUpperCase())
     await EVENTS[name]!({ site, rows, sorts })
     sorts.release()
     await untilBuilt(site)
-    await rows.cql("WAIT FOR VIEW ks.v", "all")
     await check(site, rows, `SELECT ${columns} FROM ks.v`, expected(rows.all))
     for (const statement of ["DROP MATERIALIZED VIEW IF EXISTS ks.v", "DROP INDEX IF EXISTS ks.i"])
       await rows.cql(statement)
@@ -124,12 +123,8 @@ async function purge({ site, rows }: Round): Promise<void> {
       await clock.sleep(200)
     }
     await site.until(() => fleet.cluster.isStable, 5000)
-    if (left === 4)
-      await Promise.all(
-        fleet.serving.map((each) =>
-          site.refusal(repair(site, each, { keyspace: "ks", "primary-range": "", full: "" })),
-        ),
-      )
+    const parameters = { keyspace: "ks", "primary-range": "", full: "" }
+    if (left === 2) await Promise.all(fleet.serving.map((each) => site.refusal(repair(site, each, parameters))))
     for (const verb of ["flush", "compact"])
       await Promise.all(fleet.serving.map((each) => site.refusal(site.nodetool(each, verb, { keyspace: "ks" }))))
   }
@@ -153,10 +148,11 @@ async function check(site: Site, rows: BuiltRows, viewQuery: string, viewRows: n
     const [actual, wanted] = [found, expected].map((all) => all.map(String).toSorted().join("  "))
     if (actual !== wanted) site.fail(`${query} on ${machine.name} returns\n  ${actual}\ninstead of\n  ${wanted}`)
   }
+  // A stale replica's entries are right only once it has the writes that it has missed. This read repairs it.
+  await compare("SELECT p, c, a FROM ks.t WHERE a >= 0 ALLOW FILTERING", rows.all, "all")
+  await rows.cql("WAIT FOR VIEW ks.v", "all")
   // A read at ONE repairs nothing, and shows the node's own entries.
   for (const machine of site.fleet.serving) await compare(viewQuery, viewRows, "one", machine)
-  // This read repairs the table, so that each node's index must have all rows.
-  await compare("SELECT p, c, a FROM ks.t WHERE a >= 0 ALLOW FILTERING", rows.all, "all")
   const isOnSet = site.fleet.snapshot.schema.table("ks", "t")!.indexes[0]!.column.name === "s"
   for (const machine of site.fleet.serving)
     for (const value of VALUES) {
