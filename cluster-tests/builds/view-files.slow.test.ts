@@ -1,0 +1,87 @@
+// Tests builds of views as files (docs/internals/builds.md).
+import { expect, onTestFinished, test, vi } from "vitest"
+import { VERB } from "../../coordinator/requests/messages.ts"
+import { SCRUB_REQUEST } from "../../coordinator/requests/scrub-messages.ts"
+import { LEASE_MS, type TransferHead, encodeTransfer } from "../../coordinator/views/backfill/transfer-messages.ts"
+import { ViewBuild } from "../../coordinator/views/backfill/view-build.ts"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { pretendLevel } from "../simulated/older-nodes.ts"
+import { BY_A, ViewSession } from "../simulated/view-session.ts"
+
+/** Creates the view, and returns the number of rows whose entries were sent, by all nodes together. */
+async function builtRows(session: ViewSession): Promise<number> {
+  const runs = vi.spyOn(ViewBuild.prototype, "run")
+  onTestFinished(() => runs.mockRestore())
+  await session.createView()
+  return (runs.mock.contexts as ViewBuild[]).reduce((sum, { rows }) => sum + rows, 0)
+}
+
+test("replicas that agree send each row once", async () => {
+  const session = await ViewSession.start(1000)
+  expect(await builtRows(session)).toBe(1000)
+  for (const node of [1, 2, 3])
+    expect(await session.shown("v", { consistency: CONSISTENCY.one }, node)).toEqual(await session.shown("t"))
+})
+
+test("a row that only one replica has costs its leaf, and reaches the view", async () => {
+  const session = await ViewSession.start(1000)
+  for (const node of [1, 2, 3]) await session.writeBypassingViews(`INSERT INTO k.t (p, a) VALUES (${-node}, 9)`, [node])
+  expect(await builtRows(session)).toBeLessThan(1200)
+  expect(await session.rows("SELECT p FROM k.v WHERE a = 9")).toEqual([{ p: -3 }, { p: -2 }, { p: -1 }])
+})
+
+test("a build waits for a replica with a full disk", async () => {
+  const session = await ViewSession.start(1000, { warned: () => undefined })
+  const { cluster } = session
+  const { builds } = cluster.node(2).store
+  const disk = cluster.simulation.disk(2)
+  const receive = vi.spyOn(builds, "receive")
+  disk.capacityBytes = disk.usedBytes + 20_000
+  await session.run(BY_A)
+  await cluster.sleep(5000)
+  expect(cluster.node(2).store.stats(cluster.table("k", "v").id).sstables).toBe(0)
+  expect(receive.mock.calls.length).toBeLessThan(30)
+  disk.capacityBytes = null
+  await session.run("WAIT FOR VIEW k.v USING TIMEOUT 60s")
+  expect(await session.shown("v", { consistency: CONSISTENCY.one }, 2)).toHaveLength(1000)
+})
+
+test.each<[string, (session: ViewSession) => Promise<unknown>]>([
+  ["its lease has ended", ({ cluster }) => cluster.sleep(LEASE_MS + 1000)],
+  [
+    "the receiver has restarted",
+    ({ cluster }) => (cluster.kill(2), cluster.restart(2).then(() => cluster.sleep(2000))),
+  ],
+])("a file is refused once %s", async (_, happen) => {
+  const session = await ViewSession.start(0)
+  const { cluster } = session
+  await session.createView()
+  const ask = async (head: TransferHead) => {
+    const asked = cluster.node(1).parts.scrubMessages.ask(2, SCRUB_REQUEST.transfer, encodeTransfer(head), 5000)
+    return JSON.parse((await cluster.wait(asked))!.payload.toString())
+  }
+  const { epoch } = cluster.node(1).metadata.current()
+  const { transfer } = await ask({ kind: "open", view: cluster.table("k", "v").id, epoch })
+  expect(await ask({ kind: "renew", transfer })).toEqual({ state: "done" })
+  await happen(session)
+  expect(await ask({ kind: "piece", transfer, number: 0, epoch, blocks: 0, bytes: 0, isLast: true })).toEqual({
+    state: "refused",
+    reason: "its fence against purging has ended",
+  })
+})
+
+test("beside an older member, builds and scans use none of the new requests", async () => {
+  const session = await ViewSession.start(200)
+  const { cluster } = session
+  pretendLevel(cluster, 10)
+  const ask = vi.spyOn(cluster.node(1).parts.scrubMessages, "ask")
+  const send = vi.spyOn(cluster.node(1).parts.router, "begin")
+  await session.run(
+    "CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t WHERE a IS NOT NULL AND p IS NOT NULL PRIMARY KEY (a, p)",
+  )
+  await session.run("WAIT FOR VIEW k.v")
+  expect(await session.shown("v")).toHaveLength(200)
+  expect(await session.rows("SELECT count(*) AS n FROM k.t")).toEqual([{ n: 200 }])
+  expect(ask.mock.calls.filter(([, kind]) => kind >= SCRUB_REQUEST.transfer)).toEqual([])
+  expect(send.mock.calls.map(([verb]) => verb)).not.toContain(VERB.scan)
+})
