@@ -13,7 +13,7 @@ export interface SortedBlocks {
 /** Collects one run after another. All open sorters of a store share one budget of memory. */
 export interface EntrySorter {
   readonly isEmpty: boolean
-  /** Whether the run has used up its share. `add` still accepts more. */
+  /** Whether the run has used up its quota. `add` still accepts more. */
   readonly isFull: boolean
   /** Copies concatenated mutations, each of which has one row of the table. Rows may repeat. */
   add(mutations: Buffer): void

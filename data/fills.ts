@@ -1,5 +1,6 @@
 // A view with the option `fills` writes its rows to a user's table, each until its time bucket closes
 // (docs/internals/fills.md).
+import { maxOf } from "./arrays.ts"
 import type { ViewFills } from "./fill-descriptors.ts"
 import { collectFromTables, memoized } from "./schema-changes.ts"
 import type { KeyspaceSchema, Schema, TableSchema } from "./schema.ts"
@@ -38,7 +39,7 @@ export function filledTableOf(schema: Schema, { keyspace, view }: FillingView): 
 /** Returns the length of the longest chain of filling views that ends in the table. */
 export function fillDepthOf(schema: Schema, table: TableSchema): number {
   const view = fillingViewOf(schema, table)
-  return view === null ? 0 : 1 + Math.max(...rootsOf(view, schema).map((source) => fillDepthOf(schema, source)))
+  return view === null ? 0 : 1 + maxOf(rootsOf(view, schema).map((source) => fillDepthOf(schema, source)))
 }
 
 /** Changes whenever the record of the table must be revised before the view writes to it. */

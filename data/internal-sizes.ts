@@ -152,7 +152,7 @@ export const DEFAULT_SIZES = {
   viewEntriesPerTurn: 500,
   /** The limit on unacknowledged view entries for one view replica. */
   viewWindowBytes: 8 << 20,
-  /** The entries that all builds of a node collect before they sort them. Each can exceed its share by one step. */
+  /** The entries that all builds of a node collect before they sort them. Each can exceed its quota by one step. */
   buildRunBytes: 64 << 20,
   /** The rows in a leaf by which builders compare their base rows, and the leaves in one request. */
   buildLeafRows: 16,

@@ -31,7 +31,7 @@ export class EntrySorters {
 
   open(table: TableStore): EntrySorter {
     const { buildRunBytes, memtableSpaceBytes } = this.#state.options
-    const shareBytes = (): number => Math.min(buildRunBytes, memtableSpaceBytes) / this.#open
+    const quotaBytes = (): number => Math.min(buildRunBytes, memtableSpaceBytes) / this.#open
     let memory = Buffer.from(this.#spare)
     let length = 0
     this.#spare = NO_MEMORY
@@ -41,12 +41,12 @@ export class EntrySorters {
         return length === 0
       },
       get isFull() {
-        return length >= shareBytes()
+        return length >= quotaBytes()
       },
       add: (mutations) => {
         const needed = length + mutations.length
         if (needed > memory.length) {
-          const capacity = Math.min(GROWTH * needed, Math.max(Math.ceil(shareBytes()) + SLACK_BYTES, 2 * needed))
+          const capacity = Math.min(GROWTH * needed, Math.max(Math.ceil(quotaBytes()) + SLACK_BYTES, 2 * needed))
           const larger = Buffer.from(new SharedArrayBuffer(capacity))
           memory.copy(larger, 0, 0, length)
           memory = larger

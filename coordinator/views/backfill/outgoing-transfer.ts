@@ -42,7 +42,7 @@ export class OutgoingTransfer {
     const response = await this.#ask({ kind: "open", view, epoch })
     if (response.state !== "opened") return
     this.#id = response.transfer
-    this.#renewal = this.#deps.clock.every(RENEWAL_MS, () => this.#tell("renew"))
+    this.#renewal = this.#deps.clock.every(RENEWAL_MS, () => this.#notify("renew"))
   }
 
   async send(file: SortedBlocks, epoch: Epoch): Promise<void> {
@@ -59,12 +59,12 @@ export class OutgoingTransfer {
 
   close(): void {
     if (this.#renewal !== null) this.#deps.clock.cancel(this.#renewal)
-    this.#tell("close")
+    this.#notify("close")
     this.#renewal = this.#id = null
   }
 
   /** If the request is lost, the lease ends the transfer. */
-  #tell(kind: "renew" | "close"): void {
+  #notify(kind: "renew" | "close"): void {
     if (this.#id !== null) void this.#request(encodeTransfer({ kind, transfer: this.#id }))
   }
 
