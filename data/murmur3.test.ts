@@ -91,6 +91,13 @@ describe("murmur3Token", () => {
     )
   })
 
+  test("hashes inputs that outgrow its memory, and short ones after them", () => {
+    for (const length of [65, 65_528, 65_529, 200_003, 5]) {
+      const bytes = Buffer.alloc(length, "\u00e9 a pattern")
+      expect(tokenText(bytes)).toBe(reference(bytes))
+    }
+  })
+
   test("hashes a range of a larger buffer", () => {
     const bytes = Buffer.from("..hello....")
     expect(tokenText(bytes, 2, 5)).toBe("-3758069500696749310")

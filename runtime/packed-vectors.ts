@@ -122,6 +122,6 @@ function kernel(name: "products" | "distances"): WasmFunction {
       ])
       return [groups, constant(0)]
     },
-    [...SUMS, "wanted", "gap"],
+    { wide: [...SUMS, "wanted", "gap"] },
   )
 }

@@ -11,6 +11,7 @@ import { Lz4, MAX_BYTES as LZ4_MAX_BYTES } from "./lz4.ts"
 import { isSnappyBlock } from "./snappy-block.ts"
 
 export { LZ4_MAX_BYTES }
+export { Murmur3 } from "./murmur3.ts"
 
 export { Buffer, isUtf8 }
 

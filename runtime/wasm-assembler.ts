@@ -4,7 +4,7 @@
 // binary in the repository.
 //
 // It supports only what those loops need: functions over 32-bit integers that share one exported memory, named locals,
-// structured control flow, loads and stores of 1 to 16 bytes, and SIMD pairs of doubles.
+// structured control flow, loads and stores of 1 to 16 bytes, 64-bit arithmetic, and SIMD pairs of doubles.
 //
 // Code is a tree, and `emit` turns its labels into the relative depths that the binary format uses. Only the names of
 // locals are checked, by their types; the engine validates every module before it runs.
@@ -31,6 +31,7 @@ const EMPTY = 0x40
 const ELSE = 0x05
 const END = 0x0b
 const I32 = 0x7f
+const I64 = 0x7e
 const V128 = 0x7b
 
 // The Node.js type definitions do not declare WebAssembly.
@@ -104,6 +105,22 @@ export const hashBytes = (address: Code, bytes: number, bits: number): Code => [
 ]
 export const fill = (at: Code, byte: Code, count: Code): Code => [at, byte, count, 0xfc, 11, 0]
 
+/** Operations on 64-bit integers, which wrap around. */
+export const longs = {
+  constant: (value: bigint): Code => [0x42, signed(BigInt.asIntN(64, value))],
+  /** Extends a 32-bit integer with zeros. */
+  of: (value: Code): Code => [value, 0xad],
+  load: (address: Code): Code => [address, 0x29, 0, 0],
+  loadSigned8: (address: Code): Code => [address, 0x30, 0, 0],
+  store: (address: Code, value: Code): Code => [address, value, 0x37, 0, 0],
+  add: (a: Code, b: Code): Code => [a, b, 0x7c],
+  multiply: (a: Code, factor: bigint): Code => [a, longs.constant(factor), 0x7e],
+  xor: (a: Code, b: Code): Code => [a, b, 0x85],
+  shiftLeft: (a: Code, bits: bigint): Code => [a, longs.constant(bits), 0x86],
+  shiftRight: (a: Code, bits: bigint): Code => [a, longs.constant(bits), 0x88],
+  rotateLeft: (a: Code, bits: bigint): Code => [a, longs.constant(bits), 0x89],
+}
+
 /** SIMD operations on two doubles in one 128-bit value (f64x2). */
 export const doubles = {
   zero: [0xfd, 0x0c, new Array<number>(16).fill(0)] as Code,
@@ -155,23 +172,25 @@ export interface WasmFunction {
   readonly name: string
   readonly parameterCount: number
   readonly localCount: number
+  readonly longCount: number
   readonly wideCount: number
   readonly body: Code
 }
 
 /**
- * Defines a function that takes 32-bit integers and returns one. `locals` are 32-bit integers, and `wide` locals have
- * 128 bits.
+ * Defines a function that takes 32-bit integers and returns one. `locals` are 32-bit integers, `long` locals have 64
+ * bits, and `wide` ones 128.
  */
 export function wasmFunction<P extends string, L extends string, W extends string = never>(
   name: string,
   parameters: readonly P[],
   locals: readonly L[],
   body: (locals: Locals<NoInfer<P | L | W>>) => Code,
-  wide: readonly W[] = [],
+  { long = [], wide = [] }: { readonly long?: readonly W[]; readonly wide?: readonly W[] } = {},
 ): WasmFunction {
-  const code = body(new Locals<P | L | W>([...parameters, ...locals, ...wide]))
-  return { name, parameterCount: parameters.length, localCount: locals.length, wideCount: wide.length, body: code }
+  const code = body(new Locals<P | L | W>([...parameters, ...locals, ...long, ...wide]))
+  const counts = { localCount: locals.length, longCount: long.length, wideCount: wide.length }
+  return { name, parameterCount: parameters.length, ...counts, body: code }
 }
 
 /** Instantiates the module and returns its exports. Throws RangeError if its memory cannot be allocated. */
@@ -191,8 +210,9 @@ export function wasmModule(functions: readonly WasmFunction[], pages: number): U
     I32,
   ])
   const exports = functions.map(({ name }, index) => [...text(name), 0, ...unsigned(index)])
-  const bodies = functions.map(({ localCount, wideCount, body }) => {
-    const code = [2, ...unsigned(localCount), I32, ...unsigned(wideCount), V128, ...emit(body, []), END]
+  const bodies = functions.map(({ localCount, longCount, wideCount, body }) => {
+    const locals = [3, ...unsigned(localCount), I32, ...unsigned(longCount), I64, ...unsigned(wideCount), V128]
+    const code = [...locals, ...emit(body, []), END]
     return [...unsigned(code.length), ...code]
   })
   return Uint8Array.from([
