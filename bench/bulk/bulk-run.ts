@@ -24,8 +24,9 @@ const CHANGES_IN_FLIGHT = 2048
 const POLL_MS = 300
 const CHECKED_CUSTOMERS = 20
 const READS_PER_SECOND = 500
-/** The least time for which each latency is sampled. */
-const SAMPLED_MS = 4000
+const IDLE_MS = 4000
+/** The least time for which reads beside builds are sampled. Over a shorter one, a single pause would decide the p99. */
+const SAMPLED_MS = 20_000
 
 export class BulkRun {
   readonly #nodes: ShopNodes
@@ -65,7 +66,7 @@ export class BulkRun {
   async readLatencies(): Promise<Row[]> {
     await this.#settle()
     const [warmUp, idle, building] = [new LatencyHistogram(), new LatencyHistogram(), new LatencyHistogram()]
-    for (const latencies of [warmUp, idle]) await this.#readDuring(latencies, () => sleep(SAMPLED_MS))
+    for (const latencies of [warmUp, idle]) await this.#readDuring(latencies, () => sleep(IDLE_MS))
     for (let sampledMs = 0; sampledMs < SAMPLED_MS;) {
       sampledMs += await this.#readDuring(building, () => this.#buildView(this.#viewByCustomer()))
       await this.#checkByCustomer("v")

@@ -40,7 +40,11 @@ export interface JobResponse {
   readonly failure?: JobFailure
 }
 
-type JobModule = { run(spec: unknown, disk: Disk, signal: AbortSignal, clock: Clock): Promise<unknown> }
+interface JobModule {
+  run(spec: unknown, disk: Disk, signal: AbortSignal, clock: Clock): Promise<unknown>
+  /** Returns the large buffers of a result, which are moved to the main thread. Copying them there would stall it. */
+  transferred?(result: unknown): ArrayBuffer[]
+}
 
 /**
  * The nice value of background workers. Against a normal thread (0), a thread at 10 gets about a tenth of a contended
@@ -57,12 +61,13 @@ const disk = new RealDisk()
 const clock = new RealClock()
 let running: { readonly id: number; readonly controller: AbortController } | null = null
 
-async function runJob(request: JobRequest, signal: AbortSignal): Promise<JobResponse> {
+async function runJob(request: JobRequest, signal: AbortSignal): Promise<[JobResponse, ArrayBuffer[]]> {
   try {
     const module = (await import(request.module)) as JobModule
-    return { id: request.id, result: await module.run(request.spec, disk, signal, clock) }
+    const result = await module.run(request.spec, disk, signal, clock)
+    return [{ id: request.id, result }, module.transferred?.(result) ?? []]
   } catch (error) {
-    return { id: request.id, failure: describe(error) }
+    return [{ id: request.id, failure: describe(error) }, []]
   }
 }
 
@@ -80,10 +85,10 @@ function describe(error: unknown): JobFailure {
 }
 
 async function runJobAndRespond(request: JobRequest, signal: AbortSignal): Promise<void> {
-  const answer = await runJob(request, signal)
+  const [answer, transferred] = await runJob(request, signal)
   running = null
   try {
-    port?.postMessage(answer)
+    port?.postMessage(answer, transferred)
   } catch (error) {
     // The result could not be cloned.
     port?.postMessage({ id: request.id, failure: describe(error) })

@@ -27,7 +27,7 @@ export interface SortSpec {
 export interface SortResult {
   readonly dictionary: Uint8Array
   /** All stored blocks. */
-  readonly bytes: Uint8Array
+  readonly bytes: Uint8Array<ArrayBuffer>
   /** For each part, the sizes of its blocks. */
   readonly sizes: readonly (readonly number[])[]
 }
@@ -48,6 +48,10 @@ export async function run(spec: SortSpec): Promise<SortResult> {
   const rows = new GroupWriter(table, bytes, blocks)
   for (const group of groupsOf(table, bytes)) rows.write(group)
   return blocks.finish()
+}
+
+export function transferred({ bytes }: SortResult): ArrayBuffer[] {
+  return [bytes.buffer]
 }
 
 /** Writes entries in their order. It merges the versions of a row, as a memtable would. */
@@ -140,7 +144,7 @@ class BlockEncoder {
 
   finish(): SortResult {
     this.#endBlock()
-    // A view of a larger buffer would be cloned with all of it.
+    // The writer's buffer is larger, and may be pooled.
     const bytes = new Uint8Array(this.#out.view())
     return { dictionary: new Uint8Array(this.#dictionary ?? []), bytes, sizes: this.#sizes }
   }

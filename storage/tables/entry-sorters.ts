@@ -9,9 +9,10 @@ import type { TableStore } from "./table-store.ts"
 
 import type {} from "../jobs/sort.ts"
 
-/** A buffer grows in few steps, because each copies it. Pages that are never written take no memory. */
-const GROWTH = 16
-/** The room for the step that fills a run. */
+/**
+ * The room for the step that fills a run. A buffer that outgrows it gets the whole quota at once, because copying megabytes
+ * would stall requests, and pages that are never written take no memory.
+ */
 const SLACK_BYTES = 1 << 20
 const SPARE_MS = 5000
 const NO_MEMORY = new SharedArrayBuffer(0)
@@ -46,7 +47,7 @@ export class EntrySorters {
       add: (mutations) => {
         const needed = length + mutations.length
         if (needed > memory.length) {
-          const capacity = Math.min(GROWTH * needed, Math.max(Math.ceil(quotaBytes()) + SLACK_BYTES, 2 * needed))
+          const capacity = Math.max(2 * needed, 2 * needed > SLACK_BYTES ? Math.ceil(quotaBytes()) + SLACK_BYTES : 0)
           const larger = Buffer.from(new SharedArrayBuffer(capacity))
           memory.copy(larger, 0, 0, length)
           memory = larger
