@@ -13,6 +13,7 @@ import {
   itemFlags,
   itemSize,
 } from "../../data/row-format.ts"
+import type { RowPosition } from "../../data/row-observer.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { compareTokens } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
@@ -31,6 +32,8 @@ export class LeafHashes {
   readonly #deletions = new ByteWriter(64)
   #high = 0
   #low = 0
+  /** The high half of the next bound's token, which spares most partitions a comparison. */
+  #boundHigh: number
   /** The last head that was not empty. */
   #head: { readonly token: Token; readonly high: number; readonly low: number } | null = null
 
@@ -39,6 +42,7 @@ export class LeafHashes {
     this.#table = table
     this.#seed = seed
     this.#bounds = bounds
+    this.#boundHigh = bounds[0]?.high ?? Infinity
   }
 
   /** `resumed` is the key of the partition inside which the previous batch ended, if any. */
@@ -68,6 +72,7 @@ export class LeafHashes {
   endLeaf(bound: Bound): void {
     const head = this.#head
     this.leaves.push({ bound, high: this.#high, low: this.#low, items: NO_BYTES })
+    this.#boundHigh = this.#bounds[this.leaves.length]?.high ?? Infinity
     const continues =
       head !== null && bound !== null && bound.clustering !== null && compareTokens(bound, head.token) === 0
     this.#high = continues ? head.high : 0
@@ -84,8 +89,9 @@ export class LeafHashes {
   }
 
   #compareToBound(partition: BatchPartition): number {
-    const bound = this.#bounds[this.leaves.length] ?? null
-    return bound === null ? -1 : compareTokens(partition, bound) || partition.key().compare(bound.key)
+    if (partition.high < this.#boundHigh) return -1
+    const bound = this.#bounds[this.leaves.length] as RowPosition
+    return compareTokens(partition, bound) || partition.key().compare(bound.key)
   }
 
   #isBeyondBound(bytes: Buffer, at: number): boolean {

@@ -64,6 +64,13 @@ export class PartitionWalk<Cursor extends PartitionCursor = PartitionCursor> {
     return this.#count
   }
 
+  /** The least high half of a token at any cursor but the newest on the current partition, or Infinity. */
+  get otherHigh(): number {
+    let least = Infinity
+    for (const cursor of this.#open) if (cursor !== this.newest) least = Math.min(least, cursor.tokenHigh)
+    return least
+  }
+
   /** The newest cursor that has the current partition. */
   get newest(): Cursor {
     return this.#current[0] as Cursor

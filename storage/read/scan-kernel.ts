@@ -4,6 +4,7 @@
 // Most small partitions lie in one block of one SSTable, and have no deletions. Their rows are taken from the block as they
 // are. Every other partition goes through PartitionMerge, so that the rules of merging stay in one place.
 import { readUint16 } from "../../data/bytes.ts"
+import { tokenHigh as hashHigh, tokenLow as hashLow } from "../../data/murmur3.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { RowBatch, ScanStep } from "../../data/row-batch.ts"
 import { FLAG, itemFlags, itemSize } from "../../data/row-format.ts"
@@ -80,7 +81,7 @@ export class ScanKernel {
       while (walk.next() && compareInt64(walk.tokenHigh, walk.tokenLow, end.high, end.low) <= 0) {
         const { newest } = walk
         if (isVerbatim && walk.sourceCount === 1 && newest instanceof RunCursor) {
-          if (this.#addVerbatim(table, newest.file, batch)) {
+          if (this.#addVerbatim(table, newest.file, Math.min(walk.otherHigh, end.high), batch)) {
             if (this.#isFull) return batch.partition(batch.partitionCount - 1).position()
             continue
           }
@@ -96,15 +97,39 @@ export class ScanKernel {
     }
   }
 
+  /**
+   * Adds the cursor's partition, and the next ones in its block while the high halves of their tokens are below
+   * `limitHigh`. Leaves the cursor on the last of them. Returns false, with nothing added, if the first needs a merge.
+   */
+  #addVerbatim(table: TableStore, cursor: SSTableCursor, limitHigh: number, batch: RowBatch): boolean {
+    const { block, partition: first, from: start } = cursor
+    const { bytes, partitionCount } = block
+    const { rowCount } = batch
+    let { tokenHigh: high, tokenLow: low } = cursor
+    let index = first
+    // The last partition may continue in the next block.
+    for (let from = start; index + 1 < partitionCount;) {
+      const entry = block.partitionEntry(index + 1)
+      const to = block.at(entry)
+      if (!this.#addPartition(high, low, bytes, from, to, batch)) break
+      cursor.moveTo(index++, high, low)
+      if (this.#isFull) break
+      block.hashKey(entry)
+      if (hashHigh >= limitHigh) break
+      high = hashHigh
+      low = hashLow
+      from = to
+    }
+    table.rowsMerged += batch.rowCount - rowCount
+    return index > first
+  }
+
   /** Returns false, with nothing added, if the partition needs a merge or the step must end inside it. */
-  #addVerbatim(table: TableStore, cursor: SSTableCursor, batch: RowBatch): boolean {
-    const { from, to } = cursor
-    const { bytes } = cursor.block
+  #addPartition(high: number, low: number, bytes: Buffer, from: number, to: number, batch: RowBatch): boolean {
     const first = from + itemSize(bytes, from)
     if (first >= to || itemFlags(bytes, from) !== PARTITION_FLAG || (itemFlags(bytes, first) & NOT_A_ROW) !== 0)
       return false
-    const keyStart = first - readUint16(bytes, from + 6)
-    const { firstRow } = batch.beginPartition(cursor.tokenHigh, cursor.tokenLow, bytes, keyStart, first)
+    const { firstRow } = batch.beginPartition(high, low, bytes, first - readUint16(bytes, from + 6), first)
     for (let at = first; at < to; at += itemSize(bytes, at)) batch.addRow(bytes, at)
     const rows = batch.rowCount - firstRow
     if (rows > this.#maxRows) {
@@ -112,7 +137,6 @@ export class ScanKernel {
       return false
     }
     batch.endPartition()
-    table.rowsMerged += rows
     this.#merge.work += rows
     this.#bytes += to - first
     return true
