@@ -14,6 +14,7 @@ const VIEWS: readonly (readonly [string, string, number])[] = [
   ["sum(tied)", "ORDER BY x NULLS LAST, g LIMIT 4", 9],
   ["sum(tied)", "ORDER BY x, g LIMIT 28", GROUPS],
   ["sum(id)", "HAVING sum(id) < 70 ORDER BY x DESC, g LIMIT 4", GROUPS],
+  ["day, sum(id)", ", day HAVING day < current_date ORDER BY x DESC, g LIMIT 4", GROUPS],
   ["sum(id)", "ORDER BY g DESC LIMIT 4", GROUPS],
   // In these two, only a group that ranks last fails.
   ["sum(id + 0 / id)", "ORDER BY x DESC, g LIMIT 4", GROUPS],
@@ -24,9 +25,12 @@ let session: ViewSession
 
 beforeAll(async () => {
   session = await ViewSession.start(0, { nodes: 1 }, 1)
-  await session.run("CREATE TABLE k.items (id int PRIMARY KEY, g int, tied int)")
+  await session.run("CREATE TABLE k.items (id int PRIMARY KEY, g int, tied int, day date)")
   for (let id = 0; id < 2 * GROUPS; id++)
-    await session.run(`INSERT INTO k.items (id, g, tied) VALUES (${id}, ${id % GROUPS}, ${id % 10 || null})`)
+    await session.run(
+      `INSERT INTO k.items (id, g, tied, day)
+       VALUES (${id}, ${id % GROUPS}, ${id % 10 || null}, '${2000 + 100 * (id % GROUPS)}-01-01')`,
+    )
 })
 
 test.each(VIEWS)("%s %s", async (aggregate, rest, kept) => {
