@@ -1,6 +1,6 @@
 // The entry point of a worker thread of RealJobs. It runs one worker job (storage work such as a flush or compaction)
 // at a time, with its own Disk and Clock.
-import { enableCompileCache } from "node:module"
+import { flushCompileCache } from "node:module"
 import { setPriority } from "node:os"
 import { parentPort, workerData } from "node:worker_threads"
 import type { Clock } from "../clock.ts"
@@ -52,18 +52,21 @@ interface JobModule {
  */
 const BACKGROUND_NICENESS = 10
 
-enableCompileCache()
 const port = parentPort
 assert(port !== null, "job-worker runs in a worker thread")
 // Only on Linux does this set the priority of one thread. Elsewhere it would affect the whole process.
 if ((workerData as JobWorkerData).isBackground && process.platform === "linux") setPriority(0, BACKGROUND_NICENESS)
 const disk = new RealDisk()
 const clock = new RealClock()
+const loaded = new Set<JobModule>()
 let running: { readonly id: number; readonly controller: AbortController } | null = null
 
 async function runJob(request: JobRequest, signal: AbortSignal): Promise<[JobResponse, ArrayBuffer[]]> {
   try {
     const module = (await import(request.module)) as JobModule
+    // A terminated thread does not write its compile cache.
+    if (!loaded.has(module)) flushCompileCache()
+    loaded.add(module)
     const result = await module.run(request.spec, disk, signal, clock)
     return [{ id: request.id, result }, module.transferred?.(result) ?? []]
   } catch (error) {

@@ -10,6 +10,8 @@
 // Aborting is cooperative: the job's promise settles only when its body does. A worker that dies (out of memory,
 // uncaught error) fails its job and is replaced on demand. Errors cross the thread boundary as a name, message and path;
 // only DiskError and AssertionError get their class back.
+import { getCompileCacheDir } from "node:module"
+import { dirname } from "node:path"
 import { Worker } from "node:worker_threads"
 import { DiskError } from "../disk.ts"
 import type { JobKind, JobResults, JobSpecs, Jobs } from "../jobs.ts"
@@ -182,7 +184,10 @@ class JobThread {
 
   constructor(isBackground: boolean, onDone: () => void, onExit: () => void) {
     this.#onDone = onDone
+    // Only this variable enables the compile cache before a worker's first module, which saves two thirds of its start.
+    const cache = getCompileCacheDir()
     const worker = new Worker(moduleUrl("./job-worker.ts", import.meta.url), {
+      env: { ...process.env, ...(cache === undefined ? {} : { NODE_COMPILE_CACHE: dirname(cache) }) },
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB },
       workerData: { isBackground } satisfies JobWorkerData,
     })
