@@ -6,7 +6,8 @@ import { automaticNodeCount } from "./node-count.ts"
 
 test.each([
   { cores: 32, gibibytes: 128, files: [], count: 32 },
-  { cores: 32, gibibytes: 4.5, files: [], count: 4 },
+  { cores: 32, gibibytes: 4.5, files: [], count: 2 },
+  { cores: 32, gibibytes: 4.5, files: ["node1", "node2", "node3", "node4"], count: 4 },
   { cores: 2, gibibytes: 0.5, files: [], count: 1 },
   { cores: 192, gibibytes: 512, files: [], count: 100 },
   { cores: 32, gibibytes: 128, files: ["node1", "node3"], count: 3 },

@@ -7,8 +7,11 @@ import { isMemberDirectory } from "../../node/support/member-directory.ts"
 import { hasLeft } from "../../node/members/left-nodes.ts"
 
 const MAX_NODES = 100
-/** The least memory that `--nodes auto` leaves to each node. */
-const NODE_MEMORY_BYTES = 1 << 30
+/**
+ * The least memory that `--nodes auto` leaves to each node, as docs/operations/capacity.md asks. The caches whose limits
+ * do not shrink with the memory can take over 1 GiB alone.
+ */
+const NODE_MEMORY_BYTES = 2 * 2 ** 30
 
 export interface MachineResources {
   readonly cores: number
