@@ -195,7 +195,8 @@ async function untilOwner(parts: NodeParts, watch: StaleDataWatch): Promise<void
     for (const down of mover.blockers.flatMap((node) => metadata.current().nodes.get(node) ?? [])) {
       log.warn(
         `JOINING: waiting for ${formatEndpoint(down.listenAddress, down.listenPort)}, which is down. Start it. If its ` +
-          `disk is lost, or this is that node with an empty disk, run: nodetool removenode ${down.hostId}`,
+          `disk is lost, start another node with --replace ${down.hostId}. If you will not replace it, or this is ` +
+          `that node with an empty disk, run: nodetool removenode ${down.hostId}`,
       )
     }
   }
