@@ -1,11 +1,13 @@
 // A new view that Cassandra would refuse records its coordinator's feature level. older-releases.test.ts covers the others.
 import { expect, test } from "vitest"
-import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { requiredRelease, whyTooOld } from "../../coordinator/cluster/required-release.ts"
+import { STAMP_RELEASES } from "../../coordinator/views/jobs/view-release.ts"
 import { withAllViewsCurrent } from "../../cql/views/stored/rule-copies.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import { formatOf } from "../../node/admin/backup-manifest.ts"
 import { directoryFormatOf } from "../../node/support/identity.ts"
+import { featureLevels } from "../manual/format-reference.ts"
 import { omitStamps, pretendLevel } from "../simulated/older-nodes.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 import { hasCurrentPlan } from "../../data/view-semantics.ts"
@@ -108,4 +110,41 @@ test("an earlier release's view keeps its rows when an index or another aggregat
     expect.soft(await session.rows("SELECT p FROM k.w WHERE q = 2 AND x = 0")).toEqual([])
   }
   expect(hasCurrentPlan(session.cluster.table("k", "v").descriptor)).toBe(false)
+})
+
+test("view_status names the release that compiled a view, until the view is replaced with its own text", async () => {
+  const session = await ViewSession.start(1, { nodes: 1 }, 1)
+  const create = (name: string, query: string): Promise<unknown> =>
+    session.run(`CREATE MATERIALIZED VIEW k.${name} AS ${query}`)
+  const releases = async (): Promise<Record<string, unknown>> => {
+    await session.run("WAIT FOR ALL VIEWS IN KEYSPACE k")
+    const rows = await session.rows("SELECT view_name, release FROM system_views.view_status")
+    return Object.fromEntries(rows.map((row) => [row["view_name"], row["release"]]))
+  }
+  const stamp = omitStamps(session.cluster)
+  await create("filtered", "SELECT p, a FROM k.t WHERE b > 0")
+  await create("staged", STAGED)
+  await create("sums", "SELECT count(*) AS n FROM k.t WITH semantics = 'sql'")
+  await create("dependent", "SELECT a, n FROM k.staged WITH semantics = 'sql'")
+  stamp.mockReturnValue(FEATURE_LEVEL.viewStamps)
+  await create("stamped", STAGED)
+  stamp.mockRestore()
+  await create("cassandra", CASSANDRA)
+  await session.run("WAIT FOR ALL VIEWS IN KEYSPACE k")
+  // These statements keep the views' plans.
+  await session.run("ALTER MATERIALIZED VIEW k.cassandra WITH synchronous_updates = true")
+  await session.run("ALTER MATERIALIZED VIEW k.sums WITH aggregation = 'totals'")
+  await session.run("REFRESH MATERIALIZED VIEW CONCURRENTLY k.stamped")
+  const [old, own] = ["0.5.0 or earlier", STAMP_RELEASES[OWN_FEATURE_LEVEL]]
+  const others = { filtered: old, sums: old, stamped: "0.6.0", cassandra: null }
+  expect(await releases()).toEqual({ ...others, staged: old, dependent: old })
+
+  const described = await session.one("DESCRIBE MATERIALIZED VIEW k.staged")
+  await session.run(String(described["create_statement"]).replace("CREATE", "CREATE OR REPLACE"))
+  expect(await releases()).toEqual({ ...others, staged: own, dependent: own })
+})
+
+test("every level that a stamp can have names its release", () => {
+  const stamped = featureLevels().filter(({ level }) => level >= FEATURE_LEVEL.viewStamps)
+  expect(STAMP_RELEASES).toEqual(Object.fromEntries(stamped.map(({ level, release }) => [level, release])))
 })

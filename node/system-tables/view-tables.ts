@@ -38,6 +38,7 @@ export const VIEW_TABLES: readonly SystemTableDefinition[] = [
       oldest_obligation_age_ms: BIGINT,
       omitted_rows: BIGINT,
       refresh: TEXT,
+      release: TEXT,
       semantics: TEXT,
       stage_error: TEXT,
       replacement_job: TEXT,

@@ -31,6 +31,7 @@ import type { Responses } from "../state/broadcast.ts"
 import type { NodeReport } from "./node-reports.ts"
 import { nodeName } from "../../cluster/node-names.ts"
 import { totalSize } from "../state/view-sizes.ts"
+import { releaseOf } from "./view-release.ts"
 
 /**
  * Returns a row of system_views.view_status (docs/views/monitoring.md). Times are milliseconds since the Unix
@@ -99,6 +100,7 @@ export function viewStatus(
     held_entries: sum("held"),
     guarantee: guaranteeOf(view, snapshot.schema, hasSerialReads),
     semantics: semanticsOf(view.view),
+    release: releaseOf(view.descriptor, (baseTableOf(snapshot, view) as TableSchema).descriptor),
     replacement_job: rebuild?.kind === "replace" ? jobId("build", rebuild.head) : null,
     stage_error: stageError(snapshot, results, answers),
     staleness_bound_ms: refreshed !== null ? sinceRefreshMs : isBounded ? oldestMs : null,
