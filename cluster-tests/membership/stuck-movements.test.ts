@@ -40,7 +40,7 @@ test.for(["--replace", "removenode"])(
     if (hostId === undefined) expect.unreachable(warnings.join("\n"))
 
     replaced[8] = hostId
-    if (advice === "--replace") void cluster.startNode(8)
+    if (advice === "--replace") await cluster.wait(cluster.startNode(8))
     else await operate(cluster, 1, "removenode", { host: hostId })
     const members = advice === "--replace" ? [1, 2, 4, 5, 7, 8] : [1, 2, 4, 5, 7]
     await untilMembers(cluster, members.length)
