@@ -21,6 +21,8 @@ const JOB_CONTROLS = {
   cancel: "cancel a job; the repairs that it has made are kept",
 }
 
+const JOB_HELP = "its job_id, as jobs prints it, such as repair-57"
+
 interface TargetOptions {
   readonly data: string
   readonly host?: string
@@ -57,7 +59,8 @@ function viewCommand(): Command {
     askNode((target ??= await targetOf(tool.opts<TargetOptions>())), `view${verb}`, parameters)
   const addJob = (verb: string, description: string): Command =>
     tool
-      .command(`${verb} <keyspace.view>`)
+      .command(verb)
+      .argument("<keyspace.view>", "the view, with its keyspace")
       .description(description)
       .option("--rate <rows>", "rows per second on each node; 0 means no limit", "0")
       .action(async (view: string, { rate, dryRun }: { rate: string; dryRun?: true }) => {
@@ -74,7 +77,8 @@ function viewCommand(): Command {
     "only print the rows that differ",
   )
   tool
-    .command("follow <job>")
+    .command("follow")
+    .argument("<job>", JOB_HELP)
     .description("wait for an existing job, and print its findings")
     .action(async (job: string) => {
       process.exitCode = await follow(ask, job)
@@ -89,7 +93,8 @@ function viewCommand(): Command {
   }
   for (const [verb, description] of Object.entries(JOB_CONTROLS)) {
     tool
-      .command(`${verb} <job>`)
+      .command(verb)
+      .argument("<job>", JOB_HELP)
       .description(description)
       .action(async (job: string) => {
         const { undone = [] } = (await ask(verb, [["job", job]])) as { undone?: string[] }
@@ -97,8 +102,10 @@ function viewCommand(): Command {
       })
   }
   tool
-    .command("rate <job> <rows>")
-    .description("limit a job to this many rows per second on each node; 0 means no limit")
+    .command("rate")
+    .argument("<job>", JOB_HELP)
+    .argument("<rows>", "rows per second on each node; 0 means no limit")
+    .description("limit the rate of a job")
     .action(
       async (job: string, rate: string) =>
         void (await ask("rate", [

@@ -30,14 +30,14 @@ export async function runClusterCommand(args: readonly string[]): Promise<void> 
   const tool = new Command("belvedere cluster").description(
     "control a local cluster that is running in another terminal",
   )
-  const add = (usage: string, description: string): Command =>
+  const add = (name: string, description: string): Command =>
     tool
-      .command(usage)
+      .command(name)
       .description(description)
       .option("--data <directory>", "the cluster's data directory", directoryPath, DEFAULT_DATA)
   add("status", "show the state of each node").action(({ data }: { data: string }) => runAction(() => showStatus(data)))
   for (const [verb, description] of Object.entries(VERBS)) {
-    const command = add(`${verb} <nodes...>`, `${description} (node1 has the first address)`)
+    const command = add(verb, description).argument("<nodes...>", "their names; node1 has the first address")
     if (verb === "start" || verb === "restart") {
       const help = "if the cluster rejects the node's data as stale on this start: stream it again, or keep it"
       command.addOption(new Option("--on-stale-data <action>", help).choices(["replace", "keep"]))
@@ -56,14 +56,16 @@ export async function runClusterCommand(args: readonly string[]): Promise<void> 
   add("reset", "clear all faults, delete all data and restart with the same number of nodes").action(
     ({ data }: { data: string }) => runAction(() => postCommand(data, "/reset")),
   )
-  add("snapshot <name>", "take a point-in-time copy of the data of all nodes").action(
-    (name: string, { data }: { data: string }) => runAction(() => snapshot(name, data)),
-  )
-  add("fork <name>", "start a second cluster from a snapshot, in the foreground")
+  add("snapshot", "take a point-in-time copy of the data of all nodes")
+    .argument("<name>", "a name for the snapshot")
+    .action((name: string, { data }: { data: string }) => runAction(() => snapshot(name, data)))
+  add("fork", "start a second cluster from a snapshot, in the foreground")
+    .argument("<name>", "name of the snapshot")
     .option("--into <directory>", "data directory of the second cluster (default: DATA-NAME)", directoryPath)
     .option("--first-address <address>", "loopback address of its first node (default: a free one)", ipv4)
     .action((name: string, options: ForkOptions) => runAction(() => fork(name, options)))
-  add("logs [nodes...]", "show the nodes' log output")
+  add("logs", "show the nodes' log output")
+    .argument("[nodes...]", "only the nodes with these names (default: all)")
     .option("-f, --follow", "keep running and print new lines", false)
     .action((names: string[], { data, follow }: { data: string; follow: boolean }) =>
       runAction(() => showLogs(data, names, follow)),

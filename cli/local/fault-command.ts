@@ -5,7 +5,7 @@ import { UsageError, sendControlRequest, extractDataOption, runAction, postComma
 import { FAULT_USAGE } from "../../node/faults/fault-parser.ts"
 import type { FaultReport } from "./cluster-watch.ts"
 
-const OTHER_USAGE: readonly (readonly [string, string])[] = [
+export const OTHER_USAGE: readonly (readonly [string, string])[] = [
   ["pause node2", "suspend the process, like a long garbage collection pause; its sockets stay open"],
   ["resume node2", "resume a paused process"],
   ["kill node2", "kill the process immediately; `cluster start node2` starts it again"],

@@ -4,6 +4,7 @@
 import type { ListedMember } from "../client/listed-member.ts"
 import type { Command } from "commander"
 import { type Requester, UsageError } from "../../node/admin/admin-client.ts"
+import { KEYSPACE, OWNERSHIP_KEYSPACE } from "./common-arguments.ts"
 import { addReport } from "./report.ts"
 import { loadText, ownsText } from "./member-commands.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
@@ -53,8 +54,9 @@ export function addClusterCommands(tool: Command, ask: Requester): void {
     tool,
     ask,
     {
-      name: "ring [keyspace]",
-      description: "list every token of the ring",
+      name: "ring",
+      arguments: [OWNERSHIP_KEYSPACE],
+      description: "list every token of the ring, with its node",
       parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
     },
     ({ members, tokens }) => ringText(members, tokens),
@@ -66,7 +68,8 @@ export function addClusterCommands(tool: Command, ask: Requester): void {
     tool,
     ask,
     {
-      name: "describering <keyspace>",
+      name: "describering",
+      arguments: [KEYSPACE],
       description: "list the ranges of a keyspace with their replicas",
       parameters: ([keyspace = ""]) => [["keyspace", keyspace]],
     },
@@ -78,6 +81,23 @@ export function addClusterCommands(tool: Command, ask: Requester): void {
     { name: "describecluster", description: "print the cluster's name, versions and keyspaces" },
     clusterText,
   )
+  addKeyCommands(tool, ask)
+  addReport<{ nodes: readonly Gossip[] }>(
+    tool,
+    ask,
+    { name: "gossipinfo", description: "print the state of every node, as this node sees it" },
+    ({ nodes }) => `${nodes.map(gossipText).join("")}\n`,
+  )
+  addReport<{ nodes: readonly { address: string; port: number; phi: number | null }[] }>(
+    tool,
+    ask,
+    { name: "failuredetector", description: "print the failure detector's suspicion level (phi) for each peer" },
+    ({ nodes }) =>
+      `  Endpoint,             Phi\n${nodes.map(({ address, port, phi }) => `${`/${formatEndpoint(address, port)}`.padStart(20)},${String(phi ?? "Infinity").padStart(16)}\n`).join("")}`,
+  )
+}
+
+function addKeyCommands(tool: Command, ask: Requester): void {
   for (const [verb, description] of [
     ["getendpoints", "list the replicas of a partition key"],
     ["getsstables", "list this node's SSTables that may hold a partition key"],
@@ -86,8 +106,11 @@ export function addClusterCommands(tool: Command, ask: Requester): void {
       tool,
       ask,
       {
-        name: `${verb} [args...]`,
-        description: `${description}: keyspace, table, key`,
+        name: verb,
+        arguments: [
+          ["[args...]", "the keyspace, the table and the key; separate the values of a composite key with colons"],
+        ],
+        description,
         parameters: (args) => {
           const [keyspace, table, key] = args
           if (keyspace === undefined || table === undefined || key === undefined || args.length > 3)
@@ -102,19 +125,6 @@ export function addClusterCommands(tool: Command, ask: Requester): void {
       ({ endpoints, sstables }) => (endpoints ?? sstables ?? []).map((line) => `${line}\n`).join(""),
     )
   }
-  addReport<{ nodes: readonly Gossip[] }>(
-    tool,
-    ask,
-    { name: "gossipinfo", description: "print the state of every node, as this node sees it" },
-    ({ nodes }) => `${nodes.map(gossipText).join("")}\n`,
-  )
-  addReport<{ nodes: readonly { address: string; port: number; phi: number | null }[] }>(
-    tool,
-    ask,
-    { name: "failuredetector", description: "print the failure detector's phi for each peer" },
-    ({ nodes }) =>
-      `  Endpoint,             Phi\n${nodes.map(({ address, port, phi }) => `${`/${formatEndpoint(address, port)}`.padStart(20)},${String(phi ?? "Infinity").padStart(16)}\n`).join("")}`,
-  )
 }
 
 const RING_WIDTHS = [16, 12, 7, 8, 16, 20, 44] as const

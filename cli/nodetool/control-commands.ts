@@ -4,17 +4,21 @@
 import type { Command } from "commander"
 import { type Requester, type Parameters, UsageError } from "../../node/admin/admin-client.ts"
 import { AUDIT_LISTS, type AuditFilter } from "../../node/settings/audit-filter.ts"
+import { ANY_KEYSPACE, ANY_TABLES, type ArgumentHelp, KEYSPACE, TABLE } from "./common-arguments.ts"
 import { type ReportCommand, addReport } from "./report.ts"
 import { columns } from "./text.ts"
 
-interface ControlCommand extends Pick<ReportCommand<unknown>, "name" | "alias" | "description" | "options"> {
+interface ControlCommand extends Pick<
+  ReportCommand<unknown>,
+  "name" | "alias" | "description" | "arguments" | "options"
+> {
   /** Formats the node's response. A command without it prints nothing. */
   readonly text?: (answer: never, options: Options, args: readonly string[]) => string
 }
 type Options = Readonly<Record<string, string | boolean>>
 type Rows = readonly Readonly<Record<string, unknown>>[]
 
-const TABLES = "[keyspace] [table...]"
+const TABLES: readonly ArgumentHelp[] = [ANY_KEYSPACE, ["[table...]", ANY_TABLES[1]]]
 
 const REPLICATION: readonly ControlCommand[] = [
   { name: "disablegossip", description: "stop sending heartbeats, so that peers mark this node as down" },
@@ -27,12 +31,16 @@ const REPLICATION: readonly ControlCommand[] = [
     description: "print whether hints are stored",
     text: (answer) => `Hinted handoff is ${runningText(answer)}`,
   },
-  { name: "pausehandoff", description: "pause hint delivery" },
+  { name: "pausehandoff", description: "pause hint delivery; new hints are still stored" },
   { name: "resumehandoff", description: "resume hint delivery" },
-  { name: "truncatehints [endpoint]", description: "delete the hints for one node, or for all nodes" },
+  {
+    name: "truncatehints",
+    arguments: [["[endpoint]", "only the hints for the node with this address or host id (default: all)"]],
+    description: "delete the hints that this node has stored",
+  },
   {
     name: "listpendinghints",
-    description: "list the nodes that have pending hints",
+    description: "list the nodes for which this node has hints",
     text: ({ hints }: { hints: Rows }) =>
       hints.length === 0
         ? "This node does not have any pending hints"
@@ -45,7 +53,11 @@ const REPLICATION: readonly ControlCommand[] = [
       jumpSeconds === 0 ? "The clock has not jumped" : `Confirmed a jump of ${(jumpSeconds / 86_400).toFixed(1)} days`,
   },
   { name: "replaybatchlog", description: "replay unfinished logged batches immediately" },
-  { name: "setbatchlogreplaythrottle <value>", description: "limit batchlog replay, in KiB/s; 0 means no limit" },
+  {
+    name: "setbatchlogreplaythrottle",
+    arguments: [["<value>", "KiB per second; 0 means no limit"]],
+    description: "limit the rate of batchlog replay",
+  },
   {
     name: "getbatchlogreplaythrottle",
     description: "print the batchlog replay limit",
@@ -57,10 +69,11 @@ const REPLICATION: readonly ControlCommand[] = [
 ]
 
 const COMPACTION: readonly ControlCommand[] = [
-  { name: `disableautocompaction ${TABLES}`, description: "disable automatic compaction" },
-  { name: `enableautocompaction ${TABLES}`, description: "enable automatic compaction" },
+  { name: "disableautocompaction", arguments: TABLES, description: "disable automatic compaction" },
+  { name: "enableautocompaction", arguments: TABLES, description: "enable automatic compaction" },
   {
-    name: `statusautocompaction ${TABLES}`,
+    name: "statusautocompaction",
+    arguments: TABLES,
     description: "print whether automatic compaction is enabled",
     options: [["-a, --all", "show the status of each table"]],
     text: ({ tables }: { tables: readonly { isRunning: boolean }[] }, { all }) => {
@@ -74,8 +87,9 @@ const COMPACTION: readonly ControlCommand[] = [
     },
   },
   {
-    name: "setcompactionthroughput <value>",
-    description: "limit compaction reads, in MiB/s; 0 means no limit, and auto adapts to the backlog",
+    name: "setcompactionthroughput",
+    arguments: [["<value>", "MiB per second; 0 means no limit, and auto adapts to the backlog"]],
+    description: "limit the rate at which compactions read",
   },
   {
     name: "getcompactionthroughput",
@@ -84,19 +98,27 @@ const COMPACTION: readonly ControlCommand[] = [
       `Current compaction throughput: ${mebibytesPerSecond} MiB/s${isAuto ? " (auto)" : ""}`,
   },
   {
-    name: "setcompactionthreshold <keyspace> <table> <minthreshold> <maxthreshold>",
-    description: "set the minimum and maximum number of SSTables in a compaction",
+    name: "setcompactionthreshold",
+    arguments: [
+      KEYSPACE,
+      TABLE,
+      ["<minthreshold>", "the table's min_threshold, at least 2"],
+      ["<maxthreshold>", "its max_threshold, at least the minimum"],
+    ],
+    description: "set the minimum and maximum number of SSTables in a compaction; not for UnifiedCompactionStrategy",
   },
   {
-    name: "getcompactionthreshold <keyspace> <table>",
+    name: "getcompactionthreshold",
+    arguments: [KEYSPACE, TABLE],
     description: "print a table's compaction thresholds",
     text: ({ min, max }: { min: number; max: number }, _, args) =>
       `Current compaction thresholds for ${args.join("/")}: \n min = ${min},  max = ${max}`,
   },
   {
-    name: "stop [type]",
-    description: "stop running compactions; the type must be COMPACTION",
-    options: [["--compaction-id <id>", "stop only this compaction (-id)"]],
+    name: "stop",
+    arguments: [["[type]", "must be COMPACTION, unless --compaction-id is given"]],
+    description: "stop running compactions",
+    options: [["--compaction-id <id>", "stop only the compaction with this id in compactionstats (-id)"]],
   },
   {
     name: "compactionhistory",
@@ -104,20 +126,26 @@ const COMPACTION: readonly ControlCommand[] = [
     text: ({ compactions }: { compactions: Rows }) =>
       `Compaction History: \n${compactions[0] === undefined ? "There is no compaction history" : tableText(Object.keys(compactions[0]), compactions)}`,
   },
-  { name: `garbagecollect ${TABLES}`, description: "remove deleted data by running a major compaction" },
+  { name: "garbagecollect", arguments: TABLES, description: "remove deleted data by running a major compaction" },
   {
-    name: `upgradesstables ${TABLES}`,
+    name: "upgradesstables",
+    arguments: TABLES,
     description: "rewrite every SSTable",
     options: [["-a, --include-all-sstables", "accepted for compatibility; all SSTables are always rewritten"]],
   },
-  { name: `scrub ${TABLES}`, description: "verify the SSTables, and rewrite them if none is damaged" },
-  { name: "rebuild_index <keyspace> <table> <index...>", description: "rebuild secondary indexes on this node" },
+  { name: "scrub", arguments: TABLES, description: "verify the SSTables, and rewrite them if none is damaged" },
+  {
+    name: "rebuild_index",
+    arguments: [KEYSPACE, TABLE, ["<index...>", "names of its indexes, separated by spaces or commas"]],
+    description: "rebuild secondary indexes on this node",
+  },
 ]
 
 const SECURITY_AND_DIAGNOSIS: readonly ControlCommand[] = [
   {
     name: "enableauditlog",
-    description: "enable the audit log",
+    description:
+      "enable the audit log, or reopen its file; an omitted list of keyspaces or users is the one from startup",
     options: [
       ["--included-categories <list>", "log only these categories"],
       ["--excluded-categories <list>", "do not log these categories"],
@@ -135,15 +163,24 @@ const SECURITY_AND_DIAGNOSIS: readonly ControlCommand[] = [
         ...AUDIT_LISTS.map(({ key, setting }) => [setting, lists[key]?.join(",") ?? ""]),
       ]),
   },
-  { name: "updatecidrgroup <group> <cidr...>", description: "create or replace a CIDR group, for ACCESS FROM CIDRS" },
   {
-    name: "dropcidrgroup <group>",
-    description: "delete a CIDR group",
+    name: "updatecidrgroup",
+    arguments: [
+      ["<group>", "name of the group"],
+      ["<cidr...>", "all its address ranges, such as 10.0.0.0/8"],
+    ],
+    description: "create or replace a CIDR group, for ACCESS FROM CIDRS",
+  },
+  {
+    name: "dropcidrgroup",
+    arguments: [["<group>", "name of the group"]],
+    description: "delete a CIDR group; roles that name it lose access from its addresses",
     text: (_answer, _options, [name]) => `Deleted CIDR group ${name}`,
   },
   {
-    name: "listcidrgroups [group]",
-    description: "list the CIDR groups, or the CIDRs of one group",
+    name: "listcidrgroups",
+    arguments: [["[group]", "list the address ranges of this group instead"]],
+    description: "list the CIDR groups",
     text: ({ groups }: { groups: { name: string; cidrs: string[] }[] }, _, [group]) =>
       (group === undefined
         ? ["CIDR Groups", ...groups.map(({ name }) => name)]
@@ -151,13 +188,18 @@ const SECURITY_AND_DIAGNOSIS: readonly ControlCommand[] = [
       ).join("\n"),
   },
   {
-    name: "getcidrgroupsofip <ip>",
+    name: "getcidrgroupsofip",
+    arguments: [["<ip>", "an IPv4 or IPv6 address"]],
     description: "list the CIDR groups that an IP address belongs to",
     text: ({ groups }: { groups: string[] }) => ["CIDR Groups", ...groups].join("\n"),
   },
   {
-    name: "setlogginglevel [logger] [level]",
-    description: "set the log level (there is only one logger); omit the level to restore the startup value",
+    name: "setlogginglevel",
+    arguments: [
+      ["[logger]", "any name, because there is only one logger"],
+      ["[level]", "DEBUG, INFO, WARN or ERROR; ALL and TRACE mean DEBUG (default: the level at startup)"],
+    ],
+    description: "set the log level of the whole node",
   },
   {
     name: "getlogginglevels",
@@ -166,11 +208,12 @@ const SECURITY_AND_DIAGNOSIS: readonly ControlCommand[] = [
       `\n${"Logger Name".padEnd(50)} Log Level\n${"ROOT".padEnd(50)}${level.padStart(10)}`,
   },
   {
-    name: "toppartitions <keyspace> <table> <duration>",
-    description: "sample for <duration> milliseconds and print the most active partitions",
+    name: "toppartitions",
+    arguments: [KEYSPACE, TABLE, ["<duration>", "milliseconds to sample for, up to 600000"]],
+    description: "sample this node's reads and writes of a table, and print the most active partitions",
     options: [
       ["-k <count>", "number of partitions to print (default: 10)"],
-      ["-s <capacity>", "number of partitions that the sampler tracks (default: 256)"],
+      ["-s <capacity>", "number of partitions that the sampler tracks, up to 1024 (default: 256)"],
     ],
     text: (answer: Record<string, Rows>) =>
       Object.entries(answer)
@@ -187,10 +230,7 @@ const SECURITY_AND_DIAGNOSIS: readonly ControlCommand[] = [
 
 export function addControlCommands(tool: Command, ask: Requester): void {
   for (const { text, ...verb } of [...REPLICATION, ...COMPACTION, ...SECURITY_AND_DIAGNOSIS]) {
-    const names = verb.name
-      .split(" ")
-      .slice(1)
-      .map((argument) => argument.replaceAll(/\W/g, ""))
+    const names = (verb.arguments ?? []).map(([syntax]) => syntax.replaceAll(/\W/g, ""))
     const parameters = (args: readonly string[], options: Options): Parameters => [
       ...args.map((arg, index) => [names[index] ?? names.at(-1) ?? "", arg] as const),
       ...Object.entries(options).map(([name, value]) => [name, String(value)] as const),
@@ -203,7 +243,8 @@ export function addControlCommands(tool: Command, ask: Requester): void {
     tool,
     ask,
     {
-      name: "bootstrap <resume>",
+      name: "bootstrap",
+      arguments: [["<resume>", "the word resume"]],
       verb: "netstats",
       description: "print whether the node is still bootstrapping; a bootstrap resumes automatically",
       parameters: ([arg]) => {

@@ -5,6 +5,7 @@ import type { HeldBytes } from "../../coordinator/purging/held-tombstones.ts"
 import type { Command } from "commander"
 import { abortedText, addAbortCommands } from "./abort-commands.ts"
 import { type PrintingRequester, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
+import { OWNERSHIP_KEYSPACE } from "./common-arguments.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 import { memberName } from "./member-name.ts"
@@ -57,11 +58,13 @@ export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
     .option("--with <nodes>", "host ids or addresses of other nodes that leave in the same movement, comma separated")
     .action((options: DecommissionOptions) => run(() => decommission(ask, options)))
   tool
-    .command("removenode <host> [host-of-abort]")
-    .description(
-      "remove a dead node by host id, and restore its replicas on other nodes. " +
-        "`removenode status` shows the removal in progress, `removenode abort [host]` aborts it",
+    .command("removenode")
+    .argument(
+      "<host>",
+      "host id or address of the dead node; or status to show the removal in progress, or abort to abort it",
     )
+    .argument("[host-of-abort]", "after abort, the node whose removal to abort")
+    .description("remove a dead node, and restore its replicas on other nodes")
     .option("--machine", "remove all nodes of the dead node's machine, in one range movement", false)
     .action((host: string, aborted: string | undefined, { machine }: { machine: boolean }) =>
       run(async () => {
@@ -83,7 +86,8 @@ export function addMemberCommands(tool: Command, ask: PrintingRequester): void {
       }),
     )
   tool
-    .command("move <token>")
+    .command("move")
+    .argument("<token>", "the new token, which no other node may own")
     .description("move a single-token node to a new token")
     .action((text: string) =>
       run(async () => {
@@ -108,8 +112,10 @@ function addStatusCommand(tool: Command, ask: PrintingRequester): void {
     tool,
     ask,
     {
-      name: "status [keyspace]",
-      description: "list the cluster's nodes with their status and state",
+      name: "status",
+      arguments: [OWNERSHIP_KEYSPACE],
+      description:
+        "list the cluster's nodes with their state and load, and warn of skewed clocks, damage and dead data",
       options: [
         ["-r, --resolve-ip", "accepted for compatibility; addresses are always printed"],
         ["--machine", "also print each node's internode and admin ports"],

@@ -3,9 +3,12 @@
 // names are part of the format.
 import type { Command } from "commander"
 import { type Requester, run } from "../../node/admin/admin-client.ts"
+import { type ArgumentHelp, argumentOf } from "./common-arguments.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 import { splitEndpoint } from "../../runtime/endpoint.ts"
+
+const TIMEOUT_TYPE: ArgumentHelp = ["<type>", "read, range, write, counterwrite, cascontention or truncate"]
 
 export function addNodeCommands(tool: Command, ask: Requester): void {
   addReport<Info, { tokens?: boolean }>(
@@ -48,6 +51,11 @@ export function addNodeCommands(tool: Command, ask: Requester): void {
     },
     ({ clients }, options) => clientText(clients, options),
   )
+  addViewBuildStatus(tool, ask)
+  addControls(tool, ask)
+}
+
+function addViewBuildStatus(tool: Command, ask: Requester): void {
   addReport<{
     keyspace: string
     view: string
@@ -57,8 +65,12 @@ export function addNodeCommands(tool: Command, ask: Requester): void {
     tool,
     ask,
     {
-      name: "viewbuildstatus <keyspace> [view]",
-      description: "print the build status of a materialized view, given as keyspace view or keyspace.view",
+      name: "viewbuildstatus",
+      arguments: [
+        ["<keyspace>", "name of the keyspace, or KEYSPACE.VIEW"],
+        ["[view]", "name of the view"],
+      ],
+      description: "print whether all nodes have built a materialized view, and exit with code 1 if not",
       parameters: ([first = "", second]) => {
         const [keyspace = "", view = ""] = second === undefined ? first.split(".") : [first, second]
         return [
@@ -73,7 +85,6 @@ export function addNodeCommands(tool: Command, ask: Requester): void {
       return `${keyspace}.${view} has not finished building; node status is below.\n\n${columns([["Host", "Info"], ...hosts.map(({ address, status }) => [`/${address}`, status])])}\n`
     },
   )
-  addControls(tool, ask)
 }
 
 function addControls(tool: Command, ask: Requester): void {
@@ -100,26 +111,31 @@ function addControls(tool: Command, ask: Requester): void {
       `Current trace probability: ${Number.isInteger(probability) ? probability.toFixed(1) : probability}\n`,
   )
   tool
-    .command("setactivitylog <count>")
-    .description("set how many recent statements system_views.activity keeps; 0 disables it")
+    .command("setactivitylog")
+    .argument("<count>", "up to 100000; 0 disables the log")
+    .description("set how many recent statements system_views.activity keeps")
     .action((count: string) => run(() => ask("setactivitylog", [["count", count]])))
   tool
-    .command("settraceprobability <probability>")
-    .description("set the fraction of requests to trace, from 0 to 1")
+    .command("settraceprobability")
+    .argument("<probability>", "from 0 to 1")
+    .description("set the fraction of requests to trace")
     .action((probability: string) => run(() => ask("settraceprobability", [["probability", probability]])))
   addReport<{ type: string; timeoutMs: number }>(
     tool,
     ask,
     {
-      name: "gettimeout <type>",
-      description: "print a timeout: read, range, write, counterwrite, cascontention or truncate",
+      name: "gettimeout",
+      arguments: [TIMEOUT_TYPE],
+      description: "print a request timeout",
       parameters: ([type = ""]) => [["type", type]],
     },
     ({ type, timeoutMs }) => `Current timeout for type ${type}: ${timeoutMs} ms\n`,
   )
   tool
-    .command("settimeout <type> <milliseconds>")
-    .description("change a timeout until the node restarts")
+    .command("settimeout")
+    .addArgument(argumentOf(TIMEOUT_TYPE))
+    .argument("<milliseconds>", "from 1 to 3600000")
+    .description("change a request timeout until the node restarts")
     .action((type: string, timeout: string) =>
       run(() =>
         ask("settimeout", [

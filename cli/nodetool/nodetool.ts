@@ -13,7 +13,7 @@ import { addOwnershipCommands } from "./ownership-commands.ts"
 import { addRecoveryCommand } from "./recovery-command.ts"
 import { addRefillCommand } from "./refill-command.ts"
 import { addRepairCommand } from "./repair-command.ts"
-import { type Format, type Session, type SessionRequester, printResult } from "./report.ts"
+import { FORMAT_HELP, type Format, type Session, type SessionRequester, printResult } from "./report.ts"
 import { addSnapshotCommands } from "./snapshot-commands.ts"
 import { addStatisticsCommands } from "./statistics-commands.ts"
 import { addTableCommands } from "./table-commands.ts"
@@ -74,7 +74,11 @@ export async function runNodetool(args: readonly string[]): Promise<void> {
  * nodetool pass credentials anyway.
  */
 function ignored(flags: string): Option {
-  return new Option(flags, "accepted for compatibility and ignored").hideHelp()
+  const short = Object.keys(LONG_NAMES).find((name) => LONG_NAMES[name] === flags.split(" ")[0])
+  return new Option(
+    flags,
+    `accepted for compatibility and ignored${short === undefined ? "" : ` (${short})`}`,
+  ).hideHelp()
 }
 
 export function nodetoolCommand(session?: Session): Command {
@@ -118,7 +122,7 @@ export function nodetoolCommand(session?: Session): Command {
   // node's last response.
   for (const command of tool.commands.filter(({ options }) => !options.some(({ long }) => long === "--format"))) {
     command
-      .addOption(new Option("-F, --format <format>", "output format").choices(["json", "yaml"]))
+      .addOption(new Option("-F, --format <format>", FORMAT_HELP).choices(["json", "yaml"]))
       .hook("preAction", () => void (format = command.opts<{ format?: Format }>().format))
       .hook(
         "postAction",

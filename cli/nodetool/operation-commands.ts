@@ -13,7 +13,8 @@ export function addOperationCommands(tool: Command, ask: Requester): void {
     tool,
     ask,
     {
-      name: "canceloperation <id>",
+      name: "canceloperation",
+      arguments: [["<id>", "its id, as operations prints it"]],
       description: "cancel a listed operation on any node, or say what to do instead",
       parameters: ([id = ""]) => [["id", id]],
     },

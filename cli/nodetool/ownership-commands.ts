@@ -3,11 +3,13 @@
 import type { Command } from "commander"
 import type { CopyStats } from "../../coordinator/moves/copy-plan.ts"
 import { type PrintingRequester, run, tableParameters } from "../../node/admin/admin-client.ts"
+import { ANY_KEYSPACE, ANY_TABLES, argumentOf } from "./common-arguments.ts"
 import { sizeText } from "./text.ts"
 
 export function addOwnershipCommands(tool: Command, ask: PrintingRequester): void {
   tool
-    .command("assassinate <address>")
+    .command("assassinate")
+    .argument("<address>", "internode address of the dead node, with :PORT if nodes share it")
     .description("remove a dead node without streaming its data; a last resort if removenode cannot be used")
     .action((address: string) => run(() => ask("assassinate", [["address", address]])))
   tool
@@ -15,9 +17,10 @@ export function addOwnershipCommands(tool: Command, ask: PrintingRequester): voi
     .description("stop serving clients and flush all memtables, before stopping the node")
     .action(() => run(() => ask("drain", [])))
   tool
-    .command("rebuild [datacenter]")
+    .command("rebuild")
+    .argument("[datacenter]", "stream from the replicas in this data centre")
     .description("stream this node's ranges from the other replicas again")
-    .option("--keyspace <keyspace>", "rebuild only this keyspace")
+    .option("--keyspace <keyspace>", "rebuild only this keyspace (-ks)")
     .action((dataCenter: string | undefined, { keyspace }: { keyspace?: string }) =>
       run(() =>
         ask("rebuild", [
@@ -27,7 +30,9 @@ export function addOwnershipCommands(tool: Command, ask: PrintingRequester): voi
       ),
     )
   tool
-    .command("cleanup [keyspace] [tables...]")
+    .command("cleanup")
+    .addArgument(argumentOf(ANY_KEYSPACE))
+    .addArgument(argumentOf(ANY_TABLES))
     .description("remove data that this node no longer owns; range movements do this automatically")
     .action((keyspace, tables) => run(() => ask("cleanup", tableParameters(keyspace, tables))))
   tool

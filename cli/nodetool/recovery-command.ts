@@ -13,8 +13,9 @@ export function addRecoveryCommand(tool: Command, ask: Requester): void {
     tool,
     ask,
     {
-      name: "forcerecovery <lost...>",
-      description: "recover after a majority of the voters is permanently lost; takes their addresses or host ids",
+      name: "forcerecovery",
+      arguments: [["<lost...>", "addresses or host ids of the lost nodes"]],
+      description: "recover after a majority of the voters is permanently lost",
       options: [["--dry-run", "print what may be lost, and change nothing"]],
       parameters: (args, { dryRun }) => [
         ...args.map((arg) => ["lost", arg] as const),

@@ -4,6 +4,7 @@ import type { IncompleteReplica } from "../../coordinator/damage/damage-report.t
 import type { RefilledTable } from "../../coordinator/damage/refill.ts"
 import { parseRanges, rangesText } from "../../data/range-set.ts"
 import { type Requester, tableParameters } from "../../node/admin/admin-client.ts"
+import { ANY_TABLES } from "./common-arguments.ts"
 import { addReport } from "./report.ts"
 
 interface RefillResponse {
@@ -16,7 +17,8 @@ export function addRefillCommand(tool: Command, ask: Requester): void {
     tool,
     ask,
     {
-      name: "refill [keyspace] [tables...]",
+      name: "refill",
+      arguments: [["[keyspace]", "only this keyspace (default: all)"], ANY_TABLES],
       description: "refill this node's incomplete ranges from the other replicas; the old files stay in a snapshot",
       options: [
         ["--accept-loss", "where too few replicas are complete, merge what is readable; deleted rows may return"],

@@ -21,9 +21,11 @@ const POLL_MS = 200
 
 export function addRepairCommand(tool: Command, ask: PrintingRequester): void {
   tool
-    .command("repair [keyspace] [tables...]")
+    .command("repair")
+    .argument("[keyspace]", "only this keyspace (default: all that are replicated, except system_distributed)")
+    .argument("[tables...]", "only these tables of it (default: all)")
     .description("synchronize the replicas of tables; views are repaired through their base tables")
-    .option("--full", "also compare data that has not been written since its last repair", false)
+    .option("--full", "also compare data that has not been written since its last repair (-full)", false)
     .option("--partitioner-range", "repair only this node's primary ranges (-pr)", false)
     .option("--start-token <token>", "repair only tokens after this one (-st)")
     .option("--end-token <token>", "repair only tokens up to and including this one (-et)")

@@ -2,12 +2,13 @@
 // or with --format as JSON or YAML.
 import type { Command } from "commander"
 import { type Requester, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
+import type { ArgumentHelp } from "./common-arguments.ts"
 
 export interface ReportCommand<Options, Result = never> {
-  /** The command name followed by its arguments, in commander's syntax: `ring [keyspace]`. */
   readonly name: string
   readonly alias?: string
   readonly description: string
+  readonly arguments?: readonly ArgumentHelp[]
   /** Pairs of flags and help text. */
   readonly options?: readonly (readonly [string, string])[]
   /** The name of the admin operation, if it differs from the command's name. */
@@ -22,6 +23,8 @@ export interface ReportCommand<Options, Result = never> {
 }
 
 export type Format = "json" | "yaml"
+
+export const FORMAT_HELP = "print the response as json or yaml"
 
 /** One node's part in a command with --machine. */
 export interface Session {
@@ -46,8 +49,9 @@ export function addReport<Result, Options = unknown>(
 ): void {
   const added = tool.command(command.name).description(command.description)
   if (command.alias !== undefined) added.alias(command.alias)
+  for (const [syntax, description] of command.arguments ?? []) added.argument(syntax, description)
   for (const [flags, description] of command.options ?? []) added.option(flags, description)
-  added.option("-F, --format <format>", "output format (json, yaml)").action((...given: unknown[]) =>
+  added.option("-F, --format <format>", FORMAT_HELP).action((...given: unknown[]) =>
     run(async () => {
       const options = added.opts<Options & { format?: string }>()
       const args = given

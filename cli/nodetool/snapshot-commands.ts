@@ -7,6 +7,7 @@ import {
   UsageError,
   run,
 } from "../../node/admin/admin-client.ts"
+import { KEYSPACE, TABLE, argumentOf } from "./common-arguments.ts"
 import { type SessionRequester, addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
@@ -40,11 +41,12 @@ function snapshotTable({ snapshots }: { snapshots: readonly ListedSnapshot[] }):
 
 export function addSnapshotCommands(tool: Command, ask: PrintingRequester): void {
   tool
-    .command("snapshot [keyspaces...]")
-    .description("take a snapshot of keyspaces or tables")
+    .command("snapshot")
+    .argument("[keyspaces...]", "only these keyspaces (default: all that users created)")
+    .description("take a snapshot of keyspaces or tables on this node")
     .option("-t, --tag <tag>", "the snapshot's name (default: the current time)")
-    .option("--kt-list <tables>", "tables as keyspace.table, comma separated")
-    .option("--skip-flush", "do not flush first; data that is only in memtables is left out", false)
+    .option("--kt-list <tables>", "instead of keyspaces, these tables as KEYSPACE.TABLE, comma separated (-kt)")
+    .option("--skip-flush", "do not flush first; data that is only in memtables is left out (-sf)", false)
     .action((keyspaces: string[], options: { tag?: string; ktList?: string; skipFlush: boolean }) =>
       run(() => takeSnapshots(ask, keyspaces, options)),
     )
@@ -55,8 +57,9 @@ export function addSnapshotCommands(tool: Command, ask: PrintingRequester): void
     snapshotTable,
   )
   tool
-    .command("clearsnapshot [keyspaces...]")
-    .description("remove snapshots")
+    .command("clearsnapshot")
+    .argument("[keyspaces...]", "only from these keyspaces, which may have been dropped (default: all)")
+    .description("remove snapshots from this node; needs either -t or --all")
     .option("-t <tag>", "the snapshot's name")
     .option("--all", "remove all snapshots", false)
     .action((keyspaces: string[], options: { t?: string; all: boolean }) =>
@@ -79,7 +82,10 @@ export function addSnapshotCommands(tool: Command, ask: PrintingRequester): void
 
 function addImportCommand(tool: Command, ask: PrintingRequester): void {
   tool
-    .command("import <keyspace> <table> <snapshot>")
+    .command("import")
+    .addArgument(argumentOf(KEYSPACE))
+    .argument("<table>", "the table that gets the rows")
+    .argument("<snapshot>", "name of the snapshot")
     .description("merge the rows of a local snapshot into the table; truncate first to get only the snapshot's rows")
     .option("--from <table>", "the [KEYSPACE.]TABLE of the snapshot, if it has another name")
     .option("--accept-loss", "import even if the snapshot has too few intact copies; deleted rows may return")
@@ -125,7 +131,9 @@ function addLoadCommands(tool: Command, ask: PrintingRequester): void {
       }),
     )
   tool
-    .command("endload <keyspace> <table>")
+    .command("endload")
+    .addArgument(argumentOf(KEYSPACE))
+    .addArgument(argumentOf(TABLE))
     .description("end or give up a restore or import; the table keeps its rows, and purges tombstones again")
     .action((keyspace: string, table: string) =>
       run(

@@ -51,9 +51,10 @@ export function addStatisticsCommands(tool: Command, ask: Requester): void {
     tool,
     ask,
     {
-      name: "tablestats [names...]",
+      name: "tablestats",
+      arguments: [["[names...]", "each KEYSPACE or KEYSPACE.TABLE (default: all tables)"]],
       alias: "cfstats",
-      description: "print statistics on tables, named as keyspace or keyspace.table",
+      description: "print the sizes of tables on this node, and the counts and latencies of their reads and writes",
       form: statsForm,
       options: [
         ["-H, --human-readable", "display bytes in human readable form"],
@@ -71,10 +72,10 @@ export function addStatisticsCommands(tool: Command, ask: Requester): void {
     tool,
     ask,
     {
-      name: "tablehistograms [names...]",
+      name: "tablehistograms",
+      arguments: [["[names...]", "one table, as KEYSPACE TABLE or KEYSPACE.TABLE (default: all tables)"]],
       alias: "cfhistograms",
-      description:
-        "print latency histograms for a table, given as keyspace table or keyspace.table (default: all tables)",
+      description: "print percentiles of a table's local latencies, and of the SSTables per read",
       parameters: (names) => {
         if (names.length > 2 || (names.length === 1 && !(names[0] as string).includes(".")))
           throw new UsageError("tablehistograms requires <keyspace> <table> or <keyspace.table> format argument.")
@@ -86,7 +87,7 @@ export function addStatisticsCommands(tool: Command, ask: Requester): void {
   addReport<ProxyHistograms>(
     tool,
     ask,
-    { name: "proxyhistograms", description: "print latency histograms for the requests that this node coordinates" },
+    { name: "proxyhistograms", description: "print latency percentiles of the requests that this node coordinates" },
     proxyText,
   )
 }

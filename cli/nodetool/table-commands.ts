@@ -1,6 +1,7 @@
 // The nodetool commands for table maintenance: flush, compact, compactionstats and verify.
 import type { Command } from "commander"
 import { type PrintingRequester, run, tableParameters } from "../../node/admin/admin-client.ts"
+import { ANY_KEYSPACE, ANY_TABLES, argumentOf } from "./common-arguments.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
@@ -20,7 +21,9 @@ export function addTableCommands(tool: Command, ask: PrintingRequester): void {
     ["compact", "merge each table's SSTables"],
   ] as const) {
     tool
-      .command(`${verb} [keyspace] [tables...]`)
+      .command(verb)
+      .addArgument(argumentOf(ANY_KEYSPACE))
+      .addArgument(argumentOf(ANY_TABLES))
       .description(description)
       .action((keyspace, tables) => run(async () => void (await ask(verb, tableParameters(keyspace, tables)))))
   }
@@ -49,8 +52,10 @@ export function addTableCommands(tool: Command, ask: PrintingRequester): void {
     },
   )
   tool
-    .command("verify [keyspace] [tables...]")
-    .description("read every byte of the tables' SSTables and check it")
+    .command("verify")
+    .addArgument(argumentOf(ANY_KEYSPACE))
+    .addArgument(argumentOf(ANY_TABLES))
+    .description("read every byte of the tables' SSTables, and exit with code 2 if one is damaged")
     .action((keyspace, tables) =>
       run(async () => {
         const { files } = (await ask("verify", tableParameters(keyspace, tables))) as {

@@ -27,9 +27,16 @@ export function addConfigFileOptions(command: Command): void {
     .option("--config <file>", "a cassandra.yaml; command-line options override it")
     .option("--endpoint-snitch <class>", "override endpoint_snitch of --config")
     .option("--list-ignored-settings", "print the settings of --config that have no effect, and exit")
-    .addOption(new Option("--ignored-settings <names>").hideHelp())
-  for (const flags of ["--config-warning <text>", "--config-error <text>"])
-    command.addOption(new Option(flags).argParser((text, before: string[] = []) => [...before, text]).hideHelp())
+    .addOption(
+      new Option("--ignored-settings <names>", "the settings of --config that have no effect, for the log").hideHelp(),
+    )
+  for (const [flags, description] of [
+    ["--config-warning <text>", "a warning about --config, for the log"],
+    ["--config-error <text>", "a fault in --config that stops a new node"],
+  ] as const)
+    command.addOption(
+      new Option(flags, description).argParser((text, before: string[] = []) => [...before, text]).hideHelp(),
+    )
 }
 
 /**

@@ -33,7 +33,14 @@ const MACHINE_LINKS = ["admin.json"]
 
 export function addDataVolumeOption(command: Command): void {
   command
-    .addOption(new Option("--data-volume <when>").choices(["named", "mounted"]).hideHelp())
+    .addOption(
+      new Option(
+        "--data-volume <when>",
+        "keep a new node in the folder data of --data: always if named, and otherwise if that is a mount point",
+      )
+        .choices(["named", "mounted"])
+        .hideHelp(),
+    )
     .on("option:data", () => command.setOptionValue("dataVolume", undefined))
 }
 

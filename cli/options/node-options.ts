@@ -36,7 +36,11 @@ function addProcessOptions(command: Command): void {
       nodeCount,
       1,
     )
-    .addOption(new Option("--machine-slot <slot>").argParser(parseSlot).hideHelp())
+    .addOption(
+      new Option("--machine-slot <slot>", "the node's place among those that --nodes runs")
+        .argParser(parseSlot)
+        .hideHelp(),
+    )
     .option(
       "--addresses <list>",
       "with --nodes: one address per node, so that all use the same client and internode ports",
@@ -135,9 +139,19 @@ function addRequestOptions(command: Command): void {
       `a limit for roles other than superusers, such as tables_fail_threshold=100; may be repeated`,
       guardrail,
     )
-    .option("--read-timeout <ms>", "read_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.readMs)
-    .option("--range-timeout <ms>", "range_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.rangeMs)
-    .option("--write-timeout <ms>", "write_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.writeMs)
+    .option(
+      "--read-timeout <ms>",
+      "time limit of a read by partition key",
+      integer(1, 3_600_000),
+      DEFAULT_TIMEOUTS.readMs,
+    )
+    .option(
+      "--range-timeout <ms>",
+      "time limit of a read of a token range",
+      integer(1, 3_600_000),
+      DEFAULT_TIMEOUTS.rangeMs,
+    )
+    .option("--write-timeout <ms>", "time limit of a write", integer(1, 3_600_000), DEFAULT_TIMEOUTS.writeMs)
     .option(
       "--counter-write-timeout <ms>",
       "time limit of a counter update (default: the write timeout)",

@@ -19,7 +19,7 @@ interface ScenarioOptions extends SeedOptions {
 export function runScenarioCommand(args: readonly string[]): Promise<void> {
   return runCommand(
     seedCommand("scenario", "run scenario files, each on a new cluster, until one fails")
-      .argument("<files...>")
+      .argument("<files...>", "the scenario files, which run in this order")
       .addOption(new Option("--on <testbed>", "where to run the nodes").choices(TESTBEDS).default("simulator"))
       .option(
         "--image <name>",

@@ -22,12 +22,20 @@ export interface Context {
  * Converts a setting to command-line arguments, or to none if the value asks for the default behaviour. Throws an Error
  * that explains why the value is invalid.
  */
-export type Convert = (value: unknown, context: Context) => readonly string[]
+export interface Convert {
+  (value: unknown, context: Context): readonly string[]
+  /** What the setting does. Only for a setting without an option, whose help text would say so. */
+  readonly description?: string
+}
 
 /** The lowest and highest value of an option. */
 type Range = readonly [min: number, max: number]
 
 const MEBIBYTE = 1024 ** 2
+
+export function described(description: string, convert: Convert): Convert {
+  return Object.assign((value: unknown, context: Context) => convert(value, context), { description })
+}
 
 export function text(option: string): Convert {
   return (value, { setting }) => [option, textOf(value, setting)]

@@ -21,7 +21,7 @@ const SUFFIXES: Readonly<Record<string, Upgrade>> = {
   _megabits_per_sec: withUnit("B/s", 125_000),
 }
 
-const RENAMED: Readonly<Record<string, readonly [string, Upgrade]>> = {
+export const RENAMED: Readonly<Record<string, readonly [string, Upgrade]>> = {
   enable_user_defined_functions: ["user_defined_functions_enabled", same],
   enable_scripted_user_defined_functions: ["scripted_user_defined_functions_enabled", same],
   enable_materialized_views: ["materialized_views_enabled", same],

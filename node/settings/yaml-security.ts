@@ -3,7 +3,7 @@
 // warning of its own.
 import { AUDIT_LISTS, chosenCategories } from "./audit-filter.ts"
 import { encryptionSettings, encryptionWarnings, isEncrypted } from "./encryption-settings.ts"
-import { type Context, type Convert, count, duration, ifPositive, mebibytes } from "./yaml-converters.ts"
+import { type Context, type Convert, count, described, duration, ifPositive, mebibytes } from "./yaml-converters.ts"
 import { booleanOf, classOf, isOn, listOf, sectionOf, textOf } from "./yaml-values.ts"
 import { parsePasswordPolicy, parseRoleNamePolicy } from "./credential-policies.ts"
 
@@ -15,37 +15,54 @@ const ACCESS: Readonly<Record<string, Convert>> = {
   authorizer: oneClassOf(["AllowAllAuthorizer", "CassandraAuthorizer"], "--authorizer"),
   network_authorizer: oneClassOf(["AllowAllNetworkAuthorizer", "CassandraNetworkAuthorizer"], "--network-authorizer"),
   cidr_authorizer: cidrAuthorizer,
-  role_manager: oneClassOf(["CassandraRoleManager"]),
-  internode_authenticator: oneClassOf(["AllowAllInternodeAuthenticator"]),
-  start_native_transport: (value, { setting }) => {
-    if (booleanOf(value, setting)) return []
-    throw new Error(`${setting}: false is not supported; the client port always opens`)
-  },
+  role_manager: described(
+    "always CassandraRoleManager; another one gets a warning",
+    oneClassOf(["CassandraRoleManager"]),
+  ),
+  internode_authenticator: described(
+    "any but AllowAllInternodeAuthenticator stops a new node; use --cluster-secret-file or TLS instead",
+    oneClassOf(["AllowAllInternodeAuthenticator"]),
+  ),
+  start_native_transport: described(
+    "false stops a new node, because the client port always opens",
+    (value, { setting }) => {
+      if (booleanOf(value, setting)) return []
+      throw new Error(`${setting}: false is not supported; the client port always opens`)
+    },
+  ),
   traverse_auth_from_root: warnIf(true, "permissions give the same result in either order"),
   partition_denylist_enabled: warnIf(true, "no partition is denied"),
   native_transport_allow_older_protocols: warnIf(false, "clients may use every supported protocol version"),
-  scripted_user_defined_functions_enabled: (value, context) =>
-    booleanOf(context.file["user_defined_functions_enabled"] ?? "true", "user_defined_functions_enabled")
-      ? warnIf(false, "only user_defined_functions_enabled: false disables scripts")(value, context)
-      : [],
+  scripted_user_defined_functions_enabled: described(
+    "false gets a warning, unless user_defined_functions_enabled is false too: only that disables scripts",
+    (value, context) =>
+      booleanOf(context.file["user_defined_functions_enabled"] ?? "true", "user_defined_functions_enabled")
+        ? warnIf(false, "only user_defined_functions_enabled: false disables scripts")(value, context)
+        : [],
+  ),
   auth_superuser_name: warnAlways("the first superuser is named cassandra"),
   auth_superuser_salted_password: warnAlways("set CASSANDRA_SUPERUSER_PASSWORD instead"),
 }
+
+const ENCRYPTION_AT_REST = described(
+  "enabled: true stops a new node, because encryption at rest is not supported",
+  encryptionAtRest,
+)
 
 const ENCRYPTION: Readonly<Record<string, Convert>> = {
   client_encryption_options: encryption("client", "enabled"),
   server_encryption_options: encryption("server", "internode_encryption"),
   native_transport_port_ssl: warnAlways("client_encryption_options applies to native_transport_port"),
   native_shard_aware_transport_port_ssl: warnAlways("client_encryption_options applies to native_transport_port"),
-  transparent_data_encryption_options: encryptionAtRest,
-  user_info_encryption: encryptionAtRest,
-  system_info_encryption: encryptionAtRest,
-  crypto_provider: (value, { setting, warn, ignore }) => {
+  transparent_data_encryption_options: ENCRYPTION_AT_REST,
+  user_info_encryption: ENCRYPTION_AT_REST,
+  system_info_encryption: ENCRYPTION_AT_REST,
+  crypto_provider: described("has no effect, because the node uses OpenSSL", (value, { setting, warn, ignore }) => {
     const { name, parameters } = classOf(value, setting)
     if (name === "DefaultCryptoProvider" && !isOn(parameters, "fail_on_missing_provider", setting)) ignore()
     else warn(`ignoring ${setting}: the node uses OpenSSL`)
     return []
-  },
+  }),
 }
 
 const CLIENT_LIMITS: Readonly<Record<string, Convert>> = {
@@ -76,7 +93,10 @@ export const SECURITY_SETTINGS: Readonly<Record<string, Convert>> = {
   ...CLIENT_LIMITS,
   audit_logging_options: auditLog,
   audit: scyllaAuditLog,
-  audit_categories: () => [],
+  audit_categories: described(
+    "the categories that ScyllaDB's audit logs, in which ADMIN means OTHER (default: DCL,AUTH,ADMIN)",
+    () => [],
+  ),
   audit_keyspaces: warnAlways("the audit log covers every keyspace"),
   audit_tables: warnAlways("the audit log covers every table"),
 }
@@ -179,13 +199,14 @@ function auditArgs(included: readonly string[], excluded: readonly string[], con
 }
 
 function warnAlways(reason: string): Convert {
-  return (_, { setting, warn }) => {
+  return described(`ignored with a warning: ${reason}`, (_, { setting, warn }) => {
     warn(`ignoring ${setting}: ${reason}`)
     return []
-  }
+  })
 }
 
 function warnIf(unsupported: boolean, reason: string): Convert {
-  return (value, context) =>
-    booleanOf(value, context.setting) === unsupported ? warnAlways(reason)(value, context) : []
+  return described(`${unsupported} is ignored with a warning: ${reason}`, (value, context) =>
+    booleanOf(value, context.setting) === unsupported ? warnAlways(reason)(value, context) : [],
+  )
 }

@@ -8,6 +8,7 @@ import {
   type Convert,
   choice,
   count,
+  described,
   duration,
   flag,
   ifPositive,
@@ -32,11 +33,11 @@ const CLUSTER: Readonly<Record<string, Convert>> = {
   join_ring: flag({ no: "--no-join-ring" }),
   listen_address: address("--address"),
   listen_interface: interfaceAddress("--address", "listen"),
-  listen_interface_prefer_ipv6: flag({}),
+  listen_interface_prefer_ipv6: described("use an IPv6 address of listen_interface, if it has one", flag({})),
   broadcast_address: address("--broadcast-address"),
   rpc_address: address("--native-address"),
   rpc_interface: interfaceAddress("--native-address", "rpc"),
-  rpc_interface_prefer_ipv6: flag({}),
+  rpc_interface_prefer_ipv6: described("use an IPv6 address of rpc_interface, if it has one", flag({})),
   broadcast_rpc_address: address("--broadcast-native-address"),
   storage_port: port("--listen-port"),
   native_transport_port: port("--native-port"),
@@ -51,12 +52,15 @@ const CLUSTER: Readonly<Record<string, Convert>> = {
   replace_node_first_boot: text("--replace"),
   // The snitch is applied last (snitch.ts), because it may need the node's address.
   endpoint_snitch: () => [],
-  initial_location_provider: () => [],
-  partitioner: (value, { setting, warn }) => {
+  initial_location_provider: described(
+    "without endpoint_snitch, chooses the snitch: SimpleLocationProvider, RackDCFileLocationProvider or TopologyFileLocationProvider",
+    () => [],
+  ),
+  partitioner: described("always Murmur3Partitioner; another one gets a warning", (value, { setting, warn }) => {
     const { name } = classOf(value, setting)
     if (name !== "Murmur3Partitioner") warn(`ignoring partitioner ${name}: tokens are those of Murmur3Partitioner`)
     return []
-  },
+  }),
 }
 
 const STORAGE: Readonly<Record<string, Convert>> = {
@@ -116,9 +120,9 @@ export const SETTINGS: Readonly<Record<string, Convert>> = {
   // ScyllaDB also allows a list of data centres, which has no effect here.
   hinted_handoff_enabled: (value, context) =>
     /^(false|no|off)$/i.test(String(value)) ? ["--no-hinted-handoff"] : alwaysOn(value, context),
-  materialized_views_enabled: alwaysOn,
-  sasi_indexes_enabled: alwaysOn,
-  auto_bootstrap: alwaysOn,
+  materialized_views_enabled: described("always on; false has no effect", alwaysOn),
+  sasi_indexes_enabled: described("always on; false has no effect", alwaysOn),
+  auto_bootstrap: described("always on: a new node streams its ranges even with false", alwaysOn),
 }
 
 /** Converts the switch of a feature that cannot be disabled. */

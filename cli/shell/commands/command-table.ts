@@ -137,7 +137,7 @@ const CQL_HELP = "For CQL, see https://cassandra.apache.org/doc/latest/cassandra
 const CQL_TOPIC =
   /^(aggregates|alter|apply|ascii|batch|blob|boolean|counter|create|date|delete|drop|functions|grant|insert|int|json|keywords|list|materialized|permissions|revoke|select|text|time|timestamp|truncate|types|update|use|uuid)(_|$)/i
 
-const COMMANDS: ReadonlyMap<string, Command> = new Map([
+export const COMMANDS: ReadonlyMap<string, Command> = new Map([
   ["capture", CAPTURE],
   ["clear", CLEAR],
   ["consistency", CONSISTENCY_COMMAND],

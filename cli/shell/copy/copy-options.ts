@@ -3,18 +3,14 @@
 import { expandHome } from "../settings/ini-file.ts"
 import { type ConfigSections, CopyError } from "./copy-context.ts"
 import type { CopyStatement } from "./copy-statement.ts"
+import { COPY_OPTIONS } from "./option-descriptions.ts"
 
-const SHARED =
-  "delimiter quote escape header null encoding datetimeformat decimalsep thousandssep boolstyle maxattempts " +
-  "reportfrequency ratefile configfile"
 const EFFECTIVE = {
-  from:
-    `${SHARED} maxrows skiprows skipcols maxparseerrors maxinserterrors errfile ttl ingestrate maxbatchsize ` +
-    "maxinflightmessages requesttimeout",
-  to: `${SHARED} pagesize pagetimeout begintoken endtoken maxoutputsize floatprecision doubleprecision escapeformulas`,
+  from: Object.keys({ ...COPY_OPTIONS.both, ...COPY_OPTIONS.from }).join(" "),
+  to: Object.keys({ ...COPY_OPTIONS.both, ...COPY_OPTIONS.to }).join(" "),
 }
 /** These tune cqlsh's worker processes. */
-const TUNING =
+export const TUNING =
   "numprocesses chunksize minbatchsize maxrequests preparedstatements maxbackoffattempts maxpendingchunks childtimeout"
 
 export type CopyOptions = ReturnType<typeof readOptions>
