@@ -1,6 +1,7 @@
 // Merges the metrics of a machine's nodes. The text format allows each family only once, so the samples are regrouped.
 // Their label cassandra_node tells the nodes apart.
 import { metricsPieces } from "./exposition.ts"
+import { family } from "./metric-definitions.ts"
 
 /** `texts` has the output of `metricsPieces` for each port, or null if that node did not respond. */
 export function* machineMetrics(
@@ -11,8 +12,7 @@ export function* machineMetrics(
     labels: { admin_port: String(port) },
     value: Number(texts[index] !== null),
   }))
-  const help = "Whether this scrape has the metrics of the machine's node with this admin port."
-  yield* metricsPieces([{ name: "belvedere_machine_node_up", type: "gauge", help, samples }], {})
+  yield* metricsPieces([family("belvedere_machine_node_up", samples)], {})
   const families = new Map<string, Buffer[]>()
   for (const text of texts.filter((each) => each !== null)) {
     for (let start = 0, end = 0; start < text.length; start = end) {

@@ -1,6 +1,4 @@
-// The metrics that a node exports on /metrics. Names and labels follow cassandra-exporter (for example
-// cassandra_client_request_latency_seconds), so that existing dashboards work. Metrics specific to Belvedere begin with
-// belvedere_.
+// Collects the samples of the metrics that a node exports on /metrics. metric-definitions.ts describes them.
 import type { IncompleteReplica } from "../../coordinator/damage/damage-report.ts"
 import type { DeadDataRow } from "../../coordinator/purging/dead-data.ts"
 import type { HeldBytes } from "../../coordinator/purging/held-tombstones.ts"
@@ -14,6 +12,7 @@ import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
 import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
 import type { SystemRow } from "../system-tables/virtual-rows.ts"
 import { type Family, type Labels, type Sample, metricsPieces, summary } from "./exposition.ts"
+import { type MetricName, type NODE_LABELS, family } from "./metric-definitions.ts"
 import { viewStatusFamilies } from "./view-metrics.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import { transactionFamilies } from "./transaction-metrics.ts"
@@ -55,7 +54,7 @@ export function nodeMetrics(parts: MetricsParts): Iterable<string> {
   const { system } = parts
   const snapshot = system.snapshot()
   const self = snapshot.nodes.get(system.self)
-  const shared = {
+  const shared: Record<keyof typeof NODE_LABELS, string> = {
     cassandra_cluster: snapshot.clusterName,
     cassandra_datacenter: self?.dataCenter ?? "",
     cassandra_rack: self?.rack ?? "",
@@ -99,78 +98,34 @@ function nodeFamilies({
   const memory = process.memoryUsage()
   const { user, system: kernel } = process.cpuUsage()
   return [
-    {
-      name: "cassandra_storage_exceptions_total",
-      type: "counter",
-      help: "Unexpected exceptions.",
-      samples: one(unexpectedExceptions),
-    },
-    {
-      name: "cassandra_storage_hints_bytes",
-      type: "gauge",
-      help: "Size of the hints stored for other nodes.",
-      samples: one(pendingHintBytes),
-    },
-    {
-      name: "belvedere_client_connections",
-      type: "gauge",
-      help: "Open client connections.",
-      samples: one(connections),
-    },
-    {
-      name: "belvedere_event_loop_delay_seconds",
-      type: "summary",
-      help: "Event loop delay, measured as how late timers fired.",
-      samples: summary({}, [eventLoopDelay], MICROS_PER_SECOND),
-    },
-    {
-      name: "belvedere_uptime_seconds",
-      type: "gauge",
-      help: "Time since the process started.",
-      samples: one(Math.floor(process.uptime())),
-    },
-    {
-      name: "belvedere_start_time_seconds",
-      type: "gauge",
-      help: "Start time of the node, in seconds since the Unix epoch.",
-      samples: one(system.generation),
-    },
-    {
-      name: "belvedere_memory_bytes",
-      type: "gauge",
-      help: "Process memory by kind: resident set, JavaScript heap, and external buffers.",
-      samples: [
-        ...one(memory.rss, { kind: "resident" }),
-        ...one(memory.heapUsed, { kind: "heap" }),
-        ...one(memory.external, { kind: "external" }),
-      ],
-    },
-    {
-      name: "belvedere_cpu_seconds_total",
-      type: "counter",
-      help: "CPU time of the process, including its worker threads.",
-      samples: one((user + kernel) / MICROS_PER_SECOND),
-    },
+    family("cassandra_storage_exceptions_total", one(unexpectedExceptions)),
+    family("cassandra_storage_hints_bytes", one(pendingHintBytes)),
+    family("belvedere_client_connections", one(connections)),
+    family("belvedere_event_loop_delay_seconds", summary({}, [eventLoopDelay], MICROS_PER_SECOND)),
+    family("belvedere_uptime_seconds", one(Math.floor(process.uptime()))),
+    family("belvedere_start_time_seconds", one(system.generation)),
+    family("belvedere_memory_bytes", [
+      ...one(memory.rss, { kind: "resident" }),
+      ...one(memory.heapUsed, { kind: "heap" }),
+      ...one(memory.external, { kind: "external" }),
+    ]),
+    family("belvedere_cpu_seconds_total", one((user + kernel) / MICROS_PER_SECOND)),
   ]
 }
 
 function incompleteFamilies({ incomplete }: MetricsParts): Family[] {
   return [
-    {
-      name: "belvedere_incomplete_tables",
-      type: "gauge",
-      help: "The number of tables in which this node has incomplete ranges.",
-      samples: one(new Set(incomplete.map(({ keyspace, table }) => `${keyspace}.${table}`)).size),
-    },
-    {
-      name: "belvedere_incomplete_ring_ratio",
-      type: "gauge",
-      help: "The share of the ring in which this node's replica of the table is incomplete. nodetool refill heals it.",
-      samples: incomplete.map(({ keyspace, table, cause, fraction }) => ({
+    family(
+      "belvedere_incomplete_tables",
+      one(new Set(incomplete.map(({ keyspace, table }) => `${keyspace}.${table}`)).size),
+    ),
+    family(
+      "belvedere_incomplete_ring_ratio",
+      incomplete.map(({ keyspace, table, cause, fraction }) => ({
         labels: { keyspace, table, cause },
         value: fraction,
       })),
-    },
+    ),
   ]
 }
 
@@ -194,66 +149,40 @@ function clusterFamilies({
     },
   }))
   return [
-    {
-      name: "cassandra_endpoint_active",
-      type: "gauge",
-      help: "Whether this node considers the peer up.",
-      samples: labelled.map(({ node, labels }) => ({ labels, value: system.liveness.isAlive(node.node) ? 1 : 0 })),
-    },
-    {
-      name: "cassandra_endpoint_phi",
-      type: "gauge",
-      help: "The failure detector's suspicion level (phi) for the peer.",
-      samples: labelled.flatMap(({ node, labels }) =>
-        Number.isFinite(phi(node.node)) ? one(phi(node.node), labels) : [],
-      ),
-    },
-    {
-      name: "belvedere_endpoint_clock_skew_seconds",
-      type: "gauge",
-      help: "The peer's clock minus this node's clock.",
-      samples: labelled.flatMap(({ node, labels }) =>
-        [skewMs(node.node) ?? []].flat().flatMap((ms) => one(ms / 1000, labels)),
-      ),
-    },
-    {
-      name: "belvedere_endpoint_absent_seconds",
-      type: "gauge",
-      help: "How long this node has seen the peer as down, or 0 if it is up.",
-      samples: labelled.flatMap(({ node, labels }) => one(Math.floor(absentSeconds(node.node)), labels)),
-    },
-    {
-      name: "belvedere_held_tombstone_bytes",
-      type: "gauge",
-      help: "Estimated bytes of tombstones kept beyond gc_grace_seconds, by the node that they wait for.",
-      samples: heldTombstones.map(({ endpoint, reason, bytes }) => ({ labels: { endpoint, reason }, value: bytes })),
-    },
+    family(
+      "cassandra_endpoint_active",
+      labelled.map(({ node, labels }) => ({ labels, value: system.liveness.isAlive(node.node) ? 1 : 0 })),
+    ),
+    family(
+      "cassandra_endpoint_phi",
+      labelled.flatMap(({ node, labels }) => (Number.isFinite(phi(node.node)) ? one(phi(node.node), labels) : [])),
+    ),
+    family(
+      "belvedere_endpoint_clock_skew_seconds",
+      labelled.flatMap(({ node, labels }) => [skewMs(node.node) ?? []].flat().flatMap((ms) => one(ms / 1000, labels))),
+    ),
+    family(
+      "belvedere_endpoint_absent_seconds",
+      labelled.flatMap(({ node, labels }) => one(Math.floor(absentSeconds(node.node)), labels)),
+    ),
+    family(
+      "belvedere_held_tombstone_bytes",
+      heldTombstones.map(({ endpoint, reason, bytes }) => ({ labels: { endpoint, reason }, value: bytes })),
+    ),
     deadDataMetric(deadData),
-    {
-      name: "belvedere_delayed_writes_refused_total",
-      type: "counter",
-      help: "Writes refused because they began before their table's purge mark.",
-      samples: one(refusedDelayedWrites),
-    },
-    {
-      name: "belvedere_metadata_epoch",
-      type: "gauge",
-      help: "Epoch of the last schema or topology change that this node has applied.",
-      samples: one(snapshot.epoch),
-    },
+    family("belvedere_delayed_writes_refused_total", one(refusedDelayedWrites)),
+    family("belvedere_metadata_epoch", one(snapshot.epoch)),
   ]
 }
 
 function deadDataMetric(deadData: readonly DeadDataRow[]): Family {
-  return {
-    name: "belvedere_dead_data_bytes",
-    type: "gauge",
-    help: "Estimated bytes of tombstones and expired cells in SSTables, by what keeps them.",
-    samples: deadData.map(({ keyspace, table, cause, bytes }) => ({
+  return family(
+    "belvedere_dead_data_bytes",
+    deadData.map(({ keyspace, table, cause, bytes }) => ({
       labels: { keyspace, table, cause },
       value: bytes,
     })),
-  }
+  )
 }
 
 function requestFamilies(
@@ -269,47 +198,32 @@ function requestFamilies(
   const errorsOf = (codes: readonly (readonly [string, ErrorCode])[]): Sample[] =>
     codes.map(([operation, code]) => ({ labels: { operation }, value: errors.get(code) ?? 0 }))
   return [
-    {
-      name: "cassandra_client_request_latency_seconds",
-      type: "summary",
-      help: "Latency of the client requests that this node coordinated.",
-      samples: byOperation.flatMap(({ operation, histograms }) =>
-        summary({ operation }, histograms, MICROS_PER_SECOND),
-      ),
-    },
-    {
-      name: "cassandra_client_request_timeouts_total",
-      type: "counter",
-      help: "Requests that timed out because too few replicas responded.",
-      samples: errorsOf([
+    family(
+      "cassandra_client_request_latency_seconds",
+      byOperation.flatMap(({ operation, histograms }) => summary({ operation }, histograms, MICROS_PER_SECOND)),
+    ),
+    family(
+      "cassandra_client_request_timeouts_total",
+      errorsOf([
         ["read", ERROR_CODE.readTimeout],
         ["write", ERROR_CODE.writeTimeout],
       ]),
-    },
-    {
-      name: "cassandra_client_request_failures_total",
-      type: "counter",
-      help: "Requests that failed because replicas rejected them.",
-      samples: errorsOf([
+    ),
+    family(
+      "cassandra_client_request_failures_total",
+      errorsOf([
         ["read", ERROR_CODE.readFailure],
         ["write", ERROR_CODE.writeFailure],
       ]),
-    },
-    {
-      name: "cassandra_client_request_unavailable_exceptions_total",
-      type: "counter",
-      help: "Requests for which too few replicas were up.",
-      samples: one(errors.get(ERROR_CODE.unavailable) ?? 0),
-    },
-    {
-      name: "belvedere_client_request_errors_total",
-      type: "counter",
-      help: "Errors returned to clients, by native protocol error code.",
-      samples: [...errors].map(([code, value]) => ({
+    ),
+    family("cassandra_client_request_unavailable_exceptions_total", one(errors.get(ERROR_CODE.unavailable) ?? 0)),
+    family(
+      "belvedere_client_request_errors_total",
+      [...errors].map(([code, value]) => ({
         labels: { code: `0x${code.toString(16).padStart(4, "0")}` },
         value,
       })),
-    },
+    ),
   ]
 }
 
@@ -317,36 +231,14 @@ function statementFamilies({ statements }: NodeActivity): Family[] {
   const { preparedCount, preparedEvicted, preparedExecuted, regularExecuted, subscriptions, subscriptionCacheBytes } =
     statements()
   return [
-    {
-      name: "cassandra_cql_statements_executed_total",
-      type: "counter",
-      help: "Statements executed, excluding those in batches.",
-      samples: [...one(regularExecuted, { statement: "regular" }), ...one(preparedExecuted, { statement: "prepared" })],
-    },
-    {
-      name: "cassandra_cql_prepared_statements",
-      type: "gauge",
-      help: "Prepared statements in the cache.",
-      samples: one(preparedCount),
-    },
-    {
-      name: "cassandra_cql_prepared_statements_evicted_total",
-      type: "counter",
-      help: "Prepared statements evicted from the cache.",
-      samples: one(preparedEvicted),
-    },
-    {
-      name: "belvedere_subscriptions",
-      type: "gauge",
-      help: "SUBSCRIBE requests that are waiting for their next page.",
-      samples: one(subscriptions),
-    },
-    {
-      name: "belvedere_subscription_cache_bytes",
-      type: "gauge",
-      help: "Memory used by live queries and their recent results.",
-      samples: one(subscriptionCacheBytes),
-    },
+    family("cassandra_cql_statements_executed_total", [
+      ...one(regularExecuted, { statement: "regular" }),
+      ...one(preparedExecuted, { statement: "prepared" }),
+    ]),
+    family("cassandra_cql_prepared_statements", one(preparedCount)),
+    family("cassandra_cql_prepared_statements_evicted_total", one(preparedEvicted)),
+    family("belvedere_subscriptions", one(subscriptions)),
+    family("belvedere_subscription_cache_bytes", one(subscriptionCacheBytes)),
   ]
 }
 
@@ -366,49 +258,20 @@ function tableFamilies(
       return tableStats === null ? [] : summary(labels, [tableStats[of]], 1)
     })
   return [
-    {
-      name: "cassandra_storage_load_bytes",
-      type: "gauge",
-      help: "Size of the SSTables of all tables.",
-      samples: one(labelled.reduce((sum, { stats }) => sum + stats.diskBytes, 0)),
-    },
-    {
-      name: "belvedere_rows_merged_total",
-      type: "counter",
-      help: "Stored rows, live or dead, examined by reads, scans and reads before writes.",
-      samples: one(local.rowsMerged()),
-    },
-    {
-      name: "cassandra_table_operation_latency_seconds",
-      type: "summary",
-      help: "Latency of local reads and writes of the table.",
-      samples: tableLatencies(labelled, (id) => local.of(id)?.latencies),
-    },
-    {
-      name: "cassandra_table_coordinator_latency_seconds",
-      type: "summary",
-      help: "Latency of the client requests that this node coordinated.",
-      samples: tableLatencies(labelled, (id) => requests().of(id)),
-    },
+    family("cassandra_storage_load_bytes", one(labelled.reduce((sum, { stats }) => sum + stats.diskBytes, 0))),
+    family("belvedere_rows_merged_total", one(local.rowsMerged())),
+    family(
+      "cassandra_table_operation_latency_seconds",
+      tableLatencies(labelled, (id) => local.of(id)?.latencies),
+    ),
+    family(
+      "cassandra_table_coordinator_latency_seconds",
+      tableLatencies(labelled, (id) => requests().of(id)),
+    ),
     ...tableGauges(labelled, storage),
-    {
-      name: "cassandra_table_sstables_per_read",
-      type: "summary",
-      help: "SSTables accessed per read.",
-      samples: spreads("sstables"),
-    },
-    {
-      name: "cassandra_table_tombstones_scanned",
-      type: "summary",
-      help: "Tombstones scanned per read.",
-      samples: spreads("tombstones"),
-    },
-    {
-      name: "cassandra_table_live_rows_scanned",
-      type: "summary",
-      help: "Live rows scanned per read.",
-      samples: spreads("rows"),
-    },
+    family("cassandra_table_sstables_per_read", spreads("sstables")),
+    family("cassandra_table_tombstones_scanned", spreads("tombstones")),
+    family("cassandra_table_live_rows_scanned", spreads("rows")),
   ]
 }
 
@@ -426,30 +289,21 @@ function tableLatencies(
 }
 
 function tableGauges(labelled: readonly LabelledTable[], storage: NodeActivity["storage"]): Family[] {
-  const gauge = (name: string, help: string, value: (each: LabelledTable) => number): Family => ({
-    name,
-    type: "gauge",
-    help,
-    samples: labelled.map((each) => ({ labels: each.labels, value: value(each) })),
-  })
+  const gauge = (name: MetricName, value: (each: LabelledTable) => number): Family =>
+    family(
+      name,
+      labelled.map((each) => ({ labels: each.labels, value: value(each) })),
+    )
   const snapshots = new Map<number, number>()
   for (const info of storage.listSnapshots())
     snapshots.set(info.table.id, (snapshots.get(info.table.id) ?? 0) + storage.trueSize(info))
   return [
-    gauge("cassandra_table_live_sstables", "Number of SSTables of the table.", ({ stats }) => stats.sstables),
-    gauge(
-      "belvedere_table_sstables_behind",
-      "Compaction backlog: SSTables overlapping one token, in excess of what compaction would leave.",
-      ({ stats }) => stats.sstablesBehind,
-    ),
-    gauge("cassandra_table_live_disk_space_bytes", "Size of the table's SSTables.", ({ stats }) => stats.diskBytes),
-    gauge("cassandra_table_memtable_live_bytes", "Size of the table's memtables.", ({ stats }) => stats.memtableBytes),
-    gauge("cassandra_table_pending_flushes", "Memtables that are being flushed.", ({ stats }) => stats.flushing),
-    gauge(
-      "cassandra_table_snapshots_size_bytes_total",
-      "Disk space used only by snapshots.",
-      ({ table }) => snapshots.get(table.id) ?? 0,
-    ),
+    gauge("cassandra_table_live_sstables", ({ stats }) => stats.sstables),
+    gauge("belvedere_table_sstables_behind", ({ stats }) => stats.sstablesBehind),
+    gauge("cassandra_table_live_disk_space_bytes", ({ stats }) => stats.diskBytes),
+    gauge("cassandra_table_memtable_live_bytes", ({ stats }) => stats.memtableBytes),
+    gauge("cassandra_table_pending_flushes", ({ stats }) => stats.flushing),
+    gauge("cassandra_table_snapshots_size_bytes_total", ({ table }) => snapshots.get(table.id) ?? 0),
   ]
 }
 
@@ -463,54 +317,14 @@ function workFamilies(activity: NodeActivity): Family[] {
     dropped: Number(row["expired"]) + Number(row["refused"]),
   }))
   return [
-    {
-      name: "cassandra_thread_pool_active_tasks",
-      type: "gauge",
-      help: "Tasks that are running.",
-      samples: of(pools, "pool", "name", "active_tasks"),
-    },
-    {
-      name: "cassandra_thread_pool_pending_tasks",
-      type: "gauge",
-      help: "Tasks that are queued.",
-      samples: of(pools, "pool", "name", "pending_tasks"),
-    },
-    {
-      name: "cassandra_thread_pool_completed_tasks_total",
-      type: "counter",
-      help: "Tasks that have completed.",
-      samples: of(pools, "pool", "name", "completed_tasks"),
-    },
-    {
-      name: "cassandra_dropped_messages_total",
-      type: "counter",
-      help: "Internode requests that expired in the queue, or were rejected because it was full.",
-      samples: of(dropped, "message_type", "message_type", "dropped"),
-    },
-    {
-      name: "cassandra_cache_size_bytes",
-      type: "gauge",
-      help: "Bytes in the cache.",
-      samples: of(caches, "cache", "name", "size_bytes"),
-    },
-    {
-      name: "cassandra_cache_capacity_bytes",
-      type: "gauge",
-      help: "Capacity of the cache.",
-      samples: of(caches, "cache", "name", "capacity_bytes"),
-    },
-    {
-      name: "cassandra_cache_hits_total",
-      type: "counter",
-      help: "Block lookups that hit the cache.",
-      samples: of(caches, "cache", "name", "hit_count"),
-    },
-    {
-      name: "cassandra_cache_requests_total",
-      type: "counter",
-      help: "Block lookups in the cache.",
-      samples: of(caches, "cache", "name", "request_count"),
-    },
+    family("cassandra_thread_pool_active_tasks", of(pools, "pool", "name", "active_tasks")),
+    family("cassandra_thread_pool_pending_tasks", of(pools, "pool", "name", "pending_tasks")),
+    family("cassandra_thread_pool_completed_tasks_total", of(pools, "pool", "name", "completed_tasks")),
+    family("cassandra_dropped_messages_total", of(dropped, "message_type", "message_type", "dropped")),
+    family("cassandra_cache_size_bytes", of(caches, "cache", "name", "size_bytes")),
+    family("cassandra_cache_capacity_bytes", of(caches, "cache", "name", "capacity_bytes")),
+    family("cassandra_cache_hits_total", of(caches, "cache", "name", "hit_count")),
+    family("cassandra_cache_requests_total", of(caches, "cache", "name", "request_count")),
   ]
 }
 
@@ -521,26 +335,17 @@ function viewFamilies(system: SystemSource, { views }: NodeActivity): Family[] {
     .filter(({ kind }) => kind === "view")
     .map((view) => ({ view, labels: { keyspace: view.keyspace, view: view.name } }))
   return [
-    {
-      name: "belvedere_view_pending_updates",
-      type: "gauge",
-      help: "View updates that this node has yet to deliver.",
-      samples: all.map(({ view, labels }) => ({ labels, value: byView.get(view.id) ?? 0 })),
-    },
-    {
-      name: "belvedere_view_built",
-      type: "gauge",
-      help: "Whether this node has built its part of the view.",
-      samples: all.map(({ view, labels }) => ({
+    family(
+      "belvedere_view_pending_updates",
+      all.map(({ view, labels }) => ({ labels, value: byView.get(view.id) ?? 0 })),
+    ),
+    family(
+      "belvedere_view_built",
+      all.map(({ view, labels }) => ({
         labels,
         value: viewBuilds.get(view.id)?.get(system.self) === "SUCCESS" ? 1 : 0,
       })),
-    },
-    {
-      name: "belvedere_view_pending_log_updates",
-      type: "gauge",
-      help: "Pending updates of all views that are held only in the commit log.",
-      samples: one(inLog),
-    },
+    ),
+    family("belvedere_view_pending_log_updates", one(inLog)),
   ]
 }

@@ -15,6 +15,7 @@ import { allDefinedViews, allViews, refreshedAt } from "../../coordinator/views/
 import { maxOf } from "../../data/arrays.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Family, Sample } from "./exposition.ts"
+import { type MetricName, family } from "./metric-definitions.ts"
 import type { SystemSource } from "../system-tables/system-source.ts"
 
 export function viewStatusFamilies(system: SystemSource): Family[] {
@@ -27,10 +28,9 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
     report: views[view.id] as ViewReport,
     labels: { keyspace: view.keyspace, view: view.name },
   }))
-  const ofEach = (name: string, help: string, of: (report: ViewReport, view: TableSchema) => number): Family =>
+  const ofEach = (name: MetricName, of: (report: ViewReport, view: TableSchema) => number): Family =>
     family(
       name,
-      help,
       all.map(({ view, report, labels }) => ({ labels, value: of(report, view) })),
     )
   const maxOfStages = (view: TableSchema, of: (report: StageReport) => number): number =>
@@ -44,10 +44,9 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
     mismatchSamples(view, (views[view.id] ?? totals[view.id])?.mismatches),
   )
   return [
-    ofEach("backlog_bytes", "Size of this node's pending updates for the view.", ({ bytes }) => bytes),
+    ofEach("belvedere_view_backlog_bytes", ({ bytes }) => bytes),
     ofEach(
-      "oldest_obligation_age_seconds",
-      "Age of this node's oldest pending update for the view.",
+      "belvedere_view_oldest_obligation_age_seconds",
       ({ oldestAgeMs }, view) =>
         Math.max(
           oldestAgeMs,
@@ -55,27 +54,14 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
         ) / 1000,
     ),
     ofEach(
-      "stage_failing_seconds",
-      "How long a stage that the view depends on has been failing on this node, or 0.",
+      "belvedere_view_stage_failing_seconds",
       (_, view) => maxOfStages(view, ({ failure }) => failure?.ageMs ?? 0) / 1000,
     ),
-    ofEach("dirty_ranges", "Token buckets, out of 4096, that await a view scrub.", ({ dirtyBuckets }) => dirtyBuckets),
-    ofEach(
-      "last_scrub_timestamp_seconds",
-      "When this node last finished a full background view scrub, or 0 if never.",
-      (report) => report.scrubbedAtMicros / 1e6,
-    ),
-    ofEach(
-      "last_refresh_timestamp_seconds",
-      "When the last completed refresh started, or 0 if there was none.",
-      (_, view) => refreshedAt(snapshot, view) ?? 0,
-    ),
-    family("mismatches_total", "Incorrect view entries found by scrubs and repairs on this node.", mismatches),
-    ofEach(
-      "expression_failures_total",
-      "Rows that this node left out of the view because an expression in its key or WHERE clause failed.",
-      ({ failedRows = 0 }) => failedRows,
-    ),
+    ofEach("belvedere_view_dirty_ranges", ({ dirtyBuckets }) => dirtyBuckets),
+    ofEach("belvedere_view_last_scrub_timestamp_seconds", (report) => report.scrubbedAtMicros / 1e6),
+    ofEach("belvedere_view_last_refresh_timestamp_seconds", (_, view) => refreshedAt(snapshot, view) ?? 0),
+    family("belvedere_view_mismatches_total", mismatches),
+    ofEach("belvedere_view_expression_failures_total", ({ failedRows = 0 }) => failedRows),
     jobProgressFamily(snapshot, tasks),
     ...fillFamilies(snapshot, lateWrites, stages, viewJobs.clusterTimeMs),
     ...pressureFamilies(viewPressure),
@@ -87,8 +73,7 @@ function jobProgressFamily({ viewJobs }: Snapshot, tasks: NodeReport["shares"]):
     ([id]) => !viewJobs.jobs.some((job) => job.id === id && job.state !== "running"),
   )
   return family(
-    "job_progress_ratio",
-    "Completed fraction of this node's part of a view job.",
+    "belvedere_view_job_progress_ratio",
     running.map(([id, { fraction }]) => ({ labels: { job_id: id }, value: fraction })),
   )
 }
@@ -99,64 +84,34 @@ function fillFamilies(
   stages: NonNullable<NodeReport["stages"]>,
   nowMs: number,
 ): Family[] {
-  const ofEach = (name: string, help: string, of: (view: TableSchema, filled: TableSchema) => number): Family =>
+  const ofEach = (name: MetricName, of: (view: TableSchema, filled: TableSchema) => number): Family =>
     family(
       name,
-      help,
       fillingViews(snapshot.schema).map((view) => ({
         labels: { keyspace: view.keyspace, view: view.name },
         value: of(view, filledTableOf(snapshot.schema, view)),
       })),
     )
   return [
-    ofEach(
-      "late_writes_total",
-      "Rows written through this node whose bucket in the filled table had closed.",
-      ({ id }) => counts[id]?.late ?? 0,
+    ofEach("belvedere_view_late_writes_total", ({ id }) => counts[id]?.late ?? 0),
+    ofEach("belvedere_view_expiring_writes_total", ({ id }) => counts[id]?.expiring ?? 0),
+    ofEach("belvedere_view_listed_behind_seconds", (_, table) =>
+      listedIntervals(snapshot, table, nowMs).reduce(
+        (sum, { fromMs, toMs, cause }) => sum + (cause === "behind" ? (toMs - fromMs) / 1000 : 0),
+        0,
+      ),
     ),
-    ofEach(
-      "expiring_writes_total",
-      "Rows written through this node that expire while their bucket in the filled table is open.",
-      ({ id }) => counts[id]?.expiring ?? 0,
-    ),
-    ofEach(
-      "listed_behind_seconds",
-      "The length of the filled table's intervals that closed while the view was behind.",
-      (_, table) =>
-        listedIntervals(snapshot, table, nowMs).reduce(
-          (sum, { fromMs, toMs, cause }) => sum + (cause === "behind" ? (toMs - fromMs) / 1000 : 0),
-          0,
-        ),
-    ),
-    ofEach(
-      "fill_failing_seconds",
-      "How long this node has been failing to update the filled table, or 0.",
-      (_, { id }) => (stages[id]?.failure?.ageMs ?? 0) / 1000,
-    ),
+    ofEach("belvedere_view_fill_failing_seconds", (_, { id }) => (stages[id]?.failure?.ageMs ?? 0) / 1000),
   ]
 }
 
 function pressureFamilies(viewPressure: ViewPressure): Family[] {
   return [
-    family("pressure_ratio", "Largest view backlog of any node, divided by max_pending_view_updates.", [
-      { labels: {}, value: viewPressure.level },
-    ]),
-    family(
-      "stage_pressure_ratio",
-      "Largest backlog of any working stage, from 0 to 1. Above 0.1, writes are delayed.",
-      [{ labels: {}, value: viewPressure.stageLevel }],
-    ),
-    family("throttled_writes_total", "Writes delayed because views were behind.", [
-      { labels: {}, value: viewPressure.throttled },
-    ]),
-    family("refused_writes_total", "Writes rejected because views were behind.", [
-      { labels: {}, value: viewPressure.refused },
-    ]),
+    family("belvedere_view_pressure_ratio", [{ labels: {}, value: viewPressure.level }]),
+    family("belvedere_view_stage_pressure_ratio", [{ labels: {}, value: viewPressure.stageLevel }]),
+    family("belvedere_view_throttled_writes_total", [{ labels: {}, value: viewPressure.throttled }]),
+    family("belvedere_view_refused_writes_total", [{ labels: {}, value: viewPressure.refused }]),
   ]
-}
-
-function family(name: string, help: string, samples: Family["samples"]): Family {
-  return { name: `belvedere_view_${name}`, type: name.endsWith("_total") ? "counter" : "gauge", help, samples }
 }
 
 function mismatchSamples({ keyspace, name }: TableSchema, found: ViewReport["mismatches"] | undefined): Sample[] {
