@@ -3,7 +3,7 @@ import { isHidden } from "../../data/logical-schema.ts"
 import { type Annotation, type AnnotationKind, objectKind } from "../../data/annotations.ts"
 import type { KeyspaceSchema } from "../../data/schema.ts"
 import type { SchemaRows } from "./schema-rows.ts"
-import { systemTable } from "./system-table.ts"
+import { type SystemTableDefinition, systemTable } from "./system-table.ts"
 import { TEXT } from "./system-types.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 
@@ -12,12 +12,26 @@ const KEY = {
   clustering: { table_name: TEXT, column_name: TEXT, udt_name: TEXT, field_name: TEXT },
 }
 
+export const ANNOTATION_TABLES: readonly SystemTableDefinition[] = [
+  {
+    id: 660,
+    name: "schema_comments",
+    description: "The comments on keyspaces, tables, columns, types and fields.",
+    ...KEY,
+    regular: { comment: TEXT },
+  },
+  {
+    id: 661,
+    name: "schema_security_labels",
+    description: "The security labels of keyspaces, tables, columns, types and fields.",
+    ...KEY,
+    regular: { security_label: TEXT },
+  },
+]
+
 export const ANNOTATION_ADDITIONS = {
   predicate: "hasSchemaAnnotations",
-  tables: [
-    systemTable("system_views", { id: 660, name: "schema_comments", ...KEY, regular: { comment: TEXT } }),
-    systemTable("system_views", { id: 661, name: "schema_security_labels", ...KEY, regular: { security_label: TEXT } }),
-  ],
+  tables: ANNOTATION_TABLES.map((table) => systemTable("system_views", table)),
   columns: {},
 } as const
 

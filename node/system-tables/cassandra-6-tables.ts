@@ -2,10 +2,11 @@
 import { type SystemTableDefinition, systemTable } from "./system-table.ts"
 import { BIGINT, INET, INT, TEXT, UUID, frozenList, frozenMap, frozenSet } from "./system-types.ts"
 
-const TABLES: readonly SystemTableDefinition[] = [
+export const MEMBER_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 650,
     name: "local",
+    description: "This node's identity, addresses, tokens and state.",
     options: { comment: "Information about local node" },
     partitionKey: { local: TEXT },
     regular: {
@@ -34,6 +35,7 @@ const TABLES: readonly SystemTableDefinition[] = [
   {
     id: 651,
     name: "peers",
+    description: "The addresses, tokens and states of the members, including this node and those that are joining.",
     options: { comment: "Peers" },
     partitionKey: { peer: INET },
     clustering: { peer_port: INT },
@@ -54,6 +56,7 @@ const TABLES: readonly SystemTableDefinition[] = [
   {
     id: 652,
     name: "cluster_metadata_directory",
+    description: "The addresses, tokens and states of the members, by their node numbers.",
     options: { comment: "cluster metadata directory" },
     partitionKey: { node_id: INT },
     regular: {
@@ -77,7 +80,7 @@ const TABLES: readonly SystemTableDefinition[] = [
 
 export const NODE_ADDITIONS = {
   predicate: "reportsCassandra6",
-  tables: TABLES.map((table) => systemTable("system_views", table)),
+  tables: MEMBER_TABLES.map((table) => systemTable("system_views", table)),
   columns: {
     "system_views.clients": { authentication_metadata: frozenMap(TEXT, TEXT), authentication_mode: TEXT },
     "system_views.pending_hints": { corrupted_files: INT, total_corrupted_files_size: BIGINT, total_size: BIGINT },

@@ -8,10 +8,21 @@ import type { SystemRow } from "./virtual-rows.ts"
 export const DAMAGE_TABLE: SystemTableDefinition = {
   id: 473,
   name: "incomplete_ranges",
+  description: "The [damaged replicas](../operations/damage.md) of the whole cluster.",
   options: { comment: "the replicas that lack data, on all nodes" },
-  partitionKey: { keyspace_name: TEXT },
-  clustering: { table_name: TEXT, node: TEXT, cause: TEXT },
-  regular: { message: TEXT, ring_percent: DOUBLE },
+  partitionKey: { keyspace_name: [TEXT, "The keyspace."] },
+  clustering: {
+    table_name: [TEXT, "The table, view or index."],
+    node: [TEXT, "The internode address and port of the replica."],
+    cause: [
+      TEXT,
+      "`file`: an SSTable is corrupt or missing. `log`: a part of the commit log is lost. `gained`: the node became a replica without streaming. `base`: the table of this view or index was refilled. `doubt`: commit records of transactions may be lost. `restored`: the data is whole, but view updates may be lost.",
+    ],
+  },
+  regular: {
+    message: [TEXT, "The damage and its remedy, as `nodetool status` prints them."],
+    ring_percent: [DOUBLE, "The part of the token ring that is incomplete."],
+  },
 }
 
 export function damageRows(source: SystemSource): SystemRow[] {

@@ -7,10 +7,18 @@ import type { SystemRow } from "./virtual-rows.ts"
 export const DEAD_DATA_TABLE: SystemTableDefinition = {
   id: 474,
   name: "dead_data",
+  description:
+    "The [tombstones and expired cells](../operations/dead-data.md) on this node's disk, by what keeps them.",
   options: { comment: "tombstones and expired cells on this node's disk, by what keeps them" },
-  partitionKey: { keyspace_name: TEXT },
-  clustering: { table_name: TEXT, cause: TEXT },
-  regular: { bytes: BIGINT, message: TEXT },
+  partitionKey: { keyspace_name: [TEXT, "The keyspace."] },
+  clustering: {
+    table_name: [TEXT, "The table with its indexes, or the view with its hidden tables."],
+    cause: [TEXT, "[What keeps the data](../operations/dead-data.md#causes)."],
+  },
+  regular: {
+    bytes: [BIGINT, "An estimate from the statistics of SSTables."],
+    message: [TEXT, "The cause in words, with its remedy."],
+  },
 }
 
 export function deadDataRows(source: SystemSource): SystemRow[] {

@@ -33,10 +33,11 @@ const BY_DAY: Partial<TableOptions> = {
   },
 }
 
-const DISTRIBUTED: readonly SystemTableDefinition[] = [
+export const DISTRIBUTED_DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 101,
     name: "view_build_status",
+    description: "Whether each node has `STARTED` to build each view, or has finished (`SUCCESS`).",
     options: { comment: "Materialized View build status" },
     partitionKey: { keyspace_name: TEXT, view_name: TEXT },
     clustering: { host_id: UUID },
@@ -45,6 +46,8 @@ const DISTRIBUTED: readonly SystemTableDefinition[] = [
   {
     id: 102,
     name: "repair_history",
+    description:
+      "The sessions of the repair commands of the last 30 days, by table and token range, with their participants and outcomes.",
     options: BY_DAY,
     partitionKey: { keyspace_name: TEXT, columnfamily_name: TEXT },
     clustering: { id: TIMEUUID },
@@ -66,6 +69,7 @@ const DISTRIBUTED: readonly SystemTableDefinition[] = [
   {
     id: 103,
     name: "parent_repair_history",
+    description: "The repair commands of the last 30 days, with their options and outcomes.",
     options: BY_DAY,
     partitionKey: { parent_id: TIMEUUID },
     regular: {
@@ -83,6 +87,7 @@ const DISTRIBUTED: readonly SystemTableDefinition[] = [
   {
     id: 104,
     name: "partition_denylist",
+    description: "Always empty. No partition can be denied.",
     options: { comment: "Partition keys which have been denied access" },
     partitionKey: { ks_name: TEXT, table_name: TEXT },
     clustering: { key: BLOB },
@@ -90,10 +95,11 @@ const DISTRIBUTED: readonly SystemTableDefinition[] = [
 ]
 
 /** The tables of system_traces. They are stored, not virtual, and tracing writes to them as a client would. */
-const TRACES: readonly SystemTableDefinition[] = [
+export const TRACES_DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 151,
     name: "sessions",
+    description: "The traced requests, with their coordinators and durations.",
     options: { comment: "tracing sessions" },
     partitionKey: { session_id: UUID },
     regular: {
@@ -110,6 +116,7 @@ const TRACES: readonly SystemTableDefinition[] = [
   {
     id: 152,
     name: "events",
+    description: "The steps of each traced request, on all nodes that took part.",
     options: { comment: "tracing events" },
     partitionKey: { session_id: UUID },
     clustering: { event_id: TIMEUUID },
@@ -117,10 +124,11 @@ const TRACES: readonly SystemTableDefinition[] = [
   },
 ]
 
-const AUTH: readonly SystemTableDefinition[] = [
+export const AUTH_DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 201,
     name: "roles",
+    description: "The roles, with their password hashes and the roles that are granted to them.",
     options: { comment: "role definitions" },
     partitionKey: { role: TEXT },
     regular: { can_login: BOOLEAN, is_superuser: BOOLEAN, member_of: set(TEXT), salted_hash: TEXT },
@@ -128,6 +136,7 @@ const AUTH: readonly SystemTableDefinition[] = [
   {
     id: 202,
     name: "role_members",
+    description: "The roles to which each role is granted.",
     options: { comment: "role memberships lookup table" },
     partitionKey: { role: TEXT },
     clustering: { member: TEXT },
@@ -135,6 +144,7 @@ const AUTH: readonly SystemTableDefinition[] = [
   {
     id: 203,
     name: "role_permissions",
+    description: "The permissions that are granted directly to each role, by resource.",
     options: { comment: "permissions granted to db roles" },
     partitionKey: { role: TEXT },
     clustering: { resource: TEXT },
@@ -143,6 +153,7 @@ const AUTH: readonly SystemTableDefinition[] = [
   {
     id: 204,
     name: "resource_role_permissons_index",
+    description: "The roles that have a permission on each resource. The spelling is Cassandra's.",
     options: { comment: "index of db roles with permissions granted on a resource" },
     partitionKey: { resource: TEXT },
     clustering: { role: TEXT },
@@ -150,6 +161,7 @@ const AUTH: readonly SystemTableDefinition[] = [
   {
     id: 205,
     name: "network_permissions",
+    description: "The data centres in which each role may log in. An empty set means all.",
     options: { comment: "user network permissions" },
     partitionKey: { role: TEXT },
     regular: { dcs: frozenSet(TEXT) },
@@ -157,6 +169,7 @@ const AUTH: readonly SystemTableDefinition[] = [
   {
     id: 206,
     name: "cidr_groups",
+    description: "The address ranges of each CIDR group.",
     options: { comment: "cidr groups to cidrs mapping" },
     partitionKey: { cidr_group: TEXT },
     regular: { cidrs: frozenSet(tuple(INET, SMALLINT)) },
@@ -164,6 +177,7 @@ const AUTH: readonly SystemTableDefinition[] = [
   {
     id: 207,
     name: "cidr_permissions",
+    description: "The CIDR groups from which each role may log in. An empty set means any address.",
     options: { comment: "user cidr permissions" },
     partitionKey: { role: TEXT },
     regular: { cidr_groups: frozenSet(TEXT) },
@@ -171,18 +185,19 @@ const AUTH: readonly SystemTableDefinition[] = [
   {
     id: 208,
     name: "identity_to_role",
+    description: "The identities that `ADD IDENTITY` has mapped to roles.",
     options: { comment: "mtls authorized identities lookup table" },
     partitionKey: { identity: TEXT },
     regular: { role: TEXT },
   },
 ]
 
-export const DISTRIBUTED_TABLES: readonly TableDescriptor[] = DISTRIBUTED.map((definition) =>
+export const DISTRIBUTED_TABLES: readonly TableDescriptor[] = DISTRIBUTED_DEFINITIONS.map((definition) =>
   systemTable("system_distributed", definition),
 )
-export const TRACES_TABLES: readonly TableDescriptor[] = TRACES.map((definition) =>
+export const TRACES_TABLES: readonly TableDescriptor[] = TRACES_DEFINITIONS.map((definition) =>
   systemTable("system_traces", definition, { gcGraceSeconds: 0 }),
 )
-export const AUTH_TABLES: readonly TableDescriptor[] = AUTH.map((definition) =>
+export const AUTH_TABLES: readonly TableDescriptor[] = AUTH_DEFINITIONS.map((definition) =>
   systemTable("system_auth", definition, { gcGraceSeconds: NINETY_DAYS_SECONDS }),
 )

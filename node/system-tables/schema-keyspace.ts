@@ -37,10 +37,11 @@ const OPTION_COLUMNS: Readonly<Record<string, CqlType>> = {
   speculative_retry: TEXT,
 }
 
-const DEFINITIONS: readonly SystemTableDefinition[] = [
+export const SCHEMA_DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 51,
     name: "keyspaces",
+    description: "The keyspaces that are not virtual, with their replication.",
     options: { comment: "keyspace definitions" },
     partitionKey: { keyspace_name: TEXT },
     regular: { durable_writes: BOOLEAN, replication: frozenMap(TEXT, TEXT) },
@@ -48,6 +49,7 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 52,
     name: "tables",
+    description: "The tables and their options. Hidden tables are left out.",
     options: { comment: "table definitions" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT },
@@ -56,6 +58,7 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 53,
     name: "columns",
+    description: "The columns of tables and views, with their types and places in the primary key.",
     options: { comment: "column definitions" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT, column_name: TEXT },
@@ -64,6 +67,7 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 54,
     name: "column_masks",
+    description: "The masking function of each masked column, and its arguments.",
     options: { comment: "column dynamic data masks" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT, column_name: TEXT },
@@ -78,6 +82,7 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 55,
     name: "dropped_columns",
+    description: "The columns that have been dropped, and when.",
     options: { comment: "dropped column registry" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT, column_name: TEXT },
@@ -86,6 +91,7 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 56,
     name: "triggers",
+    description: "Always empty. Triggers are not supported.",
     options: { comment: "trigger definitions" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT, trigger_name: TEXT },
@@ -94,6 +100,7 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 57,
     name: "views",
+    description: "The materialized views and their options. `DESCRIBE` prints a view's whole definition.",
     options: { comment: "view definitions" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { view_name: TEXT },
@@ -108,6 +115,7 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 58,
     name: "indexes",
+    description: "The secondary indexes, with their targets and options.",
     options: { comment: "secondary index definitions" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT, index_name: TEXT },
@@ -116,6 +124,7 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 59,
     name: "types",
+    description: "The user-defined types and their fields.",
     options: { comment: "user defined type definitions" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { type_name: TEXT },
@@ -124,6 +133,7 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 60,
     name: "functions",
+    description: "The user-defined functions, with their signatures and bodies.",
     options: { comment: "user defined function definitions" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { function_name: TEXT, argument_types: frozenList(TEXT) },
@@ -138,6 +148,7 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 61,
     name: "aggregates",
+    description: "The user-defined aggregates, with their state and final functions.",
     options: { comment: "user defined aggregate definitions" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { aggregate_name: TEXT, argument_types: frozenList(TEXT) },
@@ -154,6 +165,6 @@ export const OPTION_ADDITIONS = {
   },
 } as const
 
-export const SCHEMA_TABLES: readonly TableDescriptor[] = DEFINITIONS.map((definition) =>
+export const SCHEMA_TABLES: readonly TableDescriptor[] = SCHEMA_DEFINITIONS.map((definition) =>
   systemTable("system_schema", definition, { gcGraceSeconds: ONE_WEEK_SECONDS, memtableFlushPeriodInMs: ONE_HOUR_MS }),
 )

@@ -1,7 +1,7 @@
 // Definitions of the tables of the `system` keyspace, with the columns of Cassandra 5.0. Most of them are always empty,
 // and exist only because tools query them by name.
 import type { TableDescriptor } from "../../data/schema.ts"
-import { type SystemTableDefinition, systemTable } from "./system-table.ts"
+import { ALWAYS_EMPTY, type SystemTableDefinition, systemTable } from "./system-table.ts"
 import {
   BIGINT,
   BLOB,
@@ -23,11 +23,13 @@ import {
 
 const ONE_HOUR_MS = 3_600_000
 const ONE_WEEK_SECONDS = 604_800
+const NO_STREAMS = "Always empty. `nodetool netstats` and `system_views.operations` show streaming."
 
 const NODE_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 1,
     name: "local",
+    description: "This node's identity, addresses, tokens and versions, which drivers read when they connect.",
     options: { comment: "information about the local node" },
     partitionKey: { key: TEXT },
     regular: {
@@ -55,6 +57,8 @@ const NODE_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 2,
     name: "peers",
+    description:
+      "The other nodes, for drivers that use one port for all hosts. It lists one node for each other address.",
     options: { comment: "information about known peers in the cluster" },
     partitionKey: { peer: INET },
     regular: {
@@ -71,6 +75,8 @@ const NODE_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 3,
     name: "peers_v2",
+    description:
+      "The other nodes, with their ports and tokens. All are shown with this node's schema version and release.",
     options: { comment: "information about known peers in the cluster" },
     partitionKey: { peer: INET },
     clustering: { peer_port: INT },
@@ -90,6 +96,7 @@ const NODE_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 4,
     name: "peer_events",
+    description: ALWAYS_EMPTY,
     options: { comment: "events related to peers" },
     partitionKey: { peer: INET },
     regular: { hints_dropped: map(TIMEUUID, INT) },
@@ -97,6 +104,7 @@ const NODE_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 5,
     name: "peer_events_v2",
+    description: ALWAYS_EMPTY,
     options: { comment: "events related to peers" },
     partitionKey: { peer: INET },
     clustering: { peer_port: INT },
@@ -108,6 +116,7 @@ const VIEW_AND_INDEX_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 6,
     name: "IndexInfo",
+    description: "The secondary indexes that this node has built. `table_name` holds the name of the keyspace.",
     options: { comment: "built column indexes" },
     partitionKey: { table_name: TEXT },
     clustering: { index_name: TEXT },
@@ -116,6 +125,7 @@ const VIEW_AND_INDEX_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 7,
     name: "built_views",
+    description: "The materialized views that this node has built.",
     options: { comment: "built views" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { view_name: TEXT },
@@ -124,6 +134,8 @@ const VIEW_AND_INDEX_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 8,
     name: "view_builds_in_progress",
+    description:
+      "The views that this node is building, each in one row for the whole ring. `system_views.view_jobs` has the progress.",
     options: { comment: "views builds current progress" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { view_name: TEXT, start_token: TEXT, end_token: TEXT },
@@ -135,6 +147,8 @@ const ESTIMATE_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 9,
     name: "size_estimates",
+    description:
+      "The number and mean size of each table's partitions in this node's primary ranges, estimated when they are read.",
     options: { comment: "per-table primary range size estimates, table is deprecated in favor of table_estimates" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT, range_start: TEXT, range_end: TEXT },
@@ -143,6 +157,7 @@ const ESTIMATE_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 10,
     name: "table_estimates",
+    description: "The same estimates as in `size_estimates`, by the type of range.",
     options: { comment: "per-table range size estimates" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT, range_type: TEXT, range_start: TEXT, range_end: TEXT },
@@ -151,6 +166,7 @@ const ESTIMATE_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 11,
     name: "sstable_activity",
+    description: ALWAYS_EMPTY,
     options: { comment: "historic sstable read rates" },
     partitionKey: { keyspace_name: TEXT, columnfamily_name: TEXT, generation: INT },
     regular: { rate_120m: DOUBLE, rate_15m: DOUBLE },
@@ -158,6 +174,7 @@ const ESTIMATE_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 12,
     name: "sstable_activity_v2",
+    description: ALWAYS_EMPTY,
     options: { comment: "historic sstable read rates" },
     partitionKey: { keyspace_name: TEXT, table_name: TEXT, id: TEXT },
     regular: { rate_120m: DOUBLE, rate_15m: DOUBLE },
@@ -165,6 +182,7 @@ const ESTIMATE_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 13,
     name: "top_partitions",
+    description: "Always empty. `nodetool toppartitions` samples the most active partitions.",
     options: { comment: "Stores the top partitions" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT, top_type: TEXT },
@@ -173,6 +191,7 @@ const ESTIMATE_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 14,
     name: "compaction_history",
+    description: "This node's successful compactions of the last week.",
     options: { comment: "week-long compaction history", defaultTimeToLive: ONE_WEEK_SECONDS },
     partitionKey: { id: TIMEUUID },
     regular: {
@@ -191,6 +210,7 @@ const OPERATION_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 15,
     name: "batches",
+    description: "The batchlog: the logged batches that this node keeps until they are known to be applied.",
     options: { comment: "batches awaiting replay" },
     partitionKey: { id: TIMEUUID },
     regular: { mutations: list(BLOB), version: INT },
@@ -198,6 +218,7 @@ const OPERATION_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 16,
     name: "prepared_statements",
+    description: "Always empty. Prepared statements are kept only in memory.",
     options: { comment: "prepared statements" },
     partitionKey: { prepared_id: BLOB },
     regular: { logged_keyspace: TEXT, query_string: TEXT },
@@ -205,6 +226,7 @@ const OPERATION_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 17,
     name: "paxos",
+    description: "This node's promises, proposals and commits for conditional updates, by partition.",
     options: { comment: "in-progress paxos proposals" },
     partitionKey: { row_key: BLOB },
     clustering: { cf_id: UUID },
@@ -222,6 +244,7 @@ const OPERATION_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 18,
     name: "paxos_repair_history",
+    description: ALWAYS_EMPTY,
     options: { comment: "paxos repair history" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT },
@@ -230,6 +253,8 @@ const OPERATION_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 19,
     name: "repairs",
+    description:
+      "Always empty. `system_views.operations` lists the running repairs, and `system_distributed.repair_history` the past ones.",
     options: { comment: "repairs" },
     partitionKey: { parent_id: TIMEUUID },
     regular: {
@@ -248,6 +273,7 @@ const OPERATION_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 20,
     name: "available_ranges",
+    description: NO_STREAMS,
     options: { comment: "available keyspace/ranges during bootstrap/replace that are ready to be served" },
     partitionKey: { keyspace_name: TEXT },
     regular: { ranges: set(BLOB) },
@@ -255,6 +281,7 @@ const OPERATION_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 21,
     name: "available_ranges_v2",
+    description: NO_STREAMS,
     options: { comment: "available keyspace/ranges during bootstrap/replace that are ready to be served" },
     partitionKey: { keyspace_name: TEXT },
     regular: { full_ranges: set(BLOB), transient_ranges: set(BLOB) },
@@ -262,6 +289,7 @@ const OPERATION_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 22,
     name: "transferred_ranges",
+    description: NO_STREAMS,
     options: { comment: "record of transferred ranges for streaming operation" },
     partitionKey: { operation: TEXT, keyspace_name: TEXT },
     clustering: { peer: INET },
@@ -270,6 +298,7 @@ const OPERATION_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 23,
     name: "transferred_ranges_v2",
+    description: NO_STREAMS,
     options: { comment: "record of transferred ranges for streaming operation" },
     partitionKey: { operation: TEXT, keyspace_name: TEXT },
     clustering: { peer: INET, peer_port: INT },
@@ -277,9 +306,12 @@ const OPERATION_TABLES: readonly SystemTableDefinition[] = [
   },
 ]
 
-export const SYSTEM_TABLES: readonly TableDescriptor[] = [
+export const SYSTEM_DEFINITIONS: readonly SystemTableDefinition[] = [
   ...NODE_TABLES,
   ...VIEW_AND_INDEX_TABLES,
   ...ESTIMATE_TABLES,
   ...OPERATION_TABLES,
-].map((definition) => systemTable("system", definition, { gcGraceSeconds: 0, memtableFlushPeriodInMs: ONE_HOUR_MS }))
+]
+export const SYSTEM_TABLES: readonly TableDescriptor[] = SYSTEM_DEFINITIONS.map((definition) =>
+  systemTable("system", definition, { gcGraceSeconds: 0, memtableFlushPeriodInMs: ONE_HOUR_MS }),
+)

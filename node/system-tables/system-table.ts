@@ -13,17 +13,24 @@ import { DEFAULT_TABLE_OPTIONS } from "../../data/table-options.ts"
 import { formatUuid } from "../../data/types/uuids.ts"
 import { assert, md5 } from "../../runtime/pure.ts"
 
-type Columns = Readonly<Record<string, CqlType>>
+/** A column that Cassandra 5.0 lacks has a description for the manual. */
+export type ColumnDefinition = CqlType | readonly [type: CqlType, description: string]
+type Columns = Readonly<Record<string, ColumnDefinition>>
 
 export interface SystemTableDefinition {
   /** A fixed id from 1 to 999. Ids are never reused. */
   readonly id: TableId
   readonly name: string
+  /** Markdown for docs/reference/system-tables.md. Clients see `options.comment` instead, which follows Cassandra. */
+  readonly description: string
   readonly partitionKey: Columns
   readonly clustering?: Columns
   readonly regular?: Columns
   readonly options?: Partial<TableOptions>
 }
+
+/** The description of a table that exists only because tools query it by name. */
+export const ALWAYS_EMPTY = "Always empty."
 
 /** Returns the version 3 UUID that Cassandra derives from a system table's keyspace and name. */
 export function systemTableUuid(keyspace: string, table: string): string {
@@ -60,11 +67,11 @@ export function systemTable(
 
 function addColumns(columns: ColumnDescriptor[], added: Columns, kind: ColumnKind): void {
   let position = 0
-  for (const [name, type] of Object.entries(added)) {
+  for (const [name, column] of Object.entries(added)) {
     columns.push({
       id: columns.length,
       name,
-      type,
+      type: "kind" in column ? column : column[0],
       kind,
       position: kind === "regular" ? -1 : position,
       reversed: false,

@@ -1,6 +1,6 @@
 // The system_views tables of Cassandra 5.0 for which Belvedere has no data. They exist with their columns but are
 // always empty, because tools query them and treat an error as a sign of a broken node.
-import type { SystemTableDefinition } from "./system-table.ts"
+import { ALWAYS_EMPTY, type SystemTableDefinition } from "./system-table.ts"
 import {
   BIGINT,
   BOOLEAN,
@@ -15,6 +15,10 @@ import {
   frozenMap,
   frozenSet,
 } from "./system-types.ts"
+
+const NO_REPAIRS =
+  "Always empty. `system_views.operations` lists the running repairs, and `system_distributed.repair_history` the past ones."
+const NO_CACHE = "Always empty. Every node has all roles and permissions in memory."
 
 /** The columns that every table about repairs has. */
 const REPAIR_STATE = {
@@ -33,6 +37,7 @@ export const UNUSED_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 419,
     name: "cidr_filtering_metrics_counts",
+    description: ALWAYS_EMPTY,
     options: { comment: "Count metrics specific to CIDR filtering" },
     partitionKey: { name: TEXT },
     regular: { value: BIGINT },
@@ -40,6 +45,7 @@ export const UNUSED_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 420,
     name: "cidr_filtering_metrics_latencies",
+    description: ALWAYS_EMPTY,
     options: { comment: "Latency metrics specific to CIDR filtering" },
     partitionKey: { name: TEXT },
     regular: { max: DOUBLE, p50th: DOUBLE, p95th: DOUBLE, p999th: DOUBLE, p99th: DOUBLE },
@@ -47,30 +53,35 @@ export const UNUSED_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 421,
     name: "credentials_cache_keys",
+    description: NO_CACHE,
     options: { comment: "keys in the credentials cache" },
     partitionKey: { role: TEXT },
   },
   {
     id: 422,
     name: "jmx_permissions_cache_keys",
+    description: "Always empty. There is no JMX.",
     options: { comment: "keys in the JMX permissions cache" },
     partitionKey: { role: TEXT },
   },
   {
     id: 425,
     name: "network_permissions_cache_keys",
+    description: NO_CACHE,
     options: { comment: "keys in the network permissions cache" },
     partitionKey: { role: TEXT },
   },
   {
     id: 426,
     name: "permissions_cache_keys",
+    description: NO_CACHE,
     options: { comment: "keys in the permissions cache" },
     partitionKey: { role: TEXT, resource: TEXT },
   },
   {
     id: 427,
     name: "repair_jobs",
+    description: NO_REPAIRS,
     options: { comment: "Repair job" },
     partitionKey: { id: UUID },
     regular: {
@@ -93,6 +104,7 @@ export const UNUSED_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 428,
     name: "repair_participates",
+    description: NO_REPAIRS,
     options: { comment: "Repair participate summary" },
     partitionKey: { id: TIMEUUID },
     regular: {
@@ -110,6 +122,7 @@ export const UNUSED_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 429,
     name: "repair_sessions",
+    description: NO_REPAIRS,
     options: { comment: "Repair session" },
     partitionKey: { id: TIMEUUID },
     regular: {
@@ -128,6 +141,7 @@ export const UNUSED_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 430,
     name: "repair_validations",
+    description: NO_REPAIRS,
     options: { comment: "Repair validation" },
     partitionKey: { id: UUID },
     regular: {
@@ -152,6 +166,7 @@ export const UNUSED_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 431,
     name: "repairs",
+    description: NO_REPAIRS,
     options: { comment: "Repair summary" },
     partitionKey: { id: TIMEUUID },
     regular: {
@@ -188,10 +203,17 @@ export const UNUSED_TABLES: readonly SystemTableDefinition[] = [
       unfiltered_ranges: frozenList(frozenList(TEXT)),
     },
   },
-  { id: 432, name: "roles_cache_keys", options: { comment: "keys in the roles cache" }, partitionKey: { role: TEXT } },
+  {
+    id: 432,
+    name: "roles_cache_keys",
+    description: NO_CACHE,
+    options: { comment: "keys in the roles cache" },
+    partitionKey: { role: TEXT },
+  },
   {
     id: 433,
     name: "sai_sstable_index_segments",
+    description: "Always empty. An index is stored as a hidden table.",
     options: { comment: "SSTable index segment metadata" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { index_name: TEXT, sstable_name: TEXT, segment_row_id_offset: BIGINT },
@@ -211,6 +233,7 @@ export const UNUSED_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 434,
     name: "sai_sstable_indexes",
+    description: "Always empty. An index is stored as a hidden table.",
     options: { comment: "SSTable index metadata" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { index_name: TEXT, sstable_name: TEXT },
@@ -230,6 +253,7 @@ export const UNUSED_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 435,
     name: "system_logs",
+    description: ALWAYS_EMPTY,
     options: { comment: "Cassandra logs" },
     partitionKey: { timestamp: TIMESTAMP },
     clustering: { order_in_millisecond: INT },
@@ -238,6 +262,7 @@ export const UNUSED_TABLES: readonly SystemTableDefinition[] = [
   {
     id: 436,
     name: "system_properties",
+    description: "Always empty. There is no JVM.",
     options: { comment: "Cassandra relevant system properties" },
     partitionKey: { name: TEXT },
     regular: { value: TEXT },

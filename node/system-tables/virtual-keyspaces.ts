@@ -11,16 +11,18 @@ import { OPERATIONS_TABLE } from "./operations-table.ts"
 import { DAMAGE_TABLE } from "./damage-table.ts"
 import { DEAD_DATA_TABLE } from "./dead-data-table.ts"
 
-const VIRTUAL_SCHEMA: readonly SystemTableDefinition[] = [
+export const VIRTUAL_SCHEMA_DEFINITIONS: readonly SystemTableDefinition[] = [
   {
     id: 301,
     name: "keyspaces",
+    description: "The virtual keyspaces.",
     options: { comment: "virtual keyspace definitions" },
     partitionKey: { keyspace_name: TEXT },
   },
   {
     id: 302,
     name: "tables",
+    description: "The tables of the virtual keyspaces.",
     options: { comment: "virtual table definitions" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT },
@@ -29,6 +31,7 @@ const VIRTUAL_SCHEMA: readonly SystemTableDefinition[] = [
   {
     id: 303,
     name: "columns",
+    description: "The columns of the virtual keyspaces' tables.",
     options: { comment: "virtual column definitions" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT, column_name: TEXT },
@@ -65,6 +68,7 @@ const VIEWS: readonly SystemTableDefinition[] = [
   {
     id: 351,
     name: "clients",
+    description: "The open client connections of this node, with their roles, drivers, TLS and numbers of requests.",
     options: { comment: "currently connected clients" },
     partitionKey: { address: INET },
     clustering: { port: INT },
@@ -86,6 +90,7 @@ const VIEWS: readonly SystemTableDefinition[] = [
   {
     id: 352,
     name: "settings",
+    description: "The settings that are in effect on this node.",
     options: { comment: "current settings" },
     partitionKey: { name: TEXT },
     regular: { value: TEXT },
@@ -93,18 +98,20 @@ const VIEWS: readonly SystemTableDefinition[] = [
   {
     id: 353,
     name: "disk_usage",
+    description: "The size of each table's SSTables on this node, rounded up to mebibytes.",
     partitionKey: { keyspace_name: TEXT, table_name: TEXT },
     regular: { mebibytes: BIGINT },
   },
   {
     id: 354,
     name: "gossip_info",
+    description:
+      "The address, place and state of every member. They come from the cluster's metadata, so the columns for gossip versions are null.",
     options: { comment: "lists the gossip information for the cluster" },
     partitionKey: { address: INET },
     clustering: { port: INT },
     regular: {
-      // `alive` is specific to Belvedere. The other columns are Cassandra's.
-      alive: BOOLEAN,
+      alive: [BOOLEAN, "Whether this node considers the member up. The other columns are Cassandra's."],
       generation: INT,
       heartbeat: INT,
       hostname: TEXT,
@@ -116,6 +123,7 @@ const VIEWS: readonly SystemTableDefinition[] = [
   {
     id: 355,
     name: "sstable_tasks",
+    description: "The compactions that are running on this node, with their progress in bytes.",
     options: { comment: "current sstable tasks" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT, task_id: TIMEUUID },
@@ -132,6 +140,8 @@ const VIEWS: readonly SystemTableDefinition[] = [
   {
     id: 370,
     name: "sai_column_indexes",
+    description:
+      "The storage-attached indexes, and whether this node is building them. An index is queryable during its build.",
     options: { comment: "Storage-attached column index metadata" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { index_name: TEXT },
@@ -146,10 +156,10 @@ const VIEWS: readonly SystemTableDefinition[] = [
   },
 ]
 
-export const VIRTUAL_SCHEMA_TABLES: readonly TableDescriptor[] = VIRTUAL_SCHEMA.map((definition) =>
+export const VIRTUAL_SCHEMA_TABLES: readonly TableDescriptor[] = VIRTUAL_SCHEMA_DEFINITIONS.map((definition) =>
   systemTable("system_virtual_schema", definition),
 )
-export const VIEWS_TABLES: readonly TableDescriptor[] = [
+export const VIEWS_DEFINITIONS: readonly SystemTableDefinition[] = [
   ...VIEWS,
   ...ACTIVITY_TABLES,
   ...VIEW_TABLES,
@@ -157,4 +167,7 @@ export const VIEWS_TABLES: readonly TableDescriptor[] = [
   DAMAGE_TABLE,
   DEAD_DATA_TABLE,
   ...UNUSED_TABLES,
-].map((definition) => systemTable("system_views", definition))
+]
+export const VIEWS_TABLES: readonly TableDescriptor[] = VIEWS_DEFINITIONS.map((definition) =>
+  systemTable("system_views", definition),
+)

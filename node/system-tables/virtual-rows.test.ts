@@ -17,6 +17,7 @@ import { type SystemRow, VirtualRows } from "./virtual-rows.ts"
 const descriptor = systemTable("system", {
   id: 999,
   name: "t",
+  description: "A table for tests.",
   partitionKey: { p: INT },
   clustering: { c: INT, d: INT },
   regular: { v: TEXT, s: set(TEXT), m: map(TEXT, INT) },
