@@ -1,130 +1,159 @@
-// Lists every command and its options in Markdown, with the texts of --help. An option that several commands have is
-// described only the first time. What Cassandra's users know from cqlsh and nodetool is listed without a description.
+// Lists every command with its arguments and options in Markdown, with the texts of --help.
 import { type Command, Help, type Option } from "commander"
+import { OTHER_USAGE } from "../../cli/local/fault-command.ts"
+import { type Scope, scopeOf } from "../../cli/nodetool/command-scopes.ts"
+import { COMMANDS } from "../../cli/shell/commands/command-table.ts"
+import { TUNING } from "../../cli/shell/copy/copy-options.ts"
+import { COPY_OPTIONS } from "../../cli/shell/copy/option-descriptions.ts"
 import { FAULT_USAGE } from "../../node/faults/fault-parser.ts"
 import { commandParsers } from "../surface/commands.ts"
+import { codeList, escaped, table, textBlock } from "./markdown.ts"
 
 type Row = readonly [name: string, meaning: string]
 
 const HELP = new Help()
-/** The commands that Cassandra's nodetool lacks, or whose options need a description. */
-const OWN_NODETOOL_COMMANDS = new Set([
-  ..."import listloads endload refill repair decommission removenode forcerecovery confirmclock".split(" "),
-  ..."abortmovement abortbootstrap abortdecommission abortmove abortreplication abortrebuild".split(" "),
-  ..."operations canceloperation setactivitylog".split(" "),
-])
+/** These only pass their arguments on, to a parser that is not commander or is that of another command. */
+const PASSING_ON = ["cqlsh", "fault"]
+const SCOPE_TEXTS: Readonly<Record<Scope, string>> = {
+  each: "each node",
+  together: "all at once",
+  cluster: "once",
+  own: "once",
+  single: "refused",
+}
 
 /** Returns the paragraphs of the page. */
 export async function commandReference(): Promise<string[]> {
   const { program, own } = await commandParsers()
   const commands = subcommandsOf(program)
   const contents = commands.map((each) => [`[${each.name()}](#${each.name()})`, purposeOf(each)])
-  const describedIn = new Map<string, string>()
-  const sections = commands.flatMap((each) => {
-    const name = each.name()
-    return [`## ${name}`, ...section(name, own.get(name) ?? each, describedIn)]
-  })
+  const sections = commands.flatMap((each) => [
+    `## ${each.name()}`,
+    ...section(each.name(), own.get(each.name()) ?? each),
+  ])
   return [...table(["Command", "Purpose"], contents), ...sections]
 }
 
-export function optionsOf(command: Command): Option[] {
-  return command.options.filter(({ hidden }) => !hidden)
+/** Returns the paragraphs on the commands that the shell's HELP lists. */
+export function shellReference(): string[] {
+  const commands = [...COMMANDS.values()].map(({ usage, help }) => `${usage}\n  ${help}`)
+  const options = Object.entries(COPY_OPTIONS).flatMap(([direction, descriptions]) =>
+    Object.entries(descriptions).map(([name, text]) => [
+      `\`${name.toUpperCase()}\``,
+      direction === "both" ? direction : `\`${direction.toUpperCase()}\``,
+      escaped(text),
+    ]),
+  )
+  return [
+    textBlock(commands.join("\n\n")),
+    "## Options of COPY",
+    ...table(["Option", "Direction", "Meaning"], options),
+    `These tune cqlsh's worker processes, and are accepted without effect:\n${codeList(TUNING.toUpperCase().split(" "))}.`,
+  ]
+}
+
+/** Returns the commands, arguments and options that have no description, including hidden ones. */
+export async function undescribedCommands(): Promise<string[]> {
+  const { program, own } = await commandParsers()
+  const check = (path: string, command: Command): string[] => [
+    ...(command.description() === "" ? [path] : []),
+    ...command.registeredArguments.flatMap((each) => (each.description === "" ? `${path} ${each.name()}` : [])),
+    ...command.options.flatMap((each) => (each.description === "" ? `${path} ${each.flags}` : [])),
+    ...command.commands.flatMap((each) => check(`${path} ${each.name()}`, each)),
+  ]
+  return [
+    ...program.commands
+      .filter((each) => !PASSING_ON.includes(each.name()))
+      .flatMap((each) => check(each.name(), own.get(each.name()) ?? each)),
+    ...[...FAULT_USAGE, ...OTHER_USAGE].flatMap(([usage, effect]) => (effect === "" ? `fault ${usage}` : [])),
+    ...[...COMMANDS].flatMap(([name, { help }]) => (help === "" ? `shell ${name}` : [])),
+    ...Object.values(COPY_OPTIONS).flatMap((texts) => Object.keys(texts).filter((name) => texts[name] === "")),
+  ]
 }
 
 export function optionText(option: Option): string {
   return escaped(HELP.optionDescription(option).replace(/ \(default: (false|\[\])\)/, ""))
 }
 
-/** Returns one paragraph, or none if there are no rows. */
-export function table(header: readonly string[], rows: readonly (readonly string[])[]): string[] {
-  const line = (cells: readonly string[]): string =>
-    `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`
-  return rows.length === 0 ? [] : [[line(header), `${"|---".repeat(header.length)}|`, ...rows.map(line)].join("\n")]
-}
-
-/** `describedIn` has the command under which each row was first printed. */
-function section(name: string, command: Command, describedIn: Map<string, string>): string[] {
+function section(name: string, command: Command): string[] {
   switch (name) {
     case "node":
       return ["[Settings](settings.md) lists the options of `belvedere node`."]
     case "cqlsh":
       return ["See [shell](#shell)."]
-    case "shell": {
-      const flags = optionsOf(command).map((option) => `\`${synopsisOf(option)}\``)
-      const introduction = "[The shell](shell.md) takes these options, most of which are cqlsh's:"
-      return [`\`belvedere ${usageOf(name, command)}\``, introduction, flags.join(",\n")]
-    }
+    case "shell":
+      return [...commandSection(name, command), "[The shell](shell.md) describes its commands."]
     case "fault": {
-      const examples = FAULT_USAGE.map(([usage, effect]) => [`\`${usage}\``, escaped(effect)])
-      const guide = "[Fault injection](../operations/faults.md) explains how to list and heal faults."
-      return ["`belvedere fault <arguments...>`", ...table(["Example", "Effect"], examples), guide]
+      const examples = [...FAULT_USAGE, ...OTHER_USAGE].map(([usage, effect]) => [`\`${usage}\``, escaped(effect)])
+      const guide = "[Fault injection](../operations/faults.md) explains them."
+      return ["`belvedere fault <arguments...> [--data <directory>]`", ...table(["Example", "Effect"], examples), guide]
     }
+    case "nodetool":
+      return nodetoolSection(command)
     default:
-      return commandSection(name, command, describedIn)
+      return commandSection(name, command)
   }
 }
 
-function commandSection(name: string, command: Command, describedIn: Map<string, string>): string[] {
+function commandSection(name: string, command: Command): string[] {
   const subcommands = subcommandsOf(command)
-  const [first = [], ...others] = subcommands.map(parameterRows)
-  const common = first.filter((row) => others.every((rows) => rows.some(([each]) => each === row[0])))
-  const groups = Map.groupBy([...parameterRows(command), ...common], (row) => describedIn.get(row.join()) ?? name)
-  const rows = groups.get(name) ?? []
-  for (const row of rows) describedIn.set(row.join(), name)
-  const references = [...groups]
-    .filter(([other]) => other !== name)
-    .map(([other, shared]) => `See [${other}](#${other}) for ${shared.map(([each]) => each).join(", ")}.`)
-  const familiar = subcommands.filter((each) => name === "nodetool" && !OWN_NODETOOL_COMMANDS.has(each.name()))
-  const described = subcommands.filter((each) => !familiar.includes(each))
+  const common = commonOptions(subcommands)
   return [
     `\`belvedere ${usageOf(name, command)}\``,
-    ...table(["Parameter", "Meaning"], rows),
-    ...references,
-    ...table(["Command", "Meaning"], subcommandRows(described, common)),
-    ...synopses(familiar),
+    ...table(["Parameter", "Meaning"], [...parameterRows(command), ...common.map(optionRow)]),
+    ...table(
+      ["Command", "Meaning"],
+      subcommands.flatMap((each) => subcommandRows(each, common)),
+    ),
   ]
 }
 
-/** An option that an earlier subcommand has too appears only in the usage. */
-function subcommandRows(subcommands: readonly Command[], common: readonly Row[]): Row[] {
-  return subcommands.flatMap((command, index): Row[] => {
-    const earlier = subcommands.slice(0, index).flatMap(parameterRows)
-    const isRepeated = (row: Row): boolean => earlier.some((each) => each.join() === row.join())
-    const rows = parameterRows(command).filter(([name]) => !common.some(([each]) => each === name))
-    const repeated = rows.filter(isRepeated).map(([name]) => ` ${name}`)
-    return [
-      [`**\`${usageOf(namesOf(command), command)}\`**${repeated.join("")}`, purposeOf(command)],
-      ...rows.filter((row) => !isRepeated(row)).map(([name, meaning]): Row => [`&emsp;${name}`, meaning]),
-    ]
-  })
-}
-
-function synopses(commands: readonly Command[]): string[] {
-  if (commands.length === 0) return []
-  const lines = commands.map((command) => {
-    const options = optionsOf(command).map((option) => `[${synopsisOf(option)}]`)
-    return [usageOf(namesOf(command), command), ...options].join(" ")
-  })
+function nodetoolSection(tool: Command): string[] {
+  const subcommands = subcommandsOf(tool).toSorted((a, b) => (a.name() < b.name() ? -1 : 1))
+  const common = commonOptions(subcommands)
+  const rows = subcommands.flatMap((command) =>
+    subcommandRows(command, common).map((row, index) => [
+      ...row,
+      index === 0 ? SCOPE_TEXTS[scopeOf(command.name())!] : "",
+    ]),
+  )
   return [
-    "The other commands follow Cassandra's, with [some differences](nodetool.md#notes-on-commands):",
-    ["```text", ...lines.toSorted(), "```"].join("\n"),
+    `\`belvedere ${usageOf("nodetool", tool)}\``,
+    "[nodetool](nodetool.md) has the exit codes, and the differences from Cassandra's. These options precede the command:",
+    ...table(["Parameter", "Meaning"], parameterRows(tool)),
+    "Every command takes this after its name:",
+    ...table(["Parameter", "Meaning"], common.map(optionRow)),
+    "The last column says how a command runs on [a whole machine](nodetool.md#a-whole-machine).",
+    ...table(["Command", "Meaning", "With `--machine`"], rows),
   ]
 }
 
-function parameterRows(command: Command): Row[] {
-  const described = command.registeredArguments.filter(({ description }) => description !== "")
+/** Returns the options that all of the commands have, with the same meaning. */
+function commonOptions(commands: readonly Command[]): Option[] {
+  return (commands[0]?.options ?? []).filter((option) => commands.every(({ options }) => includes(options, option)))
+}
+
+function includes(options: readonly Option[], { flags, description }: Option): boolean {
+  return options.some((each) => each.flags === flags && each.description === description)
+}
+
+function subcommandRows(command: Command, common: readonly Option[]): Row[] {
+  const names = [command.name(), ...command.aliases()].join("|")
   return [
-    ...described.map((argument): Row => [`\`${argument.name()}\``, escaped(HELP.argumentDescription(argument))]),
-    ...optionsOf(command).map((option): Row => [`\`${option.flags}\``, optionText(option)]),
+    [`**\`${usageOf(names, command)}\`**`, purposeOf(command)],
+    ...parameterRows(command, common).map(([name, meaning]): Row => [`&emsp;${name}`, meaning]),
   ]
 }
 
-function synopsisOf({ flags }: Option): string {
-  return flags.replace(", ", "|")
+function parameterRows(command: Command, omitted: readonly Option[] = []): Row[] {
+  return [
+    ...command.registeredArguments.map((each): Row => [`\`${each.name()}\``, escaped(HELP.argumentDescription(each))]),
+    ...command.options.filter((option) => !includes(omitted, option)).map(optionRow),
+  ]
 }
 
-function namesOf(command: Command): string {
-  return [command.name(), ...command.aliases()].join("|")
+function optionRow(option: Option): Row {
+  return [`\`${option.flags}\``, optionText(option)]
 }
 
 function subcommandsOf(command: Command): Command[] {
@@ -136,9 +165,5 @@ function usageOf(path: string, command: Command): string {
 }
 
 function purposeOf(command: Command): string {
-  return escaped(command.description().replace(/: [\w-]+ --help$| \(node1 has the first address\)$/, ""))
-}
-
-function escaped(text: string): string {
-  return text.replaceAll(/[<*]/g, "\\$&").replaceAll(/\s+/g, " ")
+  return escaped(command.description().replace(/: [\w-]+ --help$/, ""))
 }

@@ -3,7 +3,7 @@
 import { globSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
-import { table } from "./command-reference.ts"
+import { table } from "./markdown.ts"
 
 const ROOT = join(import.meta.dirname, "../..")
 const read = (file: string): string => readFileSync(join(ROOT, file), "utf8")
