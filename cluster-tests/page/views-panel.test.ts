@@ -39,6 +39,7 @@ describe("the Views panel", () => {
     expect(await steps()).toEqual(expect.arrayContaining(["Table orders", "Table products", "Stage 1 of revenue"]))
     expect((await steps()).join()).not.toMatch(/\$|part\d/)
     expect(await ui.page.locator("aside").isVisible()).toBe(false)
+    await ui.page.setViewportSize({ width: 1366, height: 840 })
     await ui.screenshot("console-views")
     await ui.page.setViewportSize({ width: 390, height: 844 })
     expect(await ui.page.evaluate("document.documentElement.scrollWidth")).toBe(390)
@@ -58,13 +59,30 @@ describe("the Views panel", () => {
     await eventually(steps).toContain("Project product, id, amount, note")
   })
 
+  test("shows a view's key, and what changes with the time", async () => {
+    const definition = (): Promise<string[]> => ui.page.locator("#view-definition dd").allTextContents()
+    await ui.execute("CREATE TABLE shop.visits (id int PRIMARY KEY, page text, at timestamp)")
+    await ui.execute(`CREATE MATERIALIZED VIEW shop.recent AS SELECT page, count(*) AS visits FROM shop.visits
+      WHERE at > now() - interval '1 hour' GROUP BY page WITH semantics = 'sql'`)
+    await open("recent")
+    await eventually(definition).toEqual([
+      "PRIMARY KEY (page)",
+      expect.stringMatching(/^at > current_timestamp.* - .*1/),
+    ])
+    await ui.execute("CREATE MATERIALIZED VIEW shop.busy AS SELECT * FROM shop.recent WHERE visits > 9")
+    await open("by_product")
+    await eventually(definition).toEqual(["PRIMARY KEY (product, id)", "No"])
+    await open("busy")
+    await eventually(definition).toEqual(["PRIMARY KEY (page)", expect.stringMatching(/^at > /)])
+  })
+
   test("a view falls behind in a partition, and catches up after it", async () => {
     await eventually(lag).toBe("Up to date")
     await ui.control("POST", "/faults", ["partition", "node3"])
     expect(await run(ui.page, "INSERT INTO shop.orders (id, product, amount) VALUES (1, 'mug', 12)")).toBe("")
     await ui.page.getByRole("tab", { name: "Views" }).click()
     await eventually(lag).toMatch(/^At least [\d.]+ s behind$/)
-    await eventually(() => ui.page.locator("#view-details dl").innerText()).toMatch(
+    await eventually(() => ui.page.locator("#view-details dl").first().innerText()).toMatch(
       /Pending updates\s+[1-9].*Unreachable nodes\s+1/s,
     )
     await ui.control("POST", "/faults", ["heal"])

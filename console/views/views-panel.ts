@@ -22,10 +22,12 @@ class ViewsPanel {
   readonly #title = make("h2")
   readonly #message = make("p")
   readonly #facts = make("dl")
+  readonly #definition = make("dl", { id: "view-definition" })
   readonly #query = make("pre", { id: "view-query" })
   readonly #picture = make("div", { id: "plan", role: "figure", "aria-label": "Plan", tabindex: 0 })
   readonly #showList = keyedList(this.#list, nameOf, (view) => this.#rowOf(view))
   readonly #showFacts = keyedList(this.#facts, ([label]) => label, factRow)
+  readonly #showDefinition = keyedList(this.#definition, ([label]) => label, factRow)
   #latest: ViewsResponse | null = null
   #error: Error | null = null
   #selected = ""
@@ -40,7 +42,16 @@ class ViewsPanel {
     this.#context = context
     element.append(
       make("section", { id: "view-list", tabindex: -1 }, make("h2", {}, "Materialized views"), this.#list),
-      make("section", { id: "view-details" }, this.#title, this.#message, this.#facts, this.#query, this.#picture),
+      make(
+        "section",
+        { id: "view-details" },
+        this.#title,
+        this.#message,
+        this.#facts,
+        this.#definition,
+        this.#query,
+        this.#picture,
+      ),
     )
     context.onLogin(() => {
       this.#latest = this.#error = this.#polling = null
@@ -68,6 +79,7 @@ class ViewsPanel {
     if (this.#plan?.view !== this.#selected) {
       this.#plan = null
       this.#picture.replaceChildren()
+      this.#showDefinition([])
       setText(this.#query, "")
     }
     if (view === undefined) return
@@ -111,6 +123,10 @@ class ViewsPanel {
       this.#picture.focus()
       this.#select(`${keyspace}.${source}`)
     }
+    this.#showDefinition([
+      ["Key", plan.key ?? ""],
+      ["Changes with the time", plan.timeConditions?.join("\n") || "No"],
+    ])
     setText(this.#query, plan.query ?? "")
     this.#picture.replaceChildren(makePlanPicture(plan, open))
     this.draw()

@@ -6,5 +6,9 @@ export interface PlanStep {
   readonly text: string
   /** On the root, the view's query as DESCRIBE prints it. */
   readonly query?: string
+  /** On the root, the view's PRIMARY KEY clause, or why it has none. */
+  readonly key?: string
+  /** On the root, the conditions and columns that change with the time, also in the views that it reads. */
+  readonly timeConditions?: readonly string[]
   readonly inputs: readonly PlanStep[]
 }

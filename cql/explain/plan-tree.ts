@@ -6,9 +6,12 @@ import { lookupIn } from "../../data/stages.ts"
 import { decodeView } from "../views/plan/decode.ts"
 import type { Operator } from "../views/plan/operator.ts"
 import { Scan } from "../views/plan/scan.ts"
+import { keyText, shownKeyOf } from "../views/plan/shown-key.ts"
 import type { PlanStep } from "./plan-step.ts"
 import { PlanWords } from "./plan-words.ts"
 import { viewQueryText } from "../describe/create-text-views.ts"
+
+const NO_KEY = "None of its columns is a partition key"
 
 /** Throws an Error whose message is meant for the user. */
 export function planTree(schema: Schema, keyspace: string, name: string): PlanStep {
@@ -18,10 +21,12 @@ export function planTree(schema: Schema, keyspace: string, name: string): PlanSt
   const query = viewQueryText(root, byId)
   const planWords = new PlanWords(byId, query)
   const expanded = new Set<TableId>()
+  const timeConditions = new Set<string>()
 
   function operatorsOf(view: TableDescriptor): PlanStep[] {
     if (expanded.has(view.id)) return []
     expanded.add(view.id)
+    for (const text of planWords.describeClock(view)) timeConditions.add(text)
     const plan = decodeView(view, byId)
     const stepOf = (operator: Operator): PlanStep => {
       if (operator instanceof Scan) return sourceOf(byId(operator.table.id))
@@ -40,8 +45,13 @@ export function planTree(schema: Schema, keyspace: string, name: string): PlanSt
       return { kind: "Stage", text, inputs: isHidden(source) ? operatorsOf(source) : [sourceOf(source)] }
     }
     if (isHidden(table)) return { kind: "Subquery", text, inputs: operatorsOf(table) }
+    // A view that this one reads is not drawn, but its conditions apply.
+    if (table.view !== null) operatorsOf(table)
     return { kind: table.view === null ? "Table" : "View", text, inputs: [] }
   }
 
-  return { kind: "View", text: name, query, inputs: operatorsOf(root.descriptor) }
+  const inputs = operatorsOf(root.descriptor)
+  const shown = shownKeyOf(root)
+  const key = shown.partitionKey.length > 0 ? keyText(shown) : NO_KEY
+  return { kind: "View", text: name, query, key, timeConditions: [...timeConditions], inputs }
 }

@@ -1,6 +1,7 @@
 // Describes operators with the user's names. A column that the compiler made up is printed as the expression that it
 // holds, and the functions that only make a value fit into a key are left out.
 import { isHidden } from "../../data/logical-schema.ts"
+import type { TableDescriptor } from "../../data/schema.ts"
 import type { TableLookup } from "../../data/stages.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { allOf, conjunctsOf, withoutParentheses } from "../language/conditions.ts"
@@ -53,6 +54,16 @@ export class PlanWords {
           )
         : operator
     return shown.describe(Object.assign(print, { hides: (name: string) => this.#isMadeUp(name) || isHiddenName(name) }))
+  }
+
+  /** Describes the conditions and columns that the stage of `view` evaluates with the clock. */
+  describeClock(view: TableDescriptor): string[] {
+    const { conditions = [], columns = [] } = view.view?.clock ?? {}
+    if (conditions.length + columns.length === 0) return []
+    const plan = decodeView(view, this.#byId)
+    return [...conditions, ...columns.map(({ text }) => text)].map((text) =>
+      expressionCql(withoutParentheses(this.#translate(parseExpression(text), plan))),
+    )
   }
 
   #translate(expression: Selectable, scope: Operator): Selectable {
