@@ -5,6 +5,7 @@ import { hash, timingSafeEqual } from "node:crypto"
 import { ERROR_CODE } from "../../cql/errors.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { ClientLink, ConsoleHost } from "../../node/admin/console-host.ts"
+import type { Topic } from "../../data/health-reports.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
 import type { Connection } from "../client/connection.ts"
 import { ServerError } from "../client/response.ts"
@@ -31,6 +32,14 @@ const HEALTH_COLUMNS: ReadonlyMap<string, string> = new Map<keyof HealthRows, st
   ["incomplete_ranges", "*"],
   ["operations", "*"],
 ])
+/** The tables of system_views that have a node's own rows on each topic. */
+const REPORT_TABLES: Readonly<Record<Topic, readonly string[]>> = {
+  release: ["gossip_info"],
+  requests: ["coordinator_read_latency", "coordinator_scan_latency", "coordinator_write_latency"],
+  storage: ["disk_usage"],
+  deadData: ["dead_data"],
+  slowStatements: ["slow_queries"],
+}
 /** Pages are formatted on the node's main thread. */
 const MAX_PAGE_BYTES = 8 * 1024 * 1024
 const HEALTH_OPTIONS = { pageSize: 1000, timeoutMs: 15_000 }
@@ -42,6 +51,7 @@ export const ROUTES: ReadonlyMap<string, (call: Call) => Promise<object>> = new 
   Object.entries({
     node: readNode,
     health: readHealth,
+    reports: readReports,
     // The page names the keyspace in each request, and "(none)" must not mean that of an earlier USE.
     query: (call: Call) =>
       statementRunner(call, MAX_PAGE_BYTES)(call.connection, nodeName(call.host)).finally(call.forgetKeyspace),
@@ -79,6 +89,15 @@ async function readHealth({ connection, body }: Call): Promise<HealthResponse<un
     HEALTH_OPTIONS,
   )
   return { rows: rows.map(([json]): unknown => JSON.parse(String(json))), hasMore: pagingState !== null }
+}
+
+async function readReports({ connection, host, body }: Call): Promise<object> {
+  const topic = textField(body, "topic") as Topic
+  if (!Object.hasOwn(REPORT_TABLES, topic))
+    throw new ControlError(400, `topic: expected ${Object.keys(REPORT_TABLES).join(" or ")}`)
+  for (const table of REPORT_TABLES[topic])
+    await connection.query(`SELECT * FROM system_views.${table} LIMIT 1`, HEALTH_OPTIONS)
+  return host.gatherReports(topic)
 }
 
 async function readViewPlan({ connection, host, body }: Call): Promise<object> {

@@ -1,15 +1,14 @@
 // Serves the console of `belvedere node --console`: the page's files, and console-routes.ts. It runs in the node's
-// process, as a client of that node. Its HTTPS port has none of the admin port's routes.
+// process, as a client of that node. Its own port has none of the admin port's routes.
 import { once } from "node:events"
-import type { IncomingMessage, RequestListener, ServerResponse } from "node:http"
-import { createServer } from "node:https"
+import { type IncomingMessage, type RequestListener, type ServerResponse, createServer } from "node:http"
+import { createServer as createTlsServer } from "node:https"
 import type { ConsoleHost, RunningConsole } from "../../node/admin/console-host.ts"
 import { isPageFile, sendJson, servePageFile } from "../../node/admin/page-http.ts"
-import { type Endpoint, formatEndpoint, isWildcard } from "../../runtime/endpoint.ts"
-import { assert } from "../../runtime/pure.ts"
+import { formatEndpoint, isWildcard } from "../../runtime/endpoint.ts"
 import { TlsFiles } from "../../runtime/real/tls-files.ts"
 import { ControlError } from "../local/control/route.ts"
-import type { ConsolePlace } from "../options/console-options.ts"
+import type { ConsolePlace, ConsolePort } from "../options/console-options.ts"
 import { ConsoleApi } from "./console-api.ts"
 import { isUnauthorized } from "./console-routes.ts"
 import { rejectionOf } from "./request-guard.ts"
@@ -21,10 +20,11 @@ const TIMEOUTS = { handshakeTimeout: 10_000, headersTimeout: 10_000, requestTime
 
 export async function startConsole(host: ConsoleHost, place: ConsolePlace): Promise<RunningConsole> {
   const { hostNames = [], adminAddress, adminPort } = host.config
+  const publicOrigin = place === "admin port" ? undefined : place.publicOrigin
   const api = new ConsoleApi(host)
 
   async function respond(path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const rejection = rejectionOf(request, isPageFile(path), hostNames)
+    const rejection = rejectionOf(request, isPageFile(path), hostNames, publicOrigin)
     if (rejection !== null) throw new ControlError(403, rejection)
     if (servePageFile(request, response, path, "deployment")) return
     const closed = new AbortController()
@@ -58,27 +58,28 @@ export async function startConsole(host: ConsoleHost, place: ConsolePlace): Prom
   }
 }
 
-/** Uses the certificates of the client port. Resolves with the function that closes the server. */
+/** Uses the certificates of the client port, if it has any. Resolves with the function that closes the server. */
 async function listen(
   { config, log }: ConsoleHost,
-  { address, port }: Endpoint,
+  { address, port, publicOrigin }: ConsolePort,
   listener: RequestListener,
 ): Promise<() => void> {
   const settings = config.security?.clientEncryption ?? null
-  assert(settings !== null, "the console's own port has TLS")
-  const files = new TlsFiles(settings.files, (line) => log.warn(`Console: ${line}`))
-  const requestCert = settings.clientCertificates === "required"
-  const server = createServer({ ...files.current, ...TIMEOUTS, requestCert, rejectUnauthorized: true }, listener)
+  const files = settings && new TlsFiles(settings.files, (line) => log.warn(`Console: ${line}`))
+  const clients = { requestCert: settings?.clientCertificates === "required", rejectUnauthorized: true }
+  const tlsServer = files && createTlsServer({ ...files.current, ...TIMEOUTS, ...clients }, listener)
+  files?.onChange((options) => tlsServer?.setSecureContext(options))
+  const server = tlsServer ?? createServer(TIMEOUTS, listener)
   server.maxConnections = MAX_CONNECTIONS
-  files.onChange((options) => server.setSecureContext(options))
   await once(server.listen(port, address), "listening").catch((cause: Error) => {
     throw new Error(`${cause.message}. Check --console-address and --console-port`, { cause })
   })
   // A failed accept must not end the process.
   server.on("error", (error) => log.warn(`Console: ${error.message}`))
-  log.info(`Console: https://${formatEndpoint(isWildcard(address) ? config.broadcastAddress : address, port)}/`)
+  const url = `${files ? "https" : "http"}://${formatEndpoint(isWildcard(address) ? config.broadcastAddress : address, port)}/`
+  log.info(`Console: ${publicOrigin === undefined ? url : `${publicOrigin}/, through a proxy to ${url}`}`)
   return () => {
-    files.stop()
+    files?.stop()
     server.close().closeAllConnections()
   }
 }

@@ -2,6 +2,7 @@ import type { IncomingMessage } from "node:http"
 import { expect, test } from "vitest"
 import { OPEN, type SecuritySettings } from "../../node/settings/security-settings.ts"
 import { consolePlace } from "../options/console-options.ts"
+import { SESSION_HEADER } from "./health-types.ts"
 import { rejectionOf } from "./request-guard.ts"
 import { SESSION_LIMITS, type Session, Sessions } from "./sessions.ts"
 import { ROUTES } from "./console-routes.ts"
@@ -47,6 +48,41 @@ test("only a node with logins and TLS serves other machines", () => {
   expect(() => place({ clientEncryption: {} }, "::")).toThrow("requires logins")
   expect(() => place({ clientEncryption: { clientCertificates: "required" } })).toThrow("need certificates")
   expect(place({ hasLogins: true, clientEncryption: {} }, "::")).toEqual({ address: "::", port: 1 })
+})
+
+test("a public origin needs logins, and keeps the console off the admin port", () => {
+  const place = (consoleOrigin: string, hasLogins = true): unknown =>
+    consolePlace(
+      { console: true, consolePort: 1, consoleOrigin },
+      { testing: false, adminAddress: "127.0.0.1", security: { ...OPEN, hasLogins } },
+    )
+  expect(place("https://DB.example.com:443/")).toEqual({
+    address: "127.0.0.1",
+    port: 1,
+    publicOrigin: "https://db.example.com",
+  })
+  expect(() => place("https://db.example.com", false)).toThrow("requires logins")
+  for (const origin of [
+    "",
+    "db.example.com",
+    "http://db.example.com",
+    "https://example.com/db",
+    "https://me@example.com",
+  ])
+    expect(() => place(origin), origin).toThrow("must be https://HOST")
+})
+
+test.each([
+  ["upstream", "https://db.example.com", true],
+  ["db.example.com", "https://db.example.com", true],
+  ["db.example.com", "http://db.example.com", false],
+  ["other.example.com", "http://other.example.com", false],
+  ["upstream", "https://db.example.com:8443", false],
+  ["upstream", "null", false],
+])("behind a proxy, a request to '%s' from the origin %s is served: %s", (host, origin, isServed) => {
+  const socket = { localAddress: "192.0.2.1", remoteAddress: "192.0.2.2" }
+  const request = { headers: { host, origin, [SESSION_HEADER]: "" }, socket } as unknown as IncomingMessage
+  expect(rejectionOf(request, false, [], "https://db.example.com") === null).toBe(isServed)
 })
 
 test.each([

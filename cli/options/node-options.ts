@@ -62,7 +62,16 @@ function addAddressOptions(command: Command): void {
     .option("--admin-port <port>", "admin HTTP port", integer(1, 65535), DEFAULTS.adminPort)
     .option("--console", "serve the web console: on the admin port, to this machine only", false)
     .option("--console-address <address>", "serve it over HTTPS on this address instead; needs logins and client TLS")
-    .option("--console-port <port>", "HTTPS port of the console", integer(1, 65535), 7443)
+    .option(
+      "--console-origin <origin>",
+      "serve it on its own port to a proxy that publishes it at this https:// origin",
+    )
+    .option(
+      "--console-port <port>",
+      "port of the console with --console-address or --console-origin",
+      integer(1, 65535),
+      7443,
+    )
 }
 
 function addMembershipOptions(command: Command): void {

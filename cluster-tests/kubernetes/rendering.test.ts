@@ -59,6 +59,15 @@ test("as a dependency, the chart names its namespace, and backs up with a role a
   expect(JSON.stringify(objects)).not.toContain("envFrom")
 })
 
+test("the console is served only with an origin and logins", async () => {
+  const origin = ["--set", "console.origin=https://db.example.com"]
+  expect(JSON.stringify(await render(CHART))).not.toMatch(/--console|7443/)
+  expect(JSON.stringify(await render(CHART, ...origin))).toMatch(
+    /"belvedere-console".*"sessionAffinity":"ClientIP".*"--console-origin=https:\/\/db.example.com"/,
+  )
+  await expect(render(CHART, ...origin, "--set", "auth.enabled=false")).rejects.toThrow("requires auth.enabled")
+})
+
 test.each([
   ["a new cluster", null, 0, [], 3],
   ["a running cluster", 6, 5, [], 6],

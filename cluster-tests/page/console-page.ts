@@ -102,11 +102,13 @@ export function useConsole({
     control,
     execute: (statement) => executeAll([statement]),
     faults: async () => ((await control("GET", "/faults"))["faults"] as { words: string }[]).map(({ words }) => words),
-    async screenshot(name) {
-      if (process.env["SCREENSHOTS"] === undefined) return
-      writeFileSync(resolve(import.meta.dirname, `../../docs/images/${name}.png`), await paletteScreenshot(page))
-    },
+    screenshot: (name) => saveScreenshot(page, name),
   }
+}
+
+export async function saveScreenshot(page: Page, name: string): Promise<void> {
+  if (process.env["SCREENSHOTS"] === undefined) return
+  writeFileSync(resolve(import.meta.dirname, `../../docs/images/${name}.png`), await paletteScreenshot(page))
 }
 
 export function launchBrowser(): Promise<Browser> {

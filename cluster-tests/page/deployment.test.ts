@@ -30,6 +30,11 @@ const READS: readonly (readonly [route: string, body: object, statement: string]
   ...["gossip_info", "incomplete_ranges", "operations"].map(
     (table) => ["health", { table }, `SELECT * FROM system_views.${table}`] as const,
   ),
+  ["reports", { topic: "release" }, "SELECT * FROM system_views.gossip_info"],
+  ["reports", { topic: "requests" }, "SELECT * FROM system_views.coordinator_read_latency"],
+  ["reports", { topic: "storage" }, "SELECT * FROM system_views.disk_usage"],
+  ["reports", { topic: "deadData" }, "SELECT * FROM system_views.dead_data"],
+  ["reports", { topic: "slowStatements" }, "SELECT * FROM system_views.slow_queries"],
   ["views", {}, "SELECT * FROM system_views.view_status"],
   ["schema", {}, "DESCRIBE FULL SCHEMA"],
   ["view-plan", { keyspace: "k", view: "v" }, "DESCRIBE MATERIALIZED VIEW k.v"],
@@ -142,7 +147,7 @@ test("a role is refused exactly what CQL refuses it, as its grants change", asyn
     }
     refusals.push(count)
   }
-  expect(refusals.map((count) => count - refusals[0]!).slice(0, 3)).toEqual([0, 4, 5])
+  expect(refusals.map((count) => count - refusals[0]!).slice(0, 3)).toEqual([0, 9, 10])
   expect(refusals[3]).toBe(READS.length + 1)
   await createRole("reader")
   expect((await post("schema", session)).status).toBe(401)

@@ -1,33 +1,15 @@
-// The panel that shows a deployment's nodes, damage and long operations.
-import { durationText } from "../../data/amount-text.ts"
+// The panel that shows the state of a deployment.
+import type { HealthRows } from "../../cli/console/health-types.ts"
+import { bytesText, durationText } from "../../data/amount-text.ts"
 import type { CqlContext } from "../frame/panel.ts"
 import { makeCancelCell } from "./cancel-operation.ts"
 import { type SectionSpec, mountSection } from "./health-section.ts"
+import { type Reported, readTable, reportsOf } from "./health-sources.ts"
+import { NODES, REQUESTS, STORAGE } from "./node-sections.ts"
 
-const NODES: SectionSpec<"gossip_info"> = {
-  table: "gossip_info",
-  title: "Nodes",
-  // Nodes that are down come first.
-  keyOf: (node) => `${Number(node.alive || hasLeft(node))} ${node.dc} ${node.internal_address_and_port}`,
-  columns: {
-    Node: (node) => node.internal_address_and_port,
-    Status: (node) =>
-      node.alive ? { level: "good", text: "Up" } : { level: hasLeft(node) ? "idle" : "bad", text: "Down" },
-    State: ({ status }) => status.toLowerCase(),
-    "Client address": (node) => node.native_address_and_port,
-    "Data centre": ({ dc }) => dc,
-    Rack: ({ rack }) => rack,
-  },
-  summaryOf(nodes) {
-    const members = nodes.filter((node) => !hasLeft(node))
-    const up = members.filter(({ alive }) => alive).length
-    return { level: up === members.length ? "good" : "bad", text: `${up} of ${members.length} up` }
-  },
-}
-
-const DAMAGE: SectionSpec<"incomplete_ranges"> = {
-  table: "incomplete_ranges",
+const DAMAGE: SectionSpec<HealthRows["incomplete_ranges"]> = {
   title: "Damage",
+  read: (context) => readTable(context, "incomplete_ranges"),
   keyOf: (row) => `${row.node} ${row.keyspace_name}.${row.table_name} ${row.cause}`,
   columns: { Node: ({ node }) => node, "Damage and remedy": ({ message }) => message },
   summaryOf: ({ length }) =>
@@ -36,9 +18,9 @@ const DAMAGE: SectionSpec<"incomplete_ranges"> = {
       : { level: "bad", text: `${length} incomplete ${length === 1 ? "replica" : "replicas"}` },
 }
 
-const OPERATIONS: SectionSpec<"operations"> = {
-  table: "operations",
+const OPERATIONS: SectionSpec<HealthRows["operations"]> = {
   title: "Operations",
+  read: (context) => readTable(context, "operations"),
   keyOf: ({ id, state }) => `${Number(state === "unknown")} ${id}`,
   columns: {
     Id: ({ id }) => id,
@@ -59,12 +41,47 @@ const OPERATIONS: SectionSpec<"operations"> = {
   },
 }
 
+const DEAD_DATA: SectionSpec<Reported<"deadData">> = {
+  title: "Dead data",
+  read: reportsOf("deadData", "dead_data"),
+  keyOf: (row) => `${row.keyspace}.${row.table} ${row.cause} ${row.node}`,
+  order: (a, b) => b.bytes - a.bytes,
+  columns: {
+    Table: ({ keyspace, table }) => `${keyspace}.${table}`,
+    Node: ({ node }) => node,
+    Size: ({ bytes }) => bytesText(bytes),
+    "Kept because": ({ explanation }) => explanation,
+  },
+  summaryOf: (rows) =>
+    rows.length === 0
+      ? { level: "good", text: "None reported" }
+      : { level: "idle", text: `${bytesText(rows.reduce((sum, { bytes }) => sum + bytes, 0))} listed` },
+}
+
+const SLOW_STATEMENTS: SectionSpec<Reported<"slowStatements">> = {
+  title: "Slow statements",
+  read: reportsOf("slowStatements", "slow_queries"),
+  keyOf: (row) => `${row.node} ${row.keyspace}.${row.table} ${row.query}`,
+  order: (a, b) => a.ageSeconds - b.ageSeconds,
+  columns: {
+    Coordinator: ({ node }) => node,
+    Last: ({ ageSeconds }) => `${durationText(1000 * ageSeconds)} ago`,
+    Times: ({ times }) => times.toLocaleString("en"),
+    Mean: ({ meanMs }) => durationText(meanMs),
+    Longest: ({ maxMs }) => durationText(maxMs),
+    Table: ({ keyspace, table }) => `${keyspace}.${table}`,
+    Statement: ({ query }) => query,
+  },
+  summaryOf: ({ length }) =>
+    length === 0 ? { level: "good", text: "None reported" } : { level: "idle", text: `${length} listed` },
+}
+
 export function mount(element: HTMLElement, context: CqlContext): void {
   mountSection(element, context, NODES)
   mountSection(element, context, DAMAGE)
+  mountSection(element, context, REQUESTS)
+  mountSection(element, context, STORAGE)
   mountSection(element, context, { ...OPERATIONS, action: (operation) => makeCancelCell(context, operation) })
-}
-
-function hasLeft({ status }: { readonly status: string }): boolean {
-  return status === "LEFT"
+  mountSection(element, context, DEAD_DATA)
+  mountSection(element, context, SLOW_STATEMENTS)
 }

@@ -85,6 +85,9 @@ export class Connection {
 }
 
 export async function resultOf<Result>(response: Response): Promise<Result> {
+  // A proxy reports its own errors as HTML.
+  if (!response.ok && response.headers.get("content-type")?.includes("html") === true)
+    throw new Error(`the proxy reports status ${response.status}, so the request may or may not have reached the node`)
   const body = (await response.json()) as Record<string, unknown>
   if (!response.ok) throw new ResponseError(response.status, body)
   return body as Result

@@ -88,6 +88,8 @@ export const FEATURE_LEVEL = {
   builtFiles: 11,
   /** Replicas filter and aggregate the rows of a scan. */
   reducedScans: 11,
+  /** Nodes report their health on request (node/wiring/health-reports.ts). */
+  healthReports: 11,
 } as const
 
 export type Feature = keyof typeof FEATURE_LEVEL

@@ -76,9 +76,19 @@ export class RepairRecords {
 
   /** The oldest repair time within the range, in seconds since 1970, or 0 if part of it has never been repaired. */
   repairedAt(table: TableId, range: TokenRange): number {
+    return this.#recordsOf(table)?.oldest(range) ?? 0
+  }
+
+  /** Like `repairedAt`, for each of the ranges. */
+  repairTimes(table: TableId, ranges: readonly TokenRange[]): number[] {
+    const records = this.#recordsOf(table)
+    return ranges.map((range) => records?.oldest(range) ?? 0)
+  }
+
+  #recordsOf(table: TableId): RepairedRanges | undefined {
     const ranges = this.#tables.get(table)
     if (ranges?.forgetAfter(this.#latestSeconds()) === true) this.#saving.runAfter(WRITE_AFTER_MS)
-    return ranges?.oldest(range) ?? 0
+    return ranges
   }
 
   #onRepairedMessage({ bytes, at: from }: Message): void {

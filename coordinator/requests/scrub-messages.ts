@@ -72,6 +72,7 @@ export const SCRUB_REQUEST = {
   cancelOperation: 28,
   transfer: 29,
   buildLeaves: 30,
+  health: 31,
 } as const
 export type ScrubRequestKind = (typeof SCRUB_REQUEST)[keyof typeof SCRUB_REQUEST]
 

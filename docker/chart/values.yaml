@@ -63,6 +63,11 @@ tls:
   client: true
   internode: true
 
+console:
+  # The address under which your proxy or ingress publishes the web console, such as https://db.example.com. Naming one
+  # serves the console on port 7443 of the Service NAME-console. It needs auth.enabled.
+  origin: ""
+
 backup:
   # s3://bucket/prefix. Naming a location enables scheduled backups.
   location: ""

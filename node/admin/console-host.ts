@@ -6,6 +6,7 @@ import type { PlanStep } from "../../cql/explain/plan-step.ts"
 import { planTree } from "../../cql/explain/plan-tree.ts"
 import type { ServerConnection } from "../../cql/protocol/server-connection.ts"
 import type { ByteConnection } from "../../runtime/byte-listener.ts"
+import type { ClusterReport, Topic } from "../../data/health-reports.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { OPERATION_CONTROLS } from "./operation-controls.ts"
 import { schemaTree } from "./schema-tree.ts"
@@ -26,6 +27,8 @@ export interface ConsoleHost extends Pick<NodeParts, "config" | "log"> {
   /** This and `planTree` derive from the definitions alone, which DESCRIBE shows to every role. */
   schemaTree(): object
   planTree(keyspace: string, view: string): PlanStep
+  /** REQUIRES: the user may read the tables that have the same information. */
+  gatherReports(topic: Topic): Promise<ClusterReport<object>>
   /** REQUIRES: the caller has checked the admin token. */
   cancelOperation(id: string): Promise<unknown>
 }
@@ -44,6 +47,7 @@ export function consoleHost(node: NodeParts): ConsoleHost {
     connect: (peer) => (node.isBinaryOpen ? connect(node, peer) : null),
     schemaTree: () => schemaTree(node.metadata.current().schema),
     planTree: (keyspace, view) => planTree(node.metadata.current().schema, keyspace, view),
+    gatherReports: (topic) => node.healthReports.gather(topic),
     cancelOperation: async (id) =>
       OPERATION_CONTROLS["canceloperation"]?.(node, new URLSearchParams({ id }), Buffer.alloc(0)),
   }

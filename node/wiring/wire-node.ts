@@ -47,6 +47,7 @@ import { type StorageParts, wireStorage } from "./wire-storage.ts"
 import { LoadPeers } from "./load-peers.ts"
 import { wireOperations } from "./wire-operations.ts"
 import type { OperationList } from "../operations/operation-list.ts"
+import { HealthReports } from "./health-reports.ts"
 import { storeDirectoryOf } from "../support/layout.ts"
 
 /** The interval of periodic housekeeping, such as updating the moving averages of metrics. */
@@ -55,6 +56,7 @@ const TICK_MS = 5000
 export interface NodeParts extends Base, ClusterParts, StorageParts, RequestParts {
   readonly ticker: Ticker
   readonly operationList: OperationList
+  readonly healthReports: HealthReports
   readonly loadPeers: LoadPeers
   readonly snapshotHolders: SnapshotHolders
   /** Null if the store has no files. */
@@ -169,6 +171,7 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
     loadPeers: new LoadPeers(calls, wired),
     damage,
     operationList: wireOperations(layers, damage, () => wired().drain instanceof Promise),
+    healthReports: new HealthReports(layers),
     isReady: false,
     isBinaryOpen: false,
     isStopped: false,

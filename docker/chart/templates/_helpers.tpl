@@ -35,6 +35,13 @@ the StatefulSet is deleted or scaled to 0.
 {{ .Values.auth.existingSecret | default (include "belvedere.name" .) }}
 {{- end }}
 
+{{/* Empty if the console is off. An upgrade with --reuse-values may lack the whole section. */}}
+{{- define "belvedere.consoleOrigin" -}}
+{{- $origin := (.Values.console).origin | default "" -}}
+{{- if and $origin (not .Values.auth.enabled) }}{{ fail "console.origin requires auth.enabled" }}{{ end -}}
+{{- $origin -}}
+{{- end }}
+
 {{- define "belvedere.labels" -}}
 app.kubernetes.io/name: belvedere
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

@@ -25,3 +25,18 @@ spec:
     - { name: cql, port: 9042 }
     - { name: internode, port: 7000 }
     - { name: admin, port: 7199 }
+{{- if include "belvedere.consoleOrigin" . }}
+---
+# The target of the proxy that publishes the console. A session exists on one node, so a proxy must stay with its pod.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "belvedere.name" . }}-console
+  namespace: {{ quote $.Release.Namespace }}
+  labels: {{- include "belvedere.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "belvedere.selector" . | nindent 4 }}
+  sessionAffinity: ClientIP
+  ports:
+    - { name: console, port: 7443 }
+{{- end }}

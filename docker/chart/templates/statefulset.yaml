@@ -67,6 +67,11 @@ spec:
             {{- if and .Values.tls.existingSecret .Values.tls.internode }}
             - "--server-encryption-options={internode_encryption: all, {{ $tlsFiles }}, truststore: /etc/belvedere/tls/ca.crt}"
             {{- end }}
+            {{- with include "belvedere.consoleOrigin" . }}
+            - --console
+            - --console-address=0.0.0.0
+            - {{ printf "--console-origin=%s" . | quote }}
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ kindIs "string" . | ternary . (toJson .) | quote }}
             {{- end }}
@@ -89,6 +94,9 @@ spec:
             - { name: cql, containerPort: 9042 }
             - { name: internode, containerPort: 7000 }
             - { name: admin, containerPort: 7199 }
+            {{- if include "belvedere.consoleOrigin" . }}
+            - { name: console, containerPort: 7443 }
+            {{- end }}
           resources: {{ toJson .Values.resources }}
           # A pod may stream for hours or wait for an operator, and a restart would help with neither.
           startupProbe:

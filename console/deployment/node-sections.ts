@@ -1,0 +1,132 @@
+// The sections of the Health panel that have one row for each node.
+import type { HealthRows } from "../../cli/console/health-types.ts"
+import { bytesText, durationText } from "../../data/amount-text.ts"
+import type { Reports, Traffic } from "../../data/health-reports.ts"
+import type { Cell, SectionSpec } from "./health-section.ts"
+import { type Reported, readReports, readTable, reportsOf } from "./health-sources.ts"
+
+type Member = HealthRows["gossip_info"] & { readonly release: string }
+type Storage = Reported<"storage">
+
+/** The headroom is low below this part of the space for tables, which is as little as compaction needs. */
+const LOW_HEADROOM_RATIO = 0.1
+
+export const NODES: SectionSpec<Member> = {
+  title: "Nodes",
+  async read(context) {
+    const [members, { rows, missing }] = await Promise.all([
+      readTable(context, "gossip_info"),
+      readReports(context, "release"),
+    ])
+    const releases = new Map([
+      ...rows.map(({ node, release }) => [node, release] as const),
+      ...missing.map(({ node, reason }) => [node, /before .*/.exec(reason)?.[0] ?? "unknown"] as const),
+    ])
+    const withRelease = members.rows.map((row) => ({
+      ...row,
+      release: releases.get(row.internal_address_and_port) ?? "",
+    }))
+    return { ...members, rows: withRelease }
+  },
+  // Nodes that are down come first.
+  keyOf: (node) => `${Number(node.alive || hasLeft(node))} ${node.dc} ${node.internal_address_and_port}`,
+  columns: {
+    Node: (node) => node.internal_address_and_port,
+    Status: (node) =>
+      node.alive ? { level: "good", text: "Up" } : { level: hasLeft(node) ? "idle" : "bad", text: "Down" },
+    State: ({ status }) => status.toLowerCase(),
+    Release: ({ release }) => release,
+    "Client address": (node) => node.native_address_and_port,
+    "Data centre": ({ dc }) => dc,
+    Rack: ({ rack }) => rack,
+  },
+  summaryOf(nodes) {
+    const members = nodes.filter((node) => !hasLeft(node))
+    const up = members.filter(({ alive }) => alive).length
+    return { level: up === members.length ? "good" : "bad", text: `${up} of ${members.length} up` }
+  },
+}
+
+export const REQUESTS: SectionSpec<Reported<"requests">> = {
+  title: "Requests",
+  read: reportsOf("requests"),
+  keyOf: ({ node }) => node,
+  columns: {
+    Coordinator: ({ node }) => node,
+    "Reads a second": ({ reads }) => rateText(reads.perSecond),
+    "Read median / p99": ({ reads }) => latencyText(reads),
+    "Writes a second": ({ writes }) => rateText(writes.perSecond),
+    "Write median / p99": ({ writes }) => latencyText(writes),
+    "Errors since its start": ({ errors }) =>
+      errors.map(([type, count]) => `${count.toLocaleString("en")} ${type}`).join(", ") || "None",
+  },
+  summaryOf(nodes) {
+    const total = (kind: "reads" | "writes"): string =>
+      rateText(nodes.reduce((sum, node) => sum + node[kind].perSecond, 0))
+    return {
+      level: "idle",
+      text: `${total("reads")} reads and ${total("writes")} writes a second, over the last minute`,
+    }
+  },
+}
+
+export const STORAGE: SectionSpec<Storage> = {
+  title: "Storage",
+  read: reportsOf("storage"),
+  keyOf: ({ node }) => node,
+  columns: {
+    Node: ({ node }) => node,
+    SSTables: ({ sstableBytes }) => bytesText(sstableBytes),
+    Headroom: (node) => ({
+      level: isShortOfSpace(node) ? "bad" : "good",
+      text: node.headroomBytes === null ? "Cannot store data" : bytesText(node.headroomBytes),
+    }),
+    "Compaction backlog": ({ sstablesBehind, compactions }) =>
+      `${sstablesBehind === 0 ? "None" : counted(sstablesBehind, "SSTable")}${compactions === 0 ? "" : `, ${compactions} running`}`,
+    "Oldest repair": repairCell,
+  },
+  summaryOf(nodes) {
+    const failing = nodes.filter(({ headroomBytes }) => headroomBytes === null).length
+    if (failing > 0) return { level: "bad", text: `${counted(failing, "node")} cannot store data` }
+    const short = nodes.filter(isShortOfSpace).length
+    if (short > 0) return { level: "bad", text: `Little disk space on ${counted(short, "node")}` }
+    if (nodes.some(({ isRepairOverdue }) => isRepairOverdue)) return { level: "warn", text: "A repair is overdue" }
+    if (nodes.some(({ unrepairedTables }) => unrepairedTables > 0))
+      return { level: "warn", text: "Not every table has been repaired" }
+    return {
+      level: "good",
+      text: `${bytesText(nodes.reduce((sum, node) => sum + node.sstableBytes, 0))} of SSTables`,
+    }
+  },
+}
+
+function hasLeft({ status }: { readonly status: string }): boolean {
+  return status === "LEFT"
+}
+
+function isShortOfSpace({ headroomBytes, sstableBytes }: Reports["storage"]): boolean {
+  return (headroomBytes ?? 0) <= LOW_HEADROOM_RATIO * ((headroomBytes ?? 0) + sstableBytes)
+}
+
+function repairCell({ oldestRepair: oldest, isRepairOverdue, unrepairedTables }: Storage): Cell {
+  const text = [
+    oldest === null ? [] : `${durationText(1000 * oldest.ageSeconds)} ago, of ${oldest.keyspace}.${oldest.table}`,
+    unrepairedTables === 0 ? [] : `${counted(unrepairedTables, "table")} not repaired yet`,
+  ].flat()
+  return isRepairOverdue || unrepairedTables > 0
+    ? { level: "warn", text: text.join("; ") }
+    : text.join("; ") || "No table needs one"
+}
+
+function counted(count: number, noun: string): string {
+  return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`
+}
+
+function rateText(perSecond: number): string {
+  return perSecond.toLocaleString("en", { maximumFractionDigits: perSecond < 10 ? 1 : 0 })
+}
+
+function latencyText({ medianMs, p99Ms }: Traffic): string {
+  const text = (ms: number): string => ms.toLocaleString("en", { maximumSignificantDigits: 2 })
+  return p99Ms === 0 ? "" : `${text(medianMs)} / ${text(p99Ms)} ms`
+}
