@@ -1,5 +1,7 @@
 // Helpers for tests of view jobs: statements that return rows as objects, and a small table with a view that tests can
 // make inconsistent.
+import { SCRUB_REQUEST } from "../../coordinator/requests/scrub-messages.ts"
+import { decodeTransfer } from "../../coordinator/views/backfill/transfer-messages.ts"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { MutationWriter } from "../../data/mutation.ts"
@@ -122,14 +124,21 @@ export class ViewSession {
   }
 
   /**
-   * Drops all view updates to the node, which stays up and accepts other writes. Returns a function that restores
+   * Drops all view updates and built files to the node, which stays up and accepts other writes. Returns a function that restores
    * delivery.
    */
   starve(node: number): () => void {
     let isStarved = true
     for (const {
-      parts: { network },
+      parts: { self, network, scrubMessages },
     } of this.cluster.running) {
+      const ask = scrubMessages.ask.bind(scrubMessages)
+      scrubMessages.ask = (to, kind, payload, ...rest) => {
+        const isPiece = kind === SCRUB_REQUEST.transfer && decodeTransfer(payload).head.kind === "piece"
+        return isStarved && isPiece && to === node && to !== self
+          ? Promise.resolve(null)
+          : ask(to, kind, payload, ...rest)
+      }
       const send = network.send.bind(network)
       network.send = (to, lane, bytes) => (isStarved && to === node && bytes[0] === VERB.view) || send(to, lane, bytes)
     }
