@@ -110,7 +110,7 @@ const LAYERS: readonly (readonly [string, () => unknown, string])[] = [
   [
     "a filter",
     () => vi.spyOn(DURATION, "compare").mockImplementation(broken),
-    "SELECT k FROM ks.t WHERE d = 1h ALLOW FILTERING",
+    "SELECT k FROM ks.t WHERE k = 1 AND d = 1h ALLOW FILTERING",
   ],
   [
     "encoding the result",
@@ -136,6 +136,21 @@ for (const nodes of [1, 3]) {
     },
   )
 }
+
+test.each([1, 3] as const)(
+  "a filter that breaks a scan on %i nodes is logged by the replica, and then fails the statement",
+  async (nodes) => {
+    const setting = await Setting.start(nodes)
+    const statement = "SELECT k FROM ks.t WHERE d = 1h ALLOW FILTERING"
+    vi.spyOn(DURATION, "compare").mockImplementation(broken)
+    expect(await setting.ask(statement)).toBe("error server: TypeError: a bug")
+    expect(setting.reported).toEqual([
+      { error: "TypeError: a bug", doing: "a reduced scan" },
+      { error: "TypeError: a bug", doing: expect.stringContaining(statement) },
+    ])
+    await setting.isServed()
+  },
+)
 
 test("a stack overflow or the failed allocation of one value fails only that request", async () => {
   const setting = await Setting.start(1)
