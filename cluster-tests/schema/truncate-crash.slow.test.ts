@@ -119,6 +119,8 @@ async function refusedAt(number: number): Promise<boolean> {
       () => false,
     ),
   )
+  // If both statements took fewer operations, the error must not hit the restart instead.
+  disk.onOperation = null
   cluster.kill(1)
   await cluster.restart(1)
   const { rows } = await cluster.wait(cluster.client(1).query("SELECT id FROM ks.t"))
