@@ -74,6 +74,7 @@ describe("the Views panel", () => {
     await eventually(definition).toEqual(["PRIMARY KEY (product, id)", "No"])
     await open("busy")
     await eventually(definition).toEqual(["PRIMARY KEY (page)", expect.stringMatching(/^at > /)])
+    for (const name of ["busy", "recent"]) await ui.execute(`DROP MATERIALIZED VIEW shop.${name}`)
   })
 
   test("a view falls behind in a partition, and catches up after it", async () => {
