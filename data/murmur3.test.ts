@@ -1,7 +1,7 @@
 import { createRequire } from "node:module"
 import fc from "fast-check"
-import { describe, expect, test } from "vitest"
-import { Buffer } from "../runtime/pure.ts"
+import { describe, expect, onTestFinished, test, vi } from "vitest"
+import { Buffer, Murmur3 } from "../runtime/pure.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "./murmur3.ts"
 import { keyOfToken } from "./key-of-token.ts"
 
@@ -96,6 +96,14 @@ describe("murmur3Token", () => {
       const bytes = Buffer.alloc(length, "\u00e9 a pattern")
       expect(tokenText(bytes)).toBe(reference(bytes))
     }
+  })
+
+  test("does not keep the memory of a huge input", () => {
+    const hash = vi.spyOn(Murmur3.prototype, "hash")
+    onTestFinished(() => hash.mockRestore())
+    for (const length of [65_535, 1 << 20, 4]) tokenText(Buffer.alloc(length))
+    const [key, huge, next] = hash.mock.contexts
+    expect([huge === key, next === huge]).toEqual([true, false])
   })
 
   test("hashes a range of a larger buffer", () => {

@@ -9,6 +9,9 @@ import { Murmur3 } from "../runtime/pure.ts"
 export let tokenHigh = 0
 export let tokenLow = 0
 
+/** WebAssembly's memory never shrinks, and `token()` accepts values far longer than a key. */
+const MAX_KEPT_BYTES = 1 << 17
+
 let murmur3: Murmur3 | null = null
 
 /** Sets `tokenHigh` (signed) and `tokenLow` (unsigned) to the token of `source[from, from + length)`. */
@@ -21,6 +24,7 @@ export function murmur3Token(source: Uint8Array, from: number, length: number): 
   murmur3 ??= new Murmur3()
   tokenHigh = murmur3.hash(source, from, length)
   tokenLow = murmur3.low
+  if (length > MAX_KEPT_BYTES) murmur3 = null
   if (tokenHigh === -0x80000000 && tokenLow === 0) {
     tokenHigh = 0x7fffffff
     tokenLow = 0xffffffff
