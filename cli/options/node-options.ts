@@ -61,7 +61,10 @@ function addAddressOptions(command: Command): void {
     .option("--admin-address <address>", "admin HTTP address", "127.0.0.1")
     .option("--admin-port <port>", "admin HTTP port", integer(1, 65535), DEFAULTS.adminPort)
     .option("--console", "serve the web console: on the admin port, to this machine only", false)
-    .option("--console-address <address>", "serve it over HTTPS on this address instead; needs logins and client TLS")
+    .option(
+      "--console-address <address>",
+      "serve it on this address instead; needs logins, and client TLS or --console-origin",
+    )
     .option(
       "--console-origin <origin>",
       "serve it on its own port to a proxy that publishes it at this https:// origin",

@@ -8,7 +8,7 @@ import { type Reported, readReports, readTable, reportsOf } from "./health-sourc
 type Member = HealthRows["gossip_info"] & { readonly release: string }
 type Storage = Reported<"storage">
 
-/** The headroom is low below this part of the space for tables, which is as little as compaction needs. */
+/** Compaction works on a disk that is 90 % full, so less headroom than this is low. */
 const LOW_HEADROOM_RATIO = 0.1
 
 export const NODES: SectionSpec<Member> = {
