@@ -54,7 +54,7 @@
 // and need a conversion on every read and write; a wrong encoding would also stay on disk, whereas a wrong comparator
 // can be fixed.
 import { Buffer, assert } from "../runtime/pure.ts"
-import { type ByteReader, ByteWriter, readInt32, readUint16, readUint32 } from "./bytes.ts"
+import { type ByteReader, ByteWriter, asBuffer, readInt32, readUint16, readUint32 } from "./bytes.ts"
 import { itemClusteringSize, readClusteringSize, writeClusteringSize } from "./clustering-size.ts"
 import { CELL_KIND, type Cell, type CellKind, type ComplexDeletion, type RangeTombstone, type Row } from "./row.ts"
 
@@ -182,7 +182,7 @@ export function encodeClustering(values: readonly Uint8Array[]): Buffer {
 
 /** Splits an encoded clustering into its values, without copying them. A missing value is returned as MISSING_VALUE. */
 export function decodeClustering(bytes: Uint8Array): Buffer[] {
-  const source = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  const source = asBuffer(bytes)
   const values: Buffer[] = []
   let at = 0
   while (at < source.length) {

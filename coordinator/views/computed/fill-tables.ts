@@ -3,9 +3,11 @@ import { failedComputations } from "../../../cql/expressions/computation.ts"
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { excessCount } from "../../../data/excess-count.ts"
 import type { KeyedRow } from "../../../data/local-store.ts"
-import type { TableSchema } from "../../../data/schema.ts"
+import type { Schema, TableSchema } from "../../../data/schema.ts"
 import { FULL_RANGE } from "../../../data/token.ts"
 import { keysOfNewRow, projectEntry } from "../../../data/view-entry.ts"
+import { viewParts } from "../../../data/view-parts.ts"
+import { isUnstored } from "../../../data/view-totals.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import { boundAfterRow, laterPartitions, restOfPartition } from "../../reads/read-position.ts"
 import { isRowLive } from "../../reads/row-liveness.ts"
@@ -33,11 +35,22 @@ export async function filledTable(run: ComputingRequest, table: TableSchema): Pr
       else yield* addEntries(run, base, table, row, memory)
     }
   }
-  const pages = base === null ? resultPages(run, table) : livePages(run, base, targetsOf(base, [table]))
+  const source = base ?? table
+  // A result is held only for several readers, which must all see the same rows.
+  const isComputed = base === null || (isUnstored(base) && readersOf(base, options.schema) === 1)
+  const pages = isComputed ? resultPages(run, source) : livePages(run, source, targetsOf(source, [table]))
   for await (const rows of pages) await run.drive(addAll(rows))
   await run.drive(memory.sort())
   workspace.tables.set(table.id, memory)
   return memory
+}
+
+function readersOf({ id, keyspace }: TableSchema, { keyspaces }: Schema): number {
+  let count = 0
+  for (const { view } of keyspaces.get(keyspace)?.tables.values() ?? [])
+    if (view !== null)
+      count += Number(view.baseTable === id) + viewParts(view).filter(({ table }) => table === id).length
+  return count
 }
 
 /** Also counts the row if the view omits it. */

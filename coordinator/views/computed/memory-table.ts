@@ -27,6 +27,7 @@ export class MemoryTable {
   readonly #table: TableSchema
   readonly #out = new ByteWriter(256)
   #records: number[] = []
+  #isSorted = true
 
   constructor(table: TableSchema) {
     this.#table = table
@@ -36,6 +37,7 @@ export class MemoryTable {
   add(key: Buffer, row: Row): number {
     const out = this.#out
     const start = out.length
+    const previous = this.#records.at(-1)
     const { high, low } = tokenOf(key)
     this.#records.push(start)
     out.uint32(high >>> 0)
@@ -43,11 +45,13 @@ export class MemoryTable {
     out.uint32(key.length)
     out.bytes(key)
     encodeRow(row, out)
+    this.#isSorted &&= previous === undefined || this.#compare(previous, start) <= 0
     return out.length - start + INDEX_BYTES
   }
 
   /** A merge sort, because the built-in sort cannot pause. */
   *sort(): Generator<void> {
+    if (this.#isSorted) return
     const { length } = this.#records
     let [from, to] = [this.#records, this.#records.slice()]
     for (let width = 1; width < length; width *= 2, [from, to] = [to, from]) {
