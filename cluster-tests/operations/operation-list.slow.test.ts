@@ -177,6 +177,14 @@ test("a movement can be cancelled until streaming has ended", async () => {
   expect(await session.shown("t")).toHaveLength(60)
 })
 
+test("describecluster counts a node that changes its token as moving", async () => {
+  const { begin, ask, find, delay } = await start({ configure: () => ({ tokensPerNode: 1 }) }, 2)
+  delay(OwnershipCopy.prototype, "run", 3000)
+  void begin("move?token=12345")
+  await find("move")
+  expect(JSON.parse(await ask("describecluster"))).toMatchObject({ live: 3, joining: 0, moving: 1, leaving: 0 })
+})
+
 test("a bootstrap and a replacement are listed, and so is a removal that waits for its turn", async () => {
   const { cluster, begin, ask, cancels, delay } = await start({
     nodes: 5,

@@ -11,6 +11,7 @@ import { tokenOf } from "../../data/token.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { typedKeyValue } from "./typed-key.ts"
 import { UsageError } from "./member-operations.ts"
+import { stateOf } from "../members/member-state.ts"
 import { PARTITIONER, type SystemSource } from "../system-tables/system-source.ts"
 import { type ReportHandler, type ReportParts } from "./report-parts.ts"
 import { formatEndpoint } from "../../runtime/endpoint.ts"
@@ -56,6 +57,7 @@ export const CLUSTER_REPORTS: Readonly<Record<string, ReportHandler>> = {
       schemaVersions: [{ version: snapshot.schema.version, addresses: nodes.filter(isAlive).map(addressOf) }],
       live: nodes.length - down.length,
       joining: countOf(nodes, "joining"),
+      moving: countOf(nodes, "moving"),
       leaving: countOf(nodes, "leaving"),
       unreachable: down.map(addressOf),
       dataCenters: [...new Set(nodes.map(({ dataCenter }) => dataCenter))].sort().map((name) => ({
@@ -129,8 +131,8 @@ export function ringTokens(system: SystemSource): readonly { readonly hostId: st
 function addressOf({ listenAddress }: NodeDescriptor): string {
   return listenAddress
 }
-function countOf(nodes: readonly NodeDescriptor[], state: NodeDescriptor["state"]): number {
-  return nodes.filter((node) => node.state === state).length
+function countOf(nodes: readonly NodeDescriptor[], state: ReturnType<typeof stateOf>): number {
+  return nodes.filter((node) => stateOf(node) === state).length
 }
 
 function keyspaceOf(system: SystemSource, parameters: URLSearchParams): KeyspaceSchema {
