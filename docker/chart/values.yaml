@@ -24,7 +24,8 @@ storage:
   # Default: the default storage class.
   className: ""
 
-# A node serves requests on one core, and sizes its caches by the memory limit.
+# A node serves requests on one core, and sizes its caches by the memory limit. These values suit a trial: allow 2Gi in
+# production.
 resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 1Gi }
