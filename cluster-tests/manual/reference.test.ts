@@ -8,6 +8,7 @@ import { commandReference, shellReference } from "./command-reference.ts"
 import { environmentReference } from "./environment-reference.ts"
 import { featureLevels, formatReference, unlistedFormats } from "./format-reference.ts"
 import { metricReference } from "./metric-reference.ts"
+import { nodetoolReference } from "./nodetool-reference.ts"
 import { settingReference } from "./setting-reference.ts"
 import { systemTableReference } from "./system-table-reference.ts"
 
@@ -16,6 +17,7 @@ const MEMORY_TABLE = /(?<=<!-- generated: memory -->\n)(?:\|.*\n)*/
 
 test.each([
   ["docs/reference/commands.md", commandReference],
+  ["docs/reference/nodetool.md", nodetoolReference],
   ["docs/reference/settings.md", settingReference],
   ["docs/reference/shell.md", shellReference],
   ["docs/reference/environment.md", environmentReference],
