@@ -2,7 +2,7 @@
 // result. Also tests system_views.slow_queries.
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
-import type { Client } from "cassandra-driver"
+import { type Client, types as driverTypes } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { type TestCluster, startCluster } from "../processes/cluster.ts"
 
@@ -154,6 +154,23 @@ test("every query of the dashboard finds samples, with the labels that it groups
         })
     }
   }
+})
+
+test("the node's load includes its indexes, which the size of their table omits", async () => {
+  const unlistedBytes = async (): Promise<number> => {
+    const { address, adminPort } = cluster.local.node(1)
+    await fetch(`http://${address}:${adminPort}/operations/flush?keyspace=ks`, { method: "POST" })
+    const samples = await metrics(1)
+    const sum = (name: string) => samples.reduce((all, each) => all + (each.name === name ? each.value : 0), 0)
+    return sum("cassandra_storage_load_bytes") - sum("cassandra_table_live_disk_space_bytes")
+  }
+  await client.execute("CREATE TABLE ks.indexed (k int PRIMARY KEY, v int)")
+  await client.execute("INSERT INTO ks.indexed (k, v) VALUES (1, 1)", [], {
+    consistency: driverTypes.consistencies.all,
+  })
+  expect(await unlistedBytes()).toBe(0)
+  await client.execute("CREATE INDEX ON ks.indexed (v)")
+  await cluster.until("the index is on disk", unlistedBytes, (bytes) => bytes > 0)
 })
 
 test("a request that waited for a slow replica is among the slow queries", async () => {

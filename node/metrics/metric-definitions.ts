@@ -137,16 +137,16 @@ const TABLES = {
   cassandra_table_live_sstables: gauge(TABLE, "Number of SSTables of the table."),
   belvedere_table_sstables_behind: gauge(
     TABLE,
-    "Compaction backlog: SSTables overlapping one token, in excess of what compaction would leave.",
+    "Compaction backlog: SSTables overlapping one token, in excess of what compaction would leave. It is the largest among the table and its indexes.",
   ),
-  cassandra_table_live_disk_space_bytes: gauge(TABLE, "Size of the table's SSTables."),
+  cassandra_table_live_disk_space_bytes: gauge(TABLE, "Size of the table's SSTables, without those of its indexes."),
   cassandra_table_memtable_live_bytes: gauge(TABLE, "Size of the table's memtables."),
   cassandra_table_pending_flushes: gauge(TABLE, "Memtables of the table that are being flushed."),
   cassandra_table_snapshots_size_bytes_total: gauge(TABLE, "Disk space used only by the table's snapshots."),
 }
 
 const STORAGE = {
-  cassandra_storage_load_bytes: gauge([], "Size of the SSTables of all tables."),
+  cassandra_storage_load_bytes: gauge([], "Size of the SSTables of all tables, views and indexes."),
   cassandra_cache_size_bytes: gauge(["cache"], "Bytes in the cache."),
   cassandra_cache_capacity_bytes: gauge(["cache"], "Capacity of the cache."),
   cassandra_cache_requests_total: counter(["cache"], "Block lookups in the cache."),

@@ -5,7 +5,7 @@ import type { HeldBytes } from "../../coordinator/purging/held-tombstones.ts"
 import type { LatencyHistogram } from "../../coordinator/requests/latency-histogram.ts"
 import { OPERATION, type OperationHistograms } from "../../coordinator/requests/request-latencies.ts"
 import { ERROR_CODE, type ErrorCode } from "../../cql/errors.ts"
-import { pushAll } from "../../data/arrays.ts"
+import { maxOf, pushAll } from "../../data/arrays.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { cachesWithHitsRows, storedTablesOf, threadPoolsRows } from "../system-tables/stats-rows.ts"
 import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
@@ -43,10 +43,14 @@ export interface MetricsParts {
 }
 
 /** A table with its metric labels and storage statistics. */
+type TableStats = ReturnType<SystemSource["stats"]>
+
 interface LabelledTable {
   readonly table: TableSchema
   readonly labels: Labels
-  readonly stats: ReturnType<SystemSource["stats"]>
+  readonly stats: TableStats
+  /** Those of the table, and of each of its indexes. */
+  readonly allStats: readonly TableStats[]
 }
 
 /** Returns the text of /metrics in pieces. Per-table percentiles are computed lazily, as the pieces are consumed. */
@@ -247,18 +251,19 @@ function tableFamilies(
   { local, requests, storage }: NodeActivity,
   tables: readonly TableSchema[],
 ): Family[] {
-  const labelled = tables.map((table) => ({
-    table,
-    labels: { keyspace: table.keyspace, table: table.name },
-    stats: system.stats(table.id),
-  }))
+  const labelled = tables.map((table): LabelledTable => {
+    const stats = system.stats(table.id)
+    const allStats = [stats, ...table.indexes.map((index) => system.stats(index.table.id))]
+    return { table, labels: { keyspace: table.keyspace, table: table.name }, stats, allStats }
+  })
+  const loadBytes = labelled.flatMap(({ allStats }) => allStats).reduce((sum, { diskBytes }) => sum + diskBytes, 0)
   const spreads = (of: "rows" | "tombstones" | "sstables"): Iterable<Sample> =>
     lazySamples(labelled, ({ table, labels }) => {
       const tableStats = local.of(table.id)
       return tableStats === null ? [] : summary(labels, [tableStats[of]], 1)
     })
   return [
-    family("cassandra_storage_load_bytes", one(labelled.reduce((sum, { stats }) => sum + stats.diskBytes, 0))),
+    family("cassandra_storage_load_bytes", one(loadBytes)),
     family("belvedere_rows_merged_total", one(local.rowsMerged())),
     family(
       "cassandra_table_operation_latency_seconds",
@@ -299,7 +304,7 @@ function tableGauges(labelled: readonly LabelledTable[], storage: NodeActivity["
     snapshots.set(info.table.id, (snapshots.get(info.table.id) ?? 0) + storage.trueSize(info))
   return [
     gauge("cassandra_table_live_sstables", ({ stats }) => stats.sstables),
-    gauge("belvedere_table_sstables_behind", ({ stats }) => stats.sstablesBehind),
+    gauge("belvedere_table_sstables_behind", ({ allStats }) => maxOf(allStats.map((each) => each.sstablesBehind))),
     gauge("cassandra_table_live_disk_space_bytes", ({ stats }) => stats.diskBytes),
     gauge("cassandra_table_memtable_live_bytes", ({ stats }) => stats.memtableBytes),
     gauge("cassandra_table_pending_flushes", ({ stats }) => stats.flushing),
