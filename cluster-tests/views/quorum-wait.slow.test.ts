@@ -77,6 +77,20 @@ test("updates that are only in the commit log delay it only if the quorum lacks 
   expect(await session.rows("SELECT total FROM k.best", QUORUM)).toEqual([{ total: 100 }])
 })
 
+test("view_status counts those updates once, also for a view with several parts", async () => {
+  const session = await start({ configure: () => ({ tuning: { maxObligationsInMemory: 8 } }) })
+  await session.run("CREATE MATERIALIZED VIEW k.kinds AS SELECT a, count(DISTINCT b) AS n FROM k.t GROUP BY a")
+  await session.run("WAIT FOR VIEW k.kinds")
+  await kill(session, 3)
+  const insert = (p: number): Promise<unknown> => session.send(`INSERT INTO k.t (p, a, b) VALUES (${p}, 1, 1)`, QUORUM)
+  await session.cluster.wait(Promise.all(Array.from({ length: 100 }, (_, p) => insert(p))))
+  await session.cluster.sleep(1000)
+  const inLog = session.cluster.running.reduce((sum, { views }) => sum + views.pendingByView().inLog, 0)
+  const rows = await session.rows("SELECT backlog_rows_in_log AS n FROM system_views.view_status", QUORUM)
+  expect(inLog).toBeGreaterThan(0)
+  expect(rows.map(({ n }) => Number(n))).toEqual([inLog, inLog, inLog])
+})
+
 test("it ends while a row is written constantly", async () => {
   const session = await start()
   await kill(session, 3)

@@ -49,7 +49,7 @@ export function viewStatus(
   const results = isFillingView(view) ? [...chain, filledTableOf(snapshot.schema, view)] : chain
   const stages = [...answers.values()].flatMap((answer) => results.flatMap(({ id }) => answer?.stages?.[id] ?? []))
   const reports = [...answers.values()].flatMap((answer) => stored.flatMap(({ id }) => answer?.views[id] ?? []))
-  const sum = (name: "rows" | "bytes" | "inLog" | "held" | "dirtyBuckets"): number =>
+  const sum = (name: "rows" | "bytes" | "held" | "dirtyBuckets"): number =>
     reports.reduce((all, report) => all + report[name], 0)
   const rows = stages.reduce((all, { groups }) => all + groups, sum("rows"))
   const dirtyRanges = stages.reduce((all, { dirtyBuckets }) => all + dirtyBuckets, sum("dirtyBuckets"))
@@ -88,7 +88,7 @@ export function viewStatus(
     refresh: typeof refresh === "string" ? refresh : scheduleEntries(refresh).flat().join(" "),
     backlog_rows: rows,
     backlog_bytes: sum("bytes"),
-    backlog_rows_in_log: sum("inLog"),
+    backlog_rows_in_log: rowsInLog(stored, answers),
     dirty_ranges: dirtyRanges,
     oldest_obligation_age_ms: oldestMs,
     last_full_scrub: Math.max(scrubbedMs, snapshot.viewJobs.repairedAtMs[view.id] ?? 0) || null,
@@ -106,6 +106,17 @@ export function viewStatus(
     staleness_bound_ms: refreshed !== null ? sinceRefreshMs : isBounded ? oldestMs : null,
     unreachable_nodes: unreachableNodes,
   }
+}
+
+/** A node does not know which views these updates are for, so it reports the same ones for each part. */
+function rowsInLog(parts: readonly TableSchema[], answers: Responses<NodeReport>): number {
+  const ofNodes = [...answers.values()].map((answer) =>
+    maxOf(
+      parts.map(({ id }) => answer?.views[id]?.inLog ?? 0),
+      0,
+    ),
+  )
+  return ofNodes.reduce((sum, count) => sum + count, 0)
 }
 
 /** Returns the columns of the same row that concern entries and totals. */
