@@ -310,7 +310,7 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
     id: 417,
     name: "thread_pools",
     description:
-      "The tasks of the two pools of worker threads. `MemtableFlushWriter` flushes and ingests streamed files, and `CompactionExecutor` compacts, verifies and computes repair digests.",
+      "The tasks of the two pools of worker threads. `MemtableFlushWriter` flushes, ingests streamed files and sorts the entries of builds, and `CompactionExecutor` compacts, verifies and computes repair digests.",
     partitionKey: { name: TEXT },
     regular: {
       active_tasks: INT,

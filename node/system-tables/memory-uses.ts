@@ -64,6 +64,7 @@ export const MEMORY_USES: readonly MemoryUse[] = [
     })),
     limit: "fixed; each view may add 42 MiB for hashes, expiring rows and recent changes",
   },
+  { use: "Entries that builds sort", limit: "fixed, or `--memtable-space` if that is less", byDefault: "64 MiB" },
   { use: "Cached results of aggregate views", limit: "fixed", byDefault: "128 MiB" },
   { use: "Ranges of hidden view entries", limit: "fixed", byDefault: "16 MiB" },
   { use: "Filters of secondary indexes", limit: "fixed; up to 2.4 bytes per entry", byDefault: "32 MiB" },

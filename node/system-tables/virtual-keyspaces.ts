@@ -98,7 +98,7 @@ const VIEWS: readonly SystemTableDefinition[] = [
   {
     id: 353,
     name: "disk_usage",
-    description: "The size of each table's SSTables on this node, rounded up to mebibytes.",
+    description: "The size of each table's SSTables on this node, without its indexes, rounded up to mebibytes.",
     partitionKey: { keyspace_name: TEXT, table_name: TEXT },
     regular: { mebibytes: BIGINT },
   },
