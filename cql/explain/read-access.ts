@@ -20,6 +20,8 @@ import { pushAll } from "../../data/arrays.ts"
 import { totalsReadSteps } from "./totals-costs.ts"
 import { isUnstored } from "../../data/view-totals.ts"
 
+const ON_REPLICAS = "on the replicas, except where they differ"
+
 export interface ReadAccess {
   readonly rows: readonly ExplainRow[]
   readonly targets: readonly Target[]
@@ -66,7 +68,11 @@ export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: nu
     rows.push(explainRow("step", table, "Reads stored results, which follow writes in stages"))
   if (definition.filterColumns.length > 0)
     rows.push(explainRow("filter", table, `Tests ${columnList(definition.filterColumns)} in every row that is read`))
-  for (const step of stepsOf(definition)) rows.push(explainRow("step", table, step))
+  const reduction = searched === null && command.target.kind === "range" && !command.reversed ? run.reduction() : null
+  if (reduction !== null && reduction.conditions.length > 0)
+    rows.push(explainRow("step", table, `Filters the rows ${ON_REPLICAS}`))
+  for (const step of stepsOf(definition, (reduction?.folding ?? null) !== null))
+    rows.push(explainRow("step", table, step))
   if (checkedAgainst !== undefined)
     rows.push(explainRow("step", checkedAgainst, "Compares each row of the view with this table"))
   for (const warning of plan.warnings) rows.push(explainRow("warning", table, warning))
@@ -103,22 +109,12 @@ function rankingStep({ extent, qualify, ranking: { limit } }: Window, { reversed
   return parts.join("; ")
 }
 
-/** The work of the coordinator on the rows, besides filtering. */
-function stepsOf({
-  table,
-  source,
-  selection,
-  grouping,
-  groupFilter,
-  across,
-  sortColumns,
-  sort,
-  offset,
-  ann,
-}: SelectDefinition): string[] {
+/** The work on the rows, besides filtering. */
+function stepsOf(definition: SelectDefinition, isFolded: boolean): string[] {
+  const { table, source, selection, grouping, groupFilter, across, sortColumns, sort, offset, ann } = definition
   const steps = [...source.steps]
   if (table.view?.groups === undefined && (selection.aggregates.length > 0 || grouping !== null))
-    steps.push("Aggregates the rows on the coordinator")
+    steps.push(`Aggregates the rows ${isFolded ? ON_REPLICAS : "on the coordinator"}`)
   if (groupFilter !== null) steps.push("Filters the groups after computing them")
   if (across !== null) steps.push("Totals all groups on the coordinator")
   if (sort !== null) steps.push(sortStep(sort))
