@@ -142,6 +142,18 @@ test("a read traces the SSTables, rows and tombstones of each replica", async ()
   )
 })
 
+test("a count traces the response of each replica", async () => {
+  const session = await Session.start(
+    1,
+    3,
+    "CREATE TABLE app.t (k int PRIMARY KEY)",
+    "INSERT INTO app.t (k) VALUES (1)",
+  )
+  const { byNode } = await session.traced(1, "SELECT count(*) FROM app.t", { consistency: CONSISTENCY.all })
+  const replicas = byNode.get(1)?.flatMap((event) => /batches of rows on \/10.0.0.(\d)$/.exec(event)?.[1] ?? [])
+  expect(new Set(replicas)).toEqual(new Set(["1", "2", "3"]))
+})
+
 test("a digest mismatch traces the full reads and the read repair", async () => {
   const session = await Session.start(7, 3)
   const { cluster } = session

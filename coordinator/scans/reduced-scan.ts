@@ -92,7 +92,7 @@ export class ReducedScan {
     }
     this.#checkWanted()
     this.#trace?.event(
-      `Replicas reduced ${this.#leaves} leaves, of which ${this.#differing} differed and were read again`,
+      `Replicas filtered or aggregated ${this.#leaves} batches of rows, of which ${this.#differing} differed and were read again`,
     )
     this.#sink.end()
     if (!this.#sink.isStopped) this.#select.exhausted()
@@ -116,11 +116,11 @@ export class ReducedScan {
     after: RowPosition | null,
     reduction: Reduction,
   ): Promise<Bound> {
-    const { deps, replicas } = this.#parts
+    const { deps } = this.#parts
     const request = this.#request(range, after, reduction, others.length > 0)
-    const leaves = first === undefined ? [] : await replicas.ask(first, request)
+    const leaves = first === undefined ? [] : await this.#ask(first, request)
     const digest = { ...request, reduction: null, bounds: leaves.map(({ bound }) => bound) }
-    const hashes = await Promise.all(leaves.length === 0 ? [] : others.map((node) => replicas.ask(node, digest)))
+    const hashes = await Promise.all(leaves.length === 0 ? [] : others.map((node) => this.#ask(node, digest)))
     // A slow replica responds with fewer leaves.
     const count = hashes.reduce((least, { length }) => Math.min(least, length), leaves.length)
     if (count === 0) return this.#readRows(range, after, null, deps.sizes.selectCommandRows * 2 ** this.#failures++)
@@ -139,6 +139,14 @@ export class ReducedScan {
     }
     await deps.clock.nextSlice()
     return after
+  }
+
+  async #ask(node: NodeId, request: ScanRequest): Promise<Leaf[]> {
+    const { view, replicas } = this.#parts
+    const leaves = await replicas.ask(node, request)
+    const work = request.reduction === null ? "Hashed" : "Scanned"
+    this.#trace?.event(`${work} ${leaves.length} batches of rows on /${view.addressOf(node)}`)
+    return leaves
   }
 
   #request(range: TokenRange, after: RowPosition | null, reduction: Reduction, isCompared: boolean): ScanRequest {
