@@ -31,7 +31,8 @@ test("a row that only one replica has costs its leaf, and reaches the view", asy
 })
 
 test("a build waits for a replica with a full disk", async () => {
-  const session = await ViewSession.start(1000, { warned: () => undefined })
+  const lines: string[] = []
+  const session = await ViewSession.start(1000, { warned: () => undefined, onInfo: (line) => lines.push(line) })
   const { cluster } = session
   const { builds } = cluster.node(2).store
   const disk = cluster.simulation.disk(2)
@@ -41,6 +42,12 @@ test("a build waits for a replica with a full disk", async () => {
   await cluster.sleep(5000)
   expect(cluster.node(2).store.stats(cluster.table("k", "v").id).sstables).toBe(0)
   expect(receive.mock.calls.length).toBeLessThan(30)
+  expect(await session.rows("SELECT kind, waits_for, remaining_seconds FROM system_views.view_jobs")).toContainEqual({
+    kind: "build",
+    waits_for: expect.stringMatching(/^10.0.0.2.* has not stored its entries: .*(space|ENOSPC)/),
+    remaining_seconds: null,
+  })
+  expect(lines.filter((line) => line.includes("Entries of k.v wait"))).toHaveLength(3)
   disk.capacityBytes = null
   await session.run("WAIT FOR VIEW k.v USING TIMEOUT 60s")
   expect(await session.shown("v", { consistency: CONSISTENCY.one }, 2)).toHaveLength(1000)

@@ -184,7 +184,7 @@ test("it waits for a build and for dirty ranges", async () => {
   const session = await start()
   await kill(session, 3)
   await session.run("CREATE MATERIALIZED VIEW k.late AS SELECT * FROM k.t PRIMARY KEY (b, p)")
-  await expect(wait(session, "late", "1s")).rejects.toThrow("it is being built")
+  await expect(wait(session, "late", "1s")).rejects.toThrow("it is being built, and 10.0.0.3 is down")
   await session.cluster.wait(session.cluster.node(2).views.dirty.mark(session.cluster.table("k", "v").id, 1n))
   await expect(wait(session, "v", "1s")).rejects.toThrow("10.0.0.2 has dirty ranges")
 })

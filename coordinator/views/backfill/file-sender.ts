@@ -21,6 +21,7 @@ import type { Buffer } from "../../../runtime/pure.ts"
 import { backoffMs } from "../../../runtime/scheduled-task.ts"
 import { EntryScan, type EntryScanDeps, MAX_RUN_MS } from "../../builds/entry-scan.ts"
 import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
+import { nodeName } from "../../cluster/node-names.ts"
 import { ownersOf } from "../../cluster/range-ownership.ts"
 import { unwrapPlaced } from "../state/range-job.ts"
 import { baseTableOf } from "../state/view-state.ts"
@@ -46,6 +47,8 @@ export interface SendJob {
   wait(rows: number, index: number, token: Token): Promise<unknown>
   /** All view replicas durably have the entries of the rows before the position. */
   delivered(index: number, token: Token): Promise<void>
+  /** Tells why a run must be repeated, and null once it has been delivered. */
+  waitsFor?(cause: string | null): void
 }
 
 export class FileSender {
@@ -58,8 +61,8 @@ export class FileSender {
   #runRows = 0
   /** A delay of the job that has outlasted its run. */
   #delay: Promise<unknown> | null = null
-  /** The replicas that have failed since the last delivered run, with their reasons. */
-  readonly #failed = new Map<NodeId, string>()
+  /** The replicas that have failed since the last delivered run. */
+  readonly #failed = new Set<NodeId>()
 
   /** Begins with the job's range `index`. `run` must follow. */
   constructor(deps: FileSenderDeps, base: TableSchema, job: SendJob, index: number) {
@@ -81,6 +84,7 @@ export class FileSender {
         if (lacking.length === 0 && !this.#hasMoved(snapshot)) {
           failures = 0
           this.#failed.clear()
+          this.#job.waitsFor?.(null)
           this.rows += this.#runRows
           if (!rows.isDone) await this.#job.delivered(rows.position.index, rows.token)
         } else {
@@ -91,6 +95,7 @@ export class FileSender {
       }
       return this.#isWanted()
     } finally {
+      this.#job.waitsFor?.(null)
       this.#scan.close()
     }
   }
@@ -195,9 +200,10 @@ export class FileSender {
     const { self, clock, liveness, log } = this.#deps
     if (this.#hasMoved(snapshot)) return
     for (const { node, failure } of lacking) {
-      if (this.#failed.get(node) !== failure)
+      if (!this.#failed.has(node))
         log(`Entries of ${shownFullName(this.#job.view)} wait for ${addressOf(snapshot, node)}: ${failure}`)
-      this.#failed.set(node, failure as string)
+      this.#failed.add(node)
+      this.#job.waitsFor?.(`${nodeName(snapshot.nodes, node)} has not stored its entries: ${failure}`)
     }
     const isDown = (): boolean => lacking.some(({ node }) => node !== self && !liveness.isAlive(node))
     const retryMs = clock.monotonicMs() + backoffMs(failures, FIRST_RETRY_MS, MAX_RETRY_MS)

@@ -99,7 +99,7 @@ export class ViewBuild {
   }
 
   async #send(parts: readonly Part[]): Promise<boolean> {
-    const { base, view, isWanted } = this.#order
+    const { base, view, throttle, isWanted } = this.#order
     const positionOf = (at: number, token: Token): BuildPosition => ({ index: (parts[at] as Part).index, token })
     const rows = await sendEntries(this.#deps, base, {
       view,
@@ -107,6 +107,7 @@ export class ViewBuild {
       isWanted,
       wait: (count, at, token) => this.#wait(count, positionOf(at, token)),
       delivered: (at, token) => this.#delivered(positionOf(at, token)),
+      waitsFor: (cause) => void (throttle.waitsFor = cause),
     })
     this.rows += rows ?? 0
     return rows !== null

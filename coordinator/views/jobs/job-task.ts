@@ -103,8 +103,6 @@ export interface TaskCheckpoint {
 /** The progress of one node's task, sent to other nodes. Serialized as JSON; property names are part of the format. */
 export interface TaskReport extends JobProgress {
   readonly counts?: JobCounts
-  /** The reason why the task is waiting, or null while it is working. */
-  readonly waitsFor?: string | null
 }
 
 interface Step extends TokenRange {
@@ -133,7 +131,6 @@ export class JobTask {
   readonly #task: ScheduledTask
   #position: TaskPosition
   #findingsBytes = 0
-  #waitsFor: string | null = null
   /** The state of the current round if the job works row by row (`isByRow`), and null otherwise. */
   #refresh: RefreshRound | null = null
   #differences: ReadonlyMap<TableId, Differences> = new Map()
@@ -154,7 +151,7 @@ export class JobTask {
   }
 
   get report(): TaskReport {
-    return { ...this.#throttle.progress, counts: this.#position.counts, waitsFor: this.#waitsFor }
+    return { ...this.#throttle.progress, counts: this.#position.counts }
   }
 
   /**
@@ -176,7 +173,7 @@ export class JobTask {
       const work = report?.ringEpoch === snapshot.ringEpoch ? null : this.#planTask(snapshot)
       if (work !== null && (await this.#rounds(work).finally(() => this.#endRound()))) await this.#end()
     } catch (error) {
-      this.#waitsFor = error instanceof Error ? error.message : String(error)
+      this.#throttle.waitsFor = error instanceof Error ? error.message : String(error)
       throw error
     }
   }
@@ -191,8 +188,9 @@ export class JobTask {
     const owners = ownersOf(snapshot, view.keyspace)
     const isDown = (node: number): boolean => node !== self && !liveness.isAlive(node)
     const down = owners.find(isDown)
-    this.#waitsFor = down === undefined ? scrubObstacle(snapshot, views) : `${nodeName(snapshot.nodes, down)} is down`
-    if (this.#waitsFor !== null) return null
+    this.#throttle.waitsFor =
+      down === undefined ? scrubObstacle(snapshot, views) : `${nodeName(snapshot.nodes, down)} is down`
+    if (this.#throttle.waitsFor !== null) return null
     const within = refresh?.ringEpoch === snapshot.ringEpoch ? BigInt(refresh.dirty) : ALL_BUCKETS
     const steps = views.flatMap((each) => stepsOf(this.#job, self, snapshot, each, within))
     const names = views.map(({ name }) => name).join()
@@ -365,11 +363,12 @@ export class JobTask {
     const { clock } = this.#deps
     const { entries } = this.#deps.scrubber
     while (views.some(({ id }) => entries.heldOf(id) > 0) && shouldContinue()) {
-      this.#waitsFor = "entries with data that the base table never had are replaced two minutes after they were found"
+      this.#throttle.waitsFor =
+        "entries with data that the base table never had are replaced two minutes after they were found"
       await clock.sleep(UNSETTLED_PAUSE_MS)
       await entries.replaceHeld()
     }
-    this.#waitsFor = null
+    this.#throttle.waitsFor = null
     return shouldContinue()
   }
 

@@ -24,6 +24,8 @@ export interface JobProgress {
   readonly fraction: number
   /** The estimated remaining time, or null if it is too early to estimate. */
   readonly remainingSeconds: number | null
+  /** The reason why the task is waiting, or null while it is working. */
+  readonly waitsFor?: string | null
 }
 
 interface Sample {
@@ -32,6 +34,8 @@ interface Sample {
 }
 
 export class JobThrottle {
+  /** What the task waits for, other than its rate limit or a pause. */
+  waitsFor: string | null = null
   readonly #id: string
   readonly #metadata: ClusterMetadata
   readonly #clock: Clock
@@ -75,8 +79,9 @@ export class JobThrottle {
   }
 
   get progress(): JobProgress {
-    const fraction = this.#fraction
+    const [fraction, { waitsFor }] = [this.#fraction, this]
     const [first] = this.#samples
+    if (waitsFor !== null) return { fraction, remainingSeconds: null, waitsFor }
     if (first === undefined || fraction <= first.fraction) return { fraction, remainingSeconds: null }
     const seconds = (this.#clock.monotonicMs() - first.atMs) / 1000
     return { fraction, remainingSeconds: Math.ceil((seconds * (1 - fraction)) / (fraction - first.fraction)) }

@@ -22,7 +22,7 @@ import { SharedWaits } from "./shared-waits.ts"
 import { stageStep } from "./stage-step.ts"
 import type { WaitDeps } from "./step.ts"
 import { deferredError, droppedError, notCurrentError, waitTimeoutError } from "./wait-errors.ts"
-import type { ViewJob } from "../../cluster/view-jobs.ts"
+import { type ViewJob, jobId } from "../../cluster/view-jobs.ts"
 import { isHidden, shownFullName } from "../../../data/logical-schema.ts"
 import type { ViewHandover } from "../../cluster/move.ts"
 import { handOver } from "./handover.ts"
@@ -193,6 +193,11 @@ export class ViewWaits {
   }
 
   #building(views: readonly TableSchema[]): string | null {
-    return views.some((each) => buildState(this.#cluster.snapshot(), each) !== "built") ? "it is being built" : null
+    const snapshot = this.#cluster.snapshot()
+    const view = views.find((each) => buildState(snapshot, each) !== "built")
+    if (view === undefined) return null
+    const job = jobId("build", view.id)
+    const obstacle = snapshot.viewJobs.controls[job]?.isPaused === true ? `job ${job} is paused` : this.#absences(view)
+    return obstacle === "" ? "it is being built" : `it is being built, and ${obstacle}`
   }
 }
