@@ -2,12 +2,14 @@
 import { expect, onTestFinished, test, vi } from "vitest"
 import { ReadPath } from "../../coordinator/reads/read-path.ts"
 import { VERB } from "../../coordinator/requests/messages.ts"
+import { ReducedScan } from "../../coordinator/scans/reduced-scan.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SelectRun } from "../../cql/select/run/select-run.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { oneIn, pick } from "../../simulation/operator/draws.ts"
+import { pretendLevel } from "../simulated/older-nodes.ts"
 import { forSeeds } from "../simulated/seeds.ts"
 import { ViewSession } from "../simulated/view-session.ts"
 
@@ -163,4 +165,35 @@ test("a scan without enough replicas is unavailable", async () => {
   session.cluster.kill(3)
   await session.cluster.sleep(15_000)
   await expect(session.run("SELECT count(*) FROM k.t")).rejects.toThrow("Cannot achieve consistency level ALL")
+})
+
+test("EXPLAIN says that replicas filter and aggregate exactly when they do", async () => {
+  let session = await ViewSession.start(10)
+  const { cluster } = session
+  const { parts } = cluster.node(1)
+  const scans = vi.spyOn(ReducedScan.prototype, "run")
+  onTestFinished(() => scans.mockRestore())
+  const check = async (isReduced: boolean, table = "t", options = {}) => {
+    const query = `SELECT count(*) FROM k.${table} WHERE a = 1 ALLOW FILTERING`
+    scans.mockClear()
+    await session.run(query, options)
+    const plan = await session.rows(`EXPLAIN ${query}`, options)
+    const steps = plan.filter(({ detail }) => String(detail).includes("on the replicas"))
+    expect([scans.mock.calls.length > 0, steps.length]).toEqual([isReduced, isReduced ? 2 : 0])
+  }
+  await check(true)
+  await session.run(
+    "CREATE TABLE k.s (p int PRIMARY KEY, a int) WITH transactional_mode = 'full' AND serial_scans = true",
+  )
+  await check(false, "s", { consistency: CONSISTENCY.serial })
+  for (const pretend of [
+    () => pretendLevel(cluster, 10),
+    () => vi.spyOn(parts.coordinator, "knowsOfDamage", "get").mockReturnValue(true),
+  ]) {
+    const spy = pretend()
+    await check(false)
+    spy.mockRestore()
+  }
+  session = await ViewSession.start(10, { configure: () => ({ guardrails: { tombstone_warn_threshold: 1000 } }) })
+  await check(false)
 })

@@ -21,6 +21,7 @@ import {
   validateForRead,
   validateForWrite,
 } from "../cluster/consistency.ts"
+import { supports } from "../cluster/features.ts"
 import { Explanation } from "../explain/explanation.ts"
 import { ReplicaRows } from "../explain/replica-rows.ts"
 import { batchLimits, batchWarnings, countPartitions } from "../guardrails/batch-guardrails.ts"
@@ -124,7 +125,7 @@ function explainTransaction(request: Request, plan: ReadPlan): void {
   const { deps, options, out } = request
   out.check(plan.table, () => explainLocks(request, plan))
   const consistency = transactionLevel(options.consistency, "read", plan.table.keyspace, deps)
-  explainAccess({ ...request, options: { ...options, consistency } }, plan)
+  explainAccess({ ...request, options: { ...options, consistency } }, plan, false)
 }
 
 function explainLocks({ deps, out }: Request, plan: ReadPlan): void {
@@ -147,12 +148,19 @@ function explainSubscription({ options, out }: Request, { table, subscription }:
   out.add("step", table, `Waits up to ${heartbeatMs} ms for a different result`)
 }
 
-function explainAccess({ deps, viewReads, options, out }: Request, plan: ReadPlan): void {
+/** Whether replicas may filter and aggregate a scan outside a transaction (docs/internals/scans.md). */
+function allowsReduction({ deps, guardrails }: Request, plan: ReadPlan): boolean {
+  const countsTombstones = guardrails !== null && guardrails.read(plan, { statement: "" }) !== plan
+  return supports(deps.metadata, "reducedScans") && !deps.coordinator.knowsOfDamage && !countsTombstones
+}
+
+function explainAccess(request: Request, plan: ReadPlan, mayReduce: boolean = allowsReduction(request, plan)): void {
+  const { deps, viewReads, options, out } = request
   const { table } = plan
   const { consistency, nowSeconds } = options
   if (table.view !== null && isSerial(consistency))
     throw viewReads.serialRefusal(table, consistency, sourceOf(plan)?.isScan)
-  const access = readAccess(plan, options, nowSeconds, deps.metadata.current().schema)
+  const access = readAccess(plan, options, nowSeconds, deps.metadata.current().schema, mayReduce)
   out.addAll(access.rows)
   new ReplicaRows(deps.coordinator.clusterView, table, out).read(access, consistency)
   if (table.view !== null) out.check(table, (reply) => viewReads.begin(table, nowSeconds, reply))

@@ -30,7 +30,13 @@ export interface ReadAccess {
 }
 
 /** Throws InvalidRequestError. REQUIRES: the values are in the order of the bind markers. */
-export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: number, schema: Schema): ReadAccess {
+export function readAccess(
+  plan: ReadPlan,
+  options: QueryOptions,
+  nowSeconds: number,
+  schema: Schema,
+  mayReduce: boolean,
+): ReadAccess {
   assert(plan instanceof SelectPlan, "a compiled SELECT is a SelectPlan")
   const { definition, table, checkedAgainst } = plan
   const run = new SelectRun(definition, () => undefined)
@@ -68,7 +74,8 @@ export function readAccess(plan: ReadPlan, options: QueryOptions, nowSeconds: nu
     rows.push(explainRow("step", table, "Reads stored results, which follow writes in stages"))
   if (definition.filterColumns.length > 0)
     rows.push(explainRow("filter", table, `Tests ${columnList(definition.filterColumns)} in every row that is read`))
-  const reduction = searched === null && command.target.kind === "range" && !command.reversed ? run.reduction() : null
+  const isScan = searched === null && command.target.kind === "range" && !command.reversed
+  const reduction = mayReduce && isScan ? run.reduction() : null
   if (reduction !== null && reduction.conditions.length > 0)
     rows.push(explainRow("step", table, `Filters the rows ${ON_REPLICAS}`))
   for (const step of stepsOf(definition, (reduction?.folding ?? null) !== null))
