@@ -157,12 +157,14 @@ test("every query of the dashboard finds samples, with the labels that it groups
 })
 
 test("the node's load includes its indexes, which the size of their table omits", async () => {
+  const { address, adminPort } = cluster.local.node(1)
+  const operate = (request: string) => fetch(`http://${address}:${adminPort}/operations/${request}`, { method: "POST" })
+  const sum = (samples: Sample[], name: string) =>
+    samples.reduce((all, each) => all + (each.name === name ? each.value : 0), 0)
   const unlistedBytes = async (): Promise<number> => {
-    const { address, adminPort } = cluster.local.node(1)
-    await fetch(`http://${address}:${adminPort}/operations/flush?keyspace=ks`, { method: "POST" })
+    await operate("flush?keyspace=ks")
     const samples = await metrics(1)
-    const sum = (name: string) => samples.reduce((all, each) => all + (each.name === name ? each.value : 0), 0)
-    return sum("cassandra_storage_load_bytes") - sum("cassandra_table_live_disk_space_bytes")
+    return sum(samples, "cassandra_storage_load_bytes") - sum(samples, "cassandra_table_live_disk_space_bytes")
   }
   await client.execute("CREATE TABLE ks.indexed (k int PRIMARY KEY, v int)")
   await client.execute("INSERT INTO ks.indexed (k, v) VALUES (1, 1)", [], {
@@ -171,6 +173,15 @@ test("the node's load includes its indexes, which the size of their table omits"
   expect(await unlistedBytes()).toBe(0)
   await client.execute("CREATE INDEX ON ks.indexed (v)")
   await cluster.until("the index is on disk", unlistedBytes, (bytes) => bytes > 0)
+  // The load of `info` includes the memtables, and a compaction can change it between the two requests.
+  const excess = async (): Promise<number> => {
+    const { loadBytes } = (await (await operate("info")).json()) as { loadBytes: number }
+    const samples = await metrics(1)
+    return (
+      loadBytes - sum(samples, "cassandra_storage_load_bytes") - sum(samples, "cassandra_table_memtable_live_bytes")
+    )
+  }
+  await cluster.until("the index is in the load of info", excess, (bytes) => bytes >= 0)
 })
 
 test("a request that waited for a slow replica is among the slow queries", async () => {

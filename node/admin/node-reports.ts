@@ -3,7 +3,8 @@
 import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
 import { getHeapStatistics } from "node:v8"
 import { allTimeouts } from "../../coordinator/requests/coordinator-deps.ts"
-import { cachesWithHitsRows, storedTablesOf, threadPoolsRows } from "../system-tables/stats-rows.ts"
+import { storedTables } from "../../coordinator/cluster/schema-follower.ts"
+import { cachesWithHitsRows, threadPoolsRows } from "../system-tables/stats-rows.ts"
 import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
 import type { SystemRow } from "../system-tables/virtual-rows.ts"
 import { UsageError } from "./member-operations.ts"
@@ -107,7 +108,7 @@ function info(parts: ReportParts): Report {
   const { system, storage, clock, controls } = parts
   const snapshot = system.snapshot()
   const node = snapshot.nodes.get(system.self)
-  const tables = storedTablesOf([...snapshot.schema.keyspaces.values()])
+  const tables = storedTables(snapshot)
   const sstables = tables.flatMap(({ id }) => storage.sstableStats(id))
   const memtableBytes = tables.reduce((sum, { id }) => sum + system.stats(id).memtableBytes, 0)
   const memory = process.memoryUsage()

@@ -42,9 +42,9 @@ export interface MetricsParts {
   readonly refusedDelayedWrites: number
 }
 
-/** A table with its metric labels and storage statistics. */
 type TableStats = ReturnType<SystemSource["stats"]>
 
+/** A table with its metric labels and storage statistics. */
 interface LabelledTable {
   readonly table: TableSchema
   readonly labels: Labels
