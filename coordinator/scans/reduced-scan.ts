@@ -145,7 +145,11 @@ export class ReducedScan {
     const { view, replicas } = this.#parts
     const leaves = await replicas.ask(node, request)
     const work = request.reduction === null ? "Hashed" : "Scanned"
-    this.#trace?.event(`${work} ${leaves.length} batches of rows on /${view.addressOf(node)}`)
+    this.#trace?.event(
+      leaves.length === 0
+        ? `/${view.addressOf(node)} refused or did not respond: reading all rows instead`
+        : `${work} ${leaves.length} batches of rows on /${view.addressOf(node)}`,
+    )
     return leaves
   }
 

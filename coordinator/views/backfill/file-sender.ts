@@ -31,6 +31,7 @@ import { ViewEntries, type ViewEntriesDeps } from "./view-entries.ts"
 const FIRST_RETRY_MS = 100
 const MAX_RETRY_MS = 10_000
 const POLL_MS = 200
+const LOG_INTERVAL_MS = 60_000
 
 export interface FileSenderDeps extends EntryScanDeps, TransferDeps, ViewEntriesDeps {
   readonly metadata: ClusterMetadata
@@ -61,8 +62,8 @@ export class FileSender {
   #runRows = 0
   /** A delay of the job that has outlasted its run. */
   #delay: Promise<unknown> | null = null
-  /** The replicas that have failed since the last delivered run. */
-  readonly #failed = new Set<NodeId>()
+  /** The replicas that have failed since the last delivered run, with the times at which that was logged. */
+  readonly #failed = new Map<NodeId, number>()
 
   /** Begins with the job's range `index`. `run` must follow. */
   constructor(deps: FileSenderDeps, base: TableSchema, job: SendJob, index: number) {
@@ -200,10 +201,10 @@ export class FileSender {
     const { self, clock, liveness, log } = this.#deps
     if (this.#hasMoved(snapshot)) return
     for (const { node, failure } of lacking) {
-      if (!this.#failed.has(node))
-        log(`Entries of ${shownFullName(this.#job.view)} wait for ${addressOf(snapshot, node)}: ${failure}`)
-      this.#failed.add(node)
       this.#job.waitsFor?.(`${nodeName(snapshot.nodes, node)} has not stored its entries: ${failure}`)
+      if (clock.monotonicMs() - (this.#failed.get(node) ?? -Infinity) < LOG_INTERVAL_MS) continue
+      this.#failed.set(node, clock.monotonicMs())
+      log(`Entries of ${shownFullName(this.#job.view)} wait for ${addressOf(snapshot, node)}: ${failure}`)
     }
     const isDown = (): boolean => lacking.some(({ node }) => node !== self && !liveness.isAlive(node))
     const retryMs = clock.monotonicMs() + backoffMs(failures, FIRST_RETRY_MS, MAX_RETRY_MS)

@@ -108,7 +108,7 @@ export function viewStatus(
   }
 }
 
-/** A node does not know which views these updates are for, so it reports the same ones for each part. */
+/** A node does not know which views these updates are for, so the counts of the parts overlap. */
 function rowsInLog(parts: readonly TableSchema[], answers: Responses<NodeReport>): number {
   const ofNodes = [...answers.values()].map((answer) =>
     maxOf(
