@@ -69,7 +69,7 @@ export const VIEW_TABLES: readonly SystemTableDefinition[] = [
       replacement_job: [TEXT, "The job of a pending [replacement](../views/changes.md), or null."],
       staleness_bound_ms: [
         BIGINT,
-        "Every older write is in the view, barring undetected disk loss. In a refreshed view, the time since `last_refresh`. Null when unknown: during a build, with known gaps, while a node is unreachable, and while a view with stages has pending updates.",
+        "Every older write is in the view, barring undetected disk loss. In a refreshed view, the time since `last_refresh`. Null when unknown, as during a build, with known gaps, while a node is unreachable, or while a view with stages has pending updates.",
       ],
       state: [TEXT, "`deferred`, `building` or `built`."],
       stored_bytes: [BIGINT, "The size of the view and its stages on all replicas. Null unless all nodes report it."],
