@@ -12,6 +12,7 @@ const REQUESTS: Readonly<Record<string, string>> = {
   scan: "Scan 100 partitions",
   view1: "Write a row and change its key in a view",
   view3: "The same in three views",
+  synchronous: "Change two columns of a synchronous view's key",
   "view-read": "Read a partition of a view",
   "index-read": "Read five rows by index",
   conditional: "`UPDATE … IF EXISTS`",
