@@ -252,3 +252,15 @@ test("the request continues as a read of the view: by an index, or as a transact
   const total = "SELECT count(*) AS n FROM x WHERE a = 1 GROUP BY a HAVING count(*) > 0"
   expect(await session.rows(total, { consistency: CONSISTENCY.serial })).toEqual([{ n: 1 }])
 })
+
+test.each(["sql", "cql"])("under '%s', 'now' in a query is not the 'now' of a view's creation", async (semantics) => {
+  const session = await start()
+  await session.run("CREATE TABLE e (p int PRIMARY KEY, due timestamp)")
+  const query = "SELECT e.p FROM e JOIN g ON g.id = e.p WHERE e.due < 'now'"
+  await create(session, `${query} WITH semantics = '${semantics}'`)
+  await session.cluster.sleep(1000)
+  await session.run("INSERT INTO e (p, due) VALUES (1, 'now')")
+  await session.cluster.sleep(1000)
+  expect(await session.rows(`PREVIEW ${query}`)).toHaveLength(1)
+  await expect(session.rows(query, ONE)).rejects.toThrow("SELECT cannot have a JOIN")
+})

@@ -7,6 +7,7 @@ import type { BindMarker, Constant, ConstantType, MapEntryNode, Term } from "./a
 import { TOKEN } from "./tokens.ts"
 import { arithmeticParser, negate } from "./parse-arithmetic.ts"
 import { isFunctionCall, parseFunctionName, parseNativeType, parseType, isNativeTypeName } from "./parse-types.ts"
+import { spanned } from "./source-spans.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { WORDS_AFTER_OPERANDS } from "./reserved-words.ts"
 
@@ -223,7 +224,8 @@ export function parseSetOrMap<E>(
 /** Parses a constant, the literal NULL or a bind marker. Returns null if the current token is none of these. */
 export function parseLeaf(stream: TokenStream): Constant | { readonly kind: "null" } | BindMarker | null {
   const type = CONSTANT_TYPES[stream.kind()]
-  if (type !== null && type !== undefined) return { kind: "constant", type, text: stream.next() }
+  if (type !== null && type !== undefined)
+    return spanned<Constant>(stream, stream.at, { kind: "constant", type, text: stream.next() })
   if (stream.kind() === TOKEN.word) return parseWordLeaf(stream)
   return parseMarker(stream)
 }

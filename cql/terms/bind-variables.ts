@@ -2,7 +2,7 @@
 // values to those variables.
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { BindMarker } from "../language/ast-terms.ts"
+import type { BindMarker, Constant } from "../language/ast-terms.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import type { BoundValues } from "../request.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -14,13 +14,17 @@ export class BindVariables {
    * name even for a named marker such as `:x`.
    */
   readonly #targets: ColumnSpecification[] = []
-  /** True if a constant in the statement is the time of compilation: the timestamp literal 'now'. */
-  usesCompileTime = false
+  /** The constants that are the time of compilation: the timestamp literal 'now'. */
+  readonly compileTimes: Constant[] = []
   /** True if the statement calls a non-deterministic function, such as now(). */
   isVolatile = false
   /** True if a term depends on the parameters of a computed query. */
   hasParameters = false
   readonly userFunctions: { readonly keyspace: string; readonly name: string }[] = []
+
+  get usesCompileTime(): boolean {
+    return this.compileTimes.length > 0
+  }
 
   /** Records the receiver of a marker, and returns the marker's index in the bound values. */
   add(marker: BindMarker, receiver: ColumnSpecification): number {

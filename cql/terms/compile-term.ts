@@ -109,7 +109,7 @@ function compileConstant(constant: Constant, receiver: ColumnSpecification, cont
     )
   }
   const now = (): number => {
-    context.variables.usesCompileTime = true
+    context.variables.compileTimes.push(constant)
     return context.functions.nowMicros()
   }
   if (constant.type !== "hex" && hasTextForm(receiver.type)) return valueOfText(receiver.type, constant.text, now)

@@ -6,13 +6,16 @@ import type { Schema, TableDescriptor, ViewDescriptor, ViewSemantics } from "../
 import { assert } from "../../runtime/pure.ts"
 import { InvalidRequestError, RequestError, problemOf } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
+import type { Constant } from "../language/ast-terms.ts"
 import type { SelectQuery } from "../language/ast-view-query.ts"
 import { readsClock } from "../language/clock-calls.ts"
 import { selectorsOf, starsOf, tablesIn } from "../language/query-tree.ts"
 import { columnNode } from "../terms/expression-tree.ts"
+import { termCql } from "../terms/term-text.ts"
 import { type Key, NO_KEY, isGiven } from "./bind/key.ts"
 import { Binder, type Consumer, type Sources } from "./bind/query.ts"
 import type { ClockStage } from "./clock/clock-stage.ts"
+import { withFixedTime } from "./clock/fixed-time.ts"
 import { withExplicitClock } from "./clock/implied-clock.ts"
 import { withoutClock } from "./clock/isolate.ts"
 import { checkNamedZones } from "./clock/zone-limit.ts"
@@ -52,7 +55,10 @@ import { lookupIn } from "../../data/stages.ts"
 import { withWrappersByValue } from "./stored/keys-by-value.ts"
 import { WORK, spendWork } from "../language/work-budget.ts"
 
-type Request = Omit<Target, "schema" | "keyspace" | "id">
+interface Request extends Omit<Target, "schema" | "keyspace" | "id"> {
+  /** The constants of the statement that stand where its text has 'now'. */
+  readonly fixedTimes?: readonly Constant[]
+}
 
 /**
  * "fewest" stores only the stages that the query needs. "written" adds optional ones, which count toward the limits on
@@ -66,7 +72,16 @@ const MAX_HIDDEN_VIEWS = 80
 const OTHER_COLUMNS = "a stage would change the view's columns or key: leave out any non-frozen collections"
 
 /** Returns a draft with the view, and any hidden views that it needs. Throws RequestError. */
-export function compileView(input: DraftInput, written: Request): ViewDraft {
+export function compileView(input: DraftInput, request: Request): ViewDraft {
+  // Only compilation tells whether a string is a timestamp.
+  const compileTimes: Constant[] = []
+  const draft = compileStatement(input, { ...request, compileTimes })
+  if (compileTimes.length === 0 || input.preview !== undefined) return draft
+  const { syntax: statement, times } = withFixedTime(request.statement, compileTimes, request.nowMicros)
+  return compileStatement(input, { ...request, statement, fixedTimes: times })
+}
+
+function compileStatement(input: DraftInput, written: Request): ViewDraft {
   if (written.semantics === "sql") checkNamedZones(written.statement)
   const request =
     written.semantics === "sql" ? { ...written, statement: withExplicitClock(written.statement) } : written
@@ -213,6 +228,7 @@ class Compilation implements Sources, Stages {
       const binder = new Binder(this, isDirect)
       const { plan, unselected, order } = binder.view(lowering.lower(query))
       for (const [star, { ids, isJoin }] of binder.stars) resolver.text.relist(star, ids, isJoin)
+      for (const time of this.#request.fixedTimes ?? []) resolver.text.replace(time, termCql(time))
       const shown = isGiven(key) ? "tokens" : "values"
       const compiled = this.#withKeyForms(this.#emit(plan, key, false), shown)
       const { columnNames } = statement

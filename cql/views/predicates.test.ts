@@ -97,3 +97,37 @@ test.each([
 ])("%s means %s", (clauses, options) => {
   expect(created(`${clauses} AS SELECT * FROM t`)).toEqual(created(`AS SELECT * FROM t WITH ${options}`))
 })
+
+test.each(
+  ["cql", "sql"].flatMap((semantics) =>
+    [
+      "SELECT * FROM e WHERE k IS NOT NULL AND at > 'now' PRIMARY KEY (at, k)",
+      "SELECT k, at FROM e WHERE at IN ('NOW', '2020-01-01')",
+      "SELECT k, at FROM e WHERE 'now' < at AND s = 'now'",
+      "SELECT k, at FROM e WHERE at > TIMESTAMPTZ 'now'",
+      "SELECT k, at FROM e WHERE pair = ('now', 'now')",
+      "WITH r AS (SELECT * FROM e WHERE at > 'now') SELECT k FROM r UNION SELECT k + 1 FROM r",
+      "SELECT k, at FROM e WHERE at BETWEEN '2020-01-01' AND 'now'",
+      "SELECT k, count(*) AS n FROM e WHERE seen <= 'now' GROUP BY k",
+      "SELECT e.k, e.at FROM e JOIN d ON d.k = e.k WHERE e.at > 'now'",
+      "SELECT k, at FROM e WHERE at > 'now' UNION ALL SELECT k, at FROM e WHERE seen < 'now'",
+      "SELECT max(n) AS most FROM (SELECT k, count(*) AS n FROM e WHERE at > 'now' GROUP BY k) AS g",
+    ].map((query) => `${query} WITH semantics = '${semantics}'`),
+  ),
+)("DESCRIBE keeps the time that 'now' had in %s", (definition) => {
+  const sandbox = new SchemaSandbox()
+  sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
+  sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  sandbox.run(
+    "CREATE TABLE e (k int, at timestamp, seen timestamp, s text, pair tuple<text, timestamp>, PRIMARY KEY (k, at))",
+  )
+  sandbox.run("CREATE TABLE d (k int PRIMARY KEY)")
+  const filters = () => sandbox.descriptor.keyspaces[0]!.tables.flatMap(({ view }) => view?.filters ?? [])
+  sandbox.run(`CREATE MATERIALIZED VIEW v AS ${definition}`)
+  const [before, text] = [filters(), createViewText(sandbox.schema.table("ks", "v")!, lookupIn(sandbox.schema), false)]
+  expect(text).toContain("'2023-11-14T22:13:20.000Z'")
+  sandbox.run("DROP MATERIALIZED VIEW v")
+  sandbox.nowMicros += 3600e6
+  sandbox.run(text)
+  expect(filters()).toEqual(before)
+})

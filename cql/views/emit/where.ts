@@ -12,7 +12,7 @@ import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { InvalidRequestError } from "../../errors.ts"
 import type { FunctionContext } from "../../functions/context.ts"
 import type { Relation, ViewRelation } from "../../language/ast-relations.ts"
-import type { Selectable, Term } from "../../language/ast-terms.ts"
+import type { Constant, Selectable, Term } from "../../language/ast-terms.ts"
 import { BindVariables, NO_VALUES } from "../../terms/bind-variables.ts"
 import { cqlLiteral } from "../../terms/cql-literal.ts"
 import { compileTerm } from "../../terms/compile-term.ts"
@@ -62,6 +62,8 @@ export interface WhereScope {
   readonly functions: FunctionContext
   /** Set if the view is created with synchronous updates. */
   readonly isSynchronous?: boolean
+  /** Collects the literals 'now' that have been evaluated. */
+  readonly compileTimes?: Constant[]
 }
 
 /**
@@ -367,6 +369,7 @@ function constantOf(
   const bytes = term.constant === undefined ? term.value(NO_VALUES) : term.constant
   if (bytes === null || bytes === UNSET)
     throw new InvalidRequestError(`Invalid null value in condition for column ${column.name}`)
+  for (const literal of variables.compileTimes) scope.compileTimes?.push(literal)
   return { bytes, text: COMPUTED.has(value.kind) ? cqlLiteral(column.type, bytes) : termCql(value) }
 }
 
