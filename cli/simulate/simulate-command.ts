@@ -32,7 +32,7 @@ interface SimulateOptions extends SeedOptions {
 export function runSimulateCommand(args: readonly string[]): Promise<void> {
   return runCommand(
     seedCommand("simulate", "run a whole cluster in this process, with load and faults drawn from a seed")
-      .option("--nodes <range>", "number of nodes, such as 5, or a range (default: 3..7)")
+      .option("--nodes <range>", "number of nodes, such as 5, or a range (default: 3..7; for operator, 3..5)")
       .option(
         "--workload <names>",
         `comma separated: ${[...WORKLOADS.keys()].join(", ")}, or the path of a module (default: each but transactions in turn); or ${OPERATOR}, alone or with transactions`,

@@ -100,7 +100,8 @@ function commandSection(name: string, command: Command): string[] {
   const common = commonOptions(subcommands)
   return [
     `\`belvedere ${usageOf(name, command)}\``,
-    ...table(["Parameter", "Meaning"], [...parameterRows(command), ...common.map(optionRow)]),
+    ...table(["Parameter", "Meaning"], parameterRows(command)),
+    ...commonTable(common),
     ...table(
       ["Command", "Meaning"],
       subcommands.flatMap((each) => subcommandRows(each, common)),
@@ -121,10 +122,17 @@ function nodetoolSection(tool: Command): string[] {
     `\`belvedere ${usageOf("nodetool", tool)}\``,
     "[nodetool](nodetool.md) has the exit codes, and the differences from Cassandra's. These options precede the command:",
     ...table(["Parameter", "Meaning"], parameterRows(tool)),
-    "Every command takes this after its name:",
-    ...table(["Parameter", "Meaning"], common.map(optionRow)),
+    ...commonTable(common),
     "The last column says how a command runs on [a whole machine](nodetool.md#a-whole-machine).",
     ...table(["Command", "Meaning", "With `--machine`"], rows),
+  ]
+}
+
+function commonTable(common: readonly Option[]): string[] {
+  if (common.length === 0) return []
+  return [
+    `Every command takes ${common.length === 1 ? "this" : "these"} after its name:`,
+    ...table(["Parameter", "Meaning"], common.map(optionRow)),
   ]
 }
 

@@ -28,8 +28,11 @@ const OTHER_VARIABLES =
 
 export function addS3Options(command: Command): Command {
   return command
-    .option("--endpoint <url>", "URL of the S3 server (default: AWS_ENDPOINT_URL, or Amazon S3)")
-    .option("--region <name>", "region of the S3 bucket (default: AWS_REGION, or us-east-1)")
+    .option("--endpoint <url>", "URL of the S3 server (default: from the environment or the AWS profile, or Amazon S3)")
+    .option(
+      "--region <name>",
+      "region of the S3 bucket (default: from the environment or the AWS profile, or us-east-1)",
+    )
 }
 
 /** Like `parseLocation`, for a command with `addS3Options`. Exits on a usage error. */
