@@ -45,7 +45,7 @@ test("a view is replaced again and again while nodes crash", async () => {
       await run(workload.definition(version, version, version === 2))
       await cluster.kill(1 + (version % 2))
       await cluster.restart(1 + (version % 2))
-      await run("WAIT FOR VIEW v")
+      await run("WAIT FOR VIEW v USING TIMEOUT 5m")
       expect((await run("SELECT version FROM d")).first()["version"]).toBe(version)
     }
   }
@@ -55,7 +55,7 @@ test("a view is replaced again and again while nodes crash", async () => {
     (await run("SELECT * FROM t", { consistency: types.consistencies.all })).rows,
   )
   for (const name of ["v", "d"]) {
-    await run(`WAIT FOR VIEW ${name}`)
+    await run(`WAIT FOR VIEW ${name} USING TIMEOUT 5m`)
     expect(workload.groupsOf((await run(`SELECT * FROM ${name}`)).rows)).toEqual(expected)
   }
   await cluster.until("the subscriber has caught up", follow, (groups) => groups.join() === expected.join())

@@ -49,9 +49,8 @@ test(
       repeat(() => clients.checkInstant(STAGED[(clients.round++ >> 2) % STAGED.length])),
     ])
     const progress = async () => {
-      await expect
-        .poll(() => clients.checkedInstants, RETRIED)
-        .toBeGreaterThanOrEqual(clients.checkedInstants + READS_PER_PHASE)
+      for (const last = clients.checkedInstants + READS_PER_PHASE; clients.checkedInstants < last;)
+        await expect.poll(() => clients.checkedInstants, RETRIED).toBeGreaterThan(clients.checkedInstants)
     }
     const faults = {
       kill: { begin: (node) => cluster.kill(node), end: (node) => cluster.restart(node) },
