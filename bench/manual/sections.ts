@@ -129,7 +129,9 @@ function headline(results: Results): string {
   const ratios = peers.filter(({ warm }) => warm === "yes").map((row) => Number(row["CPU ratio"]))
   const rate = (name: string): string => text(Number(rowWith(peers, { workload: `${name} 8x16` })["Belvedere"]))
   return [
-    `In the ${ratios.length} of ${peers.length} workloads in which both servers became steady,`,
+    ratios.length === peers.length
+      ? `In each of ${peers.length} workloads,`
+      : `In the ${ratios.length} of ${peers.length} workloads in which both servers became steady,`,
     `one node needs ${text(minOf(ratios))} to ${text(maxOf(ratios))} times less CPU time per request than Cassandra.`,
     `It serves ${rate("read")} reads a second, or ${rate("view1")} writes while maintaining a view.`,
     start(results),

@@ -43,7 +43,7 @@ const MIN_BYTES = 1024 * 1024
 const MIN_BUILD_MS = 5000
 /** A row's timestamps, lengths and index entry. */
 const ROW_OVERHEAD_BYTES = 65
-/** docs/reference/performance.md has 6 to 10 µs for a row that is read and stored on one node. */
+/** docs/reference/performance.md has 4 µs for a row that is read and stored on one node, or 10 on a slow core. */
 const READ_MICROS = 3
 const STORE_MICROS = 7
 const ROWS_PER_TURN = 256
