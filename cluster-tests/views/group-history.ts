@@ -163,7 +163,7 @@ export class GroupHistory {
       Promise.all([
         repeat(80, () => this.#send(this.#statement(this.#random.below(3) === 0))),
         repeat(500, () => this.#send(`SELECT * FROM k.${this.#pick(this.#views).name}`)),
-        repeat(600, () => this.#recount()),
+        repeat(600, () => this.#recount(false)),
         repeat(1000, () => this.#fault()),
       ]),
     )
@@ -183,7 +183,7 @@ export class GroupHistory {
         expect(waitedMs, "all view updates and hints are eventually delivered").toBeLessThan(120_000)
         await cluster.sleep(200)
       }
-      this.#recount()
+      await cluster.wait(this.#recount(true))
       for (const view of this.#views) await this.#compare(view)
       for (let row = 0; row < 8; row++) await this.#rows(this.#statement(false))
       await cluster.sleep(1500)
@@ -215,12 +215,23 @@ export class GroupHistory {
     expect({ named, scanned }, createText(view)).toEqual({ named: expected, scanned: expected })
   }
 
-  #recount(): void {
+  async #recount(isSettled: boolean): Promise<void> {
     const nowSeconds = Math.floor(this.#cluster.simulation.clock.nowMicros() / 1e6) + this.#pick([0, 0, 0, 0, -2, 3])
     for (const node of this.#cluster.running) {
       for (const view of node.metadata.current().schema.table("k", "base")?.views ?? []) {
         if (view.name === this.#queried) continue
-        this.recounts += expectRecount(node, view, nowSeconds, this.#random.below(GROUP_LEVEL + 1))
+        const level = this.#random.below(GROUP_LEVEL + 1)
+        const { groups, reading } = recountOf(node, view, nowSeconds)
+        if (isPromise(reading)) {
+          // While writes arrive, a recount from a slow disk and the cache would not reflect the same moment.
+          if (!isSettled) {
+            reading.catch(() => undefined)
+            continue
+          }
+          await reading
+        }
+        expectRecount(node, view, nowSeconds, level, groups)
+        this.recounts += groups.size
       }
     }
   }
@@ -317,13 +328,12 @@ function whereText(relations: readonly string[]): string {
   return relations.length === 0 ? "" : `WHERE ${relations.join(" AND ")}`
 }
 
-/**
- * For each group, compares the node's partial aggregates at span level `level` with a recount from an ordinary read of
- * its store. Returns the number of groups compared.
- */
-function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: number, level: number): number {
+type Recounts = Map<string, { readonly command: ReadCommand; readonly recount: PartialAggregate }>
+
+/** Counts each group in an ordinary read of the node's store. The groups are complete once `reading` has ended. */
+function recountOf(node: SimulatedNode, view: TableSchema, nowSeconds: number) {
   const counter = EntryAggregator.of(view, node.metadata.current().schema)
-  const groups = new Map<string, { readonly command: ReadCommand; readonly recount: PartialAggregate }>()
+  const groups: Recounts = new Map()
   let key = Buffer.alloc(0)
   const reading = node.store.read(
     { ...wholeTable(view), nowSeconds },
@@ -343,11 +353,12 @@ function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: numbe
       },
     },
   )
-  // The read went to a slow disk, so the recount and the cache would not reflect the same moment.
-  if (isPromise(reading)) {
-    reading.catch(() => undefined)
-    return 0
-  }
+  return { groups, reading }
+}
+
+/** For each group, compares the node's partial aggregates at span level `level` with the recount. */
+function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: number, level: number, groups: Recounts) {
+  const counter = EntryAggregator.of(view, node.metadata.current().schema)
   if (level % 2 === 0) expectPages(node, view, nowSeconds, groups)
   for (const [name, { command, recount }] of groups) {
     const kept = counter.empty()
@@ -362,7 +373,6 @@ function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: numbe
     } while (stretch.start !== null)
     expect(textOf(kept), `node ${node.node}, ${view.name}, group ${name}, level ${level}`).toBe(textOf(recount))
   }
-  return groups.size
 }
 
 /** Compares the node's pages of groups with the recounts, which are in scan order. */
