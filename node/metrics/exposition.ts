@@ -19,6 +19,7 @@ export interface Family {
   readonly samples: Iterable<Sample>
 }
 
+export const MICROS_PER_SECOND = 1_000_000
 /** Limits each piece to a few milliseconds of work. */
 const LINES_PER_PIECE = 250
 const QUANTILES = [
@@ -48,6 +49,10 @@ export function* metricsPieces(families: readonly Family[], shared: Labels): Gen
     }
   }
   yield lines.join("")
+}
+
+export function one(value: number, labels: Labels = {}): Sample[] {
+  return [{ labels, value }]
 }
 
 /**
