@@ -87,6 +87,20 @@ test.each([
   expect(sandbox.table("v").view?.baseTable).toBe(sandbox.table("v$1$result").id)
 })
 
+test.each([
+  "SELECT k, x FROM e, UNNEST(l) AS z(x)",
+  "SELECT k, x, e.x AS y FROM u, UNNEST(l) AS z(x)",
+  "SELECT x, sum(e.x) AS a, sum(e2.x) AS b FROM u, UNNEST(l) AS z(x) GROUP BY x",
+])("the alias that DESCRIBE gives to UNNEST hides no other name: %s", (query) => {
+  sandbox.run("CREATE TYPE point (x int)")
+  sandbox.run("CREATE TABLE e (k int PRIMARY KEY, l list<int>)")
+  sandbox.run("CREATE TABLE u (k int PRIMARY KEY, e frozen<point>, e2 frozen<point>, l list<int>)")
+  create(query)
+  const text = createViewText(sandbox.schema.table("ks", "v")!, lookupIn(sandbox.schema), false)
+  sandbox.run(text.replace("ks.v", "ks.twin"))
+  expect(layout("twin"), text).toEqual(layout("v"))
+})
+
 test("a key without the element is refused with a corrected statement", () => {
   const corrected =
     "SELECT k, c, tag FROM t, UNNEST(tags) AS e(tag) WHERE k IS NOT NULL AND c IS NOT NULL AND tag IS NOT NULL PRIMARY KEY (k, c, tag)"

@@ -4,7 +4,8 @@ import { quoteIdentifier } from "../../../data/types/type-name.ts"
 import { secondsText } from "./refresh-option.ts"
 
 /** `table` is the CQL name of the table or view that `view` selects from. */
-export function fromText(table: string, { written, unnest }: ViewDescriptor): string {
+export function fromText(table: string, view: ViewDescriptor): string {
+  const { written, unnest } = view
   if (written?.unnest === undefined || unnest === undefined) return table
   const { argument, names } = written.unnest
   if (unnest.hop !== undefined) {
@@ -16,7 +17,15 @@ export function fromText(table: string, { written, unnest }: ViewDescriptor): st
   // Only a list's position follows the value. Other paths come first.
   const [path] = unnest.columns
   const ordinality = path?.name === names[1] ? " WITH ORDINALITY" : ""
-  return `${table}, UNNEST(${argument})${ordinality} AS e(${names.map(quoteIdentifier).join(", ")})`
+  return `${table}, UNNEST(${argument})${ordinality} AS ${freeAlias(table, view)}(${names.map(quoteIdentifier).join(", ")})`
+}
+
+/** The alias of UNNEST is not stored. It must differ from the table's name, and from any column whose field is read. */
+function freeAlias(table: string, view: ViewDescriptor): string {
+  const texts = `${table}. ${JSON.stringify(view)}`
+  let alias = "e"
+  for (let number = 2; new RegExp(`\\b${alias}\\.`).test(texts); number++) alias = `e${number}`
+  return alias
 }
 
 /** Formats the SELECT of a view without aggregates or a ranking. REQUIRES: it has `written`. */
