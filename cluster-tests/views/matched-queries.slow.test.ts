@@ -2,7 +2,7 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { valuesOf } from "../simulated/view-session.ts"
-import { create, start } from "./rewrite-session.ts"
+import { create, editSchema, start } from "./rewrite-session.ts"
 
 const ONE = { consistency: CONSISTENCY.one }
 const QUORUM = { consistency: CONSISTENCY.quorum }
@@ -263,4 +263,43 @@ test.each(["sql", "cql"])("under '%s', 'now' in a query is not the 'now' of a vi
   await session.cluster.sleep(1000)
   expect(await session.rows(`PREVIEW ${query}`)).toHaveLength(1)
   await expect(session.rows(query, ONE)).rejects.toThrow("SELECT cannot have a JOIN")
+})
+
+test("a view that 0.6.0 stored with the time 'now' answers no query, but one with the text 'now' does", async () => {
+  const session = await start()
+  await session.run("CREATE TABLE e (p int PRIMARY KEY, due timestamp, s text)")
+  await session.run("INSERT INTO e (p, due, s) VALUES (0, '2000-01-01', 'now')")
+  const join = "SELECT e.p FROM e JOIN g ON g.id = e.p WHERE"
+  const ofText = `${join} e.s = 'now' AND e.due > '1999-01-01'`
+  const ofTimes = [
+    `${join} e.due < 'now'`,
+    "SELECT * FROM (SELECT p, due FROM e UNION ALL SELECT p + 1, due FROM e) q WHERE due < 'now'",
+    "SELECT p FROM e WHERE due IN ('now', '2000-01-01') EXCEPT SELECT id FROM g",
+  ]
+  for (const [at, query] of [ofText, ...ofTimes].entries())
+    await create(session, `${query} WITH semantics = 'sql'`, "", `v${at}`)
+  await editSchema(session, (_, value) =>
+    typeof value === "string" ? value.replaceAll(/'20[^']*T[^']*Z'/g, "'now'") : value,
+  )
+  expect(await session.rows(ofText, ONE)).toEqual([{ p: 0 }])
+  const answered = []
+  for (const query of ofTimes)
+    await session.rows(query, ONE).then(
+      () => answered.push(query),
+      () => undefined,
+    )
+  expect(answered).toEqual([])
+})
+
+test("a computed query evaluates 'now' at each request", async () => {
+  const session = await start()
+  await session.run("CREATE TABLE e (p int PRIMARY KEY, due timestamp)")
+  await session.run("CREATE MATERIALIZED VIEW a AS SELECT p, due FROM e WITH semantics = 'sql'")
+  await session.run("WAIT FOR VIEW a")
+  const query = "SELECT a.p FROM a JOIN g ON g.id = a.p WHERE a.due < 'now'"
+  expect(await session.rows(query)).toEqual([])
+  await session.cluster.sleep(1000)
+  await session.run("INSERT INTO e (p, due) VALUES (1, 'now')")
+  await session.cluster.sleep(1000)
+  expect(await session.rows(query)).toEqual([{ p: 1 }])
 })

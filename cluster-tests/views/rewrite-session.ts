@@ -20,11 +20,13 @@ export async function create(session: ViewSession, query: string, clause = "", n
 }
 
 /** Leaves the views as release 0.6.0 stores them. */
-export async function forgetOrder(session: ViewSession): Promise<void> {
+export function forgetOrder(session: ViewSession): Promise<void> {
+  return editSchema(session, (key, value) => (key === "rewriteOrder" ? undefined : value))
+}
+
+export async function editSchema(session: ViewSession, edit: (key: string, value: unknown) => unknown): Promise<void> {
   const { metadata } = session.cluster.node(1)
   const { schemaDescriptor, schemaEpoch } = metadata.current()
-  const schema = JSON.parse(
-    JSON.stringify(schemaDescriptor, (key, value) => (key === "rewriteOrder" ? undefined : value)),
-  )
+  const schema = JSON.parse(JSON.stringify(schemaDescriptor, edit))
   await session.cluster.wait(metadata.propose({ kind: "schema", expected: schemaEpoch, schema }))
 }

@@ -6,7 +6,7 @@ import { shownTable } from "../../data/shown-table.ts"
 import { lookupIn } from "../../data/stages.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { viewQueryText } from "../describe/create-text-views.ts"
-import { RequestError, orRefusal } from "../errors.ts"
+import { InvalidRequestError, RequestError, orRefusal } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { parseStored } from "../language/parse.ts"
 import { replaceSyntax } from "../language/query-tree.ts"
@@ -17,6 +17,7 @@ import {
   type Reference,
   type Select,
   type Table,
+  hasOwn,
   isIn,
   isReference,
   reference,
@@ -90,6 +91,7 @@ function resolvedView(view: TableSchema, schema: Schema): ViewQuery {
   const text = `CREATE MATERIALIZED VIEW v${columnListText(view.view)} AS ${viewQueryText(view, lookupIn(schema))}`
   const statement = parseStored(text) as CreateViewStatement
   const select = withoutLimit(resolvedQuery(statement, view, schema))
+  if (comparesWithNow(select, view, schema)) throw new InvalidRequestError("Its 'now' is the time of its creation")
   const byName = Map.groupBy(select.columns, ({ name }) => name)
   const columns = select.columns.filter(
     ({ name }) => shownTable(view).columnByName.has(name) && byName.get(name)?.length === 1,
@@ -105,6 +107,27 @@ function resolvedView(view: TableSchema, schema: Schema): ViewQuery {
     isGenerated: view.semantics === "cql" && view.view?.queryText === undefined,
     isOrdered: view.view?.order !== undefined || view.view?.ranking?.isWhole === true,
   }
+}
+
+/**
+ * Whether a condition has the timestamp 'now' (views/clock/fixed-time.ts). The columns of subqueries have no types here,
+ * so they count as timestamps.
+ */
+function comparesWithNow(query: Select, view: TableSchema, schema: Schema): boolean {
+  const isNow = (node: Selectable): boolean => node.kind === "constant" && /(^|:)now(:|$)/i.test(node.text)
+  const isTime = (column: ColumnSchema | undefined): boolean => !column || /timestamp/i.test(typeName(column.type))
+  const selects = [query]
+  replaceSyntax(query, (part) => {
+    if ("from" in part && "where" in part) selects.push(part as Select)
+    return part
+  })
+  return selects.some((select) =>
+    [...select.where, ...select.having, ...select.from.flatMap(({ on }) => on)].some(
+      (condition) =>
+        hasOwn(condition, isNow) &&
+        referencesOf(condition).some((node) => isTime(columnOf(select, node, view, schema))),
+    ),
+  )
 }
 
 /** A PRIMARY KEY names selected columns, columns of FROM, and generated ones such as `scope`, which are never null. */

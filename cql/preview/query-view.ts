@@ -62,6 +62,7 @@ export function compileQueryView(
     read: new Set(read.map(({ id }) => id)),
     secretKeys: new Set(read.flatMap((each) => (isSelect && hasSecretKey(each) ? each.id : []))),
     isSelect,
+    compileTimes: context.variables.compileTimes,
     rewrite: (written, names, semantics) => {
       const query = parameterized(written, markers.length, semantics)
       const { rows, ...limit } = isSelect ? withoutLimit(query) : { rows: query }

@@ -4,7 +4,7 @@ import { pushAll } from "../../data/arrays.ts"
 import { resolveTable, underSemantics } from "../../data/resolve-schema.ts"
 import type { Schema, TableDescriptor, ViewDescriptor, ViewSemantics } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
-import { InvalidRequestError, RequestError, problemOf } from "../errors.ts"
+import { InvalidRequestError, RequestError, orRefusal, problemOf } from "../errors.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import type { Constant } from "../language/ast-terms.ts"
 import type { SelectQuery } from "../language/ast-view-query.ts"
@@ -15,7 +15,7 @@ import { termCql } from "../terms/term-text.ts"
 import { type Key, NO_KEY, isGiven } from "./bind/key.ts"
 import { Binder, type Consumer, type Sources } from "./bind/query.ts"
 import type { ClockStage } from "./clock/clock-stage.ts"
-import { withFixedTime } from "./clock/fixed-time.ts"
+import { differInTextOnly, withFixedTime } from "./clock/fixed-time.ts"
 import { withExplicitClock } from "./clock/implied-clock.ts"
 import { withoutClock } from "./clock/isolate.ts"
 import { checkNamedZones } from "./clock/zone-limit.ts"
@@ -74,11 +74,12 @@ const OTHER_COLUMNS = "a stage would change the view's columns or key: leave out
 /** Returns a draft with the view, and any hidden views that it needs. Throws RequestError. */
 export function compileView(input: DraftInput, request: Request): ViewDraft {
   // Only compilation tells whether a string is a timestamp.
-  const compileTimes: Constant[] = []
+  const compileTimes = input.preview?.compileTimes ?? []
   const draft = compileStatement(input, { ...request, compileTimes })
   if (compileTimes.length === 0 || input.preview !== undefined) return draft
   const { syntax: statement, times } = withFixedTime(request.statement, compileTimes, request.nowMicros)
-  return compileStatement(input, { ...request, statement, fixedTimes: times })
+  const fixed = orRefusal(() => compileStatement(input, { ...request, statement, fixedTimes: times }))
+  return fixed instanceof RequestError || !differInTextOnly(fixed.stored, draft.stored) ? draft : fixed
 }
 
 function compileStatement(input: DraftInput, written: Request): ViewDraft {

@@ -131,3 +131,18 @@ test.each(
   sandbox.run(text)
   expect(filters()).toEqual(before)
 })
+
+test.each([
+  "SELECT k, at, x FROM (SELECT k, at, 'now' AS x FROM e) q WHERE at < x",
+  "WITH c AS (SELECT 'now' AS x) SELECT k, at FROM e, c WHERE at < x AND s = x",
+  "SELECT k, at FROM e WHERE pair = 'x:now'",
+])("a literal that is more than the time 'now' stays as it is written: %s", (query) => {
+  const sandbox = new SchemaSandbox()
+  sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
+  sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  sandbox.run("CREATE TABLE e (k int, at timestamp, s text, pair tuple<text, timestamp>, PRIMARY KEY (k, at))")
+  sandbox.run(`CREATE MATERIALIZED VIEW v AS ${query} WITH semantics = 'sql'`)
+  const text = createViewText(sandbox.schema.table("ks", "v")!, lookupIn(sandbox.schema), false)
+  expect(text).toContain("now'")
+  expect(text).not.toContain("2023-11-14")
+})

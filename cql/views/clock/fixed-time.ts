@@ -1,5 +1,8 @@
 // The timestamp literal 'now' in a view's filter is the time of CREATE. The definition is stored with that time in its
 // place. Otherwise DESCRIBE would print another view, and query rewrite would take a later 'now' for the same time.
+//
+// Releases before 0.7.0 stored the literal. So does a view in which it also serves as text, or is part of a longer one.
+import type { KeyspaceDescriptor } from "../../../data/schema.ts"
 import { nativeType } from "../../../data/types/type-name.ts"
 import { encodeMs } from "../../functions/time-functions.ts"
 import type { Constant } from "../../language/ast-terms.ts"
@@ -18,4 +21,11 @@ export function withFixedTime<T>(
   const times = new Map(literals.map((literal) => [spanOf(literal), withSpanOf(literal, { ...literal, text })]))
   times.delete(undefined)
   return { syntax: replaceSyntax(syntax, (part) => times.get(spanOf(part)) ?? part), times: [...times.values()] }
+}
+
+/** Whether the views of both keyspaces compute the same. Each compilation draws new UUIDs. */
+export function differInTextOnly(a: KeyspaceDescriptor, b: KeyspaceDescriptor): boolean {
+  const planOf = ({ tables }: KeyspaceDescriptor): string =>
+    JSON.stringify(tables, (key, value: unknown) => (["whereClause", "queryText", "uuid"].includes(key) ? 0 : value))
+  return planOf(a) === planOf(b)
 }

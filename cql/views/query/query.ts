@@ -8,7 +8,7 @@
 import type { TableId, ViewDescriptor, ViewSemantics } from "../../../data/schema.ts"
 import type { RankingClauses, Star, UnnestClause } from "../../language/ast-view-query.ts"
 import type { TableName } from "../../language/ast-dml.ts"
-import type { FunctionNode, Selectable, SubqueryNode } from "../../language/ast-terms.ts"
+import type { Constant, FunctionNode, Selectable, SubqueryNode } from "../../language/ast-terms.ts"
 import { withoutParentheses } from "../../language/conditions.ts"
 import { isWindowCall } from "../../language/parse-windows.ts"
 import { isNativeAggregate } from "../../select/run/select-having.ts"
@@ -87,6 +87,8 @@ export interface PreviewRules {
   readonly secretKeys: ReadonlySet<TableId>
   /** Such a query is never direct (resolve/direct.ts), so it can name only the columns that its views select. */
   readonly isSelect: boolean
+  /** Collects the literals 'now' that have been evaluated, for the statement's `BindVariables`. */
+  readonly compileTimes: Constant[]
   /** Returns the query to compile. `names` are those of its columns, which may repeat. */
   rewrite(resolved: Query, names: readonly string[], semantics: ViewSemantics): Query
 }
