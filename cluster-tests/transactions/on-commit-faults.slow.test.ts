@@ -25,7 +25,7 @@ const KNOBS = {
   repairEverySeconds: 0,
 }
 
-forSeeds("ON COMMIT views are current under faults", { all: 40, sample: [2, 4], regressions: [11] }, check, KNOBS)
+forSeeds("ON COMMIT views are current under faults", { all: 40, sample: [2, 4], regressions: [11, 35] }, check, KNOBS)
 
 async function check(seed: number, environment: Environment): Promise<void> {
   const changes = await MembershipChanges.start(environment, "ks", { hasViewExtensions: true })

@@ -9,6 +9,7 @@ import { hasPartitionLocks } from "../../data/atomic-views.ts"
 import { withEditedTables } from "../../data/schema-changes.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { isSynchronous } from "../../data/view-maintenance.ts"
+import { resultWithin } from "../../runtime/clock.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { proposeDerived } from "../cluster/propose-derived.ts"
 import { Quorums, type TransactionDeps } from "./quorums.ts"
@@ -33,18 +34,24 @@ export class ReadyLocks {
     return keysOf(needs).every((key) => this.#rows.isKnown(key))
   }
 
-  /** Takes the next step, or waits for that of another reader. It never rejects, and may change the schema. */
+  /**
+   * Takes the next step, or waits for that of another reader. It never rejects, and may change the schema. A step is
+   * shared only for the time of a read, because its scan waits longer than that for a replica that has crashed.
+   */
   advance(keyspace: string, needs: ReadNeeds): Promise<void> {
     const known = this.#running.get(keyspace)
     if (known !== undefined) return known
+    const { clock, coordinator } = this.#deps
     const quorums = new Quorums(this.#deps, keyspace)
     const unlocked = [...needs.lockedViews].filter(({ descriptor }) => !hasPartitionLocks(descriptor))
-    const running = (unlocked.length > 0 ? this.#request(unlocked) : this.#drain(quorums, needs))
-      .catch((error: unknown) => {
-        quorums.tolerate(error)
-        return this.#deps.clock.sleep(RETRY_MS)
-      })
-      .finally(() => this.#running.delete(keyspace))
+    const step = unlocked.length > 0 ? this.#request(unlocked) : this.#drain(quorums, needs)
+    const ended = step.catch((error: unknown) => {
+      quorums.tolerate(error)
+      return clock.sleep(RETRY_MS)
+    })
+    const running = resultWithin(clock, coordinator.timeouts.readMs, ended, undefined).finally(() =>
+      this.#running.delete(keyspace),
+    )
     this.#running.set(keyspace, running)
     return running
   }
