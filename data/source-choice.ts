@@ -6,7 +6,8 @@
 // 2. If everything that it has lost lies below that baseline too, it counts as if it were complete.
 // 3. If the copies that count are enough, any other gives only the data that is newer than all it has lost. No lost
 //    tombstone covers that data, and a write below QUORUM may be nowhere else.
-// 4. Otherwise the range is lossy, and reading the rest needs the operator's consent.
+// 4. Otherwise the range is lossy, and reading the rest needs the operator's consent. A copy that has no repair in common
+//    with the complete ones may predate theirs, and have rows that they have purged. Their baseline then applies to it.
 //
 // The records describe only what a copy has. They never allow anything to be purged.
 import { partitionPoint } from "./arrays.ts"
@@ -106,15 +107,24 @@ export function chooseSources<Id>(
         return { id, from }
       })
       const isLossy = needsSuspects && !areEnough([...complete, ...whole])
-      return { range: piece, complete, suspects: isLossy ? suspects : safe, needsSuspects, isLossy }
+      const repairedBelow = highestOf(complete.flatMap((id) => baselineOf(id)?.[3] ?? []))
+      const rest = suspects.map(({ id, from }) => ({
+        id,
+        from: repairsOf(baselineOf(id)).some((repair) => shared.includes(repair)) ? from : repairedBelow,
+      }))
+      return { range: piece, complete, suspects: isLossy ? rest : safe, needsSuspects, isLossy }
     })
   })
 }
 
 /** The lowest timestamp above all of these losses, or null if none is known to be. */
 function timestampAbove(losses: readonly Pick<LostRanges, "upTo">[]): bigint | null {
-  const highest = losses.map(({ upTo }) => BigInt(upTo ?? MAX_TIMESTAMP)).reduce((a, b) => (a > b ? a : b))
-  return highest === MAX_TIMESTAMP ? null : highest + 1n
+  const highest = highestOf(losses.map(({ upTo }) => upTo ?? MAX_TIMESTAMP))
+  return highest === null || highest === MAX_TIMESTAMP ? null : highest + 1n
+}
+
+function highestOf(timestamps: readonly (string | bigint)[]): bigint | null {
+  return timestamps.length === 0 ? null : timestamps.map(BigInt).reduce((a, b) => (a > b ? a : b))
 }
 
 /** REQUIRES: the range does not wrap around. */
