@@ -30,6 +30,8 @@ export interface Mark {
   readonly identity?: string | undefined
   /** The highest timestamp of what is lost, in decimal, if that is known. */
   readonly upTo?: string | undefined
+  /** Set if the store or its manifest was replaced by an older copy. */
+  readonly isOlder?: true | undefined
 }
 
 /** A read or another use of data reached a marked range. */

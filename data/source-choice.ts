@@ -6,8 +6,8 @@
 // 2. If everything that it has lost lies below that baseline too, it counts as if it were complete.
 // 3. If the copies that count are enough, any other gives only the data that is newer than all it has lost. No lost
 //    tombstone covers that data, and a write below QUORUM may be nowhere else.
-// 4. Otherwise the range is lossy, and reading the rest needs the operator's consent. A copy that has no repair in common
-//    with the complete ones may predate theirs, and have rows that they have purged. Their baseline then applies to it.
+// 4. Otherwise the range is lossy, and reading the rest needs the operator's consent. An older store may have rows that
+//    the others have purged since, and has no baseline. The lowest of theirs applies to it.
 //
 // The records describe only what a copy has. They never allow anything to be purged.
 import { partitionPoint } from "./arrays.ts"
@@ -40,6 +40,8 @@ export interface LostRanges {
   readonly ranges: readonly StoredRange[]
   /** The highest timestamp of what is lost, in decimal, if that is known. */
   readonly upTo?: string | undefined
+  /** Set if the copy is an earlier state of its replica. */
+  readonly isOlder?: true | undefined
 }
 
 /** An incomplete copy that is read. */
@@ -75,7 +77,7 @@ export function chooseSources<Id>(
   areEnough: (witnesses: readonly Id[]) => boolean,
 ): SourceChoice<Id>[] {
   const losses = [...copies].flatMap(([id, { incomplete }]) =>
-    incomplete.map(({ ranges, upTo }) => ({ id, ranges: parseRanges(ranges), upTo })),
+    incomplete.map((loss) => ({ ...loss, id, ranges: parseRanges(loss.ranges) })),
   )
   return splitBy(
     range,
@@ -107,10 +109,10 @@ export function chooseSources<Id>(
         return { id, from }
       })
       const isLossy = needsSuspects && !areEnough([...complete, ...whole])
-      const repairedBelow = highestOf(complete.flatMap((id) => baselineOf(id)?.[3] ?? []))
+      const known = [...complete.map((id) => baselineOf(id)?.[3] ?? null), ...suspects.map(({ from }) => from)]
       const rest = suspects.map(({ id, from }) => ({
         id,
-        from: repairsOf(baselineOf(id)).some((repair) => shared.includes(repair)) ? from : repairedBelow,
+        from: lost.get(id)?.some(({ isOlder }) => isOlder) === true ? lowestOf(known) : from,
       }))
       return { range: piece, complete, suspects: isLossy ? rest : safe, needsSuspects, isLossy }
     })
@@ -119,12 +121,13 @@ export function chooseSources<Id>(
 
 /** The lowest timestamp above all of these losses, or null if none is known to be. */
 function timestampAbove(losses: readonly Pick<LostRanges, "upTo">[]): bigint | null {
-  const highest = highestOf(losses.map(({ upTo }) => upTo ?? MAX_TIMESTAMP))
-  return highest === null || highest === MAX_TIMESTAMP ? null : highest + 1n
+  const highest = losses.map(({ upTo }) => BigInt(upTo ?? MAX_TIMESTAMP)).reduce((a, b) => (a > b ? a : b))
+  return highest === MAX_TIMESTAMP ? null : highest + 1n
 }
 
-function highestOf(timestamps: readonly (string | bigint)[]): bigint | null {
-  return timestamps.length === 0 ? null : timestamps.map(BigInt).reduce((a, b) => (a > b ? a : b))
+function lowestOf(timestamps: readonly (string | bigint | null)[]): bigint | null {
+  const known = timestamps.flatMap((each) => (each === null ? [] : BigInt(each)))
+  return known.length === 0 ? null : known.reduce((a, b) => (a < b ? a : b))
 }
 
 /** REQUIRES: the range does not wrap around. */

@@ -94,6 +94,40 @@ test("an older store beside a second loss needs the flag, but brings no purged r
   expect(await run(cluster, 1, SCAN, CONSISTENCY.all)).toEqual([...LIVE, "7000 3"])
 })
 
+test.each(["an older store", "a replacement"])(
+  "%s gives the writes that the intact replica has missed",
+  async (kind) => {
+    const { cluster, start } = await startWithPurgedRows()
+    const options = { autoRepair: false }
+    const third = kind === "a replacement" ? 4 : 3
+    for (const node of [1, 2, 3]) await cluster.wait(start(node, options))
+    if (third === 4) {
+      cluster.kill(3)
+      await cluster.sleep(8000)
+      await cluster.wait(start(4, { ...options, replace: "10.0.0.3" }))
+      await operate(cluster, 4, "flush")
+    }
+    const [disk, repaired] = [cluster.simulation.disk(third), newestFile(cluster, third)]
+    const writeWithout1 = async (key: number): Promise<void> => {
+      await run(cluster, 2, `INSERT INTO ks.t (k, v) VALUES (${key}, 3)`)
+      for (const node of [2, third]) await operate(cluster, node, "flush")
+    }
+    cluster.kill(1)
+    for (const { parts } of cluster.running) parts.hints.isEnabled = false
+    await writeWithout1(7000)
+    const [lost, older] = [newestFile(cluster, 2), copyDirectory(disk, `node${third}/data`)]
+    await writeWithout1(7001)
+    for (const node of [2, third]) cluster.kill(node)
+    cluster.simulation.disk(2).remove(lost)
+    if (third === 4) disk.remove(repaired)
+    else restoreDirectory(disk, "node3/data", older)
+    await cluster.wait(Promise.all([1, 2, third].map((node) => start(node, options))))
+    await cluster.sleep(3000)
+    for (const node of [third, 2]) await refill(cluster, node, "accept-loss")
+    expect(await run(cluster, 1, SCAN, CONSISTENCY.all)).toEqual([...LIVE, "7000 3", "7001 3"])
+  },
+)
+
 test.each(["a refill", "a cleanup"])("%s of other ranges leaves a replica's proof of its repairs", async (what) => {
   const { cluster } = await startWithPurgedRows()
   const { damage, operations } = cluster.node(1).parts.store

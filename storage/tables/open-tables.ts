@@ -89,7 +89,7 @@ export function markUnaccounted({ directory, tables, events }: Opening): void {
   const { disk, manifestPath } = directory
   events.lossFound?.(`${manifestPath} is an older copy, so all tables are incomplete. Their newer files are kept`)
   for (const { id, damage, manifestEntries } of tables.values()) {
-    damage.add({ cause: "file", ranges: WHOLE_RING })
+    damage.add({ cause: "file", ranges: WHOLE_RING, isOlder: true })
     const folder = directory.tablePath(id)
     const known = new Set([...manifestEntries.keys(), ...damage.files])
     for (const file of disk.exists(folder) ? disk.list(folder).map(sstableOfName) : [])

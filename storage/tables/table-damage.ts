@@ -85,7 +85,11 @@ export class TableDamage {
   record(unflushed: bigint | null): CopyRecord {
     if (!this.isMarked)
       return { incomplete: [], repaired: loweredTo(this.#baselines.stored(), unflushed ?? MAX_TIMESTAMP) }
-    const incomplete = this.marks.map((mark) => ({ ranges: storedRanges(mark.ranges), upTo: lostUpTo(mark) }))
+    const incomplete = this.marks.map((mark) => ({
+      ranges: storedRanges(mark.ranges),
+      upTo: lostUpTo(mark),
+      isOlder: mark.isOlder,
+    }))
     const newer = unflushed === null ? MAX_TIMESTAMP : lower(unflushed, this.#arrivedFrom)
     return { incomplete, repaired: loweredTo(this.#repaired, newer) }
   }
@@ -128,11 +132,12 @@ export class TableDamage {
           const ranges = intersectionOf(mark.ranges, [range])
           return {
             cause: mark.cause,
+            isOlder: mark.isOlder,
             ranges,
             upTo: upTo !== undefined && BigInt(upTo) < from ? String(from - 1n) : upTo,
           }
         }),
-        { cause: mark.cause, ranges: intersectionOf(mark.ranges, uncopied) },
+        { cause: mark.cause, isOlder: mark.isOlder, ranges: intersectionOf(mark.ranges, uncopied) },
       ]),
     )
   }
@@ -182,7 +187,7 @@ export class TableDamage {
   }
 
   #set(marks: readonly Mark[]): void {
-    const groups = Map.groupBy(marks, ({ cause, file, upTo }) => `${cause} ${file} ${upTo}`)
+    const groups = Map.groupBy(marks, ({ cause, file, upTo, isOlder }) => `${cause} ${file} ${upTo} ${isOlder}`)
     this.marks = [...groups.values()]
       .map((alike) => ({ ...(alike[0] as Mark), ranges: unionOf(alike.flatMap(({ ranges }) => ranges)) }))
       .filter(({ ranges }) => ranges.length > 0)
