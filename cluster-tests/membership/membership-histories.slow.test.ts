@@ -149,15 +149,14 @@ forSeeds("nothing is lost while members change", 2, async (_seed, environment) =
     for (let left = MAX_OPERATIONS; left > 0 && isChanging; left--)
       await turn().then(() => clock.sleep(random.float() * 300))
   }
-  const operator = async (): Promise<void> => {
-    for (const name of ["first", "second"]) await clock.sleep(2000).then(() => changes.change(random.child(name)))
-    isChanging = false
-  }
+  const change = (name: string): Promise<void> => clock.sleep(2000).then(() => changes.change(random.child(name)))
   try {
     const turns = [() => clients.plain(), () => clients.conditional(), () => clients.conditional()]
-    await cluster.wait(
-      Promise.all([operator(), changes.injectFaults(random.child("nemesis"), () => isChanging), ...turns.map(repeat)]),
-    )
+    const first = change("first")
+    const others = Promise.all([changes.injectFaults(random.child("nemesis"), () => isChanging), ...turns.map(repeat)])
+    // Each change gets the time limit of a step. With small pages and constant stalls, one can take eight minutes.
+    await cluster.wait(Promise.race([first, others.then(() => first)]))
+    await cluster.wait(Promise.all([change("second").then(() => (isChanging = false)), others]))
     environment.stopBackgroundFaults(cluster)
     const isQuiet = (): boolean => cluster.running.every(({ views }) => views.pending + views.dirty.views.length === 0)
     for (let left = 600; left > 0 && !(changes.isWhole && cluster.isStable && isQuiet()); left--)
