@@ -273,6 +273,8 @@ test("a view that 0.6.0 stored with the time 'now' answers no query, but one wit
   const ofText = `${join} e.s = 'now' AND e.due > '1999-01-01'`
   const ofTimes = [
     `${join} e.due < 'now'`,
+    "WITH c AS (SELECT 'now' AS x) SELECT p, due, x FROM e, c WHERE due < x",
+    "SELECT p FROM e WHERE due < (SELECT 'now')",
     "SELECT * FROM (SELECT p, due FROM e UNION ALL SELECT p + 1, due FROM e) q WHERE due < 'now'",
     "SELECT p FROM e WHERE due IN ('now', '2000-01-01') EXCEPT SELECT id FROM g",
   ]

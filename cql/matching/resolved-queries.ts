@@ -17,7 +17,6 @@ import {
   type Reference,
   type Select,
   type Table,
-  hasOwn,
   isIn,
   isReference,
   reference,
@@ -26,6 +25,7 @@ import {
 import { isDirect } from "../views/resolve/direct.ts"
 import { DefinitionResolver } from "../views/resolve/resolve.ts"
 import { columnListText } from "../views/stored/from-text.ts"
+import { comparesWithNow } from "./past-now.ts"
 import { nonNullTermsOf } from "./lost-nulls.ts"
 import type { ViewQuery } from "./match.ts"
 import { normalForm, withoutLimit } from "./normal-form.ts"
@@ -91,7 +91,8 @@ function resolvedView(view: TableSchema, schema: Schema): ViewQuery {
   const text = `CREATE MATERIALIZED VIEW v${columnListText(view.view)} AS ${viewQueryText(view, lookupIn(schema))}`
   const statement = parseStored(text) as CreateViewStatement
   const select = withoutLimit(resolvedQuery(statement, view, schema))
-  if (comparesWithNow(select, view, schema)) throw new InvalidRequestError("Its 'now' is the time of its creation")
+  if (comparesWithNow(select, (within, node) => columnOf(within, node, view, schema)))
+    throw new InvalidRequestError("Its 'now' is the time of its creation")
   const byName = Map.groupBy(select.columns, ({ name }) => name)
   const columns = select.columns.filter(
     ({ name }) => shownTable(view).columnByName.has(name) && byName.get(name)?.length === 1,
@@ -107,27 +108,6 @@ function resolvedView(view: TableSchema, schema: Schema): ViewQuery {
     isGenerated: view.semantics === "cql" && view.view?.queryText === undefined,
     isOrdered: view.view?.order !== undefined || view.view?.ranking?.isWhole === true,
   }
-}
-
-/**
- * Whether a condition has the timestamp 'now' (views/clock/fixed-time.ts). The columns of subqueries have no types here,
- * so they count as timestamps.
- */
-function comparesWithNow(query: Select, view: TableSchema, schema: Schema): boolean {
-  const isNow = (node: Selectable): boolean => node.kind === "constant" && /(^|:)now(:|$)/i.test(node.text)
-  const isTime = (column: ColumnSchema | undefined): boolean => !column || /timestamp/i.test(typeName(column.type))
-  const selects = [query]
-  replaceSyntax(query, (part) => {
-    if ("from" in part && "where" in part) selects.push(part as Select)
-    return part
-  })
-  return selects.some((select) =>
-    [...select.where, ...select.having, ...select.from.flatMap(({ on }) => on)].some(
-      (condition) =>
-        hasOwn(condition, isNow) &&
-        referencesOf(condition).some((node) => isTime(columnOf(select, node, view, schema))),
-    ),
-  )
 }
 
 /** A PRIMARY KEY names selected columns, columns of FROM, and generated ones such as `scope`, which are never null. */
