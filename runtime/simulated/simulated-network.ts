@@ -134,6 +134,11 @@ export class SimulatedHub {
     for (const pair of this.#pairs.values()) pair.stalls = this.#stallsOf(pair.from, pair.to)
   }
 
+  /** The stalls of all links. A message that one of them holds stays delayed after they are turned off. */
+  get stalls(): Stalls[] {
+    return [...this.#pairs.values()].flatMap(({ stalls }) => stalls ?? [])
+  }
+
   #stallsOf(from: NodeId, to: NodeId): Stalls | null {
     const options = this.#stallOptions
     return options === null

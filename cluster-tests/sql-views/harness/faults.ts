@@ -1,5 +1,6 @@
 // The faults that the operator workload lacks: lost, duplicated and delayed messages, stalls of links and disks, one-way
 // cuts, and kills and power losses in the middle of an operation.
+import { maxOf } from "../../../data/arrays.ts"
 import type { Random } from "../../../runtime/random.ts"
 import type { Environment } from "../../../simulation/cluster/environment.ts"
 import { oneIn, pick, shuffled } from "../../../simulation/operator/draws.ts"
@@ -20,11 +21,16 @@ export async function injectFaults(operator: Operator, environment: Environment,
   await operator.traffic.burst(200)
   await operator.supervisor.until(() => operator.supervisor.unfinished === null, 1000)
   const timer = clock.after(1 + random.below(2000), () => crash(operator, random))
-  const end = (): void => {
+  const end = async (): Promise<void> => {
+    const disks = environment.nodes.map((node) => cluster.simulation.disk(node))
+    const stalls = [...hub.stalls, ...disks.flatMap((disk) => disk.stalls ?? [])]
+    const remainingMs = maxOf([0, ...stalls.map((each) => each.remainingMs(clock.monotonicMs()))])
     clock.cancel(timer)
     hub.conditions = conditions
     hub.setStalls(null)
-    for (const node of environment.nodes) cluster.simulation.disk(node).stalls = null
+    for (const disk of disks) disk.stalls = null
+    // A sync or message that is already waiting keeps its delay, and so do those behind it.
+    if (remainingMs > 0) await clock.sleep(remainingMs)
   }
   operator.addFault(null, 0, end, true)
 }
