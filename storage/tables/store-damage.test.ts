@@ -145,7 +145,11 @@ test.for(["flush", "compaction", "mark"])(
     const files = machine.disk.list("data/tables/1000")
     for (let starts = 0; starts < 2; starts++) {
       machine.kill()
-      expect((await machine.open()).damage.marksOf(TABLE.id)).toContainEqual({ cause: "file", ranges: WHOLE_RING })
+      expect((await machine.open()).damage.marksOf(TABLE.id)).toContainEqual({
+        cause: "file",
+        ranges: WHOLE_RING,
+        isOlder: true,
+      })
       expect(machine.disk.list("data/tables/1000")).toEqual(files)
     }
     machine.kill()
