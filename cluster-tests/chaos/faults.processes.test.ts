@@ -58,7 +58,9 @@ async function until<T>(ask: () => Promise<T>, check: (answer: T) => boolean): P
 }
 
 beforeAll(async () => {
-  launched = await launch("belvedere start", directory.path, FIRST_ADDRESS, ["--empty", "--nodes", "3"])
+  // Advancing the clocks by an hour makes every table due for repair, which would undo the damage that later tests inject.
+  const nodeOptions = ["--no-auto-repair"]
+  launched = await launch("belvedere start", directory.path, FIRST_ADDRESS, ["--empty", "--nodes", "3"], nodeOptions)
   for (const node of [1, 2, 3]) await connect(node)
   await client(1).execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await client(1).execute("CREATE TABLE ks.t (id int PRIMARY KEY, v text)")
