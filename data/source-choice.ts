@@ -6,8 +6,9 @@
 // 2. If everything that it has lost lies below that baseline too, it counts as if it were complete.
 // 3. If the copies that count are enough, any other gives only the data that is newer than all it has lost. No lost
 //    tombstone covers that data, and a write below QUORUM may be nowhere else.
-// 4. Otherwise the range is lossy, and reading the rest needs the operator's consent. An older store may have rows that
-//    the others have purged since, and has no baseline. The lowest of theirs applies to it.
+// 4. Otherwise the range is lossy, and reading the rest needs the operator's consent. An older store has no baseline, and
+//    may have rows that the others have purged since. The lowest of their baselines applies to it, but only up to the
+//    highest timestamp that was purged: a baseline does not show the writes that only lost copies had received.
 //
 // The records describe only what a copy has. They never allow anything to be purged.
 import { partitionPoint } from "./arrays.ts"
@@ -34,6 +35,8 @@ export interface CopyRecord {
   readonly incomplete: readonly LostRanges[]
   /** Disjoint, and in token order. */
   readonly repaired: readonly StoredBaseline[]
+  /** The highest timestamp that its replica has purged, in decimal. */
+  readonly purgedUpTo?: string | undefined
 }
 
 export interface LostRanges {
@@ -79,6 +82,7 @@ export function chooseSources<Id>(
   const losses = [...copies].flatMap(([id, { incomplete }]) =>
     incomplete.map((loss) => ({ ...loss, id, ranges: parseRanges(loss.ranges) })),
   )
+  const unpurgedFrom = timestampAbovePurged([...copies.values()])
   return splitBy(
     range,
     losses.flatMap(({ ranges }) => ranges),
@@ -109,10 +113,14 @@ export function chooseSources<Id>(
         return { id, from }
       })
       const isLossy = needsSuspects && !areEnough([...complete, ...whole])
-      const known = [...complete.map((id) => baselineOf(id)?.[3] ?? null), ...suspects.map(({ from }) => from)]
+      const agreed = lowestOf([
+        ...complete.map((id) => baselineOf(id)?.[3] ?? null),
+        ...suspects.map(({ from }) => from),
+      ])
+      const olderFrom = agreed === null || unpurgedFrom === null ? null : lowestOf([agreed, unpurgedFrom])
       const rest = suspects.map(({ id, from }) => ({
         id,
-        from: lost.get(id)?.some(({ isOlder }) => isOlder) === true ? lowestOf(known) : from,
+        from: lost.get(id)?.some(({ isOlder }) => isOlder) === true ? olderFrom : from,
       }))
       return { range: piece, complete, suspects: isLossy ? rest : safe, needsSuspects, isLossy }
     })
@@ -123,6 +131,12 @@ export function chooseSources<Id>(
 function timestampAbove(losses: readonly Pick<LostRanges, "upTo">[]): bigint | null {
   const highest = losses.map(({ upTo }) => BigInt(upTo ?? MAX_TIMESTAMP)).reduce((a, b) => (a > b ? a : b))
   return highest === MAX_TIMESTAMP ? null : highest + 1n
+}
+
+/** The lowest timestamp above all that these replicas have purged, or null if they have purged nothing. */
+function timestampAbovePurged(records: readonly CopyRecord[]): bigint | null {
+  const purged = records.flatMap(({ purgedUpTo: upTo }) => (upTo === undefined ? [] : { upTo }))
+  return purged.length === 0 ? null : (timestampAbove(purged) ?? MAX_TIMESTAMP)
 }
 
 function lowestOf(timestamps: readonly (string | bigint | null)[]): bigint | null {

@@ -36,7 +36,7 @@ export function copyRecordOf({ copy, sstables }: SnapshotInfo): CopyRecord {
   const lost = sstables.flatMap((file) =>
     file.lost === undefined ? [] : { ranges: file.lost, upTo: file.maxTimestamp },
   )
-  return { incomplete: [...(copy?.incomplete ?? []), ...lost], repaired: copy?.repaired ?? [] }
+  return { repaired: [], ...copy, incomplete: [...(copy?.incomplete ?? []), ...lost] }
 }
 
 export function incompleteRangesOf(info: SnapshotInfo): TokenRange[] {

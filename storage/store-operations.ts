@@ -311,10 +311,11 @@ export class StoreOperations implements FileDigests {
       }
       const sstables = table.sstables.map((file) => ({ ...fileRecordOf(file), bytes: file.bytes, path: file.path }))
       const isUnflushed = !options.isFlushed && lowestUnflushed(table) !== MAX_TIMESTAMP
-      const { incomplete, repaired } = this.#files.damage.recordOf(id)
+      const record = this.#files.damage.recordOf(id)
       const copy = {
-        incomplete: [...(before[at]?.incomplete ?? []), ...incomplete],
-        repaired: isUnflushed ? [] : repaired,
+        ...record,
+        incomplete: [...(before[at]?.incomplete ?? []), ...record.incomplete],
+        repaired: isUnflushed ? [] : record.repaired,
       }
       const hasNewFiles = table.sstables.some(({ version }) => version > COMPATIBLE_VERSION)
       return {

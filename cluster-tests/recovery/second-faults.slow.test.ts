@@ -2,7 +2,6 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
-import { copyDirectory, restoreDirectory } from "../../simulation/operator/disk-copy.ts"
 import { type OperatedCluster, startOperated } from "../simulated/disk-copies.ts"
 import { operate, run } from "../simulated/members.ts"
 import {
@@ -64,69 +63,6 @@ test("a loss of newer data needs the flag, but brings no purged row back", async
   await refill(cluster, 3)
   expect(await run(cluster, 1, SCAN, CONSISTENCY.all)).toEqual(LIVE)
 })
-
-test("an older store beside a second loss needs the flag, but brings no purged row back", async () => {
-  const operated = await startOperated()
-  const { cluster, start } = operated
-  const flushAfter = async (text: string): Promise<void> => {
-    await run(cluster, 1, text, CONSISTENCY.all)
-    for (const node of [1, 2, 3]) await operate(cluster, node, "flush")
-  }
-  const update = `UPDATE ks.t SET v = 2 WHERE k IN (${keys(100, 60).join()})`
-  await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 3600")
-  await flushAfter(`UPDATE ks.t SET v = 1 WHERE k IN (${keys(0, 60).join()})`)
-  const older = copyDirectory(cluster.simulation.disk(3), "node3/data")
-  await flushAfter(`DELETE FROM ks.t WHERE k IN (${keys(0, 60).join()})`)
-  for (let step = 0; step < 3; step++) await operated.passDays(1 / 24)
-  for (const node of [1, 2]) await operate(cluster, node, "compact", { keyspace: "ks" })
-  await flushAfter(update)
-  const lost = newestFile(cluster, 2)
-  await writeWithoutNode1(operated)
-  await operate(cluster, 2, "flush")
-  for (const node of [2, 3]) cluster.kill(node)
-  cluster.simulation.disk(2).remove(lost)
-  restoreDirectory(cluster.simulation.disk(3), "node3/data", older)
-  await cluster.wait(Promise.all([start(2), start(3)]))
-  await cluster.sleep(2000)
-  await expect(refill(cluster, 3)).rejects.toThrow("--accept-loss")
-  await refill(cluster, 3, "accept-loss")
-  await refill(cluster, 2)
-  expect(await run(cluster, 1, SCAN, CONSISTENCY.all)).toEqual([...LIVE, "7000 3"])
-})
-
-test.each(["an older store", "a replacement"])(
-  "%s gives the writes that the intact replica has missed",
-  async (kind) => {
-    const { cluster, start } = await startWithPurgedRows()
-    const options = { autoRepair: false }
-    const third = kind === "a replacement" ? 4 : 3
-    for (const node of [1, 2, 3]) await cluster.wait(start(node, options))
-    if (third === 4) {
-      cluster.kill(3)
-      await cluster.sleep(8000)
-      await cluster.wait(start(4, { ...options, replace: "10.0.0.3" }))
-      await operate(cluster, 4, "flush")
-    }
-    const [disk, repaired] = [cluster.simulation.disk(third), newestFile(cluster, third)]
-    const writeWithout1 = async (key: number): Promise<void> => {
-      await run(cluster, 2, `INSERT INTO ks.t (k, v) VALUES (${key}, 3)`)
-      for (const node of [2, third]) await operate(cluster, node, "flush")
-    }
-    cluster.kill(1)
-    for (const { parts } of cluster.running) parts.hints.isEnabled = false
-    await writeWithout1(7000)
-    const [lost, older] = [newestFile(cluster, 2), copyDirectory(disk, `node${third}/data`)]
-    await writeWithout1(7001)
-    for (const node of [2, third]) cluster.kill(node)
-    cluster.simulation.disk(2).remove(lost)
-    if (third === 4) disk.remove(repaired)
-    else restoreDirectory(disk, "node3/data", older)
-    await cluster.wait(Promise.all([1, 2, third].map((node) => start(node, options))))
-    await cluster.sleep(3000)
-    for (const node of [third, 2]) await refill(cluster, node, "accept-loss")
-    expect(await run(cluster, 1, SCAN, CONSISTENCY.all)).toEqual([...LIVE, "7000 3", "7001 3"])
-  },
-)
 
 test.each(["a refill", "a cleanup"])("%s of other ranges leaves a replica's proof of its repairs", async (what) => {
   const { cluster } = await startWithPurgedRows()

@@ -13,7 +13,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { rangeContains, rangesIntersect } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
-import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
+import { FEATURE_LEVEL, outdatedMessage, supports } from "../cluster/features.ts"
 import { Checkpoint } from "../moves/checkpoint.ts"
 import { doubtLanes, reportLoss } from "../moves/lost-writes.ts"
 import { type DamageDeps, markedFor, suspectDerived } from "./damage-deps.ts"
@@ -106,6 +106,14 @@ export class Refill {
         `Nothing was changed: the refill needs ${nodeName(this.#snapshot.nodes, down)}, which is down. Start it, or remove it`,
       )
     const lossy = pieces.filter(({ isLossy, isAutomatic }) => isLossy && !isAutomatic)
+    // The missing record might show that nothing is lost, or which rows to leave out.
+    const [silent] = lossy.flatMap(({ table, sources }) =>
+      sources.nodes.filter((node) => this.#records.get(table.id)?.has(node) === false),
+    )
+    if (silent !== undefined && supports(metadata, "copyRecords"))
+      throw new RefillError(
+        `Nothing was changed: ${nodeName(this.#snapshot.nodes, silent)} did not describe its data. Run the refill again`,
+      )
     const unproven = new Set(lossy.map(nameOf))
     if (unproven.size > 0 && !acceptsLoss)
       throw new RefillError(

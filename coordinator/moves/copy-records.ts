@@ -68,12 +68,10 @@ export class CopyRecords {
 export function copiesOf(nodes: readonly NodeId[], records: Records, reported: readonly IncompleteRanges[]): Records {
   return new Map(
     nodes.map((node) => {
-      const { incomplete = [], repaired = [] } = records.get(node) ?? {}
+      const record = records.get(node) ?? { incomplete: [], repaired: [] }
       const marks = reported.filter((mark) => mark.node === node && (mark.cause === "gained" || !records.has(node)))
-      return [
-        node,
-        { incomplete: [...incomplete, ...marks.map(({ ranges }) => ({ ranges: storedRanges(ranges) }))], repaired },
-      ]
+      const incomplete = [...record.incomplete, ...marks.map(({ ranges }) => ({ ranges: storedRanges(ranges) }))]
+      return [node, { ...record, incomplete }]
     }),
   )
 }

@@ -64,7 +64,9 @@ export class StoreDamage implements DamageStore {
   recordOf(id: TableId, isSuspect = false): CopyRecord {
     const table = this.#table(id)
     if (table === undefined) return { incomplete: [], repaired: [] }
-    return table.damage.record(isSuspect && table.damage.isSealed ? null : lowestUnflushed(table))
+    const record = table.damage.record(isSuspect && table.damage.isSealed ? null : lowestUnflushed(table))
+    const purgedUpTo = this.#parts.state.manifest.state.tables.find((each) => each.id === id)?.purgedUpTo ?? null
+    return purgedUpTo === null ? record : { ...record, purgedUpTo }
   }
 
   versionOf(id: TableId): number {
