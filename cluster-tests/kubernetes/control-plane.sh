@@ -53,7 +53,9 @@ kube-apiserver --etcd-servers http://127.0.0.1:2379 --advertise-address 10.200.0
 retry kubectl get --raw /readyz
 kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0 --root-ca-file api.crt \
   --service-account-private-key-file api.key --flex-volume-plugin-dir "$PWD/plugins" &> controllers.log &
-kube-scheduler --kubeconfig kubeconfig --leader-elect=false --secure-port 0 &> scheduler.log &
+# A pod can stay pending although its claim was bound a moment later. By default, it is retried only after five minutes.
+kube-scheduler --kubeconfig kubeconfig --leader-elect=false --secure-port 0 \
+  --pod-max-in-unschedulable-pods-duration 10s &> scheduler.log &
 coredns -conf Corefile &> dns.log &
 
 for number in 1 2 3; do
