@@ -3,7 +3,7 @@ import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { type OperatedCluster, startOperated } from "../simulated/disk-copies.ts"
-import { operate, run } from "../simulated/members.ts"
+import { operate, run, startOperation } from "../simulated/members.ts"
 import {
   LIVE,
   SCAN,
@@ -61,6 +61,32 @@ test("a loss of newer data needs the flag, but brings no purged row back", async
   await expect(refill(cluster, 2)).rejects.toThrow("--accept-loss")
   await refill(cluster, 2, "accept-loss")
   await refill(cluster, 3)
+  expect(await run(cluster, 1, SCAN, CONSISTENCY.all)).toEqual(LIVE)
+})
+
+test("a refill during a movement also asks the sources of the ranges that its node is gaining", async () => {
+  const { cluster } = await startOperated({ nodes: 8, configure: () => ({ tokensPerNode: 2 }) })
+  const damaged = [1, 4].map((node) => cluster.node(node).parts)
+  await run(cluster, 1, `UPDATE ks.t SET v = 2 WHERE k IN (${keys(100, 60).join()})`, CONSISTENCY.all)
+  cluster.kill(5)
+  await cluster.sleep(10_000)
+  const removal = startOperation(cluster, 1, "removenode", { host: "10.0.0.5" })
+  for (let step = 0; step < 5000 && damaged.some(({ metadata }) => metadata.current().move === null); step++)
+    await cluster.sleep(1)
+  for (const { identity, metadata, store } of damaged) {
+    const [self] = [...metadata.current().nodes].find(([, { hostId }]) => hostId === identity.hostId)!
+    const placements = metadata
+      .current()
+      .ranges("ks")
+      .map(({ placement }) => placement)
+    const peersBy = (role: "read" | "write") =>
+      new Set(placements.flatMap((each) => (each[role].includes(self) ? each.read : [])))
+    expect(peersBy("write").size).toBeGreaterThan(peersBy("read").size)
+    store.damage.mark(cluster.table("ks", "t").id, "log", WHOLE_RING)
+  }
+  await cluster.sleep(15_000)
+  for (const node of [1, 4]) await refill(cluster, node, "accept-loss")
+  await cluster.wait(removal)
   expect(await run(cluster, 1, SCAN, CONSISTENCY.all)).toEqual(LIVE)
 })
 

@@ -94,7 +94,7 @@ export class Healer {
       const peers = metadata
         .current()
         .ranges(table.keyspace)
-        .flatMap(({ placement: { read } }) => (read.includes(self) ? read : []))
+        .flatMap(({ placement: { read, write } }) => (write.includes(self) ? read : []))
       records.set(table.id, await mover.records.of(table, peers))
     }
     for (const { id } of tables) await damage.settle(id)

@@ -112,7 +112,7 @@ export class Refill {
     )
     if (silent !== undefined && supports(metadata, "copyRecords"))
       throw new RefillError(
-        `Nothing was changed: ${nodeName(this.#snapshot.nodes, silent)} did not describe its data. Run the refill again`,
+        `Nothing was changed: ${nodeName(this.#snapshot.nodes, silent)} did not describe its data. Run the refill again, and restart that node if this repeats`,
       )
     const unproven = new Set(lossy.map(nameOf))
     if (unproven.size > 0 && !acceptsLoss)
