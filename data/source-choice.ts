@@ -35,7 +35,10 @@ export interface CopyRecord {
   readonly incomplete: readonly LostRanges[]
   /** Disjoint, and in token order. */
   readonly repaired: readonly StoredBaseline[]
-  /** The highest timestamp that its replica has purged, in decimal. */
+  /**
+   * The highest timestamp that its replica has purged, in decimal. Absent unless that lies before the table's purge mark:
+   * a later one would also cover recent writes, which no repair has spread.
+   */
   readonly purgedUpTo?: string | undefined
 }
 
@@ -133,10 +136,10 @@ function timestampAbove(losses: readonly Pick<LostRanges, "upTo">[]): bigint | n
   return highest === MAX_TIMESTAMP ? null : highest + 1n
 }
 
-/** The lowest timestamp above all that these replicas have purged, or null if they have purged nothing. */
+/** The lowest timestamp above all that these replicas have purged, or null if none of them says. */
 function timestampAbovePurged(records: readonly CopyRecord[]): bigint | null {
   const purged = records.flatMap(({ purgedUpTo: upTo }) => (upTo === undefined ? [] : { upTo }))
-  return purged.length === 0 ? null : (timestampAbove(purged) ?? MAX_TIMESTAMP)
+  return purged.length === 0 ? null : timestampAbove(purged)
 }
 
 function lowestOf(timestamps: readonly (string | bigint | null)[]): bigint | null {

@@ -10,7 +10,7 @@ import { LIVE, SCAN, keys, newestFile, refill, startWithPurgedRows } from "./dam
 
 const MANUAL = { autoRepair: false }
 
-/** Node 3 returns with rows that have been deleted and purged, and node 2 without the only flushed copy of row 7000. */
+/** Node 3 returns with rows that have been deleted and purged, and node 2 without a recent file. */
 async function startWithOlderRows(): Promise<SimulatedCluster> {
   const operated = await startOperated()
   const { cluster, start } = operated
@@ -93,13 +93,19 @@ test.each([
 })
 
 // In these cases no baseline shows that node 2 had received anything.
-test.each(["has lost its commit log", "is older too", "is removed"])(
-  "an older store gives a write and a deletion at QUORUM when their other replica %s",
-  async (fate) => {
+test.each([
+  ["has lost its commit log", ""],
+  ["is older too", ""],
+  ["is removed", ""],
+  ["is removed", " USING TIMESTAMP 4000000000000000"],
+])(
+  "an older store gives a write and a deletion at QUORUM when their other replica %s, after a purged DELETE%s",
+  async (fate, using) => {
     const { cluster, start } = await startWithPurgedRows(
       {},
       "CREATE TABLE ks.c (k int, c int, PRIMARY KEY (k, c)) WITH gc_grace_seconds = 3600",
       "INSERT INTO ks.c (k, c) VALUES (1, 1)",
+      ...["t", "c"].map((table) => `DELETE FROM ks.${table}${using} WHERE k = 9999`),
     )
     const disk = (node: number) => cluster.simulation.disk(node)
     const flushAfter = async (...texts: string[]): Promise<void> => {

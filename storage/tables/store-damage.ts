@@ -4,6 +4,7 @@
 // live, so the reads that need its bad blocks keep failing. The ranges that fail again are marked, and only then is the
 // file replaced by its readable part (salvage.ts).
 import { type DamageCause, type DamageStore, IncompleteError, type Mark } from "../../data/damage.ts"
+import { purgeMarkOf } from "../../data/purge-mark.ts"
 import { complementOf, intersectionOf, overlaps, WHOLE_RING } from "../../data/range-set.ts"
 import type { TableId } from "../../data/schema.ts"
 import { rangeContains, rangeFromToken, unwrap } from "../../data/token.ts"
@@ -65,8 +66,10 @@ export class StoreDamage implements DamageStore {
     const table = this.#table(id)
     if (table === undefined) return { incomplete: [], repaired: [] }
     const record = table.damage.record(isSuspect && table.damage.isSealed ? null : lowestUnflushed(table))
-    const purgedUpTo = this.#parts.state.manifest.state.tables.find((each) => each.id === id)?.purgedUpTo ?? null
-    return purgedUpTo === null ? record : { ...record, purgedUpTo }
+    const { manifest, clock } = this.#parts.state
+    const purgedUpTo = manifest.state.tables.find((each) => each.id === id)?.purgedUpTo ?? null
+    const markMicros = 1e6 * purgeMarkOf(table.schema.descriptor, clock.nowMicros() / 1e6)
+    return purgedUpTo !== null && Number(purgedUpTo) < markMicros ? { ...record, purgedUpTo } : record
   }
 
   versionOf(id: TableId): number {
