@@ -5,6 +5,7 @@ import { restoreBackup } from "../../cli/backup/restore-backup.ts"
 import { takeBackup } from "../../cli/backup/take-backup.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
+import { copyDirectory, restoreDirectory } from "../../simulation/operator/disk-copy.ts"
 import { filesIn, replaceFile } from "../recovery/generated/file-faults.ts"
 import { startOperated } from "../simulated/disk-copies.ts"
 import { connect, operate, run } from "../simulated/members.ts"
@@ -115,6 +116,28 @@ for (const kind of ["snapshot", "backup"]) {
     await cluster.sleep(1000)
     await load(kind)
     expect(await count()).toBe(27)
+  })
+
+  test(`a ${kind} of an older store beside a second loss brings no purged row back`, async () => {
+    const { cluster, ports, targets, cql, tool, copyOf, load, purge } = await start()
+    const older = copyDirectory(cluster.simulation.disk(3), "node3/data")
+    await purge([1, 2])
+    await cql("INSERT INTO ks.w (k, v) VALUES (30, 1)")
+    await cql("UPDATE ks.w SET v = 2 WHERE k IN (5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15)")
+    await tool("flush")
+    for (const node of [2, 3]) cluster.kill(node)
+    const { on, folder } = copyOf(2, "live")
+    on.remove(`${folder}/${on.list(folder).sort().at(-1)}`)
+    restoreDirectory(cluster.simulation.disk(3), "node3/data", older)
+    for (const node of [2, 3]) await cluster.restart(node)
+    await cluster.sleep(3000)
+    await (kind === "backup" ? cluster.wait(takeBackup(targets, "b", ports, true)) : tool("snapshot"))
+    await cql("TRUNCATE ks.w")
+    await cluster.sleep(1000)
+    await expect(load(kind)).rejects.toThrow("--accept-loss")
+    await load(kind, true)
+    const found = (await cql("SELECT k FROM ks.w")).map(Number).sort((a, b) => a - b)
+    expect(found).toEqual(Array.from({ length: 26 }, (_, at) => 5 + at))
   })
 
   test(`a ${kind} loads into an altered table, if there is space`, async () => {
