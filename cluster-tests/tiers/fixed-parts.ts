@@ -25,7 +25,7 @@ export const FIXED_PARTS: readonly FixedPart[] = [
     name: "planted bugs under the operator workload",
     args: vitest("cluster-tests/planted/operator-search.long.test.ts"),
   },
-  ...["0.2.0", "0.3.0", "0.4.0", "0.5.0"].map((version) => ({
+  ...["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"].map((version) => ({
     name: `upgrade from release ${version}`,
     args: vitest("cluster-tests/upgrades/rolling-upgrade.processes.test.ts"),
     environment: { UPGRADE_FROM: version },

@@ -16,7 +16,7 @@ import { createChangingViews, createShortcutReads } from "./mixed-views.ts"
 import { throttle } from "../processes/throttle.ts"
 
 /** The version or commit to upgrade from. The default is the previous release. */
-const EARLIER = commitOf(process.env["UPGRADE_FROM"] ?? "0.6.0")
+const EARLIER = commitOf(process.env["UPGRADE_FROM"] ?? "0.7.0")
 const POLL_OPTIONS = { timeout: 120_000, interval: 200 }
 
 /** Looks a version up in the upgrade guide's table of releases. Any other name is returned unchanged. */
