@@ -52,7 +52,7 @@ function addAddressOptions(command: Command): void {
   command
     .option("--broadcast-native-address <address>", "address advertised to clients, if the client port is mapped")
     .option("--broadcast-native-port <port>", "port advertised to clients, if it is mapped", integer(1, 65535))
-    .option("--gocql-by-address", "show gocql one node for each address, also in a cluster from before 0.7.0")
+    .option("--gocql-by-address", "show gocql one node for each address, also in an upgraded cluster")
     .option("--address <address>", "IP address or host name for clients and other nodes", "127.0.0.1")
     .option("--broadcast-address <address>", "address advertised to other nodes (default: --address)")
     .option("--native-address <address>", "address to listen on for clients, or 0.0.0.0 for all (default: --address)")
