@@ -5,6 +5,7 @@ import { FIRST_ADDRESS, type TestCluster, startCluster } from "../processes/clus
 import { belvedere } from "../processes/launcher.ts"
 import { S3Server } from "../s3/server.ts"
 import { WAIT_FOR_ACCOUNT_VIEWS, accountResults, transfer } from "./accounts.ts"
+import { LAST_READING, WAIT_FOR_READING_VIEWS, filledResults } from "./filled-tables.ts"
 import { EXPIRING_ORDER, STRATEGIES, WAIT_FOR_SHOP_VIEWS, maintainedResults } from "./maintained-tables.ts"
 import { unpack } from "./open-archive.ts"
 import { OUTDATED_RESULTS } from "./outdated-views.ts"
@@ -71,6 +72,14 @@ test.for([
   for (const [query, rows] of maintainedResults(false)) expect(await rowsOf(query), query).toEqual(rows)
   for (const statement of [EXPIRING_ORDER, ...WAIT_FOR_SHOP_VIEWS]) await client.execute(statement)
   for (const [query, rows] of maintainedResults(true)) expect(await rowsOf(query), query).toEqual(rows)
+})
+
+test("filled tables and SSTables of version 4 of ad4e9042 are restored, and the views go on filling", async () => {
+  const { code, error } = await belvedere(...RESTORE, `${unpack("ad4e9042-filled")}/backup`)
+  expect(code, error).toBe(0)
+  for (const [query, rows] of filledResults(false)) expect(await rowsOf(query), query).toEqual(rows)
+  for (const statement of [LAST_READING, ...WAIT_FOR_READING_VIEWS]) await client.execute(statement)
+  for (const [query, rows] of filledResults(true)) expect(await rowsOf(query), query).toEqual(rows)
 })
 
 test("the backup that 2a2e6b22 wrote to S3 is verified and restored", async () => {

@@ -142,6 +142,10 @@ const ADDED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
       ${SQL} AND aggregation = 'totals'`,
     unspent: `SELECT shop, seq FROM ks.visits WHERE spent IS NULL ${SQL}`,
   },
+  ad4e9042: {
+    unsold_ids: `SELECT id FROM ks.products WHERE id NOT IN (SELECT product FROM ks.orders) ${SQL}`,
+    before_creation: `SELECT shop, seq FROM ks.visits WHERE at < 'now' ${SQL}`,
+  },
 }
 
 export const SHAPE_RELEASES = Object.keys(ADDED)

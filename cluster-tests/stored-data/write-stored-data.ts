@@ -16,10 +16,12 @@
 //   --transactions  instead writes the tables of accounts.ts, two backups and two transactions in flight; needs MinIO
 //   --unfinished    instead writes what unfinished-work.ts describes
 //   --maintained    instead writes what maintained-tables.ts describes
+//   --filled        instead writes what filled-tables.ts describes
+//   --stopped       instead stores a compaction option that ends the nodes of 0.7.0
 import assert from "node:assert"
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
-import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { globSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { dirname, join, resolve } from "node:path"
 import { setTimeout } from "node:timers/promises"
@@ -27,6 +29,7 @@ import { Client, errors, types } from "cassandra-driver"
 import { S3Server } from "../s3/server.ts"
 import { ACCOUNTS, FINISHED, HALF_APPLIED, UNDECIDED, WAIT_FOR_ACCOUNT_VIEWS } from "./accounts.ts"
 import { DIALECT_SCHEMAS } from "./dialect-schemas.ts"
+import { FILLED_TABLES, LAST_READING, WAIT_FOR_READING_VIEWS } from "./filled-tables.ts"
 import {
   COMPACTED_WRITES,
   EXPIRING_ORDER,
@@ -50,10 +53,12 @@ const IN_FIRST_BLOCK = 20
 const [checkout = "", archive = "", flag, value] = process.argv.slice(2)
 if (checkout === "" || archive === "") {
   throw new Error(
-    "Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors | --sql | --shapes COMMIT | --dialect NAME | --transactions | --unfinished | --maintained]",
+    "Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors | --sql | --shapes COMMIT | --dialect NAME | --transactions | --unfinished | --maintained | --filled | --stopped]",
   )
 }
 const isBasic = flag === "--basic" || flag === "--vectors" || flag === "--shapes"
+/** Node 2 then lives on a volume, which becomes the folder node2 of the archive. */
+const hasVolume = flag === "--filled" || flag === "--stopped"
 const launcher = resolve(checkout, "node/launch.mjs")
 const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
 const client = new Client({ contactPoints: ["127.0.0.1"], localDataCenter: "datacenter1" })
@@ -68,9 +73,15 @@ try {
   else if (flag === "--transactions") await writeTransactions()
   else if (flag === "--unfinished") await writeUnfinishedWork()
   else if (flag === "--maintained") await writeMaintainedTables()
+  else if (flag === "--filled") await writeFilledTables()
+  else if (flag === "--stopped") await writeUnusableOption()
   else await writeFormats()
   await setTimeout(SETTLE_MS)
   await Promise.all(nodes.map(kill))
+  if (hasVolume) {
+    renameSync(join(directory, "parent/data"), join(directory, "node2"))
+    rmSync(join(directory, "parent"), { recursive: true })
+  }
   writeFileSync(archive, packDirectory(directory, Date.now()))
 } finally {
   await client.shutdown()
@@ -80,7 +91,8 @@ try {
 
 async function startNode(node: number): Promise<void> {
   const address = `127.0.0.${node}`
-  const args = ["--data", `node${node}`, "--address", address, "--admin-address", address, "--seeds", "127.0.0.1:7000"]
+  const data = hasVolume && node === 2 ? ["parent", "--data-volume", "named"] : [`node${node}`]
+  const args = ["--data", ...data, "--address", address, "--admin-address", address, "--seeds", "127.0.0.1:7000"]
   const more = isBasic ? [] : ["--commitlog-segment-size", "1"]
   if (flag === "--dialect") more.push(flag, value)
   const preload = flag === "--transactions" ? ["--import", import.meta.resolve("./stall-transactions.ts")] : []
@@ -205,6 +217,33 @@ async function writeMaintainedTables(): Promise<void> {
   await setTimeout(SETTLE_MS)
   nodes[0]!.kill("SIGTERM")
   await once(nodes[0]!, "exit")
+}
+
+async function writeFilledTables(): Promise<void> {
+  await run("all", ...FILLED_TABLES)
+  await setTimeout(SETTLE_MS)
+  belvedere("nodetool", "repair", "ks")
+  nodetoolOnBoth("snapshot", "-t", "kept")
+  belvedere("backup", "backup")
+  await run("all", LAST_READING, ...WAIT_FOR_READING_VIEWS)
+  await setTimeout(SETTLE_MS)
+  nodes[0]!.kill("SIGTERM")
+  await once(nodes[0]!, "exit")
+}
+
+async function writeUnusableOption(): Promise<void> {
+  await run(
+    "all",
+    "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
+    "CREATE TABLE ks.t (k int PRIMARY KEY, v int)",
+    "CREATE INDEX ON ks.t (v)",
+    "INSERT INTO ks.t (k, v) VALUES (1, 1)",
+    "DELETE FROM ks.t WHERE k = 2",
+  )
+  nodetoolOnBoth("flush", "ks")
+  const option = `{'class': 'TimeWindowCompactionStrategy', 'compaction_window_size': ${"9".repeat(310)}}`
+  // The nodes may end before they respond.
+  await run("all", `ALTER TABLE ks.t WITH compaction = ${option}`).catch(() => undefined)
 }
 
 async function damageDeletion(): Promise<void> {
