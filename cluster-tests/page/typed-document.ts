@@ -77,7 +77,7 @@ function withTestAddresses(text: string): string {
 
 export function forTest(command: string): string {
   return withTestAddresses(command)
-    .replace(/^(?:npm ci && )?npm start --/, `exec ${LAUNCHER} start --first-address ${FIRST_ADDRESS}`)
+    .replace(/^npm start --/, `exec ${LAUNCHER} start --first-address ${FIRST_ADDRESS}`)
     .replace(/^npm run nodetool --(?! -h)/, `$& -h ${FIRST_ADDRESS}`)
     .replaceAll(/npm run (cqlsh|nodetool) --/g, `${LAUNCHER} $1`)
     .replaceAll(/npm run belvedere --|(?<=^|; )belvedere/g, LAUNCHER)
