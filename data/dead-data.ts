@@ -12,6 +12,7 @@ export type StoreCause =
   | "view_updates"
   | "no_ttl"
   | "overlap"
+  | "threshold"
   | "compaction"
 
 export interface DeadBytes {

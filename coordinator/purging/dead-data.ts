@@ -36,6 +36,7 @@ const EXPLANATIONS: Readonly<Record<LocalCause, string>> = {
   view_updates: "view updates are pending. See system_views.view_updates",
   no_ttl: "data without a TTL prevents expired SSTables from being dropped. Give every write a TTL",
   overlap: "it may hide older data in overlapping SSTables",
+  threshold: "a compaction would purge less than tombstone_threshold of its SSTables. To free it, run nodetool compact",
   compaction: "it is waiting for a compaction",
 }
 
@@ -116,7 +117,7 @@ export class DeadData {
     if (cause === "policy") return this.#explainPolicy(table, bytes)
     const fraction = bytes / this.#options.diskBytes(table.id)
     const advice = cause === "grace" && fraction > DOMINANT_FRACTION ? graceAdvice(table) : ""
-    const isNormal = cause === "compaction" || (cause === "grace" && advice === "")
+    const isNormal = cause === "compaction" || cause === "threshold" || (cause === "grace" && advice === "")
     const explanation = `${EXPLANATIONS[cause]}${advice}${path === undefined ? "" : `. See ${path}`}`
     return [
       {

@@ -104,7 +104,8 @@ export interface SSTableStatistics {
   readonly expiringCells: number
   /**
    * The number of things that are not tombstones and never expire: cells, row markers, and rows in the simple encoding,
-   * which count once each. If it is 0, the whole file eventually becomes purgeable.
+   * which count once each. If it is 0, the whole file eventually becomes purgeable. The witness and the interval of a view
+   * entry do not count, except in files of releases before 0.8.0.
    */
   readonly lasting: number
   readonly minTimestamp: string

@@ -13,11 +13,14 @@ export function writerOptions(
 ): SSTableWriterOptions {
   const { options } = descriptor
   const compression = compressionOf(options.compression)
-  const { clustering, compareClustering } = resolveTable(descriptor)
+  const { clustering, compareClustering, hidden } = resolveTable(descriptor)
   return {
     compression: { ...compression, blockBytes: Math.min(compression.blockBytes, maxBlockBytes) },
     bloomFilterFpChance: options.bloomFilterFpChance,
     compareClustering: clustering.length === 0 ? null : compareClustering,
+    annotations: hidden
+      .filter((column) => column.hidden === "witness" || column.hidden === "interval")
+      .map(({ id }) => id),
     partitionLimits,
     maxVersion,
   }

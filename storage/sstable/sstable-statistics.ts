@@ -17,7 +17,7 @@ import {
   itemFlags,
   simpleTimestampAt,
 } from "../../data/row-format.ts"
-import type { TableSchema } from "../../data/schema.ts"
+import type { ColumnId, TableSchema } from "../../data/schema.ts"
 import { compareInt64, int64Text } from "../../data/timestamp.ts"
 import { HeadFilterWriter } from "./head-filters.ts"
 import type { SSTableStatistics } from "./sstable-format.ts"
@@ -28,6 +28,7 @@ const FIRST_BUCKET_SECONDS = 60
 export class StatisticsCollector {
   /** Null if the table has no clustering columns. */
   readonly #compare: TableSchema["compareClustering"] | null
+  readonly #annotations: readonly ColumnId[]
   partitions = 0
   rows = 0
   #tombstones = 0
@@ -50,8 +51,10 @@ export class StatisticsCollector {
   #minClustering: Buffer | null = null
   #maxClustering: Buffer | null = null
 
-  constructor(compareClustering: TableSchema["compareClustering"] | null) {
+  /** See SSTableWriterOptions.annotations. */
+  constructor(compareClustering: TableSchema["compareClustering"] | null, annotations: readonly ColumnId[] = []) {
     this.#compare = compareClustering
+    this.#annotations = annotations
   }
 
   get expiringCells(): number {
@@ -156,6 +159,7 @@ export class StatisticsCollector {
   #cells(bytes: Buffer, start: number): void {
     let at = start + 4
     for (let left = bytes.readUInt32BE(start); left > 0; left--) {
+      const cellAt = at
       const kindByte = bytes[at + 2] as number
       const kind = cellKindOf(kindByte)
       this.#timestamp(bytes.readInt32BE(at + 3), bytes.readUInt32BE(at + 7))
@@ -168,7 +172,7 @@ export class StatisticsCollector {
         this.#tombstones++
         this.#deletionTime(bytes.readUInt32BE(at))
         at += 4
-      } else {
+      } else if (this.#annotations.length === 0 || !this.#annotations.includes(bytes.readUInt16BE(cellAt))) {
         this.#lasting++
       }
       at = skipPath(bytes, at, kindByte)

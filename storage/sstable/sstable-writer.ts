@@ -9,7 +9,7 @@ import type { LargePartition, PartitionMeasures } from "../../data/local-store.t
 import { murmur3Token, tokenHigh as hashHigh, tokenLow as hashLow } from "../../data/murmur3.ts"
 import type { Deletion } from "../../data/row.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
-import type { TableSchema } from "../../data/schema.ts"
+import type { ColumnId, TableSchema } from "../../data/schema.ts"
 import { compareInt64, int64Text } from "../../data/timestamp.ts"
 import { FilterWriter } from "./filter-writer.ts"
 import { LargePartitions } from "./large-partitions.ts"
@@ -54,6 +54,8 @@ export interface SSTableWriterOptions {
   readonly bloomFilterFpChance: number
   /** Null if the table has no clustering columns. */
   readonly compareClustering: TableSchema["compareClustering"] | null
+  /** The columns of a view that only describe an entry, and are purged with its other cells. They are not `lasting`. */
+  readonly annotations?: readonly ColumnId[]
   readonly partitionLimits?: PartitionMeasures | null
   /** The dictionary of the SSTable whose stored blocks are copied. */
   readonly dictionary?: Buffer
@@ -111,7 +113,7 @@ export class SSTableWriter {
     this.#options = options
     this.#dictionary = options.dictionary ?? null
     this.#maxVersion = options.maxVersion ?? COMPATIBLE_VERSION
-    this.#statistics = new StatisticsCollector(options.compareClustering)
+    this.#statistics = new StatisticsCollector(options.compareClustering, options.annotations)
     const { partitionLimits = null } = options
     this.#large = partitionLimits === null ? null : new LargePartitions(partitionLimits)
     this.#filters = new FilterWriter(options.bloomFilterFpChance)
