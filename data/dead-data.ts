@@ -8,6 +8,7 @@ export type StoreCause =
   | "damage"
   | "streams"
   | "compaction_disabled"
+  | "compaction_suspended"
   | "disk_space"
   | "view_updates"
   | "no_ttl"

@@ -236,6 +236,8 @@ export interface StoreEvents {
   largePartition?(table: TableSchema, path: string, partition: LargePartition): void
   /** Reports that the table needs a compaction of this size, for which the disk has no room. */
   compactionLacksSpace?(table: TableSchema, neededBytes: number, roomBytes: number): void
+  /** Reports that the table is not compacted, because its stored `compaction` option cannot be used. */
+  compactionSuspended?(table: TableSchema): void
   /** Whether some member cannot read the latest version of SSTables. The default is false. */
   hasOlderPeers?(): boolean
   /** Reports that a compaction completed successfully. */

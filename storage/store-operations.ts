@@ -15,7 +15,7 @@ import type { Token, TokenRange } from "../data/topology.ts"
 import { sstablePath } from "./directory/data-directory.ts"
 import type { CacheStats } from "./sstable/block-cache.ts"
 import { COMPATIBLE_VERSION } from "./sstable/sstable-format.ts"
-import type { CompactionOptions } from "./compaction/compaction-options.ts"
+import type { CompactionOptions, CompactionOverrides } from "./compaction/compaction-options.ts"
 import { UnknownTableError } from "./directory/errors.ts"
 import type { VerifiedFile } from "./jobs/verify.ts"
 import { checkColumns } from "./snapshot-columns.ts"
@@ -209,11 +209,12 @@ export class StoreOperations implements FileDigests {
   get compactor(): TableFiles["compactor"] {
     return this.#files.compactor
   }
-  compactionOptions(table: TableId): CompactionOptions {
+  /** Returns null while the table's compaction is suspended. */
+  compactionOptions(table: TableId): CompactionOptions | null {
     return compactionOptionsOf(this.#table(table))
   }
   /** Overrides compaction options on this node until the store is closed. REQUIRES: the options are valid. */
-  overrideCompaction(id: TableId, options: Readonly<Record<string, string>>): void {
+  overrideCompaction(id: TableId, options: CompactionOverrides): void {
     const table = this.#table(id)
     table.compactionOverrides = { ...table.compactionOverrides, ...options }
     this.#files.altered(table)

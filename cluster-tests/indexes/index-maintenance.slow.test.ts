@@ -35,6 +35,6 @@ test.each(["keyspace=ks", "keyspace=ks&table=t"])("commands for %s include the i
     expect(parts.storage.sstableStats(index), verb).toHaveLength(sstables)
     expect((await cluster.wait(client.query("SELECT k FROM ks.t WHERE v = 1"))).rows).toHaveLength(k + 1)
   }
-  expect(parts.storage.compactionOptions(index).enabled).toBe(false)
+  expect(parts.storage.compactionOptions(index)?.enabled).toBe(false)
   expect(await cluster.wait(nodetool("verify"))).toMatchObject({ files: [{ problem: null }, { problem: null }] })
 })

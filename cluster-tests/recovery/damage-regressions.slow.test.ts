@@ -56,7 +56,7 @@ test("a view with too few complete replicas can be refilled during the movement 
 
 test("rows stay deleted when the only tombstones that were not purged are damaged", async () => {
   const { cluster, passDays } = await startFilled()
-  cluster.node(3).store.operations.overrideCompaction(cluster.table("ks", "t").id, { enabled: "false" })
+  cluster.node(3).store.operations.overrideCompaction(cluster.table("ks", "t").id, { enabled: false })
   for (let k = 0; k < ROWS; k++) await run(cluster, 1, `DELETE FROM ks.t WHERE k = ${k}`, all)
   for (const node of [1, 2, 3]) await operate(cluster, node, "flush", { keyspace: "ks" })
   await passDays(14)

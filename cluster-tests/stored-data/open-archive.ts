@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs"
 import { dirname } from "node:path"
 import { onTestFinished } from "vitest"
 import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
-import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { temporaryDirectory } from "../processes/launcher.ts"
 import { storedDataOf } from "./stored-data.ts"
 
@@ -14,12 +14,17 @@ export async function open(commit: string, afterMs: number): Promise<SimulatedCl
   return cluster
 }
 
-export function install(commit: string, afterMs: number, config: object = {}): SimulatedCluster {
+export function install(
+  commit: string,
+  afterMs: number,
+  config: object = {},
+  warned: ClusterOptions["warned"] = () => undefined,
+): SimulatedCluster {
   const { files, writtenAtMs } = storedDataOf(commit)
   const cluster = new SimulatedCluster({
     seed: 1,
     nodes: 2,
-    warned: () => undefined,
+    warned,
     configure: (node) => ({
       clusterName: "Test Cluster",
       rack: "rack1",

@@ -32,6 +32,7 @@ const EXPLANATIONS: Readonly<Record<LocalCause, string>> = {
   damage: "the table is incomplete on this node. Run nodetool refill",
   streams: "data is being streamed into the table",
   compaction_disabled: "compaction is disabled. Enable it, or run nodetool compact",
+  compaction_suspended: "its compaction option cannot be used. Set another with ALTER",
   disk_space: "the disk has no room for a compaction. Free some space",
   view_updates: "view updates are pending. See system_views.view_updates",
   no_ttl: "data without a TTL prevents expired SSTables from being dropped. Give every write a TTL",

@@ -1,4 +1,5 @@
 // Typed access to the properties of a WITH clause. The constructor rejects names that are not in `known`.
+import { parseJavaInteger } from "../../data/java-integer.ts"
 import { SyntaxError } from "../errors.ts"
 import type { Property } from "../language/ast-schema.ts"
 
@@ -59,13 +60,6 @@ export class Properties {
     if (Number.isNaN(value)) throw new SyntaxError(`Invalid double value ${text} for '${name}'`)
     return value
   }
-}
-
-/** Parses a signed 32-bit integer. Returns null if the text is invalid or out of range. */
-export function parseJavaInteger(text: string): number | null {
-  if (!/^[+-]?\d{1,10}$/.test(text)) return null
-  const value = Number(text)
-  return value >= -0x80000000 && value <= 0x7fffffff ? value : null
 }
 
 /**

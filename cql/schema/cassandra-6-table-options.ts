@@ -6,7 +6,8 @@ import type { Property } from "../language/ast-schema.ts"
 import { compactionOption } from "./compaction.ts"
 import { fastPathOption } from "./fast-path-option.ts"
 import { type Options, type StoredOptions, compressionOption, sorted } from "./map-options.ts"
-import { Properties, parseJavaInteger } from "../catalog/properties.ts"
+import { parseJavaInteger } from "../../data/java-integer.ts"
+import { Properties } from "../catalog/properties.ts"
 
 export interface SplitOptions {
   /** The properties that mean the same in Cassandra 5. */

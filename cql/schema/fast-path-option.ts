@@ -3,7 +3,8 @@ import { FAST_PATH_WORDS, KEYSPACE_FAST_PATH, TABLE_FAST_PATH } from "../../data
 import { ConfigurationError } from "../errors.ts"
 import type { Property } from "../language/ast-schema.ts"
 import type { Options, StoredOptions } from "./map-options.ts"
-import { Properties, parseJavaInteger } from "../catalog/properties.ts"
+import { parseJavaInteger } from "../../data/java-integer.ts"
+import { Properties } from "../catalog/properties.ts"
 
 /** Returns the value to store, or undefined for the default. */
 export function fastPathOption(property: Property, owner: "keyspace" | "table"): StoredOptions | undefined {

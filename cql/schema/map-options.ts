@@ -3,7 +3,7 @@
 // sorted keys.
 import { ownValue } from "../../data/own-value.ts"
 import { ConfigurationError } from "../errors.ts"
-import { parseJavaInteger } from "../catalog/properties.ts"
+import { parseJavaInteger } from "../../data/java-integer.ts"
 
 const COMPRESSION_PACKAGE = "org.apache.cassandra.io.compress."
 

@@ -4,12 +4,13 @@ import type { TableOptions } from "../../data/schema.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../../data/table-options.ts"
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"
 import type { Property } from "../language/ast-schema.ts"
-import { COMPACTION_PACKAGE, compactionOption } from "./compaction.ts"
+import { COMPACTION_PACKAGE } from "../../data/compaction-settings.ts"
+import { compactionOption } from "./compaction.ts"
 import { cachingOption, compressionOption } from "./map-options.ts"
 import { Properties, formatDouble } from "../catalog/properties.ts"
 import { speculationOption } from "./speculation.ts"
 
-const KNOWN: ReadonlySet<string> = new Set([
+export const TABLE_OPTIONS: ReadonlySet<string> = new Set([
   "additional_write_policy",
   "allow_auto_snapshot",
   "bloom_filter_fp_chance",
@@ -45,7 +46,7 @@ export interface GivenOptions {
 
 /** Returns the validated options of a new table or view, with defaults filled in. */
 export function newOptions(properties: readonly Property[]): GivenOptions {
-  const given = new Properties(properties, KNOWN)
+  const given = new Properties(properties, TABLE_OPTIONS)
   const options = applied(DEFAULT_TABLE_OPTIONS, given)
   const leveled = options.compaction["class"] === COMPACTION_PACKAGE + "LeveledCompactionStrategy"
   const adapted =
@@ -55,7 +56,7 @@ export function newOptions(properties: readonly Property[]): GivenOptions {
 }
 
 export function alteredOptions(previous: TableOptions, properties: readonly Property[]): TableOptions {
-  const given = new Properties(properties, KNOWN)
+  const given = new Properties(properties, TABLE_OPTIONS)
   if (given.has("id")) throw new ConfigurationError("Cannot alter table id.")
   const options = applied(previous, given)
   check(options)

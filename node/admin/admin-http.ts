@@ -22,6 +22,7 @@ import { buffer, text } from "node:stream/consumers"
 import { pipeline } from "node:stream/promises"
 import { setImmediate } from "node:timers/promises"
 import type { IncomingMessage, Server, ServerResponse } from "node:http"
+import { CompactionOptionError } from "../../data/compaction-values.ts"
 import { isLoopbackAddress } from "../../runtime/endpoint.ts"
 import { createServer } from "../../runtime/real/http.ts"
 import type { Log } from "../support/log.ts"
@@ -214,7 +215,7 @@ function handleOperation(
   }
   run().catch((error: unknown) => {
     // Errors that the user cannot fix are also logged.
-    const isExpected = error instanceof OperationError || error instanceof SnapshotError
+    const isExpected = [OperationError, SnapshotError, CompactionOptionError].some((type) => error instanceof type)
     if (!isExpected) log.error(`Operation ${verb} failed: ${String(error)}`)
     send(response, isExpected ? 400 : 500, {
       error: error instanceof Error ? error.message : String(error),

@@ -2,6 +2,7 @@
 import { OperationError, UsageError } from "./member-operations.ts"
 import { type OperationResponse, idsWithIndexes } from "./operations.ts"
 import { readHistory } from "../system-tables/compaction-history.ts"
+import { suspensionWarnings } from "../support/suspended-compaction.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Control, type Controls, storageOf, tableOf, tablesOf, wholeNumber } from "./control.ts"
 import { checkNotCancelled, tableCommand } from "./table-commands.ts"
@@ -17,7 +18,7 @@ export const COMPACTION_CONTROLS: Controls = {
     tables: tablesOf(node, parameters).map(({ id, keyspace, name }) => ({
       keyspace,
       table: name,
-      isRunning: storageOf(node).compactionOptions(id).enabled,
+      isRunning: storageOf(node).compactionOptions(id)?.enabled ?? false,
     })),
   }),
   getcompactionthroughput: (node) => {
@@ -34,7 +35,7 @@ export const COMPACTION_CONTROLS: Controls = {
     const min = wholeNumber(parameters, "minthreshold", 2)
     const max = wholeNumber(parameters, "maxthreshold", min)
     for (const { id } of tablesOf(node, parameters))
-      storageOf(node).overrideCompaction(id, { min_threshold: String(min), max_threshold: String(max) })
+      storageOf(node).overrideCompaction(id, { min_threshold: min, max_threshold: max })
   },
   stop: (node, parameters) => {
     const id = parameters.get("compactionId")
@@ -88,12 +89,14 @@ export const COMPACTION_CONTROLS: Controls = {
 function autoCompaction(isEnabled: boolean): Control {
   return (node, parameters) => {
     for (const id of idsWithIndexes(tablesOf(node, parameters)))
-      storageOf(node).overrideCompaction(id, { enabled: String(isEnabled) })
+      storageOf(node).overrideCompaction(id, { enabled: isEnabled })
   }
 }
 
 function thresholds(node: NodeParts, parameters: URLSearchParams): OperationResponse {
-  const options = storageOf(node).compactionOptions(tableOf(node, parameters).id)
+  const table = tableOf(node, parameters)
+  const options = storageOf(node).compactionOptions(table.id)
+  if (options === null) throw new OperationError(suspensionWarnings(table).join())
   if (options.strategy === "UnifiedCompactionStrategy")
     throw new OperationError(`${options.strategy} has no thresholds: it uses scaling_parameters`)
   return { min: options.levels[0]?.threshold ?? 0, max: options.maxInputs }

@@ -1,4 +1,5 @@
 // The admin operations on membership and range movements. They are merged into OPERATIONS in operations.ts.
+import { suspensionWarnings } from "../support/suspended-compaction.ts"
 import { sharedMachineWarnings } from "../../coordinator/cluster/shared-machines.ts"
 import { ringTokens } from "./cluster-reports.ts"
 import type { ReportParts } from "./report-parts.ts"
@@ -41,7 +42,13 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
       self: members.hostId,
       heldTombstones: members.heldTombstones?.() ?? [],
       incomplete: members.incomplete?.() ?? [],
-      warnings: [...placementWarnings(members, parameters.get("keyspace")), ...(members.deadDataWarnings?.() ?? [])],
+      warnings: [
+        ...placementWarnings(members, parameters.get("keyspace")),
+        ...[...members.metadata.current().schema.keyspaces.values()].flatMap(({ tables }) =>
+          [...tables.values()].flatMap(suspensionWarnings),
+        ),
+        ...(members.deadDataWarnings?.() ?? []),
+      ],
     }),
   voters: ({ members }) => ({ voters: votersOf(members) }),
   ring: ({ members, system }, parameters) => ({

@@ -17,6 +17,7 @@ import type { FailurePolicy } from "./failure-policy.ts"
 import type { NodeStore } from "../ports.ts"
 import { stateFile } from "../support/state-file.ts"
 import { storeOptionsOf } from "../settings/storage-settings.ts"
+import { suspensionWarnings } from "../support/suspended-compaction.ts"
 import { historyMutation } from "../system-tables/compaction-history.ts"
 import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 import type { Base } from "./base.ts"
@@ -132,6 +133,7 @@ function openNodeStore(
       obligation: (bytes, position) => views.obligation(bytes, position),
       pendingViewTokens: (table, version) => views.pendingTokens(table, version),
       viewVersion: () => views.purgeWatermark,
+      compactionSuspended: (table) => suspensionWarnings(table).forEach((line) => log.warn(line)),
       compactionLacksSpace: ({ keyspace, name }, neededBytes, roomBytes) =>
         log.warn(
           `A compaction of ${keyspace}.${name} waits for disk space: it needs ${neededBytes} bytes, and ${roomBytes} are available`,

@@ -37,7 +37,9 @@ const STRIDE = process.env["CRASH_SEEDS"] === undefined ? 6 : 1
 
 async function prepared(scene: string, seed: number): Promise<StoreRig> {
   const off = tableWith({ gcGraceSeconds: GRACE, compaction: strategyOf("SizeTiered", { enabled: "false" }) })
-  const rig = await new StoreRig([off], { seed }).open()
+  // The smallest size of files follows from the store's target.
+  const options = scene === "several outputs" ? { sstableTargetBytes: 1024 } : {}
+  const rig = await new StoreRig([off], { seed, options }).open()
   const second = rig.nowSeconds
   for (let flush = 0; flush < 3; flush++) {
     for (let key = 0; key < 6; key++) {
@@ -97,6 +99,7 @@ describe.each(Object.keys(SCENES))("%s", (scene) => {
     const after = liveNumbers(whole)
     const shown = whole.visible(whole.nowSeconds)
     expect(after).not.toEqual(before)
+    if (scene === "several outputs") expect(after.length).toBeGreaterThan(1)
     expect(operations).toBeGreaterThan(10)
     const found = { old: 0, new: 0 }
     const strided = Array.from({ length: operations }, (_, index) => index + 1).filter(

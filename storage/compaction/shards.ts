@@ -1,14 +1,13 @@
 // Decides where a compaction's output is cut into files. The ring is divided into equal shards, whose number doubles as
 // the data gets denser. Files of similar density thus end at the same tokens, and each shard is compacted on its own.
 import { type OutputCuts, type SSTableInfo, totalBytes } from "./choice.ts"
-import type { ShardOptions } from "./compaction-options.ts"
+import { MAX_SHARDS, type ShardOptions } from "./compaction-options.ts"
 import { type Span, spanOf } from "./overlaps.ts"
 
 const RING = 2 ** 64
 const FIRST_TOKEN = -(2n ** 63n)
 /** A span below this has too few partitions for a meaningful density, and counts as the whole ring. */
 const MIN_COVERED = 2 ** -48
-const MAX_SHARDS = 1 << 16
 
 /** The fraction of the ring between the first and the last token. */
 export function widthOf({ firstToken, lastToken }: Span): number {

@@ -375,8 +375,8 @@ export class Flushes {
 }
 
 function loadedWindowSize(table: TableStore): number | null {
-  const size = table.schema.descriptor.load === undefined ? null : compactionOptionsOf(table).windowTimestamps
-  return size === null ? null : Number(size)
+  const size = table.schema.descriptor.load === undefined ? null : compactionOptionsOf(table)?.windowTimestamps
+  return size === null || size === undefined ? null : Number(size)
 }
 
 function manifestEntryOf({ arrivedBy }: FlushTask, sstable: SSTable): ManifestSSTable {

@@ -52,7 +52,7 @@ test("what stops all purges of a table is reported, the most basic cause first",
   for (const [cause, begin] of Object.entries({
     view_updates: () => obstacle.mockReturnValue("view updates"),
     disk_space: () => obstacle.mockReturnValue("disk space"),
-    compaction_disabled: () => operations.overrideCompaction(TABLE.id, { enabled: "false" }),
+    compaction_disabled: () => operations.overrideCompaction(TABLE.id, { enabled: false }),
     streams: () => operations.suspendPurging(TABLE.id),
     damage: async () => {
       rig.write(itemMutation("lost", 5, VALUE))

@@ -10,7 +10,7 @@ import { nextStep } from "../compaction/steps.ts"
 import { majorGroups } from "../compaction/strategy.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 import type { Compactor, Reservation } from "./compactor.ts"
-import { compactionOptionsOf } from "./compaction-inputs.ts"
+import { requireCompactionOptions } from "./compaction-inputs.ts"
 import { purgeTimes } from "./purge-fence.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
@@ -41,10 +41,11 @@ export class Rewrites {
       begin?.()
       const { clock, events } = this.#state
       const { retractionsBefore } = purgeTimes(table, Math.floor(clock.nowMicros() / 1e6), events)
+      const options = requireCompactionOptions(table)
       const reservation = reserve()
       await this.#merge(table, reservation, {
         reason: "major",
-        groups: majorGroups(reservation.sstables, compactionOptionsOf(table), retractionsBefore),
+        groups: majorGroups(reservation.sstables, options, retractionsBefore),
         isWanted: ({ number }) => !table.damage.isSuspect(number) && !table.damage.provisional.has(number),
       })
     })
@@ -96,6 +97,7 @@ export class Rewrites {
     await this.#compactor.exclusively(table, async (reserve) => {
       const reservation = reserve()
       if (!reservation.isValid()) return
+      requireCompactionOptions(table)
       const { rows, ready } = begin()
       await ready()
       const isWanted = ({ filter }: SSTable): boolean =>
@@ -138,6 +140,10 @@ export class Rewrites {
   }
 
   #step(table: TableStore, reason: string, sstables: readonly SSTableInfo[]): ReturnType<typeof nextStep> {
-    return nextStep({ reason, sstables }, compactionOptionsOf(table, this.#state.options), this.#compactor.roomBytes())
+    return nextStep(
+      { reason, sstables },
+      requireCompactionOptions(table, this.#state.options),
+      this.#compactor.roomBytes(),
+    )
   }
 }
