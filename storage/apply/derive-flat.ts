@@ -119,10 +119,11 @@ export class FlatDerivation {
    * Looks up the existing row without a merge. It is nearly always absent, or has just one version, in the memtable.
    */
   #findInMemtable(bytes: Buffer, item: number, table: TableStore): Found {
-    const { active, flushing, sstables } = table
+    const { active, flushing } = table
     const tokenHigh = readInt32(bytes, MUTATION_TOKEN_AT)
     const tokenLow = readUint32(bytes, MUTATION_TOKEN_AT + 4)
     if (flushing.length > 0) return FOUND.elsewhere
+    const sstables = table.sstableSet.stackAt(tokenHigh).files
     for (let index = 0; index < sstables.length; index++)
       if ((sstables[index] as SSTable).filter.mayContain(tokenHigh, tokenLow)) return FOUND.elsewhere
     const partition = active.find(tokenHigh, tokenLow, bytes, MUTATION_KEY_AT, keyEnd(bytes, 0))
