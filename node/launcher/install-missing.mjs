@@ -29,7 +29,9 @@ async function installMissing() {
   mkdirSync(dirname(marker), { recursive: true })
   writeFileSync(marker, String(process.pid))
   console.error("Installing the dependencies and Node.js 24 with `npm ci`")
-  const { status, error } = spawnSync("npm", ["ci", "--include=dev", "--include=optional", ...NOT_GLOBAL], {
+  // npm would warn that the machine's Node.js is too old for the packages that will run under the project's own.
+  const flags = ["--include=dev", "--include=optional", "--loglevel=error", ...NOT_GLOBAL]
+  const { status, error } = spawnSync("npm", ["ci", ...flags], {
     cwd: root,
     // Standard output belongs to the command that follows.
     stdio: ["ignore", 2, 2],
