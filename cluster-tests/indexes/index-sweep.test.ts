@@ -74,3 +74,28 @@ test("a row that returns after its SSTable was lost is found, although a sweep r
   await query(write)
   expect((await query("SELECT c FROM ks.sets WHERE s CONTAINS 8")).rows).toHaveLength(1)
 })
+
+test("after a restart, an index is swept again only once it has grown", async () => {
+  const sizes = { ...DEFAULT_SIZES, indexGrowthBytes: 1 }
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1), sizes })
+  const query = (statement: string) => cluster.wait(cluster.client(1).query(statement))
+  const write = async (from: number, to: number): Promise<void> => {
+    for (let k = from; k < to; k++) await query(`INSERT INTO ks.indexed (k, v) VALUES (${k}, ${k})`)
+    await operate(cluster, 1, "flush", { keyspace: "ks" })
+  }
+  const lookupsAfterRestart = async (): Promise<number> => {
+    cluster.kill(1)
+    await cluster.restart(1)
+    const read = vi.spyOn(cluster.node(1).store, "read")
+    cluster.simulation.scheduler.jump(11 * 60e6)
+    await cluster.sleep(5000)
+    return read.mock.calls.filter(([command]) => command.table.name === "indexed").length
+  }
+  await query("CREATE TABLE ks.indexed (k int PRIMARY KEY, v int)")
+  await query("CREATE INDEX ON ks.indexed (v)")
+  await cluster.sleep(2000)
+  await write(0, 20)
+  expect([await lookupsAfterRestart(), await lookupsAfterRestart()]).toEqual([20, 0])
+  await write(20, 60)
+  expect(await lookupsAfterRestart()).toBe(60)
+})

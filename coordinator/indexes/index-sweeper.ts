@@ -28,9 +28,9 @@ import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { ScheduledTask } from "../../runtime/scheduled-task.ts"
 import { ROW_BYTES_SHIFT } from "../../runtime/turn-budget.ts"
-import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { RowCollector, type StoredRow, entriesOf } from "./row-entries.ts"
 import { prefixSlice } from "./row-lookups.ts"
+import { SweptSizes, type SweptSizesOptions } from "./swept-sizes.ts"
 
 const SWEEP_MS = 10 * 60_000
 const ENTRIES_PER_STEP = 200
@@ -43,12 +43,10 @@ const WORK_PER_READ = 10
 const ENTRY_OVERHEAD_BYTES = 500
 const PAUSE_MS = 5
 
-export interface IndexSweeperOptions {
+export interface IndexSweeperOptions extends SweptSizesOptions {
   readonly self: number
   readonly store: () => LocalStore
-  readonly metadata: ClusterMetadata
   readonly clock: Clock
-  readonly log: (line: string) => void
   readonly reportBug: ReportBug
   /** Overrides `indexGrowthBytes` in tests. */
   readonly minGrowthBytes?: number
@@ -72,11 +70,12 @@ interface Sweep {
 export class IndexSweeper {
   readonly #options: IndexSweeperOptions
   /** The smallest size of each index since its last sweep. It shrinks only later, when compaction purges the entries. */
-  readonly #swept = new Map<TableId, number>()
+  readonly #swept: SweptSizes
   readonly #task: ScheduledTask
 
   constructor(options: IndexSweeperOptions) {
     this.#options = options
+    this.#swept = new SweptSizes(options)
     const policy = { ...options, doing: "Sweep of indexes", periodMs: SWEEP_MS }
     this.#task = new ScheduledTask(options.clock, () => this.sweep(), policy)
   }
@@ -94,8 +93,7 @@ export class IndexSweeper {
     let deleted = 0
     for (const keyspace of this.#options.metadata.current().schema.keyspaces.values()) {
       for (const table of keyspace.tables.values()) {
-        for (const index of table.indexes)
-          if (!this.#task.isStopped && this.#hasGrown(index)) deleted += await this.#sweepIndex(table, index)
+        for (const index of table.indexes) if (!this.#task.isStopped) deleted += await this.#sweepIfGrown(table, index)
       }
     }
     return deleted
@@ -106,11 +104,14 @@ export class IndexSweeper {
     return memtableBytes + diskBytes
   }
 
-  #hasGrown({ table }: IndexSchema): boolean {
-    const before = Math.min(this.#swept.get(table.id) ?? 0, this.#bytes(table.id))
-    this.#swept.set(table.id, before)
+  async #sweepIfGrown(table: TableSchema, index: IndexSchema): Promise<number> {
+    const { id } = index.table
+    const [before, bytes] = [this.#swept.get(id), this.#bytes(id)]
     const { sizes = DEFAULT_SIZES, minGrowthBytes = sizes.indexGrowthBytes } = this.#options
-    return this.#bytes(table.id) - before >= Math.max(minGrowthBytes, before / 2)
+    const smallest = Math.min(before, bytes)
+    if (bytes - smallest >= Math.max(minGrowthBytes, smallest / 2)) return this.#sweepIndex(table, index)
+    if (bytes < before) await this.#swept.set(id, bytes)
+    return 0
   }
 
   async #sweepIndex(table: TableSchema, index: IndexSchema): Promise<number> {
@@ -134,7 +135,7 @@ export class IndexSweeper {
     } finally {
       cursor.close()
     }
-    this.#swept.set(index.table.id, this.#bytes(index.table.id))
+    await this.#swept.set(index.table.id, this.#bytes(index.table.id))
     return sweep.deleted
   }
 

@@ -68,6 +68,7 @@ export interface ViewManagerOptions {
   readonly dirtyFile: StateFile
   readonly buildFile: StateFile
   readonly indexFile: StateFile
+  readonly sweepFile?: StateFile
   readonly totals: Pick<NodeTotals, "counted">
   readonly rateLimiter: RateLimiter
   readonly sizes?: InternalSizes

@@ -26,6 +26,7 @@ const TRUST_PEERS = `make sure that no other node has stale data, which this one
 export const STATE_FILES = {
   copied: { answer: "repeat", effect: "An unfinished range movement streams its ranges again" },
   "index-builds": { answer: "repeat", effect: "Unfinished builds of indexes start from the beginning" },
+  "index-sweeps": { answer: "repeat", effect: "All indexes are swept again" },
   rebuilding: { answer: "repeat", effect: "The next nodetool rebuild starts from the beginning" },
   repairs: { answer: "repeat", effect: "All ranges are repaired again" },
   scrub: { answer: "repeat", effect: "All views are scrubbed again" },

@@ -188,6 +188,7 @@ function wireViewManager(
     dirtyFile: stateFile(disk, config.dataDirectory, "dirty"),
     buildFile: stateFile(disk, config.dataDirectory, "view-builds"),
     indexFile: stateFile(disk, config.dataDirectory, "index-builds"),
+    sweepFile: stateFile(disk, config.dataDirectory, "index-sweeps"),
     rateLimiter,
     totals,
     self,
