@@ -32,8 +32,9 @@ export interface FileHead {
 }
 
 /**
- * One SSTable that a build is going to add to a table. Until `close`, it is a FENCE: the table purges nothing, and the view
- * scrub replaces none of its entries. It must therefore be opened before the first of its base rows is read.
+ * One SSTable that a build is going to add to a table. Until `close`, it is a FENCE: the table purges only the SSTables
+ * that it had when the file was opened, and the view scrub replaces none of its entries. It must therefore be opened before
+ * the first of its base rows is read.
  */
 export interface IncomingFile {
   /** Whether the file should wait, because more SSTables would soon throttle the clients' writes. */
@@ -51,10 +52,16 @@ export interface IncomingFile {
   close(): void
 }
 
-/** Both methods throw UnknownTableError. */
 export interface BuildStore {
+  /** Throws UnknownTableError. */
   sorter(table: TableId): EntrySorter
+  /** Throws UnknownTableError. */
   receive(table: TableId): IncomingFile
+  /**
+   * Whether a new view or index may add this many bytes, and still leave room for writes. Repairs of a built one do not ask,
+   * because purging and reads wait for them.
+   */
+  hasRoom(bytes: number): boolean
 }
 
 export function headOf({ dictionary, blocks }: SortedBlocks): FileHead {

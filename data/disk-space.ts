@@ -18,3 +18,11 @@ export function reservedBytesOf({ sstableBytes, memtableBytes }: Omit<DiskSpace,
     memtableBytes + Math.min(Math.max(Math.ceil(sstableBytes * RESERVE_RATIO), MIN_RESERVE_BYTES), MAX_RESERVE_BYTES)
   )
 }
+
+/**
+ * What the build of a new view or index leaves free beyond the reserve, for the writes and compactions of all tables. A
+ * build thus stops where the SSTables take nine tenths of their space, as docs/operations/capacity.md plans.
+ */
+export function buildReserveOf(sstableBytes: number): number {
+  return sstableBytes / 9
+}

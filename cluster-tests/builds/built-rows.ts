@@ -57,6 +57,16 @@ export class BuiltRows {
       await (this.#site.oneIn(2) ? this.#put(p!, c!, (a! + 1) % VALUES.length) : this.#delete(p!, [c!, c!]))
   }
 
+  /** Overwrites some rows with values that expire in a second. The caller must let that time pass. */
+  async expireSome(): Promise<void> {
+    const site = this.#site
+    for (const [p, c] of this.all.filter(() => site.oneIn(3))) {
+      const a = site.pick(VALUES)
+      await this.cql(`INSERT INTO ks.t (p, c, a, s) VALUES (${p}, ${c}, ${a}, {${a}}) ${await this.#using()} AND TTL 1`)
+      this.#values.delete(`${p} ${c}`)
+    }
+  }
+
   async truncate(): Promise<void> {
     await this.cql("TRUNCATE ks.t", "all")
     this.#values.clear()

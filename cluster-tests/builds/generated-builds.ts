@@ -21,6 +21,7 @@ interface Round {
   readonly site: Site
   readonly rows: BuiltRows
   readonly sorts: SlowSorts
+  readonly purges: boolean
 }
 
 const EVENTS: Readonly<Record<string, (round: Round) => Promise<void>>> = {
@@ -54,26 +55,38 @@ const EVENTS: Readonly<Record<string, (round: Round) => Promise<void>>> = {
   "a purge": purge,
 }
 
-export async function buildUnderFaults(site: Site): Promise<void> {
+/** If `purges` is true, every round has the event "a purge", and also rows that have expired before its build. */
+export async function buildUnderFaults(site: Site, purges = false): Promise<void> {
   const rows = new BuiltRows(site)
   await rows.create()
   for (let left = 2; left > 0; left--) {
     await rows.write(25)
     await onSomeNodes(site, "flush")
     if (site.oneIn(3)) await restart(site, site.anyNode(), "kill", () => rows.write(5))
-    const [[query, columns, expected], name] = [site.pick(VIEWS), site.pick(Object.keys(EVENTS))]
+    if (purges) await expireAndDelete(site, rows)
+    const [[query, columns, expected], name] = [site.pick(VIEWS), purges ? "a purge" : site.pick(Object.keys(EVENTS))]
     const sorts = new SlowSorts(site, name === "a purge")
     await rows.cql(`CREATE MATERIALIZED VIEW IF NOT EXISTS ks.v AS ${query} WITH gc_grace_seconds = 60`)
     await rows.cql(`CREATE INDEX IF NOT EXISTS i ON ks.t (${site.pick(["a", "a", "s"])})`)
     await site.clock.sleep(site.random.below(site.pick([5, 50, 500])))
     site.note(name.toUpperCase())
-    await EVENTS[name]!({ site, rows, sorts })
+    await EVENTS[name]!({ site, rows, sorts, purges })
     sorts.release()
     await untilBuilt(site)
     await check(site, rows, `SELECT ${columns} FROM ks.v`, expected(rows.all))
     for (const statement of ["DROP MATERIALIZED VIEW IF EXISTS ks.v", "DROP INDEX IF EXISTS ks.i"])
       await rows.cql(statement)
   }
+}
+
+/** Leaves dead data that has no view updates, and that a replica may lack or the others may already purge. */
+async function expireAndDelete(site: Site, rows: BuiltRows): Promise<void> {
+  const kill = (): Promise<void> => rows.write(5).then(() => rows.expireSome())
+  await (site.oneIn(2) ? restart(site, site.anyNode(), "kill", kill) : kill())
+  site.fleet.cluster.simulation.scheduler.jump(site.pick([5e6, 150e6]))
+  await site.until(() => site.isAvailable && site.fleet.cluster.isStable)
+  if (site.oneIn(2)) await site.refusal(repair(site, site.anyNode(), { keyspace: "ks", full: "" }))
+  await onSomeNodes(site, "flush")
 }
 
 /** Makes the sorts of runs take a while. If `holds` is true, those of one node wait for `release`. */
@@ -106,8 +119,8 @@ class SlowSorts {
   }
 }
 
-/** Retracts the entries of a run that is held, and lets the view purge the retractions if it may. */
-async function purge({ site, rows }: Round): Promise<void> {
+/** Retracts the entries of a run that is held, and lets the table and the view purge what they may. */
+async function purge({ site, rows, purges }: Round): Promise<void> {
   const { fleet, clock } = site
   // Transfers outlast short pauses, and end in a long one.
   const [pauses, pauseMs] = site.pick([
@@ -116,7 +129,8 @@ async function purge({ site, rows }: Round): Promise<void> {
     [1, 90_000],
   ] as const)
   await clock.sleep(500)
-  await rows.moveAll()
+  // Rows that are not written again reach the view only through the build.
+  await (purges && site.oneIn(2) ? rows.expireSome() : rows.moveAll())
   for (let left = 4; left > 0; left--) {
     for (let count = pauses; count > 0; count--) {
       fleet.cluster.simulation.scheduler.jump(1000 * pauseMs)

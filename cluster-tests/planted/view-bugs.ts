@@ -147,9 +147,9 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
   {
     name: "build-without-fence",
     description: "A view purges a retraction while a build's file is on its way, and the file restores the entry.",
-    file: "storage/tables/table-files.ts",
-    right: "resumePurging: this.suspendPurging(table)",
-    wrong: "resumePurging: () => undefined",
+    file: "storage/tables/incoming-files.ts",
+    right: "table.buildFences.add(fence)",
+    wrong: "void fence",
     test: ["cluster-tests/builds/generated.slow.test.ts"],
   },
   {

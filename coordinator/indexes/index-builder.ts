@@ -8,7 +8,7 @@
 //    the index.
 //
 // After a restart or a failure, a build resumes at the partition that it last saved (build-positions.ts).
-import { type IncomingFile, type SortedBlocks, headOf } from "../../data/built-files.ts"
+import { type SortedBlocks, headOf } from "../../data/built-files.ts"
 import { allDurable } from "../../data/local-store.ts"
 import { WHOLE_RING } from "../../data/range-set.ts"
 import type { IndexSchema, TableId, TableSchema } from "../../data/schema.ts"
@@ -24,6 +24,7 @@ import {
 } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
+import { LACKS_ROOM, untilRoom } from "../builds/build-space.ts"
 import { EntryScan, type EntryScanDeps, MAX_RUN_MS } from "../builds/entry-scan.ts"
 import { BuildWatch } from "../cluster/build-watch.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
@@ -44,6 +45,8 @@ export interface BuildScope {
   isWanted(): boolean
   /** Called with the size of each file before it is written. It may throw. */
   claim?(bytes: number): void
+  /** If given, a file that leaves too little room for writes waits. Called when the wait begins and ends. */
+  waitsForRoom?(isWaiting: boolean): void
   /** Reports the progress of the scan. */
   reached?(token: Token): void
   /** Called when the entries of all rows before the token are durable. */
@@ -109,9 +112,10 @@ export class IndexBuilder {
     if (rest !== null) await save(from)
     const reached = (token: Token): void => void (run.measure = () => fractionWalked(WHOLE_RING, 0, token))
     const installed = (token: Token): Promise<void> => (this.#watch.isStopped ? Promise.resolve() : save(token))
+    const waitsForRoom = (isWaiting: boolean): void => void (run.waitsFor = isWaiting ? `it ${LACKS_ROOM}` : null)
     try {
       const range = rest ?? FULL_RANGE
-      return await this.build(id, { range, isWanted: () => true, reached, installed, isLogged: true })
+      return await this.build(id, { range, isWanted: () => true, waitsForRoom, reached, installed, isLogged: true })
     } catch (error) {
       run.waitsFor = `another attempt after ${(error as Error).name}`
       throw error
@@ -136,20 +140,29 @@ export class IndexBuilder {
     const { clock, store, log } = this.#options
     // Yield first, so that the store learns of the index and the CREATE INDEX request can proceed.
     await clock.sleep(PAUSE_MS)
-    const isWanted = (): boolean => !this.#watch.isStopped && scope.isWanted() && this.#find(id) !== null
+    // Once false, it stays false, because a run may have been given up.
+    let wasWanted = true
+    const isWanted = (): boolean =>
+      (wasWanted &&= !this.#watch.isStopped && scope.isWanted() && this.#find(id) !== null)
     if (!isWanted()) return false
     const { table, index } = this.#find(id) as IndexedTable
     const scan = new EntryScan(this.#options, table.id, id, unwrap(scope.range))
     let count = 0
     try {
       while (isWanted() && !scan.rows.isDone) {
-        const file = store().builds.receive(id)
-        try {
-          count += await this.#fill(scan, id, { ...scope, isWanted })
-          if (!(await this.#install(scan, file, { ...scope, isWanted }))) return false
-        } finally {
-          file.close()
+        const { position } = scan.rows
+        const { rows, missingBytes } = await this.#addRun(scan, id, { ...scope, isWanted })
+        if (!isWanted()) return false
+        if (missingBytes !== null) {
+          // The run is read again afterwards, because its fence would keep the index from purging meanwhile.
+          scan.rows.position = position
+          log(`Index ${table.keyspace}.${index.name} waits: this node ${LACKS_ROOM}`)
+          scope.waitsForRoom?.(true)
+          await untilRoom(clock, store().builds, missingBytes, isWanted)
+          scope.waitsForRoom?.(false)
+          continue
         }
+        count += rows
         if (scan.rows.isDone) break
         await scope.installed?.(scan.rows.token)
         log(`Index ${table.keyspace}.${index.name}: ${count} rows so far`)
@@ -178,21 +191,33 @@ export class IndexBuilder {
     }
   }
 
-  /** Resolves with false if the build is no longer wanted. */
-  async #install({ sorter }: EntryScan, file: IncomingFile, scope: BuildScope): Promise<boolean> {
+  /** Collects and installs one run. `missingBytes` is the size of its file if there is no room for it. */
+  async #addRun(
+    scan: EntryScan,
+    id: TableId,
+    scope: BuildScope,
+  ): Promise<{ rows: number; missingBytes: number | null }> {
     const { clock, store } = this.#options
-    // A power loss could undo a row that was read, and bring back a version that has no entry.
-    await allDurable(store())
-    if (sorter.isEmpty || !scope.isWanted()) return scope.isWanted()
-    const sorted = (await sorter.sort([MAX_TOKEN]))[0] as SortedBlocks
-    while (scope.isWanted() && file.mustWait) await clock.sleep(POLL_MS)
-    if (!scope.isWanted()) return false
-    const head = headOf(sorted)
-    scope.claim?.(head.bytes)
-    await file.begin(head)
-    await file.add(sorted.blocks)
-    await file.install()
-    return true
+    const file = store().builds.receive(id)
+    try {
+      const done = { rows: await this.#fill(scan, id, scope), missingBytes: null }
+      // A power loss could undo a row that was read, and bring back a version that has no entry.
+      await allDurable(store())
+      if (scan.sorter.isEmpty || !scope.isWanted()) return done
+      const sorted = (await scan.sorter.sort([MAX_TOKEN]))[0] as SortedBlocks
+      while (scope.isWanted() && file.mustWait) await clock.sleep(POLL_MS)
+      if (!scope.isWanted()) return done
+      const head = headOf(sorted)
+      if (scope.waitsForRoom !== undefined && !store().builds.hasRoom(head.bytes))
+        return { rows: 0, missingBytes: head.bytes }
+      scope.claim?.(head.bytes)
+      await file.begin(head)
+      await file.add(sorted.blocks)
+      await file.install()
+      return done
+    } finally {
+      file.close()
+    }
   }
 }
 

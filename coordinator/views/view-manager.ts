@@ -223,15 +223,11 @@ export class ViewManager {
 
   /**
    * Returns the tokens of the base partitions whose tombstones compaction must not purge, because view updates for them
-   * are pending (rule F2 in docs/internals/views.md). It returns "all" while this node has yet to build one of the
-   * views that the table's writes update, and before `start`, when the obligations are not known yet.
+   * are pending (rule F2 in docs/internals/views.md). It returns "all" before `start`, when the obligations are not known
+   * yet. A build holds nothing back (docs/internals/builds.md).
    */
   pendingTokens(base: TableId, version: number): readonly Token[] | "all" {
-    const { self, metadata } = this.#options
-    const { schema, viewBuilds } = metadata.current()
-    const views = schema.tableById(base)?.immediateViews ?? []
-    if (!this.#open || views.some((view) => viewBuilds.get(view.id)?.get(self) !== "SUCCESS")) return "all"
-    return this.#outbox.pendingTokensOf(base, version)
+    return this.#open ? this.#outbox.pendingTokensOf(base, version) : "all"
   }
 
   /** See StoreEvents.viewVersion. */

@@ -209,6 +209,7 @@ export class MemoryStore implements LocalStore {
         close: () => undefined,
       }
     },
+    hasRoom: () => true,
     receive: () => {
       const received: Buffer[] = []
       return {

@@ -77,7 +77,8 @@ export class ScrubbedRows implements ScrubStore {
       const isFenced =
         this.#files.longestWaitMs < VIEW_MESSAGE_MAX_AGE_MS &&
         !this.#state.space.isOverfull &&
-        table.activeStreams === 0
+        table.activeStreams === 0 &&
+        table.buildFences.size === 0
       replaced = isFenced ? rows.filter(({ watch }) => watch.isUntouched) : []
       const applied = replaced
         .map(({ mutation }) => (mutation === null ? null : this.#apply(mutation)))

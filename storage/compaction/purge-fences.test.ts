@@ -199,6 +199,24 @@ describe("F3: view messages in flight", () => {
     expect(files(rig)).toBe(0)
   })
 
+  test.each([
+    ["before", 0],
+    ["after", 1],
+  ])("of a tombstone that arrived %s a build opened its file, %i files stay", async (when, left) => {
+    const rig = await new StoreRig([view]).open()
+    const earlier = when === "after" ? rig.store.builds.receive(view.id) : null
+    await rig.settle(Promise.resolve(rig.store.apply(retraction(), "view", null)))
+    await rig.flush()
+    const later = rig.store.builds.receive(view.id)
+    await rig.pass(1000)
+    await rig.settle(rig.store.compact(view.id))
+    expect(files(rig)).toBe(left)
+    earlier?.close()
+    later.close()
+    await rig.settle(rig.store.compact(view.id))
+    expect(files(rig)).toBe(0)
+  })
+
   test("a clock that is ahead of the cluster's does not shorten the wait", async () => {
     let lagSeconds = 1000
     const events = { purgeableBefore: (): number => rig.nowSeconds - lagSeconds }

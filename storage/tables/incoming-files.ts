@@ -1,7 +1,9 @@
 // Stores the files that builds send (data/built-files.ts), in the way of a streamed segment with one slice.
 import type { IncomingSegment } from "../../data/block-stream.ts"
 import type { IncomingFile } from "../../data/built-files.ts"
+import { buildReserveOf } from "../../data/disk-space.ts"
 import { DiskError } from "../../runtime/disk.ts"
+import { measureSpace } from "./compaction-inputs.ts"
 import type { Compactor } from "./compactor.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
@@ -13,7 +15,6 @@ const OVERHEAD = 1 / 4
 export interface FileTarget {
   readonly table: TableStore
   readonly segment: IncomingSegment
-  resumePurging(): void
 }
 
 export class IncomingFiles {
@@ -29,6 +30,8 @@ export class IncomingFiles {
 
   open(target: FileTarget): IncomingFile {
     const { table, segment } = target
+    const fence = new Set(table.sstables)
+    table.buildFences.add(fence)
     const isBehind = (): boolean => this.#isBehind(table)
     return {
       get mustWait() {
@@ -46,9 +49,21 @@ export class IncomingFiles {
       close: () => {
         this.#claims.delete(target)
         segment.close()
-        target.resumePurging()
+        table.buildFences.delete(fence)
+        this.#compactor.check(table)
       },
     }
+  }
+
+  /** See BuildStore.hasRoom. */
+  hasRoom(bytes: number): boolean {
+    const { freeBytes, reservedBytes, sstableBytes } = measureSpace(this.#state)
+    const addedBytes = this.#claimedBytes + (1 + OVERHEAD) * bytes
+    return freeBytes - addedBytes >= reservedBytes + buildReserveOf(sstableBytes + addedBytes)
+  }
+
+  get #claimedBytes(): number {
+    return [...this.#claims.values()].reduce((sum, each) => sum + each, 0)
   }
 
   /** Waiting helps only while a compaction is running. */
@@ -58,8 +73,7 @@ export class IncomingFiles {
   }
 
   #claim(target: FileTarget, bytes: number): void {
-    const claimed = [...this.#claims.values()].reduce((sum, each) => sum + each, bytes)
-    if (claimed > this.#compactor.roomBytes())
+    if (this.#claimedBytes + bytes > this.#compactor.roomBytes())
       throw new DiskError("ENOSPC", this.#state.directory.tablePath(target.table.id), "build into")
     this.#claims.set(target, bytes)
   }

@@ -144,7 +144,10 @@ export class TableFiles {
   }
   receiveFile(table: TableStore): IncomingFile {
     const segment = this.receive(table, FULL_RANGE, 0, () => undefined, false)
-    return this.#incoming.open({ table, segment, resumePurging: this.suspendPurging(table) })
+    return this.#incoming.open({ table, segment })
+  }
+  hasRoomForBuild(bytes: number): boolean {
+    return this.#incoming.hasRoom(bytes)
   }
   async ingest(table: TableStore, rows: readonly CopiedRows[], isRefill: boolean): Promise<void> {
     await this.#ingests.ingest(table, rows, isRefill)

@@ -1,6 +1,6 @@
 // A view replica's side of a transfer, which adds one file of a build to the view (docs/internals/builds.md).
 //
-// INVARIANT: a file becomes live only if the view has purged nothing since before the file's first base row was read.
+// INVARIANT: a file becomes live only if the view has purged nothing that arrived after the file's first base row was read.
 // Otherwise it could restore an entry whose retraction was purged. A transfer holds that fence from `open` on, and every
 // piece is refused once it has ended. Transfers exist only in memory, so a restart ends them too.
 import type { IncomingFile } from "../../../data/built-files.ts"
@@ -9,10 +9,12 @@ import type { Epoch, TableId } from "../../../data/schema.ts"
 import { type ReportBug, reportIfBug } from "../../../runtime/bugs.ts"
 import type { Clock, Timer } from "../../../runtime/clock.ts"
 import { Buffer } from "../../../runtime/pure.ts"
+import { LACKS_ROOM } from "../../builds/build-space.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import type { TruncationBarrier } from "../../cluster/truncation-barrier.ts"
 import { caughtUp } from "../../requests/catch-up.ts"
 import { SCRUB_REQUEST, type ScrubMessages } from "../../requests/scrub-messages.ts"
+import { buildState } from "../state/view-state.ts"
 import {
   LEASE_MS,
   type PieceHead,
@@ -25,6 +27,7 @@ const METADATA_WAIT_MS = 4000
 const DONE: TransferResponse = { state: "done" }
 const ENDED: TransferResponse = { state: "refused", reason: "its fence against purging has ended" }
 const OUTDATED: TransferResponse = { state: "refused", reason: "the view was truncated, or its owners have changed" }
+const NO_ROOM: TransferResponse = { state: "refused", reason: `it ${LACKS_ROOM}` }
 
 export interface TransferReceiverDeps {
   readonly incarnation: number
@@ -83,6 +86,7 @@ export class TransferReceiver {
     if (head.kind !== "piece") return DONE
     if (head.number === transfer.number) return transfer.response
     if (transfer.file === null || head.number !== transfer.number + 1) return ENDED
+    if (head.number === 0 && !this.#hasRoom(transfer.view, head.bytes)) return NO_ROOM
     if (head.number === 0 && transfer.file.mustWait) return { state: "later" }
     transfer.number = head.number
     return (transfer.response = this.#take(transfer, transfer.file, head, parts))
@@ -122,6 +126,13 @@ export class TransferReceiver {
       this.#endFence(transfer)
       return this.#refusal(error)
     }
+  }
+
+  /** The dirty ranges of a built view may use more of the disk, because its purging waits for them. */
+  #hasRoom(id: TableId, bytes: number): boolean {
+    const snapshot = this.#deps.metadata.current()
+    const view = snapshot.schema.tableById(id)
+    return view === null || buildState(snapshot, view) === "built" || this.#deps.store().builds.hasRoom(bytes)
   }
 
   /** Whether the view has been neither truncated nor moved since the epoch. */

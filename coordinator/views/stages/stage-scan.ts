@@ -5,6 +5,9 @@
 import type { Extent } from "../../../cql/select/stage-select.ts"
 import { pushAll } from "../../../data/arrays.ts"
 import type { TokenRange } from "../../../data/topology.ts"
+import { shownFullName } from "../../../data/logical-schema.ts"
+import { LACKS_ROOM, untilRoom } from "../../builds/build-space.ts"
+import { nodeName } from "../../cluster/node-names.ts"
 import type { JobThrottle } from "../state/job-throttle.ts"
 import { RangeJob } from "../state/range-job.ts"
 import { type StageParts, differingGroups } from "./stage-parts.ts"
@@ -119,6 +122,7 @@ export class StageScan {
     const { deps, pages, marks, depth } = this.#parts
     const extent = extents.at(-1) as Extent
     const local = await this.#compare(extent)
+    if (local.differences.length > 0 && (await this.#awaitRoom())) return 0
     const replicas = new StageReplicas(deps, pages.result.id)
     const updated = await pages.update(extent, local, replicas)
     const rest = pages.rest(extent, updated.end)
@@ -130,6 +134,18 @@ export class StageScan {
     if (updated.hasYielded && rest.length > 0 && !marks.isAwaited(this.#options.number))
       await deps.clock.sleep(HEAD_START_MS)
     return local.rows
+  }
+
+  /** Stalls a build while this node lacks room for it. Resolves with whether it has waited. */
+  async #awaitRoom(): Promise<boolean> {
+    const { deps, pages } = this.#parts
+    const { build } = this.#options
+    if (build === null || deps.store.builds.hasRoom(0)) return false
+    build.waitsFor = `${nodeName(deps.metadata.current().nodes, deps.self)} ${LACKS_ROOM}`
+    deps.log(`The build of ${shownFullName(pages.result)} waits: this node ${LACKS_ROOM}`)
+    await untilRoom(deps.clock, deps.store.builds, 0, () => !pages.isStopped)
+    build.waitsFor = null
+    return true
   }
 
   /** The replicas often scan at the same time. The later ones stay behind the first, instead of repeating its writes. */
