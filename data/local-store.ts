@@ -28,12 +28,16 @@ import type { ObservableRows, RowObserver } from "./row-observer.ts"
  */
 export type MutationBytes = Uint8Array
 
-/** The origin of a mutation, for tracing and metrics. Mutations from all sources are applied in the same way. */
+/**
+ * The origin of a mutation. Mutations from all sources are applied in the same way. "repair" marks the writes that an open
+ * purge proof needs, which are the only ones that a store accepts while its disk is full.
+ */
 export type ApplySource =
   | "client"
   | "replica"
   | "hint"
   | "read_repair"
+  | "repair"
   | "batch"
   | "view"
   | "replay"
@@ -238,6 +242,8 @@ export interface StoreEvents {
   compactionLacksSpace?(table: TableSchema, neededBytes: number, roomBytes: number): void
   /** Reports that the table is not compacted, because its stored `compaction` option cannot be used. */
   compactionSuspended?(table: TableSchema): void
+  /** Whether the free space is down to the room for purging (disk-space.ts). The store then refuses writes. */
+  isDiskFull?(): boolean
   /** Whether some member cannot read the latest version of SSTables. The default is false. */
   hasOlderPeers?(): boolean
   /** Reports that a compaction completed successfully. */
@@ -348,6 +354,8 @@ export interface LocalStore extends Scanner {
     derive: Derive | null,
     timeoutMs?: number,
   ): MaybePromise<LogPosition>
+  /** Throws what `apply` would throw for a write from this source if the disk is known to be full. */
+  checkRoom?(source: ApplySource): void
   /**
    * Writes buffered commit log records to the operating system, so that they survive a kill of the process. Code that
    * sends acknowledgements must call this first; it is cheap if nothing is buffered. The order within an event loop

@@ -112,11 +112,13 @@ test("the other replicas repair each other while one has a full disk", async () 
   const cluster = await start()
   await passDays(cluster, 1)
   cluster.simulation.disk(3).capacityBytes = 0
-  // Use up the space that the commit log has already allocated.
+  // Use up the space that the commit log has already allocated, which a full node would keep for repair.
+  const isFull = vi.spyOn(cluster.node(3).parts.reserve, "isFull", "get").mockReturnValue(false)
   for (const size of [60_000, 1000, 10]) {
     const pad = "x".repeat(size)
     for (let k = 0; k < 100; k++) await run(cluster, 1, `INSERT INTO ks.filler (k, pad) VALUES (${k}, '${pad}')`)
   }
+  isFull.mockRestore()
   await deleteOnlyOn(cluster, 1)
   await passDays(cluster, 3)
   expect(await localRows(cluster, 2)).toBe(0)

@@ -126,6 +126,10 @@ export class TimedStore implements LocalStore {
     })
   }
 
+  checkRoom(source: ApplySource): void {
+    this.#store.checkRoom?.(source)
+  }
+
   #apply(bytes: Buffer, source: ApplySource, derive: Derive | null, timeoutMs: number): MaybePromise<LogPosition> {
     if (this.sample !== null) for (const table of tablesOf(bytes)) this.sample(table, mutationKey(bytes), true)
     const histogram = this.#of(firstTable(bytes)).written(bytes)

@@ -15,9 +15,15 @@ export class StoreHealth {
   /** The commit log's position when the write was rejected, or null while writes succeed. */
   #refusedAt: LogPosition | null = null
   #isProbing = false
+  readonly #reserve: { readonly isFull: boolean }
+
+  /** `reserve` knows that the disk is full before any write is rejected. */
+  constructor(reserve: { readonly isFull: boolean }) {
+    this.#reserve = reserve
+  }
 
   get canStore(): boolean {
-    return this.#refusedAt === null
+    return this.#refusedAt === null && !this.#reserve.isFull
   }
 
   refused(position: LogPosition): void {

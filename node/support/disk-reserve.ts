@@ -9,8 +9,12 @@
 // INVARIANT: new data is admitted only if the reserve is at the floor for data, or the disk has room for both. Writes
 // therefore cannot take the space that was released for a flush or for metadata.
 //
+// The disk counts as *full* while it lacks the room for purging (data/disk-space.ts) beyond that floor. The store then
+// refuses ordinary writes, so the commit log and the CDC log may go on growing for the few that it accepts.
+//
 // The file shrinks only on a full disk, so a node under steady load writes it once.
 // Drawback: another process on the same file system can take the released space.
+import { purgeRoomOf } from "../../data/disk-space.ts"
 import { type Disk, DiskError, isDiskFull } from "../../runtime/disk.ts"
 
 export const RESERVE_FILE = "reserve"
@@ -25,8 +29,15 @@ export type Writer = "data" | "flush" | "metadata"
 export class DiskReserve {
   /** Replaced once the store is open. */
   memtableBytes: () => number = () => 0
+  /** How much the running compactions have read. They free that much when they end. Replaced once the store is open. */
+  compactedBytes: () => number = () => 0
+  /** Updated periodically. */
+  sstableBytes = 0
   /** The size of the commit log's latest allocation. The memtables can grow by that much without being admitted. */
-  logRoomBytes = 0
+  #logRoomBytes = 0
+  #isFull = false
+  /** The size of the commit log's refused allocation. The disk stays full until that fits, or it would alternate. */
+  #refusedBytes = 0
   readonly #disk: Disk
   readonly #directory: string
   #bytes = 0
@@ -37,10 +48,21 @@ export class DiskReserve {
     this.#directory = directory
   }
 
+  get isFull(): boolean {
+    return this.#isFull
+  }
+
+  /** Like `isFull`, but measures a full disk again, so that the next write finds any space that was freed. */
+  isStillFull(): boolean {
+    if (this.isFull) this.rebuild()
+    return this.isFull
+  }
+
   /** Call periodically. REQUIRES: the data directory is locked. */
   rebuild(): void {
     try {
       this.#resize(0)
+      this.#measure(0)
       this.#grow()
     } catch (error) {
       // The next admission meets the same error, and its writer reports it.
@@ -48,8 +70,29 @@ export class DiskReserve {
     }
   }
 
-  /** Throws DiskError ENOSPC if `bytes` of new data would take space that the reserve needs. */
+  /** Throws DiskError ENOSPC if `bytes` of new data would take the room for purging, or space that the reserve needs. */
   admit(path: string, bytes: number): void {
+    if (this.#measure(bytes)) throw new DiskError("ENOSPC", path, "write")
+    this.admitAccepted(path, bytes)
+  }
+
+  /** Like `admit`, for an allocation that gives the commit log room for `roomBytes` of records. */
+  admitLog(path: string, bytes: number, roomBytes: number): void {
+    const [before, wasFull] = [this.#logRoomBytes, this.#isFull]
+    this.#logRoomBytes = roomBytes
+    try {
+      if (wasFull) this.admitAccepted(path, bytes)
+      else this.admit(path, bytes)
+    } catch (error) {
+      this.#logRoomBytes = before
+      // A recycled segment that is refused is removed, so only the growth of a file is repeated.
+      if (!wasFull && bytes > 0) this.#refusedBytes = bytes + Math.max(0, roomBytes - before)
+      throw error
+    }
+  }
+
+  /** Like `admit`, for a write that the store has accepted. It may use the room for purging. */
+  admitAccepted(path: string, bytes: number): void {
     if (!this.#grow()) throw new DiskError("ENOSPC", path, "write")
     const missingBytes = this.#floor("data") - this.#bytes
     if (missingBytes > 0 && this.#disk.freeBytes(this.#directory) < missingBytes + bytes)
@@ -83,9 +126,22 @@ export class DiskReserve {
     }
   }
 
+  /** Updates and returns `isFull`, as if `bytes` more were stored. */
+  #measure(bytes: number): boolean {
+    const missingBytes = this.#floor("data") - this.#bytes
+    const neededBytes = missingBytes + purgeRoomOf(this.sstableBytes) + Math.max(bytes, this.#refusedBytes)
+    const shortBytes = neededBytes - this.#disk.freeBytes(this.#directory)
+    // A compaction on a full disk may have to give up, so only the others count.
+    this.#isFull = shortBytes > 0 && (this.#isFull || shortBytes > this.compactedBytes())
+    // Compactions see only the free space.
+    if (this.#isFull) this.#release("data", Infinity)
+    else this.#refusedBytes = 0
+    return this.#isFull
+  }
+
   #floor(writer: Writer): number {
     if (writer === "metadata") return 0
-    const unflushedBytes = writer === "flush" ? 0 : this.memtableBytes() + this.logRoomBytes
+    const unflushedBytes = writer === "flush" ? 0 : this.memtableBytes() + this.#logRoomBytes
     return FIXED_BYTES + Math.ceil(unflushedBytes / STEP_BYTES) * STEP_BYTES
   }
 

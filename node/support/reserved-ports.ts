@@ -10,6 +10,7 @@ type CountedJobs = Jobs & Partial<Pick<RealJobs, "stats">>
 
 /** Matches the small files at the top of the node's and the store's directories, and those that describe other files. */
 const METADATA_PATH = /^\/((data\/)?[^/]+|(checksums|(data\/)?(snapshots|tables\/segments))\/.*)$/
+const CHANGE_LOG_PATH = /\/cdc_raw\/[^/]+$/
 
 export function reservedJobs(jobs: CountedJobs, reserve: DiskReserve): CountedJobs {
   return {
@@ -50,12 +51,14 @@ export function reservedDisk(disk: Disk, reserve: DiskReserve, directory: string
 }
 
 function reservedFile(file: AppendFile, path: string, reserve: DiskReserve, writer: Writer): AppendFile {
+  const isChangeLog = CHANGE_LOG_PATH.test(path)
   return {
     get size() {
       return file.size
     },
     write(bytes) {
-      if (writer === "data") reserve.admit(path, bytes.length)
+      if (isChangeLog) reserve.admitAccepted(path, bytes.length)
+      else if (writer === "data") reserve.admit(path, bytes.length)
       const start = file.size
       // A failed attempt may have appended a part.
       reserve.attempt(writer, () => file.write(bytes.subarray(file.size - start)))
@@ -74,8 +77,7 @@ function reservedSegment(file: WriteFile, path: string, reserve: DiskReserve): W
       const end = at + bytes.length
       // A recycled segment takes no new space, but its records fill the memtables, so it is admitted with its header.
       if (at > 0 && end <= file.size) return file.write(bytes, at)
-      reserve.logRoomBytes = Math.max(end, file.size) - at
-      reserve.admit(path, Math.max(end - file.size, 0))
+      reserve.admitLog(path, Math.max(end - file.size, 0), Math.max(end, file.size) - at)
       reserve.attempt("data", () => file.write(bytes, at))
     },
     sync: (done) => file.sync(done),

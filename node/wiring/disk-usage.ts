@@ -16,7 +16,7 @@ export function diskSpaceOf({ ports, storeDirectory }: Base, metadata: MetadataS
   return { ...tableBytes(metadata, store), freeBytes: ports.disk.freeBytes(storeDirectory) }
 }
 
-function tableBytes(metadata: MetadataService, store: LocalStore): Omit<DiskSpace, "freeBytes"> {
+export function tableBytes(metadata: MetadataService, store: LocalStore): Omit<DiskSpace, "freeBytes"> {
   const total = { sstableBytes: 0, memtableBytes: 0 }
   for (const table of storedTables(metadata.current())) {
     const { diskBytes, memtableBytes } = store.stats(table.id)

@@ -8,6 +8,7 @@ import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { CLOCK_ERROR_SECONDS } from "../../coordinator/repair/digest-exchange.ts"
 import type { MessageRouter } from "../../coordinator/requests/messages.ts"
 import type { NodeNetwork } from "../../runtime/network.ts"
+import type { DiskReserve } from "../support/disk-reserve.ts"
 import type { Log } from "../support/log.ts"
 import { Admission } from "../members/admission.ts"
 import { ClockSkew } from "../members/clock-skew.ts"
@@ -41,6 +42,7 @@ export interface MemberDeps {
   readonly config: NodeConfig
   readonly log: Log
   readonly identity: Identity
+  readonly reserve: DiskReserve
   readonly dialectAgreement: DialectAgreement
   readonly network: NodeNetwork
   readonly router: MessageRouter
@@ -78,7 +80,7 @@ export function wireMembers(deps: MemberDeps): MemberParts {
   const { clock } = deps.ports
   const peers = (): number[] => [...metadata.current().nodes.keys()].filter((node) => node !== self)
   const wired = (): MemberParts => parts
-  const storeHealth = new StoreHealth()
+  const storeHealth = new StoreHealth(deps.reserve)
   const startedMs = clock.monotonicMs()
   const admitting = wireAdmission(deps, wired)
   const { diskAge, peerAges, peerChecks } = admitting

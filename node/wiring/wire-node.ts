@@ -38,7 +38,7 @@ import { makeDurableDirectory } from "../support/state-file.ts"
 import { OPEN } from "../settings/security-settings.ts"
 import { Ticker } from "../support/ticker.ts"
 import type { Base } from "./base.ts"
-import { diskSpaceOf, loadBytes } from "./disk-usage.ts"
+import { diskSpaceOf, tableBytes } from "./disk-usage.ts"
 import { checkVitalFiles, reviewStateFiles } from "./review-state-files.ts"
 import { type ClusterParts, wireCluster } from "./wire-cluster.ts"
 import { wireDamage } from "./wire-damage.ts"
@@ -143,18 +143,26 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
   )
   const storage = await wireStorage(base, cluster, failures, rateLimiter)
   reserve.memtableBytes = () => storage.store.operations?.memtableBytes ?? 0
+  reserve.compactedBytes = () =>
+    (storage.store.compactions?.() ?? []).reduce((sum, { doneBytes }) => sum + doneBytes, 0)
+  const measureLoad = (): void => {
+    const { sstableBytes, memtableBytes } = tableBytes(cluster.metadata, storage.store)
+    cluster.heartbeats.ownLoad = sstableBytes + memtableBytes
+    reserve.sstableBytes = sstableBytes
+    reserve.rebuild()
+  }
+  measureLoad()
   const requests = wireRequests(base, cluster, storage, wired)
   const { executor } = requests
   const ticker = new Ticker(ports.clock, TICK_MS, (seconds) => {
     const { schema, nodes } = cluster.metadata.current()
     cluster.clockSkew.report()
     storage.purging.tick()
-    reserve.rebuild()
+    measureLoad()
     void cluster.peerAges.save((node) => nodes.has(node))
     void cluster.storeHealth.tick(storage.store)
     if (wired().isReady) void recordMachine(cluster.metadata, cluster.self, config)
     const isKnown = (table: TableId): boolean => schema.tableById(table) !== null
-    cluster.heartbeats.ownLoad = loadBytes(cluster.metadata, storage.store)
     measureDisk(wired())
     executor.tick(seconds, isKnown)
     requests.transactions.tick(seconds)

@@ -143,6 +143,7 @@ function openNodeStore(
       writesSlowed: ({ keyspace, name }, behind) =>
         log.warn(`Writes to ${keyspace}.${name} are slowed: compaction is ${behind} SSTables behind`),
       largePartition: (table, path, partition) => guardrails.largePartition(table, path, partition),
+      isDiskFull: () => base.reserve.isStillFull(),
       hasOlderPeers: () => !supports(metadata, "compactBlocks"),
       lossFound: (message) => log.warn(message),
       ...purging.events,

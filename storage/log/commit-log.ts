@@ -361,7 +361,7 @@ export class CommitLog {
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       throw isResourceExhausted(error)
-        ? this.#refuse(error)
+        ? this.refuse(error)
         : this.#options.ignoreFailures
           ? this.#report(error)
           : this.#fail(error)
@@ -371,7 +371,7 @@ export class CommitLog {
   }
 
   /** Returns the error for a write that does not fit on the disk. The log stays usable, and the next write retries. */
-  #refuse(error: DiskError): DiskFullError {
+  refuse(error: DiskError): DiskFullError {
     const rejection = new DiskFullError(error)
     if (!this.#isFull) this.#options.onFailure?.(rejection)
     this.#isFull = true

@@ -28,8 +28,8 @@ import { WaitingWrites } from "./waiting-writes.ts"
 
 import type {} from "../jobs/flush.ts"
 import { PERIODS_PER_WAIT } from "../compaction/entry-arrivals.ts"
-import { retractionWaitSeconds } from "./purge-fence.ts"
-import { compactionOptionsOf } from "./compaction-inputs.ts"
+import { hasOldDeaths, purgeTimes, retractionWaitSeconds } from "./purge-fence.ts"
+import { compactionOptionsOf, memtableMinTimestamp } from "./compaction-inputs.ts"
 import { PendingSummary } from "./summary-file.ts"
 import { fileRecordOf } from "../sstable/file-record.ts"
 
@@ -37,8 +37,8 @@ import { fileRecordOf } from "../sstable/file-record.ts"
 export const RETRY_MS = 1000
 /** The most flushes that `shortenLog` queues at once. Thousands would delay a flush that writes are waiting for. */
 const MAX_FLUSHES_AT_ONCE = 16
-/** A view's memtable is not flushed for its age alone before this time. */
-const MIN_VIEW_MEMTABLE_SECONDS = 3600
+/** A memtable is not flushed for the sake of purging before this age. */
+const MIN_MEMTABLE_SECONDS = 3600
 /** The most SSTables that one flush writes side by side, each with a buffer and a descriptor. */
 const MAX_WINDOWS = 400
 
@@ -71,7 +71,7 @@ export class Flushes {
   /** Called when a table has been flushed. */
   readonly #flushed: (table: TableStore) => void
   readonly #queue: FlushTask[] = []
-  /** When `flushOldViews` first saw data in each memtable, in seconds. */
+  /** When `flushOld` first saw data in each memtable, in seconds. */
   readonly #firstSeen = new WeakMap<Memtable, number>()
   #isFlushing = false
   #retry: Timer | null = null
@@ -138,19 +138,30 @@ export class Flushes {
     }
   }
 
-  /**
-   * Flushes the views whose memtables are old. Call periodically. A retraction's wait starts with its flush, so a view
-   * that never fills its memtable would otherwise never purge.
-   */
-  flushOldViews(): void {
+  /** Flushes the memtables that hold back purging, because they may never fill up. Call periodically. */
+  flushOld(): void {
     const nowSeconds = this.#state.clock.nowMicros() / 1e6
+    const isDiskFull = this.#state.events.isDiskFull?.() === true
     for (const table of this.#state.tables.values()) {
-      if (table.schema.kind !== "view" || table.active.isEmpty) continue
+      if (table.active.isEmpty) continue
       const firstSeen = this.#firstSeen.get(table.active) ?? nowSeconds
       this.#firstSeen.set(table.active, firstSeen)
-      const maxSeconds = Math.max(MIN_VIEW_MEMTABLE_SECONDS, retractionWaitSeconds(table) / PERIODS_PER_WAIT)
-      if (nowSeconds - firstSeen >= maxSeconds && this.#queue.length < MAX_FLUSHES_AT_ONCE) this.#flushQuietly(table)
+      // On a full disk, a flush also frees commit log segments.
+      const isDue = isDiskFull || this.#holdsBackPurging(table, nowSeconds - firstSeen, Math.floor(nowSeconds))
+      if (isDue && this.#queue.length < MAX_FLUSHES_AT_ONCE) this.#flushQuietly(table)
     }
+  }
+
+  #holdsBackPurging(table: TableStore, ageSeconds: number, nowSeconds: number): boolean {
+    if (ageSeconds < MIN_MEMTABLE_SECONDS) return false
+    // A retraction's wait starts with its flush.
+    if (table.schema.kind === "view" && ageSeconds >= retractionWaitSeconds(table) / PERIODS_PER_WAIT) return true
+    // Dead data stays while it may hide the old rows that hints and repairs have written.
+    const lowest = memtableMinTimestamp(table) as bigint
+    const newer = table.sstables.filter(({ statistics }) => BigInt(statistics.maxTimestamp) >= lowest)
+    if (newer.length === 0) return false
+    const times = purgeTimes(table, nowSeconds, this.#state.events)
+    return newer.some((sstable) => hasOldDeaths(table, sstable, times))
   }
 
   /**

@@ -1,0 +1,46 @@
+// Chooses compactions for a full disk, on which none fits. An ordinary compaction claims as much space as its inputs take,
+// although it writes far less if they are mostly dead. A *last resort* starts without that claim, and gives up if its
+// output does not fit. That costs only time, on a node that accepts no writes anyway.
+//
+// Dead data is tried first. Then each file with deletions is merged with the files in which it may hide rows, because
+// nothing estimates how much that frees. No merge is tried twice within an hour.
+import type { Choice, ChoiceContext, SSTableInfo } from "./choice.ts"
+import type { CompactionOptions } from "./compaction-options.ts"
+import { garbageGoals } from "./garbage.ts"
+import { overlapSearch } from "./overlaps.ts"
+import { type Goal, nextStep } from "./steps.ts"
+
+const RETRY_SECONDS = 3600
+/** Replaces tombstone_compaction_interval. It keeps the output of one last resort from being the input of the next. */
+const MIN_AGE_SECONDS = 600
+
+/** The last resorts of one table. */
+export class LastResorts {
+  /** The inputs of the merges since `#sinceSeconds`. */
+  readonly #tried = new Set<string>()
+  #sinceSeconds = 0
+
+  next(sstables: readonly SSTableInfo[], options: CompactionOptions, context: ChoiceContext): Choice | null {
+    for (const goal of goals(sstables, options, context)) {
+      const step = nextStep(goal, options, Infinity)
+      const name = step.inputs.toSorted((a, b) => a - b).join()
+      if (this.#tried.has(name)) continue
+      if (this.#tried.size === 0) this.#sinceSeconds = context.nowSeconds
+      this.#tried.add(name)
+      return step
+    }
+    if (Math.abs(context.nowSeconds - this.#sinceSeconds) >= RETRY_SECONDS) this.#tried.clear()
+    return null
+  }
+}
+
+function* goals(sstables: readonly SSTableInfo[], options: CompactionOptions, context: ChoiceContext): Generator<Goal> {
+  const tombstoneIntervalSeconds = Math.min(options.tombstoneIntervalSeconds, MIN_AGE_SECONDS)
+  yield* garbageGoals(sstables, { ...options, tombstoneIntervalSeconds, windowSeconds: 0 }, context)
+  const overlapping = overlapSearch(sstables)
+  for (const sstable of sstables) {
+    if (sstable.tombstones === 0) continue
+    const hidden = overlapping(sstable).filter(({ minTimestamp }) => minTimestamp <= sstable.maxTimestamp)
+    if (hidden.length > 1 && hidden.every(({ busy }) => !busy)) yield { reason: "tombstones", sstables: hidden }
+  }
+}
